@@ -9,9 +9,20 @@ use prost::Message;
 use crate::one_of::one_of;
 use crate::session::{Answer, Call, ClientMessage};
 
-/// The prefix of a cluster token that marks the cluster as restored from an archive. The id of the
-/// archived cluster follows, in 16 hexadecimal digits.
-pub const RESTORED_FROM: &str = "from archive ";
+const RESTORED_FROM: &str = "from archive ";
+
+/// The token of a cluster that is restored from the archive of `cluster`, an id in 16 hexadecimal
+/// digits. Data directories hold it, and members pass it on to those that join.
+#[must_use]
+pub fn restored_token(cluster: &str) -> String {
+    [RESTORED_FROM, cluster].concat()
+}
+
+/// The id of the archived cluster in a token that begins with a [`restored_token`].
+#[must_use]
+pub fn restored_from(token: &str) -> Option<u64> {
+    u64::from_str_radix(token.strip_prefix(RESTORED_FROM)?.get(..16)?, 16).ok()
+}
 
 one_of! {
     /// A message from a node to its sidecar.
@@ -77,7 +88,7 @@ pub struct MemberState {
     /// Changes up to this revision may be missing in the member's history.
     #[prost(int64, tag = "5")]
     pub purged: i64,
-    /// The id of the archived cluster that this one was restored from ([`RESTORED_FROM`]), or 0.
+    /// The id of the archived cluster that this one was restored from ([`restored_from`]), or 0.
     #[prost(uint64, tag = "6")]
     pub restored_from: u64,
     /// Whether authentication is enabled in the replicated state.

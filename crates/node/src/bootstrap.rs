@@ -6,6 +6,8 @@ use api::bootstrap::{Ballot, Proposal, Vote};
 use api::identity::Formation;
 use litemap::LiteMap;
 
+use crate::clock::Time;
+
 /// The [feature level](crate::level) that introduced ballots.
 pub(crate) const LEVEL: u32 = 4;
 
@@ -49,7 +51,7 @@ pub(crate) enum Outcome {
 #[derive(Default)]
 pub(crate) struct Bootstrap {
     /// The time since which a majority is connected.
-    majority_since: Option<u64>,
+    majority_since: Option<Time>,
     attempt: Option<Attempt>,
     /// The highest known round.
     round: u64,
@@ -60,7 +62,7 @@ struct Attempt {
     proposal: Proposal,
     /// The votes for the current ballot, by member.
     votes: LiteMap<String, Vote>,
-    started_at: u64,
+    started_at: Time,
 }
 
 impl Bootstrap {
@@ -69,7 +71,7 @@ impl Bootstrap {
     /// of members, and `vote` is this member's own vote.
     pub(crate) fn propose(
         &mut self,
-        (now, timeout): (u64, u64),
+        (now, timeout): (Time, u64),
         connectivity: Connectivity,
         (name, vote): (&str, &Vote),
         list: impl FnOnce() -> Formation,
@@ -113,7 +115,8 @@ impl Bootstrap {
         self.round = self.round.max(vote.promised.round);
         let Some(attempt) = &mut self.attempt else { return Outcome::Pending };
         let Proposal { ballot, list: proposed } = &mut attempt.proposal;
-        let agrees = vote.promised == *ballot && (proposed.is_none() || vote.accepts(ballot));
+        let agrees =
+            vote.promised == *ballot && (proposed.is_none() || has_accepted(&vote, ballot));
         if !agrees {
             return Outcome::Pending;
         }
@@ -132,6 +135,24 @@ impl Bootstrap {
         attempt.votes = LiteMap::new();
         Outcome::Propose(attempt.proposal.clone())
     }
+}
+
+/// Votes on a proposal as an acceptor, unless a higher ballot was promised. Returns whether the
+/// vote has changed. If so, it must be synced before it is sent.
+pub(crate) fn vote_on(vote: &mut Vote, proposal: &Proposal) -> bool {
+    let before = vote.clone();
+    if proposal.ballot >= vote.promised {
+        vote.promised.clone_from(&proposal.ballot);
+        if proposal.list.is_some() {
+            vote.accepted = Some(proposal.clone());
+        }
+    }
+    *vote != before
+}
+
+/// Whether an acceptor has accepted the list that was proposed with this ballot.
+fn has_accepted(vote: &Vote, ballot: &Ballot) -> bool {
+    vote.accepted.as_ref().is_some_and(|accepted| accepted.ballot == *ballot)
 }
 
 #[cfg(test)]
@@ -161,7 +182,7 @@ mod tests {
         loop {
             let mut next = None;
             for (name, vote) in &mut *votes {
-                vote.vote_on(&proposal);
+                vote_on(vote, &proposal);
                 let counted = bootstrap.count(TWO_OF_THREE, (name, vote.clone()), || own.clone());
                 match counted {
                     Outcome::Pending => {}
@@ -177,7 +198,9 @@ mod tests {
     fn a_majority_waits_for_the_others_at_first() {
         let (mut bootstrap, vote) = (Bootstrap::default(), Vote::default());
         let mut proposes_at = |now, peers| {
-            bootstrap.propose((now, 1000), peers, ("a", &vote), || list(&["a", "b"])).is_some()
+            bootstrap
+                .propose((Time::at(now), 1000), peers, ("a", &vote), || list(&["a", "b"]))
+                .is_some()
         };
         assert!(!proposes_at(0, Connectivity { connected: 1, ..TWO_OF_THREE }));
         assert!(!proposes_at(1, TWO_OF_THREE));
@@ -193,14 +216,16 @@ mod tests {
         let (mut a, mut b, mut c) = (Vote::default(), Vote::default(), Vote::default());
         let (first, second) = (list(&["a", "b"]), list(&["b", "c"]));
         let mut one = Bootstrap::default();
-        let proposal =
-            one.propose((0, 0), TWO_OF_THREE, ("a", &a), || first.clone()).expect("a proposal");
+        let proposal = one
+            .propose((Time::at(0), 0), TWO_OF_THREE, ("a", &a), || first.clone())
+            .expect("a proposal");
         let decided = decide(&mut one, proposal, &mut [("a", &mut a), ("b", &mut b)], &first);
         assert_eq!(decided.as_ref(), Some(&first));
         // No other member learns of this decision, and `a` fails.
         let mut other = Bootstrap::default();
-        let proposal =
-            other.propose((0, 0), TWO_OF_THREE, ("b", &b), || second.clone()).expect("a proposal");
+        let proposal = other
+            .propose((Time::at(0), 0), TWO_OF_THREE, ("b", &b), || second.clone())
+            .expect("a proposal");
         let decided = decide(&mut other, proposal, &mut [("b", &mut b), ("c", &mut c)], &second);
         assert_eq!(decided, Some(first));
     }
@@ -210,12 +235,35 @@ mod tests {
         let (mut a, mut b) = (Vote::default(), Vote::default());
         let (first, second) = (list(&["a", "b"]), list(&["b", "c"]));
         let mut one = Bootstrap::default();
-        let old = one.propose((0, 0), TWO_OF_THREE, ("a", &a), || first.clone()).expect("a ballot");
+        let old = one
+            .propose((Time::at(0), 0), TWO_OF_THREE, ("a", &a), || first.clone())
+            .expect("a ballot");
         let newer = Proposal { ballot: Ballot { round: 9, proposer: "b".into() }, list: None };
-        b.vote_on(&newer);
+        vote_on(&mut b, &newer);
         let decided = decide(&mut one, old, &mut [("a", &mut a), ("b", &mut b)], &first);
         assert_eq!(decided, None);
-        let next = one.propose((600, 0), TWO_OF_THREE, ("a", &a), || second);
+        let next = one.propose((Time::at(600), 0), TWO_OF_THREE, ("a", &a), || second);
         assert!(next.is_some_and(|next| next.ballot.round == 10), "the retry outbids round 9");
+    }
+
+    #[test]
+    fn a_vote_ignores_older_ballots() {
+        let ballot = |round| Ballot { round, proposer: "a".into() };
+        let list = Some(Formation { token: "t".into(), ..Formation::default() });
+        let mut vote = Vote::default();
+        assert!(vote_on(&mut vote, &Proposal { ballot: ballot(2), list: None }));
+        assert!(
+            !vote_on(&mut vote, &Proposal { ballot: ballot(1), list: list.clone() }),
+            "an older ballot must be refused"
+        );
+        assert!(!has_accepted(&vote, &ballot(1)));
+        assert!(vote_on(&mut vote, &Proposal { ballot: ballot(2), list: list.clone() }));
+        assert!(
+            !vote_on(&mut vote, &Proposal { ballot: ballot(2), list }),
+            "a repeat changed the vote"
+        );
+        assert!(has_accepted(&vote, &ballot(2)));
+        assert!(vote_on(&mut vote, &Proposal { ballot: ballot(3), list: None }));
+        assert!(has_accepted(&vote, &ballot(2)), "a new promise must keep the accepted list");
     }
 }

@@ -1,48 +1,86 @@
-//! A member's monotonic time, its timers, and flags for work that is left for the next turn (one
-//! bounded round of the node's work).
+//! A member's monotonic time.
 
-/// All times are in milliseconds.
-#[derive(Default)]
+use std::ops::Add;
+
+/// A point in time on the member's [`Clock`]. Spans of time are plain milliseconds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Time(u64);
+
+impl Time {
+    /// A deadline that never passes.
+    pub(crate) const NEVER: Self = Self(u64::MAX);
+
+    #[cfg(test)]
+    pub(crate) const fn at(ms: u64) -> Self {
+        Self(ms)
+    }
+
+    /// The milliseconds since `earlier`, or 0 if that is later.
+    pub(crate) fn since(self, earlier: Self) -> u64 {
+        self.0.saturating_sub(earlier.0)
+    }
+
+    /// The time that is `ms` milliseconds earlier, but not before the clock's beginning.
+    pub(crate) fn minus(self, ms: u64) -> Self {
+        Self(self.0.saturating_sub(ms))
+    }
+}
+
+impl Add<u64> for Time {
+    type Output = Self;
+
+    fn add(self, ms: u64) -> Self {
+        Self(self.0 + ms)
+    }
+}
+
+/// Follows the clock of the host (the code that runs the node), and divides time into raft's ticks.
 pub(crate) struct Clock {
-    pub(crate) now: u64,
+    now: Time,
     /// The total by which the host's clock has jumped backwards.
-    pub(crate) stepped_back: u64,
-    /// The time of raft's last tick.
-    pub(crate) ticked: u64,
-    /// The time at which to stand for election without waiting for raft's timeout.
-    pub(crate) campaign_at: Option<u64>,
-    /// The number of such early campaigns since a leader last committed an entry; it drives the
-    /// backoff.
-    pub(crate) campaigns: u32,
-    /// The term in which `campaign_at` was set.
-    pub(crate) campaign_term: u64,
-    /// How long this member delays its campaign so that another candidate of that term can win. The
-    /// delay starts when this member's vote is durable.
-    pub(crate) campaign_pause: u64,
-    /// The time at which this member last transferred leadership to a server.
-    pub(crate) transferred_at: Option<u64>,
-    /// The time of the last progress notifications to watches.
-    pub(crate) progress_sent_at: u64,
-    /// Whether watches may have more events than one turn sends.
-    pub(crate) watches_pending: bool,
-    /// Whether more entries are committed than one turn applies.
-    pub(crate) entries_pending: bool,
-    /// Whether more writes wait than one turn proposes.
-    pub(crate) proposals_pending: bool,
-    /// Whether the last turn has left work for the next one. [`Node::poll`](crate::Node::poll) then
-    /// returns `None` between the turns, so that the host can handle other events.
-    pub(crate) must_yield: bool,
+    stepped_back_ms: u64,
+    /// The time for which the last tick was scheduled.
+    ticked: Time,
 }
 
 impl Clock {
-    pub(crate) fn new(now: u64) -> Self {
-        Self { now, ticked: now, progress_sent_at: now, ..Self::default() }
+    pub(crate) fn new(host_now: u64) -> Self {
+        Self { now: Time(host_now), stepped_back_ms: 0, ticked: Time(host_now) }
     }
 
-    /// Converts the host's time to the member's. If the host's clock steps back, the member's time
-    /// continues from its last value. Otherwise no timer would fire until the clock had caught up.
-    pub(crate) fn at(&mut self, host_now: u64) -> u64 {
-        self.stepped_back = self.stepped_back.max(self.now.saturating_sub(host_now));
-        host_now + self.stepped_back
+    pub(crate) fn now(&self) -> Time {
+        self.now
+    }
+
+    pub(crate) fn ticked(&self) -> Time {
+        self.ticked
+    }
+
+    /// Advances to the host's time, and returns the milliseconds that have passed. If the host's
+    /// clock steps back, the member's time continues from its last value. Otherwise no timer would
+    /// fire until the clock had caught up.
+    pub(crate) fn advance(&mut self, host_now: u64) -> u64 {
+        self.stepped_back_ms = self.stepped_back_ms.max(self.now.since(Time(host_now)));
+        let before = std::mem::replace(&mut self.now, Time(host_now) + self.stepped_back_ms);
+        self.now.since(before)
+    }
+
+    /// Converts a time to that of the host's clock.
+    pub(crate) fn on_host(&self, time: Time) -> u64 {
+        time.0 - self.stepped_back_ms
+    }
+
+    /// Takes the next tick, if it is due.
+    pub(crate) fn take_tick(&mut self, interval_ms: u64) -> bool {
+        let is_due = self.ticked + interval_ms <= self.now;
+        if is_due {
+            self.ticked = self.ticked + interval_ms;
+        }
+        is_due
+    }
+
+    /// Drops the ticks that are due.
+    pub(crate) fn skip_ticks(&mut self) {
+        self.ticked = self.now;
     }
 }

@@ -25,6 +25,7 @@ use litemap::LiteMap;
 use wal::Record;
 
 use crate::bootstrap;
+use crate::clock::Time;
 use crate::config::{LinkId, Urls};
 use crate::identity::Identity;
 use crate::membership::{Claim, ClusterMember, Members, Rules, full_message, relay_url};
@@ -69,7 +70,7 @@ pub(crate) enum Action {
 
 /// The parts of a node that handshakes use.
 pub(crate) struct Greeting<'a> {
-    pub(crate) now: u64,
+    pub(crate) now: Time,
     pub(crate) cluster: &'a str,
     pub(crate) token: &'a str,
     pub(crate) key: Option<u128>,
@@ -319,7 +320,7 @@ impl Greeting<'_> {
     }
 
     /// Notifies a peer that it was admitted as the member `id`.
-    pub(crate) fn send_admission(&self, link: LinkId, name: &str, id: RaftId) -> Option<Action> {
+    fn send_admission(&self, link: LinkId, name: &str, id: RaftId) -> Option<Action> {
         let formation = self.identity.formation()?.clone();
         Some(self.send(link, name, &PeerBody::Admitted { member: id.0, formation }))
     }
@@ -352,15 +353,6 @@ impl Greeting<'_> {
             formation.cluster_id(),
             self.identity.name(),
         )))
-    }
-
-    /// The initial members that have not yet greeted this member as unformed peers.
-    pub(crate) fn awaited(&self) -> Vec<String> {
-        if self.joins {
-            return Vec::new();
-        }
-        let others = self.peers.by_name.iter();
-        others.filter(|(_, p)| p.unformed().is_none()).map(|(name, _)| name.clone()).collect()
     }
 
     /// Decides the list without a ballot, if this member may: it is the only initial member, or it
@@ -545,30 +537,43 @@ impl Greeting<'_> {
     fn refuse(&mut self, link: LinkId, peer: &MemberIdentity, reason: &str) -> Action {
         self.peers.forget(&peer.name, (peer.boot, link));
         let reason = format!("member {} refuses it: {reason}", self.identity.name());
-        self.reject(link, peer, reason, false)
+        self.send(link, &peer.name, &refusal(peer, reason, false))
     }
 
     /// Notifies a peer that it was removed from the cluster.
-    pub(crate) fn notify_removed(&self, link: LinkId, peer: &MemberIdentity) -> Action {
-        let cluster = self.identity.formed().map_or(ClusterId(0), |(cluster, _)| cluster);
-        self.reject(link, peer, removed_message(cluster), true)
-    }
-
-    fn reject(&self, link: LinkId, peer: &MemberIdentity, reason: String, removed: bool) -> Action {
-        let MemberIdentity { name, incarnation, boot, .. } = peer;
-        let (incarnation, boot) = (*incarnation, *boot);
-        self.send(link, name, &PeerBody::Refused { incarnation, boot, reason, removed })
+    fn notify_removed(&self, link: LinkId, peer: &MemberIdentity) -> Action {
+        self.send(link, &peer.name, &removal(self.identity, peer))
     }
 
     /// The action that sends a frame to a peer by its name.
-    pub(crate) fn send(&self, link: LinkId, name: &str, body: &PeerBody<'_>) -> Action {
-        let from = self.identity.name().to_string();
-        let route = Route::Names { from, to: name.to_string() };
-        Action::Send(link, self.peers.seal(link, route, body))
+    fn send(&self, link: LinkId, name: &str, body: &PeerBody<'_>) -> Action {
+        Action::Send(link, named_frame(self.identity, self.peers, link, name, body))
     }
 }
 
-pub(crate) fn removed_message(cluster: ClusterId) -> String {
+/// A frame that is addressed to a peer by its name.
+pub(crate) fn named_frame(
+    identity: &Identity,
+    peers: &Peers,
+    link: LinkId,
+    name: &str,
+    body: &PeerBody<'_>,
+) -> Vec<u8> {
+    let route = Route::Names { from: identity.name().to_string(), to: name.to_string() };
+    peers.seal(link, route, body)
+}
+
+/// The message that tells a peer that it was removed from the cluster of `identity`.
+pub(crate) fn removal(identity: &Identity, peer: &MemberIdentity) -> PeerBody<'static> {
+    refusal(peer, removed_message(identity), true)
+}
+
+fn refusal(peer: &MemberIdentity, reason: String, removed: bool) -> PeerBody<'static> {
+    PeerBody::Refused { incarnation: peer.incarnation, boot: peer.boot, reason, removed }
+}
+
+pub(crate) fn removed_message(identity: &Identity) -> String {
+    let cluster = identity.formed().map_or(ClusterId(0), |(cluster, _)| cluster);
     format!(
         "the member has been permanently removed from cluster {cluster}. To rejoin, give it an \
          empty data directory and add it again: etcdctl member add"

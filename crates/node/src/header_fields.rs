@@ -2,6 +2,7 @@
 
 use api::kv::ResponseHeader;
 use api::session::Response;
+use api::watch::WatchResponse;
 use api::{Error, Result};
 
 /// The fields of a header besides the revision, which the store sets.
@@ -27,5 +28,19 @@ impl HeaderFields {
             self.fill(header);
         }
         result
+    }
+
+    /// The response for a watch that is refused, as etcd's clients expect it.
+    pub(crate) fn watch_rejection(&self, revision: i64, error: &Error) -> WatchResponse {
+        let mut response = WatchResponse {
+            watch_id: -1,
+            created: true,
+            canceled: true,
+            cancel_reason: format!("rpc error: code = {:?} desc = {error}", error.code()),
+            ..WatchResponse::default()
+        };
+        response.header.revision = revision;
+        self.fill(&mut response.header);
+        response
     }
 }

@@ -12,6 +12,7 @@ use prost::Message;
 use raft::eraftpb::{Entry, HardState};
 use wal::Record;
 
+use crate::bootstrap::vote_on;
 use crate::config::{Config, StartError};
 use crate::log::LogPosition;
 use crate::raft_node::RaftStart;
@@ -180,7 +181,7 @@ impl Identity {
     /// Votes on a proposal. Returns the record that must be durable before the vote is sent.
     pub(crate) fn vote_on(&mut self, proposal: &Proposal) -> Option<Record> {
         let vote = self.names.vote.get_or_insert_default();
-        vote.vote_on(proposal).then(|| slot::record(slot::IDENTITY, self.names.encode_to_vec()))
+        vote_on(vote, proposal).then(|| slot::record(slot::IDENTITY, self.names.encode_to_vec()))
     }
 
     /// Records the list that forms the cluster. This happens only once.

@@ -18,17 +18,18 @@ use api::session::{Answer, Call, Request, Response};
 use api::{Bytes, Error, Result, limits};
 
 use crate::caller::Caller;
+use crate::clock::Time;
 
 /// A client's request that the leader has not answered yet.
 struct LeaderRequest {
     caller: Caller,
     request: Request,
-    deadline: u64,
+    deadline: Time,
     /// The lease's keys, read locally if the client requested them. They are added to the leader's
     /// answer.
     keys: Vec<Bytes>,
     /// The term of the leader to which the request was last sent, and the time.
-    sent: Option<(u64, u64)>,
+    sent: Option<(u64, Time)>,
 }
 
 /// The requests of this member's clients that only the leader can answer.
@@ -46,7 +47,7 @@ impl LeaderRequests {
         caller: Caller,
         request: Request,
         keys: Vec<Bytes>,
-        deadline: u64,
+        deadline: Time,
     ) -> Result<()> {
         if self.waiting.len() >= limits::READS_IN_FLIGHT {
             return Err(Error::TooManyRequests);
@@ -67,7 +68,7 @@ impl LeaderRequests {
     }
 
     /// Takes the requests that are to be sent now, to the leader of this term.
-    pub(crate) fn take_unsent(&mut self, term: u64, now: u64) -> Vec<Call> {
+    pub(crate) fn take_unsent(&mut self, term: u64, now: Time) -> Vec<Call> {
         let mut calls = Vec::new();
         for id in std::mem::take(&mut self.unsent) {
             let Some(request) = self.waiting.get_mut(&id) else { continue };
@@ -78,8 +79,8 @@ impl LeaderRequests {
     }
 
     /// Marks requests for a retry if they were sent in another term, or `timeout` ago.
-    pub(crate) fn retry(&mut self, term: u64, now: u64, timeout: u64) {
-        let late = |sent: (u64, u64)| sent.0 != term || sent.1 + timeout <= now;
+    pub(crate) fn retry(&mut self, term: u64, now: Time, timeout: u64) {
+        let late = |sent: (u64, Time)| sent.0 != term || sent.1 + timeout <= now;
         let late = self.waiting.iter().filter(|(_, request)| request.sent.is_some_and(late));
         self.unsent.extend(late.map(|(id, _)| *id));
     }
@@ -106,7 +107,7 @@ impl LeaderRequests {
     }
 
     /// Drops the requests whose deadline has passed. Returns their callers.
-    pub(crate) fn expire(&mut self, now: u64) -> Vec<Caller> {
+    pub(crate) fn expire(&mut self, now: Time) -> Vec<Caller> {
         let expired = self.waiting.extract_if(.., |_, request| request.deadline <= now);
         expired.map(|(_, request)| request.caller).collect()
     }

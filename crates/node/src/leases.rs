@@ -30,6 +30,8 @@ use api::session::{Request, Response};
 use api::{Error, Result};
 use mvcc::Store;
 
+use crate::clock::Time;
+
 /// The maximum number of revocations in flight. If more leases expire together, the others wait, so
 /// that clients' writes are proposed in between.
 const MAX_REVOKING: usize = 500;
@@ -45,9 +47,9 @@ pub(crate) struct Leases {
     /// The milliseconds for which this process was suspended. Leases do not age in that time.
     stalled: u64,
     /// The time at which each lease expires.
-    expiry: BTreeMap<i64, u64>,
+    expiry: BTreeMap<i64, Time>,
     /// Leases ordered by expiry, without those in `revoking`.
-    queue: BTreeSet<(u64, i64)>,
+    queue: BTreeSet<(Time, i64)>,
     /// Leases whose revocation is proposed.
     revoking: BTreeSet<i64>,
 }
@@ -55,7 +57,7 @@ pub(crate) struct Leases {
 impl Leases {
     /// Restarts tracking if `term` has changed. `term` is the term in which this member leads, or
     /// `None`. A new leader gives every lease its whole TTL plus `grace`.
-    pub(crate) fn lead(&mut self, term: Option<u64>, now: u64, grace: u64, store: &Store) {
+    pub(crate) fn lead(&mut self, term: Option<u64>, now: Time, grace: u64, store: &Store) {
         if self.term == term {
             return;
         }
@@ -66,9 +68,9 @@ impl Leases {
     }
 
     /// The next lease that has expired, if its revocation may be proposed now.
-    pub(crate) fn next_expired(&self, now: u64) -> Option<i64> {
+    pub(crate) fn next_expired(&self, now: Time) -> Option<i64> {
         let (expires_at, id) = *self.queue.first()?;
-        (self.revoking.len() < MAX_REVOKING && expires_at <= now - self.stalled).then_some(id)
+        (self.revoking.len() < MAX_REVOKING && expires_at <= now.minus(self.stalled)).then_some(id)
     }
 
     /// Records that the revocation of a lease is proposed.
@@ -81,11 +83,11 @@ impl Leases {
 
     /// Updates the leases after a command was applied with this result. `revoked` is the lease id
     /// if the command was a LeaseRevoke.
-    pub(crate) fn applied(&mut self, now: u64, revoked: Option<i64>, result: &Result<Response>) {
+    pub(crate) fn applied(&mut self, now: Time, revoked: Option<i64>, result: &Result<Response>) {
         if self.term.is_none() {
             return;
         }
-        let now = now - self.stalled;
+        let now = now.minus(self.stalled);
         match (revoked, result) {
             (Some(id), Ok(_) | Err(Error::LeaseNotFound)) => self.forget(id),
             (Some(id), Err(_)) if self.revoking.contains(&id) => self.set(id, now + RETRY_MS),
@@ -103,11 +105,11 @@ impl Leases {
         &mut self,
         request: &Request,
         term: Option<u64>,
-        now: u64,
+        now: Time,
         store: &Store,
     ) -> Option<Response> {
         self.term.filter(|tracked| Some(*tracked) == term)?;
-        let now = now - self.stalled;
+        let now = now.minus(self.stalled);
         match request {
             Request::LeaseKeepAlive(request) => {
                 let id = request.id;
@@ -123,10 +125,8 @@ impl Leases {
             }
             Request::LeaseTimeToLive(request) => {
                 let (id, granted) = (request.id, store.lease(request.id));
-                let left = self
-                    .expiry
-                    .get(&id)
-                    .map_or(0, |expires_at| expires_at.saturating_sub(now) / 1000);
+                let left =
+                    self.expiry.get(&id).map_or(0, |expires_at| expires_at.since(now) / 1000);
                 let ttl = granted.map_or(-1, |_| i64::try_from(left).unwrap_or(i64::MAX));
                 let granted_ttl = granted.unwrap_or(0);
                 Some(LeaseTimeToLiveResponse { id, ttl, granted_ttl, ..<_>::default() }.into())
@@ -152,7 +152,7 @@ impl Leases {
         self.stalled += millis;
     }
 
-    fn set(&mut self, id: i64, expires_at: u64) {
+    fn set(&mut self, id: i64, expires_at: Time) {
         self.forget(id);
         self.expiry.insert(id, expires_at);
         self.queue.insert((expires_at, id));

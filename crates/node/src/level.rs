@@ -48,25 +48,12 @@ pub(crate) fn level_of(request: &Request) -> u32 {
     added.map_or(1, |index| index as u32 + 2)
 }
 
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Level {
-    /// The highest level that this member has applied, or has loaded from its store.
-    pub(crate) agreed: u32,
-    /// The term in which this member last proposed a level, and that level.
-    pub(crate) proposed: (u64, u32),
-}
-
-impl Level {
-    /// Validates the cluster's level `agreed` against the build's level `known`. An `agreed` of 0
-    /// (never set) means level 1.
-    ///
-    /// # Errors
-    /// Fails if the cluster's level is above the build's.
-    pub(crate) fn new(agreed: u32, known: u32) -> Result<Self, StartError> {
-        match agreed <= known {
-            true => Ok(Self { agreed: agreed.max(1), proposed: (0, 0) }),
-            false => Err(StartError::OldBuild { agreed, known }),
-        }
+/// Validates the cluster's level `agreed` against the build's level `known`, and returns it. An
+/// `agreed` of 0 (never set) means level 1.
+pub(crate) fn check_level(agreed: u32, known: u32) -> Result<u32, StartError> {
+    match agreed <= known {
+        true => Ok(agreed.max(1)),
+        false => Err(StartError::OldBuild { agreed, known }),
     }
 }
 

@@ -16,8 +16,9 @@
 //! Every output that depends on a [`Batch`](wal::Batch) is held back until the host reports with
 //! [`Input::Persisted`] that the batch is durable. If a sync fails, the host must drop the node.
 //!
-//! The top-level modules are components that do not depend on [`Node`]. The modules in `node/`
-//! connect them. A put passes through `node/propose.rs`, `raft_node.rs` and `node/apply.rs`.
+//! The top-level modules are parts that own their state. `node/` dispatches the inputs and forms
+//! the cluster, and `running/` connects the parts once raft runs. A put passes through
+//! `running/propose.rs`, `raft_node.rs` and `running/apply.rs`.
 
 mod admission;
 mod alarms;
@@ -32,6 +33,7 @@ mod command;
 mod committed;
 mod config;
 pub mod converted;
+mod elections;
 mod followed;
 pub mod from_etcd;
 mod glance;
@@ -43,7 +45,9 @@ mod io;
 mod leader_requests;
 mod leases;
 mod level;
+mod local;
 mod log;
+mod member_list;
 mod membership;
 mod node;
 mod outbox;
@@ -53,11 +57,14 @@ mod phase;
 mod proposals;
 mod raft_node;
 mod read;
+mod replicated;
 mod request_id;
 pub mod restored;
 mod rng;
+mod running;
 mod scheduler;
 mod sessions;
+mod sidecar;
 mod slot;
 mod snapshots;
 mod space;
@@ -66,7 +73,8 @@ mod status;
 pub mod testing;
 mod unsynced;
 mod voting;
-mod waits;
+mod waiting;
+mod watches;
 mod window;
 
 pub use auth::{Hashing, SignedTokens};

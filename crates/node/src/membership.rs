@@ -19,9 +19,8 @@ use core::net::Ipv6Addr;
 
 use api::cluster::{Invitation, MemberAddRequest};
 use api::identity::{ClusterId, Formation, Incarnation, InitialMember, RaftId};
-use api::limits;
 use api::session::Request;
-use api::{Error, Message, Result};
+use api::{Error, Message, Result, limits};
 use raft::eraftpb::ConfState;
 
 use crate::request_id::RequestId;

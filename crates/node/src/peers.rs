@@ -21,6 +21,7 @@ use api::report::{LinkState, PeerReport};
 use litemap::LiteMap;
 
 use crate::cipher::Cipher;
+use crate::clock::Time;
 use crate::config::{LinkId, LinkKind};
 use crate::rng::Rng;
 use crate::window::Window;
@@ -57,7 +58,7 @@ pub(crate) struct Handshake {
     /// The feature level of the peer's build, once the peer has sent a hello.
     pub(crate) level: u32,
     /// The time at which the last hello was sent to the peer.
-    pub(crate) greeted_at: u64,
+    pub(crate) greeted_at: Time,
     /// The number of retries since the peer's last hello.
     pub(crate) retries: u32,
 }
@@ -71,7 +72,7 @@ pub(crate) struct ActivePeer {
     pub(crate) accepts_us: bool,
     level: u32,
     /// The time of the first tick at which the peer was connected.
-    pub(crate) up_since: Option<u64>,
+    pub(crate) up_since: Option<Time>,
 }
 
 /// The counters of the frames exchanged with one boot of a peer. They outlive links: a counter is
@@ -276,7 +277,7 @@ impl Peers {
     }
 
     /// Records the time since which each peer is connected.
-    pub(crate) fn record_connected(&mut self, now: u64) {
+    pub(crate) fn record_connected(&mut self, now: Time) {
         for active in self.by_name.iter_mut().filter_map(|(_, peer)| peer.active.as_mut()) {
             if active.accepts_us {
                 active.up_since.get_or_insert(now);
@@ -284,7 +285,7 @@ impl Peers {
         }
     }
 
-    pub(crate) fn up_since(&self, id: RaftId) -> Option<u64> {
+    pub(crate) fn up_since(&self, id: RaftId) -> Option<Time> {
         let peer = self.by_name.get(self.names.get(&id)?).filter(|peer| peer.raft == Some(id))?;
         peer.active.as_ref()?.up_since
     }
@@ -389,7 +390,7 @@ impl Peers {
             unformed: false,
             accepts_us: false,
             level: 0,
-            greeted_at: 0,
+            greeted_at: Time::default(),
             retries: 0,
         };
         peer.handshakes.insert(path, handshake);

@@ -1,5 +1,7 @@
 //! The phases of a node.
 
+use crate::clock::Time;
+
 /// The life cycle of a node.
 ///
 /// ```text
@@ -20,9 +22,9 @@ pub(crate) enum Phase {
     /// answer, or at the latest at these times.
     Leaving {
         /// The time at which the member leaves even if it still leads.
-        transfer_deadline: u64,
+        transfer_deadline: Time,
         /// The time at which the member leaves even if clients still wait.
-        drain_deadline: u64,
+        drain_deadline: Time,
     },
     /// The member has shut down gracefully.
     Left,

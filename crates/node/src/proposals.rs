@@ -19,6 +19,7 @@ use api::{Error, Message, limits};
 use crate::alarms::needs_space;
 use crate::auth::AuthInfo;
 use crate::caller::Caller;
+use crate::clock::Time;
 use crate::command::Command;
 use crate::request_id::RequestId;
 
@@ -29,7 +30,7 @@ const WAITING_BYTES: usize = 64 * 1024 * 1024;
 pub(crate) struct Proposal {
     caller: Caller,
     command: Vec<u8>,
-    deadline: u64,
+    deadline: Time,
     /// Whether the write needs disk space. Writes that need none are proposed first.
     needs_space: bool,
     /// Whether the write changes the members. The leader then checks whether the change is safe.
@@ -62,7 +63,7 @@ pub(crate) struct Proposals {
     /// Invariant: the bytes of all commands in `waiting`.
     bytes: usize,
     /// The time and the sequence number of each sent write, in order. Some may be answered already.
-    recent: VecDeque<(u64, u64)>,
+    recent: VecDeque<(Time, u64)>,
     /// Invariant: the bytes of the commands that are marked as recent.
     recent_bytes: usize,
     /// Whether a forwarded write is next when this member, as the leader, alternates between
@@ -80,7 +81,7 @@ impl Proposals {
         me: (RaftId, u64),
         caller: Caller,
         (request, auth): (Request, AuthInfo),
-        deadline: u64,
+        deadline: Time,
     ) -> Result<(), Error> {
         if self.waiting.len() >= limits::PROPOSALS_IN_FLIGHT || self.bytes >= WAITING_BYTES {
             return Err(Error::TooManyRequests);
@@ -131,7 +132,7 @@ impl Proposals {
     }
 
     /// Records that the write was sent to the leader of this term.
-    pub(crate) fn sent(&mut self, sequence: u64, term: u64, now: u64) {
+    pub(crate) fn sent(&mut self, sequence: u64, term: u64, now: Time) {
         let Some(proposal) = self.waiting.get_mut(&sequence) else { return };
         proposal.sent_in = Some(term);
         if proposal.needs_space && !std::mem::replace(&mut proposal.recent, true) {
@@ -153,7 +154,7 @@ impl Proposals {
 
     /// Removes the writes that were sent up to `cutoff` from [`Self::recent_bytes`]. They may be
     /// lost, and would otherwise block further forwarding until they time out.
-    pub(crate) fn forget_recent(&mut self, cutoff: u64) {
+    pub(crate) fn forget_recent(&mut self, cutoff: Time) {
         while let Some((_, sequence)) = self.recent.pop_front_if(|(at, _)| *at <= cutoff) {
             if let Some(proposal) = self.waiting.get_mut(&sequence) {
                 proposal.uncount(&mut self.recent_bytes);
@@ -198,7 +199,7 @@ impl Proposals {
     }
 
     /// Drops the writes whose deadline has passed. Returns their callers.
-    pub(crate) fn expire(&mut self, now: u64) -> Vec<Caller> {
+    pub(crate) fn expire(&mut self, now: Time) -> Vec<Caller> {
         let expired = self.waiting.iter().filter(|(_, proposal)| proposal.deadline <= now);
         let expired: Vec<u64> = expired.map(|(&sequence, _)| sequence).collect();
         expired.into_iter().filter_map(|sequence| self.take_caller(sequence)).collect()

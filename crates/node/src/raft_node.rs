@@ -19,6 +19,7 @@ mod snapshots;
 
 use std::collections::VecDeque;
 
+use api::identity::RaftId;
 use bytes::Bytes;
 use prost::Message as _;
 use raft::eraftpb::{ConfState, Entry, HardState, Message, MessageType};
@@ -47,6 +48,7 @@ pub(crate) struct Step {
 }
 
 /// The state from which raft starts.
+#[derive(Default)]
 pub(crate) struct RaftStart {
     pub(crate) hard_state: HardState,
     /// The last entry that is no longer in the log.
@@ -172,6 +174,10 @@ impl RaftNode {
         };
         node.reseed_timeout();
         Ok(node)
+    }
+
+    pub(crate) fn id(&self) -> RaftId {
+        RaftId(self.id)
     }
 
     pub(crate) fn term(&self) -> u64 {

@@ -20,6 +20,7 @@ use api::{Error, limits};
 use litemap::LiteMap;
 
 use crate::caller::{Caller, Origin};
+use crate::clock::Time;
 use crate::request_id::RequestId;
 
 /// A request that waits until this member has caught up with the leader.
@@ -35,7 +36,7 @@ pub(crate) struct Read {
     pub(crate) request: ReadRequest,
     pub(crate) credentials: Option<Credentials>,
     pub(crate) bytes: usize,
-    pub(crate) deadline: u64,
+    pub(crate) deadline: Time,
 }
 
 /// The maximum bytes of pending read requests on one member.
@@ -47,7 +48,7 @@ struct Attempt {
     context: Vec<u8>,
     /// The reads that began after the previous ReadIndex request.
     reads: Vec<Read>,
-    sent_at: u64,
+    sent_at: Time,
     term: u64,
 }
 
@@ -105,7 +106,7 @@ impl Reads {
     pub(crate) fn next_context(
         &mut self,
         me: (RaftId, u64),
-        now: u64,
+        now: Time,
         timeout: u64,
         term: u64,
     ) -> Option<Vec<u8>> {
@@ -180,7 +181,7 @@ impl Reads {
     }
 
     /// Drops the reads whose deadline has passed. Returns their callers.
-    pub(crate) fn expire(&mut self, now: u64) -> Vec<Caller> {
+    pub(crate) fn expire(&mut self, now: Time) -> Vec<Caller> {
         let (mut expired, mut bytes) = (Vec::new(), 0);
         let mut keep = |read: &Read| {
             if read.deadline <= now {
@@ -214,7 +215,7 @@ mod tests {
             request: ReadRequest::Call(Request::Status(api::maintenance::StatusRequest {})),
             credentials: None,
             bytes,
-            deadline,
+            deadline: Time::at(deadline),
         }
     }
 
@@ -233,11 +234,11 @@ mod tests {
             assert_eq!(reads.add(read(id, 1, 10)), Ok(()));
         }
         assert_eq!(reads.add(read(0, 1, 10)), Err(Error::TooManyRequests));
-        assert_eq!(reads.expire(10).len(), limits::READS_IN_FLIGHT);
+        assert_eq!(reads.expire(Time::at(10)).len(), limits::READS_IN_FLIGHT);
         assert_eq!(reads.add(read(1, WAITING_BYTES - 1, 20)), Ok(()));
         assert_eq!(reads.add(read(2, 1, 20)), Ok(()));
         assert_eq!(reads.add(read(3, 1, 20)), Err(Error::TooManyRequests));
-        reads.expire(20);
+        reads.expire(Time::at(20));
         assert_eq!((reads.count, reads.bytes), (0, 0));
     }
 
@@ -245,12 +246,12 @@ mod tests {
     fn a_missing_index_delays_no_later_read() {
         let mut reads = Reads::default();
         reads.add(read(1, 1, 10)).expect("add a read");
-        let context = reads.next_context(ME, 0, 500, 1).expect("a read waits");
+        let context = reads.next_context(ME, Time::at(0), 500, 1).expect("a read waits");
         reads.confirm(&context, u64::MAX);
         assert_eq!(ready(&mut reads, 5), 0);
-        assert_eq!(reads.expire(10).len(), 1);
+        assert_eq!(reads.expire(Time::at(10)).len(), 1);
         reads.add(read(2, 1, 20)).expect("add a read");
-        let context = reads.next_context(ME, 11, 500, 1).expect("a read waits");
+        let context = reads.next_context(ME, Time::at(11), 500, 1).expect("a read waits");
         reads.confirm(&context, 5);
         assert_eq!(ready(&mut reads, 5), 1);
     }
@@ -258,7 +259,7 @@ mod tests {
     #[test]
     fn a_late_answer_confirms_the_reads_before_its_request() {
         let mut reads = Reads::default();
-        let ask = |reads: &mut Reads, now, term| reads.next_context(ME, now, 500, term);
+        let ask = |reads: &mut Reads, now, term| reads.next_context(ME, Time::at(now), 500, term);
         assert_eq!(ask(&mut reads, 0, 1), None, "no read waits");
         reads.add(read(1, 1, 9000)).expect("add a read");
         let first = ask(&mut reads, 0, 1).expect("a read waits");
@@ -291,7 +292,7 @@ mod tests {
         assert_eq!(next(&mut reads, Some(one)), Some(2));
         assert_eq!(next(&mut reads, Some(one)), None);
         assert_eq!(next(&mut reads, None), Some(1));
-        assert_eq!(reads.expire(10).len(), 1, "a ready read must expire, too");
+        assert_eq!(reads.expire(Time::at(10)).len(), 1, "a ready read must expire, too");
         assert_eq!((reads.count, reads.bytes, reads.ready.len()), (0, 0, 0));
     }
 }

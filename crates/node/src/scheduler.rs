@@ -1,4 +1,4 @@
-//! The state from which `node/jobs.rs` chooses the next *job*, a background task on the store's
+//! The state from which `running/jobs.rs` chooses the next *job*, a background task on the store's
 //! file. Each such file is a numbered *generation*; a snapshot or a copy creates the next one.
 //!
 //! [`Job`] is the request to the host, and [`Done`](mvcc::job::Done) its answer.
@@ -9,9 +9,12 @@ use api::{Error, Result};
 use mvcc::base::SharedBase;
 use mvcc::job::{Job, Source};
 use prost::Message;
+use raft::eraftpb::ConfState;
 use wal::Record;
 
+use crate::clock::Time;
 use crate::identity::Stored;
+use crate::log::LogPosition;
 use crate::slot;
 
 /// The kind of a job, without its data.
@@ -61,19 +64,20 @@ pub(crate) struct StoreScheduler {
     /// The current generation and the beginning of the log, as last recorded in the log.
     pub(crate) recorded: Option<Stored>,
     pub(crate) next: Next,
+    /// The last entry that is in the base (the on-disk part of the store).
+    pub(crate) flushed: LogPosition,
+    /// The members at the time of that entry.
+    pub(crate) flushed_conf: ConfState,
     /// A flush that ran out of disk space, and is to be retried.
     pub(crate) pending_flush: Option<Job>,
     /// The number of purges (deletions of compacted revisions) since the node started.
     pub(crate) purges: u64,
     /// The time until which purges are postponed, because a client reads the history.
-    pub(crate) history_until: u64,
-    /// The last archived revision, which purges must not pass; `i64::MAX` without an archive.
-    pub(crate) archived: i64,
-    pub(crate) is_archive_failing: bool,
+    pub(crate) history_until: Time,
     /// Jobs that need disk space are not tried before `space_retry_at`, and copies not before
     /// `copy_retry_at`.
-    pub(crate) space_retry_at: u64,
-    copy_retry_at: u64,
+    pub(crate) space_retry_at: Time,
+    copy_retry_at: Time,
     /// The size of the last copy when it was new, or 0.
     pub(crate) copied_bytes: u64,
     /// The generation for which callers of Defragment wait. The store's file is then copied even if
@@ -84,9 +88,9 @@ pub(crate) struct StoreScheduler {
 }
 
 impl StoreScheduler {
-    pub(crate) fn new(stored: Option<Stored>) -> Self {
+    pub(crate) fn new(stored: Option<Stored>, flushed: LogPosition) -> Self {
         let generation = stored.map_or(0, |stored| stored.generation);
-        Self { generation, recorded: stored, archived: i64::MAX, ..Self::default() }
+        Self { generation, recorded: stored, flushed, ..Self::default() }
     }
 
     /// The generation to which changes are flushed: the current one, or the first if there is none.
@@ -112,7 +116,7 @@ impl StoreScheduler {
         &self,
         base: &SharedBase,
         min_size: u64,
-        now: u64,
+        now: Time,
     ) -> Option<(JobKind, Job)> {
         if let Next::Filling(Source::Local) = self.next {
             return Some((JobKind::Copy, Job::Copy));
@@ -156,7 +160,7 @@ impl StoreScheduler {
 
     /// Records that a copy has failed. Callers that wait for it get the reason, and the next copy
     /// is made later.
-    pub(crate) fn give_up_copy(&mut self, now: u64, reason: String) {
+    pub(crate) fn give_up_copy(&mut self, now: Time, reason: String) {
         (self.copy_retry_at, self.requested_generation, self.copy_error) =
             (now + COPY_RETRY_MS, 0, reason);
     }

@@ -39,6 +39,7 @@ use prost::Message as _;
 use raft::eraftpb::Message;
 
 use crate::applied_state::AppliedState;
+use crate::clock::Time;
 use crate::scheduler::{JobKind, Next};
 
 /// The delay before an offer is retried, and the minimum delay before a request is retried.
@@ -65,9 +66,9 @@ struct Outgoing {
     /// raft's message with the snapshot, encoded.
     message: Vec<u8>,
     /// The time of the follower's last request, or of the last offer to it.
-    contact_at: u64,
+    contact_at: Time,
     /// The time of the follower's last request.
-    requested_at: Option<u64>,
+    requested_at: Option<Time>,
     /// The revisions at which the pieces in flight begin, in order. Invariant: at most [`WINDOW`].
     sent: VecDeque<Revision>,
     /// The revision at which the next piece begins; `None` before the first request, and after the
@@ -79,7 +80,7 @@ struct Outgoing {
 
 impl Outgoing {
     /// Handles a request of the follower, which has all rows before revision `start`.
-    fn handle_request(&mut self, now: u64, start: Revision, resend: bool) {
+    fn handle_request(&mut self, now: Time, start: Revision, resend: bool) {
         (self.contact_at, self.requested_at) = (now, Some(now));
         if resend {
             self.sent.clear();
@@ -91,7 +92,7 @@ impl Outgoing {
     }
 
     /// Whether the follower is receiving the snapshot.
-    fn is_active(&self, now: u64) -> bool {
+    fn is_active(&self, now: Time) -> bool {
         self.requested_at.is_some_and(|at| at + RETAIN_MS > now)
     }
 }
@@ -107,9 +108,9 @@ struct Incoming {
     /// The revision at which the next piece begins; `None` after the last one.
     next: Option<Revision>,
     /// The time at which the next piece was requested; `None` if it was not.
-    requested_at: Option<u64>,
+    requested_at: Option<Time>,
     /// The time at which the last piece arrived.
-    received_at: u64,
+    received_at: Time,
     /// The time without a piece after which the request is retried.
     timeout: u64,
     /// Pieces that wait to be written. Invariant: at most twice [`WINDOW`].
@@ -179,7 +180,7 @@ impl Snapshots {
         let outgoing = Outgoing {
             id: message.term,
             message: message.encode_to_vec(),
-            contact_at: 0,
+            contact_at: Time::default(),
             requested_at: None,
             sent: VecDeque::new(),
             next: None,
@@ -189,7 +190,7 @@ impl Snapshots {
     }
 
     /// The offer for a follower: the id of the snapshot, and raft's message.
-    pub(crate) fn offer(&mut self, to: u64, now: u64) -> Option<(u64, Vec<u8>)> {
+    pub(crate) fn offer(&mut self, to: u64, now: Time) -> Option<(u64, Vec<u8>)> {
         let outgoing = self.outgoing.get_mut(&to)?;
         outgoing.contact_at = now;
         Some((outgoing.id, outgoing.message.clone()))
@@ -199,7 +200,7 @@ impl Snapshots {
     /// due for a retry. `awaits` tells whether raft still waits for a follower's snapshot.
     pub(crate) fn late_offers(
         &mut self,
-        now: u64,
+        now: Time,
         leads: bool,
         awaits: impl Fn(u64) -> bool,
     ) -> Vec<u64> {
@@ -219,7 +220,7 @@ impl Snapshots {
         from: RaftId,
         id: u64,
         (start, resend): (Revision, bool),
-        now: u64,
+        now: Time,
     ) -> bool {
         let outgoing = self.outgoing.get_mut(&from.0).filter(|outgoing| outgoing.id == id);
         outgoing.map(|outgoing| outgoing.handle_request(now, start, resend)).is_some()
@@ -248,13 +249,13 @@ impl Snapshots {
 
     /// The index after which the log must be retained, for followers that have just received a
     /// snapshot up to it.
-    pub(crate) fn pinned_index(&self, now: u64) -> Option<u64> {
+    pub(crate) fn pinned_index(&self, now: Time) -> Option<u64> {
         let active = self.outgoing.values().filter(|outgoing| outgoing.is_active(now));
         active.filter_map(|outgoing| outgoing.last_index).min()
     }
 
     /// Whether a follower is receiving a snapshot from this member.
-    pub(crate) fn is_sending(&self, now: u64) -> bool {
+    pub(crate) fn is_sending(&self, now: Time) -> bool {
         self.outgoing.values().any(|outgoing| outgoing.is_active(now))
     }
 }
@@ -272,7 +273,7 @@ impl Snapshots {
         from: RaftId,
         (id, message): (u64, Message),
         applied: u64,
-        now: u64,
+        now: Time,
     ) -> Option<PieceRequest> {
         let Some(incoming) = &mut self.incoming else {
             self.incoming = Some(Incoming {
@@ -297,7 +298,7 @@ impl Snapshots {
     }
 
     /// Drops the snapshot if it is no longer useful, or retries a request that has timed out.
-    pub(crate) fn retry_request(&mut self, now: u64, applied: u64) -> Option<PieceRequest> {
+    pub(crate) fn retry_request(&mut self, now: Time, applied: u64) -> Option<PieceRequest> {
         let incoming = self.incoming.as_ref()?;
         if incoming.applied < applied || incoming.received_at + ABORT_MS <= now {
             self.drop_incoming();
@@ -308,13 +309,13 @@ impl Snapshots {
     }
 
     /// Requests the next pieces, if there is space for them and they were not requested yet.
-    pub(crate) fn request_more(&mut self, now: u64) -> Option<PieceRequest> {
+    pub(crate) fn request_more(&mut self, now: Time) -> Option<PieceRequest> {
         let incoming = self.incoming.as_ref()?;
         let has_space = incoming.requested_at.is_none() && incoming.pieces.len() < WINDOW;
         if has_space { self.request_pieces(now, false) } else { None }
     }
 
-    fn request_pieces(&mut self, now: u64, resend: bool) -> Option<PieceRequest> {
+    fn request_pieces(&mut self, now: Time, resend: bool) -> Option<PieceRequest> {
         let incoming = self.incoming.as_mut()?;
         let from = incoming.next.filter(|_| matches!(incoming.stage, Stage::Filling))?;
         incoming.requested_at = Some(now);
@@ -347,7 +348,7 @@ impl Snapshots {
     }
 
     /// Called when a generation was created. If it is for this snapshot, requests the first pieces.
-    pub(crate) fn begun(&mut self, next_state: Next, now: u64) -> Option<PieceRequest> {
+    pub(crate) fn begun(&mut self, next_state: Next, now: Time) -> Option<PieceRequest> {
         let incoming = self.incoming.as_mut()?;
         if !matches!(incoming.stage, Stage::Pending) || next_state != FILLING_FROM_PEER {
             return None;
@@ -361,7 +362,7 @@ impl Snapshots {
         &mut self,
         sender: RaftId,
         piece: &Piece<'_>,
-        now: u64,
+        now: Time,
     ) -> Result<Option<PieceRequest>, String> {
         let Some(incoming) = &mut self.incoming else { return Ok(None) };
         let expected = (incoming.from, incoming.id) == (sender, piece.id)
@@ -382,7 +383,7 @@ impl Snapshots {
             return Ok(None);
         }
         // Adapt the timeout to a slow connection: allow twice the time that this piece took.
-        incoming.timeout = (2 * (now - incoming.received_at)).clamp(RETRY_MS, MAX_RETRY_MS);
+        incoming.timeout = (2 * now.since(incoming.received_at)).clamp(RETRY_MS, MAX_RETRY_MS);
         incoming.pieces.push_back(Bytes::copy_from_slice(piece.rows));
         (incoming.next, incoming.summary) = (piece.next, Some(summary));
         (incoming.requested_at, incoming.received_at) = (None, now);
@@ -408,7 +409,7 @@ impl Snapshots {
 
     /// Requests the rows that the leader has added from `end` on, because raft did not accept the
     /// snapshot.
-    pub(crate) fn resume(&mut self, end: Revision, now: u64) -> Option<PieceRequest> {
+    pub(crate) fn resume(&mut self, end: Revision, now: Time) -> Option<PieceRequest> {
         let incoming = self.incoming.as_mut()?;
         (incoming.stage, incoming.next) = (Stage::Filling, Some(end));
         self.request_pieces(now, true)

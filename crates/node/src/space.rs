@@ -8,8 +8,9 @@
 //! ```
 
 use api::identity::RaftId;
-use api::{Error, Result};
 use litemap::LiteMap;
+
+use crate::clock::Time;
 
 /// The time after which the alarm is proposed again if it was not applied.
 pub(crate) const ALARM_RETRY_MS: u64 = 2000;
@@ -20,7 +21,7 @@ pub(crate) struct Space {
     /// Free bytes on the log's disk; `None` until they are first reported.
     pub(crate) free_space: Option<u64>,
     /// Free bytes of the peers whose disks are nearly full, with the time of their last report.
-    pub(crate) peers: LiteMap<RaftId, (u64, u64)>,
+    pub(crate) peers: LiteMap<RaftId, (u64, Time)>,
     /// Whether the log's disk is full, except for the space that the log has reserved.
     pub(crate) log_low: bool,
     /// Whether the store's last disk write ran out of space.
@@ -29,12 +30,12 @@ pub(crate) struct Space {
     /// raised, even if there is space again by then.
     alarm_wanted: bool,
     /// The time at which the alarm was last proposed.
-    pub(crate) alarm_proposed_at: Option<u64>,
+    pub(crate) alarm_proposed_at: Option<Time>,
     /// The time at which leadership was last transferred because this disk is nearly full or stuck.
-    pub(crate) transferred_at: Option<u64>,
+    pub(crate) transferred_at: Option<Time>,
     /// The number of the log batch that this leader is syncing, and the time at which it began.
     /// This reveals a stuck disk.
-    pub(crate) syncing: Option<(u64, u64)>,
+    pub(crate) syncing: Option<(u64, Time)>,
 }
 
 impl Space {
@@ -53,10 +54,10 @@ impl Space {
     }
 
     /// Whether a write that makes the store `size` bytes large may be proposed.
-    pub(crate) fn check_write(&mut self, size: u64, quota: u64) -> Result<()> {
+    pub(crate) fn admits_write(&mut self, size: u64, quota: u64) -> bool {
         self.alarm_wanted |= size > quota;
         self.request_alarm_if_disk_low();
-        if self.alarm_wanted { Err(Error::NoSpace) } else { Ok(()) }
+        !self.alarm_wanted
     }
 
     pub(crate) fn is_disk_low(&self) -> bool {
@@ -64,7 +65,7 @@ impl Space {
     }
 
     /// Records the free space that a peer has reported; `u64::MAX` if it has enough.
-    pub(crate) fn set_peer(&mut self, peer: RaftId, bytes: u64, now: u64) {
+    pub(crate) fn set_peer(&mut self, peer: RaftId, bytes: u64, now: Time) {
         match bytes {
             u64::MAX => self.peers.remove(&peer),
             bytes => self.peers.insert(peer, (bytes, now)),
@@ -73,13 +74,13 @@ impl Space {
 
     /// The free bytes of the fullest peer. A peer that has not reported since `since` has space
     /// again, or is gone.
-    pub(crate) fn min_peer_free_bytes(&mut self, since: u64) -> u64 {
+    pub(crate) fn min_peer_free_bytes(&mut self, since: Time) -> u64 {
         self.peers.retain(|_, (_, at)| *at >= since);
         self.peers.values().map(|(bytes, _)| *bytes).min().unwrap_or(u64::MAX)
     }
 
     /// Whether to propose the alarm now, if it is not raised.
-    pub(crate) fn is_alarm_due(&mut self, is_raised: bool, now: u64) -> bool {
+    pub(crate) fn is_alarm_due(&mut self, is_raised: bool, now: Time) -> bool {
         if !self.is_disk_low() && !self.alarm_wanted {
             return false;
         }

@@ -3,6 +3,8 @@
 
 use api::report::MemberReport;
 
+use crate::clock::Time;
+
 /// The shortest time between reports in which only counters changed.
 const MIN_INTERVAL_MS: u64 = 200;
 
@@ -11,24 +13,29 @@ const MIN_INTERVAL_MS: u64 = 200;
 pub(crate) struct Reporter {
     /// The last report, with the current counters.
     last: Option<MemberReport>,
-    sent_at: u64,
+    sent_at: Time,
     /// Whether counters have changed since the last report.
     counters_changed: bool,
+    is_forced: bool,
 }
 
 impl Reporter {
     /// Forces the next report, for a newly connected receiver.
     pub(crate) fn force(&mut self) {
-        self.last = None;
+        self.is_forced = true;
     }
 
-    pub(crate) fn sent(&mut self, now: u64, report: MemberReport) {
-        *self = Self { last: Some(report), sent_at: now, counters_changed: false };
+    pub(crate) fn take_last(&mut self) -> Option<MemberReport> {
+        self.last.take()
+    }
+
+    pub(crate) fn sent(&mut self, now: Time, report: MemberReport) {
+        *self = Self { last: Some(report), sent_at: now, ..Self::default() };
     }
 
     /// Whether to send a report. This is called very often, so it avoids cloning the report.
-    pub(crate) fn is_due(&mut self, now: u64, report: &MemberReport) -> bool {
-        let Some(last) = &mut self.last else { return true };
+    pub(crate) fn is_due(&mut self, now: Time, report: &MemberReport) -> bool {
+        let Some(last) = self.last.as_mut().filter(|_| !self.is_forced) else { return true };
         let MemberReport { commit, applied, last: end, synced, revision, .. } = *report;
         let counters = (commit, applied, end, synced, revision);
         self.counters_changed |=

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use mvcc::base::SharedBase;
 use prost::Message as _;
 use raft::eraftpb::{ConfChange, Entry, EntryType, HardState, Message, MessageType};
+pub use view::{LogView, RaftMessage, read_message};
 use wal::{Record, Recovered};
 
 use crate::applied_state::AppliedState;
@@ -21,8 +22,6 @@ use crate::log::LogPosition;
 use crate::membership::{Claim, StatusChange};
 use crate::request_id::RequestId;
 use crate::slot;
-
-pub use view::{LogView, RaftMessage, read_message};
 
 /// The kinds of raft's messages, with their names in traces and scripts.
 const KINDS: [(MessageType, &str); 19] = [

@@ -14,7 +14,7 @@ mod upstream;
 use std::rc::Rc;
 
 use api::history::HistoryPartResponse;
-use api::sidecar::{FromSidecar, RESTORED_FROM, SidecarTasks, ToSidecar};
+use api::sidecar::{FromSidecar, SidecarTasks, ToSidecar, restored_token};
 use api::{Bytes, Message as _};
 use js_sys::{Array, Promise, Uint8Array};
 use send_wrapper::SendWrapper;
@@ -141,6 +141,6 @@ async fn restore(
     let (leases, auth) = (unversioned.leases, Some(unversioned.auth));
     let backup = HistoryPartResponse { rows, compact_revision, leases, auth, ..<_>::default() };
     let backup = Uint8Array::from(&*backup.encode_to_vec());
-    let token = format!("{RESTORED_FROM}{cluster}");
+    let token = restored_token(&cluster);
     Ok(Array::of3(&backup, &token.into(), &moment.revision.to_string().into()))
 }

@@ -8,6 +8,7 @@ use sha2::{Digest, Sha256};
 
 use super::AuthInfo;
 use super::passwords::SALT_BYTES;
+use crate::clock::Time;
 
 /// Creates and verifies tokens that contain their user, such as JWTs. The host (the code that runs
 /// the node) implements this, because they expire by the wall clock, which a node cannot read.
@@ -79,7 +80,7 @@ pub(crate) struct Tokens {
 struct Token {
     user: String,
     /// The time at which the token expires, unless it is used before.
-    expires_at: u64,
+    expires_at: Time,
 }
 
 impl Tokens {
@@ -89,7 +90,13 @@ impl Tokens {
     }
 
     /// Adds the token of the login at log index `index`. It expires after `ttl_ms` without use.
-    pub(crate) fn add(&mut self, index: u64, token: String, user: &str, (now, ttl_ms): (u64, u64)) {
+    pub(crate) fn add(
+        &mut self,
+        index: u64,
+        token: String,
+        user: &str,
+        (now, ttl_ms): (Time, u64),
+    ) {
         self.by_token.retain(|_, token| token.expires_at > now);
         if index > self.ignored_up_to {
             self.by_token.insert(token, Token { user: user.to_owned(), expires_at: now + ttl_ms });
@@ -97,7 +104,7 @@ impl Tokens {
     }
 
     /// Looks up the user of a token, and extends the token's life to `ttl_ms` from now.
-    pub(crate) fn user(&mut self, token: &str, now: u64, ttl_ms: u64) -> Option<&str> {
+    pub(crate) fn user(&mut self, token: &str, now: Time, ttl_ms: u64) -> Option<&str> {
         let token = self.by_token.get_mut(token).filter(|token| token.expires_at > now)?;
         token.expires_at = now + ttl_ms;
         Some(&token.user)
@@ -136,24 +143,24 @@ mod tests {
     #[test]
     fn a_token_is_valid_while_it_is_used() {
         let mut tokens = Tokens::default();
-        tokens.add(1, "t".into(), "ann", (0, 10));
-        assert_eq!(tokens.user("t", 9, 10), Some("ann"));
-        assert_eq!(tokens.user("t", 18, 10), Some("ann"));
-        assert_eq!(tokens.user("t", 28, 10), None);
-        tokens.add(2, "u".into(), "bob", (28, 10));
+        tokens.add(1, "t".into(), "ann", (Time::at(0), 10));
+        assert_eq!(tokens.user("t", Time::at(9), 10), Some("ann"));
+        assert_eq!(tokens.user("t", Time::at(18), 10), Some("ann"));
+        assert_eq!(tokens.user("t", Time::at(28), 10), None);
+        tokens.add(2, "u".into(), "bob", (Time::at(28), 10));
         assert_eq!(tokens.by_token.len(), 1, "the invalid token is removed");
         tokens.forget("bob");
-        assert_eq!(tokens.user("u", 28, 10), None);
+        assert_eq!(tokens.user("u", Time::at(28), 10), None);
     }
 
     #[test]
     fn a_login_of_an_earlier_boot_gives_no_token() {
         let mut tokens = Tokens::default();
         tokens.ignore_up_to(7);
-        tokens.add(7, "t".into(), "ann", (0, 10));
-        tokens.add(8, "u".into(), "ann", (0, 10));
-        assert_eq!(tokens.user("t", 1, 10), None);
-        assert_eq!(tokens.user("u", 1, 10), Some("ann"));
+        tokens.add(7, "t".into(), "ann", (Time::at(0), 10));
+        tokens.add(8, "u".into(), "ann", (Time::at(0), 10));
+        assert_eq!(tokens.user("t", Time::at(1), 10), None);
+        assert_eq!(tokens.user("u", Time::at(1), 10), Some("ann"));
     }
 
     #[test]

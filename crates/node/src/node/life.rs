@@ -1,14 +1,10 @@
 //! The phases of a node: it starts, forms or joins its cluster, runs, and leaves.
 
-use raft::eraftpb::ConfState;
-
-use super::{Node, State};
-use crate::config::Config;
+use super::{Node, Stage};
 use crate::io::Output;
-use crate::membership::Members;
 use crate::outbox::OnDurable;
 use crate::phase::Phase;
-use crate::raft_node::RaftNode;
+use crate::running::Running;
 
 /// How long a leaving member waits for its leadership transfer.
 const TRANSFER_TIMEOUT_MS: u64 = 1000;
@@ -19,21 +15,21 @@ const DRAIN_TIMEOUT_MS: u64 = 2000;
 
 impl Node {
     pub(super) fn handle_persisted(&mut self, number: u64) {
-        for action in self.outbox.persisted(number) {
+        for action in self.local.outbox.persisted(number) {
             match action {
                 OnDurable::Start => self.start(),
                 OnDurable::Formed => self.start_raft(),
                 OnDurable::BootRecorded(name, boot) => self.accept(&name, boot),
             }
         }
-        if let Some(raft) = &mut self.raft {
-            raft.persisted(number);
+        if let Some(running) = self.stage.running() {
+            running.raft.persisted(number);
         }
     }
 
-    pub(super) fn start(&mut self) {
-        self.phase = Phase::Forming;
-        if self.identity.formation().is_some() {
+    fn start(&mut self) {
+        self.local.phase = Phase::Forming;
+        if self.local.identity.formation().is_some() {
             return self.start_raft();
         }
         match self.greeting().decide() {
@@ -46,80 +42,51 @@ impl Node {
 
     /// Starts raft, once the list of initial members is durable.
     fn start_raft(&mut self) {
-        if self.is_refused() {
+        let formed = self.local.identity.formed().filter(|_| !self.local.is_refused());
+        let (Some((cluster, _)), Stage::Forming(start, _)) = (formed, &mut self.stage) else {
             return;
+        };
+        match Running::start(&mut self.local, &mut self.state, std::mem::take(start)) {
+            Ok(running) => self.stage = Stage::Running(Box::new(running)),
+            Err(reason) => return self.local.halt(reason),
         }
-        let Some((cluster, me)) = self.me() else { return };
-        let Some(start) = self.raft_start.take() else { return };
-        if let Some(formation) = self.identity.formation().filter(|_| self.state.members.is_empty())
-        {
-            self.state.members = Members::formed(formation, &self.config.learners);
-            let level = formation.level;
-            if let Err(reason) = self.apply_level(level) {
-                return self.halt(reason);
-            }
-        }
-        let Config { seed, timing, .. } = self.config;
-        let mut conf = self.state.members.conf();
-        self.state.flushed_conf.clone_from(&conf);
-        let force_new_cluster = self.config.membership.force_new_cluster;
-        if force_new_cluster {
-            conf = ConfState { voters: vec![me.0], ..ConfState::default() };
-        }
-        match RaftNode::new(me.0, conf, start, seed, timing, self.admission()) {
-            Ok(mut raft) => {
-                raft.set_force_new_cluster(force_new_cluster);
-                self.raft = Some(raft);
-            }
-            Err(error) => return self.halt(error.to_string()),
-        }
-        if let Err(reason) = self.sync_membership() {
-            return self.halt(reason);
-        }
-        self.phase = Phase::Running;
-        self.outbox.push(Output::Formed(cluster));
+        self.local.phase = Phase::Running;
+        self.local.outbox.push(Output::Formed(cluster));
         self.register_all();
         self.send_member_list();
     }
 
     pub(super) fn leave(&mut self) {
-        let now = self.clock.now;
-        if matches!(self.phase, Phase::Running) {
-            self.request_own_removal();
-        }
-        match (&self.phase, &mut self.raft) {
-            (Phase::Running, Some(raft)) => {
+        let Self { local, state, stage, .. } = self;
+        let now = local.now();
+        match (&local.phase, stage.running()) {
+            (Phase::Running, Some(running)) => {
+                running.writer(local, state).request_own_removal();
+                let raft = &mut running.raft;
                 let is_transferring =
-                    raft.is_leader() && raft.transfer_leadership(&self.peers.up());
+                    raft.is_leader() && raft.transfer_leadership(&local.peers.up());
                 let transfer_deadline =
                     if is_transferring { now + TRANSFER_TIMEOUT_MS } else { now };
                 let drain_deadline = now + DRAIN_TIMEOUT_MS;
-                self.phase = Phase::Leaving { transfer_deadline, drain_deadline };
+                local.phase = Phase::Leaving { transfer_deadline, drain_deadline };
             }
             (Phase::Leaving { .. }, _) => {}
-            _ => self.phase = Phase::Leaving { transfer_deadline: now, drain_deadline: now },
+            _ => local.phase = Phase::Leaving { transfer_deadline: now, drain_deadline: now },
         }
         // Persist the commit index, so that after a restart the member serves all committed entries
         // at once.
-        let commit = self.raft.as_mut().and_then(RaftNode::take_hard_state);
-        self.outbox.record_raft(commit.into_iter().collect());
+        let commit = stage.running().and_then(|running| running.raft.take_hard_state());
+        local.outbox.record_raft(commit.into_iter().collect());
     }
 
     /// True once a leaving member has nothing left to do.
     pub(super) fn may_leave(&self) -> bool {
-        let Phase::Leaving { transfer_deadline, drain_deadline } = self.phase else { return false };
-        let leads = self.raft.as_ref().is_some_and(RaftNode::is_leader);
-        (!leads || transfer_deadline <= self.clock.now)
-            && (!self.has_waiting_clients() || drain_deadline <= self.clock.now)
-    }
-
-    fn has_waiting_clients(&self) -> bool {
-        let State { proposals, reads, leader_requests, paged_reads, .. } = &self.state;
-        proposals.len() > 0
-            || !reads.is_empty()
-            || !leader_requests.is_empty()
-            || !paged_reads.is_empty()
-            || !self.passwords.is_empty()
-            || !self.waits.is_empty()
+        let Phase::Leaving { transfer_deadline, drain_deadline } = self.local.phase else {
+            return false;
+        };
+        let Stage::Running(running) = &self.stage else { return true };
+        let now = self.local.now();
+        (!running.raft.is_leader() || transfer_deadline <= now)
+            && (running.waiting.is_empty() || drain_deadline <= now)
     }
 }

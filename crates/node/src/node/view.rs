@@ -9,15 +9,15 @@ impl Node {
     /// election.
     #[must_use]
     pub fn election_timeout(&self) -> Option<usize> {
-        self.raft.as_ref().map(RaftNode::election_timeout)
+        self.stage.raft().map(RaftNode::election_timeout)
     }
 
     /// The state of raft on this member, once its cluster has formed.
     #[must_use]
     pub fn raft_view(&self) -> Option<RaftView> {
-        let raft = self.raft.as_ref()?;
+        let raft = self.stage.raft()?;
         Some(RaftView {
-            id: self.me()?.1.0,
+            id: raft.id().0,
             term: raft.term(),
             leads: raft.is_leader(),
             is_only_voter: raft.voters().len() == 1,
@@ -33,7 +33,7 @@ impl Node {
     /// The term and the content of an entry of this member's log.
     #[must_use]
     pub fn entry(&self, index: u64) -> Option<(u64, &[u8])> {
-        let entry = self.raft.as_ref()?.log().entry(index)?;
+        let entry = self.stage.raft()?.log().entry(index)?;
         Some((entry.term, &entry.data))
     }
 
@@ -46,7 +46,7 @@ impl Node {
     /// The state of this member's log, once its cluster has formed.
     #[must_use]
     pub fn log_view(&self) -> Option<LogView> {
-        let raft = self.raft.as_ref()?;
+        let raft = self.stage.raft()?;
         let (first, last) = (raft.anchor().index + 1, raft.log().last());
         Some(LogView {
             vote: raft.vote(),

@@ -11,6 +11,10 @@ impl RaftNode {
         self.force_new_cluster = force_new_cluster;
     }
 
+    pub(crate) fn is_forcing_new_cluster(&self) -> bool {
+        self.force_new_cluster
+    }
+
     pub(crate) fn members(&self) -> &[u64] {
         &self.members
     }

@@ -1,0 +1,214 @@
+//! The sessions of clients, and of the [sidecar](crate::sidecar). Their requests are passed to the
+//! running member, or refused with the reason why it does not serve.
+
+use api::session::{Call, ClientMessage, Credentials, Hold, Response, WatchCall};
+use api::sidecar::{FromSidecar, SessionAnswer, SessionMessage};
+use api::{Code, Error, Result, lists};
+
+use super::Node;
+use crate::caller::{Caller, Origin};
+use crate::config::LinkId;
+use crate::io::Output;
+use crate::phase::Phase;
+use crate::running::Frontend;
+use crate::sessions::lost;
+use crate::sidecar::{SESSION, Sidecar};
+
+impl Node {
+    /// Handles a message of a client behind a relay. If it is refused and has no call to
+    /// answer, the session ends.
+    pub(super) fn handle_client_frame(&mut self, origin: Origin, session: u64, body: &[u8]) {
+        let (id, error) =
+            match lists::decode_client_message(body, &self.local.config.limits.requests) {
+                Ok(mut message) => {
+                    if let Some(credentials) = message.credentials_mut() {
+                        // Keep only the token: a user name without a token is trusted only from the
+                        // host.
+                        let token = credentials.take().map(|credentials| credentials.token);
+                        *credentials =
+                            token.filter(|token| !token.is_empty()).map(Credentials::token);
+                    }
+                    return self.handle_client_message(origin, session, message);
+                }
+                Err(refusal) => refusal,
+            };
+        match id.zip(self.local.sessions.number(origin, session)) {
+            Some((id, session)) => self.answer(Caller { session, id }, Err(error)),
+            None => self.break_session(origin, session, error),
+        }
+    }
+
+    pub(super) fn handle_client_message(
+        &mut self,
+        origin: Origin,
+        session: u64,
+        mut message: ClientMessage,
+    ) {
+        if matches!(message, ClientMessage::End(_)) {
+            return self.end_session(origin, session);
+        }
+        let Some(number) = self.local.sessions.number(origin, session) else {
+            return self.local.outbox.push(lost(origin, session, Error::TooManyRequests));
+        };
+        if self.local.sidecar.is_routed(&self.state.followed, &mut message) {
+            let routed = SessionMessage { session: number, message };
+            return self.local.outbox.push(Output::Sidecar(routed.into()));
+        }
+        match message {
+            ClientMessage::Request(Call { id, request, credentials }) => {
+                let caller = Caller { session: number, id };
+                // A leaving member still serves the host's clients, until the host closes their
+                // connections.
+                let is_draining =
+                    origin == Origin::Host && matches!(self.local.phase, Phase::Leaving { .. });
+                let frontend = self.frontend(is_draining);
+                if let Err(error) = frontend
+                    .and_then(|mut frontend| frontend.handle_request(caller, request, credentials))
+                {
+                    self.answer(caller, Err(error));
+                }
+            }
+            ClientMessage::Watch(WatchCall { request, credentials }) => {
+                match self.frontend(false) {
+                    Ok(mut frontend) => frontend.handle_watch(number, request, credentials),
+                    Err(error) => self.break_session(origin, session, error),
+                }
+            }
+            ClientMessage::Hold(Hold { is_held }) => {
+                self.local.sessions.set_held(number, is_held);
+                if let Some(running) = self.stage.running() {
+                    running.watches.update_hold(&self.local, number);
+                }
+            }
+            ClientMessage::End(_) | ClientMessage::Nothing => {}
+        }
+    }
+
+    /// Records whether the send queue of a link (a connection) is full. While it is, the watches
+    /// and reads of the link's clients are paused.
+    pub(super) fn set_link_full(&mut self, link: LinkId, full: bool) {
+        let sessions = self.local.sessions.set_link_full(link, full);
+        let Some(running) = self.stage.running() else { return };
+        for session in sessions {
+            running.watches.update_hold(&self.local, session);
+        }
+        running.watches.is_due = true;
+    }
+
+    pub(super) fn handle_sidecar(&mut self, message: FromSidecar) {
+        match message {
+            FromSidecar::SidecarTasks(tasks) => {
+                // A new sidecar has started. End the old one's session, so that its pending answers
+                // do not reach the new one.
+                self.end_session(Origin::Host, SESSION);
+                self.local.sidecar = Sidecar::new(tasks, &self.local.config.token);
+            }
+            FromSidecar::Call(call) => {
+                self.handle_client_message(Origin::Host, SESSION, call.into());
+            }
+            FromSidecar::Pass(SessionMessage { session, message }) => {
+                if let Some((origin, session)) = self.local.sessions.find(session) {
+                    self.handle_client_message(origin, session, message);
+                }
+            }
+            FromSidecar::Reply(reply) => self.reply_for_sidecar(reply),
+            FromSidecar::Archived(archived) => self.local.sidecar.archived = archived,
+            FromSidecar::Status(lines) => self.local.sidecar.lines = lines,
+            FromSidecar::Nothing => {}
+        }
+    }
+
+    fn reply_for_sidecar(&mut self, SessionAnswer { session, answer }: SessionAnswer) {
+        let caller = Caller { session, id: answer.id };
+        match (answer.result, self.local.sessions.find(session)) {
+            // End the session instead of rejecting the watch: clients reopen a broken stream, but
+            // do not retry a rejected watch.
+            (Err(error), Some((origin, session)))
+                if caller.is_watch() && error.code() == Code::Unavailable =>
+            {
+                self.break_session(origin, session, error);
+            }
+            (result, _) => self.answer(caller, result),
+        }
+    }
+
+    /// Ends a session, and tells its client why.
+    fn break_session(&mut self, origin: Origin, session: u64, error: Error) {
+        self.local.outbox.push(lost(origin, session, error));
+        self.end_session(origin, session);
+    }
+
+    fn end_session(&mut self, origin: Origin, session: u64) {
+        if let Some(number) = self.local.sessions.end(origin, session) {
+            self.end_watches(number);
+        }
+    }
+
+    pub(super) fn end_watches(&mut self, session: u64) {
+        if let Some(running) = self.stage.running() {
+            running.watches.watchers.end(session);
+        }
+    }
+
+    fn answer(&mut self, caller: Caller, result: Result<Response>) {
+        match self.stage.running() {
+            Some(running) => running.answer(&mut self.local, &self.state, caller, result),
+            None => self.local.reply(caller, result, 0, self.state.store.revision()),
+        }
+    }
+
+    /// The part that handles requests, if this member serves them.
+    fn frontend(&mut self, is_draining: bool) -> Result<Frontend<'_>> {
+        if !is_draining {
+            self.check_serving()?;
+        }
+        let running = self.stage.running().ok_or(Error::Stopped)?;
+        Ok(running.frontend(&mut self.local, &self.state))
+    }
+
+    fn check_serving(&self) -> Result<()> {
+        let unavailable = |text: String| Err(Error::Unavailable(text));
+        match &self.local.phase {
+            // Until its admission is applied, this member lacks the current users and roles.
+            Phase::Running if self.awaits_own_admission() => {
+                unavailable("kvorum: this member has just joined, and is catching up".into())
+            }
+            Phase::Running => Ok(()),
+            Phase::Leaving { .. } | Phase::Left => Err(Error::Stopped),
+            Phase::Refused(reason) => {
+                unavailable(format!("kvorum: this member is refused: {reason}"))
+            }
+            Phase::Halted(reason) => {
+                unavailable(format!("kvorum: this member has halted: {reason}"))
+            }
+            Phase::Starting | Phase::Forming => {
+                let awaited = self.local.awaited();
+                let text = match awaited.as_slice() {
+                    [] if self.local.config.membership.invitation.is_some() => {
+                        "kvorum: this member has an invitation, and is waiting for its cluster \
+                         to admit it"
+                            .into()
+                    }
+                    [] if self.local.config.membership.joins => {
+                        let name = &self.local.config.name;
+                        format!(
+                            "kvorum: this member waits to be added to its cluster: etcdctl member \
+                             add {name} --peer-urls=URL"
+                        )
+                    }
+                    [] => "kvorum: the cluster is forming".into(),
+                    names => format!(
+                        "kvorum: the cluster has not formed: waiting for member {}",
+                        names.join(" and ")
+                    ),
+                };
+                unavailable(text)
+            }
+        }
+    }
+
+    /// Whether this member has joined, but has not applied the entry that admits it.
+    fn awaits_own_admission(&self) -> bool {
+        self.local.identity.formed().is_some_and(|(_, me)| self.state.members.get(me).is_none())
+    }
+}

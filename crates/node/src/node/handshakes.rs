@@ -1,0 +1,194 @@
+//! Carries out the handshakes of [`crate::greeting`], by which members accept or refuse each other,
+//! and by which this member forms or joins its cluster.
+
+use api::frame::{CloseCode, MemberIdentity, PeerBody};
+use api::identity::{Boot, Formation, RaftId};
+
+use super::Node;
+use crate::config::{LinkId, Urls};
+use crate::greeting::{Action, Greeting, is_for};
+use crate::outbox::OnDurable;
+use crate::phase::Phase;
+use crate::raft_node::RaftNode;
+
+impl Node {
+    /// Handles the identity that a peer sends on a direct link. Older links to the same boot (run)
+    /// of the peer are closed.
+    pub(super) fn identify_peer(&mut self, link: LinkId, identity: MemberIdentity) {
+        let mut greeting = self.greeting();
+        if greeting.was_removed(&identity) {
+            return self.handle_present(link, identity);
+        }
+        if let Some(reason) = greeting.other_conversion(&identity) {
+            return self.local.close(link, CloseCode::Foreign, reason);
+        }
+        if !greeting.may_greet(&identity) {
+            let reason = greeting.refusal_reason(&identity.name);
+            return self.local.close(link, CloseCode::Foreign, reason);
+        }
+        for older in self.local.peers.set_remote(link, &identity) {
+            let reason = "a newer connection of the same member has replaced this one".to_owned();
+            self.local.close(older, CloseCode::Replaced, reason);
+        }
+        self.handle_present(link, identity);
+    }
+
+    /// Handles a peer that has become reachable by this link.
+    pub(super) fn handle_present(&mut self, link: LinkId, identity: MemberIdentity) {
+        let is_new = self.local.identity.formed().is_none() && identity.formed.is_none();
+        if is_new && self.local.is_refused() && self.local.peers.is_direct(link) {
+            // Try again to form a cluster: the refusal came from a member of an earlier cluster,
+            // and a peer without a cluster has taken its place.
+            self.local.phase = Phase::Forming;
+        }
+        let is_refused = self.local.is_refused();
+        let action = self.greeting().handle_present(link, identity, is_refused);
+        self.run_actions(action);
+    }
+
+    /// Handles frames that are addressed by name: hellos, ballots, admissions and refusals.
+    pub(super) fn handle_named_frame(&mut self, link: LinkId, from: &str, body: PeerBody<'_>) {
+        match body {
+            PeerBody::Hello(hello) if hello.me.name == from => {
+                let actions = self.greeting().handle_hello(link, &hello);
+                self.run_actions(actions);
+                self.bootstrap_if_due();
+            }
+            PeerBody::Proposal(proposal) => self.vote_on(link, from, &proposal),
+            PeerBody::Vote(vote) => self.count_vote(from, vote),
+            PeerBody::Formation(list) => {
+                let action = self.greeting().handle_formation(&list);
+                self.run_actions(action);
+            }
+            PeerBody::Admitted { member, formation } if self.local.identity.formed().is_none() => {
+                self.join(formation, RaftId(member));
+            }
+            PeerBody::Refused { incarnation, boot, reason, removed }
+                if is_for(&self.local.identity, incarnation, boot)
+                    && self.local.peers.may_refuse(
+                        from,
+                        self.local.identity.formed().map(|(cluster, _)| cluster),
+                    ) =>
+            {
+                match removed {
+                    true => self.local.halt(reason),
+                    false => self.enter_refused(reason),
+                }
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn enter_refused(&mut self, reason: String) {
+        if let Some(running) = self.stage.running().filter(|running| running.raft.is_leader()) {
+            running.raft.step_down();
+        }
+        self.local.phase = Phase::Refused(reason);
+        self.stage.elections().cancel();
+    }
+
+    pub(super) fn greeting(&mut self) -> Greeting<'_> {
+        let raft = self.stage.raft();
+        Greeting {
+            now: self.local.now(),
+            cluster: &self.local.config.cluster,
+            token: &self.local.config.token,
+            key: self.local.config.cluster_key,
+            initial: &self.local.config.initial,
+            urls: self.local.config.urls.get(&self.local.config.name).unwrap_or(Urls::none()),
+            known_urls: &self.local.config.urls,
+            leads: raft.is_some_and(|raft| raft.is_leader() && raft.has_committed_in_term()),
+            joins: self.local.config.membership.joins,
+            invitation: self.local.config.membership.invitation,
+            is_permanent: self.local.config.membership.is_permanent,
+            shown_name: &self.local.config.shown_name,
+            rules: self.state.rules(&self.local.identity),
+            members: &self.state.members,
+            last_index: raft.map_or(0, RaftNode::last_index),
+            level: self.local.config.level,
+            identity: &mut self.local.identity,
+            peers: &mut self.local.peers,
+        }
+    }
+
+    pub(super) fn retry_hellos(&mut self) {
+        if matches!(self.local.phase, Phase::Forming | Phase::Running | Phase::Leaving { .. }) {
+            let actions = self.greeting().retry();
+            self.run_actions(actions);
+        }
+    }
+
+    fn run_actions(&mut self, actions: impl IntoIterator<Item = Action>) {
+        for action in actions {
+            match action {
+                Action::Send(link, frame) => self.local.outbox.send_identity(link, frame),
+                Action::RecordBoot { name, boot, record } => {
+                    self.local
+                        .outbox
+                        .record_identity(vec![record], OnDurable::BootRecorded(name, boot));
+                }
+                Action::Accept { name, boot } => {
+                    if let Some(OnDurable::BootRecorded(name, boot)) =
+                        self.local.outbox.after_identity(OnDurable::BootRecorded(name, boot))
+                    {
+                        self.accept(&name, boot);
+                    }
+                }
+                Action::Form(list) => self.form(list),
+                Action::Claim(claim) => {
+                    if let Some(running) = self.stage.running() {
+                        running.reconfigurer(&self.local, &self.state).propose_claim(claim);
+                    }
+                }
+                Action::RemoveGuest(guest) => {
+                    if let Some(running) = self.stage.running() {
+                        running.reconfigurer(&self.local, &self.state).remove_guest(guest);
+                    }
+                }
+                Action::Refused(reason) => self.enter_refused(reason),
+            }
+        }
+    }
+
+    /// Records that a running cluster has admitted this member. raft starts once that is durable.
+    fn join(&mut self, list: Formation, id: RaftId) {
+        self.local.config.token.clone_from(&list.token);
+        self.local.peers.set_key(list.cluster_key());
+        let record = self.local.identity.join(list, id);
+        self.local.outbox.record_identity(vec![record], OnDurable::Formed);
+    }
+
+    /// Records the list of members. raft starts once it is durable.
+    pub(super) fn form(&mut self, list: Formation) {
+        self.local.peers.set_key(list.cluster_key());
+        let is_first =
+            list.members.first().is_some_and(|first| first.name == self.local.config.name);
+        let record = self.local.identity.form(list);
+        self.local.outbox.record_identity(vec![record], OnDurable::Formed);
+        // Avoid a split vote in the first election: the first listed member campaigns at once, and
+        // the others wait.
+        match is_first {
+            true => self.stage.elections().schedule_now(self.local.now()),
+            false => self.stage.elections().schedule(&mut self.local, 300, 600),
+        }
+    }
+
+    /// Sends the list, which is now durable, to the listed members that wait for it.
+    pub(super) fn send_member_list(&mut self) {
+        let list = self.local.identity.formation();
+        let is_listed = |name: &String| list.is_some_and(|list| list.member(name).is_some());
+        let waiting: Vec<_> =
+            self.local.peers.unformed().into_iter().filter(|(name, _)| is_listed(name)).collect();
+        for (name, link) in waiting {
+            let action = self.greeting().send_list(link, &name);
+            self.run_actions(action);
+        }
+    }
+
+    pub(super) fn accept(&mut self, name: &str, boot: Boot) {
+        if let Some(link) = self.local.peers.accept(name, boot) {
+            let action = self.greeting().greet(name, (boot, link));
+            self.run_actions(action);
+        }
+    }
+}

@@ -1,0 +1,172 @@
+//! Applies changes of members, on every member, and keeps raft, the peers and the host in step with
+//! them. [`super::reconfigure`] shows the path of a change.
+
+use api::cluster::{
+    Invitation, MemberAddResponse, MemberListResponse, MemberPromoteResponse, MemberRemoveResponse,
+    MemberUpdateResponse,
+};
+use api::frame::PeerBody;
+use api::identity::RaftId;
+use api::session::{Request, Response};
+use api::{Bytes, Error, Result};
+
+use crate::auth::AuthInfo;
+use crate::greeting::{removal, removed_message};
+use crate::io::Output;
+use crate::local::Local;
+use crate::member_list::{member_list, peer_urls};
+use crate::membership::{Claim, ClusterMember, StatusChange, is_relay_url};
+use crate::phase::Phase;
+use crate::raft_node::RaftNode;
+use crate::replicated::Replicated;
+use crate::request_id::RequestId;
+
+/// The parts that a change of members may touch.
+pub(super) struct Changes<'a> {
+    pub(super) local: &'a mut Local,
+    pub(super) state: &'a mut Replicated,
+    pub(super) raft: &'a mut RaftNode,
+}
+
+impl Changes<'_> {
+    /// Applies a membership change that a client has requested.
+    pub(super) fn apply_request(
+        &mut self,
+        id: RequestId,
+        auth: &AuthInfo,
+        request: &Request,
+    ) -> Result<Response> {
+        self.state.users.check(auth, request)?;
+        let invitation = invitation_in(request);
+        let lease = invitation.map_or(0, |invitation| invitation.lease);
+        if lease != 0 && self.state.store.lease(lease).is_none() {
+            return Err(Error::LeaseNotFound);
+        }
+        let rules = self.state.rules(&self.local.identity);
+        let member_id = self.state.members.apply(rules, id, request)?;
+        sync_membership(self.local, self.state, self.raft).map_err(Error::Damaged)?;
+        let MemberListResponse { header, members, .. } = member_list(self.local, self.state);
+        Ok(match request {
+            Request::MemberAdd(_) => {
+                let member = members.iter().find(|member| member.id == member_id.0).cloned();
+                let invitation = invitation.map(|invitation| Invitation {
+                    id: member_id.0,
+                    key: self.invitation_key(invitation),
+                    ..invitation.clone()
+                });
+                MemberAddResponse { header, member, members, invitation }.into()
+            }
+            Request::MemberRemove(_) => MemberRemoveResponse { header, members }.into(),
+            Request::MemberUpdate(_) => MemberUpdateResponse { header, members }.into(),
+            _ => MemberPromoteResponse { header, members }.into(),
+        })
+    }
+
+    /// The key that goes into an invitation's URL. It includes the cluster's key, if the cluster is
+    /// private.
+    fn invitation_key(&self, invitation: &Invitation) -> Bytes {
+        let cluster = self.local.identity.formation().map_or(&[][..], |formation| &formation.key);
+        [&invitation.key, cluster].concat().into()
+    }
+
+    /// Binds a data directory to a member, and notifies the admitted peer on all connections to it.
+    pub(super) fn apply_claim(&mut self, claim: Claim) -> Result<(), String> {
+        let Claim { id, name, incarnation, .. } = claim.clone();
+        let rules = self.state.rules(&self.local.identity);
+        if !self.state.members.claim(rules, claim) {
+            return Ok(());
+        }
+        let handshakes =
+            self.local.peers.by_name.get(&name).into_iter().flat_map(|peer| peer.handshakes.iter());
+        let matching = handshakes.filter(|(_, h)| h.identity.incarnation == incarnation);
+        let links: Vec<_> = matching.map(|((_, link), _)| *link).collect();
+        if let Some(formation) = self.local.identity.formation().cloned() {
+            let admitted = PeerBody::Admitted { member: id.0, formation };
+            links.into_iter().for_each(|link| self.local.send_by_name(link, &name, &admitted));
+        }
+        sync_membership(self.local, self.state, self.raft)
+    }
+
+    pub(super) fn apply_status_change(&mut self, change: StatusChange) -> Result<(), String> {
+        self.state.members.apply_status_change(change);
+        sync_membership(self.local, self.state, self.raft)
+    }
+}
+
+/// Propagates the current members to raft, the table of peers and the host.
+pub(super) fn sync_membership(
+    local: &mut Local,
+    state: &Replicated,
+    raft: &mut RaftNode,
+) -> Result<(), String> {
+    let me = raft.id();
+    raft.apply_conf(&state.members.conf())?;
+    // Also exclude this member's name: while it catches up with the log, the member that it has
+    // replaced may still be listed under that name.
+    let is_other = |member: &&ClusterMember| {
+        member.id != me && member.is_started() && member.name != local.config.name
+    };
+    let others = state.members.iter().filter(is_other);
+    let mut others: Vec<_> = others.map(|m| (m.name.clone(), Some(m.id))).collect();
+    if state.members.get(me).is_none() {
+        // This member has joined, but has not applied its own admission yet. Its member list is
+        // outdated, so add the peers from its configuration.
+        let initial = local.config.initial.iter().filter(|name| **name != local.config.name);
+        others.extend(initial.map(|name| (name.clone(), None)));
+    }
+    let dialable_urls = |name: &str, id| {
+        let mut urls = peer_urls(local, state, name, id);
+        urls.retain(|url| !is_relay_url(url));
+        urls
+    };
+    let urls = others.iter().map(|(name, id)| (name.clone(), dialable_urls(name, *id))).collect();
+    let has_relayed = state.members.has_relayed();
+    let votes = state.members.get(me).is_some_and(|me| me.votes);
+    local.outbox.push(Output::Peers {
+        urls,
+        has_relayed,
+        connects_to_relays: has_relayed && votes,
+    });
+    local.peers.set_members(others);
+    Ok(())
+}
+
+/// Disconnects removed members. If this member was removed, it halts.
+pub(super) fn disconnect_removed(local: &mut Local, state: &Replicated, me: RaftId) {
+    if state.members.is_removed(me) {
+        // Do not halt a guest that is shutting down: it has requested its own removal.
+        return match local.phase {
+            Phase::Leaving { .. } => {}
+            _ => local.halt(removed_message(&local.identity)),
+        };
+    }
+    let peers = local.peers.by_name.values().filter_map(|peer| peer.raft);
+    let ids: Vec<RaftId> = peers.filter(|id| state.members.is_removed(*id)).collect();
+    for id in ids {
+        for (link, identity) in local.peers.disconnect_removed(id) {
+            local.send_by_name(link, &identity.name, &removal(&local.identity, &identity));
+        }
+    }
+    local.peers.remove_unknown_peers();
+}
+
+/// Records the entries that peers have acknowledged, so that a rolled-back directory is
+/// noticed.
+pub(super) fn remember_acknowledged(local: &mut Local, raft: &RaftNode) {
+    if !raft.is_leader() {
+        return;
+    }
+    for &id in raft.members() {
+        if let (Some(index), Some(name)) = (raft.acknowledged(id), local.peers.name_of(RaftId(id)))
+        {
+            local.identity.acknowledge(name, RaftId(id), index);
+        }
+    }
+}
+
+fn invitation_in(request: &Request) -> Option<&Invitation> {
+    match request {
+        Request::MemberAdd(add) => add.invitation.as_ref(),
+        _ => None,
+    }
+}

@@ -1,0 +1,228 @@
+//! A member whose raft runs. [`Running`] owns the parts, and calls them in their order.
+//!
+//! Each other file here does one job, through a struct that borrows the parts which that job may
+//! touch. Only `apply.rs` and `members.rs` change the replicated state; `jobs.rs` moves the store's
+//! data to disk.
+
+mod apply;
+mod jobs;
+mod leader;
+mod logins;
+mod members;
+mod peer_frames;
+mod propose;
+mod reads;
+mod ready;
+mod reconfigure;
+mod requests;
+mod snapshots;
+mod space;
+mod views;
+mod voting;
+mod waits;
+mod writes;
+
+use api::session::Response;
+use api::{Error, Result};
+use mvcc::Watchers;
+use raft::eraftpb::ConfState;
+pub(crate) use requests::Frontend;
+
+use crate::admission::Admission;
+use crate::auth::Tokens;
+use crate::caller::Caller;
+use crate::clock::Time;
+use crate::committed::Committed;
+use crate::config::Config;
+use crate::elections::Elections;
+use crate::leases::Leases;
+use crate::local::Local;
+use crate::membership::Members;
+use crate::raft_node::{RaftNode, RaftStart};
+use crate::replicated::Replicated;
+use crate::scheduler::StoreScheduler;
+use crate::snapshots::Snapshots;
+use crate::space::Space;
+use crate::waiting::Waiting;
+use crate::watches::Watches;
+
+/// The parts of a [`Running`] member that exist before its raft starts.
+#[derive(Default)]
+pub(crate) struct Start {
+    pub(crate) raft: RaftStart,
+    pub(crate) scheduler: StoreScheduler,
+    pub(crate) elections: Elections,
+    pub(crate) space: Space,
+    pub(crate) tokens: Tokens,
+    /// The time at which the node was created.
+    pub(crate) at: Time,
+}
+
+pub(crate) struct Running {
+    pub(crate) raft: RaftNode,
+    pub(crate) elections: Elections,
+    pub(crate) space: Space,
+    pub(crate) waiting: Waiting,
+    pub(crate) watches: Watches,
+    committed: Committed,
+    leases: Leases,
+    /// Not replicated: each member derives the tokens from the logins that it applies.
+    tokens: Tokens,
+    scheduler: StoreScheduler,
+    snapshots: Snapshots,
+    /// The term in which this member last proposed a level, and that level.
+    proposed_level: (u64, u32),
+    /// The time at which this member last transferred leadership to a server.
+    transferred_at: Option<Time>,
+    /// Whether more entries are committed than one turn applies.
+    has_more_entries: bool,
+    /// Whether more writes wait than one turn proposes.
+    has_more_proposals: bool,
+}
+
+impl Running {
+    /// Starts raft, once the list of initial members is durable.
+    pub(crate) fn start(
+        local: &mut Local,
+        state: &mut Replicated,
+        start: Start,
+    ) -> Result<Self, String> {
+        let Start { raft, mut scheduler, elections, space, tokens, at } = start;
+        let Config { seed, timing, limits, level, membership, .. } = local.config;
+        let (formation, (_, me)) = (local.identity.formation().zip(local.identity.formed()))
+            .ok_or("raft cannot start before its cluster has formed")?;
+        if state.members.is_empty() {
+            state.members = Members::formed(formation, &local.config.learners);
+            state.raise_level(formation.level, level)?;
+        }
+        scheduler.flushed_conf = state.members.conf();
+        let conf = match membership.force_new_cluster {
+            true => ConfState { voters: vec![me.0], ..ConfState::default() },
+            false => state.members.conf(),
+        };
+        let admission = Admission::new(limits, space.free_space.unwrap_or(u64::MAX));
+        let mut raft = RaftNode::new(me.0, conf, raft, seed, timing, admission)
+            .map_err(|error| error.to_string())?;
+        raft.set_force_new_cluster(membership.force_new_cluster);
+        members::sync_membership(local, state, &mut raft)?;
+        let watchers = Watchers::new(&state.store).with_step_rows(limits.watch_rows);
+        Ok(Self {
+            raft,
+            elections,
+            space,
+            waiting: Waiting::default(),
+            watches: Watches::new(watchers, at),
+            committed: Committed::default(),
+            leases: Leases::default(),
+            tokens,
+            scheduler,
+            snapshots: Snapshots::default(),
+            proposed_level: (0, 0),
+            transferred_at: None,
+            has_more_entries: false,
+            has_more_proposals: false,
+        })
+    }
+
+    /// The first part of a turn: proposes writes, applies entries, and answers reads and watches.
+    pub(crate) fn serve(&mut self, local: &mut Local, state: &mut Replicated) {
+        self.answer_waits(local, state);
+        self.elections.campaign_if_due(local, &mut self.raft);
+        self.propose_waiting(local, state);
+        propose::raise_level(local, state, &mut self.raft, &mut self.proposed_level);
+        self.reconfigurer(local, state).remove_others();
+        propose::revoke_expired(
+            local,
+            state,
+            &mut self.raft,
+            &mut self.leases,
+            &mut self.waiting.proposals,
+        );
+        self.leader_calls(local).send_leader_requests();
+        self.reader(local, state).begin_read();
+        self.run_raft(local, state);
+        // Forward after applying: the writes just answered no longer count against the byte limit.
+        self.proposer(local, state).forward_waiting();
+        self.frontend(local, state).answer_reads();
+        self.reader(local, state).resume_reads();
+        self.watches.step(local, &state.store, self.raft.term());
+    }
+
+    /// The second part of a turn: hands the host a job, a batch for the log, and raft's messages.
+    pub(crate) fn emit(&mut self, local: &mut Local, state: &mut Replicated) {
+        self.jobs(local, state).start_job();
+        local.outbox.flush();
+        self.send_raft(local, state);
+    }
+
+    /// Whether there is work to do without any new input.
+    pub(crate) fn has_pending_work(&self, local: &Local) -> bool {
+        let Waiting { reads, paged_reads, leader_requests, .. } = &self.waiting;
+        let is_full = |origin| local.sessions.is_link_full(origin);
+        let can_resume =
+            |caller: &Caller| !local.sessions.origin(caller.session).is_some_and(is_full);
+        self.watches.is_due
+            || self.has_more_entries
+            || self.has_more_proposals
+            || leader_requests.has_unsent() && leader::reachable_leader(local, &self.raft).is_some()
+            || paged_reads.iter().any(|(caller, _)| can_resume(caller))
+            || reads.is_ready(|origin| !is_full(origin))
+    }
+
+    /// Ticks raft, and checks the deadlines of requests, snapshots and the disk.
+    pub(crate) fn tick(&mut self, local: &mut Local, state: &Replicated) {
+        if !local.is_refused() {
+            self.raft.tick();
+            local.outbox.record_raft(self.raft.take_idle_commit().into_iter().collect());
+        }
+        let (now, timing) = (local.now(), local.config.timing);
+        self.waiting.proposals.forget_recent(now.minus(timing.election_ms));
+        for caller in self.waiting.expire(now) {
+            self.answer(local, state, caller, Err(Error::Timeout));
+        }
+        self.waiting.leader_requests.retry(self.raft.term(), now, timing.read_retry_ms());
+        self.transfers(local, state).tick();
+        self.disk(local, state).tick();
+        members::remember_acknowledged(local, &self.raft);
+    }
+
+    /// The part of a tick that follows the handshakes: acts on who is connected.
+    pub(crate) fn tick_members(&mut self, local: &mut Local, state: &Replicated) {
+        self.reconfigurer(local, state).reconcile_voters();
+        leader::transfer_to_server(local, &mut self.raft, &self.space, &mut self.transferred_at);
+        members::disconnect_removed(local, state, self.raft.id());
+        self.watches.notify_progress(local, &state.store);
+    }
+
+    /// Keeps leases from aging for this time.
+    pub(crate) fn stall_leases(&mut self, ms: u64) {
+        self.leases.stall(ms);
+    }
+
+    /// Handles a suspension of this process for longer than an election timeout. There may be
+    /// another leader by now.
+    pub(crate) fn handle_suspension(&mut self) {
+        self.waiting.reads.restart();
+        // A follower forgets its leader, which may have been suspended on the same computer and
+        // stepped down. If it still leads, its next heartbeat restores it.
+        match self.raft.is_leader() {
+            true => self.raft.step_down(),
+            false => self.raft.forget_leader(),
+        }
+    }
+
+    pub(crate) fn answer(
+        &mut self,
+        local: &mut Local,
+        state: &Replicated,
+        caller: Caller,
+        result: Result<Response>,
+    ) {
+        self.waiting.answer(local, state, &self.raft, caller, result);
+    }
+
+    fn propose_waiting(&mut self, local: &mut Local, state: &Replicated) {
+        self.disk(local, state).update_admission();
+        self.has_more_proposals = self.proposer(local, state).propose_waiting();
+    }
+}

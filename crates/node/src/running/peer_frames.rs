@@ -1,0 +1,96 @@
+//! Passes each frame of another member to the job that it concerns.
+
+use api::frame::PeerBody;
+use api::identity::RaftId;
+use api::session::Answer;
+use api::{Error, Message};
+
+use super::Running;
+use crate::config::LinkId;
+use crate::local::Local;
+use crate::replicated::Replicated;
+
+impl Running {
+    /// Handles frames between two members whose handshake is complete.
+    pub(crate) fn handle_member_frame(
+        &mut self,
+        local: &mut Local,
+        state: &mut Replicated,
+        link: LinkId,
+        from: RaftId,
+        body: PeerBody<'_>,
+    ) {
+        match body {
+            PeerBody::Raft(messages) => {
+                for message in messages {
+                    let stepped = self.raft.step(from.0, message);
+                    if stepped.is_err() {
+                        return local.close_if_invalid(link, from, stepped);
+                    }
+                }
+                // Run raft after each frame, so that a burst of appends does not grow into a single
+                // batch that is too large for the log.
+                self.run_raft(local, state);
+            }
+            PeerBody::Forward { term, commands } => {
+                if self.proposer(local, state).queue_forwarded(from, term, &commands) {
+                    self.propose_waiting(local, state);
+                    if let Err(reason) = self.step_raft(local, state) {
+                        local.halt(reason);
+                    }
+                }
+            }
+            PeerBody::NoSpace { term, nonce, sequence } => {
+                self.proposer(local, state).handle_declined(
+                    from,
+                    (term, nonce, sequence),
+                    Error::NoSpace,
+                );
+            }
+            PeerBody::Declined { term, nonce, sequence, error } => {
+                self.proposer(local, state).handle_declined(from, (term, nonce, sequence), error);
+            }
+            PeerBody::LeaderRequests { calls } => {
+                self.leader_calls(local).handle_leader_requests(from, &calls)
+            }
+            PeerBody::Answered { answer } => match Answer::decode(answer) {
+                Ok(answer) => self.waiting.handle_leader_answer(local, state, &self.raft, answer),
+                Err(error) => local.close_if_invalid(link, from, Err(error.to_string())),
+            },
+            PeerBody::FreeSpace { bytes } => self.space.set_peer(from, bytes, local.now()),
+            PeerBody::Ask { id, from: revision, anew } => {
+                self.transfers(local, state).handle_piece_request(from, id, revision, anew);
+            }
+            PeerBody::Offer { id, message } => {
+                let offered = self.transfers(local, state).handle_offer(from, id, message);
+                local.close_if_invalid(link, from, offered);
+            }
+            PeerBody::Piece { id, from: revision, next, rows, summary } => {
+                let taken = self.transfers(local, state).handle_piece(
+                    from,
+                    id,
+                    revision,
+                    next,
+                    (rows, summary),
+                );
+                local.close_if_invalid(link, from, taken);
+            }
+            PeerBody::Hello(_)
+            | PeerBody::Formation(_)
+            | PeerBody::Proposal(_)
+            | PeerBody::Vote(_)
+            | PeerBody::Admitted { .. }
+            | PeerBody::Refused { .. }
+            | PeerBody::Unknown => {}
+        }
+    }
+
+    /// Handles the loss of the last link to a member. If it led, schedules a campaign without
+    /// waiting for the election timeout.
+    pub(crate) fn handle_peer_lost(&mut self, local: &mut Local, id: RaftId) {
+        if self.raft.leader() == id.0 {
+            self.raft.forget_leader();
+            self.elections.schedule(local, 10, 150);
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! Reads this member's state for a request that may see it. A large read takes several *turns*
+//! (rounds of the node's work).
+
+use api::history::HistoryPartRequest;
+use api::lease::{LeaseTimeToLiveRequest, LeaseTimeToLiveResponse};
+use api::session::{Request, Response};
+use api::{Bytes, Error, Result};
+use mvcc::Budget;
+
+use crate::caller::Caller;
+use crate::leader_requests::is_leader_request;
+use crate::leases::Leases;
+use crate::local::Local;
+use crate::member_list::member_list;
+use crate::paged_read::PagedRead;
+use crate::raft_node::RaftNode;
+use crate::replicated::Replicated;
+use crate::scheduler::StoreScheduler;
+use crate::waiting::Waiting;
+
+/// How long each request for a part of the history postpones purges (the deletion of compacted
+/// revisions from disk).
+const PURGE_DELAY_MS: u64 = 10_000;
+
+/// The parts that a read may touch.
+pub(super) struct Reader<'a> {
+    pub(super) local: &'a mut Local,
+    pub(super) state: &'a Replicated,
+    pub(super) raft: &'a mut RaftNode,
+    pub(super) waiting: &'a mut Waiting,
+    pub(super) leases: &'a Leases,
+    pub(super) scheduler: &'a mut StoreScheduler,
+}
+
+impl Reader<'_> {
+    /// Asks raft for the index that the waiting linearizable reads must see.
+    pub(super) fn begin_read(&mut self) {
+        if !self.raft.has_committed_in_term() {
+            return;
+        }
+        let me = (self.raft.id(), self.local.identity.boot().nonce);
+        let (term, timeout) = (self.raft.term(), self.local.config.timing.read_retry_ms());
+        if let Some(context) = self.waiting.reads.next_context(me, self.local.now(), timeout, term)
+        {
+            self.raft.read_index(context);
+        }
+    }
+
+    /// Answers a request that only reads from this member's state.
+    pub(super) fn read_state(&mut self, caller: Caller, request: &Request, budget: &mut Budget) {
+        match request {
+            Request::MemberList(_) => {
+                return self
+                    .answer(caller, Ok(Response::MemberList(member_list(self.local, self.state))));
+            }
+            Request::LeaseLeases(_) => {
+                let leases = self.leases.list(&self.state.store);
+                return self.answer(caller, Ok(Response::LeaseLeases(leases)));
+            }
+            _ => {}
+        }
+        if let Some(mut result) = self.state.users.answer(request) {
+            if let Some(header) = result.as_mut().ok().and_then(Response::header_mut) {
+                header.revision = self.state.store.revision();
+            }
+            return self.answer(caller, result);
+        }
+        let read = match request {
+            Request::HistoryPart(part) => self
+                .track_history_read(*part)
+                .and_then(|part| PagedRead::new(&self.state.store, &Request::HistoryPart(part))),
+            request => PagedRead::new(&self.state.store, request),
+        };
+        match read {
+            Ok(read) => self.resume_read(caller, read, budget),
+            Err(error) => self.answer_or_halt(caller, Err(error)),
+        }
+    }
+
+    /// Reads as far as the budget allows. Most reads are complete after their first step.
+    pub(super) fn resume_read(&mut self, caller: Caller, mut read: PagedRead, budget: &mut Budget) {
+        let stepped = read.step(&self.state.store, budget);
+        match read.check_size(self.local.config.limits.requests.read_bytes).and(stepped) {
+            Ok(None) => self.waiting.paged_reads.push_back((caller, read)),
+            Ok(Some(Response::LeaseTimeToLive(lease))) => self.ask_for_ttl(caller, lease),
+            Ok(Some(Response::HistoryPart(mut part))) => {
+                let auth = part.auth.insert(self.state.users.stored());
+                auth.is_from_replica = self.state.followed.is_following();
+                self.answer(caller, Ok(part.into()));
+            }
+            Ok(Some(answer)) => match read {
+                PagedRead::Check(_, request) if is_leader_request(&request) => {
+                    self.ask_leader(caller, request, Vec::new())
+                }
+                PagedRead::Check(_, request) => self.read_state(caller, &request, budget),
+                _ => self.answer(caller, Ok(answer)),
+            },
+            Err(error) => self.answer_or_halt(caller, Err(error)),
+        }
+    }
+
+    /// Continues one paged read in round-robin order, skipping clients that cannot be sent more.
+    pub(super) fn resume_reads(&mut self) {
+        let (paged_reads, sessions) = (&mut self.waiting.paged_reads, &self.local.sessions);
+        // Also select a read whose session has ended, so that it is dropped below.
+        let accepts = |(caller, _): &(Caller, PagedRead)| {
+            sessions.origin(caller.session).is_none_or(|origin| sessions.accepts(origin))
+        };
+        let next = paged_reads.iter().position(accepts);
+        if let Some((caller, read)) = next.and_then(|index| paged_reads.remove(index))
+            && sessions.origin(caller.session).is_some()
+        {
+            let mut budget = Budget::new(self.local.config.limits.read_keys);
+            self.resume_read(caller, read, &mut budget);
+        }
+    }
+
+    /// Queues a request that only the leader can answer. `keys` are added to its answer.
+    pub(super) fn ask_leader(&mut self, caller: Caller, request: Request, keys: Vec<Bytes>) {
+        let deadline = self.local.request_deadline();
+        if let Err(error) = self.waiting.leader_requests.add(caller, request, keys, deadline) {
+            self.answer(caller, Err(error));
+        }
+    }
+
+    /// Asks the leader for the remaining TTL of a lease whose keys this member has already read.
+    fn ask_for_ttl(&mut self, caller: Caller, lease: LeaseTimeToLiveResponse) {
+        let request = LeaseTimeToLiveRequest { id: lease.id, keys: false }.into();
+        self.ask_leader(caller, request, lease.keys);
+    }
+
+    /// Postpones purges while a client reads the history in parts. Fails if a purge has run since
+    /// the first part.
+    fn track_history_read(&mut self, part: HistoryPartRequest) -> Result<HistoryPartRequest> {
+        // Do not track reads of recent changes: archives and replicas poll every few seconds, and
+        // would postpone purges for ever. They notice a purge by `MemberState::purged`.
+        if part.purges == 0 && part.main > 1 {
+            return Ok(part);
+        }
+        let purges = self.local.identity.boot().nonce.wrapping_add(self.scheduler.purges).max(1);
+        if part.purges != 0 && part.purges != purges {
+            return Err(Error::Unavailable(
+                "kvorum: a compaction has removed history while it was read: start over".into(),
+            ));
+        }
+        self.scheduler.history_until = self.local.now() + PURGE_DELAY_MS;
+        Ok(HistoryPartRequest { purges, ..part })
+    }
+
+    /// Answers a request, and halts this member if its store is damaged.
+    fn answer_or_halt(&mut self, caller: Caller, result: Result<Response>) {
+        let damage = match &result {
+            Err(Error::Damaged(damage)) => Some(damage.clone()),
+            _ => None,
+        };
+        self.answer(caller, result);
+        if let Some(damage) = damage {
+            self.local.halt(damage);
+        }
+    }
+
+    fn answer(&mut self, caller: Caller, result: Result<Response>) {
+        self.waiting.answer(self.local, self.state, self.raft, caller, result);
+    }
+}

@@ -1,0 +1,178 @@
+//! Carries out what raft has decided: each `Ready` has records for the log, messages, entries to
+//! apply, confirmed reads, and perhaps a snapshot.
+
+use api::frame::PeerBody;
+use api::identity::RaftId;
+use mvcc::base::SharedBase;
+use mvcc::job::{Done, Source};
+use mvcc::{Budget, Revision};
+use prost::Message as _;
+use raft::eraftpb::{Message, MessageType};
+use wal::Record;
+
+use super::Running;
+use super::snapshots::send_piece_request;
+use crate::applied_state::AppliedState;
+use crate::identity::Stored;
+use crate::local::Local;
+use crate::log::LogPosition;
+use crate::raft_node::Step;
+use crate::replicated::Replicated;
+use crate::scheduler::{JobKind, Next};
+
+impl Running {
+    /// Handles raft's `Ready`s until there are no more, or the budget of this turn is spent.
+    pub(super) fn run_raft(&mut self, local: &mut Local, state: &mut Replicated) {
+        self.disk(local, state).update_admission();
+        let mut budget = Budget::new(local.config.limits.apply_entries);
+        if let Err(reason) = self.run_raft_within(local, state, &mut budget) {
+            return local.halt(reason);
+        }
+        self.has_more_entries = self.raft.has_ready() || !self.committed.is_empty();
+    }
+
+    fn run_raft_within(
+        &mut self,
+        local: &mut Local,
+        state: &mut Replicated,
+        budget: &mut Budget,
+    ) -> Result<(), String> {
+        loop {
+            self.applier(local, state).apply_committed(budget)?;
+            // When the budget is spent, leave the remaining entries to the next turn. But handle
+            // one more `Ready` if it has log records or messages, so that these are not delayed.
+            let is_spent = budget.is_spent();
+            if is_spent && !self.raft.has_more_than_commits() {
+                return Ok(());
+            }
+            if !self.step_raft(local, state)? || is_spent {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Handles one `Ready` of raft, if there is one.
+    pub(super) fn step_raft(
+        &mut self,
+        local: &mut Local,
+        state: &mut Replicated,
+    ) -> Result<bool, String> {
+        if !self.raft.has_ready() {
+            return Ok(false);
+        }
+        let Step { mut records, committed, reads, snapshot } =
+            self.raft.step_ready(local.outbox.batch());
+        if let Some(position) = snapshot {
+            // Record the switch to the snapshot's store file in the same batch as the log's reset,
+            // so that a crash cannot separate them.
+            records.insert(0, self.install_snapshot(local, state, position)?);
+            self.raft.applied(position.index);
+        }
+        local.outbox.record_raft(records);
+        for read in reads {
+            self.waiting.reads.confirm(&read.request_ctx, read.index);
+        }
+        self.committed.entries.extend(committed);
+        Ok(true)
+    }
+
+    /// Sends raft's messages, one frame to each peer. Messages to an unreachable peer are dropped,
+    /// because raft retries.
+    pub(super) fn send_raft(&mut self, local: &mut Local, state: &Replicated) {
+        let (snapshots, messages): (Vec<Message>, Vec<Message>) = self
+            .raft
+            .take_messages()
+            .into_iter()
+            .partition(|message| message.msg_type() == MessageType::MsgSnapshot);
+        for group in messages.chunk_by(|a, b| a.to == b.to) {
+            let encoded: Vec<Vec<u8>> = group.iter().map(prost::Message::encode_to_vec).collect();
+            for bodies in split_into_frames(&encoded) {
+                local.send_to(RaftId(group[0].to), &PeerBody::Raft(bodies));
+            }
+        }
+        for message in snapshots {
+            self.transfers(local, state).offer_snapshot(&message);
+        }
+    }
+
+    pub(crate) fn handle_job_done(
+        &mut self,
+        local: &mut Local,
+        state: &mut Replicated,
+        done: Done,
+    ) {
+        match (self.scheduler.in_progress.take(), done) {
+            (Some(JobKind::Finish(Source::Peer)), Done::Finished(base)) => {
+                self.snapshot_arrived(local, state, base);
+            }
+            (Some(kind), done) => self.jobs(local, state).handle_done(kind, done),
+            (None, _) => {}
+        }
+    }
+
+    /// Passes a complete snapshot to raft, which accepts or rejects it at once.
+    fn snapshot_arrived(&mut self, local: &mut Local, state: &mut Replicated, base: SharedBase) {
+        let summary = base.summary();
+        let Some((from, mut message)) = self.snapshots.arrived(summary) else { return };
+        let end = Revision::first(summary.revision.saturating_add(1));
+        let applied_state = AppliedState::of(summary).unwrap_or_default();
+        let (received, conf) = (applied_state.applied, local.members_in(applied_state).conf());
+        let me = self.raft.id().0;
+        let includes_me = conf.voters.contains(&me) || conf.learners.contains(&me);
+        let metadata = message.mut_snapshot().mut_metadata();
+        // The base may have grown during the transfer, so update raft's message to the position
+        // actually received. If that is behind the offer (a new leader may have made it), or this
+        // member is not in the configuration, request more rows instead.
+        if received.index >= metadata.index && includes_me {
+            (metadata.index, metadata.term) = (received.index, received.term);
+            metadata.set_conf_state(conf);
+            self.snapshots.keep(base);
+            match self.raft.check_offer(from.0, &message.encode_to_vec()) {
+                Ok((message, _)) => self.raft.step_snapshot(message),
+                Err(_) => return self.snapshots.drop_incoming(),
+            }
+            if let Err(reason) = self.step_raft(local, state) {
+                return local.halt(reason);
+            }
+        }
+        let request = self.snapshots.resume(end, local.now());
+        send_piece_request(local, request);
+    }
+
+    /// Replaces the store with the snapshot that raft has accepted. Returns the log record that
+    /// points to the new store file.
+    fn install_snapshot(
+        &mut self,
+        local: &mut Local,
+        state: &mut Replicated,
+        position: LogPosition,
+    ) -> Result<Record, String> {
+        let base =
+            self.snapshots.take().ok_or("raft has accepted a snapshot that was not received")?;
+        self.applier(local, state).install(base, position)?;
+        let scheduler = &mut self.scheduler;
+        (scheduler.flushed, scheduler.flushed_conf) = (position, state.members.conf());
+        scheduler.next = Next::Recorded { batch: local.outbox.batch() };
+        scheduler.forget_store();
+        self.space.set_store_full(false);
+        Ok(scheduler.record(Stored { generation: scheduler.next_generation(), anchor: position }))
+    }
+}
+
+/// Groups messages so that no frame is too large. A single message always fits, because raft limits
+/// an append to `RAFT_BATCH_BYTES` plus one request.
+pub(super) fn split_into_frames(messages: &[Vec<u8>]) -> Vec<Vec<&[u8]>> {
+    let mut groups: Vec<Vec<&[u8]>> = Vec::new();
+    let mut left = 0usize;
+    for message in messages {
+        match groups.last_mut().filter(|_| message.len() <= left) {
+            Some(group) => group.push(message),
+            None => {
+                groups.push(vec![message]);
+                left = 2 * api::limits::RAFT_BATCH_BYTES;
+            }
+        }
+        left = left.saturating_sub(message.len());
+    }
+    groups
+}

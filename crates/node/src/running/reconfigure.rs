@@ -1,0 +1,206 @@
+//! Membership changes. The leader checks each change by etcd's rules, and proposes one at a time,
+//! because raft silently drops a second one. A *guest* is an invited member that may leave at any
+//! time; all other members are *permanent*.
+//!
+//! ```text
+//!  a client's request ──► its member ──► the leader checks it ─────► log ──► apply, on all members
+//!  a new directory for an added member ───────► the leader: Claim ──┘          ├─► raft's quorum
+//!  a started member that has caught up ───────► the leader: promotion ──┘      └─► links, hosts
+//! ```
+
+use api::cluster::{MemberPromoteRequest, MemberRemoveRequest};
+use api::identity::RaftId;
+use api::session::Request;
+use api::{Error, Message, Result};
+
+use crate::auth::AuthInfo;
+use crate::command::Command;
+use crate::local::Local;
+use crate::membership::{Claim, ClusterMember, Rules};
+use crate::raft_node::RaftNode;
+use crate::replicated::Replicated;
+use crate::voting::{VoteChange, guest_to_demote};
+
+/// The time for which the leader must have been connected to a majority before a member is added or
+/// removed: etcd's `HealthInterval`.
+const HEALTH_INTERVAL_MS: u64 = 5000;
+
+/// The parts that the leader's decisions on members may touch.
+pub(crate) struct Reconfigurer<'a> {
+    pub(super) local: &'a Local,
+    pub(super) state: &'a Replicated,
+    pub(super) raft: &'a mut RaftNode,
+}
+
+impl Reconfigurer<'_> {
+    /// Checks a membership change. Returns true if this leader may propose it now, false if it has
+    /// to wait, and an error if it is refused.
+    pub(super) fn check_change(&mut self, command: &[u8]) -> Result<bool> {
+        let Command { request, .. } = Command::decode(command)
+            .map_err(|_| Error::Invalid("the command cannot be read".into()))?;
+        if !self.raft.may_change_members() {
+            return Ok(false);
+        }
+        match &request {
+            // An invitation is checked when a peer uses it.
+            Request::MemberAdd(add) if add.invitation.is_some() => {}
+            Request::MemberAdd(add) => self.check_add(add.is_learner)?,
+            Request::MemberPromote(promote) => {
+                let member = self.state.members.get(RaftId(promote.id));
+                let member = member.ok_or(Error::MemberNotFound)?;
+                if !member.learner && !member.votes && self.rules().is_guest(member) {
+                    let text = "kvorum: this guest has been given a vote, which counts while the \
+                                number of other voters is even";
+                    return Err(Error::Invalid(text.into()));
+                }
+                if !member.learner {
+                    return Err(Error::MemberNotLearner);
+                }
+                if self.rules().is_guest(member) {
+                    return Ok(true);
+                }
+                // The learner needs nine tenths of the log, as in etcd.
+                if self.raft.matched(promote.id) * 10 < self.raft.last_index() * 9 {
+                    return Err(Error::LearnerNotReady);
+                }
+                self.check_started(self.started_count(None) + 1, self.voter_count(None) + 1)?;
+            }
+            Request::MemberRemove(remove) if !self.state.members.has_invitation(remove.id) => {
+                return self.check_remove(RaftId(remove.id));
+            }
+            _ => {}
+        }
+        Ok(true)
+    }
+
+    /// The members that have a vote or will get one, without guests.
+    fn permanent_members(&self) -> impl Iterator<Item = &ClusterMember> {
+        let rules = self.rules();
+        self.state.members.iter().filter(move |member| !member.learner && !rules.is_guest(member))
+    }
+
+    /// The number of permanent members other than `except`.
+    fn voter_count(&self, except: Option<RaftId>) -> usize {
+        self.permanent_members().filter(|member| Some(member.id) != except).count()
+    }
+
+    /// The number of started permanent members other than `except`.
+    fn started_count(&self, except: Option<RaftId>) -> usize {
+        let members = self.permanent_members().filter(|member| member.is_started());
+        members.filter(|member| Some(member.id) != except).count()
+    }
+
+    /// The number of permanent members that have been connected for the health interval, including
+    /// this member.
+    fn connected_count(&self) -> usize {
+        let me = self.raft.id();
+        let is_healthy = |id| {
+            self.local
+                .peers
+                .up_since(id)
+                .is_some_and(|at| at + HEALTH_INTERVAL_MS < self.local.now())
+        };
+        self.permanent_members().filter(|m| m.id == me || is_healthy(m.id)).count()
+    }
+
+    fn check_started(&self, started: usize, voters: usize) -> Result<()> {
+        match self.local.config.membership.strict && started < voters / 2 + 1 {
+            true => Err(Error::MemberNotEnoughStarted),
+            false => Ok(()),
+        }
+    }
+
+    fn check_add(&self, learner: bool) -> Result<()> {
+        let (started, voters) = (self.started_count(None), self.voter_count(None));
+        let is_only_voter = (started, voters) == (1, 1);
+        if !learner && !is_only_voter {
+            self.check_started(started, voters + 1)?;
+        }
+        // The connected members must be a majority of the enlarged cluster, because the new member
+        // is not connected yet.
+        let strict = self.local.config.membership.strict;
+        match strict && voters > 1 && self.connected_count() < voters.div_ceil(2) + 1 {
+            true => Err(Error::Unhealthy),
+            false => Ok(()),
+        }
+    }
+
+    /// Checks the removal of a member. A leader does not remove itself, because then no member
+    /// would lead. It transfers leadership first, and the next leader removes it.
+    fn check_remove(&mut self, id: RaftId) -> Result<bool> {
+        let member = self.state.members.get(id).ok_or(Error::MemberNotFound)?;
+        let me = self.raft.id();
+        let is_up = id == me || self.local.peers.up_since(id).is_some();
+        let (votes, voters) = (member.votes, self.voter_count(None));
+        if !member.learner && !self.rules().is_guest(member) {
+            self.check_started(self.started_count(Some(id)), voters - 1)?;
+            let strict = self.local.config.membership.strict;
+            if strict && is_up && self.connected_count() - 1 < (voters - 1) / 2 + 1 {
+                return Err(Error::Unhealthy);
+            }
+        }
+        if let Some(guest) = guest_to_demote(&self.state.members, self.rules(), id) {
+            self.change_vote(VoteChange::Demote(guest));
+            return Ok(false);
+        }
+        let others = self.state.members.iter().filter(|member| member.votes && member.id != id);
+        match (votes, others.count()) {
+            (true, 0) if self.started_count(Some(id)) == 0 => Err(Error::MemberNotEnoughStarted),
+            // This is the only voter. Wait until another started member is promoted.
+            (true, 0) => Ok(false),
+            _ if id != me => Ok(true),
+            _ => {
+                self.raft.transfer_leadership(&self.local.peers.up());
+                Ok(false)
+            }
+        }
+    }
+
+    /// Proposes that a directory becomes a member, if this member leads. A server with an
+    /// invitation has to wait while the cluster is not healthy enough to grow.
+    pub(crate) fn propose_claim(&mut self, claim: Claim) {
+        let is_guest = self.rules().has_guests && !claim.is_permanent;
+        if claim.invitation != 0 && !is_guest && self.check_add(false).is_err() {
+            return;
+        }
+        self.propose_change(Command { claim: Some(claim), ..Command::default() });
+    }
+
+    /// An internal command, which no client has requested.
+    pub(super) fn own_command(&self, request: Request) -> Command {
+        let auth = self.state.users.is_enabled().then(AuthInfo::member);
+        Command { request, auth, ..Command::default() }
+    }
+
+    pub(super) fn propose_change(&mut self, command: Command) {
+        if self.raft.may_change_members() {
+            self.raft.propose_change(command.encode_to_vec());
+        }
+    }
+
+    /// With `--force-new-cluster`, removes all other members, one at a time.
+    pub(super) fn remove_others(&mut self) {
+        if !self.raft.is_forcing_new_cluster() {
+            return;
+        }
+        let me = self.raft.id();
+        let is_up_to_date =
+            self.raft.has_committed_in_term() && self.state.applied >= self.raft.commit();
+        let other = self.state.members.iter().find(|member| member.id != me);
+        match (other.map(|other| other.id.0), self.state.members.get(me)) {
+            (Some(id), _) => {
+                self.propose_change(self.own_command(MemberRemoveRequest { id }.into()));
+            }
+            (None, Some(member)) if !member.votes => {
+                self.propose_change(self.own_command(MemberPromoteRequest { id: me.0 }.into()));
+            }
+            // Do not finish yet: entries that are not applied may add more members.
+            (None, _) if !is_up_to_date => {}
+            (None, _) => self.raft.set_force_new_cluster(false),
+        }
+    }
+
+    pub(super) fn rules(&self) -> Rules {
+        self.state.rules(&self.local.identity)
+    }
+}

@@ -1,0 +1,146 @@
+//! Sends snapshots to followers, and receives them from the leader. A snapshot is the *base* (the
+//! on-disk store), sent in *pieces* of rows. [`crate::snapshots`] describes the exchange.
+
+use api::frame::PeerBody;
+use api::identity::RaftId;
+use mvcc::{Revision, piece};
+use raft::eraftpb::Message;
+
+use crate::applied_state::AppliedState;
+use crate::local::Local;
+use crate::raft_node::RaftNode;
+use crate::replicated::Replicated;
+use crate::snapshots::{Piece, PieceRequest, Snapshots};
+
+/// The number of pieces sent per request. The follower sends a request for each piece that it
+/// receives, so the pieces in flight double with each round trip, as in TCP's slow start. A larger
+/// burst would delay heartbeats.
+const PIECES_PER_REQUEST: usize = 2;
+
+/// With more leases than this, the leases are sent in a piece of their own.
+const MANY_LEASES: usize = 10_000;
+
+/// The parts that the transfer of a snapshot may touch.
+pub(super) struct Transfers<'a> {
+    pub(super) local: &'a mut Local,
+    pub(super) state: &'a Replicated,
+    pub(super) raft: &'a mut RaftNode,
+    pub(super) snapshots: &'a mut Snapshots,
+}
+
+impl Transfers<'_> {
+    /// Offers a snapshot to a follower, on raft's `MsgSnapshot`.
+    pub(super) fn offer_snapshot(&mut self, message: &Message) {
+        self.snapshots.add(message);
+        self.send_offer(message.to);
+    }
+
+    fn send_offer(&mut self, peer: u64) {
+        if let Some((id, message)) = self.snapshots.offer(peer, self.local.now()) {
+            self.local.send_to(RaftId(peer), &PeerBody::Offer { id, message: &message });
+        }
+    }
+
+    /// Retries offers and requests that have timed out.
+    pub(super) fn tick(&mut self) {
+        let now = self.local.now();
+        let awaits = |peer| self.raft.awaits_snapshot(peer);
+        for peer in self.snapshots.late_offers(now, self.raft.is_leader(), awaits) {
+            self.send_offer(peer);
+        }
+        let request = self.snapshots.retry_request(now, self.state.applied);
+        send_piece_request(self.local, request);
+    }
+
+    pub(super) fn handle_piece_request(
+        &mut self,
+        from: RaftId,
+        id: u64,
+        (main, sub): (i64, u32),
+        resend: bool,
+    ) {
+        let revision = Revision { main, sub };
+        if self.snapshots.handle_request(from, id, (revision, resend), self.local.now()) {
+            for _ in 0..PIECES_PER_REQUEST {
+                self.send_piece(from);
+            }
+        }
+    }
+
+    /// Sends a follower the next piece, if there is one and not too many are in flight.
+    fn send_piece(&mut self, to: RaftId) {
+        let Some(base) = self.state.store.base().cloned() else { return };
+        let Some((id, start)) = self.snapshots.next_piece(to) else { return };
+        let mut piece = match piece::read_piece(&*base, start, self.local.config.limits.piece_bytes)
+        {
+            Ok(piece) => piece,
+            Err(damage) => return self.local.halt(damage.0),
+        };
+        // The last piece carries the leases. If there are many, add a last piece without rows, so
+        // that no message gets too large.
+        let summary = base.summary();
+        if !piece.rows.is_empty() && summary.leases.len() > MANY_LEASES {
+            piece.next = piece.next.or(Some(Revision::first(summary.revision + 1)));
+        }
+        let (encoded_summary, last_index) = match piece.next {
+            Some(_) => (summary.without_leases().write(), None),
+            None => (
+                summary.write(),
+                AppliedState::of(summary).ok().map(|applied_state| applied_state.applied.index),
+            ),
+        };
+        self.snapshots.sent_piece(to, piece.next, last_index);
+        let as_pair = |start: Revision| (start.main, start.sub);
+        let (from, next) = (as_pair(start), piece.next.map(as_pair));
+        let (rows, summary) = (&piece.rows, &encoded_summary);
+        self.local.send_to(to, &PeerBody::Piece { id, from, next, rows, summary });
+    }
+
+    pub(super) fn handle_offer(
+        &mut self,
+        from: RaftId,
+        id: u64,
+        bytes: &[u8],
+    ) -> Result<(), String> {
+        let (message, position) = self.raft.check_offer(from.0, bytes)?;
+        if position.index <= self.raft.commit()
+            || self.raft.term_of(position.index) == Some(position.term)
+        {
+            // This member already has the entries of the snapshot. raft reports that to the leader.
+            self.raft.step_snapshot(message);
+            self.snapshots.drop_incoming();
+            return Ok(());
+        }
+        if self.raft.leader() != from.0 || self.raft.term() != message.term {
+            // Ignore the offer until a heartbeat has made the sender this member's leader. The
+            // sender retries it.
+            return Ok(());
+        }
+        let (applied, now) = (self.state.applied, self.local.now());
+        let request = self.snapshots.handle_offer(from, (id, message), applied, now);
+        send_piece_request(self.local, request);
+        Ok(())
+    }
+
+    pub(super) fn handle_piece(
+        &mut self,
+        sender: RaftId,
+        id: u64,
+        from: (i64, u32),
+        next: Option<(i64, u32)>,
+        (rows, summary): (&[u8], &[u8]),
+    ) -> Result<(), String> {
+        let revision = |(main, sub)| Revision { main, sub };
+        let piece = Piece { id, from: revision(from), next: next.map(revision), rows, summary };
+        let request = self.snapshots.handle_piece(sender, &piece, self.local.now())?;
+        send_piece_request(self.local, request);
+        Ok(())
+    }
+}
+
+pub(super) fn send_piece_request(local: &mut Local, request: Option<PieceRequest>) {
+    let Some(PieceRequest { to, id, from: Revision { main, sub }, resend }) = request else {
+        return;
+    };
+    local.send_to(to, &PeerBody::Ask { id, from: (main, sub), anew: resend });
+}

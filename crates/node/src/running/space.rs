@@ -1,0 +1,129 @@
+//! Reports free disk space to peers and to the leader's admission control, and raises the NOSPACE
+//! alarm. A leader whose disk is full or stuck transfers its leadership.
+
+use api::frame::PeerBody;
+use api::identity::RaftId;
+use api::maintenance::{AlarmAction, AlarmMember, AlarmRequest, AlarmType};
+use api::session::Request;
+
+use crate::auth::AuthInfo;
+use crate::caller::Caller;
+use crate::local::Local;
+use crate::proposals::Proposals;
+use crate::raft_node::RaftNode;
+use crate::replicated::Replicated;
+use crate::space::{ALARM_RETRY_MS, Space};
+
+/// A leader's disk counts as stuck if one sync takes this many election timeouts. A disk that is
+/// only busy takes less.
+const STUCK_ELECTION_TIMEOUTS: u64 = 5;
+
+/// A dummy caller for the alarm's proposal, for which no client waits.
+const NO_CALLER: Caller = Caller { session: 0, id: 0 };
+
+/// The parts that a lack of disk space may touch.
+pub(crate) struct Disk<'a> {
+    pub(super) local: &'a mut Local,
+    pub(super) state: &'a Replicated,
+    pub(super) raft: &'a mut RaftNode,
+    pub(super) proposals: &'a mut Proposals,
+    pub(super) space: &'a mut Space,
+}
+
+impl Disk<'_> {
+    /// Acts on a change of the log's free disk space to `bytes`.
+    pub(crate) fn handle_free_space(&mut self, bytes: u64) {
+        self.send_free_space();
+        self.raft.admission().set_free_bytes(bytes);
+        match self.space.log_low {
+            true if self.raft.is_leader() => self.transfer_to_healthy_disk(),
+            // Raise the alarm now, not at the next tick: the leader's entries could use up the
+            // reserved space before then.
+            true => self.raise_alarm(),
+            false => self.space.transferred_at = None,
+        }
+    }
+
+    /// Transfers leadership to a member whose disk has space, at most once per election timeout.
+    fn transfer_to_healthy_disk(&mut self) {
+        let (now, pause) = (self.local.now(), self.local.config.timing.election_ms);
+        if !self.raft.is_leader() || self.space.transferred_at.is_some_and(|at| at + pause > now) {
+            return;
+        }
+        let mut candidates = self.local.peers.up();
+        candidates.retain(|peer| !self.space.peers.contains_key(&RaftId(*peer)));
+        if self.raft.transfer_leadership(&candidates) {
+            self.space.transferred_at = Some(now);
+        }
+    }
+
+    /// Sends the free space of this log to all peers, as any of them may lead.
+    fn send_free_space(&mut self) {
+        let Some(bytes) = self.space.free_space.filter(|_| !self.local.is_refused()) else {
+            return;
+        };
+        for peer in self.local.peers.up() {
+            self.local.send_to(RaftId(peer), &PeerBody::FreeSpace { bytes });
+        }
+    }
+
+    /// Repeats the reports to peers while this disk is nearly full, and raises the alarm if it is
+    /// due.
+    pub(super) fn tick(&mut self) {
+        if self.space.log_low {
+            self.send_free_space();
+            self.transfer_to_healthy_disk();
+        }
+        if self.is_disk_stuck() {
+            self.transfer_to_healthy_disk();
+        }
+        self.raise_alarm();
+    }
+
+    /// Whether this leader's disk has worked on one batch for too long. Its log would soon accept
+    /// no more writes, and the whole cluster would wait.
+    fn is_disk_stuck(&mut self) -> bool {
+        let now = self.local.now();
+        let batch = self.raft.oldest_unsynced_as_leader();
+        let since = match (batch, self.space.syncing) {
+            (Some(batch), Some((known, since))) if batch == known => since,
+            _ => now,
+        };
+        self.space.syncing = batch.map(|batch| (batch, since));
+        now.since(since) >= STUCK_ELECTION_TIMEOUTS * self.local.config.timing.election_ms
+    }
+
+    pub(super) fn raise_alarm(&mut self) {
+        let me = self.raft.id();
+        let (raised, now) = (self.state.alarms.is_raised(no_space_alarm(me)), self.local.now());
+        if !self.space.is_alarm_due(raised, now) || self.raft.leader() == 0 {
+            return;
+        }
+        self.space.alarm_proposed_at = Some(now);
+        let request = Request::Alarm(AlarmRequest {
+            action: AlarmAction::Activate.into(),
+            member_id: me.0,
+            alarm: AlarmType::NoSpace.into(),
+        });
+        let me = (me, self.local.identity.boot().nonce);
+        // Ignore a full proposal queue: the alarm is proposed again later.
+        let auth = if self.state.users.is_enabled() { AuthInfo::member() } else { <_>::default() };
+        let _ = self.proposals.add(me, NO_CALLER, (request, auth), now + ALARM_RETRY_MS);
+    }
+
+    /// Updates the leader's admission control: whether flushes lag, and how much space the fullest
+    /// peer has.
+    pub(super) fn update_admission(&mut self) {
+        let limits = &self.local.config.limits;
+        let behind = self.state.store.recent_size().bytes >= limits.max_unflushed_bytes();
+        let since = self.local.now().minus(self.local.config.timing.election_ms);
+        let min_peer_free_bytes = self.space.min_peer_free_bytes(since);
+        self.raft.admission().set_behind(behind);
+        self.raft.admission().set_peers_free_bytes(min_peer_free_bytes);
+    }
+}
+
+/// The NOSPACE alarm of a member.
+pub(super) fn no_space_alarm(member: RaftId) -> AlarmMember {
+    AlarmMember { member_id: member.0, alarm: AlarmType::NoSpace.into() }
+}

@@ -1,0 +1,99 @@
+//! Lends each job of a running member the parts that it may touch.
+
+use super::Running;
+use super::apply::Applier;
+use super::jobs::Jobs;
+use super::leader::LeaderCalls;
+use super::propose::Proposer;
+use super::reads::Reader;
+use super::reconfigure::Reconfigurer;
+use super::requests::Frontend;
+use super::snapshots::Transfers;
+use super::space::Disk;
+use super::writes::Writer;
+use crate::local::Local;
+use crate::replicated::Replicated;
+
+impl Running {
+    pub(crate) fn frontend<'a>(
+        &'a mut self,
+        local: &'a mut Local,
+        state: &'a Replicated,
+    ) -> Frontend<'a> {
+        let Self { raft, waiting, watches, tokens, leases, scheduler, space, .. } = self;
+        Frontend { local, state, raft, waiting, watches, tokens, leases, scheduler, space }
+    }
+
+    pub(crate) fn writer<'a>(
+        &'a mut self,
+        local: &'a mut Local,
+        state: &'a Replicated,
+    ) -> Writer<'a> {
+        let Self { raft, waiting, space, .. } = self;
+        Writer { local, state, raft, waiting, space }
+    }
+
+    pub(super) fn reader<'a>(
+        &'a mut self,
+        local: &'a mut Local,
+        state: &'a Replicated,
+    ) -> Reader<'a> {
+        let Self { raft, waiting, leases, scheduler, .. } = self;
+        Reader { local, state, raft, waiting, leases, scheduler }
+    }
+
+    pub(super) fn proposer<'a>(
+        &'a mut self,
+        local: &'a mut Local,
+        state: &'a Replicated,
+    ) -> Proposer<'a> {
+        let Self { raft, waiting, space, .. } = self;
+        Proposer { local, state, raft, waiting, space }
+    }
+
+    pub(super) fn leader_calls<'a>(&'a mut self, local: &'a mut Local) -> LeaderCalls<'a> {
+        let Self { raft, waiting, .. } = self;
+        LeaderCalls { local, raft, waiting }
+    }
+
+    pub(crate) fn reconfigurer<'a>(
+        &'a mut self,
+        local: &'a Local,
+        state: &'a Replicated,
+    ) -> Reconfigurer<'a> {
+        let Self { raft, .. } = self;
+        Reconfigurer { local, state, raft }
+    }
+
+    pub(super) fn applier<'a>(
+        &'a mut self,
+        local: &'a mut Local,
+        state: &'a mut Replicated,
+    ) -> Applier<'a> {
+        let Self { raft, waiting, watches, committed, tokens, leases, .. } = self;
+        Applier { local, state, raft, waiting, watches, committed, tokens, leases }
+    }
+
+    pub(super) fn jobs<'a>(
+        &'a mut self,
+        local: &'a mut Local,
+        state: &'a mut Replicated,
+    ) -> Jobs<'a> {
+        let Self { raft, waiting, scheduler, snapshots, space, .. } = self;
+        Jobs { local, state, raft, waiting, scheduler, snapshots, space }
+    }
+
+    pub(super) fn transfers<'a>(
+        &'a mut self,
+        local: &'a mut Local,
+        state: &'a Replicated,
+    ) -> Transfers<'a> {
+        let Self { raft, snapshots, .. } = self;
+        Transfers { local, state, raft, snapshots }
+    }
+
+    pub(crate) fn disk<'a>(&'a mut self, local: &'a mut Local, state: &'a Replicated) -> Disk<'a> {
+        let Self { raft, waiting, space, .. } = self;
+        Disk { local, state, raft, proposals: &mut waiting.proposals, space }
+    }
+}

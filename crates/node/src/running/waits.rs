@@ -1,0 +1,55 @@
+//! Answers callers once the condition that they wait for holds.
+
+use api::kv::{CompactionResponse, ResponseHeader};
+use api::maintenance::MoveLeaderResponse;
+use api::session::Response;
+use api::{Error, Result};
+
+use super::Running;
+use super::space::no_space_alarm;
+use crate::local::Local;
+use crate::replicated::Replicated;
+use crate::scheduler::ARCHIVE_WAIT_MS;
+use crate::sidecar::awaits_archive;
+use crate::waiting::Until;
+
+impl Running {
+    /// Answers the callers whose condition holds, or whose deadline has passed.
+    pub(super) fn answer_waits(&mut self, local: &mut Local, state: &Replicated) {
+        for wait in std::mem::take(&mut self.waiting.waits) {
+            let timed_out = (wait.deadline <= local.now()).then(|| Err(wait.until.timeout_error()));
+            match self.result_of(local, state, &wait.until).or(timed_out) {
+                Some(result) => self.answer(local, state, wait.caller, result),
+                None if local.sessions.origin(wait.caller.session).is_none() => {}
+                None => self.waiting.waits.push(wait),
+            }
+        }
+    }
+
+    /// The answer to a caller, if its condition holds.
+    fn result_of(
+        &self,
+        local: &Local,
+        state: &Replicated,
+        until: &Until,
+    ) -> Option<Result<Response>> {
+        match *until {
+            Until::Purged { revision, applied_at } => {
+                // Answer before the purge if that waits for an archive that is away or slow.
+                let gives_up = awaits_archive(local, state, &self.space)
+                    && (local.sidecar.archived.is_failing
+                        || local.now() >= applied_at + ARCHIVE_WAIT_MS);
+                let header = ResponseHeader { revision: state.store.revision(), ..<_>::default() };
+                (state.is_purged(revision) || gives_up)
+                    .then(|| Ok(Response::Compact(CompactionResponse { header })))
+            }
+            Until::Defragmented { generation } => self.scheduler.defragment_result(generation),
+            Until::Leader(id) => (self.raft.leader() == id)
+                .then(|| Ok(Response::MoveLeader(MoveLeaderResponse::default()))),
+            Until::NoSpaceAlarm => state
+                .alarms
+                .is_raised(no_space_alarm(self.raft.id()))
+                .then_some(Err(Error::NoSpace)),
+        }
+    }
+}

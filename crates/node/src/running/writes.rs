@@ -1,0 +1,202 @@
+//! Checks and completes the writes of this member's clients, and queues them for
+//! [`super::propose`].
+
+use api::cluster::{Invitation, MemberAddRequest, MemberRemoveRequest};
+use api::lease::LeaseGrantRequest;
+use api::limits::{self, LEARNERS};
+use api::session::Request;
+use api::{Error, Result};
+use mvcc::check;
+
+use super::space::Disk;
+use crate::alarms::needs_space;
+use crate::auth::{AuthInfo, Hashing, PasswordRequest};
+use crate::caller::{Caller, Origin};
+use crate::io::Output;
+use crate::level::{LEVEL, level_of};
+use crate::local::Local;
+use crate::raft_node::RaftNode;
+use crate::replicated::Replicated;
+use crate::space::Space;
+use crate::waiting::{Until, Waiting};
+
+/// The overhead that etcd's quota check adds to each write, besides key and value.
+const WRITE_OVERHEAD_BYTES: u64 = 256;
+
+/// The parts that accepting a write may touch.
+pub(crate) struct Writer<'a> {
+    pub(super) local: &'a mut Local,
+    pub(super) state: &'a Replicated,
+    pub(super) raft: &'a mut RaftNode,
+    pub(super) waiting: &'a mut Waiting,
+    pub(super) space: &'a mut Space,
+}
+
+impl Writer<'_> {
+    /// Checks and completes a request that changes the state, and adds it to the proposals.
+    pub(super) fn submit_write(
+        &mut self,
+        caller: Caller,
+        mut request: Request,
+        auth: AuthInfo,
+    ) -> Result<()> {
+        match &mut request {
+            Request::MemberAdd(MemberAddRequest { invitation: Some(invitation), .. }) => {
+                self.complete_invitation(invitation);
+            }
+            Request::MemberAdd(add) => {
+                check_urls(&add.peer_urls)?;
+                // Put the limit into the entry, so that all members enforce the same one, whatever
+                // their own flags say. 0 means the default.
+                add.max_learners = match self.local.config.membership.max_learners {
+                    max if add.is_learner && max != LEARNERS as u32 => max,
+                    _ => 0,
+                };
+            }
+            Request::MemberUpdate(update) => check_urls(&update.peer_urls)?,
+            _ => {}
+        }
+        self.check_level(&request)?;
+        if let Request::LeaseGrant(grant) = &mut request {
+            self.complete_grant(grant);
+        }
+        if !self.has_space_for(&request) {
+            self.refuse_for_space(caller);
+            return Ok(());
+        }
+        let me = (self.raft.id(), self.local.identity.boot().nonce);
+        let deadline = self.local.request_deadline();
+        self.waiting.proposals.add(me, caller, (request, auth), deadline)
+    }
+
+    /// Begins to hash the password of a request. For a login the hash is compared with the stored
+    /// one.
+    pub(super) fn hash_password(
+        &mut self,
+        caller: Caller,
+        mut request: Request,
+        auth: AuthInfo,
+    ) -> Result<()> {
+        if let Request::Authenticate(login) = &mut request {
+            if !self.state.users.is_enabled() {
+                return Err(Error::AuthNotEnabled);
+            }
+            let user = self.state.users.user(&login.name).ok_or(Error::AuthFailed)?;
+            if user.options.is_some_and(|options| options.no_password) {
+                return Err(Error::NoPasswordUser);
+            }
+            login.hashed_password.clone_from(&user.password);
+        }
+        let (waiting, cost) =
+            (PasswordRequest { caller, request, auth }, self.local.config.logins.bcrypt_cost);
+        let hashing = self.waiting.passwords.begin(waiting, &mut self.local.secret, cost)?;
+        self.local.outbox.push(Output::Hash(hashing));
+        Ok(())
+    }
+
+    /// Proposes a request whose password is now hashed, unless the password of a login is wrong.
+    pub(crate) fn handle_hashed(&mut self, hashing: &Hashing) {
+        let Some((waiting, result)) = self.waiting.passwords.end(hashing) else { return };
+        let PasswordRequest { caller, mut request, auth } = waiting;
+        if let Request::Authenticate(login) = &mut request {
+            login.simple_token = self.local.secret.token_prefix();
+        }
+        if let Err(error) = result.and_then(|()| self.submit_write(caller, request, auth)) {
+            self.waiting.answer(self.local, self.state, self.raft, caller, Err(error));
+        }
+    }
+
+    /// Requests the removal of this member, if it is a guest whose data does not outlive its
+    /// process.
+    pub(crate) fn request_own_removal(&mut self) {
+        let me = self.raft.id();
+        let rules = self.state.rules(&self.local.identity);
+        let is_guest = self.state.members.get(me).is_some_and(|member| rules.is_guest(member));
+        if !self.local.config.membership.is_ephemeral || !is_guest || self.raft.leader() == 0 {
+            return;
+        }
+        // No client waits for the answer, so use this member's internal session.
+        let Some(session) = self.local.sessions.number(Origin::Member(me), 0) else { return };
+        let auth = if self.state.users.is_enabled() { AuthInfo::member() } else { <_>::default() };
+        let remove = MemberRemoveRequest { id: me.0 }.into();
+        let _ = self.submit_write(Caller { session, id: u64::MAX }, remove, auth);
+    }
+
+    /// Generates the key of an invitation, unless the client has set one.
+    fn complete_invitation(&mut self, invitation: &mut Invitation) {
+        if invitation.key.len() != Invitation::KEY_BYTES {
+            invitation.key = self.local.secret.invitation();
+        }
+    }
+
+    /// Assigns a lease id if the client has not, and raises the TTL to outlast an election.
+    fn complete_grant(&mut self, grant: &mut LeaseGrantRequest) {
+        let min_ttl = (self.local.config.timing.election_ms * 3 / 2).div_ceil(1000);
+        grant.ttl = grant.ttl.max(i64::try_from(min_ttl).unwrap_or(i64::MAX));
+        while grant.id == 0 {
+            // Clear the sign bit, because etcd's lease ids are positive.
+            grant.id = (self.local.rng.next() >> 1).cast_signed();
+        }
+    }
+
+    /// Rejects a request that some member's build may not support.
+    fn check_level(&self, request: &Request) -> Result<()> {
+        let agreed = self.state.level;
+        match agreed >= LEVEL || level_of(request) <= agreed {
+            true => Ok(()),
+            false => Err(Error::NotCapable),
+        }
+    }
+
+    /// Whether the disk and the quota allow a write to be proposed.
+    fn has_space_for(&mut self, request: &Request) -> bool {
+        if !needs_space(request) {
+            return true;
+        }
+        let size =
+            self.state.store.bytes() + check::request_bytes(request) as u64 + WRITE_OVERHEAD_BYTES;
+        self.space.admits_write(size, self.local.config.limits.quota_bytes)
+    }
+
+    /// Fails a write only after the alarm is raised, so that the client finds it in the list of
+    /// alarms, as with etcd. Without a leader the alarm cannot be raised, and the write fails at
+    /// the deadline.
+    fn refuse_for_space(&mut self, caller: Caller) {
+        let Self { local, state, raft, waiting, space } = self;
+        Disk { local, state, raft, proposals: &mut waiting.proposals, space }.raise_alarm();
+        waiting.wait(caller, Until::NoSpaceAlarm, local.now() + local.config.timing.election_ms);
+    }
+}
+
+/// Refuses invalid addresses, as etcd does: they are `http://HOST:PORT` without a path.
+fn check_urls(urls: &[String]) -> Result<()> {
+    let is_port = |port: &str| port.parse::<u16>().is_ok();
+    let is_url = |url: &String| {
+        let rest = url.strip_prefix("http://").or(url.strip_prefix("https://"));
+        let parts = rest.and_then(|rest| rest.rsplit_once(':'));
+        parts.is_some_and(|(host, port)| !host.contains('/') && is_port(port))
+            || (url.strip_prefix("unix://").or(url.strip_prefix("unixs://")))
+                .is_some_and(|path| !path.is_empty())
+    };
+    match !urls.is_empty() && urls.len() <= limits::MEMBER_URLS && urls.iter().all(is_url) {
+        true => Ok(()),
+        false => Err(Error::MemberBadUrls),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn peer_urls_are_checked_as_by_etcd() {
+        let is_accepted = |url: &str| check_urls(&[url.to_owned()]).is_ok();
+        for url in ["http://h:1", "https://[::1]:2380", "unix:///a.sock", "unixs://localhost:1"] {
+            assert!(is_accepted(url), "{url}");
+        }
+        for url in ["", "h:1", "http://h", "http://h:1/path", "unix://", "unixs://", "ftp://h:1"] {
+            assert!(!is_accepted(url), "{url}");
+        }
+        assert!(check_urls(&[]).is_err());
+    }
+}
