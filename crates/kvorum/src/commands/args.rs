@@ -8,7 +8,7 @@ use clap_complete::Shell;
 
 use crate::commands::bench::BenchArgs;
 use crate::commands::grpc_proxy::ProxyCommand;
-use crate::commands::tcp_gateway::GatewayCommand;
+use crate::commands::tcp_gateway::{GatewayArgs, GatewayCommand};
 use crate::server::flags::ServerArgs;
 use crate::services::site::Site;
 use crate::transport::url::ListenUrl;
@@ -44,6 +44,8 @@ pub(crate) enum Command {
     Bench(BenchArgs),
     /// Forward TCP connections to members, so that clients need only one address
     Gateway {
+        #[command(flatten)]
+        args: GatewayArgs,
         #[command(subcommand)]
         command: GatewayCommand,
     },

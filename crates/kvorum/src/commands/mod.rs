@@ -91,7 +91,7 @@ where
             Ok(())
         }
         Command::Bench(args) => block_on(bench::run(args)),
-        Command::Gateway { command: GatewayCommand::Start(args) } => {
+        Command::Gateway { args, command: GatewayCommand::Start } => {
             block_on(tcp_gateway::run(args))
         }
         Command::GrpcProxy { command: ProxyCommand::Start(args) } => {

@@ -27,20 +27,20 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Debug, Subcommand)]
 pub(crate) enum GatewayCommand {
     /// Start the gateway
-    Start(GatewayArgs),
+    Start,
 }
 
-/// Flags of `gateway start`.
+/// Flags of `gateway start`. As with etcd, they may also precede `start`.
 #[derive(Debug, Args)]
 pub(crate) struct GatewayArgs {
     /// The address to listen on
-    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:23790")]
+    #[arg(long, global = true, value_name = "HOST:PORT", default_value = "127.0.0.1:23790")]
     listen_addr: String,
     /// Members to forward to, separated by commas
-    #[arg(long, value_delimiter = ',', default_value = "127.0.0.1:2379")]
+    #[arg(long, global = true, value_delimiter = ',', default_value = "127.0.0.1:2379")]
     endpoints: Vec<String>,
     /// How long to avoid a member that could not be reached, such as 1m0s
-    #[arg(long, default_value = "1m0s", value_parser = parse_duration)]
+    #[arg(long, global = true, default_value = "1m0s", value_parser = parse_duration)]
     retry_delay: Duration,
 }
 

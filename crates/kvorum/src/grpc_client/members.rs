@@ -54,17 +54,52 @@ pub(crate) struct Members {
 }
 
 struct Inner {
-    endpoints: Vec<(String, Endpoint, Address)>,
     state: Mutex<State>,
     dialing: tokio::sync::Mutex<()>,
+}
+
+/// An endpoint, and how to connect to it.
+struct Remote {
+    name: String,
+    endpoint: Endpoint,
+    address: Address,
+}
+
+impl Remote {
+    fn parse(text: &str, target: &Target) -> Result<Arc<Self>, String> {
+        let name = ctl::without_login(text);
+        let address = Address::parse(&name, target)?;
+        let endpoint = Endpoint::from_shared(address.url());
+        let mut endpoint = (endpoint.map_err(|error| format!("{name}: {error}"))?)
+            .connect_timeout(target.dial_timeout)
+            .initial_connection_window_size(CONNECTION_WINDOW)
+            .keep_alive_timeout(target.keepalive_timeout);
+        // As in etcdctl, zero disables pings.
+        if !target.keepalive_time.is_zero() {
+            endpoint = endpoint.http2_keep_alive_interval(target.keepalive_time.max(KEEPALIVE_MIN));
+        }
+        Ok(Arc::new(Self { name, endpoint, address }))
+    }
+
+    /// Connects to the endpoint. If there are others to choose from, it also has to answer.
+    async fn dial(&self, has_others: bool) -> Result<Channel, String> {
+        let address = self.address.clone();
+        let connector = tower::service_fn(move |_| connect(address.clone()));
+        let channel = self.endpoint.connect_with_connector(connector).await;
+        let channel = channel.map_err(|error| root_cause(&error))?;
+        if has_others {
+            let answered = timeout(FIRST_ANSWER_TIMEOUT, probe(channel.clone())).await;
+            answered.map_err(|_| "it accepts connections, but does not answer")?;
+        }
+        Ok(channel)
+    }
 }
 
 #[derive(Clone)]
 enum Connection {
     Grpc {
         channel: Channel,
-        /// The index in `Inner::endpoints`.
-        index: usize,
+        remote: Arc<Remote>,
         /// Whether a call has succeeded, which confirms that the server supports gRPC.
         is_confirmed: bool,
         liveness: Arc<Liveness>,
@@ -73,9 +108,9 @@ enum Connection {
 }
 
 impl Connection {
-    fn index(&self) -> Option<usize> {
+    fn name(&self) -> Option<&str> {
         match self {
-            Self::Grpc { index, .. } => Some(*index),
+            Self::Grpc { remote, .. } => Some(&remote.name),
             Self::Json(_) => None,
         }
     }
@@ -83,6 +118,7 @@ impl Connection {
 
 #[derive(Default)]
 struct State {
+    remotes: Vec<Arc<Remote>>,
     connection: Option<Connection>,
     /// The endpoint to try next.
     next: usize,
@@ -92,29 +128,22 @@ struct State {
 impl Members {
     /// Creates a client for the target's endpoints. It connects on first use.
     pub(crate) fn at(target: Target) -> Result<Self, String> {
-        let endpoint = |text: &String| {
-            let text = ctl::without_login(text);
-            let address = Address::parse(&text, &target)?;
-            let endpoint = Endpoint::from_shared(address.url());
-            let endpoint = endpoint.map_err(|error| format!("{text}: {error}"))?;
-            let mut endpoint = endpoint
-                .connect_timeout(target.dial_timeout)
-                .initial_connection_window_size(CONNECTION_WINDOW)
-                .keep_alive_timeout(target.keepalive_timeout);
-            // As in etcdctl, zero disables pings.
-            if !target.keepalive_time.is_zero() {
-                let interval = target.keepalive_time.max(KEEPALIVE_MIN);
-                endpoint = endpoint.http2_keep_alive_interval(interval);
-            }
-            Ok::<_, String>((text, endpoint, address))
-        };
-        let endpoints = target.endpoints.iter().map(endpoint).collect::<Result<Vec<_>, _>>()?;
-        let inner = Arc::new(Inner { endpoints, state: Mutex::default(), dialing: <_>::default() });
+        let remotes = target.endpoints.iter().map(|text| Remote::parse(text, &target));
+        let state = State { remotes: remotes.collect::<Result<_, _>>()?, ..State::default() };
+        let inner = Arc::new(Inner { state: Mutex::new(state), dialing: <_>::default() });
         Self { inner, token: None }.with_token(target.token.as_deref())
     }
 
     pub(crate) fn endpoints(&self) -> usize {
-        self.inner.endpoints.len()
+        self.inner.state().remotes.len()
+    }
+
+    /// Replaces the endpoints with those of `target`. The current connection stays until it fails.
+    pub(crate) fn set_endpoints(&self, target: &Target) -> Result<(), String> {
+        let remotes = target.endpoints.iter().map(|text| Remote::parse(text, target));
+        let remotes = remotes.collect::<Result<_, _>>()?;
+        self.inner.state().remotes = remotes;
+        Ok(())
     }
 
     fn token(&self) -> Option<&str> {
@@ -123,10 +152,10 @@ impl Members {
 
     /// Detects the server's protocol from the first result on a connection. Returns true if the
     /// server supports only JSON, in which case the call must be repeated.
-    async fn detect_protocol(&self, index: usize, answer: Result<(), &Status>) -> bool {
+    async fn detect_protocol(&self, remote: &Remote, answer: Result<(), &Status>) -> bool {
         let gateway = match answer {
             Ok(()) => None,
-            Err(status) => Gateway::find(&self.inner.endpoints[index].2, status).await,
+            Err(status) => Gateway::find(&remote.address, status).await,
         };
         let is_json = gateway.is_some();
         match (&mut self.inner.state().connection, gateway) {
@@ -186,10 +215,10 @@ impl Inner {
 
     fn current_connection(&self) -> Option<Connection> {
         let mut state = self.state();
-        if let Some(Connection::Grpc { index, liveness, .. }) = &state.connection
+        if let Some(Connection::Grpc { remote, liveness, .. }) = &state.connection
             && liveness.is_silent()
         {
-            let why = format!("{} does not answer", self.endpoints[*index].0);
+            let why = format!("{} does not answer", remote.name);
             tracing::warn!("{why}; trying the next endpoint");
             (state.connection, state.last_error) = (None, Some(why));
         }
@@ -199,22 +228,27 @@ impl Inner {
     /// Dials the endpoints in turn, each when the one before has failed or is slow. The first that
     /// answers becomes the connection. Returns false if none can be reached.
     async fn dial_all(&self) -> bool {
-        let (first, count) = (self.state().next, self.endpoints.len());
+        let remotes = &self.state().remotes.clone();
+        let (first, count) = (self.state().next, remotes.len());
         let mut waiting = (first..first + count).map(|index| index % count);
         let mut dials = FuturesUnordered::new();
         loop {
-            dials
-                .extend(waiting.next().map(|index| async move { (index, self.dial(index).await) }));
+            dials.extend(
+                waiting
+                    .next()
+                    .map(|index| async move { (index, remotes[index].dial(count > 1).await) }),
+            );
             match timeout(DIAL_STAGGER, dials.next()).await {
                 Ok(Some((index, Ok(channel)))) => {
                     let (mut state, liveness) = (self.state(), Arc::default());
+                    let remote = remotes[index].clone();
                     let connection =
-                        Connection::Grpc { channel, index, is_confirmed: false, liveness };
+                        Connection::Grpc { channel, remote, is_confirmed: false, liveness };
                     (state.connection, state.next) = (Some(connection), (index + 1) % count);
                     return true;
                 }
                 Ok(Some((index, Err(why)))) => {
-                    let name = &self.endpoints[index].0;
+                    let name = &remotes[index].name;
                     self.state().last_error = Some(format!("{name} cannot be reached: {why}"));
                 }
                 Ok(None) => return false,
@@ -223,25 +257,11 @@ impl Inner {
         }
     }
 
-    /// Connects to an endpoint. If there are others to choose from, it also has to answer.
-    async fn dial(&self, index: usize) -> Result<Channel, String> {
-        let (_, endpoint, address) = &self.endpoints[index];
-        let address = address.clone();
-        let connector = tower::service_fn(move |_| connect(address.clone()));
-        let channel = endpoint.connect_with_connector(connector).await;
-        let channel = channel.map_err(|error| root_cause(&error))?;
-        if self.endpoints.len() > 1 {
-            let answered = timeout(FIRST_ANSWER_TIMEOUT, probe(channel.clone())).await;
-            answered.map_err(|_| "it accepts connections, but does not answer")?;
-        }
-        Ok(channel)
-    }
-
     /// Drops the connection on which a call has failed, so that the next endpoint is tried. Does
     /// not drop a connection to another endpoint, which an earlier failure has opened.
     fn disconnect(&self, failed: &Connection, status: &Status) {
         let mut state = self.state();
-        if state.connection.take_if(|current| current.index() == failed.index()).is_some() {
+        if state.connection.take_if(|current| current.name() == failed.name()).is_some() {
             tracing::debug!("the connection to a member is given up: {}", status.message());
         }
         state.last_error = Some(format!("no member answers: {}", status.message()));
@@ -293,7 +313,7 @@ impl Cluster for Members {
                 Connection::Json(gateway) => {
                     gateway.with_token(self.token()).call::<M>(&request).await
                 }
-                Connection::Grpc { channel, index, is_confirmed, liveness } => {
+                Connection::Grpc { channel, remote, is_confirmed, liveness } => {
                     let mut grpc = client(channel.clone());
                     if let Err(error) = grpc.ready().await {
                         self.inner.disconnect(&connection, &unavailable(&error));
@@ -316,7 +336,7 @@ impl Cluster for Members {
                         }
                     };
                     if !is_confirmed
-                        && self.detect_protocol(index, answer.as_ref().map(|_| ())).await
+                        && self.detect_protocol(&remote, answer.as_ref().map(|_| ())).await
                     {
                         continue;
                     }
@@ -414,7 +434,7 @@ impl Members {
     /// Streams need this, because their requests cannot be repeated.
     async fn confirmed_connection(&self) -> Connection {
         let connection = self.inner.connection().await;
-        let Connection::Grpc { channel, index, is_confirmed: false, .. } = &connection else {
+        let Connection::Grpc { channel, remote, is_confirmed: false, .. } = &connection else {
             return connection;
         };
         let mut grpc = client(channel.clone());
@@ -422,7 +442,7 @@ impl Members {
             Ok(()) => self.unary::<methods::Status>(&mut grpc, Default::default()).await,
             Err(error) => Err(unavailable(&error)),
         };
-        self.detect_protocol(*index, answer.as_ref().map(|_| ())).await;
+        self.detect_protocol(remote, answer.as_ref().map(|_| ())).await;
         self.inner.connection().await
     }
 

@@ -172,11 +172,12 @@ pub(crate) fn hub_tls(
     certificate: &Option<PathBuf>,
     key: &Option<PathBuf>,
     authority: Option<PathBuf>,
+    policy: TlsPolicy,
     urls: &[ListenUrl],
 ) -> Result<Option<Arc<Tls>>> {
     match (pair("", certificate, key)?, urls.iter().find(|url| url.tls)) {
         (Some(identity), _) => {
-            Tls::new(Settings { identity, authority, ..Settings::default() }).map(Some)
+            Tls::new(Settings { identity, authority, policy, ..Settings::default() }).map(Some)
         }
         (None, Some(url)) => bail!(
             "cannot listen on TLS for {url}: name a certificate with --cert-file and --key-file"

@@ -7,7 +7,7 @@ use api::session::{Request, Response};
 use axum::Router;
 use axum::extract::{Path, RawQuery, State};
 use axum::response::{IntoResponse, Response as HttpResponse};
-use axum::routing::get;
+use axum::routing::{MethodRouter, get};
 use http::header::{CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 use http::{HeaderMap, StatusCode};
 use recipes::health::{has_alarm, has_pair, read, status};
@@ -54,6 +54,13 @@ pub(super) fn router(services: Services) -> Router {
             }),
         )
         .with_state(services)
+}
+
+impl Services {
+    /// The check of `/health`, for another path.
+    pub(crate) fn health(&self) -> MethodRouter {
+        get(health).with_state(self.clone())
+    }
 }
 
 async fn by_name(

@@ -139,7 +139,7 @@ async fn the_tcp_gateway_forwards_to_running_members() {
     let endpoints =
         format!("--endpoints=127.0.0.1:{dead_port}, http://127.0.0.1:{},", server.client);
     let mut gateway = etcd(dir.path())
-        .args(["gateway", "start", &endpoints, "--listen-addr", &address])
+        .args(["gateway", &endpoints, "start", "--listen-addr", &address])
         .stderr(File::create(dir.path().join("log")).expect("create a file"))
         .spawn()
         .expect("spawn the process");

@@ -188,3 +188,22 @@ async fn a_proxy_outlives_its_members() {
         server.start_and_wait().await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_proxy_finds_the_other_members_and_lists_itself() {
+    let mut servers = start_three().await;
+    let program = Path::new(env!("CARGO_BIN_EXE_kvorum"));
+    let flags = ["--endpoints-auto-sync-interval=10ms", "--advertise-client-url=proxy:1"];
+    let (_proxy, address) = Proxy::with(program, &servers[0].address(), &flags);
+    let listed = run(program, &address, &["member", "list"], b"").out;
+    assert!(listed.lines().count() == 1 && listed.contains("proxy:1"), "{listed}");
+
+    // The second request for the list shows that the answer to the first is in use.
+    let lists = "grpc_server_started_total{grpc_method=\"MemberList\",\
+                 grpc_service=\"etcdserverpb.Cluster\",grpc_type=\"unary\"}";
+    eventually("two syncs", async || servers[0].metric(lists).await >= 2).await;
+    servers[0].kill();
+    let channel = Channel::from_shared(format!("http://{address}")).expect("a URL").timeout(WAIT);
+    let mut kv = KvClient::new(channel.connect_lazy());
+    eventually("a put at another member", async || kv.put(put("a", "v")).await.is_ok()).await;
+}

@@ -150,10 +150,15 @@ impl Drop for Proxy {
 impl Proxy {
     /// Starts `binary` (etcd or `kvorum`) as a proxy for `member`. Returns it with its address.
     pub(crate) fn start(binary: &Path, member: &str) -> (Self, String) {
+        Self::with(binary, member, &[])
+    }
+
+    /// Like [`Self::start`], with more flags.
+    pub(crate) fn with(binary: &Path, member: &str, flags: &[&str]) -> (Self, String) {
         let address = format!("127.0.0.1:{}", free_port());
         let mut command = Command::new(binary);
         command.args(["grpc-proxy", "start", "--endpoints", member, "--listen-addr", &address]);
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+        command.args(flags).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         (Self(command.spawn().expect("spawn the process")), address)
     }
 

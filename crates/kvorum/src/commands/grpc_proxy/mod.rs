@@ -8,18 +8,22 @@
 //! ```
 
 mod cache;
+mod sync;
 mod upstream;
 mod watches;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::{Result, anyhow, ensure};
+use api::cluster::{Member, MemberListResponse};
 use api::report::MemberReport;
-use api::session::Response;
+use api::session::{Request, Response};
 use axum::{Router, middleware};
 use clap::{Args, Subcommand};
 use ctl::Target;
+use go_duration::parse_duration;
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
 use tonic_health::server::health_reporter;
@@ -40,7 +44,7 @@ use crate::transport::descriptors::Share;
 use crate::transport::origin::{self, Addresses};
 use crate::transport::settings::{Transport, TransportArgs};
 use crate::transport::stop;
-use crate::transport::tls::common_name;
+use crate::transport::tls::{TlsPolicy, common_name};
 use crate::transport::url::ListenUrl;
 
 /// The capacity of the channel with the results of forwarded calls.
@@ -62,6 +66,12 @@ pub(crate) struct ProxyArgs {
     /// Members to send requests to, separated by commas
     #[arg(long, value_delimiter = ',', default_value = "127.0.0.1:2379")]
     endpoints: Vec<String>,
+    /// How often to add the cluster's members to the endpoints, such as 1m0s; 0s never does
+    #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = parse_duration)]
+    endpoints_auto_sync_interval: Duration,
+    /// The address at which clients reach the proxy; it then lists itself as the only member
+    #[arg(long, value_name = "URL")]
+    advertise_client_url: Option<String>,
     /// CA certificates for the members, in PEM
     #[arg(long, value_name = "FILE")]
     cacert: Option<PathBuf>,
@@ -83,19 +93,30 @@ pub(crate) struct ProxyArgs {
     /// CA certificates in PEM: each client must have a certificate that one of them has signed
     #[arg(long, value_name = "FILE", requires = "cert_file")]
     trusted_ca_file: Option<PathBuf>,
+    /// Cipher suites that clients may use in TLS 1.2, by their names in Go, separated by commas
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    listen_cipher_suites: Vec<String>,
+    /// The oldest version of TLS that clients may use
+    #[arg(long, value_name = "VERSION", default_value = "TLS1.2")]
+    tls_min_version: String,
+    /// The newest version of TLS that clients may use
+    #[arg(long, value_name = "VERSION", default_value = "TLS1.3")]
+    tls_max_version: String,
     #[command(flatten)]
     transport: TransportArgs,
 }
 
 /// Serves until a signal ends the proxy.
-pub(crate) async fn run(args: ProxyArgs) -> Result<()> {
+pub(crate) async fn run(mut args: ProxyArgs) -> Result<()> {
     let scheme = if args.cert_file.is_some() { "https" } else { "http" };
     let url = ListenUrl::of_address(scheme, &args.listen_addr)
         .map_err(|why| anyhow!("--listen-addr: {why}"))?;
+    args.listen_cipher_suites.retain(|suite| !suite.is_empty());
     let tls = security::hub_tls(
         &args.cert_file,
         &args.key_file,
         args.trusted_ca_file,
+        TlsPolicy::new(&args.listen_cipher_suites, &args.tls_min_version, &args.tls_max_version)?,
         std::slice::from_ref(&url),
     )?;
     if let Some(path) = &args.cert {
@@ -106,19 +127,20 @@ pub(crate) async fn run(args: ProxyArgs) -> Result<()> {
              every client of the proxy could act as that user"
         );
     }
-    let members = Members::at(Target {
+    let target = Target {
         skip_verify: args.insecure_skip_tls_verify,
         ..target(args.endpoints, args.cacert.as_ref(), args.cert.as_ref().zip(args.key.as_ref()))
-    });
-    let members = members.map_err(|why| anyhow!("--endpoints: {why}"))?;
+    };
+    let members = Members::at(target.clone()).map_err(|why| anyhow!("--endpoints: {why}"))?;
     let (urls, listeners) = bind("--listen-addr", &[url]).await?;
     let addresses = Addresses::for_server(urls, Vec::new());
     let (task, requests) = TaskHandle::new();
     let cluster = "default";
     let services = Services::new(Backend::Node { cluster, task }, &addresses.page());
     let kv = Some(services.kv(addresses.clone()));
-    let router: Router = services.router(health_reporter().1);
+    let router: Router = services.clone().router(health_reporter().1);
     let router = router
+        .route("/proxy/health", services.health())
         .fallback_service(Router::new().layer(middleware::from_fn(services::unknown)))
         .layer(middleware::from_fn_with_state(addresses.clone(), origin::check));
     let (stopper, stop) = stop::stop("the proxy stops");
@@ -128,8 +150,17 @@ pub(crate) async fn run(args: ProxyArgs) -> Result<()> {
         tokio::spawn(port::accept(listener, port.clone(), stop.clone()));
     }
     drop((port, stop));
-    tracing::info!(target: USER_LOG, "ready to proxy client requests at {}", addresses.page());
-    tokio::spawn(Proxy::new(members).run(requests));
+    tracing::info!(target: USER_LOG, "started gRPC proxy: ready to proxy client requests at {}", addresses.page());
+    let interval = args.endpoints_auto_sync_interval;
+    if !interval.is_zero() {
+        tokio::spawn(sync::sync_endpoints(members.clone(), target, interval));
+    }
+    let advertised = args.advertise_client_url.filter(|url| !url.is_empty()).map(|url| Member {
+        name: dns_lookup::get_hostname().unwrap_or_default(),
+        client_urls: vec![url],
+        ..Member::default()
+    });
+    tokio::spawn(Proxy::new(members, advertised).run(requests));
     stop::wait_for_signal().await?;
     stopper.stop().await;
     Ok(())
@@ -137,6 +168,9 @@ pub(crate) async fn run(args: ProxyArgs) -> Result<()> {
 
 struct Proxy {
     members: Members,
+    /// The proxy itself, if it is to be listed as the only member. Clients that take their
+    /// endpoints from the list then stay with it.
+    advertised: Option<Member>,
     callers: Callers,
     cache: ReadCache,
     watches: Watches,
@@ -155,7 +189,7 @@ struct CallResult {
 }
 
 impl Proxy {
-    fn new(members: Members) -> Self {
+    fn new(members: Members, advertised: Option<Member>) -> Self {
         let mut callers = Callers::new(0);
         // Pretend that there is always a leader: the members check that themselves.
         let leader = Some(String::new());
@@ -163,7 +197,7 @@ impl Proxy {
         let (result_sender, results) = mpsc::channel(ANSWER_BUFFER);
         let watches = Watches::new(members.clone());
         let (cache, calls) = <_>::default();
-        Self { members, callers, cache, watches, calls, result_sender, results }
+        Self { members, advertised, callers, cache, watches, calls, result_sender, results }
     }
 
     async fn run(mut self, mut requests: mpsc::UnboundedReceiver<TaskRequest>) {
@@ -207,6 +241,10 @@ impl Proxy {
     /// Answers a call from the cache, or sends it to a member.
     fn call(&mut self, call: api::session::Call) {
         let api::session::Call { id, request, credentials } = call;
+        if let (Request::MemberList(_), Some(proxy)) = (&request, &self.advertised) {
+            let list = MemberListResponse { members: vec![proxy.clone()], ..<_>::default() };
+            return self.callers.answer(id, Ok(list.into()));
+        }
         let token = credentials.unwrap_or_default().token;
         let cache_key = self.cache.key(&request, &token);
         if let Some(response) = cache_key.as_ref().and_then(|key| self.cache.get(key)) {

@@ -41,7 +41,13 @@ use crate::transport::stop;
 pub(crate) async fn run(args: HubArgs, ready: impl FnOnce(&str)) -> Result<()> {
     let site = Site::or_embedded(args.site.as_ref());
     let build = site.build()?;
-    let tls = security::hub_tls(&args.cert_file, &args.key_file, None, &args.listen_client_urls)?;
+    let tls = security::hub_tls(
+        &args.cert_file,
+        &args.key_file,
+        None,
+        <_>::default(),
+        &args.listen_client_urls,
+    )?;
     // Bind first, so that no data directory is created if a port is in use.
     let (urls, listeners) = bind("--listen-client-urls", &args.listen_client_urls).await?;
     let mut bindings = Bindings::open(&args.data_dir)?;

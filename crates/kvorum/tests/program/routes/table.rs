@@ -111,6 +111,7 @@ pub(super) const PATHS: &[(&str, &str, u16, &[Port])] = &[
     ("/readyz", "/readyz?exclude=data_corruption&exclude=non_learner", 200, PROBES),
     ("/readyz/{check}", "/readyz/linearizable_read", 200, PROBES),
     ("/debug/vars", "/debug/vars", 200, PROBES),
+    ("/proxy/health", "/proxy/health", 200, &[Proxy]),
     ("/version", "/version", 200, &[Client, Metrics, Peer, Proxy, Hub]),
     ("/metrics", "/metrics", 200, &[Client, Metrics]),
     ("/members", "/members", 200, &[Peer]),
