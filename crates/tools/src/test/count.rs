@@ -10,7 +10,7 @@ pub(crate) struct Counts {
     pub(crate) passed: u64,
     /// Tests that have failed, and steps that could not run.
     pub(crate) failed: u64,
-    /// Those of the passed tests that needed a second try, each with what ended the first.
+    /// The tests that passed only at their second try, each with what ended the first.
     pub(crate) again: Vec<String>,
 }
 
