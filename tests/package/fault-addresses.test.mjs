@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect } from 'node:http2';
+import { createServer } from 'node:net';
 import { test } from 'node:test';
 
 import { Etcdctl } from '../browser/lib/etcdctl.mjs';
@@ -32,6 +33,10 @@ test('each member has its own address, which refuses while it is down', async (t
   await etcd.crash(name);
   await assert.rejects(fetch(`${url}/version`), ({ cause }) => cause.code === 'ECONNREFUSED');
   await new Etcdctl(etcd.endpoints.join()).run('put', 'key', 'new');
+  const other = createServer().listen(Number(new URL(url).port), '127.0.0.1').unref();
+  await once(other, 'listening');
+  await assert.rejects(etcd.restart(name), /cannot open its port.*end the program that has taken/);
+  other.close();
   await etcd.restart(name);
   assert.equal(await new Etcdctl(url).value('key', '--consistency=s'), 'new');
 });

@@ -26,6 +26,6 @@ export const sleep = (ms, time, signal) => new Promise((resume) => {
     signal?.removeEventListener('abort', wake);
     resume();
   };
-  const timer = time.setTimeout(wake, signal?.aborted ? 0 : ms);
+  const timer = time.setPause(wake, signal?.aborted ? 0 : ms);
   signal?.addEventListener('abort', wake);
 });

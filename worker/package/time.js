@@ -10,9 +10,10 @@
 
 /**
  * The time and the randomness of a client. If `isManual`, time passes only when a test advances it.
- * `end` runs the pending timers now, so that retries notice at once that the client is closed.
+ * `setPause` starts the timer before a retry. `end` runs these now, so that the retries notice at once
+ * that the client is closed.
  *
- * @typedef {Timers & { random(): number, isManual: boolean, end(): void }} Time
+ * @typedef {Timers & { setPause: Timers['setTimeout'], random(): number, isManual: boolean, end(): void }} Time
  */
 
 /** @type {Timers & { setImmediate?: (then: () => void) => unknown }} */
@@ -36,6 +37,7 @@ export function useTimers(timers) {
 export const REAL_TIME = {
   now: () => platform.now(),
   setTimeout: (then, ms) => platform.setTimeout(then, ms),
+  setPause: (then, ms) => platform.setTimeout(then, ms),
   clearTimeout: (timer) => platform.clearTimeout(timer),
   random: () => Math.random(),
   isManual: false,
@@ -56,7 +58,8 @@ export function clientTime(clock, seed) {
   const pending = new Map();
   return {
     now: () => timers.now(),
-    setTimeout(then, ms) {
+    setTimeout: (then, ms) => timers.setTimeout(then, ms),
+    setPause(then, ms) {
       const run = () => pending.delete(timer) && then();
       const timer = timers.setTimeout(run, ms);
       pending.set(timer, run);

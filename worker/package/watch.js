@@ -182,7 +182,7 @@ export class Watch {
       this.#finish(error);
       return;
     }
-    this.#timer = this.#time.setTimeout(() => {
+    this.#timer = this.#time.setPause(() => {
       this.#timer = undefined;
       this.#start();
     }, this.#pauses.next());

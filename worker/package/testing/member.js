@@ -84,6 +84,9 @@ export class Member {
       .then((server) => {
         this.url = server.url;
         return server;
+      }, (cause) => {
+        const advice = this.url ? `end the program that has taken ${this.url}` : 'allow this process to listen';
+        throw new Error(`${this.name} cannot open its port on 127.0.0.1: ${advice}, and try again`, { cause });
       });
   }
 
@@ -129,6 +132,13 @@ export class Member {
     boot.filter.disconnect();
     boot.root.end(this.#refusal());
     this.#changed();
+  }
+
+  /** Also frees the memory, because the timer of a client's lease may keep this object alive. */
+  close() {
+    this.crash();
+    this.#wasm = undefined;
+    this.#files = new MemoryFiles(new Map());
   }
 
   freeze() {

@@ -189,7 +189,7 @@ export class Members {
   close() {
     this.isClosed = true;
     this.#waits.forEach((look) => look());
-    for (const member of this.all) member.crash();
+    for (const member of this.all) member.close();
   }
 
   #isAgreed() {
