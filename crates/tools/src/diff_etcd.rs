@@ -30,7 +30,8 @@ pub(crate) fn diff_etcd(options: &Options) -> Result<()> {
     let random_seed =
         || SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs() << 20;
     let mut cargo = run::cargo();
-    cargo.args(["test", "--test", "diff_etcd", "--"]);
+    // Without `--bins`, macros get other settings, and cargo compiles their users again.
+    cargo.args(["test", "--bins", "--test", "diff_etcd", "--"]);
     cargo.args(["--ignored", "--nocapture", "random_programs"]);
     cargo.env("KVORUM_DIFF_OPS", options.ops.to_string());
     cargo.env("KVORUM_DIFF_SEED", options.seed.unwrap_or_else(random_seed).to_string());

@@ -29,7 +29,9 @@ pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {
     for version in VERSIONS {
         let outcome = programs(version).and_then(|env| {
             let mut cargo = run::cargo();
-            cargo.args(["test", "--test", "program", "--", "--include-ignored"]).args(MODULES);
+            // Without `--bins`, macros get other settings, and cargo compiles their users again.
+            cargo.args(["test", "--bins", "--test", "program"]);
+            cargo.args(["--", "--include-ignored"]).args(MODULES);
             with_env(with_env(&mut cargo, &prepared.env), &env);
             let (new, outcome) =
                 logged(&format!("long-etcd-{version}"), &mut cargo, Counts::of_cargo);
