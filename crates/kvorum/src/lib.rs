@@ -22,7 +22,8 @@
 //! A [`Server`] reads no arguments and none of the variables of `kvorum server`. It installs no
 //! signal handler and no logger, and never ends the process. It logs through `tracing`.
 //!
-//! [`Server`], [`Builder`] and [`Error`] are the public interface. Nothing else is promised.
+//! [`Server`], [`Builder`], [`Error`] and [`testing`], a cluster that fails on command, are the
+//! public interface. Nothing else is promised.
 
 mod archive;
 mod calls;
@@ -39,6 +40,7 @@ mod log;
 mod metrics;
 mod server;
 mod services;
+pub mod testing;
 mod text;
 mod transport;
 

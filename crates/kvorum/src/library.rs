@@ -9,7 +9,9 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow};
 use clap::{Args as _, Command, FromArgMatches as _};
+use storage::MemDirectory;
 use storage::std_fs::StdDirectory;
+use tokio::runtime::Runtime;
 use tokio::sync::oneshot;
 
 use crate::server::flags::ServerArgs;
@@ -42,8 +44,9 @@ pub struct Builder {
     flags: BTreeMap<String, OsString>,
 }
 
-/// Why a member has not started, or has stopped by itself. The text says what to do.
-pub struct Error(anyhow::Error);
+/// Why a member has not started or has stopped by itself, or why a fault is not possible. The text
+/// says what to do.
+pub struct Error(pub(crate) anyhow::Error);
 
 impl Server {
     /// Begins to configure a member.
@@ -161,8 +164,12 @@ impl Builder {
         Ok(Server { client_url, peer_url, running, ended })
     }
 
+    pub(crate) fn has_flag(&self, name: &str) -> bool {
+        self.flags.contains_key(name)
+    }
+
     /// Parses the flags, without the environment variables that `kvorum server` reads.
-    fn args(&self) -> Result<ServerArgs, Error> {
+    pub(crate) fn args(&self) -> Result<ServerArgs, Error> {
         let command = ServerArgs::augment_args(Command::new("kvorum").no_binary_name(true));
         let flags = self.flags.iter().map(|(name, value)| {
             let mut flag = OsString::from(format!("--{name}="));
@@ -185,23 +192,29 @@ fn serve(
     ready: oneshot::Sender<Ready>,
     stopped: oneshot::Receiver<()>,
 ) -> anyhow::Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.context("cannot start a runtime for the member")?;
+    let runtime = runtime()?;
     let ready = move |urls| drop(ready.send(urls));
     let stopped = async {
         let _ = stopped.await;
         Ok(())
     };
     if is_in_memory {
-        return runtime.block_on(server::run(args, open_memory, ready, stopped));
+        let open = |settings: &mut _| open_memory(MemDirectory::new(), settings);
+        return runtime.block_on(server::run(args, open, ready, stopped));
     }
     let open =
         |settings: &mut _| open_directory(settings, |dir| StdDirectory::open(dir).map(Arc::new));
     runtime.block_on(server::run(args, open, ready, stopped))
 }
 
+/// A runtime for this thread alone.
+pub(crate) fn runtime() -> anyhow::Result<Runtime> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    runtime.context("cannot start a runtime for the member")
+}
+
 /// The result of the member's thread.
-async fn outcome(
+pub(crate) async fn outcome(
     ended: impl Future<Output = Result<anyhow::Result<()>, oneshot::error::RecvError>>,
 ) -> Result<(), Error> {
     ended.await.unwrap_or_else(|_| Err(anyhow!("the member's thread has panicked"))).map_err(Error)

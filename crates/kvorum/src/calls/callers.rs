@@ -42,10 +42,9 @@ impl Callers {
 
     /// Handles a request of a caller. Returns what to send to the member, if anything.
     pub(crate) fn handle_request(&mut self, now: u64, request: TaskRequest) -> Option<ToMember> {
+        let lacks_leader = self.lacks_leader(now, &request);
         match request {
-            TaskRequest::Call { requires_leader: true, reply, .. }
-                if self.leaders.is_leaderless() =>
-            {
+            TaskRequest::Call { reply, .. } if lacks_leader => {
                 // Sending a reply fails only if the caller has disconnected.
                 let _ = reply.send(Err(Error::NoLeader));
             }
@@ -54,9 +53,7 @@ impl Callers {
                 self.calls.insert(call.id, PendingCall { reply, is_write });
                 return Some(ToMember::Call(call));
             }
-            TaskRequest::Open { answers, .. }
-                if answers.requires_leader && self.leaders.is_leaderless_too_long(now) =>
-            {
+            TaskRequest::Open { answers, .. } if lacks_leader => {
                 answers.send(Err(Error::NoLeader));
             }
             TaskRequest::Open { id, answers } => {
@@ -77,6 +74,17 @@ impl Callers {
             }
         }
         None
+    }
+
+    /// Whether a request is refused because it requires a leader.
+    pub(crate) fn lacks_leader(&self, now: u64, request: &TaskRequest) -> bool {
+        match request {
+            TaskRequest::Call { requires_leader: true, .. } => self.leaders.is_leaderless(),
+            TaskRequest::Open { answers, .. } => {
+                answers.requires_leader && self.leaders.is_leaderless_too_long(now)
+            }
+            _ => false,
+        }
     }
 
     pub(crate) fn is_write(&self, id: u64) -> bool {

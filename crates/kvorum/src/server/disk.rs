@@ -23,8 +23,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow};
 use node::StorageLimits;
 use storage::{
-    Batch, Directory, Done, FileError, FreeSpace, Job, Journal, LogOptions, MemDirectory, Opened,
-    Progress, StoreWorker, StoreWorkerOptions,
+    Batch, Directory, Done, FileError, FreeSpace, Job, Journal, LogOptions, Opened, Progress,
+    StoreWorker, StoreWorkerOptions,
 };
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::timeout;
@@ -105,12 +105,16 @@ where
     Ok(opened?)
 }
 
-/// Opens an empty log and store in memory, which need no reserves.
-pub(super) fn open_memory(log_id: u64, cache_bytes: usize) -> Result<Opened<MemDirectory>> {
+/// Opens the log and the store in a directory in memory, where they need no reserves.
+pub(super) fn open_memory<D>(directory: D, log_id: u64, cache_bytes: usize) -> Result<Opened<D>>
+where
+    D: Directory + Clone,
+    D::File: Send + Sync + 'static,
+{
     let (step_rows, job_steps) = (STEP_ROWS, JOB_STEPS);
     let store_worker = StoreWorkerOptions { cache_bytes, step_rows, job_steps, reserve_bytes: 0 };
     let log = LogOptions::new(log_id, 0);
-    Ok(Opened::open(MemDirectory::new(), log, store_worker, node::generation)?)
+    Ok(Opened::open(directory, log, store_worker, node::generation)?)
 }
 
 /// Whether a member has a file of this name.

@@ -19,6 +19,7 @@ use super::access::AccessArgs;
 use super::compactor::{self, Retention};
 use super::discovery::DiscoveryArgs;
 use super::disk;
+use super::faults::Hook;
 use super::follow::FollowArgs;
 use super::jwt::Jwt;
 use super::old_format::PeerUrls;
@@ -181,6 +182,9 @@ pub(crate) struct ServerArgs {
     pub(crate) log: LogArgs,
     #[command(flatten)]
     pub(crate) tls: TlsArgs,
+    /// Only a cluster of `crate::testing` sets this.
+    #[arg(skip)]
+    pub(crate) faults: Option<Hook>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

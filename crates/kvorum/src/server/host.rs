@@ -37,6 +37,8 @@ use tokio::task::{JoinSet, spawn_blocking, yield_now};
 use tokio::time::sleep;
 
 use super::disk::{Disk, DiskEvent};
+use super::faults::MemberFaults;
+use super::faults::filter::{Filter, WatchStep};
 use super::peer_links::PeerLinks;
 use crate::calls::callers::{Callers, ToMember};
 use crate::calls::task::{TaskHandle, TaskRequest};
@@ -60,9 +62,15 @@ const FULL_DISK_ADVICE: &str = "Writes are refused until there is space: delete 
 
 /// An event in the inbox of the node's task.
 pub(crate) enum Event {
-    Up { link: u64, kind: LinkKind, queue: Queue },
+    Up {
+        link: u64,
+        kind: LinkKind,
+        queue: Queue,
+    },
     Link(LinkEvent),
     Leave,
+    /// A step of the fault `compact`.
+    Watches(WatchStep, oneshot::Sender<()>),
 }
 
 impl From<LinkEvent> for Event {
@@ -85,6 +93,8 @@ pub(crate) struct NodeHandle {
     /// unbounded, because the sidecar limits what it has in flight.
     pub(super) from_sidecar: mpsc::UnboundedSender<FromSidecar>,
     pub(super) to_sidecar: Arc<Mutex<mpsc::UnboundedReceiver<ToSidecar>>>,
+    /// Only the members of a test cluster have faults.
+    pub(super) faults: Option<MemberFaults>,
 }
 
 /// The other members of the cluster.
@@ -112,6 +122,7 @@ impl NodeHandle {
         disk: Disk,
         metrics: Metrics,
         election_ms: u64,
+        faults: Option<MemberFaults>,
     ) -> (Self, NodeExit) {
         let (inbox, events) = mpsc::channel(INBOX_EVENTS);
         let (task, requests) = TaskHandle::new();
@@ -133,6 +144,7 @@ impl NodeHandle {
             disk,
             metrics,
             callers,
+            filter: faults.clone().map(Filter::new),
             report_sender,
             peers_sender,
             queues,
@@ -158,13 +170,18 @@ impl NodeHandle {
                 metrics: handle_metrics,
                 from_sidecar: sidecar_sender,
                 to_sidecar: Arc::new(Mutex::new(sidecar_receiver)),
+                faults,
             },
             end,
         )
     }
 
     pub(crate) async fn open(&self, kind: LinkKind) -> Result<NodeLink, Ended> {
-        self.links.open(|link, queue| Event::Up { link, kind, queue }).await
+        let links = match self.faults.as_ref().filter(|_| kind == LinkKind::Peer) {
+            Some(faults) => &self.links.through(faults.inbox_of_link(self.inbox.clone())),
+            None => &self.links,
+        };
+        links.open(|link, queue| Event::Up { link, kind, queue }).await
     }
 
     /// The member's latest status report; `None` before the first one.
@@ -182,6 +199,14 @@ impl NodeHandle {
         // This fails only if the node has already stopped.
         let _ = self.inbox.send(Event::Leave).await;
     }
+
+    /// Waits until the watches of this member have taken a step of the fault `compact`.
+    pub(crate) async fn step_watches(&self, step: WatchStep) {
+        let (done, is_done) = oneshot::channel();
+        // These fail if the node has stopped, and its watches with it.
+        let _ = self.inbox.send(Event::Watches(step, done)).await;
+        let _ = is_done.await;
+    }
 }
 
 /// The host of the node: gives it inputs, and carries out its outputs.
@@ -193,6 +218,8 @@ struct Host {
     disk: Disk,
     metrics: Metrics,
     callers: Callers,
+    /// The faults between the callers and the node, in a test cluster.
+    filter: Option<Filter>,
     /// Publishes the member's report to every [`NodeHandle`].
     report_sender: watch::Sender<Option<MemberReport>>,
     /// Publishes the list of peers to every [`NodeHandle`].
@@ -253,6 +280,9 @@ impl Host {
                 () = sleep(wait) => self.handle(Input::Tick),
             }
             for session in self.callers.end_leaderless(self.now()) {
+                if let Some(filter) = &mut self.filter {
+                    filter.end_stream(session, &Error::NoLeader);
+                }
                 self.end_session(session);
             }
         }
@@ -303,8 +333,13 @@ impl Host {
         }
     }
 
-    fn handle_request(&mut self, request: TaskRequest) {
-        let (session, message) = match self.callers.handle_request(self.now(), request) {
+    fn handle_request(&mut self, mut request: TaskRequest) {
+        let now = self.now();
+        if let Some(filter) = &mut self.filter {
+            let lacks_leader = self.callers.lacks_leader(now, &request);
+            filter.request(&mut request, lacks_leader);
+        }
+        let (session, message) = match self.callers.handle_request(now, request) {
             Some(ToMember::Call(call)) => (CALLS_SESSION, ClientMessage::Request(call)),
             Some(ToMember::Watch(id, call)) => (id, ClientMessage::Watch(call)),
             Some(ToMember::Release(id)) => (id, ClientMessage::Hold(Hold { is_held: false })),
@@ -321,7 +356,10 @@ impl Host {
     }
 
     /// Passes an answer of the node to the caller that waits for it.
-    fn answer(&mut self, session: u64, message: ServerMessage) {
+    fn answer(&mut self, session: u64, mut message: ServerMessage) {
+        if let Some(filter) = &mut self.filter {
+            filter.answer(session, &mut message);
+        }
         let answer = match message {
             ServerMessage::Response(Answer { id, result }) => {
                 if matches!(
@@ -378,6 +416,20 @@ impl Host {
                 self.handle(Input::Frame { link: link_id(link), bytes: &bytes });
             }
             Event::Leave => self.handle(Input::Leave),
+            Event::Watches(step, done) => {
+                self.step_watches(step);
+                let _ = done.send(());
+            }
+        }
+    }
+
+    fn step_watches(&mut self, step: WatchStep) {
+        let Some(filter) = &mut self.filter else { return };
+        for (session, message) in filter.step_watches(step) {
+            // A stream whose queue is full is held already, and must stay so.
+            if !(matches!(message, ClientMessage::Hold(_)) && self.callers.is_full(session)) {
+                self.handle(Input::Client { session, message });
+            }
         }
     }
 

@@ -16,6 +16,7 @@ mod bridge_to_relay;
 mod compactor;
 mod discovery;
 mod disk;
+pub(crate) mod faults;
 pub(crate) mod flags;
 pub(crate) mod follow;
 mod from_etcd;
@@ -49,12 +50,13 @@ use axum::{Router, middleware};
 use node::{Config, Input, Node};
 use relay::AccessPolicy;
 use serde_json::json;
-use storage::{Directory, FileError, MemDirectory, Opened};
+use storage::{Directory, FileError, Opened};
 use tokio::time::{sleep, timeout};
 use tonic_health::ServingStatus;
 use tonic_health::server::{HealthReporter, health_reporter};
 
 use self::disk::Disk;
+use self::faults::MemberFaults;
 use self::flags::{ServerArgs, Settings};
 use self::host::{NodeExit, NodeHandle, Peers};
 use self::peers::DialTarget;
@@ -124,7 +126,13 @@ where
         .with_slow_apply(args.log.slow_apply());
     let follow = args.follow.source(&settings.data_dir)?;
     let sidecar_tasks = SidecarTasks { follows: follow.is_some(), archives: archive.is_some() };
-    let (node, mut end) = start_member(&mut settings, open, sidecar_tasks, metrics.clone())?;
+    let faults = args.faults.as_ref().map(|hook| hook.faults.clone());
+    let (node, mut end) =
+        start_member(&mut settings, open, sidecar_tasks, metrics.clone(), faults)?;
+    if let Some(hook) = args.faults.take() {
+        // This fails if the cluster is stopping.
+        let _ = hook.started.send(node.clone());
+    }
     let (sidecar, mut halted) = sidecar_host::start(&node, follow, archive);
 
     let urls = [urls, http_urls, metrics_urls, settings.advertise_client.clone()].concat();
@@ -275,9 +283,13 @@ where
     disk::open(&settings.data_dir, open, options, &settings.limits, &settings.initial)
 }
 
-/// Opens an empty log and store in memory.
-pub(crate) fn open_memory(settings: &mut Settings) -> Result<Opened<MemDirectory>> {
-    disk::open_memory(random()?, settings.cache_bytes)
+/// Opens the log and the store in a directory in memory.
+pub(crate) fn open_memory<D>(directory: D, settings: &mut Settings) -> Result<Opened<D>>
+where
+    D: Directory + Clone,
+    D::File: Send + Sync + 'static,
+{
+    disk::open_memory(directory, random()?, settings.cache_bytes)
 }
 
 /// Opens the log and the store, and starts the node on them.
@@ -286,6 +298,7 @@ fn start_member<D>(
     open: impl FnOnce(&mut Settings) -> Result<Opened<D>>,
     sidecar_tasks: SidecarTasks,
     metrics: Metrics,
+    faults: Option<MemberFaults>,
 ) -> Result<(NodeHandle, NodeExit)>
 where
     D: Directory + Clone + Send + 'static,
@@ -303,7 +316,7 @@ where
     node.handle(0, Input::Sidecar(sidecar_tasks.into()));
     drop(recovered);
     let disk = Disk::start(journal, store_worker, metrics.clone())?;
-    Ok(NodeHandle::start(node, started, disk, metrics, settings.timing.election_ms))
+    Ok(NodeHandle::start(node, started, disk, metrics, settings.timing.election_ms, faults))
 }
 
 fn config(settings: &Settings) -> Result<Config> {

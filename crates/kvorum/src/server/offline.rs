@@ -46,7 +46,7 @@ pub(crate) async fn open<'a>(dir: &Path) -> Result<ReadRange<'a>> {
     let open =
         |settings: &mut _| open_directory(settings, |dir| StdDirectory::open(dir).map(Arc::new));
     let mut settings = flags.server.settings()?;
-    let (node, _) = start_member(&mut settings, open, <_>::default(), Metrics::new(false))?;
+    let (node, _) = start_member(&mut settings, open, <_>::default(), Metrics::new(false), None)?;
     let has_applied = |report: &Option<MemberReport>| {
         report
             .as_ref()

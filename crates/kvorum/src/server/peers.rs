@@ -222,6 +222,7 @@ pub(crate) async fn dial(
 ) {
     let mut backoff = BACKOFF_MIN;
     let mut last_warning = String::new();
+    let mut network = node.faults.as_ref().map(|faults| faults.cluster.network.subscribe());
     loop {
         // Set if the peer should dial, so that this member dials only as a fallback.
         let fallback_peer = match &to {
@@ -271,6 +272,8 @@ pub(crate) async fn dial(
         }
         tokio::select! {
             () = sleep(jittered(backoff)) => {}
+            // In a test cluster, a member that is back need not wait for the backoff.
+            Some(()) = async { network.as_mut()?.changed().await.ok() } => {}
             () = stop.signaled() => return,
         }
         backoff = (backoff * 2).min(BACKOFF_MAX);

@@ -81,7 +81,7 @@ async fn resolve(flag: &str, url: &ListenUrl) -> Result<SocketAddr> {
 }
 
 /// Listens at an address. On a system without IPv6, the wildcard is that of IPv4.
-fn listen(address: SocketAddr) -> io::Result<TcpListener> {
+pub(crate) fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     let open = |address: SocketAddr| {
         let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
         if address.is_ipv6() {

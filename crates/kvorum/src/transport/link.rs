@@ -65,6 +65,11 @@ impl<E: Event> Links<E> {
         Self { inbox, full_bytes, next: Arc::default() }
     }
 
+    /// The same links, whose events take the way through another inbox.
+    pub(crate) fn through(&self, inbox: mpsc::Sender<E>) -> Self {
+        Self { inbox, ..self.clone() }
+    }
+
     /// Opens a link. `up` builds the event that announces it to the task, from its id and its
     /// queue.
     pub(crate) async fn open(

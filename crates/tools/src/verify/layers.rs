@@ -25,6 +25,7 @@ const LAYERS: &[&str] = &[
     "archive",
     "server",
     "library",
+    "testing",
     "commands",
     "lib",
     "main",

@@ -127,7 +127,8 @@ impl SingleMember {
         let node = Node::new(config, 0, &opened.recovered, opened.base).expect("start the node");
         let disk = Disk::start(opened.journal, opened.store_worker, Metrics::new(false));
         let disk = disk.expect("start the disk threads");
-        let (node, end) = NodeHandle::start(node, Instant::now(), disk, Metrics::new(false), 100);
+        let (node, end) =
+            NodeHandle::start(node, Instant::now(), disk, Metrics::new(false), 100, None);
         tokio::spawn(end);
         let member = Self { node, directory };
         while member.call(put("ready")).await.is_err() {

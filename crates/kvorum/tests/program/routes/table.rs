@@ -119,6 +119,8 @@ pub(super) const PATHS: &[(&str, &str, u16, &[Port])] = &[
     ("/relay", "/relay", 400, &[Client, Peer, Hub, PublicHub]),
     ("RELAY_PATH", "/relay", 400, &[Client, Peer, Hub, PublicHub]),
     ("PEER_PATH", "/peer", 400, &[Peer]),
+    // Only a test cluster has faults, on a port of their own.
+    ("FAULTS_PATH", "/faults", 405, &[]),
     ("/v3/{*call}", "/v3/kv/range", 501, &[Client, Proxy, Hub, PublicHub]),
     ("/v3beta/{*call}", "/v3beta/kv/range", 501, &[Client, Proxy, Hub, PublicHub]),
     ("/grpc.health.v1.Health/{rpc}", "/grpc.health.v1.Health/Check", 400, API),

@@ -1,0 +1,94 @@
+//! The faults of a cluster and the errors that its clients were given, in the order of time.
+
+use std::fmt;
+use std::time::{Duration, Instant};
+
+/// The lines that a timeline keeps. Later ones are only counted.
+const LINES: usize = 10_000;
+
+pub(crate) struct Timeline {
+    started: Instant,
+    lines: Vec<Line>,
+    omitted: u64,
+}
+
+struct Line {
+    at: Duration,
+    /// The member that has given an error; `None` for a fault.
+    member: Option<String>,
+    text: String,
+    count: u64,
+}
+
+impl Timeline {
+    pub(crate) fn fault(&mut self, text: String) {
+        self.push(None, text);
+    }
+
+    /// Records an error. Those that are equal between two faults share one line.
+    pub(crate) fn error(&mut self, member: &str, text: String) {
+        let mut since_fault = self.lines.iter_mut().rev().take_while(|line| line.member.is_some());
+        let same = |line: &&mut Line| line.member.as_deref() == Some(member) && line.text == text;
+        match since_fault.find(same).filter(|_| self.omitted == 0) {
+            Some(line) => line.count += 1,
+            None => self.push(Some(member.into()), text),
+        }
+    }
+
+    fn push(&mut self, member: Option<String>, text: String) {
+        match self.lines.len() < LINES {
+            true => self.lines.push(Line { at: self.started.elapsed(), member, text, count: 1 }),
+            false => self.omitted += 1,
+        }
+    }
+}
+
+impl Default for Timeline {
+    fn default() -> Self {
+        Self { started: Instant::now(), lines: Vec::new(), omitted: 0 }
+    }
+}
+
+impl fmt::Display for Timeline {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for Line { at, member, text, count } in &self.lines {
+            write!(f, "{:8.3}s  ", at.as_secs_f64())?;
+            match (member, count) {
+                (None, _) => writeln!(f, "{text}")?,
+                (Some(member), 1) => writeln!(f, "    {member}: {text}")?,
+                (Some(member), _) => writeln!(f, "    {member}: {text} ({count} times)")?,
+            }
+        }
+        match self.omitted {
+            0 => Ok(()),
+            omitted => writeln!(f, "and {omitted} more: a timeline keeps {LINES} lines"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn equal_errors_share_a_line_until_the_next_fault() {
+        let mut timeline = Timeline::default();
+        for member in ["m1", "m2", "m1"] {
+            timeline.error(member, "no leader".into());
+        }
+        timeline.fault("heal".into());
+        timeline.error("m1", "no leader".into());
+        let text = timeline.to_string();
+        let lines: Vec<_> = text.lines().map(|line| line[9..].trim()).collect();
+        assert_eq!(lines, ["m1: no leader (2 times)", "m2: no leader", "heal", "m1: no leader"]);
+    }
+
+    #[test]
+    fn lines_beyond_the_limit_are_counted() {
+        let mut timeline = Timeline::default();
+        (0..LINES).for_each(|_| timeline.fault("heal".into()));
+        assert!(timeline.to_string().ends_with("heal\n"));
+        timeline.error("m1", "no leader".into());
+        assert!(timeline.to_string().ends_with("heal\nand 1 more: a timeline keeps 10000 lines\n"));
+    }
+}

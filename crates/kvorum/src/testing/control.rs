@@ -1,0 +1,66 @@
+//! The thread of a test cluster. It owns the members, and carries out one fault at a time.
+
+use std::sync::Arc;
+
+use anyhow::{Context, Result};
+use tokio::sync::{mpsc, oneshot};
+
+use super::fault::Fault;
+use super::members::Members;
+use super::route;
+use crate::library::{self, Builder};
+use crate::server::faults::Faults;
+
+type Reply = oneshot::Sender<Result<Vec<String>>>;
+
+/// Asks the thread for faults.
+#[derive(Clone)]
+pub(super) struct Control(mpsc::Sender<(Fault, Reply)>);
+
+/// A cluster that is ready.
+pub(super) struct Started {
+    pub(super) control: Control,
+    pub(super) faults: Arc<Faults>,
+    pub(super) names: Vec<String>,
+    pub(super) endpoints: Vec<String>,
+    pub(super) faults_url: String,
+}
+
+impl Control {
+    /// Causes a fault, and returns the members that it has hit. Once begun, a fault is completed
+    /// even if this future is dropped.
+    pub(super) async fn inject(&self, fault: Fault) -> Result<Vec<String>> {
+        let (reply, answer) = oneshot::channel();
+        // If the thread has ended, `answer` reports it.
+        let _ = self.0.send((fault, reply)).await;
+        answer.await.context("the cluster has stopped")?
+    }
+}
+
+/// Runs a cluster on this thread, until `stopped` is closed. Its members have ended on return.
+pub(super) fn run(
+    (count, settings): (usize, Builder),
+    ready: oneshot::Sender<Started>,
+    stopped: oneshot::Receiver<()>,
+) -> Result<()> {
+    let serve = async {
+        let (faults, (sender, mut requests)) = (Arc::<Faults>::default(), mpsc::channel(1));
+        let mut members = Members::start(count, settings, faults.clone()).await?;
+        let control = Control(sender);
+        let (faults_url, _stopper) = route::listen(control.clone()).await?;
+        let names = members.names(0..count);
+        let endpoints = members.all.iter().map(super::member::Member::client_url).collect();
+        // Sending fails if the caller has gone, here and below.
+        let _ = ready.send(Started { control, faults, names, endpoints, faults_url });
+        while let Some((fault, reply)) = requests.recv().await {
+            let _ = reply.send(members.inject(fault).await);
+        }
+        Ok(())
+    };
+    library::runtime()?.block_on(async {
+        tokio::select! {
+            result = serve => result,
+            _ = stopped => Ok(()),
+        }
+    })
+}

@@ -1,0 +1,226 @@
+//! One member of a test cluster. It is the library's server on a thread that can be frozen, and
+//! ended without notice.
+
+use std::sync::mpsc as blocking;
+use std::thread::JoinHandle;
+
+use anyhow::{Context, Result, anyhow, bail};
+use api::report::MemberReport;
+use storage::MemDirectory;
+use tokio::sync::{mpsc, oneshot};
+
+use super::disk::Powered;
+use super::ports::{ClientPort, ReservedPort};
+use crate::library::{self, Builder};
+use crate::server::faults::{Hook, MemberFaults};
+use crate::server::flags::ServerArgs;
+use crate::server::host::NodeHandle;
+use crate::server::{self, open_memory};
+
+pub(super) struct Member {
+    pub(super) name: String,
+    settings: Builder,
+    ports: Ports,
+    faults: MemberFaults,
+    directory: MemDirectory,
+    /// `None` while the member is down.
+    boot: Option<Boot>,
+    /// `None` until the member has a cluster, and while it is down.
+    client_port: Option<ClientPort>,
+}
+
+pub(super) struct Ports {
+    /// The port that clients are given.
+    pub(super) client: ReservedPort,
+    /// The port behind it, on which the server listens for clients.
+    pub(super) server: ReservedPort,
+    pub(super) peer: ReservedPort,
+}
+
+/// One run of a member. Dropping it crashes the member.
+struct Boot {
+    node: NodeHandle,
+    freezes: mpsc::Sender<Freeze>,
+    /// Set while the member is frozen.
+    thaw: Option<blocking::Sender<()>>,
+    /// This is the last field: the thread ends when the senders are dropped.
+    thread: Thread,
+}
+
+struct Freeze {
+    frozen: oneshot::Sender<()>,
+    thawed: blocking::Receiver<()>,
+}
+
+/// A thread that is joined when it is dropped.
+struct Thread(Option<JoinHandle<Result<()>>>);
+
+impl Member {
+    /// Configures a member, which is down until it is started.
+    pub(super) fn new(settings: Builder, ports: Ports, faults: MemberFaults) -> Self {
+        let name = faults.name.clone();
+        let settings = settings.name(&name).peer_url(&ports.peer.url());
+        let settings = settings.client_url(&ports.client.url());
+        let settings = settings.flag("listen-client-urls", ports.server.url());
+        let directory = MemDirectory::new();
+        Self { name, settings, ports, faults, directory, boot: None, client_port: None }
+    }
+
+    pub(super) fn client_url(&self) -> String {
+        self.ports.client.url()
+    }
+
+    pub(super) fn args(&self) -> Result<ServerArgs> {
+        self.settings.args().map_err(|error| error.0)
+    }
+
+    pub(super) fn is_down(&self) -> bool {
+        self.boot.is_none()
+    }
+
+    pub(super) fn is_frozen(&self) -> bool {
+        self.boot.as_ref().is_some_and(|boot| boot.thaw.is_some())
+    }
+
+    /// The node, unless the member is down or frozen.
+    pub(super) fn node(&self) -> Option<&NodeHandle> {
+        self.boot.as_ref().filter(|boot| boot.thaw.is_none()).map(|boot| &boot.node)
+    }
+
+    pub(super) fn report(&self) -> Option<MemberReport> {
+        self.node()?.report().borrow().clone()
+    }
+
+    /// Starts the member with what it has synced, and waits until it listens for its peers.
+    pub(super) async fn start(&mut self) -> Result<()> {
+        let ((started, node), (freezes, receiver)) = (oneshot::channel(), mpsc::channel(1));
+        let mut args = self.args()?;
+        args.faults = Some(Hook { faults: self.faults.clone(), started });
+        let disk = Powered::new(self.directory.clone());
+        let thread = std::thread::Builder::new().name(format!("kvorum {}", self.name));
+        let thread = thread.spawn(move || serve(args, &disk, receiver));
+        let mut thread = Thread(Some(thread.context("cannot start a thread for the member")?));
+        let Ok(node) = node.await else {
+            return Err(thread.failure().context(format!("cannot start {}", self.name)));
+        };
+        self.boot = Some(Boot { node, freezes, thaw: None, thread });
+        // Wake the peers that wait to dial this member again.
+        self.faults.cluster.network.send_modify(|_| {});
+        Ok(())
+    }
+
+    /// Lets clients connect to a member that was started.
+    pub(super) fn open(&mut self) -> Result<()> {
+        let Ports { client, server, .. } = &self.ports;
+        self.client_port = Some(ClientPort::open(client.address, server.address)?);
+        Ok(())
+    }
+
+    pub(super) async fn crash(&mut self) {
+        self.boot = None;
+        self.close().await;
+    }
+
+    /// Fails, once, if the member has stopped by itself. It is down afterwards.
+    pub(super) async fn check(&mut self) -> Result<()> {
+        let Some(mut boot) = self.boot.take_if(|boot| boot.freezes.is_closed()) else {
+            return Ok(());
+        };
+        self.close().await;
+        Err(boot.thread.failure().context(format!("{} has stopped by itself", self.name)))
+    }
+
+    pub(super) async fn freeze(&mut self) -> Result<()> {
+        let name = self.name.clone();
+        let boot = self.running()?;
+        if boot.thaw.is_some() {
+            return Ok(());
+        }
+        let ((frozen, is_frozen), (thaw, thawed)) = (oneshot::channel(), blocking::channel());
+        // If the member has just stopped, `is_frozen` reports it.
+        let _ = boot.freezes.send(Freeze { frozen, thawed }).await;
+        is_frozen.await.with_context(|| format!("{name} has stopped by itself"))?;
+        boot.thaw = Some(thaw);
+        Ok(())
+    }
+
+    pub(super) fn thaw(&mut self) -> Result<()> {
+        let Some(thaw) = self.running()?.thaw.take() else {
+            bail!("{} is not frozen; use the name that `freeze` has returned", self.name)
+        };
+        thaw.send(()).expect("a frozen member waits for this");
+        self.faults.cluster.network.send_modify(|_| {});
+        Ok(())
+    }
+
+    pub(super) async fn drop_connections(&mut self) -> Result<()> {
+        self.running()?;
+        if let Some(port) = &self.client_port {
+            self.record_dropped(port.drop_connections().await);
+        }
+        Ok(())
+    }
+
+    async fn close(&mut self) {
+        if let Some(port) = self.client_port.take() {
+            self.record_dropped(port.close().await);
+        }
+    }
+
+    fn record_dropped(&self, connections: usize) {
+        let mut timeline = self.faults.cluster.timeline();
+        (0..connections).for_each(|_| timeline.error(&self.name, "connection closed".into()));
+    }
+
+    fn running(&mut self) -> Result<&mut Boot> {
+        let name = &self.name;
+        self.boot.as_mut().with_context(|| format!("{name} is down; `restart {name}` starts it"))
+    }
+}
+
+impl Thread {
+    /// Waits for the end of a member that has stopped by itself, and returns the reason.
+    fn failure(&mut self) -> anyhow::Error {
+        match self.0.take().map(JoinHandle::join) {
+            Some(Ok(Err(error))) => error,
+            _ => anyhow!("the member's thread has panicked"),
+        }
+    }
+}
+
+impl Drop for Thread {
+    fn drop(&mut self) {
+        // The member is meant to end, so its result does not matter.
+        let _ = self.0.take().map(JoinHandle::join);
+    }
+}
+
+/// Runs a member on this thread, until `freezes` is closed. No task runs after that, so neither
+/// peers nor clients are told anything.
+fn serve(
+    args: ServerArgs,
+    disk: &Powered<MemDirectory>,
+    mut freezes: mpsc::Receiver<Freeze>,
+) -> Result<()> {
+    let runtime = library::runtime()?;
+    let crash = async {
+        while let Some(Freeze { frozen, thawed }) = freezes.recv().await {
+            let _ = frozen.send(());
+            // This blocks the only thread of the runtime, as SIGSTOP does to a process.
+            if thawed.recv().is_err() {
+                break;
+            }
+        }
+    };
+    let open = |settings: &mut _| open_memory(disk.clone(), settings);
+    let result = runtime.block_on(async {
+        tokio::select! {
+            biased;
+            () = crash => Ok(()),
+            result = server::run(args, open, drop, std::future::pending()) => result,
+        }
+    });
+    disk.lose_power();
+    runtime.shutdown_background();
+    result
+}

@@ -1,0 +1,103 @@
+//! The ports of a member, which stay the same when it restarts.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+
+use anyhow::{Context, Result};
+use socket2::{Domain, Socket, Type};
+use tokio::io::copy_bidirectional;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Mutex;
+use tokio::task::{JoinHandle, JoinSet};
+use tokio::time::sleep;
+
+use crate::transport::ACCEPT_BACKOFF;
+use crate::transport::bind::listen;
+use crate::transport::settings::configure_tcp;
+
+/// A free port on 127.0.0.1.
+pub(super) struct ReservedPort {
+    pub(super) address: SocketAddr,
+    /// A socket that is bound, but does not listen. Linux then gives the port to no other socket
+    /// that asks for a free one, lets a member listen there, and refuses connections while none
+    /// does. Other systems do not allow this.
+    _reservation: Option<Socket>,
+}
+
+/// The port at which clients reach a member. It forwards their connections, so that it can end them
+/// in the middle of anything, as a network does.
+pub(super) struct ClientPort {
+    accepting: JoinHandle<()>,
+    connections: Arc<Mutex<JoinSet<()>>>,
+}
+
+impl ReservedPort {
+    /// Reserves `count` different ports.
+    pub(super) fn several(count: usize) -> Result<Vec<Self>> {
+        let bind = |_| {
+            let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
+            socket.bind(&SocketAddr::from((Ipv4Addr::LOCALHOST, 0)).into())?;
+            socket.set_reuse_address(true)?;
+            Ok((socket.local_addr()?.as_socket().context("no IP address")?, socket))
+        };
+        let bound: Result<Vec<_>> = (0..count).map(bind).collect();
+        let keep = |(address, socket)| Self {
+            address,
+            _reservation: cfg!(target_os = "linux").then_some(socket),
+        };
+        Ok(bound.context("cannot get a free port on 127.0.0.1")?.into_iter().map(keep).collect())
+    }
+
+    pub(super) fn url(&self) -> String {
+        format!("http://{}", self.address)
+    }
+}
+
+impl ClientPort {
+    pub(super) fn open(at: SocketAddr, member: SocketAddr) -> Result<Self> {
+        let listener = listen(at).with_context(|| format!("cannot listen on {at}"))?;
+        let connections = Arc::<Mutex<JoinSet<()>>>::default();
+        let accepting = tokio::spawn(accept(listener, member, connections.clone()));
+        Ok(Self { accepting, connections })
+    }
+
+    /// Closes all connections. Returns their number.
+    pub(super) async fn drop_connections(&self) -> usize {
+        let mut connections = self.connections.lock().await;
+        while connections.try_join_next().is_some() {}
+        let count = connections.len();
+        connections.shutdown().await;
+        count
+    }
+
+    /// Closes the port, and then all connections. Returns their number.
+    pub(super) async fn close(mut self) -> usize {
+        self.accepting.abort();
+        let _ = (&mut self.accepting).await;
+        self.drop_connections().await
+    }
+}
+
+async fn accept(listener: TcpListener, member: SocketAddr, connections: Arc<Mutex<JoinSet<()>>>) {
+    loop {
+        match listener.accept().await {
+            Ok((client, _)) => {
+                let mut connections = connections.lock().await;
+                while connections.try_join_next().is_some() {}
+                connections.spawn(forward(client, member));
+            }
+            Err(error) => {
+                tracing::error!("cannot accept a connection: {error}");
+                sleep(ACCEPT_BACKOFF).await;
+            }
+        }
+    }
+}
+
+/// After an error the connection is closed, which is all that its client can be told.
+async fn forward(mut client: TcpStream, member: SocketAddr) {
+    let Ok(mut member) = TcpStream::connect(member).await else { return };
+    configure_tcp(&client);
+    configure_tcp(&member);
+    let _ = copy_bidirectional(&mut client, &mut member).await;
+}
