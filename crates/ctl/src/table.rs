@@ -413,6 +413,7 @@ const COMMANDS: &[Command] = &[
         &[],
         Archive,
     ),
+    command("fault", "FAULT", "Cause a fault in the cluster of `kvorum test`", &[], Fault),
     group(
         "downgrade",
         "Downgrade the cluster to an older version",

@@ -9,16 +9,19 @@ use clap_complete::Shell;
 use crate::commands::bench::BenchArgs;
 use crate::commands::grpc_proxy::ProxyCommand;
 use crate::commands::tcp_gateway::{GatewayArgs, GatewayCommand};
+use crate::commands::test::TestArgs;
 use crate::server::flags::ServerArgs;
 use crate::services::site::Site;
 use crate::transport::url::ListenUrl;
+
+pub(super) const DEFAULT_LOG: &str = "warn,news=info";
 
 /// etcd, wherever WebAssembly runs.
 #[derive(Debug, Parser)]
 #[command(name = "kvorum", version)]
 pub(crate) struct Args {
     /// What to log to stderr: error, warn, info, debug, or a filter such as `kvorum=debug`
-    #[arg(long, global = true, env = "KVORUM_LOG", default_value = "warn,news=info")]
+    #[arg(long, global = true, env = "KVORUM_LOG", default_value = DEFAULT_LOG)]
     pub(crate) log: String,
     #[command(subcommand)]
     pub(crate) command: Command,
@@ -40,6 +43,8 @@ pub(crate) enum Command {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         args: Vec<OsString>,
     },
+    /// Run a command, such as your tests, with a cluster in memory that fails on request
+    Test(TestArgs),
     /// Measure the throughput and latency of a cluster
     Bench(BenchArgs),
     /// Forward TCP connections to members, so that clients need only one address

@@ -3,6 +3,7 @@
 
 pub(crate) mod args;
 mod bench;
+mod child;
 mod ctl;
 mod etcd_flags;
 mod grpc_proxy;
@@ -10,6 +11,7 @@ mod hub;
 mod manual;
 mod server;
 mod tcp_gateway;
+mod test;
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -54,13 +56,22 @@ where
     if let Command::Ctl { args } = args.command {
         return ctl::run("kvorum ctl", args);
     }
-    match start(args, line, open) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("kvorum: {}", hide_secrets(&format!("{error:#}")));
-            ExitCode::FAILURE
-        }
-    }
+    let (result, failure) = match args.command {
+        Command::Test(test) => (start_test(&args.log, test), test::FAILED),
+        _ => (start(args, line, open).map(|()| 0), 1),
+    };
+    ExitCode::from(result.unwrap_or_else(|error| {
+        eprintln!("kvorum: {}", hide_secrets(&format!("{error:#}")));
+        failure
+    }))
+}
+
+/// Returns the exit code.
+fn start_test(filter: &str, args: test::TestArgs) -> anyhow::Result<u8> {
+    // Members warn of every fault, which would bury the output of the command.
+    log::start(if filter == args::DEFAULT_LOG { "error" } else { filter }, None)?;
+    descriptors::raise_limit();
+    block_on(test::run(args))
 }
 
 fn start<D>(
@@ -99,7 +110,7 @@ where
         }
         Command::Completion { shell } => manual::completion(shell),
         Command::Man { dir } => manual::man(&dir),
-        Command::Ctl { .. } => unreachable!("`run` has handled it"),
+        Command::Ctl { .. } | Command::Test(_) => unreachable!("`run` has handled it"),
     }
 }
 

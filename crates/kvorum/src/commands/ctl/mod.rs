@@ -1,6 +1,6 @@
 //! `kvorum ctl`: the commands of the crate `ctl` in a terminal, over gRPC or JSON.
 
-mod child;
+mod fault;
 mod metrics;
 mod terminal;
 
@@ -18,6 +18,7 @@ use crate::commands::ctl::terminal::Terminal;
 const TOOL_NAMES: [&str; 2] = ["etcdctl", "etcdutl"];
 
 const ARCHIVE: &str = "archive";
+const FAULT: &str = "fault";
 
 /// Runs the command line if the program was started as `etcdctl` or `etcdutl`.
 pub(crate) fn run_if_invoked_as_etcd_tool() -> Option<ExitCode> {
@@ -40,6 +41,9 @@ pub(crate) fn run(name: &str, args: Vec<OsString>) -> ExitCode {
     if name != "etcdutl" && args.first().is_some_and(|arg| arg == ARCHIVE) {
         // Handle `archive` here: it is native only, and the crate `ctl` also runs in the page.
         return runtime.block_on(archive::command::run(args.into_iter().skip(1).collect()));
+    }
+    if name != "etcdutl" && args.first().is_some_and(|arg| arg == FAULT) {
+        return runtime.block_on(fault::run(&args[1..]));
     }
     let args: Vec<Bytes> = args.into_iter().map(|arg| arg.into_vec().into()).collect();
     let code = runtime.block_on(ctl::run(&Terminal::new(), name, &args));

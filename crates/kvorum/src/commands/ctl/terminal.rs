@@ -11,7 +11,8 @@ use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
 use tokio::process::Command;
 
-use super::{child, metrics};
+use super::metrics;
+use crate::commands::child;
 use crate::files;
 use crate::grpc_client::members::Members;
 use crate::server::offline;
