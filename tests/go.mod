@@ -1,5 +1,5 @@
 // The real etcd, etcdctl and etcdutl, as Go tools: `cargo xtask test` builds them from here
-// into target/etcd. The long tests in soak use etcd's client.
+// into target/etcd. The Go tests in the directories below use etcd's client.
 module kvorum.dev/tests
 
 go 1.26.0
@@ -81,7 +81,7 @@ require (
 	golang.org/x/time v0.15.0 // indirect
 	google.golang.org/genproto/googleapis/api v0.0.0-20260803160001-6ac0973c030d // indirect
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20260803160001-6ac0973c030d // indirect
-	google.golang.org/grpc v1.83.2 // indirect
+	google.golang.org/grpc v1.83.2
 	google.golang.org/protobuf v1.36.11 // indirect
 	gopkg.in/natefinch/lumberjack.v2 v2.2.1 // indirect
 	k8s.io/utils v0.0.0-20260108192941-914a6e750570 // indirect

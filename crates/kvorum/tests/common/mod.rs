@@ -2,6 +2,7 @@
 
 #![allow(dead_code, reason = "each test binary uses only some of the helpers")]
 
+pub(crate) mod cluster;
 pub(crate) mod etcd;
 pub(crate) mod members;
 pub(crate) mod mount;

@@ -20,6 +20,7 @@ mod disk;
 mod drop_in;
 mod etcd_cluster;
 mod etcdctl;
+mod faults;
 mod follow;
 mod follow_failures;
 mod from_etcd;

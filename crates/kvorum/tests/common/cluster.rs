@@ -1,0 +1,54 @@
+//! Starts a [`Cluster`], and connects clients to its members.
+
+use etcdpb::etcdserverpb as pb;
+use etcdpb::etcdserverpb::kv_client::KvClient;
+use etcdpb::etcdserverpb::maintenance_client::MaintenanceClient;
+use kvorum::testing::{Cluster, ClusterBuilder};
+use tonic::transport::Channel;
+
+use super::Hub;
+
+pub(crate) const NAMES: [&str; 3] = ["m1", "m2", "m3"];
+
+pub(crate) async fn start() -> Cluster {
+    builder().start().await.expect("start the cluster")
+}
+
+/// Starts three members that reach each other only through a hub, as those in browsers do.
+pub(crate) async fn behind(hub: &Hub) -> Cluster {
+    let builder = builder().behind_relay(&format!("http://{}", hub.address()));
+    builder.start().await.expect("start the cluster")
+}
+
+/// Sets bcrypt's lowest cost, so that tests with passwords run fast.
+fn builder() -> ClusterBuilder {
+    Cluster::builder().flag("bcrypt-cost", "4")
+}
+
+/// Clients of the member with a name.
+pub(crate) trait Clients {
+    fn address(&self, member: &str) -> String;
+
+    fn channel(&self, member: &str) -> Channel {
+        let url = format!("http://{}", self.address(member));
+        Channel::from_shared(url).expect("a URL").connect_lazy()
+    }
+
+    fn kv(&self, member: &str) -> KvClient<Channel> {
+        KvClient::new(self.channel(member))
+    }
+
+    fn maintenance(&self, member: &str) -> MaintenanceClient<Channel> {
+        MaintenanceClient::new(self.channel(member))
+    }
+
+    async fn status(&self, member: &str) -> pb::StatusResponse {
+        self.maintenance(member).status(pb::StatusRequest {}).await.expect("a status").into_inner()
+    }
+}
+
+impl Clients for Cluster {
+    fn address(&self, member: &str) -> String {
+        self.endpoint(member).expect("a member").trim_start_matches("http://").into()
+    }
+}

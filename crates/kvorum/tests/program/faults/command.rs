@@ -1,0 +1,166 @@
+//! `kvorum test`, its HTTP route, and `kvorum ctl fault`.
+
+use std::ffi::OsStr;
+use std::io::{BufRead as _, BufReader, Read as _};
+use std::os::unix::ffi::OsStrExt as _;
+use std::process::{Command, Stdio};
+
+use kvorum::testing::Cluster;
+
+use crate::common::etcd::CommandOutput;
+use crate::common::server::start_one;
+use crate::common::{Hub, eventually, wait_for_exit};
+use crate::routes::transport::http;
+
+const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
+
+pub(super) fn kvorum(args: &[&str]) -> Command {
+    let mut command = Command::new(KVORUM);
+    command.args(args).env_remove("KVORUM_LOG").env_remove("KVORUM_FAULTS").stdin(Stdio::null());
+    command
+}
+
+pub(super) fn output(command: &mut Command) -> CommandOutput {
+    let output = command.output().expect("run kvorum");
+    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+    CommandOutput {
+        code: output.status.code(),
+        out: text(&output.stdout),
+        err: text(&output.stderr),
+    }
+}
+
+/// `kvorum test` with a shell script, in which `ctl` is `kvorum ctl` for the cluster.
+fn script(flags: &[&str], script: &str) -> Command {
+    let script = format!(r#"ctl() {{ "$0" ctl --endpoints="$ETCD_ENDPOINTS" "$@"; }}; {script}"#);
+    kvorum(&[&["test"], flags, &["--", "sh", "-c", &script, KVORUM]].concat())
+}
+
+/// Whether a process exists, other than as a zombie.
+fn runs(pid: &str) -> bool {
+    std::fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|line| !line.is_empty())
+}
+
+#[test]
+fn the_command_gets_a_cluster_and_its_faults() {
+    let lines = r#"set -e; ctl put k v; down=$("$0" ctl fault crash leader)
+        "$0" ctl fault restart $down | grep -c $down; "$0" ctl fault split m1 m2
+        "$0" ctl fault heal; lease=$(ctl lease grant 600 | cut -d' ' -f2)
+        "$0" ctl fault expire-lease $lease; ctl lease list; ctl get k"#;
+    let CommandOutput { code, out, err } = output(&mut script(&[], lines));
+    assert_eq!((code, &*out, &*err), (Some(0), "OK\n1\nm1 m2\nfound 0 leases\nk\nv\n", ""));
+}
+
+#[test]
+fn it_exits_as_the_command_did() {
+    let one = ["--members", "1"];
+    let failed = output(&mut script(&one, r#""$0" ctl fault no-space; ctl put k v; exit 42"#));
+    assert_eq!(failed.code, Some(42));
+    assert!(failed.err.contains("m1: Put: etcdserver: mvcc: database space"), "{failed:?}");
+    assert_eq!(output(&mut script(&one, "kill -9 $$")).code, Some(137));
+    for (args, code, reason) in [
+        (&["--", "/no/such/program"][..], 127, "cannot run /no/such/program"),
+        (&["--", "/dev/null"], 126, "cannot run /dev/null"),
+        (&["--members=10", "true"], 125, "1 to 9 members"),
+        (&["--seed=1", "true"], 2, "--chaos"),
+        (&[], 2, "<COMMAND>"),
+    ] {
+        let failed = output(&mut kvorum(&[&["test"], args].concat()));
+        assert!(failed.code == Some(code) && failed.err.contains(reason), "{failed:?}");
+    }
+    let mut echo = kvorum(&["test", "printf", "%s,", "--chaos", "--", "server"]);
+    let printed = echo.arg(OsStr::from_bytes(b"\xff")).output().expect("run kvorum");
+    assert_eq!(printed.stdout, b"--chaos,--,server,\xff,");
+}
+
+#[tokio::test]
+#[cfg(target_os = "linux")]
+async fn what_the_command_leaves_running_is_killed() {
+    let ended = output(&mut script(&[], "sleep 60 >/dev/null 2>&1 & echo $!"));
+    assert!(ended.code == Some(0) && ended.err.contains("left running: 1 "), "{ended:?}");
+    eventually("the end of the orphan", async || !runs(ended.out.trim())).await;
+}
+
+#[test]
+fn after_a_signal_the_command_cleans_up_and_a_second_one_kills_it() {
+    let lines =
+        "trap 'ctl put cleaned up' TERM; echo ready; for i in $(seq 600); do sleep 0.1; done";
+    let mut test = script(&[], lines).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+    let mut out = BufReader::new(test.stdout.take().expect("the stream is piped")).lines();
+    for (expected, signal) in [("ready", "-TERM"), ("OK", "-INT")] {
+        assert_eq!(out.next().expect("a line").expect("text"), expected);
+        let sent = Command::new("kill").args([signal, &test.id().to_string()]).status();
+        assert!(sent.expect("run kill").success());
+    }
+    assert_eq!(wait_for_exit(&mut test).code(), Some(137));
+}
+
+#[test]
+fn chaos_ends_with_its_seed_and_its_timeline() {
+    let lines = "for i in $(seq 1000); do ctl put k v >/dev/null || exit 3; done";
+    let mut test = script(&["--chaos", "--seed", "334"], lines);
+    let mut test = test.stderr(Stdio::piped()).spawn().expect("run kvorum");
+    let mut err = String::new();
+    test.stderr.take().expect("the stream is piped").read_to_string(&mut err).expect("text");
+    assert_eq!(wait_for_exit(&mut test).code(), Some(3), "{err}");
+    let (_, timeline) = err.split_once("were given:\n").expect(&err);
+    let lines: Vec<_> = timeline.lines().map(|line| line[9..].trim()).collect();
+    assert_eq!(lines[0], "lose-answer of the next write");
+    assert!(timeline.contains("Put: etcdserver: request timed out, but was applied"), "{err}");
+    assert!(err.ends_with("kvorum test: --chaos --seed 334 repeats these faults\n"), "{err}");
+
+    let short = output(&mut kvorum(&["test", "--chaos", "true"]));
+    assert!(short.err.starts_with("kvorum test: chaos with --seed "), "{short:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_route_and_ctl_say_what_is_wrong() {
+    let cluster = Cluster::start().await.expect("start");
+    let url = cluster.faults_url().to_owned();
+    let address = url.trim_start_matches("http://").trim_end_matches("/faults");
+    let other_site = "Origin: http://other.example\r\n";
+    for (line, headers, body, status, text) in [
+        ("POST /faults", other_site, "crash m2", 403, "another site"),
+        ("POST /faults", "", "freeze m2\n", 200, "m2"),
+        ("POST /faults", "", "crash m4", 409, "use m1, m2, m3, leader or follower"),
+        ("POST /faults", "", "crash", 400, "write `crash MEMBER`"),
+        ("POST /faults", "", "slow 5", 400, "not a duration"),
+        ("POST /faults", "", "", 400, "is not a fault; these are: crash MEMBER, "),
+        ("GET /faults", "", "", 405, "curl -d 'crash leader'"),
+        ("POST /faults/heal", "", "", 404, "curl -d 'crash leader'"),
+    ] {
+        let answer = http(address, line, headers, body.as_bytes()).await;
+        assert!(answer.0 == status && answer.1.contains(text), "{line} {body}: {answer:?}");
+    }
+    let fails = |url: &str, words: &[&str], reason: &str| {
+        let failed = output(kvorum(&[&["ctl", "fault"], words].concat()).env("KVORUM_FAULTS", url));
+        assert!(failed.code == Some(1) && failed.err.contains(reason), "{failed:?}");
+    };
+    fails(&url, &["thaw", "m1"], "m1 is not frozen");
+    fails(&url, &["lose-answer", "a", "b"], "one key");
+    fails(&url, &[], "lose-answer KEY");
+    fails("", &["heal"], "KVORUM_FAULTS is not set");
+    cluster.shutdown().await.expect("shut down");
+    fails(&url, &["heal"], "Has `kvorum test` ended?");
+}
+
+/// `routes` also checks that the sources have no other route.
+#[tokio::test(flavor = "multi_thread")]
+async fn servers_and_hubs_have_no_route_for_faults() {
+    let (server, hub) = (start_one().await, Hub::start().await);
+    let library = kvorum::Server::builder().start().await.expect("start");
+    let cluster = Cluster::builder().members(1).start().await.expect("start");
+    let urls = [library.client_url(), library.peer_url().expect("a URL"), &cluster.endpoints()[0]];
+    let urls = urls.map(str::to_owned).into_iter().chain([server.peer_url()]);
+    for url in urls.chain([server.address(), hub.address()]) {
+        let address = url.trim_start_matches("http://");
+        let (status, text) = http(address, "POST /faults", "", b"crash leader").await;
+        assert!(
+            [404, 405].contains(&status) && !text.contains("curl -d"),
+            "{url}: {status} {text}"
+        );
+    }
+    assert!(server.status().await.is_some());
+    let help = output(&mut kvorum(&["server", "--help"])).out;
+    assert!(help.contains("--name") && !help.contains("-fault"), "{help}");
+}
