@@ -415,9 +415,14 @@ impl Load {
     /// Waits for this many more acknowledged puts. Returns how long it took.
     pub(crate) async fn wait_for_puts(&self, count: u64) -> Duration {
         let (started, target) = (Instant::now(), self.count() + count);
-        while self.count() < target {
-            assert!(started.elapsed() < WAIT, "no put succeeds any more");
+        // A busy machine may need longer than `WAIT` for all of them, so only a standstill fails.
+        let (mut seen, mut seen_at) = (self.count(), started);
+        while seen < target {
+            assert!(seen_at.elapsed() < WAIT, "no put succeeds any more");
             tokio::time::sleep(Duration::from_millis(2)).await;
+            if self.count() > seen {
+                (seen, seen_at) = (self.count(), Instant::now());
+            }
         }
         started.elapsed()
     }

@@ -231,6 +231,8 @@ async fn health_checks_are_answered_as_by_etcd() {
 async fn health_reports_problems_and_writes_nothing() {
     let hub = Hub::start().await;
     let mut members = cluster(&hub).await;
+    // The read waits until the new leader has committed its first entry.
+    KvClient::new(hub.channel().await).range(get("a")).await.expect("range");
     let mut maintenance = MaintenanceClient::new(hub.channel().await);
     let mut status =
         async || maintenance.status(pb::StatusRequest {}).await.expect("a status").into_inner();
