@@ -29,7 +29,7 @@ export function derived(operation: Operation, txn: Parameters<Client['txn']>[0],
   is<Parameters<Client['delete']>[1], DeleteOptions<boolean> | undefined>(true);
   is<typeof txn, Txn>(true);
   is<typeof txn.then, Operation[] | undefined>(true);
-  if ('put' in operation) is<typeof operation.put[1], Data>(true);
+  if ('put' in operation) operation.put[1] satisfies Data;
   const address: Parameters<typeof connect> = ['http://127.0.0.1:2379'];
   const clients: Client[] = address.map(String).map(connect);
   // @ts-expect-error a value is text or bytes

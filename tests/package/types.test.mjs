@@ -23,8 +23,8 @@ const point: ValueType<Point> = json;
 const PROGRAM = `
 import {
   connect, json, number, open,
-  type Client, type GetOptions, type GetResponse, type KeyValue, type TypedOperation,
-  type ValueType, type WatchEvent,
+  type Client, type GetOptions, type GetResponse, type KeyValue, type Operation, type Txn,
+  type TypedOperation, type TypedTxn, type ValueType, type WatchEvent,
 } from 'kvorum';
 import wasm from 'kvorum/kvorum_worker_bg.wasm';
 ${SAME}
@@ -66,7 +66,12 @@ export async function typed(etcd: Client) {
   const app: Client = etcd.namespace('app/');
   await app.txn({ then: [{ put: ['a', { x: 1 }, { as: json }] }, { put: ['b', 'text'] }] });
   const typedPut: TypedOperation = { put: ['a', { x: 1 }, { as: json }] };
-  await app.txn({ else: [{ txn: { then: [typedPut] } }] });
+  const typedTxn: TypedTxn = { else: [{ txn: { then: [typedPut] } }] };
+  const put: Operation = { put: ['a', { x: 1 }, { as: point }] };
+  const txn: Txn = { then: [put, { put: ['b', 1, { as: number }] }, { txn: typedTxn }] };
+  await app.txn(txn);
+  // @ts-expect-error an object needs the option as
+  await app.txn({ then: [{ put: ['a', { x: 1 }, { prevKv: true }] }] });
   const options: GetOptions<false, Point> = { as: point };
   const answer = await etcd.get('a', options);
   is<typeof answer, GetResponse<string, Point>>(true);

@@ -144,8 +144,13 @@ export interface Condition extends KeysOptions {
   lease?: Lease | string;
 }
 
+/** The options of a put with a value of a type. */
+type PutAs = Omit<PutOptions, 'signal' | 'bytes'> & { as: ValueType<any> };
+
 export type Operation =
   | { put: [key: Data, value: Data, options?: Omit<PutOptions, 'signal' | 'bytes'>] }
+  // Not `unknown`: programs that never use `as` read the value of a put as `Data`.
+  | { put: [key: Data, value: any, options: PutAs] }
   | { get: Data | [key: Data, options?: Omit<GetOptions, 'signal' | 'bytes' | 'as'>] }
   | { delete: Data | [key: Data, options?: Omit<DeleteOptions, 'signal' | 'bytes' | 'as'>] }
   | { txn: Txn };
@@ -160,21 +165,11 @@ export interface Txn {
   else?: Operation[];
 }
 
-/** The options of a put with a value of a type. */
-type PutAs = Omit<PutOptions, 'signal' | 'bytes'> & { as: ValueType<any> };
+/** Another name for `Operation`. */
+export type TypedOperation = Operation;
 
-/** An operation that may also put a value of a type. */
-export type TypedOperation =
-  | Operation
-  | { put: [key: Data, value: unknown, options: PutAs] }
-  | { txn: TypedTxn };
-
-/** A transaction that may also put values of a type. */
-export interface TypedTxn {
-  if?: Condition[];
-  then?: TypedOperation[];
-  else?: TypedOperation[];
-}
+/** Another name for `Txn`. */
+export type TypedTxn = Txn;
 
 export interface TxnResponse<T = string> {
   revision: number;
@@ -359,9 +354,6 @@ export interface Client extends AsyncDisposable {
     key: Data, options?: DeleteOptions<B>,
   ): Promise<DeleteResponse<Shown<B>>>;
   /** Runs a transaction with a single revision. */
-  txn<B extends boolean = false>(
-    txn: TypedTxn, options?: AnswerOptions<B>,
-  ): Promise<TxnResponse<Shown<B>>>;
   txn<B extends boolean = false>(
     txn: Txn, options?: AnswerOptions<B>,
   ): Promise<TxnResponse<Shown<B>>>;
