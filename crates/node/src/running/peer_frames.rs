@@ -51,7 +51,7 @@ impl Running {
                 self.proposer(local, state).handle_declined(from, (term, nonce, sequence), error);
             }
             PeerBody::LeaderRequests { calls } => {
-                self.leader_calls(local).handle_leader_requests(from, &calls)
+                self.leader_calls(local).handle_leader_requests(from, &calls);
             }
             PeerBody::Answered { answer } => match Answer::decode(answer) {
                 Ok(answer) => self.waiting.handle_leader_answer(local, state, &self.raft, answer),

@@ -90,7 +90,7 @@ impl Reader<'_> {
             }
             Ok(Some(answer)) => match read {
                 PagedRead::Check(_, request) if is_leader_request(&request) => {
-                    self.ask_leader(caller, request, Vec::new())
+                    self.ask_leader(caller, request, Vec::new());
                 }
                 PagedRead::Check(_, request) => self.read_state(caller, &request, budget),
                 _ => self.answer(caller, Ok(answer)),

@@ -150,7 +150,8 @@ pub(crate) async fn run(mut args: ProxyArgs) -> Result<()> {
         tokio::spawn(port::accept(listener, port.clone(), stop.clone()));
     }
     drop((port, stop));
-    tracing::info!(target: USER_LOG, "started gRPC proxy: ready to proxy client requests at {}", addresses.page());
+    let url = addresses.page();
+    tracing::info!(target: USER_LOG, "started gRPC proxy: ready to proxy client requests at {url}");
     let interval = args.endpoints_auto_sync_interval;
     if !interval.is_zero() {
         tokio::spawn(sync::sync_endpoints(members.clone(), target, interval));
