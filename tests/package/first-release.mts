@@ -30,6 +30,7 @@ export function derived(operation: Operation, txn: Parameters<Client['txn']>[0],
   is<typeof txn, Txn>(true);
   is<typeof txn.then, Operation[] | undefined>(true);
   if ('put' in operation) operation.put[1] satisfies Data;
+  if ('put' in operation) etcd.put(...operation.put) satisfies Promise<PutResponse<string>>;
   const address: Parameters<typeof connect> = ['http://127.0.0.1:2379'];
   const clients: Client[] = address.map(String).map(connect);
   // @ts-expect-error a value is text or bytes

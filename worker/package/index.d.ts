@@ -165,6 +165,8 @@ export interface Txn {
   else?: Operation[];
 }
 
+type PutArguments = Extract<Operation, { put: unknown }>['put'];
+
 /** Another name for `Operation`. */
 export type TypedOperation = Operation;
 
@@ -336,6 +338,10 @@ export interface Client extends AsyncDisposable {
   put<V>(
     key: Data, value: V, options: PutOptions & { as: ValueType<V> },
   ): Promise<PutResponse<string, V>>;
+  /** Writes a key, as in `put(...operation.put)`. No other arguments match this form. */
+  put<A extends PutArguments>(
+    ...put: A & ([PutArguments] extends [A] ? unknown : never)
+  ): Promise<PutResponse>;
   put<B extends boolean = false>(
     key: Data, value: Data, options?: PutOptions<B>,
   ): Promise<PutResponse<Shown<B>>>;
