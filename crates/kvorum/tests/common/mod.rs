@@ -4,9 +4,9 @@
 
 pub(crate) mod cluster;
 pub(crate) mod etcd;
-pub(crate) mod members;
 pub(crate) mod mount;
 pub(crate) mod server;
+pub(crate) mod tab;
 
 use std::fs::File;
 use std::path::{Path, PathBuf};

@@ -17,9 +17,9 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 use tonic::{Code, Streaming};
 
-use crate::common::members::{cluster, leader};
+use crate::common::cluster::{self, Clients as _, NAMES};
 use crate::common::server::{get, put};
-use crate::common::{Hub, WAIT, send};
+use crate::common::{Hub, WAIT, send, tab};
 
 struct Watch {
     send: mpsc::Sender<pb::WatchRequest>,
@@ -57,16 +57,24 @@ fn keys(response: &pb::WatchResponse) -> Vec<Bytes> {
     response.events.iter().map(|e| e.kv.key.clone()).collect()
 }
 
+/// Returns the former leader, which is left.
+pub(crate) async fn crash_followers(cluster: &kvorum::testing::Cluster) -> String {
+    let leader = cluster.leader().await.expect("a leader");
+    for member in NAMES.into_iter().filter(|member| *member != leader) {
+        cluster.crash(member).await.expect("crash");
+    }
+    leader
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn keys_are_written_read_and_deleted() {
     let hub = Hub::start().await;
-    let members = cluster(&hub).await;
+    let cluster = cluster::behind(&hub).await;
     let mut kv = KvClient::new(hub.channel().await);
     let first = kv.put(put("a", "1")).await.expect("put").into_inner();
     let header = first.header;
     assert_eq!(header.revision, 2);
-    let report = members[0].report().expect("a report");
-    assert_eq!(header.cluster_id, report.cluster.expect("the cluster has formed").0);
+    assert_eq!(header.cluster_id, cluster.status("m1").await.header.cluster_id);
     let second = pb::PutRequest { prev_kv: true, ..put("a", "2") };
     let second = kv.put(second).await.expect("put").into_inner();
     assert_eq!(second.prev_kv.expect("a previous value").value, "1");
@@ -90,7 +98,7 @@ async fn keys_are_written_read_and_deleted() {
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_input_gets_etcds_errors() {
     let hub = Hub::start().await;
-    let _members = cluster(&hub).await;
+    let _members = cluster::behind(&hub).await;
     let mut kv = KvClient::new(hub.channel().await);
     let error = kv.put(put("", "x")).await.expect_err("no key");
     let received = (error.code(), error.message());
@@ -113,7 +121,7 @@ async fn bad_input_gets_etcds_errors() {
 #[tokio::test(flavor = "multi_thread")]
 async fn many_watches_share_a_stream() {
     let hub = Hub::start().await;
-    let _members = cluster(&hub).await;
+    let _members = cluster::behind(&hub).await;
     let channel = hub.channel().await;
     let mut kv = KvClient::new(channel.clone());
     kv.put(put("b/0", "old")).await.expect("put");
@@ -156,7 +164,7 @@ async fn many_watches_share_a_stream() {
 #[tokio::test(flavor = "multi_thread")]
 async fn large_answers_pass_the_hub() {
     let hub = Hub::start().await;
-    let _members = cluster(&hub).await;
+    let _members = cluster::behind(&hub).await;
     let channel = hub.channel().await;
     let mut kv = KvClient::new(channel.clone()).max_decoding_message_size(usize::MAX);
     for n in 0..6 {
@@ -184,7 +192,7 @@ async fn large_answers_pass_the_hub() {
 #[tokio::test(flavor = "multi_thread")]
 async fn members_and_their_state_are_shown() {
     let hub = Hub::start().await;
-    let members = cluster(&hub).await;
+    let cluster = cluster::behind(&hub).await;
     let channel = hub.channel().await;
     let request = pb::MemberListRequest { linearizable: true };
     let list =
@@ -192,17 +200,22 @@ async fn members_and_their_state_are_shown() {
     let list = list.into_inner().members;
     let mut names: Vec<&str> = list.iter().map(|member| member.name.as_str()).collect();
     names.sort_unstable();
-    assert_eq!(names, ["1", "2", "3"]);
-    // These members have no address of their own, so they are listed with the hub's.
-    assert!(list.iter().all(|m| m.client_urls == [format!("http://{}", hub.address())]));
+    assert_eq!(names, NAMES);
     let status = MaintenanceClient::new(channel).status(pb::StatusRequest {}).await;
     let status = status.expect("a status").into_inner();
-    let leading = &members[leader(&members).await];
-    assert_eq!(
-        status.leader,
-        leading.report().expect("a report").raft.expect("the cluster has formed").0
-    );
+    let leader = cluster.leader().await.expect("a leader");
+    assert_eq!(status.leader, cluster.status(&leader).await.header.member_id);
     assert!(status.raft_term > 0 && status.raft_applied_index > 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_without_an_address_is_listed_with_that_of_the_hub() {
+    let hub = Hub::start().await;
+    tab::start(&hub).await;
+    let list =
+        ClusterClient::new(hub.channel().await).member_list(pb::MemberListRequest::default()).await;
+    let members = list.expect("list members").into_inner().members;
+    assert_eq!(members[0].client_urls, [format!("http://{}", hub.address())]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -213,7 +226,7 @@ async fn health_checks_are_answered_as_by_etcd() {
     assert!(answer.contains("\"health\":\"false\",\"reason\":\"RANGE ERROR:"), "{answer}");
     let answer = hub.get("/debug/vars", &[]).await;
     assert!(answer.ends_with("{\"raft.status\":null}"), "{answer}");
-    let _members = cluster(&hub).await;
+    let _members = cluster::behind(&hub).await;
     for path in ["/health", "/health?serializable=true", "/health?exclude=NOSPACE"] {
         let answer = hub.get(path, &[]).await;
         assert!(answer.starts_with("HTTP/1.1 200"), "{path}: {answer}");
@@ -230,9 +243,7 @@ async fn health_checks_are_answered_as_by_etcd() {
 #[tokio::test(flavor = "multi_thread")]
 async fn health_reports_problems_and_writes_nothing() {
     let hub = Hub::start().await;
-    let mut members = cluster(&hub).await;
-    // The read waits until the new leader has committed its first entry.
-    KvClient::new(hub.channel().await).range(get("a")).await.expect("range");
+    let cluster = cluster::behind(&hub).await;
     let mut maintenance = MaintenanceClient::new(hub.channel().await);
     let mut status =
         async || maintenance.status(pb::StatusRequest {}).await.expect("a status").into_inner();
@@ -258,12 +269,7 @@ async fn health_reports_problems_and_writes_nothing() {
     }
 
     // Without a quorum the remaining member is alive, but the cluster is not healthy.
-    let survivor = leader(&members).await;
-    for (index, member) in members.iter_mut().enumerate() {
-        if index != survivor {
-            member.kill();
-        }
-    }
+    crash_followers(&cluster).await;
     let answer = hub.get("/health", &[]).await;
     assert!(answer.starts_with("HTTP/1.1 503"), "{answer}");
     let answer = hub.get("/health", &[]).await;
@@ -275,12 +281,11 @@ async fn health_reports_problems_and_writes_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lost_leader_is_replaced_and_rejoins() {
     let hub = Hub::start().await;
-    let mut members = cluster(&hub).await;
+    let cluster = cluster::behind(&hub).await;
     let mut kv = KvClient::new(hub.channel().await);
     kv.put(put("a", "1")).await.expect("put");
-    let lost = leader(&members).await;
-    members[lost].kill();
     let started = Instant::now();
+    let lost = cluster.crash("leader").await.expect("crash");
     loop {
         match kv.put(put("a", "2")).await {
             Ok(_) => break,
@@ -289,8 +294,7 @@ async fn a_lost_leader_is_replaced_and_rejoins() {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     assert!(started.elapsed() < Duration::from_secs(2), "{:?}", started.elapsed());
-    members[lost].restart();
-    leader(&members).await;
+    cluster.restart(&lost).await.expect("restart");
     let read = kv.range(get("a")).await.expect("range").into_inner();
     assert_eq!(read.kvs[0].value, "2");
 }
@@ -298,16 +302,11 @@ async fn a_lost_leader_is_replaced_and_rejoins() {
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_quorum_requests_time_out_as_in_etcd() {
     let hub = Hub::start().await;
-    let mut members = cluster(&hub).await;
+    let cluster = cluster::behind(&hub).await;
     let channel = hub.channel().await;
     let mut kv = KvClient::new(channel.clone());
     kv.put(put("a", "1")).await.expect("put");
-    let survivor = leader(&members).await;
-    for (index, member) in members.iter_mut().enumerate() {
-        if index != survivor {
-            member.kill();
-        }
-    }
+    let survivor = crash_followers(&cluster).await;
     let started = Instant::now();
     let error = kv.put(put("a", "2")).await.expect_err("no quorum");
     assert_eq!(error.code(), Code::Unavailable);
@@ -321,7 +320,7 @@ async fn without_a_quorum_requests_time_out_as_in_etcd() {
     let waiting = tokio::spawn(async move { kv.put(put("a", "3")).await });
     tokio::time::sleep(Duration::from_millis(200)).await;
     let started = Instant::now();
-    members[survivor].kill();
+    cluster.crash(&survivor).await.expect("crash");
     let error = waiting.await.expect("no panic").expect_err("the member is gone");
     assert_eq!(error.code(), Code::Unavailable);
     assert!(started.elapsed() < Duration::from_secs(1), "{:?}", started.elapsed());
@@ -330,7 +329,7 @@ async fn without_a_quorum_requests_time_out_as_in_etcd() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stopping_hub_ends_its_watches() {
     let mut hub = Hub::start().await;
-    let _members = cluster(&hub).await;
+    let _members = cluster::behind(&hub).await;
     let mut watch = Watch::open(hub.channel().await).await;
     watch.create(prefix("a/", "a0")).await;
     assert!(watch.next().await.created);
@@ -344,11 +343,11 @@ async fn a_stopping_hub_ends_its_watches() {
 #[tokio::test(flavor = "multi_thread")]
 async fn members_reconnect_to_a_restarted_hub() {
     let mut hub = Hub::start().await;
-    let members = cluster(&hub).await;
+    let cluster = cluster::behind(&hub).await;
     let mut kv = KvClient::new(hub.channel().await);
     kv.put(put("a", "1")).await.expect("put");
     hub.kill_and_restart().await;
-    leader(&members).await;
+    cluster.leader().await.expect("a leader");
     let mut kv = KvClient::new(hub.channel().await);
     let started = Instant::now();
     let read = loop {
@@ -365,32 +364,22 @@ async fn members_reconnect_to_a_restarted_hub() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cancelled_call_leaves_nothing_behind() {
     let hub = Hub::start().await;
-    let mut members = cluster(&hub).await;
+    let cluster = cluster::behind(&hub).await;
     let channel = hub.channel().await;
     let mut kv = KvClient::new(channel.clone());
-    let survivor = leader(&members).await;
-    for (index, member) in members.iter_mut().enumerate() {
-        if index != survivor {
-            member.kill();
-        }
-    }
+    crash_followers(&cluster).await;
     for _ in 0..3 {
         let call = kv.put(put("a", "2"));
         assert!(tokio::time::timeout(Duration::from_millis(50), call).await.is_err());
     }
-    for (index, member) in members.iter_mut().enumerate() {
-        if index != survivor {
-            member.restart();
-        }
-    }
-    leader(&members).await;
+    cluster.recover().await.expect("recover");
     kv.range(get("a")).await.expect("the service still answers");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_transaction_nested_too_deeply_harms_no_member() {
     let hub = Hub::start().await;
-    let _members = cluster(&hub).await;
+    let _members = cluster::behind(&hub).await;
     let mut console = hub.socket().await;
     let register = Frame::Register(Register {
         cluster: "default".into(),

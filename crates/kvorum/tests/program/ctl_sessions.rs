@@ -9,7 +9,8 @@ use etcdpb::etcdserverpb::kv_client::KvClient;
 use tempfile::NamedTempFile;
 use tokio::time::timeout;
 
-use crate::common::server::{Server, get, leader, members, put, start_one, start_three};
+use crate::common::cluster::{self, Clients as _, NAMES};
+use crate::common::server::{Server, get, members, put, start_one};
 use crate::common::{eventually, wait_for_exit};
 use crate::from_etcd::run_line;
 use crate::scripts::Proxy;
@@ -145,14 +146,14 @@ async fn a_waiter_that_is_interrupted_leaves_no_key() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_frozen_endpoint_is_passed_over() {
-    let mut servers = start_three().await;
-    let leader = leader(&servers).await;
-    servers.swap(leader, 2);
-    let endpoints = servers.iter().map(Server::address).collect::<Vec<_>>().join(",");
+    let cluster = cluster::start().await;
+    let (follower, mut members) = (cluster.follower().await.expect("a follower"), NAMES);
+    members.sort_by_key(|member| *member != follower);
+    let endpoints = members.map(|member| cluster.address(member)).join(",");
     let (_proxy, proxied) = Proxy::listening(&endpoints).await;
     let mut kv = KvClient::new(proxied.connect_lazy());
     kv.put(put("k", "1")).await.expect("put");
-    servers[0].signal("STOP");
+    cluster.freeze(&follower).await.expect("freeze");
     run_line(KVORUM.as_ref(), &endpoints, "put k 2");
     // The proxy's keepalive would notice it only after 16 s.
     let read = timeout(Duration::from_secs(12), kv.range(get("k"))).await.expect("no timeout");

@@ -7,8 +7,8 @@
 use std::path::{Path, PathBuf};
 
 use crate::common::Hub;
+use crate::common::cluster::{self, Clients as _, NAMES};
 use crate::common::etcd::{CommandOutput, Etcd, find_binary, lines, run};
-use crate::common::members::cluster;
 use crate::common::server;
 
 /// The programs etcd and etcdctl.
@@ -176,7 +176,7 @@ fn without_json_ids(line: &str) -> String {
 async fn commands_print_the_same_at_a_hub() {
     let (etcd, etcdctl) = programs();
     let hub = Hub::start().await;
-    let _members = cluster(&hub).await;
+    let _members = cluster::behind(&hub).await;
     let etcd = Etcd::start(&etcd, &etcdctl);
     assert_same_output(&etcdctl, &hub.address(), &etcd.address);
 }
@@ -210,7 +210,7 @@ fn assert_same_output(etcdctl: &Path, our_address: &str, their_address: &str) {
 async fn watches_print_the_same_at_a_hub() {
     let (etcd, etcdctl) = programs();
     let hub = Hub::start().await;
-    let _members = cluster(&hub).await;
+    let _members = cluster::behind(&hub).await;
     let etcd = Etcd::start(&etcd, &etcdctl);
     assert_same_events(&etcdctl, [hub.address(), etcd.address.clone()]);
 }
@@ -219,9 +219,9 @@ async fn watches_print_the_same_at_a_hub() {
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn watches_print_the_same_at_three_servers() {
     let (etcd, etcdctl) = programs();
-    let servers = server::start_three().await;
+    let cluster = cluster::start().await;
     let etcd = Etcd::start(&etcd, &etcdctl);
-    assert_same_events(&etcdctl, [servers[1].address(), etcd.address.clone()]);
+    assert_same_events(&etcdctl, [cluster.address("m2"), etcd.address.clone()]);
 }
 
 /// Runs all watches against both servers.
@@ -286,11 +286,11 @@ fn write_history(etcdctl: &Path, address: &str) {
 async fn commands_on_leases_print_the_same() {
     let (etcd, etcdctl) = programs();
     let hub = Hub::start().await;
-    let _members = cluster(&hub).await;
-    let servers = server::start_three().await;
+    let _members = cluster::behind(&hub).await;
+    let cluster = cluster::start().await;
     let etcd = Etcd::start(&etcd, &etcdctl);
     let theirs = lease_outputs(&etcdctl, &etcd.address);
-    for address in [hub.address(), servers[1].address()] {
+    for address in [hub.address(), cluster.address("m2")] {
         let ours = lease_outputs(&etcdctl, &address);
         for ((args, ours), (_, theirs)) in ours.iter().zip(&theirs) {
             assert_eq!(ours, theirs, "{args:?}");
@@ -351,10 +351,10 @@ fn lease_outputs(etcdctl: &Path, address: &str) -> Vec<(String, CommandOutput)> 
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn etcdctl_runs_elections() {
     let (_, etcdctl) = programs();
-    let servers = server::start_three().await;
+    let cluster = cluster::start().await;
     // Use a new election each time, because a killed `elect` leads until its lease expires.
-    for (server, name) in servers.iter().zip(["e1", "e2", "e3"]) {
-        let printed = lines(&etcdctl, &server.address(), &["elect", name, "me"], 2);
+    for (member, name) in NAMES.into_iter().zip(["e1", "e2", "e3"]) {
+        let printed = lines(&etcdctl, &cluster.address(member), &["elect", name, "me"], 2);
         assert!(
             printed.len() == 2 && printed[0].starts_with(name) && printed[1] == "me",
             "{printed:?}"
@@ -366,9 +366,8 @@ async fn etcdctl_runs_elections() {
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn maintenance_commands_work() {
     let (_, etcdctl) = programs();
-    let servers = server::start_three().await;
-    let [a, b, c] = [0, 1, 2].map(|n| servers[n].address());
-    let all = format!("{a},{b},{c}");
+    let cluster = cluster::start().await;
+    let all = cluster.endpoints().join(",");
     let printed = run(&etcdctl, &all, &["defrag"], b"");
     assert_eq!(
         printed.out.matches("Finished defragmenting etcd member[").count(),
@@ -376,11 +375,11 @@ async fn maintenance_commands_work() {
         "{printed:?}"
     );
 
-    let next = (server::leader(&servers).await + 1) % 3;
-    let id = servers[next].status().await.expect("a status").header.member_id;
+    let next = cluster.follower().await.expect("a follower");
+    let id = cluster.status(&next).await.header.member_id;
     let printed = run(&etcdctl, &all, &["move-leader", &format!("{id:x}")], b"");
     assert!(printed.out.starts_with("Leadership transferred from "), "{printed:?}");
-    assert_eq!(server::leader(&servers).await, next);
+    assert_eq!(cluster.leader().await.expect("a leader"), next);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -388,7 +387,7 @@ async fn maintenance_commands_work() {
 async fn endpoint_health_works() {
     let (_, etcdctl) = programs();
     let hub = Hub::start().await;
-    let _members = cluster(&hub).await;
+    let _members = cluster::behind(&hub).await;
     let server = server::start_one().await;
     for address in [hub.address(), server.address()] {
         let printed = run(&etcdctl, &address, &["endpoint", "health"], b"");
@@ -401,7 +400,7 @@ async fn endpoint_health_works() {
 async fn members_and_status_are_formatted_as_by_etcd() {
     let (etcd, etcdctl) = programs();
     let hub = Hub::start().await;
-    let members = cluster(&hub).await;
+    let cluster = cluster::behind(&hub).await;
     let etcd = Etcd::start(&etcd, &etcdctl);
 
     let list = run(&etcdctl, &hub.address(), &["member", "list"], b"");
@@ -409,9 +408,9 @@ async fn members_and_status_are_formatted_as_by_etcd() {
     let mut rows: Vec<Vec<&str>> =
         list.out.lines().map(|line| line.split(", ").collect()).collect();
     rows.sort_by_key(|row| row[2].to_owned());
-    for (row, member) in rows.iter().zip(&members) {
-        let id = member.report().expect("a report").raft.expect("the cluster has formed");
-        assert_eq!(row[..3], [&id.to_string(), "started", &member.name], "{list:?}");
+    for (row, member) in rows.iter().zip(NAMES) {
+        let id = api::identity::RaftId(cluster.status(member).await.header.member_id);
+        assert_eq!(row[..3], [&id.to_string(), "started", member], "{list:?}");
         assert_eq!(row.last(), Some(&"false"));
     }
     assert_eq!(rows.len(), 3);
@@ -426,10 +425,8 @@ async fn members_and_status_are_formatted_as_by_etcd() {
     let printed = run(&etcdctl, &hub.address(), &args, b"");
     let json: serde_json::Value = serde_json::from_str(&printed.out).expect("JSON");
     let leader = json[0]["Status"]["leader"].as_u64().expect("a leader");
-    let ids = members
-        .iter()
-        .map(|m| m.report().expect("a report").raft.expect("the cluster has formed").0);
-    assert!(ids.into_iter().any(|id| id == leader), "{printed:?}");
+    let leading = cluster.leader().await.expect("a leader");
+    assert_eq!(leader, cluster.status(&leading).await.header.member_id, "{printed:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -10,8 +10,9 @@ use tokio::time::timeout;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::transport::Channel;
 
+use crate::common::cluster::{self, Clients as _, NAMES};
 use crate::common::etcd::{Etcd, find_binary, run};
-use crate::common::server::{Server, get, put, start_one, start_three};
+use crate::common::server::{get, put, start_one, start_three};
 use crate::common::{WAIT, eventually};
 use crate::from_etcd::run_line;
 use crate::scripts::Proxy;
@@ -155,8 +156,8 @@ async fn a_watch_is_checked_before_it_joins_an_equal_one() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_proxy_outlives_its_members() {
-    let mut servers = start_three().await;
-    let endpoints: Vec<_> = servers.iter().map(Server::address).collect();
+    let cluster = cluster::start().await;
+    let endpoints = NAMES.map(|member| cluster.address(member));
     let (_proxy, endpoint) = Proxy::listening(&endpoints.join(",")).await;
     let channel = endpoint.connect_lazy();
     let create = || pb::WatchCreateRequest { key: "a".into(), ..<_>::default() };
@@ -168,8 +169,8 @@ async fn a_proxy_outlives_its_members() {
     assert_eq!(next(&mut stream).await.watch_id, 1, "an id is not used twice");
 
     let mut version = 0;
-    for server in &mut servers {
-        server.kill();
+    for member in NAMES {
+        cluster.crash(member).await.expect("crash");
         let mut revision = 0;
         eventually("a put through the proxy", async || {
             revision = kv.put(put("a", "v")).await.map_or(0, |put| put.get_ref().header.revision);
@@ -185,7 +186,7 @@ async fn a_proxy_outlives_its_members() {
                 assert_eq!(event.kv.version, version);
             }
         }
-        server.start_and_wait().await;
+        cluster.restart(member).await.expect("restart");
     }
 }
 

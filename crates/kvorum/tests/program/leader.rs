@@ -11,8 +11,10 @@ use tokio_stream::StreamExt;
 use tonic::transport::Channel;
 use tonic::{Code, IntoStreamingRequest, Request, Status, Streaming};
 
-use crate::common::server::{get, put, start_three};
-use crate::common::{Hub, WAIT, members};
+use crate::cluster::crash_followers;
+use crate::common::cluster::{self, Clients as _};
+use crate::common::server::{get, put};
+use crate::common::{Hub, WAIT};
 
 type Answers = Streaming<pb::WatchResponse>;
 
@@ -124,31 +126,24 @@ impl Clients {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_rejects_clients_that_require_a_leader() {
-    let mut servers = start_three().await;
-    let mut clients = Clients::start(servers[0].channel()).await;
-    servers[1].kill();
-    servers[2].kill();
+    let cluster = cluster::start().await;
+    let mut clients =
+        Clients::start(cluster.channel(&cluster.leader().await.expect("a leader"))).await;
+    crash_followers(&cluster).await;
     clients.without_a_leader().await;
-    servers[1].start();
+    cluster.recover().await.expect("recover");
     clients.with_a_leader().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hub_rejects_clients_that_require_a_leader() {
     let hub = Hub::start().await;
-    let mut members = members::cluster(&hub).await;
-    let url = format!("http://{}", hub.address());
-    let channel = Channel::from_shared(url).expect("a URL").connect_lazy();
-    let leader = members::leader(&members).await;
-    let mut clients = Clients::start(channel).await;
-    // Kill the followers, and keep the old leader running, because it serves the watch streams.
-    for (index, member) in members.iter_mut().enumerate() {
-        if index != leader {
-            member.kill();
-        }
-    }
+    let cluster = cluster::behind(&hub).await;
+    let mut clients = Clients::start(hub.channel().await).await;
+    // The old leader keeps running, because it serves the watch streams.
+    crash_followers(&cluster).await;
     clients.without_a_leader().await;
-    members[(leader + 1) % 3].restart();
+    cluster.recover().await.expect("recover");
     clients.with_a_leader().await;
 }
 
@@ -171,21 +166,19 @@ async fn watch_with_retry(channel: Channel) -> Result<pb::WatchResponse, Status>
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watch_continues_when_its_leader_stops() {
     let hub = Hub::start().await;
-    let mut members = members::cluster(&hub).await;
+    let cluster = cluster::behind(&hub).await;
     let url = format!("http://{}", hub.address());
     let channel = Channel::from_shared(url).expect("a URL").connect_lazy();
     for value in ["1", "2", "3"] {
-        let leader = members::leader(&members).await;
         let watching = tokio::spawn(watch_with_retry(channel.clone()));
         sleep(Duration::from_millis(100)).await;
         // Kill the leader, which is also the member that serves the watch.
-        members[leader].kill();
-        members::leader(&members).await;
+        let leader = cluster.crash("leader").await.expect("crash");
         // Give the client time to reopen its watch.
         sleep(Duration::from_millis(100)).await;
         KvClient::new(channel.clone()).put(put("a", value)).await.expect("there is a leader");
         let seen = watching.await.expect("no panic").expect("the watch continues");
         assert_eq!(seen.events[0].kv.value, value);
-        members[leader].restart();
+        cluster.restart(&leader).await.expect("restart");
     }
 }

@@ -14,38 +14,41 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
 use tonic::transport::Channel;
 
-use crate::common::server::{self, Server};
+use crate::common::cluster::{self, Clients as _};
+use crate::common::server;
 use crate::common::{WAIT, eventually};
 use crate::from_etcd::run_line;
+use crate::routes::transport::http;
 
 /// A call that has not returned after this time counts as blocked.
 const BLOCKED_FOR: Duration = Duration::from_millis(500);
 
-async fn grant(server: &Server, ttl: i64) -> i64 {
+async fn grant(channel: Channel, ttl: i64) -> i64 {
     let request = pb::LeaseGrantRequest { ttl, id: 0 };
-    let granted = LeaseClient::new(server.channel()).lease_grant(request).await;
+    let granted = LeaseClient::new(channel).lease_grant(request).await;
     granted.expect("a lease").into_inner().id
 }
 
-fn locks(server: &Server) -> LockClient<Channel> {
-    LockClient::new(server.channel())
+fn locks(channel: Channel) -> LockClient<Channel> {
+    LockClient::new(channel)
 }
 
-fn elections(server: &Server) -> ElectionClient<Channel> {
-    ElectionClient::new(server.channel())
+fn elections(channel: Channel) -> ElectionClient<Channel> {
+    ElectionClient::new(channel)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn any_member_keeps_a_lease_alive() {
-    let servers = server::start_three().await;
-    let leader = server::leader(&servers).await;
-    let lease = grant(&servers[leader], 2).await;
+    let cluster = cluster::start().await;
+    let leader = cluster.leader().await.expect("a leader");
+    let follower = cluster.follower().await.expect("a follower");
+    let lease = grant(cluster.channel(&leader), 2).await;
     let put = pb::PutRequest { key: "k".into(), lease, ..Default::default() };
-    servers[leader].kv().put(put).await.expect("put");
+    cluster.kv(&leader).put(put).await.expect("put");
     // Keep the lease alive through a follower, for three times as long as its TTL.
     let (sender, receiver) = tokio::sync::mpsc::channel(1);
     let requests = tokio_stream::wrappers::ReceiverStream::new(receiver);
-    let mut client = LeaseClient::new(servers[(leader + 1) % 3].channel());
+    let mut client = LeaseClient::new(cluster.channel(&follower));
     let answers = client.lease_keep_alive(requests);
     let (answers, sent) =
         tokio::join!(answers, sender.send(pb::LeaseKeepAliveRequest { id: lease }));
@@ -59,7 +62,7 @@ async fn any_member_keeps_a_lease_alive() {
     }
     // Without renewals the lease expires.
     let get = || pb::RangeRequest { key: "k".into(), ..Default::default() };
-    let count = async || servers[0].kv().range(get()).await.expect("range").into_inner().count;
+    let count = async || cluster.kv("m1").range(get()).await.expect("range").into_inner().count;
     assert_eq!(count().await, 1);
     timeout(WAIT, async {
         while count().await > 0 {
@@ -72,24 +75,25 @@ async fn any_member_keeps_a_lease_alive() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lock_outlives_the_member_that_served_it() {
-    let mut servers = server::start_three().await;
-    let [first, second] = [grant(&servers[0], 60).await, grant(&servers[0], 60).await];
+    let cluster = cluster::start().await;
+    let [first, second] =
+        [grant(cluster.channel("m1"), 60).await, grant(cluster.channel("m1"), 60).await];
     let lock = |lease| LockRequest { name: "l".into(), lease };
-    let held = locks(&servers[0]).lock(lock(first)).await.expect("lock").into_inner();
+    let held = locks(cluster.channel("m1")).lock(lock(first)).await.expect("lock").into_inner();
     assert_eq!(held.key, format!("l/{first:x}"));
     // The owner of a lock can take it again.
-    let again = locks(&servers[1]).lock(lock(first)).await.expect("lock").into_inner();
+    let again = locks(cluster.channel("m2")).lock(lock(first)).await.expect("lock").into_inner();
     assert_eq!(again.key, held.key);
 
-    let mut client = locks(&servers[2]);
+    let mut client = locks(cluster.channel("m3"));
     let mut waiting = tokio::spawn(async move { client.lock(lock(second)).await });
     assert!(timeout(BLOCKED_FOR, &mut waiting).await.is_err(), "must block while the lock is held");
-    servers[2].kill();
+    cluster.crash("m3").await.expect("crash");
     waiting.await.expect("no panic").expect_err("the member was killed");
-    let mut client = locks(&servers[1]);
+    let mut client = locks(cluster.channel("m2"));
     let mut waiting = tokio::spawn(async move { client.lock(lock(second)).await });
     assert!(timeout(BLOCKED_FOR, &mut waiting).await.is_err(), "must still block");
-    locks(&servers[0]).unlock(UnlockRequest { key: held.key }).await.expect("unlock");
+    locks(cluster.channel("m1")).unlock(UnlockRequest { key: held.key }).await.expect("unlock");
     let held = timeout(WAIT, waiting).await.expect("the lock is released").expect("no panic");
     assert_eq!(held.expect("the lock is released").into_inner().key, format!("l/{second:x}"));
 }
@@ -97,35 +101,37 @@ async fn a_lock_outlives_the_member_that_served_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn after_a_leader_resigns_the_next_candidate_leads() {
     let server = server::start_one().await;
-    let [first, second] = [grant(&server, 60).await, grant(&server, 60).await];
+    let [first, second] = [grant(server.channel(), 60).await, grant(server.channel(), 60).await];
     let campaign = |lease, value: &'static str| election::CampaignRequest {
         name: "e".into(),
         lease,
         value: value.into(),
     };
     let name = || election::LeaderRequest { name: "e".into() };
-    let none = elections(&server).leader(name()).await.expect_err("no candidate");
+    let none = elections(server.channel()).leader(name()).await.expect_err("no candidate");
     assert_eq!(none.message(), "election: no leader");
-    let mut observed = elections(&server).observe(name()).await.expect("a stream").into_inner();
+    let mut observed =
+        elections(server.channel()).observe(name()).await.expect("a stream").into_inner();
     let mut next = async || {
         let received = timeout(WAIT, observed.message()).await.expect("no timeout");
         let kv = received.expect("the stream is open").expect("a response").kv.expect("a leader");
         String::from_utf8_lossy(&kv.value).into_owned()
     };
 
-    let leader = elections(&server).campaign(campaign(first, "one")).await.expect("campaign");
+    let leader =
+        elections(server.channel()).campaign(campaign(first, "one")).await.expect("campaign");
     let leader = leader.into_inner().leader;
     assert_eq!(next().await, "one");
-    let mut client = elections(&server);
+    let mut client = elections(server.channel());
     let mut waiting = tokio::spawn(async move { client.campaign(campaign(second, "two")).await });
     assert!(timeout(BLOCKED_FOR, &mut waiting).await.is_err(), "must block while another leads");
     let proclaim = election::ProclaimRequest { leader: leader.clone(), value: "uno".into() };
-    elections(&server).proclaim(proclaim.clone()).await.expect("proclaim");
+    elections(server.channel()).proclaim(proclaim.clone()).await.expect("proclaim");
     assert_eq!(next().await, "uno");
-    elections(&server).resign(election::ResignRequest { leader }).await.expect("resign");
+    elections(server.channel()).resign(election::ResignRequest { leader }).await.expect("resign");
     timeout(WAIT, waiting).await.expect("no timeout").expect("no panic").expect("campaign");
     assert_eq!(next().await, "two");
-    let error = elections(&server).proclaim(proclaim).await.expect_err("not the leader");
+    let error = elections(server.channel()).proclaim(proclaim).await.expect_err("not the leader");
     assert_eq!(error.message(), "election: not leader");
 }
 
@@ -133,17 +139,19 @@ async fn after_a_leader_resigns_the_next_candidate_leads() {
 #[tokio::test(flavor = "multi_thread")]
 async fn renewals_are_batched_and_answered_in_order() {
     const RENEWALS: usize = 5000;
-    let servers = server::start_three().await;
-    let leader = server::leader(&servers).await;
-    let leases = [grant(&servers[leader], 60).await, 77, grant(&servers[leader], 90).await];
+    let cluster = cluster::start().await;
+    let leader = cluster.leader().await.expect("a leader");
+    let follower = cluster.follower().await.expect("a follower");
+    let leases =
+        [grant(cluster.channel(&leader), 60).await, 77, grant(cluster.channel(&leader), 90).await];
     let requests = (0..RENEWALS).map(move |n| pb::LeaseKeepAliveRequest { id: leases[n % 3] });
     let sent_bytes = async || {
-        let page = servers[leader].get("/metrics").await;
+        let (_, page) = http(&cluster.address(&leader), "GET /metrics", "", b"").await;
         let lines = page.lines().filter(|line| line.starts_with("etcd_network_peer_sent_bytes"));
         lines.filter_map(|line| line.rsplit(' ').next()?.parse::<usize>().ok()).sum::<usize>()
     };
-    for index in [leader, (leader + 1) % 3] {
-        let (mut client, before) = (LeaseClient::new(servers[index].channel()), sent_bytes().await);
+    for member in [&leader, &follower] {
+        let (mut client, before) = (LeaseClient::new(cluster.channel(member)), sent_bytes().await);
         let answers = client.lease_keep_alive(tokio_stream::iter(requests.clone())).await;
         let mut answers = answers.expect("a stream").into_inner();
         for n in 0..RENEWALS {
@@ -153,7 +161,7 @@ async fn renewals_are_batched_and_answered_in_order() {
         assert!(answers.message().await.expect("receive").is_none());
         // A round of heartbeats for each renewal would be over 50 bytes each.
         let sent = sent_bytes().await - before;
-        assert!(index != leader || (1..RENEWALS * 20).contains(&sent), "{sent} bytes");
+        assert!(*member != leader || (1..RENEWALS * 20).contains(&sent), "{sent} bytes");
     }
 }
 
@@ -161,9 +169,12 @@ async fn renewals_are_batched_and_answered_in_order() {
 async fn a_waiter_outlasts_its_token_and_leaves_no_key_if_it_goes_away() {
     let mut server = server::members(&["a"]).remove(0).with(&["--auth-token-ttl=2"]);
     server.start_and_wait().await;
-    let [first, second, third] =
-        [grant(&server, 600).await, grant(&server, 600).await, grant(&server, 600).await];
-    let held = locks(&server).lock(LockRequest { name: "l".into(), lease: first }).await;
+    let [first, second, third] = [
+        grant(server.channel(), 600).await,
+        grant(server.channel(), 600).await,
+        grant(server.channel(), 600).await,
+    ];
+    let held = locks(server.channel()).lock(LockRequest { name: "l".into(), lease: first }).await;
     let held = String::from_utf8(held.expect("lock").into_inner().key.into()).expect("text");
     let ctl = |line: &str| {
         let line = format!("--user=root:pw {line}");

@@ -9,8 +9,8 @@ use tonic::transport::Channel;
 use tonic::{Code, Status};
 
 use crate::common::Hub;
-use crate::common::members::cluster;
-use crate::common::server::{Server, get, leader, put, start_one, start_three};
+use crate::common::cluster::{self, Clients as _, NAMES};
+use crate::common::server::{Server, get, put, start_one};
 
 fn maintenance(server: &Server) -> MaintenanceClient<Channel> {
     MaintenanceClient::new(server.channel())
@@ -37,13 +37,14 @@ async fn defragment_frees_disk_space() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn members_with_the_same_data_have_the_same_hash() {
-    let servers = start_three().await;
-    let written = servers[0].kv().put(put("a", "1")).await.expect("put").into_inner();
+    let cluster = cluster::start().await;
+    let written = cluster.kv("m1").put(put("a", "1")).await.expect("put").into_inner();
     let mut hashes = Vec::new();
-    for server in &servers {
+    for member in NAMES {
         // Make a linearizable read first, so that the member has applied the put.
-        server.kv().range(get("a")).await.expect("range");
-        let hash = maintenance(server).hash(pb::HashRequest {}).await.expect("hash").into_inner();
+        cluster.kv(member).range(get("a")).await.expect("range");
+        let hash =
+            cluster.maintenance(member).hash(pb::HashRequest {}).await.expect("hash").into_inner();
         assert_eq!(hash.header.revision, written.header.revision);
         hashes.push(hash.hash);
     }
@@ -52,25 +53,25 @@ async fn members_with_the_same_data_have_the_same_hash() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leadership_is_transferred_to_the_requested_member() {
-    let servers = start_three().await;
-    let old = leader(&servers).await;
-    let next = (old + 1) % 3;
-    let target_id = servers[next].status().await.expect("a status").header.member_id;
-    let move_leader = |server: &Server, target_id| {
-        let mut client = maintenance(server);
+    let cluster = cluster::start().await;
+    let old = cluster.leader().await.expect("a leader");
+    let next = cluster.follower().await.expect("a follower");
+    let target_id = cluster.status(&next).await.header.member_id;
+    let move_leader = |member: &str, target_id| {
+        let mut client = cluster.maintenance(member);
         async move { client.move_leader(pb::MoveLeaderRequest { target_id }).await }
     };
     let code_and_text = |error: Status| (error.code(), error.message().to_owned());
 
-    let error = move_leader(&servers[next], target_id).await.expect_err("not the leader");
+    let error = move_leader(&next, target_id).await.expect_err("not the leader");
     assert_eq!(code_and_text(error), (Code::FailedPrecondition, "etcdserver: not leader".into()));
-    let error = move_leader(&servers[old], 1).await.expect_err("unknown member id");
+    let error = move_leader(&old, 1).await.expect_err("unknown member id");
     let message = "etcdserver: bad leader transferee";
     assert_eq!(code_and_text(error), (Code::FailedPrecondition, message.into()));
 
-    move_leader(&servers[old], target_id).await.expect("transfer leadership");
-    assert_eq!(servers[old].status().await.expect("a status").leader, target_id);
-    assert_eq!(leader(&servers).await, next);
+    move_leader(&old, target_id).await.expect("transfer leadership");
+    assert_eq!(cluster.status(&old).await.leader, target_id);
+    assert_eq!(cluster.leader().await.expect("a leader"), next);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -82,7 +83,7 @@ async fn a_server_streams_a_range() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hub_streams_a_range() {
     let hub = Hub::start().await;
-    let _members = cluster(&hub).await;
+    let _members = cluster::behind(&hub).await;
     let url = format!("http://{}", hub.address());
     check_range_streams(&Channel::from_shared(url).expect("a URL").connect_lazy()).await;
 }
@@ -174,16 +175,16 @@ fn kvs_in(part: &pb::RangeStreamResponse) -> usize {
 /// If the target of a leadership transfer is down, the error comes within two election timeouts.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failed_transfer_of_leadership_is_reported() {
-    let mut servers = start_three().await;
-    let old = leader(&servers).await;
-    let next = (old + 1) % 3;
-    let target_id = servers[next].status().await.expect("a status").header.member_id;
-    servers[next].kill();
+    let cluster = cluster::start().await;
+    let old = cluster.leader().await.expect("a leader");
+    let next = cluster.follower().await.expect("a follower");
+    let target_id = cluster.status(&next).await.header.member_id;
+    cluster.crash(&next).await.expect("crash");
     let started = Instant::now();
-    let result = maintenance(&servers[old]).move_leader(pb::MoveLeaderRequest { target_id }).await;
+    let result = cluster.maintenance(&old).move_leader(pb::MoveLeaderRequest { target_id }).await;
     let error = result.expect_err("the target is down");
     let message = "etcdserver: request timed out, leader transfer took too long";
     assert_eq!((error.code(), error.message()), (Code::Unknown, message));
     assert!(started.elapsed() < Duration::from_secs(4), "{:?}", started.elapsed());
-    servers[old].kv().put(put("a", "1")).await.expect("the old leader still serves");
+    cluster.kv(&old).put(put("a", "1")).await.expect("the old leader still serves");
 }

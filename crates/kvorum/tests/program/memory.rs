@@ -6,8 +6,8 @@ use etcdpb::etcdserverpb as pb;
 use etcdpb::etcdserverpb::kv_client::KvClient;
 use futures_util::future::join_all;
 
-use crate::common::members::{Member, READ_BYTES, leader};
 use crate::common::server::{Server, get, put, start_one};
+use crate::common::tab::{self, READ_BYTES};
 use crate::common::{Hub, closed, send};
 use crate::consoles::console;
 use crate::routes::transport::{ask_relay, grpc, http};
@@ -82,8 +82,7 @@ async fn the_densest_valid_transactions_are_served_one_after_the_other() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_with_little_memory_refuses_large_reads() {
     let hub = Hub::start().await;
-    let members = [Member::start(&hub, "1", &["1"])];
-    leader(&members).await;
+    tab::start(&hub).await;
     let mut kv = KvClient::new(hub.channel().await);
     // A pair counts as its key, its value and 32 bytes.
     let value = "x".repeat(READ_BYTES / 64 - 33);

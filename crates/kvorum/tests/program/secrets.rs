@@ -7,8 +7,8 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::common::Hub;
+use crate::common::cluster;
 use crate::common::etcd::run;
-use crate::common::members::cluster;
 use crate::common::server::{Server, members, put, start_one};
 use crate::from_etcd::run_line;
 
@@ -47,12 +47,12 @@ async fn only_the_owner_can_read_new_and_old_data() {
     assert_eq!(open_files(&server.data()), ["notes"]);
 
     let mut hub = Hub::start().await;
-    let members = cluster(&hub).await;
+    let members = cluster::behind(&hub).await;
     // A member is served only after the name is saved.
     run_line(KVORUM.as_ref(), &hub.address(), "put a 1");
     assert!(hub.data().join("bindings.json").exists());
     assert_eq!(open_files(&hub.data()), [""; 0]);
-    drop(members);
+    members.shutdown().await.expect("shut down");
     open_all_files(&hub.data());
     hub.kill_and_restart().await;
     assert_eq!(open_files(&hub.data()), [""; 0]);

@@ -9,6 +9,7 @@ use etcdpb::etcdserverpb::cluster_client::ClusterClient;
 use tonic::Code;
 
 use crate::common::WAIT;
+use crate::common::cluster::{self, Clients as _, NAMES};
 use crate::common::server::{
     Load, Server, assert_has_keys, copy_dir, get, leader, members, put, start_one, start_three,
 };
@@ -352,13 +353,12 @@ async fn a_log_that_cannot_be_written_stops_the_member() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_member_reports_the_addresses_of_all() {
-    let servers = start_three().await;
-    let mut expected: Vec<String> =
-        servers.iter().map(|server| format!("http://{}", server.address())).collect();
+    let cluster = cluster::start().await;
+    let mut expected = cluster.endpoints().to_vec();
     expected.sort_unstable();
-    for server in &servers {
+    for member in NAMES {
         let request = pb::MemberListRequest { linearizable: false };
-        let mut client = ClusterClient::new(server.channel());
+        let mut client = ClusterClient::new(cluster.channel(member));
         let list = client.member_list(request).await.expect("list members").into_inner();
         let mut urls: Vec<String> = list.members.into_iter().flat_map(|m| m.client_urls).collect();
         urls.sort_unstable();

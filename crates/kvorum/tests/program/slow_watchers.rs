@@ -8,8 +8,8 @@ use tokio_stream::StreamExt as _;
 use tonic::Streaming;
 use tonic::transport::Channel;
 
-use crate::common::members::Member;
 use crate::common::server::{put, start_one};
+use crate::common::tab;
 use crate::common::{Hub, WAIT, eventually};
 use crate::scripts::Proxy;
 
@@ -77,6 +77,6 @@ async fn a_slow_watcher_of_a_proxy_goes_on_from_the_history() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_slow_watcher_of_a_hub_goes_on_from_the_history() {
     let hub = Hub::start().await;
-    let _member = Member::start(&hub, "1", &["1"]);
+    tab::start(&hub).await;
     check(async || hub.channel().await).await;
 }

@@ -2,9 +2,8 @@
 //! and for its hub as for the real etcd.
 
 use crate::common::Hub;
+use crate::common::cluster::{self, Clients as _};
 use crate::common::etcd::{CommandOutput, Etcd, find_binary, run};
-use crate::common::members::cluster;
-use crate::common::server;
 
 /// The commands, in order. A leading `ann`, `root` or `NAME:PASSWORD` is the user to log in as.
 const COMMANDS: &str = "
@@ -142,12 +141,12 @@ fn run_commands(etcdctl: &std::path::Path, address: &str) -> Vec<(String, Comman
 async fn commands_on_users_print_the_same_as_with_etcd() {
     let (etcd, etcdctl) = (find_binary("ETCD", "etcd"), find_binary("ETCDCTL", "etcdctl"));
     let hub = Hub::start().await;
-    let _members = cluster(&hub).await;
-    let servers = server::start_three().await;
+    let _members = cluster::behind(&hub).await;
+    let cluster = cluster::start().await;
     let etcd = Etcd::start(&etcd, &etcdctl);
     let theirs = run_commands(&etcdctl, &etcd.address);
     let mut differences = Vec::new();
-    for address in [servers[1].address(), hub.address()] {
+    for address in [cluster.address("m2"), hub.address()] {
         for ((line, ours), (_, theirs)) in run_commands(&etcdctl, &address).iter().zip(&theirs) {
             if ours != theirs {
                 differences.push(format!("{line}\n ours:   {ours:?}\n theirs: {theirs:?}"));

@@ -12,7 +12,8 @@ use tonic::codec::CompressionEncoding::Gzip;
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Response};
 
-use crate::common::server::{Server, get, members, put, start_one, start_three};
+use crate::common::cluster::{self, Clients as _};
+use crate::common::server::{Server, get, members, put, start_one};
 
 /// Sends a request exactly as given. Returns the complete response.
 async fn send_raw(address: &str, request: &str) -> String {
@@ -90,8 +91,8 @@ async fn answers_are_compressed_as_requested() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn defragment_and_move_leader_have_empty_responses() {
-    let servers = start_three().await;
-    let mut client = MaintenanceClient::new(servers[0].channel());
+    let cluster = cluster::start().await;
+    let mut client = cluster.maintenance("m1");
     let done: Response<()> = client.defragment(pb::DefragmentRequest {}).await.expect("defragment");
     drop(done);
     let status = client.status(pb::StatusRequest {}).await.expect("a status").into_inner();
@@ -103,19 +104,10 @@ async fn defragment_and_move_leader_have_empty_responses() {
             "POST /v3/maintenance/{path} HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}",
             body.len()
         );
-        let leader = server_by_id(&servers, status.leader).await;
-        let answer = send_raw(&leader.address(), &request).await;
+        let leader = cluster.leader().await.expect("a leader");
+        let answer = send_raw(&cluster.address(&leader), &request).await;
         assert!(answer.ends_with("\r\n\r\n{}"), "{path}: {answer}");
     }
-}
-
-async fn server_by_id(servers: &[Server], id: u64) -> &Server {
-    for server in servers {
-        if server.status().await.is_some_and(|status| status.header.member_id == id) {
-            return server;
-        }
-    }
-    panic!("no server has the id {id}")
 }
 
 #[tokio::test(flavor = "multi_thread")]

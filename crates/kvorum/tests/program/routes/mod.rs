@@ -20,9 +20,8 @@ use tonic::transport::Channel;
 
 use self::table::{CALLS, Level, NOT_PROXIED, PATHS, Port, Row};
 use self::transport::Outcome;
-use crate::common::members::{Member, leader};
 use crate::common::server::{free_port, members};
-use crate::common::{Hub, WAIT};
+use crate::common::{Hub, WAIT, tab};
 use crate::from_etcd::run_line;
 use crate::scripts::Proxy;
 
@@ -55,8 +54,7 @@ async fn every_route_admits_only_its_callers() {
     server.start_and_wait().await;
     let (_proxy, proxy) = Proxy::start(KVORUM.as_ref(), &client);
     let (hub, public_hub) = (Hub::start().await, Hub::start_with(&["--public"]).await);
-    let at_hub = [Member::start(&hub, "1", &["1"])];
-    leader(&at_hub).await;
+    tab::start(&hub).await;
     // The first command waits until the proxy listens.
     [&proxy, &hub.address()].into_iter().for_each(|address| add_users(address));
 

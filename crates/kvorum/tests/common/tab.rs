@@ -1,0 +1,142 @@
+//! A cluster of one member at a hub, with what sets a member in a browser apart from a server: it
+//! has no address, and little memory for reads.
+
+use std::time::{Duration, Instant};
+
+use api::identity::Incarnation;
+use api::limits::RequestLimits;
+use futures_util::{SinkExt, StreamExt};
+use node::{Config, Input, LinkKind, Logins, Node, Output, StorageLimits, Timing};
+use storage::{
+    Journal, LogOptions, MemDirectory, Opened, Progress, StoreWorker, StoreWorkerOptions,
+};
+use tokio_tungstenite::tungstenite::Message;
+
+use super::{Hub, Socket, eventually};
+
+/// The id by which the node refers to its only link (connection), the WebSocket to the hub.
+const RELAY_LINK: u32 = 0;
+
+/// The limit on one read, which members in JavaScript have, too.
+pub(crate) const READ_BYTES: usize = 64 * 1024 * 1024;
+
+const STORE_WORKER: StoreWorkerOptions = StoreWorkerOptions {
+    cache_bytes: 1024 * 1024,
+    step_rows: 1000,
+    job_steps: 4,
+    reserve_bytes: 0,
+};
+
+/// Starts the member, and waits until it serves. It ends with the hub.
+pub(crate) async fn start(hub: &Hub) {
+    let log = LogOptions::new(1, 0);
+    let opened = Opened::open(MemDirectory::new(), log, STORE_WORKER, node::generation);
+    let Opened { journal, store_worker, recovered, base } = opened.expect("open the directory");
+    let node = Node::new(config(), 0, &recovered, base).expect("the directory is empty");
+    let tab = Tab { node, journal, store_worker, started: Instant::now() };
+    tokio::spawn(tab.run(hub.socket().await));
+    eventually("the member", async || hub.get("/health", &[]).await.starts_with("HTTP/1.1 200"))
+        .await;
+}
+
+fn config() -> Config {
+    Config {
+        cluster: "default".into(),
+        token: String::new(),
+        cluster_key: None,
+        name: "1".into(),
+        shown_name: String::new(),
+        initial: vec!["1".into()],
+        learners: Vec::new(),
+        membership: <_>::default(),
+        incarnation: Incarnation(1),
+        nonce: 1,
+        seed: 1,
+        level: node::LEVEL,
+        build: "b1".into(),
+        urls: Default::default(),
+        logins: Logins { bcrypt_cost: 4, ..Logins::new(1) },
+        timing: Timing::default(),
+        limits: StorageLimits {
+            requests: RequestLimits { read_bytes: READ_BYTES, ..RequestLimits::DEFAULT },
+            ..StorageLimits::NATIVE
+        },
+    }
+}
+
+/// Drives a node, which does no I/O itself, and gives it a clock, a socket and storage.
+struct Tab {
+    node: Node,
+    journal: Journal<MemDirectory>,
+    store_worker: StoreWorker<MemDirectory>,
+    started: Instant,
+}
+
+impl Tab {
+    fn now(&self) -> u64 {
+        u64::try_from(self.started.elapsed().as_millis()).expect("milliseconds fit in u64")
+    }
+
+    /// Exchanges frames with the hub until the socket closes.
+    async fn run(mut self, mut socket: Socket) -> Option<()> {
+        self.node.handle(self.now(), Input::LinkUp { link: RELAY_LINK, kind: LinkKind::Relay });
+        loop {
+            for frame in self.drain() {
+                socket.send(Message::binary(frame)).await.ok()?;
+            }
+            let wait = Duration::from_millis(self.node.wake_at().saturating_sub(self.now()));
+            tokio::select! {
+                () = tokio::time::sleep(wait) => self.node.handle(self.now(), Input::Tick),
+                message = socket.next() => if let Message::Binary(bytes) = message?.ok()? {
+                    self.node.handle(self.now(), Input::Frame { link: RELAY_LINK, bytes: &bytes });
+                },
+            }
+        }
+    }
+
+    /// Handles the outputs of the node. Returns the frames to send.
+    fn drain(&mut self) -> Vec<Vec<u8>> {
+        let mut frames = Vec::new();
+        loop {
+            let (mut has_unsynced, mut has_job) = (false, false);
+            while let Some(output) = self.node.poll() {
+                match output {
+                    Output::Send { frame, .. } => frames.push(frame),
+                    Output::Persist(batch) => {
+                        self.journal.append(batch).expect("append to the log");
+                        has_unsynced = true;
+                    }
+                    Output::Job(job) => {
+                        self.store_worker.begin(job);
+                        has_job = true;
+                    }
+                    Output::Hash(mut hashing) => {
+                        while !hashing.step(u64::MAX) {}
+                        self.node.handle(self.now(), Input::Hashed(hashing));
+                    }
+                    Output::Halt(reason) => panic!("the member halted: {reason}"),
+                    Output::Reply { .. }
+                    | Output::Report(_)
+                    | Output::Close { .. }
+                    | Output::Sidecar(_)
+                    | Output::Formed(_)
+                    | Output::Peers { .. }
+                    | Output::Left => {}
+                }
+            }
+            if !has_unsynced && !has_job {
+                return frames;
+            }
+            if has_unsynced {
+                let number = self.journal.sync().expect("sync");
+                self.node.handle(self.now(), Input::Persisted { number });
+            }
+            while has_job {
+                if let Progress::Done(done) = self.store_worker.step().expect("step the job") {
+                    self.node.handle(self.now(), Input::Done(done));
+                    has_job = false;
+                }
+            }
+        }
+    }
+}
