@@ -60,13 +60,13 @@ impl Members {
         Ok(members)
     }
 
-    /// Starts members that are down. Clients can connect once a member knows its cluster.
+    /// Starts members that are down, given in ascending order. Clients can connect once a member
+    /// knows its cluster.
     pub(super) async fn start_members(&mut self, indexes: &[usize]) -> Result<()> {
-        for &index in indexes {
-            self.all[index].start().await?;
-        }
+        let chosen = self.all.iter_mut().enumerate().filter(|(index, _)| indexes.contains(index));
+        let started = join_all(chosen.map(|(_, member)| member.start())).await;
         let deadline = self.deadline();
-        for &index in indexes {
+        for (&index, _) in indexes.iter().zip(&started).filter(|(_, result)| result.is_ok()) {
             let is_waiting = |report: MemberReport| matches!(report.role, Role::Waiting { .. });
             while self.all[index].report().is_none_or(is_waiting) {
                 self.all[index].check().await?;
@@ -74,7 +74,7 @@ impl Members {
             }
             self.all[index].open()?;
         }
-        Ok(())
+        started.into_iter().collect()
     }
 
     /// Finds the members that these words name. Each `follower` is another one.
