@@ -87,7 +87,7 @@ pub(super) async fn run(args: TestArgs) -> Result<u8> {
     match child::kill_all(child::id(&child), Some(&marker)) {
         0 => {}
         count => {
-            eprintln!("kvorum test: killed what the command has left running: {count} processes")
+            eprintln!("kvorum test: killed processes that the command left running: {count}");
         }
     }
     let code = exit_code(status.context("cannot wait for the command")?);
@@ -113,7 +113,7 @@ async fn wait(child: &mut Child, signals: &mut Signals, marker: &str) -> io::Res
         status = child.wait() => return status,
         _ = signals.next() => {}
         () = sleep(GRACE_PERIOD) => {
-            eprintln!("kvorum test: the command is killed: it has not ended within {GRACE_PERIOD:?}");
+            eprintln!("kvorum test: killing the command, which still runs after {GRACE_PERIOD:?}");
         }
     }
     child::kill_all(child::id(child), Some(marker));

@@ -52,8 +52,8 @@ const OWN_FLAGS: [&str; 7] =
 /// Members in memory, on free ports of 127.0.0.1. They are named `m1`, `m2` and so on.
 ///
 /// Where a fault takes a member, that is its name, `"leader"` or `"follower"`, and the fault
-/// returns the name. Each fault returns when it has taken effect: the members of the majority have a
-/// leader and serve, and the others know that they have none. A fault that is not possible, such
+/// returns the name. Each fault returns when it has taken effect: the members of the majority have
+/// a leader and serve, and the others know that they have none. A fault that is not possible, such
 /// as freezing a member that is down, is an [`Error`].
 ///
 /// The cluster has threads of its own, so it works with any executor. Dropping it stops the members
@@ -186,7 +186,7 @@ impl Cluster {
         self.hit(Fault::ExpireLease(Lease::of(id))).await.map(drop)
     }
 
-    /// Compacts all history, so that open watches hear that it is compacted. This adds two revisions.
+    /// Compacts all history, so that open watches end as compacted. This adds two revisions.
     pub async fn compact(&self) -> Result<(), Error> {
         self.hit(Fault::Compact).await.map(drop)
     }

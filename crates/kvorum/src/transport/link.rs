@@ -65,7 +65,7 @@ impl<E: Event> Links<E> {
         Self { inbox, full_bytes, next: Arc::default() }
     }
 
-    /// The same links, whose events take the way through another inbox.
+    /// Opens links to the same task, whose events go through another inbox first.
     pub(crate) fn through(&self, inbox: mpsc::Sender<E>) -> Self {
         Self { inbox, ..self.clone() }
     }

@@ -49,8 +49,8 @@ impl Network {
 }
 
 impl MemberFaults {
-    /// An inbox for the events of one link to a peer. They reach the node's `inbox` when the network
-    /// allows it.
+    /// An inbox for the events of one link to a peer. They reach the node's `inbox` when the
+    /// network allows it.
     pub(crate) fn inbox_of_link(&self, inbox: mpsc::Sender<Event>) -> mpsc::Sender<Event> {
         let (sender, events) = mpsc::channel(1);
         tokio::spawn(self.clone().carry(events, inbox));

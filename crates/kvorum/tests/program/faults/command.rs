@@ -77,7 +77,7 @@ fn it_exits_as_the_command_did() {
 #[cfg(target_os = "linux")]
 async fn what_the_command_leaves_running_is_killed() {
     let ended = output(&mut script(&[], "sleep 60 >/dev/null 2>&1 & echo $!"));
-    assert!(ended.code == Some(0) && ended.err.contains("left running: 1 "), "{ended:?}");
+    assert!(ended.code == Some(0) && ended.err.contains("left running: 1\n"), "{ended:?}");
     eventually("the end of the orphan", async || !runs(ended.out.trim())).await;
 }
 
