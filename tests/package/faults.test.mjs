@@ -114,12 +114,12 @@ faultTest('without a majority writes time out, leases are lost, and recover undo
   const lease = await etcd.client.lease(5);
   await etcd.noSpace();
   await etcd.loseAnswer('key');
-  assert.deepEqual(await etcd.loseMajority(), ['m2', 'm3']);
+  assert.deepEqual(await etcd.loseMajority(), ['m1', 'm2']);
   assert.equal((await etcd.client.status()).leaderId, '0');
   await assert.rejects(clock.advanceUntil(etcd.client.delete('key')), TIMED_OUT);
   assert.equal(lease.signal.aborted, true);
-  await etcd.isolate('m2');
-  await etcd.freeze('m1');
+  await etcd.isolate('m1');
+  await etcd.freeze('m3');
   await etcd.slow(20_000);
   await etcd.recover();
   for (const { client } of etcd.members) await client.put('key', 'value');
@@ -229,8 +229,8 @@ faultTest('a fault that cannot happen says why, and the next one works', async (
   await assert.rejects(etcd.loseAnswer(''), /needs a key/);
   for (const id of ['7c', 2 ** 60, 2n ** 63n, undefined]) await assert.rejects(etcd.expireLease(id), /takes a lease/);
   assert.throws(() => etcd.connect({ member: 'leader' }), /use one of m1, m2, m3/);
-  assert.deepEqual(await Promise.all([etcd.crash('m1'), etcd.crash('m2')]), ['m1', 'm2']);
-  for (const fault of ['crash', 'freeze', 'dropConnections']) await assert.rejects(etcd[fault]('m1'), /m1 is down/);
+  assert.deepEqual(await Promise.all([etcd.crash('m1'), etcd.crash('m1'), etcd.crash('m2')]), ['m1', 'm1', 'm2']);
+  for (const fault of ['freeze', 'dropConnections']) await assert.rejects(etcd[fault]('m1'), /m1 is down/);
   for (const [fault, argument] of [['crash', 'leader'], ['crash', 'follower'], ['compact'], ['noSpace'], ['expireLease', 1], ['loseMajority']]) {
     await assert.rejects(etcd[fault](argument), /no leader.*m1 is down, m2 is down, m3 runs.*recover/);
   }

@@ -46,7 +46,7 @@ export interface TestClientOptions {
  * Real members in memory, which fail on command. Faults happen in the order of their calls. Each
  * resolves when it has taken effect: the members of the majority have a leader and serve, and the
  * others know that they have none. A fault that picks a member resolves with its name. One that is not
- * possible, such as the crash of a member that is down, throws an error.
+ * possible, such as freezing a member that is down, throws an error.
  */
 export interface TestCluster extends AsyncDisposable {
   /** A client that asks the leader, or any other member if there is none. */
@@ -59,7 +59,7 @@ export interface TestCluster extends AsyncDisposable {
   /** Finds a member: `(await etcd.member('leader')).name`. */
   member(member: MemberName): Promise<TestMember>;
 
-  /** Ends a member as a power failure does. */
+  /** Ends a member as a power failure does. One that is down stays down. */
   crash(member: MemberName): Promise<string>;
   /** Starts a member with what it had synced. If it runs, it crashes first. */
   restart(member: MemberName): Promise<string>;
@@ -76,7 +76,7 @@ export interface TestCluster extends AsyncDisposable {
   slow(ms: number, member: MemberName): Promise<string>;
   /** Ends all cuts and delays of links. */
   heal(): Promise<void>;
-  /** Crashes members, the leader last, until there is no majority. Resolves with their names. */
+  /** Crashes the leader, and others until no majority is left. Resolves with their names. */
   loseMajority(): Promise<string[]>;
   /** Starts, thaws and heals all members, disarms NOSPACE and `loseAnswer`, and waits for a leader. */
   recover(): Promise<void>;

@@ -14,7 +14,7 @@ import { encodeState } from './state.js';
 /** @typedef {import('./member.js').Member} Member */
 
 // `compact` writes and deletes this key, so that the watches have missed some history.
-const COMPACT_KEY = '\0kvorum/compact';
+const COMPACT_KEY = 'kvorum/testing/compact';
 // A longer delay is as good as a cut.
 const DELAY_MAX_MS = 60_000;
 
@@ -67,7 +67,7 @@ export class TestCluster {
 
   /** @type {Shown['crash']} */
   crash(name) {
-    return this.#toMember(name, (member) => running(member, 'crash').crash());
+    return this.#toMember(name, (member) => member.crash());
   }
 
   /** @type {Shown['restart']} */
@@ -80,10 +80,7 @@ export class TestCluster {
 
   /** @type {Shown['freeze']} */
   freeze(name) {
-    return this.#toMember(name, (member) => {
-      if (member.isFrozen) throw new Error(`${member.name} is frozen already: thaw it first`);
-      running(member, 'be frozen').freeze();
-    });
+    return this.#toMember(name, (member) => running(member, 'be frozen').freeze());
   }
 
   /** @type {Shown['thaw']} */
@@ -145,7 +142,7 @@ export class TestCluster {
       const leader = await members.needLeader();
       const crashed = [];
       for (let majority = members.majority(); majority; majority = members.majority()) {
-        const member = majority.find((one) => one !== leader) ?? leader;
+        const member = majority.includes(leader) ? leader : majority[0];
         member.crash();
         crashed.push(member.name);
       }
