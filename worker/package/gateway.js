@@ -1,13 +1,19 @@
 // The way to a server: etcd's JSON gateway, by HTTP. Of several servers one is asked, and the next
-// when that one cannot be reached.
+// when that one cannot be reached, or has stalled.
 
 import { Code, EtcdError } from './error.js';
+import { Watchdog, isRepeatable } from './stalls.js';
 
 // Codes of HTTP for whoever answers without etcd's JSON, such as a proxy.
 const CODES = { 401: 16, 403: 7, 404: 12, 429: 8, 502: 14, 503: 14, 504: 14 };
 
 // What a page can name as the protocol of a socket, and so a token that it can give to one.
 const PROTOCOL = /^[\w!#$%&'*+.^`|~-]+$/;
+
+// A server that refuses a probe for its user is not stalled.
+const SERVES = [200, 400, 401, 403];
+// The key of a probe that has no other: a zero byte.
+const ANY_KEY = 'AA==';
 
 export class Gateway {
   #urls;
@@ -17,6 +23,7 @@ export class Gateway {
   #open = new AbortController();
   #waiting = 0;
   #timer;
+  #watchdog; // if there are servers to choose from
 
   /** `token` is for whoever stands before the servers, or for them; `fetch` is the caller's own. */
   constructor(urls, { headers, token, fetch } = {}) {
@@ -31,6 +38,12 @@ export class Gateway {
     this.#headers = new Headers(headers);
     this.#token = token;
     this.#fetch = fetch;
+    const servers = [...new Set(this.#urls)];
+    if (servers.length > 1) {
+      this.#watchdog = new Watchdog(servers, (...args) => this.#probe(...args), (server) => {
+        this.#urls.push(...this.#urls.splice(0, this.#urls.indexOf(server)));
+      });
+    }
   }
 
   /** The address of a server, as it was given. */
@@ -40,6 +53,15 @@ export class Gateway {
 
   /** `token` is a user's, as etcd gave it. */
   async call(path, request, signal, token) {
+    if (!this.#watchdog || !isRepeatable(path)) return this.#call(path, request, signal, token);
+    const call = new AbortController();
+    const abort = (error) => call.abort(error);
+    const release = this.#watchdog.guard({ server: this.url, key: request.key, token, abort });
+    const either = signal ? AbortSignal.any([signal, call.signal]) : call.signal;
+    return this.#call(path, request, either, token).finally(release);
+  }
+
+  async #call(path, request, signal, token) {
     const [server] = this.#urls;
     const response = await this.#post(path, request, signal, token);
     const text = await response.text().catch((error) => {
@@ -56,6 +78,14 @@ export class Gateway {
       if (message.error) lost(problem(message.error));
       else hear(message.result);
     };
+    const abort = (error) => {
+      over.abort();
+      lost(error);
+    };
+    const key = request.create_request?.key;
+    const release = this.#watchdog?.guard({ server: this.url, key, token, abort });
+    // A socket to a frozen server takes long to close.
+    if (release) over.signal.addEventListener('abort', release);
     // A browser lets six answers of one server be under way at a time, but many sockets.
     const protocols = globalThis.document && globalThis.WebSocket && this.#protocols(token);
     const answers = protocols
@@ -64,7 +94,7 @@ export class Gateway {
     answers.then(
       () => lost(new EtcdError(Code.Unavailable, 'the server has ended the answer')),
       (error) => over.signal.aborted || lost(error),
-    );
+    ).finally(release);
     return { end: () => over.abort() };
   }
 
@@ -121,6 +151,23 @@ export class Gateway {
     }
     if (!response.ok) parse(await response.text(), response, server + path);
     return response;
+  }
+
+  // A linearizable read, which only a member that reaches the majority can answer.
+  async #probe(server, { key = ANY_KEY, token }, signal) {
+    const fetch = this.#fetch ?? globalThis.fetch;
+    try {
+      const response = await fetch(`${server}/v3/kv/range`, {
+        method: 'POST',
+        headers: this.#headersWith(token),
+        body: JSON.stringify({ key, count_only: true }),
+        signal,
+      });
+      await response.text();
+      return SERVES.includes(response.status);
+    } catch {
+      return false;
+    }
   }
 
   // A line for each answer.

@@ -52,7 +52,8 @@ export class TestCluster {
     const { clock, seed } = this.#options;
     const login = checkLogin(options) ?? (options.token === undefined ? checkLogin(this.#options) : undefined);
     const pick = () => only ?? members.byPreference()[0] ?? members.all[0];
-    const connection = new Connection(pick, () => this.#clients.delete(client));
+    const onStall = only ? undefined : members.onStall.bind(members);
+    const connection = new Connection(pick, () => this.#clients.delete(client), onStall);
     this.#clientCount += 1;
     const time = clientTime(/** @type {any} */ (clock), seed === undefined ? seed : `${seed} ${this.#clientCount}`);
     const client = new Client(loggedIn(connection, login, options.token), undefined, time);

@@ -2,6 +2,7 @@
 // all other clients as they are.
 
 import { Code, EtcdError } from '../error.js';
+import { isRepeatable, stalled } from '../stalls.js';
 import { holdProcess } from '../time.js';
 
 /** @typedef {import('../way.js').Way} Way */
@@ -15,6 +16,7 @@ export class Connection {
   #onClose;
   /** @type {Set<() => void>} For each call and stream, the function that ends it. */
   #open = new Set();
+  #onStall;
   #isClosed = false;
   #waiting = 0;
   /** @type {(() => void) | undefined} */
@@ -23,8 +25,10 @@ export class Connection {
   /**
    * @param {() => Member} pick chooses the member for a call or a stream
    * @param {() => void} onClose
+   * @param {import('./members.js').Members['onStall']} [onStall] if the client may use other members
    */
-  constructor(pick, onClose) {
+  constructor(pick, onClose, onStall) {
+    this.#onStall = onStall;
     this.#pick = pick;
     this.#onClose = onClose;
   }
@@ -37,9 +41,12 @@ export class Connection {
     const abort = () => call.abort(signal?.aborted ? signal.reason : new EtcdError(Code.Canceled, CLOSED));
     signal?.addEventListener('abort', abort);
     this.#open.add(abort);
+    const member = this.#pick();
+    const forget = isRepeatable(path) ? this.#onStall?.(member, () => call.abort(stalled(member.name))) : undefined;
     try {
-      return await this.#pick().call(path, request, call.signal, token);
+      return await member.call(path, request, call.signal, token);
     } finally {
+      forget?.();
       signal?.removeEventListener('abort', abort);
       this.#open.delete(abort);
     }
@@ -53,15 +60,24 @@ export class Connection {
       tellClosed();
       return { end() {} };
     }
-    const end = () => this.#open.delete(close) && stream.end();
+    const member = this.#pick();
+    const forget = this.#onStall?.(member, () => {
+      end();
+      lost(stalled(member.name));
+    });
+    const end = () => {
+      forget?.();
+      if (this.#open.delete(close)) stream.end();
+    };
     const close = () => {
       end();
       tellClosed();
     };
     this.#open.add(close);
-    const stream = this.#pick().stream(path, request, {
+    const stream = member.stream(path, request, {
       hear,
       lost: (error) => {
+        forget?.();
         this.#open.delete(close);
         lost(error);
       },

@@ -82,6 +82,22 @@ export class Members {
   }
 
   /**
+   * Calls `leave` once this member is frozen or knows no leader, while another one leads. Returns the
+   * function that forgets it.
+   *
+   * @param {Member} member
+   * @param {() => void} leave
+   * @returns {() => void}
+   */
+  onStall(member, leave) {
+    const hasStalled = () => (member.isFrozen || !member.report?.leader) && (this.leader() ?? member) !== member;
+    // A member that reports a change cannot take a client's message at the same time.
+    const look = () => hasStalled() && queueMicrotask(() => this.#waits.delete(look) && leave());
+    this.#waits.add(look);
+    return () => this.#waits.delete(look);
+  }
+
+  /**
    * Finds the member that a test means.
    *
    * @param {unknown} name a member's name, `leader` or `follower`

@@ -1,0 +1,140 @@
+// Notices a server that has stalled. One that is frozen, or cut off from the majority, keeps its
+// connections open, so its watches look like those of keys that nobody writes.
+//
+//   something waits ──► pause ──► probe its server ──► no answer ──► probe the others too
+//                         ▲              │ answer                        │ one of them is first
+//                         └──────────────┴─────────── abort what waits ◄─┘
+
+import { Code, EtcdError } from './error.js';
+import { REAL_TIME } from './time.js';
+
+/** @typedef {{ server: string, key?: string, token?: string, abort(error: Error): void }} Waiter */
+/** @typedef {(server: string, waiter: Waiter, signal: AbortSignal) => Promise<boolean>} Probe */
+
+// Together less than the time for which a client repeats a read.
+const PAUSE_MS = 2000;
+const ANSWER_MS = 1500;
+const REPEATABLE = ['/v3/watch', '/v3/kv/range', '/v3/lease/keepalive'];
+
+/**
+ * Whether the client repeats such a request by itself, so that it may be ended at a stalled server.
+ *
+ * @param {string} path
+ */
+export const isRepeatable = (path) => REPEATABLE.includes(path);
+
+/** @param {string} server */
+export const stalled = (server) => (
+  new EtcdError(Code.Unavailable, `${server} is frozen or has no leader: try again, to ask another member`));
+
+export class Watchdog {
+  #servers;
+  #probe;
+  #prefer;
+  /** @type {Set<Waiter>} */
+  #waiters = new Set();
+  /** @type {AbortController | undefined} Set while anything waits. */
+  #running;
+
+  /**
+   * @param {string[]} servers
+   * @param {Probe} probe resolves with whether the server serves, and never rejects
+   * @param {(server: string) => void} prefer gets the server that takes the place of a stalled one
+   */
+  constructor(servers, probe, prefer) {
+    this.#servers = servers;
+    this.#probe = probe;
+    this.#prefer = prefer;
+  }
+
+  /**
+   * Guards a request until the function that this returns is called.
+   *
+   * @param {Waiter} waiter
+   */
+  guard(waiter) {
+    this.#waiters.add(waiter);
+    if (!this.#running) {
+      this.#running = new AbortController();
+      this.#run(this.#running.signal);
+    }
+    return () => {
+      this.#waiters.delete(waiter);
+      if (this.#waiters.size > 0) return;
+      this.#running?.abort();
+      this.#running = undefined;
+    };
+  }
+
+  /** @param {AbortSignal} signal */
+  async #run(signal) {
+    while (await pause(PAUSE_MS, signal)) {
+      await Promise.all(this.#servers.map((server) => this.#check(server, signal)));
+    }
+  }
+
+  /**
+   * @param {string} server
+   * @param {AbortSignal} signal
+   */
+  async #check(server, signal) {
+    const waiters = () => [...this.#waiters].filter((one) => one.server === server);
+    // A user may read the keys that they watch, and perhaps no others.
+    const waiter = waiters().findLast(({ key }) => key) ?? waiters().at(-1);
+    if (!waiter) return;
+    const serving = await this.#firstToServe(waiter, signal);
+    // If none serves, there is no better place to wait.
+    if (!serving || serving === server || signal.aborted) return;
+    this.#prefer(serving);
+    for (const { abort } of waiters()) abort(stalled(server));
+  }
+
+  /**
+   * Probes the waiter's server, and after a head start the others.
+   *
+   * @param {Waiter} waiter
+   * @param {AbortSignal} outer
+   * @returns {Promise<string | undefined>}
+   */
+  async #firstToServe(waiter, outer) {
+    const round = new AbortController();
+    const end = () => round.abort();
+    outer.addEventListener('abort', end);
+    /** @type {string | undefined} */
+    let first;
+    const ask = async (/** @type {string} */ server) => {
+      if (!await this.#probe(server, waiter, round.signal)) return;
+      first ??= server;
+      end();
+    };
+    ask(waiter.server);
+    if (await pause(ANSWER_MS, round.signal)) {
+      this.#servers.filter((server) => server !== waiter.server).forEach(ask);
+      // The others may have to elect a leader first.
+      await pause(PAUSE_MS + ANSWER_MS, round.signal);
+    }
+    end();
+    outer.removeEventListener('abort', end);
+    return first;
+  }
+}
+
+/**
+ * Resolves with true after this time, or with false when the signal is aborted. It does not keep the
+ * process alive.
+ *
+ * @param {number} ms
+ * @param {AbortSignal} signal
+ * @returns {Promise<boolean>}
+ */
+const pause = (ms, signal) => new Promise((resolve) => {
+  const wake = () => {
+    REAL_TIME.clearTimeout(timer);
+    signal.removeEventListener('abort', wake);
+    resolve(!signal.aborted);
+  };
+  const timer = REAL_TIME.setTimeout(wake, ms);
+  timer.unref?.();
+  signal.addEventListener('abort', wake);
+  if (signal.aborted) wake();
+});
