@@ -226,11 +226,14 @@ faultTest('a fault that cannot happen says why, and the next one works', async (
   await assert.rejects(etcd.split(), /both sides/);
   await assert.rejects(etcd.split('m1', 'm2', 'm3'), /both sides/);
   await assert.rejects(etcd.slow('m1', 100), /delay of 0 to/);
+  await assert.rejects(etcd.slow(Infinity), /and not Infinity$/);
   await assert.rejects(etcd.loseAnswer(''), /needs a key/);
-  for (const id of ['7c', 2 ** 60, 2n ** 63n, undefined]) await assert.rejects(etcd.expireLease(id), /takes a lease/);
+  for (const id of ['7g', '', '0x', 'f'.repeat(17), 2 ** 60, 2n ** 63n, undefined]) await assert.rejects(etcd.expireLease(id), /takes a lease/);
   assert.throws(() => etcd.connect({ member: 'leader' }), /use one of m1, m2, m3/);
-  assert.deepEqual(await Promise.all([etcd.crash('m1'), etcd.crash('m1'), etcd.crash('m2')]), ['m1', 'm1', 'm2']);
-  for (const fault of ['freeze', 'dropConnections']) await assert.rejects(etcd[fault]('m1'), /m1 is down/);
+  await etcd.freeze('m2');
+  await assert.rejects(etcd.freeze('m2'), /m2 is frozen already/);
+  assert.deepEqual(await Promise.all([etcd.crash('m1'), etcd.crash('m2')]), ['m1', 'm2']);
+  for (const fault of ['crash', 'freeze', 'dropConnections']) await assert.rejects(etcd[fault]('m1'), /m1 is down/);
   for (const [fault, argument] of [['crash', 'leader'], ['crash', 'follower'], ['compact'], ['noSpace'], ['expireLease', 1], ['loseMajority']]) {
     await assert.rejects(etcd[fault](argument), /no leader.*m1 is down, m2 is down, m3 runs.*recover/);
   }
@@ -243,10 +246,72 @@ faultTest('a fault that cannot happen says why, and the next one works', async (
   await etcd.client.put('key', 'value');
 });
 
+faultTest('a lease expires by its id as etcdctl prints it, unless that can mean two', async (etcd) => {
+  const grant = (id) => etcd.client.lease(30, { id: `${id}`, keepAlive: false });
+  for (const [id, text] of [[0x7c, '000000000000007c'], [0x7c, '0x7C'], [0x10, '10'], [10, '10'], [-5, '-5']]) {
+    const lease = await grant(id);
+    await etcd.expireLease(text);
+    assert.equal(await lease.timeToLive(), -1, text);
+  }
+  const [decimal, hexadecimal] = [await grant(10), await grant(0x10)];
+  await assert.rejects(etcd.expireLease('10'), /in decimal, and of another in hexadecimal: write 0x10 or 0xa/);
+  await etcd.expireLease(decimal);
+  await assert.rejects(etcd.expireLease(10), /does not exist/);
+  await etcd.expireLease('0000000000000010');
+  assert.equal(await hexadecimal.timeToLive(), -1);
+});
+
+faultTest('at most 1,000 answers wait to be lost', async (etcd) => {
+  for (let index = 0; index < 1000; index += 1) await etcd.loseAnswer('key');
+  await assert.rejects(etcd.loseAnswer('key'), /1000 answers wait to be lost.*recover/);
+  await assert.rejects(etcd.client.put('key', 'value'), TIMED_OUT);
+  await etcd.loseAnswer('key');
+});
+
+for (const [state, fault] of [['running', 'heal'], ['down', 'crash']]) {
+  faultTest(`a member that was removed while ${state} cannot start again`, async (etcd, clock) => {
+    await clock.advance(10_000);
+    const { id } = (await etcd.client.members()).find(({ name }) => name === 'm3');
+    await etcd[fault]('m3');
+    await clock.advanceUntil(etcd.client.call('cluster/member/remove', { ID: id }));
+    for (let attempt = 0; attempt < 2; attempt += 1) {
+      await assert.rejects(etcd.restart('m3'), /m3 was removed from the cluster, and cannot start again/);
+      await etcd.recover();
+    }
+    await assert.rejects(etcd.freeze('m3'), /m3 was removed/);
+    await etcd.client.put('key', 'value');
+  });
+}
+
+faultTest('one member cannot be isolated', async (etcd) => {
+  await assert.rejects(etcd.isolate('m1'), /nobody to isolate m1 from: the cluster has one member/);
+}, { members: 1 });
+
+faultTest('a fault that times out on slow links names them', async (etcd) => {
+  for (const fault of ['noSpace', 'compact']) {
+    await etcd.slow(5000);
+    await assert.rejects(etcd[fault](), /links take up to 5000 ms.*heal\(\)/);
+    await etcd.recover();
+  }
+});
+
+faultTest('a saved state with a flipped bit is refused', async (etcd) => {
+  await etcd.client.put('key', 'last write');
+  const state = Buffer.from(await etcd.save());
+  const ends = Array.from({ length: 64 }, (_, index) => [index, state.length - 1 - index]).flat();
+  for (const at of [state.indexOf('last write'), ...ends]) {
+    const flipped = Buffer.from(state);
+    flipped[at] ^= 1;
+    await assert.rejects(kvorum.cluster({ state: flipped }), /not what save\(\) has returned/, `byte ${at}`);
+  }
+}, { members: 1 });
+
 test('options are checked', async () => {
   await assert.rejects(kvorum.cluster({ member: 3 }), /no option member; the nearest one is members/);
   for (const members of [0, 10, '3']) await assert.rejects(kvorum.cluster({ members }), /1 to 9 members/);
-  await assert.rejects(kvorum.cluster({ seed: 'a' }), /seed is a number/);
+  await assert.rejects(kvorum.cluster({ members: '3' }), /and not the string "3"$/);
+  await assert.rejects(kvorum.open({ members: '3' }), /and not the string "3"$/);
+  await assert.rejects(kvorum.cluster({ seed: '1' }), /seed is a number, and not the string "1"$/);
   await assert.rejects(kvorum.cluster({ clock: Clock }), /takes a Clock/);
 });
 

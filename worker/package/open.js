@@ -10,7 +10,7 @@ import { Code } from './error.js';
 import { invited } from './host.js';
 import { loggedIn } from './login.js';
 import { member } from './member.js';
-import { warnOfOptions } from './options.js';
+import { shown, warnOfOptions } from './options.js';
 import { sleep } from './pauses.js';
 import { REAL_TIME, clientTime } from './time.js';
 
@@ -103,7 +103,7 @@ function check(options) {
   }
   const possible = Number.isInteger(members) && members >= 1 && members <= MEMBERS_MAX;
   if (members !== undefined && !possible) {
-    throw new RangeError(`a cluster has 1 to ${MEMBERS_MAX} members, and not ${members}`);
+    throw new RangeError(`a cluster has 1 to ${MEMBERS_MAX} members, and not ${shown(members)}`);
   }
   if ((seed !== undefined || clock) && (threads || dir !== undefined)) {
     throw new TypeError('what has a seed or a clock of its own runs in memory, on this thread');

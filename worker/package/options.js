@@ -25,6 +25,18 @@ export function warnOfOptions(caller, options, known) {
 }
 
 /**
+ * Names a value that is not the number that was expected, for an error.
+ *
+ * @param {unknown} value
+ */
+export function shown(value) {
+  if (typeof value === 'string') return `the string ${JSON.stringify(value)}`;
+  if (typeof value === 'bigint') return `the bigint ${value}`;
+  if (value === null || typeof value !== 'object') return String(value);
+  return Array.isArray(value) ? 'an array' : 'an object';
+}
+
+/**
  * @param {string} caller
  * @param {object} options
  * @param {string[]} known

@@ -59,9 +59,9 @@ export interface TestCluster extends AsyncDisposable {
   /** Finds a member: `(await etcd.member('leader')).name`. */
   member(member: MemberName): Promise<TestMember>;
 
-  /** Ends a member as a power failure does. One that is down stays down. */
+  /** Ends a member as a power failure does. */
   crash(member: MemberName): Promise<string>;
-  /** Starts a member with what it had synced. If it runs, it crashes first. */
+  /** Starts a member with what it had synced. If it runs, it crashes first. Fails for a removed member. */
   restart(member: MemberName): Promise<string>;
   /** Stops a member as SIGSTOP does: its connections stay open, and it answers nothing. */
   freeze(member: MemberName): Promise<string>;
@@ -80,7 +80,10 @@ export interface TestCluster extends AsyncDisposable {
   loseMajority(): Promise<string[]>;
   /** Starts, thaws and heals all members, disarms NOSPACE and `loseAnswer`, and waits for a leader. */
   recover(): Promise<void>;
-  /** Ends a lease as if it had not been renewed, and deletes its keys. */
+  /**
+   * Ends a lease as if it had not been renewed, and deletes its keys. A string is its id in decimal, or
+   * in hexadecimal as etcdctl prints it.
+   */
   expireLease(lease: Lease | string | bigint | number): Promise<void>;
   /**
    * Makes two revisions that no watch sees, and compacts them with all history, so that every open
@@ -96,7 +99,7 @@ export interface TestCluster extends AsyncDisposable {
   noSpace(): Promise<void>;
   /**
    * Lets the next put, delete or transaction that writes this key be applied, and fail for its
-   * client with `etcdserver: request timed out`.
+   * client with `etcdserver: request timed out`. Up to 1,000 answers can wait to be lost.
    */
   loseAnswer(key: Data): Promise<void>;
 

@@ -5,9 +5,10 @@ import { toBytes } from '../bytes.js';
 import { Client } from '../client.js';
 import { Code, EtcdError } from '../error.js';
 import { loggedIn } from '../login.js';
-import { checkOptions } from '../options.js';
+import { checkOptions, shown } from '../options.js';
 import { clientTime, holdProcess } from '../time.js';
 import { Connection } from './connection.js';
+import { expiry } from './leases.js';
 import { encodeState } from './state.js';
 
 /** @typedef {import('../testing.js').TestCluster} Shown */
@@ -17,6 +18,8 @@ import { encodeState } from './state.js';
 const COMPACT_KEY = 'kvorum/testing/compact';
 // A longer delay is as good as a cut.
 const DELAY_MAX_MS = 60_000;
+// Each write is compared with all of their keys.
+const LOST_ANSWERS_MAX = 1000;
 
 export class TestCluster {
   #members;
@@ -68,20 +71,27 @@ export class TestCluster {
 
   /** @type {Shown['crash']} */
   crash(name) {
-    return this.#toMember(name, (member) => member.crash());
+    return this.#toMember(name, (member) => running(member, 'crash').crash());
   }
 
   /** @type {Shown['restart']} */
   restart(name) {
     return this.#toMember(name, async (member) => {
+      checkNotRemoved(member, 'start again');
       member.crash();
       await this.#members.start([member]);
+      // One that was removed while it was down learns of it only now.
+      await this.#members.settle();
+      checkNotRemoved(member, 'start again');
     });
   }
 
   /** @type {Shown['freeze']} */
   freeze(name) {
-    return this.#toMember(name, (member) => running(member, 'be frozen').freeze());
+    return this.#toMember(name, (member) => {
+      if (member.isFrozen) throw new Error(`${member.name} is frozen already: thaw it first`);
+      running(member, 'be frozen').freeze();
+    });
   }
 
   /** @type {Shown['thaw']} */
@@ -94,6 +104,9 @@ export class TestCluster {
 
   /** @type {Shown['isolate']} */
   async isolate(name) {
+    if (this.members.length === 1) {
+      throw new RangeError('there is nobody to isolate m1 from: the cluster has one member, so freeze or crash it');
+    }
     const [isolated] = await this.split(name);
     return isolated;
   }
@@ -123,7 +136,7 @@ export class TestCluster {
   slow(ms, name) {
     return this.#fault(async (members) => {
       if (typeof ms !== 'number' || !(ms >= 0 && ms <= DELAY_MAX_MS)) {
-        throw new RangeError(`slow takes a delay of 0 to ${DELAY_MAX_MS} milliseconds first, and not ${JSON.stringify(ms)}`);
+        throw new RangeError(`slow takes a delay of 0 to ${DELAY_MAX_MS} milliseconds first, and not ${shown(ms)}`);
       }
       if (members.all.length === 1) throw new RangeError('there is no link to slow down: the cluster has one member');
       const member = name === undefined ? undefined : await members.pick(name);
@@ -157,7 +170,7 @@ export class TestCluster {
       members.faults.lostKeys = [];
       members.network.heal();
       for (const member of members.all) member.thaw();
-      await members.start(members.all.filter(({ boot }) => !boot));
+      await members.start(members.all.filter(({ boot, isRemoved }) => !boot && !isRemoved));
       await members.settle();
       await this.#asRoot('NOSPACE to be disarmed', (root) => root.disarmNoSpace());
     });
@@ -165,13 +178,7 @@ export class TestCluster {
 
   /** @type {Shown['expireLease']} */
   expireLease(lease) {
-    return this.#fault(async () => {
-      const id = leaseId(lease);
-      await this.#asRoot('the lease to expire', (root) => root.revokeLease(id)).catch((error) => {
-        if (error.code !== Code.NotFound) throw error;
-        throw new EtcdError(error.code, `lease ${id} cannot expire: it does not exist, or has ended already`);
-      });
-    });
+    return this.#fault(() => this.#asRoot('the lease to expire', expiry(lease)));
   }
 
   /** @type {Shown['compact']} */
@@ -216,7 +223,11 @@ export class TestCluster {
     return this.#inTurn(() => {
       const bytes = toBytes(key).slice();
       if (bytes.length === 0) throw new RangeError('loseAnswer needs a key, and this one is empty');
-      this.#members.faults.lostKeys.push(bytes);
+      const { lostKeys } = this.#members.faults;
+      if (lostKeys.length >= LOST_ANSWERS_MAX) {
+        throw new RangeError(`${LOST_ANSWERS_MAX} answers wait to be lost already: write their keys, or call recover()`);
+      }
+      lostKeys.push(bytes);
     });
   }
 
@@ -287,7 +298,12 @@ export class TestCluster {
   async #asRoot(what, ask) {
     const leader = await this.#members.needLeader();
     if (!leader.boot) throw new Error(`${leader.name} has stopped before ${what}: call recover() first`);
-    return this.#members.wait(what, ask(leader.boot.root, leader));
+    return this.#members.wait(what, ask(leader.boot.root, leader)).catch((error) => {
+      if (error.code !== Code.Unavailable) throw error;
+      const advice = 'it may still happen; if the links are too slow, call heal()';
+      throw new EtcdError(error.code, `waited in vain for ${what}: ${error.message} (${
+        this.#members.describe()}): ${advice}`, { cause: error });
+    });
   }
 }
 
@@ -297,7 +313,16 @@ export class TestCluster {
  */
 function running(member, action) {
   if (member.boot) return member;
+  checkNotRemoved(member, action);
   throw new Error(`${member.name} is down, and cannot ${action}: restart it first`);
+}
+
+/**
+ * @param {Member} member
+ * @param {string} action
+ */
+function checkNotRemoved({ name, isRemoved }, action) {
+  if (isRemoved) throw new Error(`${name} was removed from the cluster, and cannot ${action}: choose another member`);
 }
 
 /** @param {import('./root.js').RootSession} root */
@@ -313,11 +338,3 @@ async function compactAll(root) {
 const ignoring = (code) => (/** @type {EtcdError} */ error) => {
   if (error.code !== code) throw error;
 };
-
-/** @param {unknown} lease */
-function leaseId(lease) {
-  const id = /** @type {{ id?: unknown } | undefined} */ (lease)?.id ?? lease;
-  const isExact = typeof id === 'bigint' || Number.isSafeInteger(id) || typeof id === 'string';
-  if (isExact && /^-?\d+$/.test(`${id}`) && BigInt.asIntN(64, BigInt(`${id}`)) === BigInt(`${id}`)) return BigInt(`${id}`);
-  throw new TypeError(`expireLease takes a lease, or its id as a decimal string or a bigint, and not ${id}`);
-}

@@ -37,11 +37,14 @@ import { RootSession } from './root.js';
  */
 
 const MEMBER_LIST = /^\/(etcdserverpb\.Cluster\/MemberList|v3\w*\/cluster\/member\/list)$/;
+const REMOVED = 'the member has been permanently removed';
 
 export class Member {
   /** @type {string | undefined} The address for clients, which stays the same in all boots. */
   url;
   isFrozen = false;
+  /** Whether the member has learnt that the cluster has removed it. */
+  isRemoved = false;
   /** @type {{ role: unknown, leader: string | null, raft: bigint | null } | undefined} */
   report;
   /** @type {{ host: Host, filter: Filter, root: RootSession } | undefined} Set while it runs. */
@@ -185,6 +188,9 @@ export class Member {
     } else if (type === 'report') {
       this.report = report;
       this.#changed();
+    } else if (reason?.includes(REMOVED)) {
+      this.isRemoved = true;
+      this.crash();
     } else if (reason) {
       // The clients would move to another member, and the test would not notice.
       console.warn(`kvorum: ${this.name} has stopped by itself: ${reason}`);

@@ -114,7 +114,7 @@ export class Members {
     const leader = await this.needLeader();
     const follower = this.majority()?.find((one) => one !== leader && !taken.includes(one));
     if (follower) return follower;
-    throw new Error(`no follower is left (${this.#describe()}): name a member, or call recover() first`);
+    throw new Error(`no follower is left (${this.describe()}): name a member, or call recover() first`);
   }
 
   /** Waits for the leader. Throws if there can be none. */
@@ -125,7 +125,7 @@ export class Members {
     this.checkOpen();
     const leader = this.leader();
     if (leader) return leader;
-    throw new Error(`there is no leader, because no majority is connected (${this.#describe()}): call recover() first`);
+    throw new Error(`there is no leader, because no majority is connected (${this.describe()}): call recover() first`);
   }
 
   /**
@@ -185,7 +185,7 @@ export class Members {
       promise.then(resolve, reject);
     });
     const timer = this.#clock.setTimeout(() => fail(new Error(`waited ${PATIENCE_MS / 1000} s in vain for ${
-      what} (${this.#describe()}): if the links are too slow, call heal()`)), PATIENCE_MS);
+      what} (${this.describe()}): if the links are too slow, call heal()`)), PATIENCE_MS);
     const look = () => this.isClosed && fail(closed());
     this.#waits.add(look);
     look();
@@ -219,9 +219,11 @@ export class Members {
     return 2 * group.length > this.all.length;
   }
 
-  #describe() {
+  /** The state of the members and their links, for an error. */
+  describe() {
     const delayMs = this.network.longestDelayMs();
     return this.all.map((member) => {
+      if (member.isRemoved) return `${member.name} was removed`;
       if (!member.isAwake) return `${member.name} is ${member.boot ? 'frozen' : 'down'}`;
       const cut = this.all.filter((other) => this.network.delayMs(member, other) === Infinity);
       return `${member.name} ${cut.length > 0 ? `is cut off from ${cut.map(({ name }) => name).join(' and ')}` : 'runs'}`;

@@ -2,7 +2,7 @@
 
 import { checkLogin } from '../access.js';
 import { SteadyClock } from '../clock.js';
-import { checkOptions } from '../options.js';
+import { checkOptions, shown } from '../options.js';
 import { holdProcess } from '../time.js';
 import { TestCluster } from './cluster.js';
 import { Members } from './members.js';
@@ -52,9 +52,9 @@ function check(options) {
   checkLogin(options);
   const { members = MEMBERS, seed, clock } = options;
   if (!Number.isInteger(members) || members < 1 || members > MEMBERS_MAX) {
-    throw new RangeError(`a cluster has 1 to ${MEMBERS_MAX} members, and not ${members}`);
+    throw new RangeError(`a cluster has 1 to ${MEMBERS_MAX} members, and not ${shown(members)}`);
   }
-  if (seed !== undefined && !Number.isFinite(seed)) throw new TypeError(`a seed is a number, and not ${seed}`);
+  if (seed !== undefined && !Number.isFinite(seed)) throw new TypeError(`a seed is a number, and not ${shown(seed)}`);
   if (clock !== undefined && typeof clock?.advanceUntil !== 'function') {
     throw new TypeError('the option clock takes a Clock of this package: new Clock()');
   }

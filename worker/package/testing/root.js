@@ -6,7 +6,7 @@ import { EtcdError } from '../error.js';
 import { concat, field, reader } from '../protobuf.js';
 
 // The numbers of the calls in `Request` and `Response`.
-const [RANGE, PUT, DELETE_RANGE, COMPACT, ALARM, LEASE_REVOKE] = [1, 2, 3, 5, 8, 21];
+const [RANGE, PUT, DELETE_RANGE, COMPACT, ALARM, LEASE_REVOKE, LEASE_LEASES] = [1, 2, 3, 5, 8, 21, 24];
 const [GET, ACTIVATE, DEACTIVATE] = [0, 1, 2];
 const NOSPACE = 1;
 // The sessions of clients are counted from 1, and those of the member's recipes from 2^53.
@@ -43,6 +43,11 @@ export class RootSession {
   /** @param {bigint} revision */
   async compact(revision) {
     await this.#call(COMPACT, [field(1, revision)]);
+  }
+
+  async leaseIds() {
+    const response = await this.#call(LEASE_LEASES, []);
+    return response.list(2).map((lease) => BigInt.asIntN(64, reader(lease).integer(1)));
   }
 
   /** @param {bigint} id */

@@ -1,6 +1,6 @@
 // The saved state of a test cluster: the synced files of its members, as one protobuf message.
 //
-//   State  { 1: FORMAT, 2: { 1: repeated Member } }      one field, so that a cut is noticed
+//   State  { 1: FORMAT, 2: { 1: repeated Member }, 3: the checksum of 2 }
 //   Member { 1: boots, 2: repeated File }
 //   File   { 1: name, 2: size, 3: repeated Page }
 //   Page   { 1: number, 2: bytes }
@@ -23,7 +23,20 @@ export function encodeState(members) {
       ...[...pages].map(([number, bytes]) => field(3, [field(1, number), field(2, bytes)])),
     ])),
   ]));
-  return concat([field(1, FORMAT), field(2, encoded)]);
+  const body = concat(encoded);
+  return concat([field(1, FORMAT), field(2, body), field(3, checksum(body))]);
+}
+
+/**
+ * FNV-1a. A member's own checksums are not enough: it takes a damaged last write for one that a crash
+ * has cut off, and drops it.
+ *
+ * @param {Uint8Array} bytes
+ */
+function checksum(bytes) {
+  let sum = 0x811c9dc5;
+  for (let at = 0; at < bytes.length; at += 1) sum = Math.imul(sum ^ bytes[at], 0x01000193);
+  return BigInt(sum >>> 0);
 }
 
 /**
@@ -36,10 +49,11 @@ export function decodeState(state) {
     const outer = reader(new Uint8Array(toBytes(state)));
     const members = reader(outer.bytes(2)).list(1);
     if (outer.text(1) !== FORMAT || members.length === 0) throw new Error('it has another format');
+    if (outer.integer(3) !== checksum(outer.bytes(2))) throw new Error('its checksum is wrong');
     return members.map(reader).map((member) => (
       { boots: Number(member.integer(1)), directory: new Map(member.list(2).map(decodeFile)) }));
   } catch (cause) {
-    throw new TypeError('the option state is not what save() has returned: pass all of its bytes, unchanged', { cause });
+    throw new TypeError('the option state is not what save() has returned: pass all of its bytes, unchanged, or save it again', { cause });
   }
 }
 
