@@ -67,6 +67,15 @@ describe('a client of several addresses', { concurrency: true, timeout: 60_000 }
     }
   });
 
+  test('leaves a frozen member although each call gives up early', async (t) => {
+    const etcd = await start(t);
+    const client = connectFirst(t, etcd, await etcd.member(await etcd.freeze('follower')));
+    const attempt = () => client.get('key', { signal: AbortSignal.timeout(500) }).catch((error) => {
+      if (error.name !== 'TimeoutError') throw error;
+    });
+    while (!await attempt());
+  });
+
   test('lets the process end', async () => {
     assert.equal(await project.run(`
       import { connect } from 'kvorum';

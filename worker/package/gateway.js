@@ -58,7 +58,7 @@ export class Gateway {
     const abort = (error) => call.abort(error);
     const release = this.#watchdog.guard({ server: this.url, key: request.key, token, abort });
     const either = signal ? AbortSignal.any([signal, call.signal]) : call.signal;
-    return this.#call(path, request, either, token).finally(release);
+    return this.#call(path, request, either, token).finally(() => release(signal?.aborted));
   }
 
   async #call(path, request, signal, token) {
@@ -85,7 +85,7 @@ export class Gateway {
     const key = request.create_request?.key;
     const release = this.#watchdog?.guard({ server: this.url, key, token, abort });
     // A socket to a frozen server takes long to close.
-    if (release) over.signal.addEventListener('abort', release);
+    if (release) over.signal.addEventListener('abort', () => release());
     // A browser lets six answers of one server be under way at a time, but many sockets.
     const protocols = globalThis.document && globalThis.WebSocket && this.#protocols(token);
     const answers = protocols
@@ -111,6 +111,7 @@ export class Gateway {
 
   async close() {
     this.#open.abort(new EtcdError(Code.Canceled, 'this client is closed'));
+    this.#watchdog?.close();
     this.hold(0);
   }
 

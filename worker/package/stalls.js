@@ -33,6 +33,8 @@ export class Watchdog {
   #prefer;
   /** @type {Set<Waiter>} */
   #waiters = new Set();
+  /** @type {Set<Waiter>} Those among them whose caller has given up. */
+  #abandoned = new Set();
   /** @type {AbortController | undefined} Set while anything waits. */
   #running;
 
@@ -48,7 +50,8 @@ export class Watchdog {
   }
 
   /**
-   * Guards a request until the function that this returns is called.
+   * Guards a request until the function that this returns is called. If the caller has given up, its
+   * server is still probed once, because calls with short deadlines would otherwise never leave it.
    *
    * @param {Waiter} waiter
    */
@@ -58,18 +61,30 @@ export class Watchdog {
       this.#running = new AbortController();
       this.#run(this.#running.signal);
     }
-    return () => {
-      this.#waiters.delete(waiter);
-      if (this.#waiters.size > 0) return;
-      this.#running?.abort();
-      this.#running = undefined;
+    return (isAbandoned = false) => {
+      if (isAbandoned) this.#abandoned.add(waiter);
+      else this.#forget(waiter);
     };
+  }
+
+  close() {
+    for (const waiter of this.#waiters) this.#forget(waiter);
+  }
+
+  /** @param {Waiter} waiter */
+  #forget(waiter) {
+    this.#waiters.delete(waiter);
+    this.#abandoned.delete(waiter);
+    if (this.#waiters.size > 0) return;
+    this.#running?.abort();
+    this.#running = undefined;
   }
 
   /** @param {AbortSignal} signal */
   async #run(signal) {
     while (await pause(PAUSE_MS, signal)) {
       await Promise.all(this.#servers.map((server) => this.#check(server, signal)));
+      for (const waiter of this.#abandoned) this.#forget(waiter);
     }
   }
 
