@@ -11,3 +11,4 @@ mod manual;
 pub(crate) mod package;
 pub(crate) mod site;
 mod size;
+mod symbols;

@@ -28,7 +28,7 @@ use brotli::enc::BrotliEncoderParams;
 use sha2::{Digest as _, Sha256};
 
 use super::size::{self, Sizes};
-use super::{bindgen, manual};
+use super::{bindgen, manual, symbols};
 
 /// The files of a site by their path in it.
 pub(crate) type Files = BTreeMap<String, Vec<u8>>;
@@ -46,6 +46,9 @@ impl File {
         self.packed.as_deref().unwrap_or(&self.bytes)
     }
 }
+
+/// The JavaScript and the wasm of the page, in the order of their names.
+const PAGE_MODULE: [&str; 2] = ["kvorum_web.js", "kvorum_web_bg.wasm"];
 
 /// The suffix of a compressed file's name.
 const BROTLI_SUFFIX: &str = ".br";
@@ -65,6 +68,10 @@ pub(crate) fn build(kind: Kind, dir: &Path) -> Result<()> {
         for (_, glue) in files.iter_mut().filter(|(name, _)| name.ends_with(".js")) {
             *glue = without_doc_comments(&String::from_utf8_lossy(glue)).into();
         }
+        let mut page = files.iter_mut().filter(|(name, _)| PAGE_MODULE.contains(&name.as_str()));
+        let ((_, glue), (_, wasm)) =
+            page.next().zip(page.next()).context("the page has no module")?;
+        symbols::zero_hashes(glue, wasm);
     }
     collect_sources(&mut files)?;
     if kind == Kind::Release {
