@@ -132,6 +132,11 @@ pub(crate) async fn run(mut args: ProxyArgs) -> Result<()> {
         ..target(args.endpoints, args.cacert.as_ref(), args.cert.as_ref().zip(args.key.as_ref()))
     };
     let members = Members::at(target.clone()).map_err(|why| anyhow!("--endpoints: {why}"))?;
+    if let Some(url) = args.advertise_client_url.as_ref().filter(|url| !url.is_empty()) {
+        let address = url.split_once("://").map_or(url.as_str(), |(_, address)| address);
+        ListenUrl::of_address(scheme, address)
+            .map_err(|why| anyhow!("--advertise-client-url: {why}"))?;
+    }
     let (urls, listeners) = bind("--listen-addr", &[url]).await?;
     let addresses = Addresses::for_server(urls, Vec::new());
     let (task, requests) = TaskHandle::new();
