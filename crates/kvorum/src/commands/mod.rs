@@ -13,6 +13,7 @@ mod server;
 mod tcp_gateway;
 mod test;
 
+use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -54,7 +55,7 @@ where
     };
     let args: Args = flags::parse(line.args.iter().map(Into::into));
     if let Command::Ctl { args } = args.command {
-        return ctl::run("kvorum ctl", args);
+        return ctl::run("kvorum ctl", with_original_bytes(args));
     }
     let (result, failure) = match args.command {
         Command::Test(test) => (start_test(&args.log, test), test::FAILED),
@@ -72,6 +73,17 @@ fn start_test(filter: &str, args: test::TestArgs) -> anyhow::Result<u8> {
     log::start(if filter == args::DEFAULT_LOG { "error" } else { filter }, None)?;
     descriptors::raise_limit();
     block_on(test::run(args))
+}
+
+/// The last arguments as this process has got them. The parser has read them as text, but keys and
+/// values may be any bytes.
+fn with_original_bytes(mut args: Vec<OsString>) -> Vec<OsString> {
+    for (arg, original) in args.iter_mut().rev().zip(std::env::args_os().rev()) {
+        if *arg == *original.to_string_lossy() {
+            *arg = original;
+        }
+    }
+    args
 }
 
 fn start<D>(

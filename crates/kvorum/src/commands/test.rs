@@ -51,7 +51,7 @@ pub(crate) struct TestArgs {
 }
 
 /// The signals that ask this process to end.
-struct Signals([unix::Signal; 3]);
+struct Signals([unix::Signal; 4]);
 
 /// Runs the command, and returns the exit code.
 pub(super) async fn run(args: TestArgs) -> Result<u8> {
@@ -103,8 +103,10 @@ async fn wait(child: &mut Child, signals: &mut Signals, marker: &str) -> io::Res
         status = child.wait() => return status,
         signal = signals.next() => signal,
     };
-    // A terminal sends Ctrl-C to the command too, and a second one would cut its cleanup short.
-    let has_got_it = signal == Signal::INT && File::open("/dev/tty").is_ok();
+    // A terminal sends Ctrl-C and Ctrl-\ to the command too, and a second one would cut its
+    // cleanup short.
+    let has_got_it =
+        [Signal::INT, Signal::QUIT].contains(&signal) && File::open("/dev/tty").is_ok();
     if let Some(id) = child::id(child).filter(|_| !has_got_it) {
         // This fails if the command has just ended.
         let _ = kill_process(id, signal);
@@ -147,17 +149,23 @@ fn new_seed() -> Result<u64> {
 
 impl Signals {
     fn listen() -> io::Result<Self> {
-        let kinds = [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()];
-        let [interrupt, terminate, hangup] = kinds.map(unix::signal);
-        Ok(Self([interrupt?, terminate?, hangup?]))
+        let kinds = [
+            SignalKind::interrupt(),
+            SignalKind::terminate(),
+            SignalKind::hangup(),
+            SignalKind::quit(),
+        ];
+        let [interrupt, terminate, hangup, quit] = kinds.map(unix::signal);
+        Ok(Self([interrupt?, terminate?, hangup?, quit?]))
     }
 
     async fn next(&mut self) -> Signal {
-        let [interrupt, terminate, hangup] = &mut self.0;
+        let [interrupt, terminate, hangup, quit] = &mut self.0;
         tokio::select! {
             _ = interrupt.recv() => Signal::INT,
             _ = terminate.recv() => Signal::TERM,
             _ = hangup.recv() => Signal::HUP,
+            _ = quit.recv() => Signal::QUIT,
         }
     }
 }

@@ -10,6 +10,7 @@ use api::maintenance::{AlarmAction, AlarmRequest, AlarmResponse, AlarmType};
 use api::session::Response;
 
 use super::fault::{Fault, Lease};
+use super::member::Member;
 use super::members::Members;
 use crate::server::faults::filter::WatchStep;
 
@@ -35,6 +36,14 @@ impl Members {
         let mut lease = None;
         match fault {
             Fault::Find(_) => return Ok(members),
+            Fault::Crash(_) => {
+                let member = &self.all[members[0]];
+                ensure!(!member.is_down(), "{} is down already", member.name);
+            }
+            Fault::Restart(_) => {
+                let Member { name, is_removed, .. } = &self.all[members[0]];
+                ensure!(!is_removed, "{name} was removed from the cluster, and cannot start again");
+            }
             Fault::Isolate(_) | Fault::Split(_) | Fault::Slow(..) => {
                 ensure!(!self.is_relayed, "members behind a relay have no links of their own");
             }
@@ -133,7 +142,8 @@ impl Members {
         for member in self.all.iter_mut().filter(|member| member.is_frozen()) {
             member.thaw()?;
         }
-        let down: Vec<_> = (0..self.all.len()).filter(|&at| self.all[at].is_down()).collect();
+        let starts = |member: &Member| member.is_down() && !member.is_removed;
+        let down: Vec<_> = (0..self.all.len()).filter(|&at| starts(&self.all[at])).collect();
         self.start_members(&down).await?;
         self.settle().await?;
         let leader = self.leader().await?;

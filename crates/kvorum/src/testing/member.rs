@@ -4,7 +4,7 @@
 use std::sync::mpsc as blocking;
 use std::thread::JoinHandle;
 
-use anyhow::{Context, Result, anyhow, bail};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use api::report::MemberReport;
 use storage::MemDirectory;
 use tokio::sync::{mpsc, oneshot};
@@ -19,6 +19,10 @@ use crate::server::{self, open_memory};
 
 pub(super) struct Member {
     pub(super) name: String,
+    /// Whether a leader has had this member among its peers.
+    pub(super) was_listed: bool,
+    /// Whether the cluster has removed the member, which then cannot start again.
+    pub(super) is_removed: bool,
     settings: Builder,
     ports: Ports,
     faults: MemberFaults,
@@ -63,7 +67,8 @@ impl Member {
         let settings = settings.client_url(&ports.client.url());
         let settings = settings.flag("listen-client-urls", ports.server.url());
         let directory = MemDirectory::new();
-        Self { name, settings, ports, faults, directory, boot: None, client_port: None }
+        let (was_listed, is_removed, boot, client_port) = (false, false, None, None);
+        Self { name, was_listed, is_removed, settings, ports, faults, directory, boot, client_port }
     }
 
     pub(super) fn client_url(&self) -> String {
@@ -133,9 +138,7 @@ impl Member {
     pub(super) async fn freeze(&mut self) -> Result<()> {
         let name = self.name.clone();
         let boot = self.running()?;
-        if boot.thaw.is_some() {
-            return Ok(());
-        }
+        ensure!(boot.thaw.is_none(), "{name} is frozen already");
         let ((frozen, is_frozen), (thaw, thawed)) = (oneshot::channel(), blocking::channel());
         // If the member has just stopped, `is_frozen` reports it.
         let _ = boot.freezes.send(Freeze { frozen, thawed }).await;

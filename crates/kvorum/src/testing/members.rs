@@ -174,10 +174,23 @@ impl Members {
         self.awake().filter(has_majority).collect()
     }
 
-    /// Notices members that have stopped by themselves, for example because they were removed.
+    /// Notices members that were removed, or have stopped by themselves.
     pub(super) async fn reap(&mut self) {
+        let is_current_leader =
+            |report: &MemberReport| report.role == Role::Leader && report.applied == report.last;
+        let reports = self.all.iter().filter_map(Member::report).filter(is_current_leader);
+        let leader = reports.max_by_key(|report| report.term);
         for member in &mut self.all {
-            if let Err(error) = member.check().await {
+            let is_listed = leader.as_ref().map(|leader| {
+                leader.name == member.name || leader.peers.iter().any(|p| p.name == member.name)
+            });
+            // A member that has missed the forming of the cluster is not listed yet.
+            member.was_listed |= is_listed == Some(true);
+            if member.was_listed && is_listed == Some(false) && !member.is_removed {
+                member.is_removed = true;
+                member.crash().await;
+                self.faults.timeline().fault(format!("{} was removed", member.name));
+            } else if let Err(error) = member.check().await {
                 tracing::error!("{error:#}");
                 self.faults.timeline().fault(format!("{error:#}"));
             }
@@ -256,6 +269,7 @@ impl Members {
         let state = |(index, member): (usize, &Member)| {
             let is_cut_off = self.reached_by(index).count() < self.awake().count();
             let state = match member.report() {
+                None if member.is_removed => "was removed".into(),
                 None if member.is_down() => "is down".into(),
                 None if member.is_frozen() => "is frozen".into(),
                 None => "is starting".into(),

@@ -52,6 +52,25 @@ fn the_command_gets_a_cluster_and_its_faults() {
 }
 
 #[test]
+fn ctl_passes_arguments_that_are_not_text() {
+    let lines = r#"key=$(printf '\377\376'); "$0" ctl fault lose-answer "$key"
+        ctl put "$key" "$key" || ctl get "$key" --hex"#;
+    let CommandOutput { out, err, .. } = output(&mut script(&["--members", "1"], lines));
+    assert_eq!(out, "\\xff\\xfe\n\\xff\\xfe\n", "{err}");
+}
+
+#[test]
+fn a_removed_member_is_not_started_again() {
+    let lines = r#"set -e; gone=$("$0" ctl fault crash follower)
+        id=$(ctl member list | grep ", $gone," | cut -d, -f1)
+        ctl member remove $id; ctl member list
+        "$0" ctl fault recover; "$0" ctl fault restart $gone"#;
+    let CommandOutput { code, err, .. } = output(&mut script(&[], lines));
+    assert!(code == Some(1) && err.contains("was removed from the cluster"), "{err}");
+    assert!(!err.contains("stopped by itself"), "{err}");
+}
+
+#[test]
 fn it_exits_as_the_command_did() {
     let one = ["--members", "1"];
     let failed = output(&mut script(&one, r#""$0" ctl fault no-space; ctl put k v; exit 42"#));

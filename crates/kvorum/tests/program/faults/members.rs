@@ -30,7 +30,7 @@ async fn a_crashed_leader_is_replaced_and_returns_on_its_port() -> Result<(), kv
         let error = watch.next().await.expect_err("the connection has ended");
         assert!(!error.message().contains("etcdserver"), "a crash says nothing: {error}");
         assert_eq!(write(&cluster, &cluster.follower().await?, "k", round).await, Ok(()));
-        assert_eq!(cluster.crash(&leader).await?, leader, "it stays down");
+        assert_fails(cluster.crash(&leader).await, "is down already");
         assert_fails(cluster.freeze(&leader).await, &format!("`restart {leader}` starts it"));
         assert_fails(cluster.drop_connections(Some(&leader)).await, "is down");
         cluster.restart(&leader).await?;
@@ -67,6 +67,7 @@ async fn a_member_alone_keeps_what_it_has_acknowledged() -> Result<(), kvorum::E
 async fn a_frozen_leader_answers_nothing_until_it_thaws() -> Result<(), kvorum::Error> {
     let cluster = Cluster::start().await?;
     let frozen = cluster.freeze("leader").await?;
+    assert_fails(cluster.freeze(&frozen).await, "is frozen already");
     assert_eq!(write(&cluster, &cluster.leader().await?, "k", "new").await, Ok(()));
     let mut client = cluster.kv(&frozen);
     let mut read = tokio::spawn(async move { client.range(get("k")).await });
