@@ -120,6 +120,7 @@ pub const ALL: &[(&str, &str)] = scripts![
     "level",
     "lost-majority",
     "membership",
+    "health_interval",
     "membership-log-cut",
     "mixed-links",
     "move-leader",

@@ -233,6 +233,7 @@ impl Node {
     fn turn(&mut self) {
         let Self { local, state, stage, .. } = self;
         local.outbox.extend(local.sessions.release());
+        local.peers.record_connected(local.now());
         if let Some(running) = stage.running() {
             running.serve(local, state);
         }

@@ -71,7 +71,6 @@ impl Node {
         }
         self.retry_hellos();
         self.bootstrap_if_due();
-        self.local.peers.record_connected(self.local.now());
         if let Some(running) = self.stage.running() {
             running.tick_members(&mut self.local, &self.state);
         }
