@@ -10,6 +10,7 @@ use storage::Crash;
 use super::Failure;
 use super::simulation::{LEADER_TIMEOUT_MS, NAME, Simulation};
 use crate::cluster::Cluster;
+use crate::invariants::Violation;
 
 /// The names of the guests, which are also the names of their machines.
 const GUESTS: [&str; 2] = ["guest-1", "guest-2"];
@@ -58,8 +59,13 @@ impl Simulation {
         for machine in &stopped {
             self.cluster.crash(machine, Crash::Lose);
         }
-        self.wait_for(LEADER_TIMEOUT_MS, "leader without guests", Cluster::has_leader)?;
-        self.check_serves(&first)?;
+        let led = self.wait_for(LEADER_TIMEOUT_MS, "leader without guests", Cluster::has_leader);
+        led.and_then(|()| self.check_serves(&first)).map_err(|failure| match failure {
+            Failure::Liveness(text) => {
+                Violation { property: "majority_without_guests", text }.into()
+            }
+            failure => failure,
+        })?;
         for machine in &stopped {
             self.start(machine)?;
         }
