@@ -121,6 +121,17 @@ pub(crate) struct HubArgs {
     pub(crate) frame_ancestors: Vec<String>,
 }
 
+/// The last arguments as this process has got them. The parser has read them as text, but keys,
+/// values and file names may be any bytes.
+pub(super) fn with_original_bytes(mut args: Vec<OsString>) -> Vec<OsString> {
+    for (arg, original) in args.iter_mut().rev().zip(std::env::args_os().rev()) {
+        if *arg == *original.to_string_lossy() {
+            *arg = original;
+        }
+    }
+    args
+}
+
 #[cfg(test)]
 mod tests {
     use clap::CommandFactory;

@@ -13,14 +13,13 @@ mod server;
 mod tcp_gateway;
 mod test;
 
-use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
 
 use ::ctl::hide_secrets;
 use storage::{Directory, FileError};
 
-use self::args::{Args, Command};
+use self::args::{Args, Command, with_original_bytes};
 use self::etcd_flags::{CommandLine, EarlyExit};
 use self::grpc_proxy::ProxyCommand;
 use self::tcp_gateway::GatewayCommand;
@@ -73,17 +72,6 @@ fn start_test(filter: &str, args: test::TestArgs) -> anyhow::Result<u8> {
     log::start(if filter == args::DEFAULT_LOG { "error" } else { filter }, None)?;
     descriptors::raise_limit();
     block_on(test::run(args))
-}
-
-/// The last arguments as this process has got them. The parser has read them as text, but keys and
-/// values may be any bytes.
-fn with_original_bytes(mut args: Vec<OsString>) -> Vec<OsString> {
-    for (arg, original) in args.iter_mut().rev().zip(std::env::args_os().rev()) {
-        if *arg == *original.to_string_lossy() {
-            *arg = original;
-        }
-    }
-    args
 }
 
 fn start<D>(

@@ -13,6 +13,7 @@ use tokio::process::{Child, Command};
 use tokio::signal::unix::{self, SignalKind};
 use tokio::time::sleep;
 
+use super::args::with_original_bytes;
 use super::child;
 use crate::testing::{Cluster, MEMBERS};
 
@@ -58,9 +59,7 @@ pub(super) async fn run(args: TestArgs) -> Result<u8> {
     let mut signals = Signals::listen().context("cannot listen to signals")?;
     let cluster = Cluster::builder().members(args.members).start().await?;
     let seed = args.chaos.then(|| args.seed.map_or_else(new_seed, Ok)).transpose()?;
-    // The parser has got the arguments as text, but the command must get their bytes.
-    let line = std::env::args_os();
-    let mut line = std::env::args_os().skip(line.len() - args.command.len());
+    let mut line = with_original_bytes(args.command).into_iter();
     let program = line.next().expect("the command is required");
     let mut command = Command::new(&program);
     command.args(line).env(ENDPOINTS_VARIABLE, cluster.endpoints().join(","));
