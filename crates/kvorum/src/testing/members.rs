@@ -176,17 +176,17 @@ impl Members {
 
     /// Notices members that were removed, or have stopped by themselves.
     pub(super) async fn reap(&mut self) {
-        let is_current_leader =
-            |report: &MemberReport| report.role == Role::Leader && report.applied == report.last;
-        let reports = self.all.iter().filter_map(Member::report).filter(is_current_leader);
-        let leader = reports.max_by_key(|report| report.term);
+        let reports = self.all.iter().filter_map(Member::report);
+        let leader = reports.filter(|r| r.role == Role::Leader).max_by_key(|report| report.term);
+        // A leader that still replays its log may lack a member that has joined late.
+        let is_current = leader.as_ref().is_some_and(|leader| leader.applied == leader.last);
         for member in &mut self.all {
             let is_listed = leader.as_ref().map(|leader| {
                 leader.name == member.name || leader.peers.iter().any(|p| p.name == member.name)
             });
             // A member that has missed the forming of the cluster is not listed yet.
             member.was_listed |= is_listed == Some(true);
-            if member.was_listed && is_listed == Some(false) && !member.is_removed {
+            if is_current && member.was_listed && is_listed == Some(false) && !member.is_removed {
                 member.is_removed = true;
                 member.crash().await;
                 self.faults.timeline().fault(format!("{} was removed", member.name));
