@@ -159,9 +159,10 @@ async fn a_removed_member_counts_as_down() -> Result<(), kvorum::Error> {
     let mut client = ClusterClient::new(cluster.channel(&leader));
     let request = etcdpb::etcdserverpb::MemberRemoveRequest { id };
     eventually("the removal", async || client.member_remove(request).await.is_ok()).await;
-    let stopped = format!("{removed} has stopped by itself");
+    // The member may or may not stop by itself before the cluster notices the removal.
+    let noticed = format!("{removed} was removed");
     eventually("its end", async || {
-        cluster.heal().await.is_ok() && cluster.timeline().contains(&stopped)
+        cluster.heal().await.is_ok() && cluster.timeline().contains(&noticed)
     })
     .await;
     assert_eq!(cluster.lose_majority().await?, [leader], "one of two is no majority");
