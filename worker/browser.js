@@ -124,7 +124,7 @@ async function start(options) {
     await loaded;
     await open(options);
     if (options.backup) {
-      wasm.restore(options, disk, options.backup);
+      await restore(options);
       // It has closed its files.
       if (files) await open({ ...options, backup: undefined });
     }
@@ -144,6 +144,15 @@ async function start(options) {
       fail(why);
     }
   }
+}
+
+// `backup` is the history of a branch, or a `Backup` of restore.js.
+async function restore(options) {
+  const { backup } = options;
+  if (backup instanceof Uint8Array) return wasm.restore(options, disk, backup);
+  const store = new wasm.Restore(options, disk);
+  for (const part of backup.parts ?? []) store.add(new Uint8Array(await part.arrayBuffer()));
+  return wasm.beginLog({ ...options, token: backup.token }, disk, backup.digest ?? store.finish());
 }
 
 function run() {

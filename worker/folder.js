@@ -4,8 +4,8 @@
 /// <reference lib="dom" />
 /// <reference lib="dom.asynciterable" />
 
-/** The size limit of the history that a tab restores. */
-const MEMORY_BYTES = 512 * 1024 * 1024;
+/** The memory that a tab has for objects that are read ahead. */
+const MEMORY_BYTES = 64 * 1024 * 1024;
 const WRITE = { mode: 'readwrite' };
 
 // `choose`, `allow` and `forget` return the name of the folder that is now in use ('' for none), or
@@ -30,16 +30,6 @@ export async function forget(cluster) {
   return '';
 }
 
-/** Reads a backup at a revision or time from a folder that the user picks. @param {string} at */
-export async function read(at) {
-  const handle = await pick({});
-  if (!handle) return undefined;
-  const sidecar = await createSidecar(handle, at || 'true');
-  const found = await sidecar.restore(true).finally(() => sidecar.free());
-  if (found.length === 0) throw new Error(`the folder “${handle.name}” has no archive`);
-  return found;
-}
-
 /** Creates a member's archiver, which is idle if no folder is chosen. @param {string} cluster */
 export async function openSidecar(cluster) {
   return createSidecar(await withFolders((folders) => folders.get(cluster)));
@@ -49,7 +39,7 @@ export async function openSidecar(cluster) {
 let loading;
 
 /** @param {FileSystemDirectoryHandle | undefined} handle @param {string} [restore] */
-async function createSidecar(handle, restore) {
+export async function createSidecar(handle, restore) {
   const path = new URL('sidecar/kvorum_sidecar', import.meta.url);
   const wasm = await import(`${path}.js?{{build}}`);
   await (loading ??= wasm.default({ module_or_path: `${path}_bg.wasm?{{build}}` }));
@@ -58,7 +48,7 @@ async function createSidecar(handle, restore) {
 }
 
 /** @param {object} options @returns {Promise<FileSystemDirectoryHandle | undefined>} */
-function pick(options) {
+export function pick(options) {
   const picked = /** @type {any} */ (globalThis).showDirectoryPicker({ id: 'kvorum', ...options });
   return picked.catch(ignoring('AbortError'));
 }

@@ -279,9 +279,15 @@ export class Host {
   async runWith(disk, sidecar) {
     const { joins, invitation, members } = this.#options;
     if (sidecar && !joins && !invitation && this.#module.isNew(this.#options, disk)) {
-      const [backup, token] = await sidecar.restore(members.length === 1);
-      if (backup) this.#module.restore({ ...this.#options, token }, disk, backup);
+      const store = new this.#module.Restore(this.#options, disk);
+      try {
+        const token = await sidecar.restore(members.length === 1, store);
+        if (token) this.#module.beginLog({ ...this.#options, token }, disk, store.finish());
+      } finally {
+        store.free();
+      }
     }
+    sidecar?.spoolIn(disk.files());
     // The member's first turn comes before the sidecar starts, and must not purge what is not archived.
     if (sidecar) this.#options = { ...this.#options, archives: true };
     this.run(disk);

@@ -5,7 +5,6 @@ import assert from 'node:assert/strict';
 import { archived, startBucket } from '../browser/lib/archive.mjs';
 import { Etcdctl, ctl } from '../browser/lib/etcdctl.mjs';
 import { scene } from '../browser/lib/scene.mjs';
-import { until } from '../browser/lib/until.mjs';
 import { startEtcd } from '../package/etcd.mjs';
 import { MEMBERS, Workerd } from './workerd.mjs';
 
@@ -29,15 +28,14 @@ scene('Durable Objects follow an etcd, also after each of them restarts', async 
   assert.equal(await ctl(edge, 'get', 'a', '--consistency=s'), 'a\n3\n');
 });
 
-scene('a Durable Object follows a prefix of an etcd that is too large for it', async (stage) => {
+scene('a Durable Object follows an etcd that is too large for its memory, or a prefix of it', async (stage) => {
   const etcd = await startEtcd(stage);
   const upstream = new Etcdctl(etcd.url);
   for (const key of ['config/b', 'config/a']) await upstream.run('put', key, '1');
   for (let n = 0; n < 20; n += 1) await upstream.feed('x'.repeat(1024 * 1024), 'put', `large/${n}`);
   const env = { KVORUM_MEMBERS: '1', KVORUM_FOLLOW: etcd.url };
   const withoutPrefix = stage.ends(await Workerd.start(env));
-  const status = async () => (await withoutPrefix.post('/v3/maintenance/status')).text();
-  await until('the refusal', async () => /follow a prefix/.test(await status()));
+  assert.equal((await withoutPrefix.serves('1', 'large/19')).kvs[0].mod_revision, '23');
 
   const edge = stage.ends(await Workerd.start({ ...env, KVORUM_FOLLOW_PREFIX: 'config/' }));
   assert.equal((await edge.serves('1', 'config/a')).kvs[0].mod_revision, '3');

@@ -1,15 +1,11 @@
-// A Worker that reads one thing with the module terminal/ and posts the result, or why it failed: of
-// a backup of etcd the history that a member begins with, of YAML the same text, formatted.
+// A Worker that formats YAML with the module terminal/, and posts the result, or why it failed.
 
-import init, { formatYaml, readBackup } from '../terminal/kvorum_terminal.js';
+import init, { formatYaml } from '../terminal/kvorum_terminal.js';
 
 self.onmessage = async ({ data }) => {
   try {
     await init({ module_or_path: new URL('../terminal/kvorum_terminal_bg.wasm', import.meta.url) });
-    const isYaml = typeof data === 'string';
-    self.postMessage({
-      read: isYaml ? formatYaml(data) : readBackup(new Uint8Array(await data.arrayBuffer())),
-    });
+    self.postMessage({ read: formatYaml(data) });
   } catch (error) {
     self.postMessage({ why: error.message });
   }

@@ -3,7 +3,7 @@
 
 import { R2 } from './r2.js';
 
-/** The size limit of a backup or a restore. Several Durable Objects may share 128 MB of memory. */
+/** The sidecar's memory for what it reads ahead or holds. Several Durable Objects may share 128 MB. */
 const MEMORY_BYTES = 16 * 1024 * 1024;
 
 /**

@@ -32,4 +32,4 @@ pub use host::Host;
 pub use kvorum_disk::{Disk, Files};
 pub use member::{Member, Work};
 pub use panic::last_panic;
-pub use restore::{is_new, restore};
+pub use restore::{Restore, begin_log, is_new, restore};

@@ -1,44 +1,99 @@
-//! Writes a backup into the empty directory of a member.
+//! Writes a history into the empty directory of a member: first the store, then the log.
 
-use api::Message as _;
 use api::history::HistoryPartResponse;
+use api::{Bytes, Message as _};
 use kvorum_disk::Disk;
 use node::restored;
-use storage::{History, Log, LogOptions, Opened, StoreWorkerOptions};
+use storage::{Log, LogOptions, Recovered, RestoreError};
 use wasm_bindgen::prelude::*;
 
 use crate::config::Options;
 
+fn open_log(options: &Options, disk: &Disk) -> Result<(Log<Disk>, Recovered), JsError> {
+    let config = options.config().map_err(|error| JsError::new(&error))?;
+    Ok(Log::open(disk.clone(), LogOptions::new(config.incarnation.0 as u64, 0))?)
+}
+
 /// Whether no member has used this directory yet.
 #[wasm_bindgen(js_name = isNew)]
 pub fn is_new(options: &Options, disk: &Disk) -> Result<bool, JsError> {
-    let config = options.config().map_err(|error| JsError::new(&error))?;
-    let (_, recovered) = Log::open(disk.clone(), LogOptions::new(config.incarnation.0 as u64, 0))?;
-    Ok(recovered.slots.is_empty())
+    Ok(open_log(options, disk)?.1.slots.is_empty())
 }
 
-/// Writes a backup to the empty directory of the member in `options`. `backup` is a
-/// `HistoryPartResponse` with all rows. All members of the new cluster must restore the same
-/// backup. The first log file and store file must be open already, because this function cannot
-/// wait for them. Does nothing if the directory already holds a member's data; throws on failure.
+/// Writes the store of a new directory, part by part. The first store file must be open already,
+/// because nothing here can wait for it. After a method has thrown, the object is of no more use.
 #[wasm_bindgen]
-pub fn restore(options: &Options, disk: &Disk, backup: &[u8]) -> Result<(), JsError> {
-    let config = options.config().map_err(|error| JsError::new(&error))?;
-    let backup = HistoryPartResponse::decode(backup)?;
-    let store_worker = StoreWorkerOptions {
-        cache_bytes: options.cache_bytes(),
-        step_rows: usize::MAX,
-        job_steps: usize::MAX,
-        reserve_bytes: 0,
-    };
-    let log = LogOptions::new(config.incarnation.0 as u64, 0);
-    let opened = Opened::open(disk.clone(), log, store_worker, node::generation)?;
-    if !opened.recovered.slots.is_empty() {
+pub struct Restore {
+    disk: Disk,
+    cache_bytes: usize,
+    /// The store; `None` until the first part, so that the file is not created needlessly.
+    store: Option<storage::Restore>,
+    /// The last part, without its rows.
+    last: HistoryPartResponse,
+}
+
+#[wasm_bindgen]
+impl Restore {
+    /// Prepares to write to `disk`.
+    #[wasm_bindgen(constructor)]
+    pub fn new(options: &Options, disk: &Disk) -> Self {
+        let (disk, cache_bytes) = (disk.clone(), options.cache_bytes());
+        Self { disk, cache_bytes, store: None, last: <_>::default() }
+    }
+
+    /// Discards all parts that were added.
+    pub fn restart(&mut self) {
+        self.store = None;
+    }
+
+    /// Adds the rows of a `HistoryPartResponse`. Of its other fields, those of the last part count.
+    pub fn add(&mut self, part: Vec<u8>) -> Result<(), JsError> {
+        let mut part = HistoryPartResponse::decode(Bytes::from(part))?;
+        let mut store = self.take_store()?;
+        store.add(std::mem::take(&mut part.rows).into_iter().map(|row| (row.key, row.value)))?;
+        (self.store, self.last) = (Some(store), part);
+        Ok(())
+    }
+
+    /// Completes the store, and returns the digest for [`begin_log`].
+    pub fn finish(&mut self) -> Result<u64, JsError> {
+        let leases = self.last.leases.iter().map(|lease| (lease.id, lease.ttl)).collect();
+        let applied_state = restored::applied_state(self.last.auth.take().unwrap_or_default());
+        Ok(self.take_store()?.finish(self.last.compact_revision, leases, applied_state)?)
+    }
+
+    fn take_store(&mut self) -> Result<storage::Restore, RestoreError> {
+        self.store.take().map_or_else(|| storage::Restore::begin(&self.disk, self.cache_bytes), Ok)
+    }
+}
+
+/// Makes a restored store that of the member in `options`. All members of the new cluster must have
+/// the same `digest`. Does nothing if the directory already holds a member's data.
+#[wasm_bindgen(js_name = beginLog)]
+pub fn begin_log(options: &Options, disk: &Disk, digest: u64) -> Result<(), JsError> {
+    begin(options, disk, || Ok(digest))
+}
+
+/// Restores a history that is a single `HistoryPartResponse`, and begins the log. Does nothing if
+/// the directory already holds a member's data.
+#[wasm_bindgen]
+pub fn restore(options: &Options, disk: &Disk, history: Vec<u8>) -> Result<(), JsError> {
+    begin(options, disk, || {
+        let mut restore = Restore::new(options, disk);
+        restore.add(history)?;
+        restore.finish()
+    })
+}
+
+fn begin(
+    options: &Options,
+    disk: &Disk,
+    digest: impl FnOnce() -> Result<u64, JsError>,
+) -> Result<(), JsError> {
+    let log = open_log(options, disk)?;
+    if !log.1.slots.is_empty() {
         return Ok(());
     }
-    let rows = backup.rows.into_iter().map(|row| Ok::<_, String>((row.key, row.value)));
-    let leases = backup.leases.iter().map(|lease| (lease.id, lease.ttl)).collect();
-    let applied = restored::applied_state(backup.auth.unwrap_or_default());
-    let history = History { rows, compact_revision: backup.compact_revision, leases };
-    Ok(storage::restore(opened, history, applied, |digest| restored::records(&config, digest))?)
+    let config = options.config().map_err(|error| JsError::new(&error))?;
+    Ok(storage::begin_log(log, restored::records(&config, digest()?))?)
 }

@@ -43,7 +43,8 @@ pub struct Gap {
     pub until: i64,
 }
 
-/// A rebuild in progress. Add the parts of a full state first, then the changes after it.
+/// A rebuild in progress. Add the parts of a full state first, then the changes after it. Each part
+/// returns rows, so that the history is never in memory as a whole.
 #[derive(Debug)]
 pub struct Rebuild {
     point: RestorePoint,
@@ -53,37 +54,36 @@ pub struct Rebuild {
     /// The latest (time, revision) sample that is not after the restore point.
     moment: Moment,
     is_complete: bool,
-    rows: Vec<HistoryRow>,
+    /// The rows that may lie after the restore point: no sample has dated them yet.
+    undated: Vec<HistoryRow>,
     /// The last two versions of the leases, users and roles, older first.
     unversioned: [Unversioned; 2],
     /// The last revision of the part that held `unversioned[1]`.
     unversioned_revision: i64,
 }
 
-/// The contents of the store at the restore point.
+/// The contents of the store at the restore point, other than its rows.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Rebuilt {
     /// The restored revision, and the last time at which the store was seen at that revision.
     pub moment: Moment,
     /// The store's compact revision.
     pub compact_revision: i64,
-    /// All rows, in the order of their revisions.
-    pub rows: Vec<HistoryRow>,
     /// Leases, users and roles.
     pub unversioned: Unversioned,
 }
 
 impl Rebuild {
-    /// Creates an empty rebuild.
+    /// Creates an empty rebuild, which begins with a full state of this moment.
     #[must_use]
-    pub fn new(point: RestorePoint) -> Self {
+    pub fn new(point: RestorePoint, state: Moment) -> Self {
         Self {
             point,
             revision: 0,
             compact_revision: 0,
-            moment: Moment::default(),
+            moment: state,
             is_complete: false,
-            rows: Vec::new(),
+            undated: Vec::new(),
             unversioned: Default::default(),
             unversioned_revision: 0,
         }
@@ -101,21 +101,21 @@ impl Rebuild {
         self.revision
     }
 
-    /// Adds the next part.
+    /// Adds the next part. Returns the next rows that are known not to lie after the restore point.
     ///
     /// # Errors
     /// Fails if revisions are missing before the part.
-    pub fn add_part(&mut self, part: Part) -> Result<(), Gap> {
+    pub fn add_part(&mut self, part: Part) -> Result<Vec<HistoryRow>, Gap> {
         if part.after > self.revision {
             return Err(Gap { after: self.revision, until: part.after });
         }
         // A part that ends earlier has older leases and users than the full state or part before.
         if part.revision < self.revision {
-            return Ok(());
+            return Ok(Vec::new());
         }
         // Skip the rows that were already added: the parts of two leaders may overlap.
         let duplicates = part.rows.partition_point(|row| revision_of(row) <= self.revision);
-        self.rows.extend(part.rows.into_iter().skip(duplicates));
+        self.undated.extend(part.rows.into_iter().skip(duplicates));
         self.revision = self.revision.max(part.revision);
         self.compact_revision = self.compact_revision.max(part.compact_revision);
         if let Some(new) = part.unversioned {
@@ -139,19 +139,25 @@ impl Rebuild {
         // roles. A full state has them only in its last object.
         self.is_complete |= self.unversioned_revision > 0
             && matches!(self.point, RestorePoint::Revision(revision) if self.revision >= revision);
-        Ok(())
+        let last_revision = self.last_revision();
+        let end = self.undated.partition_point(|row| revision_of(row) <= last_revision);
+        let later = self.undated.split_off(end);
+        Ok(std::mem::replace(&mut self.undated, later))
     }
 
-    /// Discards everything after the restore point, and returns the store's contents.
-    #[must_use]
-    pub fn finish(mut self) -> Rebuilt {
-        let last_revision = match self.point {
+    /// The last revision that is known not to lie after the restore point.
+    fn last_revision(&self) -> i64 {
+        match self.point {
             RestorePoint::Newest => self.revision,
             RestorePoint::Revision(revision) => revision.min(self.revision),
             RestorePoint::Time(_) => self.moment.revision,
-        };
-        let end = self.rows.partition_point(|row| revision_of(row) <= last_revision);
-        self.rows.truncate(end);
+        }
+    }
+
+    /// Returns the rest of the store's contents.
+    #[must_use]
+    pub fn finish(self) -> Rebuilt {
+        let last_revision = self.last_revision();
         let [before, mut unversioned] = self.unversioned;
         if self.unversioned_revision > last_revision {
             // The restore point lies between the two versions, so keys may use leases of either.
@@ -164,7 +170,6 @@ impl Rebuild {
         Rebuilt {
             moment: Moment { revision: last_revision, ..self.moment },
             compact_revision: self.compact_revision.min(last_revision),
-            rows: self.rows,
             unversioned,
         }
     }
@@ -200,7 +205,7 @@ mod tests {
 
     /// Restores a point, and returns its revision, the number of rows, and the lease ids.
     fn rebuild(point: RestorePoint) -> (i64, usize, Vec<i64>) {
-        let mut rebuild = Rebuild::new(point);
+        let (mut rebuild, mut rows) = (Rebuild::new(point, Moment::default()), 0);
         // The second and the third part overlap, as those of two leaders do.
         for part in [
             part(0, 5, &[(1000, 5)]),
@@ -208,12 +213,12 @@ mod tests {
             part(7, 12, &[(4000, 11), (5000, 12)]),
         ] {
             if !rebuild.is_complete() {
-                rebuild.add_part(part).expect("there is no gap");
+                rows += rebuild.add_part(part).expect("there is no gap").len();
             }
         }
         let rebuilt = rebuild.finish();
         let leases = rebuilt.unversioned.leases.iter().map(|lease| lease.id).collect();
-        (rebuilt.moment.revision, rebuilt.rows.len(), leases)
+        (rebuilt.moment.revision, rows, leases)
     }
 
     #[test]
@@ -228,8 +233,18 @@ mod tests {
     }
 
     #[test]
+    fn the_rows_of_a_state_do_not_wait_for_its_time() {
+        let state = Moment { time_ms: 1000, revision: 9 };
+        let mut rebuild = Rebuild::new(RestorePoint::Time(2000), state);
+        let mut add = |part| rebuild.add_part(part).expect("there is no gap").len();
+        assert_eq!([part(0, 5, &[]), part(5, 9, &[])].map(&mut add), [5, 4]);
+        let changes = [part(9, 11, &[]), part(11, 14, &[(1500, 12), (2500, 14)])];
+        assert_eq!(changes.map(add), [0, 3]);
+    }
+
+    #[test]
     fn a_state_is_read_to_its_end() {
-        let mut rebuild = Rebuild::new(RestorePoint::Revision(5));
+        let mut rebuild = Rebuild::new(RestorePoint::Revision(5), Moment::default());
         rebuild.add_part(Part { unversioned: None, ..part(0, 5, &[]) }).expect("there is no gap");
         assert!(!rebuild.is_complete());
         rebuild.add_part(part(5, 5, &[(1000, 5)])).expect("there is no gap");
@@ -239,12 +254,12 @@ mod tests {
 
     #[test]
     fn changes_from_before_a_state_do_not_set_it_back() {
-        let mut rebuild = Rebuild::new(RestorePoint::Time(3500));
+        let mut rebuild = Rebuild::new(RestorePoint::Time(3500), Moment::default());
         rebuild.add_part(part(0, 8, &[(3000, 8)])).expect("there is no gap");
         rebuild.add_part(part(5, 9, &[(2000, 7), (4000, 9)])).expect("there is no gap");
         assert_eq!(rebuild.finish().moment.revision, 8);
 
-        let mut rebuild = Rebuild::new(RestorePoint::Newest);
+        let mut rebuild = Rebuild::new(RestorePoint::Newest, Moment::default());
         rebuild.add_part(part(0, 8, &[(3000, 8)])).expect("there is no gap");
         rebuild.add_part(part(5, 7, &[(2000, 7)])).expect("there is no gap");
         assert_eq!(rebuild.finish().unversioned.leases[0].id, 8);
@@ -252,7 +267,7 @@ mod tests {
 
     #[test]
     fn a_gap_is_detected() {
-        let mut rebuild = Rebuild::new(RestorePoint::Newest);
+        let mut rebuild = Rebuild::new(RestorePoint::Newest, Moment::default());
         rebuild.add_part(part(0, 5, &[])).expect("there is no gap");
         assert_eq!(rebuild.add_part(part(6, 9, &[])), Err(Gap { after: 5, until: 6 }));
     }

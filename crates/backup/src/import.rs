@@ -2,15 +2,17 @@
 //! *bucket* (a named table).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use api::history::{GrantedLease, HistoryRow, StoredAuth};
+use api::history::{GrantedLease, HistoryPartResponse, HistoryRow, StoredAuth};
 use api::maintenance::AlarmMember;
 use api::{Bytes, Message};
 use thiserror::Error;
 
 use crate::pages::{
-    BRANCH, BUCKET, ELEMENT, HEADER, LEAF, Meta, newest_meta, u16_at, u32_at, u64_at,
+    BRANCH, BUCKET, ELEMENT, HEADER, LEAF, META_BYTES, Meta, newest_meta, u16_at, u32_at, u64_at,
 };
+use crate::source::{ReadAhead, Source};
 use crate::{
     ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, KEY, LEASE, MEMBERS, META, REMOVED_MEMBERS, ROLES,
     SCHEDULED_COMPACTION, USERS,
@@ -28,6 +30,12 @@ pub enum Invalid {
     /// The file was changed after it was written.
     #[error("the backup is damaged: its SHA-256 checksum does not match")]
     Changed,
+    /// The change at this revision is damaged.
+    #[error("the backup is damaged: the change at revision {0} cannot be read")]
+    Row(i64),
+    /// The system has failed to read the file.
+    #[error("the backup cannot be read: {0}")]
+    Unreadable(String),
 }
 
 pub(crate) type Result<T> = std::result::Result<T, Invalid>;
@@ -36,10 +44,32 @@ pub(crate) type Result<T> = std::result::Result<T, Invalid>;
 const MAX_DEPTH: usize = 32;
 /// The maximum number of buckets. etcd has about a dozen.
 const MAX_BUCKETS: usize = 256;
+/// The maximum size of a page with its overflow pages. A leaf holds a few values of at most 10 MiB.
+const MAX_PAGE_BYTES: u64 = 256 * 1024 * 1024;
+
+/// The data of a database other than its rows.
+#[derive(Clone, Debug, Default)]
+pub struct Metadata {
+    /// The compact revision, or 0.
+    pub compact_revision: i64,
+    /// All leases.
+    pub leases: Vec<GrantedLease>,
+    /// Users and roles.
+    pub auth: StoredAuth,
+}
+
+impl Metadata {
+    /// A part of the history that has this data, and no rows.
+    #[must_use]
+    pub fn into_part(self) -> HistoryPartResponse {
+        let Self { compact_revision, leases, auth } = self;
+        HistoryPartResponse { compact_revision, leases, auth: Some(auth), ..<_>::default() }
+    }
+}
 
 /// An opened backup.
 pub struct Import {
-    file: Bytes,
+    pub(crate) source: Arc<dyn Source>,
     page_size: usize,
     pages: u64,
     buckets: BTreeMap<Bytes, Bucket>,
@@ -52,18 +82,18 @@ pub(crate) enum Bucket {
     Inline(Bytes),
 }
 
-fn is_bump(row: &Result<HistoryRow>) -> bool {
-    row.as_ref().is_ok_and(|row| row.value.is_empty())
-}
-
 impl Import {
-    /// Opens a database from a data directory, which is a backup without the hash at its end.
+    /// Opens a backup, or a database from a data directory, which has no hash at its end.
     ///
     /// # Errors
     /// Fails if the file is not an etcd database.
-    pub fn open(file: Bytes) -> Result<Self> {
-        let Meta { page_size, root, pages, .. } = newest_meta(&file).ok_or(Invalid::Foreign)?;
-        let mut import = Self { file, page_size, pages, buckets: BTreeMap::new() };
+    pub fn open(source: Arc<dyn Source>) -> Result<Self> {
+        let read = |offset| ReadAhead::new(source.clone()).read(offset, META_BYTES);
+        // Tell a file that cannot be read from one that is not a backup.
+        read(0)?;
+        let meta = newest_meta(|offset| read(offset).ok()?);
+        let Meta { page_size, root, pages, .. } = meta.ok_or(Invalid::Foreign)?;
+        let mut import = Self { source, page_size, pages, buckets: BTreeMap::new() };
         for item in import.pairs(Some(&Bucket::Root(root))) {
             match item? {
                 Item::Bucket(name, bucket) if import.buckets.len() < MAX_BUCKETS => {
@@ -75,16 +105,19 @@ impl Import {
         if import.buckets.contains_key(KEY.as_bytes()) { Ok(import) } else { Err(Invalid::Foreign) }
     }
 
-    /// All rows (changes of keys), in revision order.
-    pub fn rows(&self) -> impl Iterator<Item = Result<HistoryRow>> {
-        self.stored_rows().filter(|row| !is_bump(row))
+    /// The length of the file.
+    #[must_use]
+    pub fn file_size(&self) -> u64 {
+        self.source.size()
     }
 
-    /// Whether the database has the empty row by which `etcdutl --bump-revision` raises the
-    /// revision. It is no change of a key, but etcd keeps it for ever, and includes it in HashKV.
-    #[must_use]
-    pub fn has_bump(&self) -> bool {
-        self.stored_rows().any(|row| is_bump(&row))
+    /// The compact revision, leases, users and roles.
+    ///
+    /// # Errors
+    /// Fails if a page is damaged.
+    pub fn metadata(&self) -> Result<Metadata> {
+        let (compact_revision, leases) = (self.compact_revision()?, self.messages(LEASE)?);
+        Ok(Metadata { compact_revision, leases, auth: self.auth()? })
     }
 
     pub(crate) fn stored_rows(&self) -> impl Iterator<Item = Result<HistoryRow>> {
@@ -105,14 +138,6 @@ impl Import {
             roles: self.messages(ROLES)?,
             is_from_replica: false,
         })
-    }
-
-    /// All leases.
-    ///
-    /// # Errors
-    /// Fails if a page is damaged.
-    pub fn leases(&self) -> Result<Vec<GrantedLease>> {
-        self.messages(LEASE)
     }
 
     /// All alarms.
@@ -171,10 +196,7 @@ impl Import {
     }
 
     /// The compact revision, or 0.
-    ///
-    /// # Errors
-    /// Fails if a page is damaged.
-    pub fn compact_revision(&self) -> Result<i64> {
+    pub(crate) fn compact_revision(&self) -> Result<i64> {
         let Some(value) = self.value(META, SCHEDULED_COMPACTION.as_bytes())? else { return Ok(0) };
         Ok(i64::from_be_bytes(*value.first_chunk().ok_or(Invalid::Foreign)?))
     }
@@ -205,9 +227,13 @@ impl Import {
     }
 
     fn pairs(&self, bucket: Option<&Bucket>) -> Pairs {
-        let (file, page_size) = (self.file.clone(), self.page_size);
-        let mut pairs =
-            Pairs { unread: file.len(), file, page_size, stack: Vec::new(), failed: None };
+        let mut pairs = Pairs {
+            file: ReadAhead::new(self.source.clone()),
+            page_size: self.page_size,
+            unread: self.source.size(),
+            stack: Vec::new(),
+            failed: None,
+        };
         let root = match bucket {
             None => Ok(None),
             Some(Bucket::Root(id)) => pairs.page(*id).map(Some),
@@ -228,11 +254,11 @@ pub(crate) enum Item {
 
 /// An iterator over the items of a bucket, in key order.
 pub(crate) struct Pairs {
-    file: Bytes,
+    file: ReadAhead,
     page_size: usize,
     /// The size of the file, less the pages that were entered. In a damaged file many branches may
     /// lead to one page, and this ends the walk.
-    unread: usize,
+    unread: u64,
     /// The path from the root page to the next item.
     stack: Vec<PageCursor>,
     failed: Option<Invalid>,
@@ -291,16 +317,22 @@ impl PageCursor {
 }
 
 impl Pairs {
+    pub(crate) fn unread(&self) -> u64 {
+        self.unread
+    }
+
     fn page(&mut self, id: u64) -> Result<PageCursor> {
-        let read = || {
-            let offset = usize::try_from(id).ok()?.checked_mul(self.page_size)?;
-            let first = self.file.get(offset..offset.checked_add(self.page_size)?)?;
-            let overflow = u32_at(first, 12)? as usize;
-            let end = offset.checked_add(self.page_size.checked_mul(overflow.checked_add(1)?)?)?;
-            (end <= self.file.len()).then(|| self.file.slice(offset..end))
+        let damaged = || Invalid::Page(id);
+        let offset = id.checked_mul(self.page_size as u64).ok_or_else(damaged)?;
+        let first = self.file.read(offset, self.page_size)?.ok_or_else(damaged)?;
+        let overflow = u32_at(&first, 12).ok_or_else(damaged)?;
+        let length = self.page_size as u64 * (u64::from(overflow) + 1);
+        let unread = self.unread.checked_sub(length).filter(|_| length <= MAX_PAGE_BYTES);
+        self.unread = unread.ok_or_else(damaged)?;
+        let page = match overflow {
+            0 => first,
+            _ => self.file.read(offset, length as usize)?.ok_or_else(damaged)?,
         };
-        let page = read().ok_or(Invalid::Page(id))?;
-        self.unread = self.unread.checked_sub(page.len()).ok_or(Invalid::Page(id))?;
         PageCursor::new(id, page)
     }
 
@@ -364,7 +396,7 @@ mod tests {
             }
             (buckets.finish(&mut pages), pages.out)
         };
-        Import::open(with_root(with_root(0).0).1.into())
+        Import::open(Arc::new(Bytes::from(with_root(with_root(0).0).1)))
     }
 
     fn count_rows(tree: &[(u16, [u64; 2])]) -> Result<usize> {

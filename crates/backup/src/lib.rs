@@ -3,21 +3,25 @@
 //!
 //! ```text
 //!  HistoryPart responses ──► Export ──► bytes of the file, in order
-//!  file                  ──► Import ──► rows, leases, revision
+//!  Source                ──► Import ──► Parts: rows, in order; Metadata
 //! ```
 //!
-//! An export holds only one part of the history in memory; an import holds the whole file.
+//! Both hold only about one part of the history in memory.
 
 mod export;
 mod import;
 mod pages;
-mod restore;
+mod parts;
+mod source;
 mod status;
+mod write;
 
 pub use export::Export;
-pub use import::{Import, Invalid};
-pub use restore::{Metadata, restore, write};
-pub use status::{KvHash, Status, check};
+pub use import::{Import, Invalid, Metadata};
+pub use parts::{Parts, Tally};
+pub use source::Source;
+pub use status::{KvHash, Status};
+pub use write::write;
 
 /// The names of etcd's buckets, and of some keys in them.
 const KEY: &str = "key";

@@ -38,6 +38,8 @@ const FORMAT: u32 = 2;
 const NO_FREELIST: u64 = u64::MAX;
 /// The position of the checksum in a meta page, after the header.
 const CHECKSUM: usize = 56;
+/// The bytes of a meta page that are used.
+pub(crate) const META_BYTES: usize = HEADER + CHECKSUM + 8;
 /// The maximum number of children of a branch. With revision keys of 17 or 18 bytes, a branch then
 /// fits into one page.
 const FANOUT: usize = 100;
@@ -208,11 +210,13 @@ pub(crate) struct Meta {
 
 /// Reads the newer of a file's two meta pages. The offset of the second page is the page size,
 /// which the first page contains. If the first page is damaged, each possible size is tried.
-pub(crate) fn newest_meta(file: &[u8]) -> Option<Meta> {
-    let second = |size: usize| read_meta(file.get(size..)?).filter(|meta| meta.page_size == size);
+/// `read` returns [`META_BYTES`] at an offset, or `None` if there are none.
+pub(crate) fn newest_meta(read: impl Fn(u64) -> Option<api::Bytes>) -> Option<Meta> {
+    let at = |offset: usize| read_meta(&read(offset as u64)?);
+    let second = |size: usize| at(size).filter(|meta| meta.page_size == size);
     let mut sizes = std::iter::successors(Some(*PAGE_SIZES.start()), |size| Some(size * 2))
         .take_while(|size| PAGE_SIZES.contains(size));
-    match read_meta(file) {
+    match at(0) {
         Some(first) => match second(first.page_size) {
             Some(second) if second.transaction > first.transaction => Some(second),
             _ => Some(first),
@@ -223,7 +227,7 @@ pub(crate) fn newest_meta(file: &[u8]) -> Option<Meta> {
 
 /// Reads a meta page; `None` if it is damaged.
 fn read_meta(page: &[u8]) -> Option<Meta> {
-    let meta = page.get(HEADER..HEADER + CHECKSUM + 8)?;
+    let meta = page.get(HEADER..META_BYTES)?;
     let page_size = u32_at(meta, 8)? as usize;
     let valid = u32_at(meta, 0)? == MAGIC
         && u32_at(meta, 4)? == FORMAT

@@ -1,13 +1,13 @@
-//! Checks a backup, and computes its status and its hash.
+//! Computes the status and the hash of a backup.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use api::history::HistoryRow;
 use api::kv::KeyValue;
 use api::{Bytes, Message};
-use sha2::{Digest, Sha256};
 
-use crate::export::HASH_BYTES;
 use crate::import::{Import, Invalid, Item, Result};
+use crate::parts::{Tally, revision};
 use crate::{KEY, META};
 
 /// The output of `etcdutl snapshot status`.
@@ -36,57 +36,31 @@ pub struct KvHash {
     pub compact_revision: i64,
 }
 
-/// Verifies the SHA-256 at the end of a backup, and returns the database before it; `None` if the
-/// file has no hash.
-///
-/// # Errors
-/// Fails if the hash does not match.
-pub fn check(file: &Bytes) -> Result<Option<Bytes>> {
-    // The database's length is a multiple of 512, so the remainder shows whether a hash follows.
-    if file.len() % 512 != HASH_BYTES as usize {
-        return Ok(None);
-    }
-    let (database, hash) = file.split_at(file.len() - HASH_BYTES as usize);
-    match *Sha256::digest(database) == *hash {
-        true => Ok(Some(file.slice(..database.len()))),
-        false => Err(Invalid::Changed),
-    }
-}
-
-/// Returns the revision in a row's key, and whether the row is a deletion.
-fn revision(key: &[u8]) -> Result<(i64, bool)> {
-    let main = key.first_chunk().ok_or(Invalid::Foreign)?;
-    Ok((i64::from_be_bytes(*main), key.len() > 17))
-}
-
 impl Import {
-    /// Computes the status, which reads the whole backup.
+    /// Computes the status, which reads the whole backup. `progress` gets the bytes that are
+    /// read so far.
     ///
     /// # Errors
     /// Fails if a page is damaged.
-    pub fn status(&self) -> Result<Status> {
-        let (mut hash, mut newest, mut keys) = (0, 0, BTreeSet::new());
+    pub fn status(&self, mut progress: impl FnMut(u64)) -> Result<Status> {
+        let (mut hash, mut tally) = (0, Tally::default());
         for name in self.names() {
             hash = crc32c::crc32c_append(hash, name);
-            for item in self.bucket(name) {
+            let mut pairs = self.bucket(name);
+            while let Some(item) = pairs.next() {
                 let Item::Pair(key, value) = item? else { return Err(Invalid::Foreign) };
                 hash = crc32c::crc32c_append(crc32c::crc32c_append(hash, &key), &value);
                 if **name == *KEY.as_bytes() {
-                    let (main, is_deletion) = revision(&key)?;
-                    newest = main;
-                    let pair = KeyValue::decode(value).map_err(|_| Invalid::Foreign)?;
-                    match is_deletion {
-                        true => keys.remove(&pair.key),
-                        false => keys.insert(pair.key),
-                    };
+                    tally.add(&HistoryRow { key, value })?;
+                    progress(self.file_size() - pairs.unread());
                 }
             }
         }
         let version = self.value(META, b"storageVersion")?.unwrap_or_default();
         Ok(Status {
             hash,
-            revision: newest,
-            keys: keys.len(),
+            revision: tally.revision,
+            keys: tally.keys(),
             size: self.size(),
             version: String::from_utf8_lossy(&version).into_owned(),
         })
@@ -116,7 +90,8 @@ impl Import {
             let pair = KeyValue::decode(row.value).map_err(|_| Invalid::Foreign)?;
             match is_deletion {
                 true => live.remove(&pair.key),
-                false => live.insert(pair.key, row.key),
+                // Copy both, so that they do not keep their pages in memory.
+                false => live.insert(pair.key.to_vec().into(), row.key.to_vec().into()),
             };
         }
         let last_revision = if requested > 0 { requested } else { newest };

@@ -94,7 +94,7 @@ async fn memory<H: Host>(client: &Client<'_, H>, when: &str) -> Result<f64, Fail
 }
 
 /// The value of a metric without labels, in the text format of Prometheus.
-fn value(metrics: &str, name: &str) -> Option<f64> {
+pub(crate) fn value(metrics: &str, name: &str) -> Option<f64> {
     let mut lines = metrics.lines().filter_map(|line| line.split_once(' '));
     let value = lines.find(|(metric, _)| *metric == name)?.1.parse().ok()?;
     (value > 0.0).then_some(value)

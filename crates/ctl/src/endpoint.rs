@@ -1,21 +1,31 @@
 //! The commands that send a request to each endpoint: `endpoint` and `defrag`.
 
+use std::convert::Infallible;
+use std::pin::pin;
+use std::time::Duration;
+
 use api::Error;
 use api::cluster::{Member, MemberListRequest};
 use api::kv::RangeRequest;
 use api::maintenance::*;
-use futures_util::future::join_all;
+use futures_util::future::{Either, join_all, select};
 use go_duration::format_duration;
+use progress::Amount;
 
 use crate::cluster::lines;
+use crate::datascale::value;
 use crate::go;
 use crate::host::{Cluster, Host, MEMBER_SCHEME};
+use crate::long_work::Progress;
 use crate::methods;
 use crate::print::{Fields, Format, Json, Object, table};
 use crate::shell::{Client, Failure, Shell, error_text};
 
 /// The end of the peer URL of a member behind a relay, such as a tab. It never has a client URL.
 const RELAY_URL_SUFFIX: &str = ".relay:2380";
+/// How often a member is asked how far its defragmentation is, and the metrics that tell it.
+const DEFRAG_POLL_INTERVAL: Duration = Duration::from_secs(1);
+const DEFRAG_METRICS: [&str; 2] = ["kvorum_defrag_copied_bytes", "kvorum_defrag_total_bytes"];
 
 /// The endpoints in `--endpoints`, or with `--cluster` those of all members.
 async fn endpoints<H: Host>(client: &Client<'_, H>) -> Result<Vec<String>, Failure> {
@@ -377,7 +387,13 @@ pub(crate) async fn defrag<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
             }
         };
         let started = client.host.now();
-        let answer = client.call_at::<methods::Defragment>(&member, DefragmentRequest {}).await;
+        let answer = {
+            let call = pin!(client.call_at::<methods::Defragment>(&member, DefragmentRequest {}));
+            match select(call, pin!(show_defrag_progress(&client, &endpoint))).await {
+                Either::Left((answer, _)) => answer,
+                Either::Right((never, _)) => match never {},
+            }
+        };
         let took = format_duration(client.host.now() - started);
         match answer {
             Ok(_) => {
@@ -393,4 +409,17 @@ pub(crate) async fn defrag<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
         }
     }
     if has_failed { Err(Failure::silent(1)) } else { Ok(()) }
+}
+
+/// Shows how far a member has copied its store. Of etcd, only the time so far is known.
+async fn show_defrag_progress<H: Host>(client: &Client<'_, H>, endpoint: &str) -> Infallible {
+    let mut progress = Progress::new(client.host, &format!("defragmenting {endpoint}"));
+    loop {
+        client.host.sleep(DEFRAG_POLL_INTERVAL).await;
+        let metrics = client.host.metrics(client.target_of(endpoint)).await.unwrap_or_default();
+        progress.show(match DEFRAG_METRICS.map(|name| value(&metrics, name)) {
+            [Some(copied), Some(total)] => Amount::Bytes(copied as u64, total as u64),
+            _ => Amount::Unknown,
+        });
+    }
 }

@@ -1,10 +1,14 @@
 //! The environment of commands: a terminal, time, files, and connections to the cluster.
 
 use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 
+use api::history::HistoryRow;
 use api::kv::{RangeRequest, RangeResponse};
 use api::{Bytes, Error};
+use backup::{Import, Metadata, Source};
+use progress::Output;
 
 use crate::methods::Method;
 
@@ -50,6 +54,11 @@ pub trait Host {
     /// Prints to standard error.
     fn print_error(&self, bytes: &[u8]);
 
+    /// The kind of output that standard error is, for the progress of long commands.
+    fn error_output(&self) -> Output {
+        Output::Pipe
+    }
+
     /// The environment variables.
     fn variables(&self) -> Vec<(String, String)>;
 
@@ -79,11 +88,12 @@ pub trait Host {
         variables: Vec<(&'static str, String)>,
     ) -> impl Future<Output = Result<u8, String>>;
 
-    /// Reads a file.
-    fn read(&self, path: &str) -> Result<Bytes, String>;
+    /// Opens a file for reading.
+    fn open(&self, path: &str) -> Result<Arc<dyn Source>, String>;
 
-    /// Creates a directory and its parents. If it exists already, it must be empty.
-    fn create_dir(&self, path: &str) -> Result<(), String>;
+    /// Creates the data directory to which this backup will be restored. If the directory exists,
+    /// it must be empty. Fails at once if the backup cannot fit there.
+    fn create_data_dir(&self, path: &str, backup: &Import) -> Result<impl DataDir, String>;
 
     /// Creates a file.
     fn create(&self, path: &str) -> Result<impl File, String>;
@@ -96,6 +106,15 @@ pub trait File {
 
     /// Completes the file, and makes it durable.
     fn finish(self) -> Result<(), String>;
+}
+
+/// A data directory that is being restored. If it is dropped before it is finished, it is emptied.
+pub trait DataDir {
+    /// Adds the next rows.
+    fn add(&mut self, rows: Vec<HistoryRow>) -> Result<(), String>;
+
+    /// Completes the directory, and makes it durable.
+    fn finish(self, metadata: Metadata) -> Result<(), String>;
 }
 
 /// The addresses of a cluster, with the settings for connecting to it.

@@ -22,6 +22,7 @@ mod help;
 mod host;
 mod keys;
 mod lease;
+mod long_work;
 pub mod methods;
 mod mirror;
 mod print;
@@ -36,7 +37,7 @@ mod utl;
 mod watch;
 mod watches;
 
-pub use host::{Cluster, File, Host, MEMBER_SCHEME, ReadRange, Stream, Target};
+pub use host::{Cluster, DataDir, File, Host, MEMBER_SCHEME, ReadRange, Stream, Target};
 pub use methods::Method;
 pub use secrets::{HIDDEN, hide_secrets, without_login};
 pub use suggest::{Suggestion, runs_until_interrupted, suggest};

@@ -376,8 +376,12 @@ impl<H: Host> Client<'_, H> {
 
     /// The settings for connecting to the first endpoint only.
     pub(crate) fn first_target(&self) -> Target {
-        let endpoints = self.target.endpoints.iter().take(1).cloned().collect();
-        Target { endpoints, ..self.target.clone() }
+        self.target_of(self.target.endpoints.first().map_or("", String::as_str))
+    }
+
+    /// The settings for connecting to one endpoint.
+    pub(crate) fn target_of(&self, endpoint: &str) -> Target {
+        Target { endpoints: vec![endpoint.into()], ..self.target.clone() }
     }
 
     /// The endpoints as given by the user.

@@ -1,8 +1,10 @@
 //! `snapshot save`: streams a member's backup to a file.
 
 use api::maintenance::SnapshotRequest;
+use progress::Amount;
 
 use crate::host::{Cluster, File, Host, Stream};
+use crate::long_work::Progress;
 use crate::shell::{Client, Failure, Shell, error_text, text};
 use crate::{follow, methods};
 
@@ -33,6 +35,7 @@ pub(crate) async fn save<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
 async fn receive<H: Host>(client: &Client<'_, H>, path: &str) -> Result<String, Failure> {
     let mut stream = client.cluster().open::<methods::Snapshot>(SnapshotRequest {});
     let (mut file, mut version, mut remaining) = (None, String::new(), u64::MAX);
+    let (mut progress, mut saved) = (Progress::new(client.host, "saving"), 0);
     while let Some(part) = stream.next().await {
         let part = part.map_err(|error| Failure::interrupted(error_text(&error)))?;
         // Create the file only when the first chunk arrives, so that a refused call creates none.
@@ -41,7 +44,9 @@ async fn receive<H: Host>(client: &Client<'_, H>, path: &str) -> Result<String, 
             none => none.insert(client.host.create(path).map_err(Failure::interrupted)?),
         };
         file.append(&part.blob).map_err(Failure::interrupted)?;
+        saved += part.blob.len() as u64;
         (version, remaining) = (part.version, part.remaining_bytes);
+        progress.show(Amount::Bytes(saved, saved.saturating_add(remaining)));
     }
     match file {
         Some(file) if remaining == 0 => {

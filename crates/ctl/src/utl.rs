@@ -1,15 +1,13 @@
 //! The commands of etcdutl, which work on files and need no cluster.
 
-use api::{Bytes, Error};
-use backup::{Import, Invalid};
+use backup::{Import, Invalid, Tally};
+use progress::Amount;
 
 use crate::go;
-use crate::host::{File, Host};
+use crate::host::{DataDir as _, Host};
+use crate::long_work::Progress;
 use crate::print::{Format, table};
 use crate::shell::{Failure, Shell, text};
-
-/// The subdirectory of a data directory in which etcd keeps its database file.
-const DATABASE_DIR: &str = "member/snap";
 
 /// The highest revision that `--bump-revision` may produce. Half of `i64` remains for later writes.
 const BUMPED_REVISION_MAX: i64 = 1 << 62;
@@ -35,12 +33,15 @@ impl From<Invalid> for Failure {
     }
 }
 
-/// Reads the file that is the only argument.
-fn file<H: Host>(shell: &Shell<'_, H>, usage: &str) -> Result<(String, Bytes), Failure> {
+/// The path that is the only argument.
+fn path<H: Host>(shell: &Shell<'_, H>, usage: &str) -> Result<String, Failure> {
     let [path] = &*shell.input.args else { return Err(Failure::args(usage)) };
-    let path = text(path);
-    let bytes = shell.host.read(&path).map_err(Failure::error)?;
-    Ok((path, bytes))
+    Ok(text(path))
+}
+
+/// Opens the backup that is the only argument.
+fn open<H: Host>(shell: &Shell<'_, H>, usage: &str) -> Result<Import, Failure> {
+    Ok(Import::open(shell.host.open(&path(shell, usage)?).map_err(Failure::error)?)?)
 }
 
 /// A property of a backup file, such as its hash or size.
@@ -92,8 +93,10 @@ fn show<H: Host>(
 }
 
 pub(crate) fn status<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
-    let (_, bytes) = file(shell, "snapshot status requires exactly one argument")?;
-    let status = Import::open(bytes)?.status()?;
+    let backup = open(shell, "snapshot status requires exactly one argument")?;
+    let mut progress = Progress::new(shell.host, "reading");
+    let status = backup.status(|done| progress.show(Amount::Bytes(done, backup.file_size())))?;
+    drop(progress);
     let properties = [
         Property::new(["hash", "hash", "Hash"], status.hash),
         Property::new(["revision", "revision", "Revision"], status.revision),
@@ -110,8 +113,7 @@ pub(crate) fn status<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
 
 pub(crate) fn hash_kv<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
     let usage = format!("accepts 1 arg(s), received {}", shell.input.args.len());
-    let (_, bytes) = file(shell, &usage)?;
-    let hash = Import::open(bytes)?.hash_kv(shell.input.number("rev"))?;
+    let hash = open(shell, &usage)?.hash_kv(shell.input.number("rev"))?;
     let hash = hash.ok_or_else(|| {
         Failure::error("the backup has no such revision: it is compacted, or was not written yet")
     })?;
@@ -128,7 +130,8 @@ pub(crate) fn hash_kv<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
 
 pub(crate) fn restore<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
     let (input, host) = (&shell.input, shell.host);
-    let (path, bytes) = file(shell, "snapshot restore requires exactly one argument")?;
+    let path = path(shell, "snapshot restore requires exactly one argument")?;
+    let file = host.open(&path).map_err(Failure::error)?;
     let bump = input.number("bump-revision");
     if (bump > 0) != input.is_on("mark-compacted") {
         return Err(Failure::args("--mark-compacted required if --revision-bump > 0"));
@@ -139,30 +142,31 @@ pub(crate) fn restore<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
         "" => format!("{name}.etcd"),
         dir => dir.to_owned(),
     };
-    let bytes = match backup::check(&bytes) {
-        _ if input.is_on("skip-hash-check") => bytes,
-        Ok(Some(database)) => database,
-        Ok(None) => {
-            return Err(Failure::error("snapshot missing hash but --skip-hash-check=false"));
-        }
-        Err(why) => return Err(why.into()),
-    };
-    let backup = Import::open(bytes)?;
-    let status = backup.status()?;
-    let bumped_revision = (bump > 0).then(|| bump_revision(status.revision, bump));
-    let bumped_revision = bumped_revision.transpose().map_err(Failure::args)?;
+    let (backup, verify) = (Import::open(file)?, !input.is_on("skip-hash-check"));
+    if verify && !backup.has_hash() {
+        return Err(Failure::error("snapshot missing hash but --skip-hash-check=false"));
+    }
+    bump_revision(0, bump).map_err(Failure::args)?;
 
-    host.create_dir(&dir).map_err(Failure::error)?;
-    let database_dir = format!("{dir}/{DATABASE_DIR}");
-    host.create_dir(&database_dir).map_err(Failure::error)?;
-    let file = format!("{database_dir}/db");
-    let mut database = host.create(&file).map_err(Failure::error)?;
-    let write =
-        |bytes: &[u8]| database.append(bytes).map_err(|why| Error::Other(api::Code::Internal, why));
-    backup::restore(&backup, bumped_revision, write)
-        .map_err(|error| Failure::error(error.text()))?;
-    database.finish().map_err(Failure::error)?;
-    let (keys, revision) = (status.keys, bumped_revision.unwrap_or(status.revision));
+    let mut data_dir = host.create_data_dir(&dir, &backup).map_err(Failure::error)?;
+    let (mut parts, mut tally) = (backup.parts(verify), Tally::default());
+    let mut progress = Progress::new(host, "restoring");
+    while let Some(rows) = parts.next() {
+        let rows = rows?;
+        rows.iter().try_for_each(|row| tally.add(row))?;
+        data_dir.add(rows).map_err(Failure::error)?;
+        let (done, total) = parts.progress();
+        progress.show(Amount::Bytes(done, total));
+    }
+    let mut metadata = backup.metadata()?;
+    let revision = tally.revision.max(metadata.compact_revision);
+    let revision = bump_revision(revision, bump).map_err(Failure::args)?;
+    if bump > 0 {
+        metadata.compact_revision = revision;
+    }
+    data_dir.finish(metadata).map_err(Failure::error)?;
+    drop(progress);
+    let keys = tally.keys();
     let summary = format!("restored {keys} keys of {path} at revision {revision}");
     host.print_error(
         format!("{summary}: `kvorum server --data-dir {dir}` serves them\n").as_bytes(),

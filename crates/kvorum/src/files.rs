@@ -1,11 +1,86 @@
-//! Creates the files and directories of backups and restores.
+//! Creates and reads the files and directories of backups and restores.
 
 use std::fs;
-use std::io::Write as _;
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
-use std::path::PathBuf;
+use std::io::{self, ErrorKind, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 
+use api::Bytes;
 use ctl::File;
+use progress::size;
+use sidecar::follow::Spool;
+
+/// The free space on the disk of `path`, which need not exist yet; `None` if it is not known.
+pub(crate) fn free_bytes(path: &Path) -> Option<u64> {
+    let path = std::path::absolute(path).ok()?;
+    let disk = path.ancestors().find_map(|dir| rustix::fs::statvfs(dir).ok())?;
+    // Some file systems, such as ramfs, report no size at all.
+    (disk.f_blocks > 0).then(|| disk.f_bavail.saturating_mul(disk.f_frsize))
+}
+
+/// A file that is read in slices. A temporary one is also written.
+pub(crate) struct OpenFile {
+    file: fs::File,
+    size: AtomicU64,
+}
+
+impl OpenFile {
+    /// Opens a file. A pipe is copied to a temporary file, because it has no random access.
+    pub(crate) fn open(path: &Path) -> io::Result<Self> {
+        let mut file = fs::File::open(path)?;
+        if !file.metadata()?.is_file() {
+            let mut copy = tempfile::tempfile()?;
+            io::copy(&mut file, &mut copy)?;
+            file = copy;
+        }
+        Ok(Self { size: file.metadata()?.len().into(), file })
+    }
+
+    /// Creates a file without a name in `dir`, unless that lacks the space for `bytes`. The system
+    /// removes it once it is closed, also after a crash.
+    pub(crate) fn temporary(dir: &Path, bytes: u64) -> Result<Self, String> {
+        if let Some(free) = free_bytes(dir).filter(|&free| free < bytes) {
+            let (dir, bytes, free) = (dir.display(), size(bytes), size(free));
+            return Err(format!("it has {bytes}, and {dir} has only {free} free"));
+        }
+        match tempfile::tempfile_in(dir) {
+            Ok(file) => Ok(Self { file, size: 0.into() }),
+            Err(error) => Err(format!("cannot create a file in {}: {error}", dir.display())),
+        }
+    }
+
+    pub(crate) fn clear(&self) -> Result<(), String> {
+        self.size.store(0, Ordering::Relaxed);
+        self.file.set_len(0).map_err(|error| format!("cannot empty a temporary file: {error}"))
+    }
+}
+
+impl backup::Source for OpenFile {
+    fn size(&self) -> u64 {
+        self.size.load(Ordering::Relaxed)
+    }
+
+    fn read(&self, offset: u64, count: usize) -> Result<Bytes, String> {
+        let mut bytes = vec![0; count];
+        match self.file.read_exact_at(&mut bytes, offset) {
+            Ok(()) => Ok(bytes.into()),
+            Err(error) if error.kind() == ErrorKind::UnexpectedEof => {
+                Err("the file has become shorter".into())
+            }
+            Err(error) => Err(error.to_string()),
+        }
+    }
+}
+
+impl Spool for OpenFile {
+    fn append(&self, bytes: &[u8]) -> Result<(), String> {
+        let written = self.file.write_all_at(bytes, self.size.load(Ordering::Relaxed));
+        written.map_err(|error| format!("cannot write a temporary file: {error}"))?;
+        self.size.fetch_add(bytes.len() as u64, Ordering::Relaxed);
+        Ok(())
+    }
+}
 
 /// Creates a directory that only its owner may enter, or checks that it is empty.
 pub(crate) fn create_dir(path: &str) -> Result<(), String> {
@@ -19,7 +94,7 @@ pub(crate) fn create_dir(path: &str) -> Result<(), String> {
 }
 
 /// Creates a file under a temporary name. [`File::finish`] renames it to `path`.
-pub(crate) fn create(path: &str) -> Result<impl File, String> {
+pub(crate) fn create(path: &str) -> Result<impl File + use<>, String> {
     let (path, temp_path) = (PathBuf::from(path), PathBuf::from(format!("{path}.part")));
     // A backup holds all data, so only its owner may read it. A file that was left would keep its
     // mode; if it cannot be removed, creating the new one fails.

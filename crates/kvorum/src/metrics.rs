@@ -61,6 +61,8 @@ struct Inner {
     keys: IntGauge,
     follow_connected: IntGauge,
     follow_lag: IntGauge,
+    defrag_copied: IntGauge,
+    defrag_total: IntGauge,
     slow_applies: IntCounter,
     apply_timer: Mutex<apply::ApplyTimer>,
     slow_reads: IntCounter,
@@ -148,6 +150,14 @@ impl Metrics {
                 "kvorum_follow_connected",
                 "Whether the cluster that this one follows answers",
             ),
+            defrag_copied: gauge(
+                "kvorum_defrag_copied_bytes",
+                "Bytes of rows that the running defragmentation has copied",
+            ),
+            defrag_total: gauge(
+                "kvorum_defrag_total_bytes",
+                "Bytes of rows that the running defragmentation has to copy",
+            ),
             follow_lag: gauge(
                 "kvorum_follow_behind_revisions",
                 "Revisions that this member is behind the followed cluster",
@@ -197,6 +207,12 @@ impl Metrics {
     /// Records the duration of one step of a background job on the store, such as a flush.
     pub(crate) fn observe_store_step(&self, elapsed: Duration) {
         self.0.commits.observe(elapsed.as_secs_f64());
+    }
+
+    /// Sets the bytes that a defragmentation has copied, and has to copy in all.
+    pub(crate) fn set_defrag_progress(&self, (copied, total): (u64, u64)) {
+        self.0.defrag_copied.set(saturating_i64(copied));
+        self.0.defrag_total.set(saturating_i64(total));
     }
 
     /// Sets the Unix time before which every change is in the archive.

@@ -9,7 +9,6 @@ use crate::budget::Budget;
 use crate::encode;
 use crate::key_version::{KeyVersion, Revision};
 use crate::lease_list::LeaseList;
-pub use crate::piece::piece;
 use crate::store::Store;
 
 /// Reads one part of the history, of about a megabyte, in several steps.

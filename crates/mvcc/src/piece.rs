@@ -54,12 +54,6 @@ pub fn read_piece(base: &dyn Base, from: Revision, bytes: usize) -> Result<Piece
     Ok(Piece { rows: RowList { rows }.encode_to_vec().into(), next })
 }
 
-/// Encodes rows, which are in order, as a piece.
-pub fn piece(rows: Vec<(Revision, Bytes)>) -> Bytes {
-    let rows = rows.into_iter().map(|(at, row)| Row { at, row }).collect();
-    RowList { rows }.encode_to_vec().into()
-}
-
 /// Rows in order.
 pub type Rows = std::vec::IntoIter<(Revision, Bytes)>;
 

@@ -35,6 +35,6 @@ pub use memory::{Crash, MemDirectory, MemFile};
 pub use mvcc::base::SharedBase;
 pub use mvcc::job::{Done, Job};
 pub use opened::{OpenError, Opened};
-pub use restore::{History, RestoreError, restore};
+pub use restore::{RESTORED_FILE, Restore, RestoreError, begin_log};
 pub use store_worker::{Progress, StoreWorker, StoreWorkerOptions};
-pub use wal::{Batch, Recovered};
+pub use wal::{Batch, Record, Recovered};

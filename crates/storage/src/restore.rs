@@ -1,33 +1,37 @@
-//! Restores a backup into a new directory.
+//! Writes a history into a new directory, part by part: first the store, then the log.
+//!
+//! ```text
+//!  rows, rows, … ──► Restore ──► store-00000001, and a digest ──► begin_log ──► log-00000001
+//! ```
+//!
+//! Only the log names the store, so after a crash at any earlier point the directory is still new.
 
 use bytes::Bytes;
+use mvcc::Revision;
+use mvcc::base::Summary;
+use mvcc::base_writer;
 use mvcc::history::{self, decode_row_key};
-use mvcc::job::{Done, FIRST_GENERATION, Job, Source};
 use thiserror::Error;
-use wal::{Batch, Record};
+use wal::{Batch, Record, Recovered};
 
 use crate::directory::Directory;
-use crate::file::FileError;
-use crate::log::LogError;
-use crate::opened::Opened;
-use crate::store_worker::Progress;
+use crate::file::{File as _, FileError, FileErrorKind};
+use crate::generation::{Change, Generation};
+use crate::journal::Journal;
+use crate::log::{Log, LogError};
 
-/// Bytes of rows that one job writes.
-const PIECE_BYTES: usize = 1024 * 1024;
+/// The file of the first generation, which a restore writes.
+pub const RESTORED_FILE: &str = "store-00000001";
+
+/// The least size of a transaction. A transaction is twice as large as the cache, because a host
+/// may hold all writes in memory until they are synced.
+const TRANSACTION_BYTES_MIN: usize = 2 * 1024 * 1024;
+/// The bytes that a row counts in a transaction besides its own, for redb's bookkeeping.
+const ROW_OVERHEAD_BYTES: usize = 512;
 
 /// The size at which a new log batch (records that are appended as one unit) begins. It is low
 /// enough that one more record cannot take a batch over the log's size limit.
 const BATCH_BYTES: usize = 1024 * 1024;
-
-/// The contents of a backup.
-pub struct History<R> {
-    /// The keys and values of the backup's rows, as etcd stores them, in order.
-    pub rows: R,
-    /// The compact revision; 0 if the store was never compacted.
-    pub compact_revision: i64,
-    /// The id of each lease, and its granted TTL in seconds.
-    pub leases: Vec<(i64, i64)>,
-}
 
 /// The reason why a backup was not restored.
 #[derive(Debug, Error)]
@@ -37,7 +41,7 @@ pub enum RestoreError {
     Log(#[from] LogError),
     /// The store's file failed.
     #[error(transparent)]
-    Store(#[from] FileError),
+    Store(FileError),
     /// The backup is not valid.
     #[error("{0}")]
     Invalid(String),
@@ -49,64 +53,120 @@ pub enum RestoreError {
     NoSpace,
 }
 
-/// Writes a backup to the first generation (store file) of a new directory, then the initial log.
-///
-/// `log_records` receives a digest of the backup and returns the log's records. The records after
-/// the last entry must name the generation, because the next start removes any other store file.
-/// `applied_state` is the member's encoded state, which is saved with the store.
-///
-/// # Errors
-/// Fails on an I/O error, a full disk, or an invalid backup.
-pub fn restore<D, R, E>(
-    opened: Opened<D>,
-    backup: History<R>,
-    applied_state: Bytes,
-    log_records: impl FnOnce(u64) -> Vec<Record>,
-) -> Result<(), RestoreError>
-where
-    D: Directory,
-    D::File: Send + Sync + 'static,
-    R: IntoIterator<Item = Result<(Bytes, Bytes), E>>,
-    E: ToString,
-{
-    let Opened { mut journal, mut store_worker, recovered, .. } = opened;
-    let mut run = |job| {
-        store_worker.begin(job);
-        loop {
-            match store_worker.step()? {
-                Progress::Done(Done::Refused(reason)) => return Err(RestoreError::Invalid(reason)),
-                Progress::Done(Done::NoSpace { .. }) => return Err(RestoreError::NoSpace),
-                Progress::Done(_) => return Ok(()),
-                Progress::More => {}
-                // Fail instead of waiting: an asynchronous open cannot finish during this loop.
-                Progress::Waiting => return Err(RestoreError::NotOpen),
-            }
-        }
-    };
-    let invalid = |reason: &dyn ToString| RestoreError::Invalid(reason.to_string());
-    run(Job::Begin { generation: FIRST_GENERATION, from: Source::Peer })?;
-    let (mut rows, mut piece_bytes, mut bytes, mut revision) = (Vec::new(), 0, 0, 0);
-    let mut checksum = 0;
-    for row in backup.rows {
-        let (key, value) = row.map_err(|error| invalid(&error))?;
-        let at = decode_row_key(&key).map_err(|damage| invalid(&damage.0))?;
-        let row_bytes = key.len() + value.len();
-        (bytes, revision) = (bytes + row_bytes as u64, at.main);
-        checksum = crc32c::crc32c_append(crc32c::crc32c_append(checksum, &key), &value);
-        rows.push((at, value));
-        piece_bytes += row_bytes;
-        if piece_bytes >= PIECE_BYTES {
-            run(Job::Fill(history::piece(std::mem::take(&mut rows))))?;
-            piece_bytes = 0;
+impl From<FileError> for RestoreError {
+    fn from(error: FileError) -> Self {
+        match error.kind {
+            FileErrorKind::NoSpace => Self::NoSpace,
+            FileErrorKind::Other => Self::Store(error),
         }
     }
-    run(Job::Fill(history::piece(rows)))?;
-    let mut summary = history::summary(revision, backup.compact_revision, backup.leases);
-    (summary.bytes, summary.applied_state) = (bytes, applied_state);
-    run(Job::Finish { summary: Some(summary) })?;
-    let digest = u64::from(checksum) << 32 | bytes & u64::from(u32::MAX);
+}
+
+/// A store that is being restored. After an error it must be dropped.
+pub struct Restore {
+    /// The open transaction. It is the first field, so that it is dropped before its generation.
+    change: Option<Change>,
+    generation: Generation,
+    transaction_bytes: usize,
+    uncommitted_bytes: usize,
+    summary: Summary,
+    last: Revision,
+    /// The CRC-32C of all rows.
+    checksum: u32,
+}
+
+impl Restore {
+    /// Creates [`RESTORED_FILE`], or empties it. No log may name that file.
+    ///
+    /// # Errors
+    /// Fails on an I/O error or a full disk.
+    pub fn begin<D>(directory: &D, cache_bytes: usize) -> Result<Self, RestoreError>
+    where
+        D: Directory,
+        D::File: Send + Sync + 'static,
+    {
+        let file = directory.open(RESTORED_FILE)?.ok_or(RestoreError::NotOpen)?;
+        file.set_len(0)?;
+        Ok(Self {
+            change: None,
+            generation: Generation::open(file, cache_bytes, 0)?,
+            transaction_bytes: cache_bytes.saturating_mul(2).max(TRANSACTION_BYTES_MIN),
+            uncommitted_bytes: 0,
+            summary: Summary::empty(),
+            last: Revision::default(),
+            checksum: 0,
+        })
+    }
+
+    /// Adds the next rows: their keys and values as etcd stores them.
+    ///
+    /// # Errors
+    /// Fails on an I/O error, a full disk, or a row that is invalid or out of order.
+    pub fn add(
+        &mut self,
+        rows: impl IntoIterator<Item = (Bytes, Bytes)>,
+    ) -> Result<(), RestoreError> {
+        let mut decoded = Vec::new();
+        for (key, value) in rows {
+            let at = decode_row_key(&key).map_err(|damage| RestoreError::Invalid(damage.0))?;
+            if at <= self.last {
+                let main = at.main;
+                return Err(RestoreError::Invalid(format!("revision {main} is out of order")));
+            }
+            self.last = at;
+            self.checksum = crc32c::crc32c_append(self.checksum, &key);
+            self.checksum = crc32c::crc32c_append(self.checksum, &value);
+            self.uncommitted_bytes += value.len() + ROW_OVERHEAD_BYTES;
+            decoded.push((at, value));
+        }
+        let mut change = self.change()?;
+        change.writer(|writer| base_writer::fill(writer, &mut self.summary, decoded))?;
+        if self.uncommitted_bytes < self.transaction_bytes {
+            self.change = Some(change);
+            return Ok(());
+        }
+        self.uncommitted_bytes = 0;
+        Ok(change.commit(None, true)?)
+    }
+
+    /// Completes the store, and closes its file. Returns a digest of its rows.
+    ///
+    /// `compact_revision` is 0 if the history was never compacted. `leases` are ids with their
+    /// granted TTLs in seconds. `applied_state` is the member's encoded state.
+    ///
+    /// # Errors
+    /// Fails on an I/O error, a full disk, or an invalid lease.
+    pub fn finish(
+        mut self,
+        compact_revision: i64,
+        leases: Vec<(i64, i64)>,
+        applied_state: Bytes,
+    ) -> Result<u64, RestoreError> {
+        let bytes = self.summary.bytes;
+        let summary = history::summary(self.last.main, compact_revision, leases);
+        self.change()?.commit(Some(&Summary { bytes, applied_state, ..summary }), true)?;
+        // Read the summary back, as a member will at its start.
+        self.generation.base()?;
+        Ok(u64::from(self.checksum) << 32 | bytes & u64::from(u32::MAX))
+    }
+
+    fn change(&mut self) -> Result<Change, FileError> {
+        self.change.take().map_or_else(|| self.generation.change(), Ok)
+    }
+}
+
+/// Writes the first records to an empty log, which completes a restore. The records after the last
+/// entry must name the generation, because the next start removes any other store file.
+///
+/// # Errors
+/// Fails on an I/O error or a full disk.
+pub fn begin_log<D: Directory>(
+    (log, recovered): (Log<D>, Recovered),
+    records: Vec<Record>,
+) -> Result<(), RestoreError> {
+    let mut journal = Journal::new(log);
     let mut last_batch = recovered.next;
-    for (number, records) in (recovered.next..).zip(batches(log_records(digest))) {
+    for (number, records) in (recovered.next..).zip(batches(records)) {
         journal.append(Batch { number, records })?;
         last_batch = number;
     }

@@ -200,6 +200,12 @@ where
         self.work.is_some()
     }
 
+    /// While the current generation is being copied: the bytes of rows in the copy, and in all.
+    pub fn copied(&self) -> Option<(u64, u64)> {
+        let copy = self.next.as_ref().filter(|next| next.copy.is_some())?;
+        Some((copy.store.summary.bytes, self.current.as_ref()?.summary.bytes))
+    }
+
     /// Runs one step of the job.
     ///
     /// # Errors

@@ -2,18 +2,17 @@
 //! closed, so that `snapshot status` and `snapshot restore` can read the result of `snapshot save`.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use api::Bytes;
 
 /// The limit on the total size of stored files. A file beyond it is downloaded but not stored.
 const BYTES_MAX: usize = 256 * 1024 * 1024;
 
-/// Files and directories, by their paths.
+/// Files, by their paths.
 #[derive(Debug, Default)]
 pub(crate) struct Files {
     files: BTreeMap<String, Bytes>,
-    dirs: BTreeSet<String>,
 }
 
 thread_local! {
@@ -36,20 +35,13 @@ impl Files {
         })
     }
 
-    /// Creates a directory and its parents. If it exists, it must be empty.
-    pub(crate) fn create_dir(&mut self, path: &str) -> Result<(), String> {
+    /// Fails if a file lies in this directory.
+    pub(crate) fn check_empty(&self, path: &str) -> Result<(), String> {
         let inside = format!("{path}/");
-        let is_used = self.files.keys().chain(&self.dirs).any(|other| other.starts_with(&inside));
-        if is_used {
-            return Err(format!("data-dir {path:?} not empty or could not be read"));
+        match self.files.keys().any(|other| other.starts_with(&inside)) {
+            true => Err(format!("data-dir {path:?} not empty or could not be read")),
+            false => Ok(()),
         }
-        self.dirs.insert(path.to_owned());
-        Ok(())
-    }
-
-    /// Whether `path` is inside a directory made by [`create_dir`](Self::create_dir).
-    pub(crate) fn is_in_created_dir(&self, path: &str) -> bool {
-        self.dirs.iter().any(|dir| path.starts_with(&format!("{dir}/")))
     }
 
     /// Replaces a file. The new contents are dropped if they would exceed [`BYTES_MAX`].
@@ -78,9 +70,7 @@ mod tests {
         files.write("a.db", vec![1, 2]);
         assert_eq!(files.read("a.db").unwrap(), vec![1, 2]);
         assert!(files.read("b.db").unwrap_err().ends_with("available files: a.db"));
-        files.create_dir("new").unwrap();
-        files.create_dir("new/member").unwrap();
-        assert!(files.is_in_created_dir("new/member/db") && !files.is_in_created_dir("news"));
-        assert!(files.create_dir("new").is_err());
+        files.write("new/member/db", Vec::new());
+        assert!(files.check_empty("new").is_err() && files.check_empty("ne").is_ok());
     }
 }

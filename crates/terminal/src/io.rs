@@ -1,10 +1,13 @@
 //! The terminal in which commands run. A JavaScript object provides its input and output.
 
 use std::cell::Cell;
+use std::sync::Arc;
 use std::time::Duration;
 
 use api::Bytes;
-use ctl::{File, Host, Target};
+use api::history::HistoryRow;
+use backup::{Import, Metadata, Source};
+use ctl::{DataDir, File, Host, Target};
 use js_sys::{Array, Promise};
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
@@ -178,12 +181,13 @@ impl Host for Terminal {
         Err(format!("a page cannot run programs: `{program}` cannot be started"))
     }
 
-    fn read(&self, path: &str) -> Result<Bytes, String> {
-        files::with(|files| files.read(path))
+    fn open(&self, path: &str) -> Result<Arc<dyn Source>, String> {
+        Ok(Arc::new(files::with(|files| files.read(path))?))
     }
 
-    fn create_dir(&self, path: &str) -> Result<(), String> {
-        files::with(|files| files.create_dir(path))
+    fn create_data_dir(&self, path: &str, _: &Import) -> Result<impl DataDir, String> {
+        files::with(|files| files.check_empty(path))?;
+        Ok(OutputDir { path: path.to_owned(), rows: Vec::new() })
     }
 
     fn create(&self, path: &str) -> Result<impl File, String> {
@@ -192,8 +196,33 @@ impl Host for Terminal {
     }
 }
 
-/// A file that is being written. When finished, it is kept in memory for later commands. It is also
-/// downloaded, unless it is part of a data directory from `snapshot restore`.
+/// A data directory that is being restored. It gets a database as from etcdutl, for later commands.
+struct OutputDir {
+    path: String,
+    /// The rows, which share the memory of the stored backup.
+    rows: Vec<HistoryRow>,
+}
+
+impl DataDir for OutputDir {
+    fn add(&mut self, rows: Vec<HistoryRow>) -> Result<(), String> {
+        self.rows.extend(rows);
+        Ok(())
+    }
+
+    fn finish(self, metadata: Metadata) -> Result<(), String> {
+        let (rows, mut database) = (|| self.rows.iter().cloned().map(Ok), Vec::new());
+        let written = backup::write(&metadata, rows, |bytes| {
+            database.extend_from_slice(bytes);
+            Ok(())
+        });
+        written.map_err(|error| error.to_string())?;
+        files::with(|files| files.write(&format!("{}/member/snap/db", self.path), database));
+        Ok(())
+    }
+}
+
+/// A file that is being written. When finished, it is downloaded, and kept in memory for later
+/// commands.
 struct OutputFile<'t> {
     io: &'t Io,
     name: String,
@@ -217,15 +246,10 @@ impl File for OutputFile<'_> {
     }
 
     fn finish(self) -> Result<(), String> {
-        files::with(|files| {
-            if !files.is_in_created_dir(&self.name) {
-                let name = self.name.rsplit('/').next().unwrap_or(&self.name);
-                self.io.save(name, &self.parts);
-            }
-            if let Some(contents) = self.contents {
-                files.write(&self.name, contents);
-            }
-        });
+        self.io.save(self.name.rsplit('/').next().unwrap_or(&self.name), &self.parts);
+        if let Some(contents) = self.contents {
+            files::with(|files| files.write(&self.name, contents));
+        }
         Ok(())
     }
 }

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! The port carries `api::session`, Kvorum's own protocol between a client and a member.
-//! The module also parses backups and formats YAML for the page.
+//! The module also formats YAML for the page.
 
 mod endpoints;
 mod environment;
@@ -19,11 +19,9 @@ mod yaml;
 use std::cell::RefCell;
 use std::pin::pin;
 
-use api::history::HistoryPartResponse;
+use api::Bytes;
 use api::kv::RangeRequest;
 use api::session::{Request, Response};
-use api::{Bytes, Message as _};
-use backup::Import;
 use ctl::Suggestion;
 use futures_util::future::{Either, select};
 use wasm_bindgen::prelude::*;
@@ -79,24 +77,6 @@ pub async fn complete(line: String, io: Io) -> Vec<String> {
         Suggestion::Words(words) => words,
         Suggestion::Key => keys(&Session::new(&io, Vec::new(), None), partial).await,
     }
-}
-
-/// Checks a backup of etcd. Returns its contents as one `HistoryPartResponse`, from which a new
-/// cluster can start. Throws an error if the file is not a backup or its checksum is wrong.
-#[wasm_bindgen(js_name = readBackup)]
-pub fn read_backup(file: Vec<u8>) -> Result<Vec<u8>, JsError> {
-    let file = Bytes::from(file);
-    let database = backup::check(&file)?.unwrap_or(file);
-    let backup = Import::open(database)?;
-    let rows = backup.rows().collect::<Result<Vec<_>, _>>()?;
-    let history = HistoryPartResponse {
-        rows,
-        compact_revision: backup.compact_revision()?,
-        leases: backup.leases()?,
-        auth: Some(backup.auth()?),
-        ..HistoryPartResponse::default()
-    };
-    Ok(history.encode_to_vec())
 }
 
 /// Reformats YAML with regular indentation. Throws an error with a reason if it is invalid.

@@ -1,20 +1,14 @@
-//! Parses backups and YAML in a one-shot Worker, which loads the parsers on demand.
+//! Parses YAML in a one-shot Worker, which loads the parser on demand.
 
-use js_sys::{Promise, Uint8Array};
+use js_sys::Promise;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
-use web_sys::{File, MessageEvent, Worker, WorkerOptions, WorkerType};
+use web_sys::{MessageEvent, Worker, WorkerOptions, WorkerType};
 
 use super::js;
 
 const SCRIPT: &str = "assets/reader.js";
 const UNREADABLE: &str = "it could not be read";
-
-/// Converts a backup of etcd to the format from which new members start. The error is a message for
-/// the user.
-pub(crate) async fn backup(file: &File) -> Result<Uint8Array, String> {
-    read(file).await?.dyn_into().map_err(|_| UNREADABLE.into())
-}
 
 /// Reformats YAML with regular indentation. The error has the reason and the position.
 pub(crate) async fn yaml(text: &str) -> Result<String, String> {

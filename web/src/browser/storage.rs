@@ -14,10 +14,12 @@ use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{FileSystemDirectoryHandle, FileSystemRemoveOptions};
 
-use super::{js, locks};
+use super::{js, locks, script};
 use crate::rules::plan::{Directories, Directory};
 
 const TOP: &str = "kvorum";
+/// The directory that exists while a restore is under way: see `restore.js`.
+const RESTORES: &str = "kvorum-restore";
 const MARKER_PREFIX: &str = "cluster-";
 /// How long [`shared_by_tabs`] waits for its lock, which other tabs hold only briefly.
 const LOCK_WAIT_MS: u32 = 2000;
@@ -29,6 +31,9 @@ pub(crate) async fn list(cluster: &str) -> Result<Directories, String> {
 }
 
 async fn list_in(cluster: &str) -> Result<Directories, JsValue> {
+    if child(&root().await?, RESTORES).await?.is_some() {
+        script::call(script::RESTORE, "recover", cluster.into()).await?;
+    }
     let Some(top) = child(&root().await?, TOP).await? else { return Ok(Directories::new()) };
     let Some(members) = child(&top, cluster).await? else { return Ok(Directories::new()) };
     let mut directories = Directories::new();

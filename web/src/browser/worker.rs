@@ -25,23 +25,13 @@ pub(crate) struct Start {
     pub(crate) key: String,
     pub(crate) relay: String,
     pub(crate) build: String,
-    /// The backup to restore if the data directory is empty.
-    pub(crate) backup: Option<Backup>,
+    /// The backup to restore if the data directory is empty, as `browser.js` takes it; or undefined.
+    pub(crate) backup: JsValue,
     pub(crate) is_archiving: bool,
     /// Whether the member holds a branch (a local copy of another cluster's keys).
     pub(crate) is_branch: bool,
     /// Whether the data stays in memory, even if the browser has files.
     pub(crate) in_memory: bool,
-}
-
-/// The initial data of a new cluster.
-#[derive(Clone)]
-pub(crate) struct Backup {
-    /// A `HistoryPartResponse` with all rows.
-    pub(crate) bytes: Uint8Array,
-    /// The cluster token to start with. Set if the data comes from an archive that the new cluster
-    /// may continue.
-    pub(crate) token: Option<String>,
 }
 
 pub(crate) enum ToWorker {
@@ -173,8 +163,7 @@ fn encode(message: &ToWorker) -> JsValue {
                 ("key", (&start.key).into()),
                 ("relay", (&start.relay).into()),
                 ("build", (&start.build).into()),
-                ("backup", start.backup.clone().map(|backup| backup.bytes).into()),
-                ("token", start.backup.clone().and_then(|backup| backup.token).into()),
+                ("backup", start.backup.clone()),
                 ("archives", start.is_archiving.into()),
                 ("isBranch", start.is_branch.into()),
                 ("inMemory", start.in_memory.into()),

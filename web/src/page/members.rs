@@ -3,14 +3,16 @@
 
 use litemap::LiteMap;
 
+use js_sys::Uint8Array;
 use leptos::prelude::*;
+use wasm_bindgen::JsValue;
 use wasm_bindgen_futures::spawn_local;
 
 use super::Page;
 use crate::browser::channel::TabMessage;
 use crate::browser::drop_signal::DropSignal;
 use crate::browser::locks::{self, LockGuard};
-use crate::browser::worker::{Backup, FromWorker, Start, ToWorker, Worker};
+use crate::browser::worker::{FromWorker, Start, ToWorker, Worker};
 use crate::browser::{shared, storage, time, visit};
 use crate::rules::lifecycle::{Lifecycle, MemberEvent, Phase, Reaction, Storage};
 use crate::rules::plan::{self, Binding, Membership, Verdict};
@@ -97,7 +99,7 @@ impl Page {
     pub(super) fn start_branch(self, name: &str, backup: Option<&[u8]>, in_memory: bool) {
         self.release_member(name);
         self.unbind();
-        self.backup.set_value(backup.map(|bytes| Backup { bytes: bytes.into(), token: None }));
+        self.backup.set_value(backup.map(Uint8Array::from).into());
         self.force_memory.set_value(in_memory);
         self.add_host(name.into(), None, Lifecycle::default());
         self.start_worker(name);
@@ -252,7 +254,7 @@ impl Page {
             key: self.cluster_key.get_value(),
             relay: if is_browser_only { String::new() } else { self.relay_url() },
             build: self.build(),
-            backup: self.backup.get_value().filter(|_| !joins),
+            backup: if joins { JsValue::UNDEFINED } else { self.backup.get_value() },
             is_archiving: self.is_archiving(),
             is_branch: self.source == Source::Branch,
             in_memory: self.force_memory.get_value(),
@@ -294,6 +296,12 @@ impl Page {
         if self.worker_id(name) != Some(worker_id) {
             return;
         }
+        if let FromWorker::Halted(why)
+        | FromWorker::Failed { reason: why, .. }
+        | FromWorker::Crashed(why) = &message
+        {
+            self.restore_ended(Some(why));
+        }
         match message {
             FromWorker::Report(report) => {
                 self.bind_if_free(report.cluster);
@@ -303,8 +311,8 @@ impl Page {
             }
             FromWorker::Server { session, body } => self.member_answered(name, session, &body),
             FromWorker::Formed(cluster) => {
-                self.chosen_backup.set_value(None);
-                self.backup.set_value(None);
+                self.backup.set_value(JsValue::UNDEFINED);
+                self.restore_ended(None);
                 self.bind_if_free(Some(cluster));
                 spawn_local(self.list_directories());
                 if self.is_archiving() {

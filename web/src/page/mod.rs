@@ -39,6 +39,7 @@ mod progress;
 mod quota;
 mod rebind;
 mod requests;
+mod restore;
 mod rows;
 mod sessions;
 mod tabs;
@@ -55,7 +56,6 @@ use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
 use crate::browser::channel::Channel;
-use crate::browser::worker::Backup;
 use crate::browser::{offline, time, visit};
 use crate::rules::address::Address;
 use crate::rules::card::{self, Card, Facts, Location, State};
@@ -161,10 +161,10 @@ pub(crate) struct Page {
     /// The key that hides the cluster's messages from a public hub. All tabs of this browser share
     /// it.
     cluster_key: StoredValue<String>,
-    /// The backup that was read last. It is restored only after the user confirms.
-    chosen_backup: StoredValue<Option<Backup>, LocalStorage>,
+    /// Resolves once a restored cluster has formed, or with the reason why a member has failed.
+    pending_restore: StoredValue<Option<rebind::Resolver>, LocalStorage>,
     /// The backup from which this page's members start, until their cluster has formed.
-    backup: StoredValue<Option<Backup>, LocalStorage>,
+    backup: StoredValue<wasm_bindgen::JsValue, LocalStorage>,
 }
 
 impl Page {
@@ -221,8 +221,8 @@ impl Page {
             pending_rebind: StoredValue::new_local(None),
             invitation_keys: StoredValue::default(),
             cluster_key: StoredValue::default(),
-            chosen_backup: StoredValue::new_local(None),
-            backup: StoredValue::new_local(None),
+            pending_restore: StoredValue::new_local(None),
+            backup: StoredValue::new_local(wasm_bindgen::JsValue::UNDEFINED),
         };
         if source == Source::Branch {
             return page;

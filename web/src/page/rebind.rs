@@ -8,7 +8,8 @@
 //!   │◄─ Rebound ───│  is connected from elsewhere
 //!   │── rebinding ────────────────────────►│ end their members
 //!   │ end own members                      │
-//!   │ remove directories, unless `Back`    │
+//!   │ remove directories, unless `Back`;   │
+//!   │ `Restore` only sets them aside       │
 //!   │── rebound, removed or not ──────────►│ load the page again
 //!   │ start the members again, unless `Wipe`
 //! ```
@@ -18,12 +19,10 @@ use js_sys::{Function, Promise};
 use leptos::prelude::*;
 use wasm_bindgen::JsValue;
 use wasm_bindgen_futures::JsFuture;
-use web_sys::File;
 
-use super::{Link, Page};
+use super::{Link, Page, restore};
 use crate::browser::channel::TabMessage;
-use crate::browser::worker::Backup;
-use crate::browser::{js, reader, storage, time};
+use crate::browser::{js, storage, time};
 use crate::rules::rebind::Rebind;
 
 /// Resolves the promise of the hub's answer: with `undefined`, or with the reason for a refusal.
@@ -35,13 +34,6 @@ const REMOVE_ATTEMPTS: u32 = 30;
 const REMOVE_RETRY_INTERVAL_MS: u32 = 100;
 
 impl Page {
-    /// Reads a backup of etcd, as the initial data of a new cluster.
-    pub(crate) async fn read_backup(self, file: &File) -> Result<(), String> {
-        self.chosen_backup
-            .set_value(Some(Backup { bytes: reader::backup(file).await?, token: None }));
-        Ok(())
-    }
-
     /// Gives the name to another cluster. The error is for the user.
     pub(crate) async fn rebind(self, to: Rebind) -> Result<(), String> {
         if let Some(why) = self.rebind_obstacle().await {
@@ -50,17 +42,20 @@ impl Page {
         self.request_rebind().await?;
         self.broadcast(&TabMessage::Rebinding);
         drop(self.release_all_members());
-        let chosen = self.chosen_backup.get_value();
-        self.backup.set_value(chosen.filter(|_| to == Rebind::Restore));
+        self.backup.set_value(JsValue::UNDEFINED);
         let removed = match to {
             Rebind::Back => Ok(()),
-            Rebind::New | Rebind::Restore | Rebind::Wipe => self.remove_directories().await,
+            Rebind::Restore => restore::step("swap").await.map(|new| self.backup.set_value(new)),
+            Rebind::New | Rebind::Wipe => self.remove_directories().await,
         };
         self.unbind();
         self.list_directories().await;
         // Make the other tabs reload even if the removal has failed, because they have already
         // terminated their members.
         self.broadcast(&TabMessage::Rebound);
+        if to == Rebind::Restore {
+            return self.finish_restore(removed).await;
+        }
         removed?;
         if to != Rebind::Wipe {
             self.start_members();

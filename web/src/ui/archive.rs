@@ -9,9 +9,8 @@ use super::context::page;
 use super::dialog::RebindPrompt;
 use super::field::Field;
 use super::progress::{ProgressButton, ProgressLines};
+use crate::rules::archive;
 use crate::rules::progress::Progress;
-use crate::rules::rebind::Rebind;
-use crate::rules::{archive, text};
 
 /// Shows how far the archive and a read replica lag behind. Shows nothing if the cluster has no
 /// archive and is not a replica.
@@ -76,19 +75,7 @@ pub(super) fn FolderRow() -> impl IntoView {
 pub(super) fn RewindRow() -> impl IntoView {
     let (page, prompt) = (page(), expect_context::<RebindPrompt>());
     let (at, progress) = (RwSignal::new(String::new()), RwSignal::new(Progress::Idle));
-    let start = move || {
-        spawn_local(async move {
-            progress.set(Progress::Busy("Reading the archive…".into()));
-            progress.set(match page.read_archive_at(at.get_untracked().trim()).await {
-                Ok(None) => Progress::Idle,
-                Ok(Some(revision)) => {
-                    prompt.ask(Rebind::Restore);
-                    Progress::Done(format!("That moment is revision {revision}."))
-                }
-                Err(why) => Progress::Failed(text::sentence(&why)),
-            });
-        });
-    };
+    let start = move || prompt.restore(page, at.get_untracked().trim().into(), progress);
     view! {
         <div class="deed" data-deed="rewind">
             <p>

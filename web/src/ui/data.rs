@@ -3,7 +3,6 @@
 use leptos::ev::DragEvent;
 use leptos::html;
 use leptos::prelude::*;
-use wasm_bindgen_futures::spawn_local;
 use web_sys::File;
 
 use super::archive::{FolderRow, RewindRow, SidecarStatus};
@@ -14,13 +13,12 @@ use super::deleted::UndoMany;
 use super::dialog::RebindPrompt;
 use super::field::Field;
 use super::progress::{ProgressButton, ProgressLines};
-use crate::browser::folder;
+use crate::browser::script;
 use crate::page::{Compact, Export, Import};
 use crate::rules::address::Address;
 use crate::rules::progress::Progress;
 use crate::rules::rebind::Rebind;
 use crate::rules::source::Source;
-use crate::rules::text;
 
 #[component]
 pub(super) fn Data() -> impl IntoView {
@@ -32,7 +30,7 @@ pub(super) fn Data() -> impl IntoView {
             {(!hosts_members).then(|| view! { <BranchRow/> })}
             <BackupRow/>
             {hosts_members.then(|| view! { <RestoreRow/> })}
-            {(hosts_members && folder::is_supported()).then(|| view! { <FolderRow/><RewindRow/> })}
+            {(hosts_members && script::can_pick_folder()).then(|| view! { <FolderRow/><RewindRow/> })}
             <ExportRow/>
             <ImportRow/>
             <CompactRow/>
@@ -46,18 +44,7 @@ pub(super) fn Data() -> impl IntoView {
 fn RestoreRow() -> impl IntoView {
     let (page, prompt) = (page(), expect_context::<RebindPrompt>());
     let progress = RwSignal::new(Progress::Idle);
-    let read = move |file: File| {
-        spawn_local(async move {
-            progress.set(Progress::Busy("Checking the file…".into()));
-            match page.read_backup(&file).await {
-                Ok(()) => {
-                    progress.set(Progress::Idle);
-                    prompt.ask(Rebind::Restore);
-                }
-                Err(why) => progress.set(Progress::Failed(text::sentence(&why))),
-            }
-        });
-    };
+    let read = move |file: File| prompt.restore(page, file.into(), progress);
     let drop_here = move |event: DragEvent| {
         event.prevent_default();
         let files = event.data_transfer().and_then(|dropped| dropped.files());

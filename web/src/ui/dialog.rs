@@ -4,22 +4,47 @@ use api::kv::{RangeRequest, RangeResponse};
 use api::session::{Request, Response};
 use leptos::html;
 use leptos::prelude::*;
+use wasm_bindgen::JsValue;
 use wasm_bindgen_futures::spawn_local;
 
 use super::context::page;
 use super::focus;
 use crate::page::{Page, TIMEOUTS};
+use crate::rules::progress::Progress;
 use crate::rules::rebind::{self, Rebind};
+use crate::rules::text;
 
 /// A handle that opens the confirmation dialog.
 #[derive(Clone, Copy, Default)]
 pub(super) struct RebindPrompt {
     asked: RwSignal<Option<Rebind>>,
+    /// A sentence about the data that a restore has prepared.
+    prepared: RwSignal<Option<String>>,
 }
 
 impl RebindPrompt {
     pub(super) fn ask(self, action: Rebind) {
         self.asked.set(Some(action));
+    }
+
+    /// Prepares a restore (see [`Page::prepare_restore`]), and then asks for its confirmation.
+    pub(super) fn restore(self, page: Page, source: JsValue, progress: RwSignal<Progress>) {
+        if progress.with_untracked(Progress::is_busy) {
+            return;
+        }
+        progress.set(Progress::Busy("Reading…".into()));
+        spawn_local(async move {
+            let prepared = page.prepare_restore(source, progress).await;
+            progress.set(match prepared {
+                Ok(None) => Progress::Idle,
+                Ok(summary) => {
+                    self.prepared.set(summary);
+                    self.ask(Rebind::Restore);
+                    Progress::Idle
+                }
+                Err(why) => Progress::Failed(text::sentence(&why)),
+            });
+        });
     }
 }
 
@@ -27,7 +52,7 @@ impl RebindPrompt {
 pub(super) fn RebindDialog() -> impl IntoView {
     let page = page();
     let cluster = StoredValue::new(page.address().cluster);
-    let asked = expect_context::<RebindPrompt>().asked;
+    let RebindPrompt { asked, prepared } = expect_context();
     let action = Memo::new(move |before: Option<&Rebind>| {
         asked.get().or(before.copied()).unwrap_or_default()
     });
@@ -48,6 +73,11 @@ pub(super) fn RebindDialog() -> impl IntoView {
             dialog.close();
         }
     };
+    let discard = move || {
+        if !busy.get_untracked() && prepared.try_update(Option::take).flatten().is_some() {
+            spawn_local(page.cancel_restore());
+        }
+    };
     let start = move |_| {
         set_busy.set(true);
         set_error.set(None);
@@ -62,6 +92,10 @@ pub(super) fn RebindDialog() -> impl IntoView {
                 Err(why) => set_error.set(Some(why)),
             }
             set_busy.set(false);
+            // The dialog may have been closed meanwhile.
+            if asked.get_untracked().is_none() {
+                discard();
+            }
         });
     };
     let text = move || rebind::consequences(action.get(), &cluster.read_value(), key_count.get());
@@ -69,9 +103,13 @@ pub(super) fn RebindDialog() -> impl IntoView {
         <dialog
             node_ref=dialog
             aria-labelledby="question-title"
-            on:close=move |_| asked.set(None)
+            on:close=move |_| {
+                asked.set(None);
+                discard();
+            }
         >
             <h2 id="question-title">{move || rebind::question(action.get())}</h2>
+            <p data-field="prepared">{move || prepared.get()}</p>
             <p data-field="consequences">{text}</p>
             <p class="error" role="alert">{move || error.get()}</p>
             <div class="actions">

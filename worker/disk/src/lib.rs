@@ -57,6 +57,14 @@ impl Disk {
     pub fn in_memory() -> Self {
         Self(Kind::Memory(MemDirectory::new()))
     }
+
+    /// The host's files; `undefined` for a directory in memory.
+    pub fn files(&self) -> Option<Files> {
+        match &self.0 {
+            Kind::Files(files) => Some(files.clone()),
+            Kind::Memory(_) => None,
+        }
+    }
 }
 
 impl Disk {

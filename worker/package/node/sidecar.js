@@ -12,7 +12,7 @@ import { Directory } from './directory.js';
 import { secured } from './https.js';
 import { sidecarModule } from './parts.js';
 
-/** The size limit of a backup or a restore. A wasm module has at most 4 GiB of memory. */
+/** The memory for the keys of a prefix that is followed. A wasm module has at most 4 GiB of memory. */
 const MEMORY_BYTES = 1024 ** 3;
 
 /**

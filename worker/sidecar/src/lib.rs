@@ -6,24 +6,29 @@
 //!                                                        └► s3.js, directory.js, r2.js, folder.js
 //! ```
 
+mod backup_file;
 mod log;
 mod options;
+mod restore;
+mod spool;
 mod storage;
 mod upstream;
 
 use std::rc::Rc;
 
-use api::history::HistoryPartResponse;
-use api::sidecar::{FromSidecar, SidecarTasks, ToSidecar, restored_token};
+use api::sidecar::{FromSidecar, SidecarTasks, ToSidecar};
 use api::{Bytes, Message as _};
-use js_sys::{Array, Promise, Uint8Array};
+use js_sys::Promise;
 use send_wrapper::SendWrapper;
-use sidecar::archive::{self, Archive, Rebuilt, RestorePoint};
+use sidecar::archive::{self, RestorePoint};
 use sidecar::follow::Source;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::future_to_promise;
 
+pub use crate::backup_file::{BackupReader, Meter, SyncFile, Tally, format_size};
 pub use crate::options::{ArchiveOptions, FollowOptions};
+pub use crate::restore::Store;
+pub use crate::spool::Files;
 
 #[wasm_bindgen]
 extern "C" {
@@ -82,18 +87,26 @@ impl Sidecar {
         Ok(Self { follow, archive, restore: restore.flatten(), restore_is_relative, running: None })
     }
 
-    /// Reads the initial data of a new cluster from the archive. Resolves to `[backup, cluster
-    /// token, revision]`, or to an empty array if there is nothing to restore.
-    /// `is_alone` is whether the cluster has a single member.
-    pub fn restore(&self, is_alone: bool) -> Promise {
+    /// Keeps backups of the followed cluster in the member's files instead of memory, if it has any.
+    #[wasm_bindgen(js_name = spoolIn)]
+    pub fn spool_in(&mut self, files: Option<Files>) {
+        if let Some((source, files)) = self.follow.as_mut().zip(files) {
+            source.spool_in(spool::new_spool(files));
+        }
+    }
+
+    /// Passes the initial data of a new cluster from the archive to `store`. Resolves to the
+    /// cluster's token, or to `undefined` if there is nothing to restore. `is_alone` is whether the
+    /// cluster has a single member.
+    pub fn restore(&self, is_alone: bool, store: Store) -> Promise {
         if self.restore_is_relative && !is_alone {
             let text = "members must restore the same point: give a revision or a time, not an age";
             return Promise::reject(&JsError::new(text).into());
         }
         let (settings, restore_point) = (self.archive.clone(), self.restore);
         future_to_promise(async move {
-            let Some(settings) = settings else { return Ok(Array::new().into()) };
-            let found = restore(&settings.archive, restore_point, is_alone).await;
+            let Some(settings) = settings else { return Ok(JsValue::UNDEFINED) };
+            let found = restore::restore(&settings.archive, restore_point, is_alone, store).await;
             Ok(found.map_err(|error| JsError::new(&format!("{error:#}")))?.into())
         })
     }
@@ -124,23 +137,4 @@ impl Sidecar {
             Ok(JsValue::UNDEFINED)
         })
     }
-}
-
-async fn restore(
-    archive: &Archive,
-    restore_point: Option<RestorePoint>,
-    is_alone: bool,
-) -> anyhow::Result<Array> {
-    let Some((cluster, restore_point)) =
-        archive.to_restore(restore_point, is_alone).await?.zip(restore_point)
-    else {
-        return Ok(Array::new());
-    };
-    let Rebuilt { moment, compact_revision, rows, unversioned } =
-        archive.rebuild(&cluster, restore_point).await?;
-    let (leases, auth) = (unversioned.leases, Some(unversioned.auth));
-    let backup = HistoryPartResponse { rows, compact_revision, leases, auth, ..<_>::default() };
-    let backup = Uint8Array::from(&*backup.encode_to_vec());
-    let token = restored_token(&cluster);
-    Ok(Array::of3(&backup, &token.into(), &moment.revision.to_string().into()))
 }

@@ -72,6 +72,7 @@ impl FollowOptions {
             // `fetch` is half-duplex: it cannot send progress requests on an open watch.
             has_progress_requests: false,
             memory_bytes,
+            new_spool: None,
             data_dir: None,
         };
         Source::new(JsUpstream(SendWrapper::new(upstream)), settings)

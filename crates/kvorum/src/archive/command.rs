@@ -2,29 +2,22 @@
 
 use std::ffi::OsString;
 use std::fmt;
-use std::fs::{self, Permissions};
-use std::io::ErrorKind;
-use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::path::PathBuf;
 use std::process::ExitCode;
 
-use anyhow::{Result, anyhow, bail};
-use api::{Code, Error};
-use archive::{Moment, Rebuilt, RestorePoint};
-use backup::Metadata;
+use anyhow::{Result, bail};
+use archive::{Moment, RestorePoint};
 use clap::{Parser, Subcommand};
-use ctl::File as _;
 use sidecar::archive::{Archive, format_time, parse_moment};
 use tracing::{Event, Level};
 use tracing_subscriber::Registry;
 use tracing_subscriber::fmt::format::{DefaultFields, Writer};
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields as _};
 
+use super::restore::Destination;
 use super::{KeyArgs, inspect};
-use crate::files;
-
-/// A restore writes to this directory, and renames it to `member` once it is complete.
-const STAGING_DIR: &str = "member.new";
+use crate::long_work;
 
 /// List, verify and restore what `kvorum server --archive` has written
 #[derive(Debug, Parser)]
@@ -141,81 +134,23 @@ async fn restore(args: &RestoreArgs) -> Result<()> {
     let archive = args.from.open().await?;
     let cluster = archive.choose(args.from.cluster.as_deref()).await?;
     let point = args.at.unwrap_or(RestorePoint::Newest);
-    let rebuilt = archive.rebuild(&cluster, point).await?;
-    let Moment { time_ms, revision } = rebuilt.moment;
-    let bumped = ctl::bump_revision(revision, args.bump_revision).map_err(anyhow::Error::msg)?;
-    let marked_revision = args.mark_compacted.then_some(bumped);
-    let hint = match (&args.data_dir, &args.file) {
-        (Some(dir), _) => {
-            write_directory(dir, &cluster, rebuilt, marked_revision)?;
-            format!("`kvorum server --data-dir {}` serves it", dir.display())
-        }
+    ctl::bump_revision(0, args.bump_revision).map_err(anyhow::Error::msg)?;
+    let (mut destination, hint) = match (&args.data_dir, &args.file) {
+        (Some(dir), _) => (
+            Destination::directory(dir, &cluster, long_work::stderr())?,
+            format!("`kvorum server --data-dir {}` serves it", dir.display()),
+        ),
         (None, Some(file)) => {
-            write_backup(file, rebuilt, marked_revision, true)?;
-            format!("{} is a backup of it", file.display())
+            (Destination::backup(file)?, format!("{} is a backup of it", file.display()))
         }
         (None, None) => bail!("specify a file or --data-dir"),
     };
+    let rebuilt = archive.rebuild(&cluster, point, &mut destination).await?;
+    let Moment { time_ms, revision } = rebuilt.moment;
+    let bumped = ctl::bump_revision(revision, args.bump_revision).map_err(anyhow::Error::msg)?;
+    destination.finish(rebuilt, args.mark_compacted.then_some(bumped))?;
     let bump_note =
         if args.mark_compacted { format!(", which is now {bumped}") } else { String::new() };
     println!("restored revision {revision}{bump_note}, of {}: {hint}", format_time(time_ms));
-    Ok(())
-}
-
-/// Creates a data directory from which a member starts a new cluster.
-fn write_directory(
-    dir: &Path,
-    cluster: &str,
-    rebuilt: Rebuilt,
-    marked_revision: Option<i64>,
-) -> Result<()> {
-    let create_dir =
-        |dir: &Path| files::create_dir(&dir.to_string_lossy()).map_err(|why| anyhow!("{why}"));
-    let staging = dir.join(STAGING_DIR);
-    match fs::remove_dir_all(&staging) {
-        Err(error) if error.kind() != ErrorKind::NotFound => return Err(error.into()),
-        _ => {}
-    }
-    create_dir(dir)?;
-    fs::set_permissions(dir, Permissions::from_mode(0o700))?;
-    let snap_dir = staging.join("snap");
-    create_dir(&snap_dir)?;
-    fs::write(staging.join("archive"), cluster)?;
-    write_backup(&snap_dir.join("db"), rebuilt, marked_revision, false)?;
-    fs::rename(staging, dir.join("member"))?;
-    Ok(fs::File::open(dir)?.sync_all()?)
-}
-
-fn write_backup(
-    path: &Path,
-    rebuilt: Rebuilt,
-    marked_revision: Option<i64>,
-    has_hash: bool,
-) -> Result<()> {
-    let Rebuilt { compact_revision, rows, unversioned, .. } = rebuilt;
-    let metadata = Metadata {
-        compact_revision: marked_revision.unwrap_or(compact_revision),
-        leases: unversioned.leases,
-        auth: unversioned.auth,
-    };
-    let internal_error = |why: String| Error::Other(Code::Internal, why);
-    let path = path.to_string_lossy();
-    let write = || {
-        let mut file = files::create(&path).map_err(internal_error)?;
-        let rows = || rows.iter().cloned().map(Ok);
-        backup::write(&metadata, rows, has_hash, |bytes| {
-            file.append(bytes).map_err(internal_error)
-        })?;
-        file.finish().map_err(internal_error)
-    };
-    write().map_err(|error: Error| anyhow!("{}", error.text()))
-}
-
-/// Creates a data directory from the latest archived revision of a cluster.
-pub(super) async fn restore_newest(archive: &Archive, cluster: &str, dir: &Path) -> Result<()> {
-    let rebuilt = archive.rebuild(cluster, RestorePoint::Newest).await?;
-    let (revision, time) = (rebuilt.moment.revision, format_time(rebuilt.moment.time_ms));
-    write_directory(dir, cluster, rebuilt, None)?;
-    tracing::warn!("restored revision {revision} of cluster {cluster}, from {time}");
     Ok(())
 }

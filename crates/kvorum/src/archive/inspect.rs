@@ -1,16 +1,14 @@
 //! `kvorum ctl archive list` and `verify`: both read an archive through.
 
 use std::fmt::Write as _;
-use std::io::IsTerminal as _;
-use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
 use archive::{Catalog, Moment, Name, RestorePoint};
+use progress::Amount;
 use sidecar::archive::{Archive, Report, format_time};
 use tracing::warn;
 
-/// How often progress is shown on a terminal, and how often elsewhere, where each is a line.
-const PROGRESS_INTERVALS: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(5)];
+use crate::long_work::Progress;
 
 type Range = (Moment, Moment);
 
@@ -77,19 +75,10 @@ async fn whole_catalog(archive: &Archive, cluster: &str) -> Result<Catalog> {
 
 /// Reads all objects, and shows the progress on standard error.
 async fn read(archive: &Archive, cluster: &str, catalog: &Catalog) -> Result<Report> {
-    let (total, is_terminal) = (catalog.objects().count(), std::io::stderr().is_terminal());
-    let (mut shown, interval) = (Instant::now(), PROGRESS_INTERVALS[usize::from(!is_terminal)]);
-    let progress = |done| {
-        if shown.elapsed() >= interval {
-            shown = Instant::now();
-            eprint!("read {done} of {total} objects{}", if is_terminal { '\r' } else { '\n' });
-        }
-    };
-    let report = archive.verify(cluster, catalog, progress).await;
-    if is_terminal {
-        eprint!("\x1b[K");
-    }
-    report
+    let (total, mut progress) = (catalog.objects().count() as u64, Progress::on_stderr("reading"));
+    archive
+        .verify(cluster, catalog, |done| progress.show(Amount::Objects(done as u64, total)))
+        .await
 }
 
 /// A row for each range, and one for each hole.

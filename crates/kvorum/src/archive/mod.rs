@@ -8,6 +8,7 @@ mod directory;
 mod http;
 mod inspect;
 mod proxy;
+mod restore;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -23,9 +24,6 @@ use tracing::warn;
 
 use self::bucket::{Bucket, encoded_url};
 use self::directory::{Directory, with_hint};
-
-/// The file in which a restored data directory records the id of the archived cluster.
-const ORIGIN_FILE: &str = "member/archive";
 
 /// The flags of a server for its archive.
 #[derive(Clone, Debug, clap::Args)]
@@ -113,10 +111,10 @@ impl ArchiveArgs {
         if let Some(is_alone) = is_alone {
             let source = self.key.find(archive.clone()).await?;
             if let Some(cluster) = source.to_restore(point, is_alone).await? {
-                command::restore_newest(&source, &cluster, dir).await?;
+                restore::restore_newest(&source, &cluster, dir).await?;
             }
         }
-        let origin = fs::read_to_string(dir.join(ORIGIN_FILE)).ok();
+        let origin = crate::restored::origin(dir);
         Ok(Some(Settings {
             archive,
             interval: self.archive_interval,

@@ -22,6 +22,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow};
 use node::StorageLimits;
+use progress::{Amount, Output};
 use storage::{
     Batch, Directory, Done, FileError, FreeSpace, Job, Journal, LogOptions, Opened, Progress,
     StoreWorker, StoreWorkerOptions,
@@ -31,6 +32,7 @@ use tokio::time::timeout;
 
 use super::old_format::{self, PeerUrls};
 use crate::file_modes;
+use crate::long_work;
 use crate::metrics::Metrics;
 
 /// As in etcd, only the owner may access the data directory.
@@ -290,6 +292,7 @@ where
     D: Directory,
     D::File: Send + Sync + 'static,
 {
+    let mut copying = None;
     while let Ok(job) = job_queue.recv() {
         store_worker.begin(job);
         let done = loop {
@@ -300,6 +303,14 @@ where
                 break done;
             }
         };
+        let copied = store_worker.copied();
+        metrics.set_defrag_progress(copied.unwrap_or_default());
+        copying = copied.map(|(done, total)| {
+            let begin = || long_work::Progress::new("defragmenting", Output::Log);
+            let mut progress = copying.take().unwrap_or_else(begin);
+            progress.show(Amount::Bytes(done, total));
+            progress
+        });
         if sender.send(Ok(DiskEvent::Done(done))).is_err() {
             return Ok(());
         }

@@ -10,8 +10,9 @@ use api::session::{Request, Response};
 use api::watch::{WatchCreateRequest, WatchRequest, WatchResponse};
 use async_trait::async_trait;
 use ctl::{Cluster, Stream, Target, methods};
-use sidecar::follow::{Answers, Settings, Source, Upstream};
+use sidecar::follow::{Answers, NewSpool, Settings, Source, Upstream};
 
+use crate::files::OpenFile;
 use crate::grpc_client::members::{CallStream, Members};
 
 const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -84,12 +85,19 @@ impl FollowArgs {
             has_certificate: certificate.is_some(),
             has_progress_requests: true,
             memory_bytes: u64::MAX,
+            new_spool: new_spool(data_dir),
             data_dir: Some(
                 std::path::absolute(data_dir)?.components().as_path().display().to_string(),
             ),
         };
         Source::new(members, settings).map(Some).map_err(|why| anyhow!("--follow-user: {why}"))
     }
+}
+
+/// Creates spools in the data directory; `None` for a member in memory, whose path is a device.
+fn new_spool(data_dir: &Path) -> Option<NewSpool> {
+    let dir = Some(data_dir.to_owned()).filter(|dir| dir.is_dir() || !dir.exists())?;
+    Some(Box::new(move |bytes| Ok(Box::new(OpenFile::temporary(&dir, bytes)?))))
 }
 
 /// The connection settings for the members of another cluster.

@@ -22,8 +22,9 @@ use backup::Import;
 use etcd_log::{Change, Entry, Invalid, Log, Members, UrlUpdate};
 use node::Config;
 use node::from_etcd::{EtcdChange, EtcdCommand, EtcdEntry, EtcdState};
-use storage::std_fs::StdDirectory;
-use storage::{History, Opened};
+
+use super::restore::NewMember;
+use crate::files::OpenFile;
 
 pub(super) use members::warn_of_omitted_voters;
 
@@ -35,21 +36,9 @@ const OTHER_WAYS: &str = "If that etcd cluster still runs, a server with an empt
     backup with `etcdctl snapshot save FILE`, restore it with `etcdutl snapshot restore FILE \
     --data-dir DIR`, and start from DIR";
 
-/// A key and its value in etcd's database.
-type Row = Result<(api::Bytes, api::Bytes), backup::Invalid>;
-
 pub(super) fn read_database(path: &Path) -> Result<Import> {
     let context = || format!("cannot read {}", path.display());
-    Import::open(fs::read(path).with_context(context)?.into()).with_context(context)
-}
-
-/// The contents of a database, in the form that `storage::restore` needs.
-pub(super) fn history(
-    database: &Import,
-) -> Result<History<impl Iterator<Item = Row>>, backup::Invalid> {
-    let rows = database.rows().map(|row| row.map(|row| (row.key, row.value)));
-    let leases = database.leases()?.into_iter().map(|lease| (lease.id, lease.ttl)).collect();
-    Ok(History { rows, compact_revision: database.compact_revision()?, leases })
+    Import::open(Arc::new(OpenFile::open(path).with_context(context)?)).with_context(context)
 }
 
 /// Reads the part of etcd's WAL that follows its database. `None` if the database is a restored
@@ -105,7 +94,7 @@ pub(super) fn take_over(
     dir: &Path,
     mut database: Import,
     log: &Log,
-    opened: Opened<Arc<StdDirectory>>,
+    member: NewMember,
     config: &Config,
 ) -> Result<()> {
     let snapshot = log.snapshot().index;
@@ -123,8 +112,8 @@ pub(super) fn take_over(
     let applied_state = cluster.applied_state(state, database.auth()?, database.alarms()?);
     let count = entries.len();
     let entries = entries.into_iter().map(|logged| entry(logged, &members)).collect();
-    let records = |_| cluster.records(config, state, entries);
-    storage::restore(opened, history(&database)?, applied_state, records)?;
+    member.write_store(&database, applied_state, "taking over etcd's data")?;
+    member.begin_log(cluster.records(config, state, entries))?;
     tracing::warn!(
         "this member continues from etcd's data in {}: its database, and {count} entries of its \
          log. These files are not modified. Do not start etcd here again: it would miss all writes \

@@ -1,46 +1,55 @@
-//! Initializes a member from etcd's files in its data directory: either a restored backup, or the
-//! data of an etcd member that has run there.
+//! Initializes a member from the directory `member` in its data directory: either a restored
+//! backup, or the data of an etcd member that has run there.
 //!
 //! ```text
-//!  DIR/member/snap/db   from `etcdutl snapshot restore`, or of etcd itself
+//!  DIR/member/snap/db   from etcd's `etcdutl snapshot restore`, or of etcd itself
 //!       │ first start                 └── with DIR/member/wal: see `from_etcd`
 //!       ▼
 //!  this member's store file, and a log that begins after it
+//!       ▲
+//!  DIR/member/store-00000001   from Kvorum's own restores: see `restored`
 //! ```
 //!
 //! As in etcd, each member of a new cluster begins with the same backup.
 
 use std::fs::{File, TryLockError};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use anyhow::{Context, Result, anyhow, bail};
-use backup::Import;
-use node::Config;
-use storage::Opened;
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use api::Bytes;
+use backup::{Import, Metadata};
+use progress::{Amount, Output};
 use storage::std_fs::StdDirectory;
+use storage::{Directory as _, Log, LogOptions, RESTORED_FILE, Record, Recovered, Restore};
 
 use super::flags::Settings;
 use super::{config, disk, from_etcd};
+use crate::long_work::Progress;
+use crate::restored::{self, Restored};
 
 const DATABASE: &str = "member/snap/db";
 
 /// Imports etcd's files, unless there are none or they were imported before.
 pub(super) fn restore(settings: &mut Settings, log_id: u64) -> Result<()> {
     let dir = settings.data_dir.clone();
+    if disk::is_empty(&dir) {
+        restored::check_finished(&dir)?;
+    }
     if !disk::has_etcd_files(&dir) {
         return Ok(());
     }
-    let (cache_bytes, limits) = (settings.cache_bytes, settings.limits);
-    let open = || {
-        let directory = Arc::new(StdDirectory::open(&dir)?);
-        disk::open_files(directory, log_id, cache_bytes, &limits)
-    };
+    let options = LogOptions::new(log_id, settings.limits.log_reserve_bytes());
+    let cache_bytes = settings.cache_bytes;
+    let open = || NewMember::open(&dir, options, cache_bytes);
+    if let Some(restored) = Restored::find(&dir)? {
+        return adopt(restored, open()?, settings);
+    }
     // Skip the import if it has completed before. Its last step writes a slot (a metadata record)
     // to the log, so a log without slots means that a crash interrupted it.
     if !disk::is_empty(&dir) {
         let has_etcd_run_since = has_etcd_run_since(&dir);
-        let recovered = open()?.recovered;
+        let (_, recovered) = open()?.log;
         if let Some(converted) = node::from_etcd::converted_members(&recovered) {
             if has_etcd_run_since {
                 tracing::warn!(
@@ -61,12 +70,12 @@ pub(super) fn restore(settings: &mut Settings, log_id: u64) -> Result<()> {
     let database = from_etcd::read_database(&path)?;
     let context = || format!("cannot restore {}", path.display());
     if let Some(log) = from_etcd::read_log(&dir, &database)? {
-        let (opened, config) = (open()?, config(settings)?);
-        return from_etcd::take_over(&dir, database, &log, opened, &config).with_context(context);
+        let (member, config) = (open()?, config(settings)?);
+        return from_etcd::take_over(&dir, database, &log, member, &config).with_context(context);
     }
     settings.check_first_start()?;
     tracing::info!("restoring {DATABASE}");
-    if database.rows().next().is_none() {
+    if database.parts(false).all(|rows| rows.is_ok_and(|rows| rows.is_empty())) {
         tracing::warn!(
             "{} has no keys, so this member starts empty. If etcd ran here with --wal-dir, its \
              log may have some: put `member` into an empty data directory, and that log into \
@@ -74,7 +83,73 @@ pub(super) fn restore(settings: &mut Settings, log_id: u64) -> Result<()> {
             path.display()
         );
     }
-    restore_backup(open()?, &database, &config(settings)?).with_context(context)
+    let (member, applied_state) = (open()?, node::restored::applied_state(database.auth()?));
+    let digest = member.write_store(&database, applied_state, "restoring").with_context(context)?;
+    member.begin_log(node::restored::records(&config(settings)?, digest)).with_context(context)
+}
+
+/// Begins the log after a store that a restore has written.
+fn adopt(restored: Restored, member: NewMember, settings: &mut Settings) -> Result<()> {
+    if member.log.1.slots.is_empty() {
+        settings.check_first_start()?;
+        restored.move_store()?;
+        member.begin_log(node::restored::records(&config(settings)?, restored.digest))?;
+    }
+    ensure!(
+        !restored.has_store(),
+        "{} has both a restored backup, in `member`, and the data of a member that has run there. \
+         To start from the backup, move `member` into an empty data directory; to keep the data, \
+         remove `member`",
+        settings.data_dir.display()
+    );
+    restored.close()
+}
+
+/// The directory of a member that may not have begun its log yet.
+pub(super) struct NewMember {
+    path: PathBuf,
+    directory: Arc<StdDirectory>,
+    log: (Log<Arc<StdDirectory>>, Recovered),
+    cache_bytes: usize,
+}
+
+impl NewMember {
+    fn open(path: &Path, options: LogOptions, cache_bytes: usize) -> Result<Self> {
+        let directory = Arc::new(StdDirectory::open(path)?);
+        let log = Log::open(directory.clone(), options)?;
+        Ok(Self { path: path.to_owned(), directory, log, cache_bytes })
+    }
+
+    /// Makes the store from a database of etcd, and returns the digest of its rows.
+    pub(super) fn write_store(
+        &self,
+        database: &Import,
+        applied_state: Bytes,
+        activity: &str,
+    ) -> Result<u64> {
+        let write = || {
+            // Free the space of an interrupted attempt first.
+            self.directory.remove(RESTORED_FILE)?;
+            restored::check_space(&self.path, database)?;
+            let mut store = Restore::begin(&self.directory, self.cache_bytes)?;
+            let (mut parts, mut progress) =
+                (database.parts(false), Progress::new(activity, Output::Log));
+            while let Some(rows) = parts.next() {
+                store.add(rows?.into_iter().map(|row| (row.key, row.value)))?;
+                let (done, total) = parts.progress();
+                progress.show(Amount::Bytes(done, total));
+            }
+            let Metadata { compact_revision, leases, .. } = database.metadata()?;
+            let leases = leases.iter().map(|lease| (lease.id, lease.ttl)).collect();
+            Ok(store.finish(compact_revision, leases, applied_state)?)
+        };
+        // If the incomplete file cannot be removed, the next start removes it.
+        write().inspect_err(|_| drop(self.directory.remove(RESTORED_FILE)))
+    }
+
+    pub(super) fn begin_log(self, records: Vec<Record>) -> Result<()> {
+        Ok(storage::begin_log(self.log, records)?)
+    }
 }
 
 /// Whether etcd's database was written clearly later than all of this member's own files.
@@ -109,15 +184,4 @@ fn lock(path: &Path) -> Result<File> {
             Err(anyhow!(error).context(format!("{} cannot be locked", path.display())))
         }
     }
-}
-
-/// Makes the store from a backup, and a log that begins after it.
-fn restore_backup(
-    opened: Opened<Arc<StdDirectory>>,
-    backup: &Import,
-    config: &Config,
-) -> Result<()> {
-    let applied_state = node::restored::applied_state(backup.auth()?);
-    let records = |digest| node::restored::records(config, digest);
-    Ok(storage::restore(opened, from_etcd::history(backup)?, applied_state, records)?)
 }

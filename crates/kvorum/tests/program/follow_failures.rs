@@ -77,8 +77,8 @@ async fn a_backup_has_the_current_users_or_says_that_it_has_not() {
     let save = format!("--user root:secret snapshot save {}", file.display());
     let saved = ctl(&ours, &save);
     assert!(saved.code == Some(0) && !saved.err.contains("Warning"), "{saved:?}");
-    let bytes = std::fs::read(&file).expect("read the backup").into();
-    let backup = backup::Import::open(bytes).expect("a backup");
+    let bytes = api::Bytes::from(std::fs::read(&file).expect("read the backup"));
+    let backup = backup::Import::open(std::sync::Arc::new(bytes)).expect("a backup");
     assert_eq!(backup.auth().expect("users").users.len(), 1);
 
     let restored = dir.path().join("restored.db").display().to_string();

@@ -41,6 +41,7 @@ mod operators;
 mod peers;
 mod probes;
 mod relay;
+mod restore;
 mod routes;
 mod scripts;
 mod secrets;

@@ -29,6 +29,7 @@ mod writer;
 pub use archive::{Key, Rebuilt, RestorePoint};
 
 pub use self::objects::Archive;
+pub use self::rebuild::Sink;
 pub use self::settings::{Settings, format_time, parse_keep, parse_moment};
 pub use self::storage::{LIST_PAGE, Storage, Transient};
 pub(crate) use self::upload::Archiving;

@@ -4,13 +4,19 @@
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
+use api::Message as _;
 use archive::{Catalog, ChangesName, Key, Name, Part, RestorePoint};
-use futures_util::{Stream, StreamExt as _, stream};
+use futures_util::stream::{self, FuturesOrdered};
+use futures_util::{Stream, StreamExt as _};
 
 use super::storage::{Storage, list_all, retried};
 
 /// The maximum number of concurrent requests to the storage.
 pub(super) const MAX_CONCURRENT: usize = 16;
+/// The memory for objects that are read ahead, unless the host has less.
+const READ_AHEAD_BYTES: u64 = 128 * 1024 * 1024;
+/// The memory that is set aside for an object whose size is not known.
+const USUAL_OBJECT_BYTES: u64 = 8 * 1024 * 1024;
 
 /// An archive, which may hold the histories of several clusters.
 #[derive(Clone)]
@@ -21,7 +27,7 @@ pub struct Archive {
     pub storage: Arc<dyn Storage>,
     /// The key that encrypts the objects.
     pub key: Option<Key>,
-    /// The limit on the history that a restore may hold in memory.
+    /// The memory that the host has for objects that are read ahead, and for the keys of a branch.
     pub memory_bytes: u64,
 }
 
@@ -72,18 +78,25 @@ impl Archive {
         archive::open(&name, &bytes, self.key.as_ref()).with_context(context)
     }
 
-    /// Reads objects in order, and as many at once as fit in memory at 16 MiB each.
+    /// Reads objects in order, and as many at once as fit in memory if they are like the last one.
     pub(super) fn read_all<'a>(
         &'a self,
         cluster: &'a str,
         names: Vec<Name>,
     ) -> impl Stream<Item = (Name, Result<Part>)> + Send + Unpin + 'a {
-        let concurrency = usize::try_from(self.memory_bytes >> 24)
-            .unwrap_or(MAX_CONCURRENT)
-            .clamp(2, MAX_CONCURRENT);
-        stream::iter(names)
-            .map(move |name| async move { (name, self.read(cluster, name).await) })
-            .buffered(concurrency)
+        let memory = self.memory_bytes.min(READ_AHEAD_BYTES);
+        let start = (names.into_iter(), FuturesOrdered::new(), memory);
+        Box::pin(stream::unfold(start, move |(mut names, mut reads, last_bytes)| async move {
+            // An object is in memory twice while it is decrypted.
+            let fitting = (memory / USUAL_OBJECT_BYTES.max(2 * last_bytes)) as usize;
+            let more = fitting.clamp(1, MAX_CONCURRENT).saturating_sub(reads.len());
+            for name in names.by_ref().take(more) {
+                reads.push_back(async move { (name, self.read(cluster, name).await) });
+            }
+            let (name, part) = reads.next().await?;
+            let bytes = part.as_ref().map_or(last_bytes, |part: &Part| part.encoded_len() as u64);
+            Some(((name, part), (names, reads, bytes)))
+        }))
     }
 
     /// Lists a cluster's full states, and the changes that are needed to restore `point`.

@@ -6,13 +6,14 @@ use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::history::{ArchiveRangeRequest, ArchiveRangeResponse};
+use api::history::{ArchiveRangeRequest, ArchiveRangeResponse, HistoryRow};
 use api::kv::KeyValue;
 use api::{Bytes, Code, Error, Message as _, Result, limits};
 use archive::RestorePoint;
 use tokio::sync::Mutex;
 
 use super::objects::Archive;
+use super::rebuild::Sink;
 use super::settings::parse_moment;
 use crate::member::Member;
 use crate::runtime::sleep;
@@ -20,8 +21,9 @@ use crate::runtime::sleep;
 /// How long rebuilt keys stay cached for requests that read further pages.
 const CACHE_TIME: Duration = Duration::from_secs(60);
 const CACHED_MAX: usize = 2;
-/// The limit on the history that one rebuild loads, to leave memory for the running member.
-const HISTORY_BYTES: u64 = 512 * 1024 * 1024;
+/// The limit on the keys and values of one rebuild, to leave memory for the running member. It is
+/// above what a branch takes.
+const KEYS_BYTES: u64 = 256 * 1024 * 1024;
 
 pub(crate) struct Reader {
     archive: Archive,
@@ -37,9 +39,46 @@ struct Keys {
     pairs: BTreeMap<Bytes, KeyValue>,
 }
 
+/// Keeps the newest version of each key with a prefix.
+struct Newest<'a> {
+    prefix: &'a [u8],
+    pairs: BTreeMap<Bytes, KeyValue>,
+    bytes: u64,
+    bytes_max: u64,
+}
+
+impl Sink for Newest<'_> {
+    fn restart(&mut self) -> anyhow::Result<()> {
+        (self.pairs, self.bytes) = <_>::default();
+        Ok(())
+    }
+
+    fn add(&mut self, rows: Vec<HistoryRow>) -> anyhow::Result<()> {
+        for row in rows {
+            // Decoding from a slice copies the pair, so that the rest of its object can be freed.
+            let pair = KeyValue::decode(&*row.value)?;
+            if !pair.key.starts_with(self.prefix) {
+                continue;
+            }
+            self.bytes -= self.pairs.remove(&pair.key).map_or(0, |old| old.encoded_len() as u64);
+            // Version 0 marks a deletion.
+            if pair.version != 0 {
+                self.bytes += pair.encoded_len() as u64;
+                self.pairs.insert(pair.key.clone(), pair);
+            }
+        }
+        anyhow::ensure!(
+            self.bytes <= self.bytes_max,
+            "these keys take more than {}: choose a longer prefix, or restore all of them with \
+             `kvorum ctl archive restore`",
+            progress::size(self.bytes_max)
+        );
+        Ok(())
+    }
+}
+
 impl Reader {
-    pub(super) fn new(mut archive: Archive, member: Arc<Member>) -> Self {
-        archive.memory_bytes = archive.memory_bytes.min(HISTORY_BYTES);
+    pub(super) fn new(archive: Archive, member: Arc<Member>) -> Self {
         Self { archive, member, cache: Arc::default() }
     }
 
@@ -71,21 +110,13 @@ impl Reader {
         }
         cache.truncate(CACHED_MAX - 1);
         let cluster = format!("{:016x}", self.member.state().cluster);
-        let (rebuilt, gap) = self.archive.rebuild_prefix(&cluster, at, &prefix).await?;
+        let bytes_max = self.archive.memory_bytes.min(KEYS_BYTES);
+        let mut newest = Newest { prefix: &prefix, pairs: BTreeMap::new(), bytes: 0, bytes_max };
+        let (rebuilt, gap) = self.archive.rebuild_quietly(&cluster, at, &mut newest).await?;
         if let Some(gap) = gap {
             anyhow::bail!("{gap}: name that revision, or a later time");
         }
-        let mut pairs = BTreeMap::new();
-        for row in rebuilt.rows {
-            // Decoding from a slice copies the pair, so that the rest of the history can be freed.
-            let pair = KeyValue::decode(&*row.value)?;
-            // Version 0 marks a deletion.
-            if pair.version == 0 {
-                pairs.remove(&pair.key);
-            } else {
-                pairs.insert(pair.key.clone(), pair);
-            }
-        }
+        let pairs = newest.pairs;
         let keys = Arc::new(Keys { revision: rebuilt.moment.revision, prefix, pairs });
         cache.insert(0, keys.clone());
         let (cache, cached) = (self.cache.clone(), Arc::downgrade(&keys));

@@ -1,17 +1,29 @@
 //! Restores from an archive: chooses the cluster, downloads its objects, and rebuilds the store.
 
 use anyhow::{Context, Result, bail, ensure};
-use api::Message as _;
 use api::history::HistoryRow;
-use api::kv::KeyValue;
-use archive::{Catalog, EndMarker, Name, Part, Rebuild, Rebuilt, RestorePoint, StateName};
+use api::limits::PIECE_BYTES;
+use archive::{Catalog, EndMarker, Moment, Name, Rebuild, Rebuilt, RestorePoint, StateName};
 use futures_util::StreamExt as _;
+use progress::Amount;
 use tracing::warn;
 
 use super::objects::Archive;
 use super::settings::format_time;
 use super::verify::is_damage;
 use crate::runtime::now_ms;
+
+/// The receiver of a restored history.
+pub trait Sink: Send {
+    /// Discards all rows that were added, because the restore begins anew from an earlier state.
+    fn restart(&mut self) -> Result<()>;
+
+    /// Adds the next rows, about a megabyte of them.
+    fn add(&mut self, rows: Vec<HistoryRow>) -> Result<()>;
+
+    /// Learns how many objects were read.
+    fn progress(&mut self, _: Amount) {}
+}
 
 impl Archive {
     /// Chooses the archived cluster that a member without data restores; `None` to start empty.
@@ -65,14 +77,19 @@ impl Archive {
     }
 
     /// Rebuilds the store at a restore point. For a time in the future, or in a gap that the writer
-    /// has marked, it warns and returns the last moment before.
-    pub async fn rebuild(&self, cluster: &str, point: RestorePoint) -> Result<Rebuilt> {
+    /// has marked, it warns and returns the last moment before. The rows go to `sink`.
+    pub async fn rebuild(
+        &self,
+        cluster: &str,
+        point: RestorePoint,
+        sink: &mut dyn Sink,
+    ) -> Result<Rebuilt> {
         if let RestorePoint::Time(time_ms) = point
             && time_ms > now_ms()
         {
             warn!("{} is in the future: the newest moment is restored", format_time(time_ms));
         }
-        let (rebuilt, gap) = self.rebuild_prefix(cluster, point, &[]).await?;
+        let (rebuilt, gap) = self.rebuild_quietly(cluster, point, sink).await?;
         if let Some(gap) = gap {
             warn!("{gap}: changes before the requested time may be missing");
         }
@@ -82,13 +99,13 @@ impl Archive {
         Ok(rebuilt)
     }
 
-    /// Rebuilds the keys that begin with `prefix`. If the point is a time that may lie in a gap,
-    /// also returns a description of that gap.
-    pub(super) async fn rebuild_prefix(
+    /// Rebuilds the store without a warning. If the point is a time that may lie in a gap, also
+    /// returns a description of that gap.
+    pub(super) async fn rebuild_quietly(
         &self,
         cluster: &str,
         point: RestorePoint,
-        prefix: &[u8],
+        sink: &mut dyn Sink,
     ) -> Result<(Rebuilt, Option<String>)> {
         let mut catalog = self.catalog(cluster, point).await?;
         let Some(mut state) = point.state(&catalog) else {
@@ -98,10 +115,10 @@ impl Archive {
         let next = catalog.states.iter().find(|&&other| other > wanted).copied();
         let mut damage = None;
         let mut download = loop {
-            let mut download = Download::new(self, cluster, point, prefix);
-            match download.add_state(&catalog, state).await {
+            let mut download = Download::new(self, cluster, point, &catalog, state);
+            match download.add(catalog.objects_of(state.0, state.1).collect(), sink).await {
                 Ok(()) => break download,
-                Err(error) if !is_damage(&error) || error.is::<TooLarge>() => return Err(error),
+                Err(error) if !is_damage(&error) || error.is::<NotWritten>() => return Err(error),
                 Err(error) => {
                     // An earlier state and the changes after it lead to the same store.
                     let error = damage.take().unwrap_or(error);
@@ -109,6 +126,7 @@ impl Archive {
                     let earlier = catalog.states.iter().rfind(|&&other| other < state);
                     let Some(&earlier) = earlier else { return Err(error) };
                     (state, damage) = (earlier, Some(error));
+                    sink.restart()?;
                 }
             }
         };
@@ -119,7 +137,10 @@ impl Archive {
         let changes = changes
             .filter(|changes| gap_end.is_none_or(|(end, _)| changes.after < end.revision))
             .map(|&changes| Name::Changes(changes));
-        let added = download.add(changes.collect()).await;
+        let added = match download.add(changes.collect(), sink).await {
+            Err(error) if error.is::<NotWritten>() => return Err(error),
+            added => added,
+        };
         let rebuild = download.rebuild;
         let last = rebuild.revision();
         // Changes may lag behind a new state, but then its revision was not reported as archived.
@@ -146,63 +167,59 @@ impl Archive {
 struct Download<'a> {
     archive: &'a Archive,
     cluster: &'a str,
-    prefix: &'a [u8],
     rebuild: Rebuild,
-    bytes: u64,
+    /// The number of objects that were read, and of those that may be needed.
+    done: u64,
+    total: u64,
 }
 
 impl<'a> Download<'a> {
-    fn new(archive: &'a Archive, cluster: &'a str, point: RestorePoint, prefix: &'a [u8]) -> Self {
-        Self { archive, cluster, prefix, rebuild: Rebuild::new(point), bytes: 0 }
-    }
-
-    async fn add_state(&mut self, catalog: &Catalog, state: (StateName, EndMarker)) -> Result<()> {
-        self.add(catalog.objects_of(state.0, state.1).collect()).await
+    fn new(
+        archive: &'a Archive,
+        cluster: &'a str,
+        point: RestorePoint,
+        catalog: &Catalog,
+        (state, marker): (StateName, EndMarker),
+    ) -> Self {
+        let rebuild =
+            Rebuild::new(point, Moment { time_ms: marker.time_ms, revision: state.revision });
+        let changes = catalog.changes_after(state.revision).len();
+        let total = (catalog.objects_of(state, marker).count() + changes) as u64;
+        Self { archive, cluster, rebuild, done: 0, total }
     }
 
     /// Adds these objects, until the rebuild is complete.
-    async fn add(&mut self, names: Vec<Name>) -> Result<()> {
-        let Archive { url, memory_bytes, .. } = self.archive;
+    async fn add(&mut self, names: Vec<Name>, sink: &mut dyn Sink) -> Result<()> {
+        let url = &self.archive.url;
         let mut parts = self.archive.read_all(self.cluster, names);
         while !self.rebuild.is_complete()
             && let Some((_, part)) = parts.next().await
         {
-            let part = self.within_prefix(part?);
-            self.bytes += part.encoded_len() as u64;
-            ensure!(self.bytes <= *memory_bytes, TooLarge(*memory_bytes));
-            self.rebuild.add_part(part).with_context(|| {
+            let rows = self.rebuild.add_part(part?).with_context(|| {
                 format!("{url} has a hole before this point in time (`kvorum ctl archive verify`)")
             })?;
+            let (mut piece, mut bytes, count) = (Vec::new(), 0, rows.len());
+            for (number, row) in (1..).zip(rows) {
+                bytes += row.key.len() + row.value.len();
+                piece.push(row);
+                if bytes >= PIECE_BYTES || number == count {
+                    sink.add(std::mem::take(&mut piece)).context(NotWritten)?;
+                    bytes = 0;
+                }
+            }
+            self.done += 1;
+            sink.progress(Amount::Objects(self.done, self.total));
         }
         Ok(())
     }
-
-    fn within_prefix(&self, mut part: Part) -> Part {
-        if !self.prefix.is_empty() {
-            let rows = part.rows.iter().filter_map(|row| copy_if_within(row, self.prefix));
-            part.rows = rows.collect();
-        }
-        part
-    }
 }
 
-/// The history exceeds this limit of the host, in bytes.
+/// Marks an error of the sink, which an earlier state would not avoid.
 #[derive(Debug)]
-struct TooLarge(u64);
+struct NotWritten;
 
-impl std::fmt::Display for TooLarge {
+impl std::fmt::Display for NotWritten {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(
-            f,
-            "this point in time has more than {} bytes of history, which this host cannot hold: \
-             restore it with `kvorum ctl archive restore`",
-            self.0
-        )
+        f.write_str("the restore has failed")
     }
-}
-
-/// Copies a row if its key has the prefix. A shared row would keep its whole object in memory.
-fn copy_if_within(HistoryRow { key, value }: &HistoryRow, prefix: &[u8]) -> Option<HistoryRow> {
-    let is_within = KeyValue::decode(value.clone()).ok()?.key.starts_with(prefix);
-    is_within.then(|| HistoryRow { key: key.to_vec().into(), value: value.to_vec().into() })
 }

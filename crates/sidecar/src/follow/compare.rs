@@ -145,7 +145,7 @@ impl Replica {
                 return Ok(Comparison::Equal { revision, method: Method::Hash });
             }
             // Only a backup shows whether a bumped revision is the cause.
-            self.has_bump.store(self.source.load_backup().await?.has_bump, Ordering::Relaxed);
+            self.has_bump.store(self.load_backup().await?.has_bump, Ordering::Relaxed);
             if has_hash() {
                 return different(format!("HashKV is {ours} here, and {theirs} there"));
             }

@@ -16,6 +16,7 @@ use api::follow::FollowRequest;
 use api::history::HistoryRow;
 use api::kv::KeyValue;
 use api::{Error, Message as _, Result};
+use backup::Metadata;
 use mvcc::Revision;
 use mvcc::history::{decode_row_key, history_row};
 
@@ -34,8 +35,9 @@ impl Replica {
     pub(super) async fn import_backup(&self, cluster: u64, newest: i64) -> Result<()> {
         let Local { revision, leases, compact_revision: compacted, .. } = self.local().await?;
         let compacted = self.source.first_readable(compacted.max(1), newest).await?;
-        let Loaded { rows, revision: last, compact_revision, leases: granted, auth, has_bump } =
-            self.source.load().await?;
+        let loaded = self.load().await?;
+        let Metadata { compact_revision, leases: granted, auth } = loaded.metadata.clone();
+        let last = loaded.revision;
         // An older state of the followed cluster does not fit to what earlier imports have left.
         if revision > 1 && (last < revision || compact_revision.max(1) < compacted) {
             self.source.fail_over();
@@ -45,7 +47,7 @@ impl Replica {
             )));
         }
         let mut tombstones = match compact_revision > revision && revision > 1 {
-            true => self.missing_tombstones(&rows, revision, compact_revision).await?,
+            true => self.missing_tombstones(&loaded, revision, compact_revision).await?,
             false => Vec::new(),
         };
         tracing::info!(target: USER_LOG, "importing the data of cluster {cluster:x}");
@@ -58,25 +60,29 @@ impl Replica {
             incomplete: true,
             ..<_>::default()
         };
-        self.has_bump.store(has_bump, Ordering::Relaxed);
+        self.has_bump.store(loaded.has_bump, Ordering::Relaxed);
         self.update_status(|status| status.comparison = "not compared".into());
         // End the watches even if no row follows: they may miss changes that were compacted.
         self.propose(request(ChangeBatch { rows: Vec::new(), more: false, before: 0 })).await?;
         let mut batcher = Batcher::default();
-        for row in rows {
-            let at = decode_row_key(&row.key)
-                .map_err(|error| Error::Invalid(format!("kvorum: {}", error.0)))?;
-            if at.main > revision + 1 {
-                // Add the tombstones before any later row: their revision is `revision + 1`.
-                tombstones.drain(..).for_each(|(at, row)| batcher.add(at, row));
-            }
-            if at.main > revision && self.is_followed(&row) {
-                batcher.add(at, row);
-            }
-            while let Some(batch) = batcher.next_batch(false) {
-                self.propose(request(batch)).await?;
+        let mut pass = loaded.pass(self, "importing its data");
+        while let Some(rows) = pass.next().await? {
+            for row in rows {
+                let at = decode_row_key(&row.key)
+                    .map_err(|error| Error::Invalid(format!("kvorum: {}", error.0)))?;
+                if at.main > revision + 1 {
+                    // Add the tombstones before any later row: their revision is `revision + 1`.
+                    tombstones.drain(..).for_each(|(at, row)| batcher.add(at, row));
+                }
+                if at.main > revision {
+                    self.followed(row).into_iter().for_each(|row| batcher.add(at, row));
+                }
+                while let Some(batch) = batcher.next_batch(false) {
+                    self.propose(request(batch)).await?;
+                }
             }
         }
+        drop((pass, loaded));
         tombstones.into_iter().for_each(|(at, row)| batcher.add(at, row));
         while let Some(batch) = batcher.next_batch(true) {
             self.propose(request(batch)).await?;
@@ -100,25 +106,33 @@ impl Replica {
         Ok(())
     }
 
-    fn is_followed(&self, row: &HistoryRow) -> bool {
+    /// The row, if its key is followed.
+    fn followed(&self, row: HistoryRow) -> Option<HistoryRow> {
         let prefix = &self.source.settings.prefix;
-        let key = || KeyValue::decode(row.value.clone()).unwrap_or_default().key;
-        prefix.is_empty() || key().starts_with(prefix)
+        if prefix.is_empty() {
+            return Some(row);
+        }
+        // Copy the row, because a few rows would keep the pages of all others in memory.
+        let is_followed = KeyValue::decode(row.value.clone()).ok()?.key.starts_with(prefix);
+        is_followed
+            .then(|| HistoryRow { key: row.key.to_vec().into(), value: row.value.to_vec().into() })
     }
 
     /// Synthesizes tombstones for local keys whose deletion the followed cluster has compacted.
     /// Fails if a key that has not changed there since the local `revision` is different here.
     async fn missing_tombstones(
         &self,
-        rows: &[HistoryRow],
+        loaded: &Loaded,
         revision: i64,
         compact_revision: i64,
     ) -> Result<Vec<(Revision, HistoryRow)>> {
-        let is_compacted = |row: &&HistoryRow| {
-            decode_row_key(&row.key).is_ok_and(|at| at.main <= compact_revision)
-        };
-        let rows = rows.iter().take_while(is_compacted).filter(|row| self.is_followed(row));
-        let theirs: BTreeMap<_, _> = rows.map(Version::of).collect();
+        let is_compacted =
+            |row: &HistoryRow| decode_row_key(&row.key).is_ok_and(|at| at.main <= compact_revision);
+        let (mut theirs, mut pass) = (BTreeMap::new(), loaded.pass(self, "looking for deletions"));
+        while let Some(rows) = pass.next().await? {
+            let rows = rows.into_iter().take_while(is_compacted);
+            theirs.extend(rows.filter_map(|row| self.followed(row)).map(|row| Version::of(&row)));
+        }
         let mut ours = self.keys().await?;
         for (key, theirs) in theirs {
             let ours = ours.remove(&key);

@@ -1,84 +1,193 @@
-//! Loads all data of the followed cluster into memory.
+//! Downloads the data of the followed cluster, and checks it before any of it is imported.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use api::history::{GrantedLease, HistoryRow, StoredAuth};
+use api::history::{HistoryRow, StoredAuth};
 use api::kv::{KeyValue, RangeRequest, RangeResponse};
-use api::{Bytes, Code, Error, Message as _, Result, prefix_range};
-use backup::Import;
+use api::{Code, Error, Message as _, Result, prefix_range};
+use backup::{Import, Invalid, Metadata, Parts};
 use mvcc::Revision;
 use mvcc::history::{decode_row_key, history_row};
+use progress::{Amount, Meter, Output};
 
+use super::replica::Replica;
 use super::source::{Source, normalized, transient};
+use super::spool::{InMemory, Spool};
 use super::unversioned::with_auth_enabled;
-use crate::runtime::timeout;
+use crate::USER_LOG;
+use crate::runtime::{now_ms, sleep, timeout};
 
 const PAGE_KEYS: i64 = 200;
 /// The longest wait for the next part of a backup.
 const PART_TIMEOUT: Duration = Duration::from_secs(5 * 60);
+/// The length of the SHA-256 at the end of a backup, which `remaining_bytes` does not count.
+const HASH_BYTES: u64 = 32;
+/// After this many parts of a backup, the other tasks of the thread get a turn.
+const PARTS_PER_TURN: u64 = 4;
 
 pub(super) struct Loaded {
-    /// The changes, in the order of their revisions.
-    pub(super) rows: Vec<HistoryRow>,
+    history: History,
     /// The newest revision that the rows or the compaction show.
     pub(super) revision: i64,
-    pub(super) compact_revision: i64,
-    pub(super) leases: Vec<GrantedLease>,
-    pub(super) auth: StoredAuth,
-    /// Whether etcd's HashKV includes a row that is not among `rows`: see [`Import::has_bump`].
+    pub(super) metadata: Metadata,
+    /// Whether etcd's HashKV includes a row that is not among the rows: see [`Parts::has_bump`].
     pub(super) has_bump: bool,
 }
 
-impl Source {
-    /// Loads a backup. If that does not fit in memory and only a prefix is followed, loads the
-    /// current keys with that prefix instead, without their history.
-    pub(super) async fn load(&self) -> Result<Loaded> {
-        match self.load_backup().await {
-            Err(Error::Other(Code::FailedPrecondition, _)) if !self.settings.prefix.is_empty() => {
-                self.load_keys().await
-            }
-            loaded => loaded,
+enum History {
+    Backup(Import),
+    Keys(Vec<HistoryRow>),
+}
+
+/// One pass over the loaded changes, in the order of their revisions.
+pub(super) struct Pass<'a> {
+    parts: Option<Parts>,
+    keys: Option<Vec<HistoryRow>>,
+    count: u64,
+    progress: Progress<'a>,
+}
+
+impl Loaded {
+    /// Begins a pass. Its progress is shown under the name `activity`.
+    pub(super) fn pass<'a>(&self, replica: &'a Replica, activity: &str) -> Pass<'a> {
+        let (parts, keys) = match &self.history {
+            History::Backup(backup) => (Some(backup.parts(false)), None),
+            History::Keys(rows) => (None, Some(rows.clone())),
+        };
+        Pass { parts, keys, count: 0, progress: Progress::new(replica, activity) }
+    }
+}
+
+impl Pass<'_> {
+    /// The next rows; `None` after the last.
+    pub(super) async fn next(&mut self) -> Result<Option<Vec<HistoryRow>>> {
+        let Some(parts) = &mut self.parts else { return Ok(self.keys.take()) };
+        self.count += 1;
+        if self.count.is_multiple_of(PARTS_PER_TURN) {
+            sleep(Duration::from_millis(1)).await;
         }
+        let (done, total) = parts.progress();
+        self.progress.show(Amount::Bytes(done, total));
+        parts.next().transpose().map_err(broken)
+    }
+}
+
+/// Shows progress in the log, and in the replica's status until it is dropped.
+struct Progress<'a> {
+    replica: &'a Replica,
+    log: Meter,
+    status: Meter,
+}
+
+impl<'a> Progress<'a> {
+    fn new(replica: &'a Replica, activity: &str) -> Self {
+        let meter = |output| Meter::new(activity, output, Duration::from_millis(now_ms()));
+        Self { replica, log: meter(Output::Log), status: meter(Output::Page) }
     }
 
-    fn check_size(&self, bytes: u64) -> Result<()> {
-        let max = self.settings.memory_bytes;
-        if bytes <= max {
-            return Ok(());
+    fn show(&mut self, amount: Amount) {
+        let now = Duration::from_millis(now_ms());
+        if let Some(line) = self.log.update(now, amount) {
+            tracing::info!(target: USER_LOG, "{line}");
         }
-        let text = format!(
-            "kvorum: the data to follow has at least {bytes} bytes, and this host can load \
-             {max}: follow a prefix with fewer keys, or use `kvorum server`"
-        );
-        Err(Error::Other(Code::FailedPrecondition, text))
+        if let Some(line) = self.status.update(now, amount) {
+            self.replica.update_status(|status| status.loading = Some(line));
+        }
+    }
+}
+
+impl Drop for Progress<'_> {
+    fn drop(&mut self) {
+        self.replica.update_status(|status| status.loading = None);
+    }
+}
+
+fn broken(reason: impl ToString) -> Error {
+    let reason = reason.to_string();
+    Error::Unavailable(format!("kvorum: the backup of the followed cluster: {reason}"))
+}
+
+impl Replica {
+    /// Loads a backup. If only a prefix is followed and the backup is larger than the host's
+    /// memory, loads the current keys with that prefix instead, if they are smaller.
+    pub(super) async fn load(&self) -> Result<Loaded> {
+        let source = &self.source;
+        if !source.settings.prefix.is_empty()
+            && u64::try_from(source.status().await?.db_size).unwrap_or(0)
+                > source.settings.memory_bytes
+            && let Some(keys) = source.load_keys().await?
+        {
+            return Ok(keys);
+        }
+        self.load_backup().await
     }
 
     /// Loads a backup. It is the state of one member, which may lag behind the others.
     pub(super) async fn load_backup(&self) -> Result<Loaded> {
-        self.check_size(u64::try_from(self.status().await?.db_size).unwrap_or(0))?;
-        let broken = |reason: String| {
-            Error::Unavailable(format!("kvorum: the backup of the followed cluster: {reason}"))
-        };
-        let mut stream = self.snapshot();
-        let (mut file, mut remaining) = (Vec::new(), u64::MAX);
-        while let Some(Some(part)) = timeout(PART_TIMEOUT, stream.next()).await {
-            let part = part.map_err(|error| transient(normalized(error)))?;
-            if remaining == u64::MAX {
-                // On the first part, allocate the whole file. `remaining_bytes` does not count its
-                // trailing SHA-256.
-                let rest = usize::try_from(part.remaining_bytes).unwrap_or(0);
-                file.reserve_exact(part.blob.len() + rest + 32);
+        let backup = Import::open(self.download().await?).map_err(broken)?;
+        let progress = Progress::new(self, "checking its backup");
+        let mut pass = Pass { parts: Some(backup.parts(true)), keys: None, count: 0, progress };
+        let mut revision = 1;
+        // Find an invalid row now: an import that stops halfway leaves the replica without its data.
+        while let Some(rows) = pass.next().await? {
+            for HistoryRow { key, value } in rows {
+                revision = decode_row_key(&key).map_err(|damage| broken(damage.0))?.main;
+                if !KeyValue::decode(value).is_ok_and(|pair| !pair.key.is_empty()) {
+                    return Err(broken(Invalid::Row(revision)));
+                }
             }
-            file.extend_from_slice(&part.blob);
-            remaining = part.remaining_bytes;
         }
-        if remaining != 0 {
-            return Err(broken("it ended before it was complete".into()));
-        }
-        read_backup(file.into()).map_err(|reason| broken(reason.to_string()))
+        let mut metadata = backup.metadata().map_err(broken)?;
+        metadata.compact_revision = metadata.compact_revision.max(0);
+        Ok(Loaded {
+            revision: revision.max(metadata.compact_revision),
+            metadata,
+            has_bump: pass.parts.is_some_and(|parts| parts.has_bump()),
+            history: History::Backup(backup),
+        })
     }
 
-    async fn load_keys(&self) -> Result<Loaded> {
+    async fn download(&self) -> Result<Arc<dyn backup::Source>> {
+        // The call also renews the login, which the stream cannot do.
+        self.source.status().await?;
+        let no_space = |reason: String| {
+            let text = format!("kvorum: cannot keep the backup of the followed cluster: {reason}");
+            Error::Other(Code::FailedPrecondition, text)
+        };
+        let mut progress = Progress::new(self, "downloading its backup");
+        let (mut stream, mut spool) = (self.source.snapshot(), None::<Box<dyn Spool>>);
+        let mut remaining = u64::MAX;
+        while let Some(Some(part)) = timeout(PART_TIMEOUT, stream.next()).await {
+            let part = part.map_err(|error| transient(normalized(error)))?;
+            remaining = part.remaining_bytes;
+            let spool = match &mut spool {
+                Some(spool) => spool,
+                none => {
+                    let bytes = remaining.saturating_add(part.blob.len() as u64 + HASH_BYTES);
+                    none.insert(self.source.new_spool(bytes).map_err(no_space)?)
+                }
+            };
+            spool.append(&part.blob).map_err(no_space)?;
+            progress.show(Amount::Bytes(spool.size(), spool.size().saturating_add(remaining)));
+        }
+        match spool.filter(|_| remaining == 0) {
+            Some(spool) => Ok(Arc::<dyn Spool>::from(spool)),
+            None => Err(broken("it ended before it was complete")),
+        }
+    }
+}
+
+impl Source {
+    fn new_spool(&self, bytes: u64) -> std::result::Result<Box<dyn Spool>, String> {
+        match &self.settings.new_spool {
+            Some(new_spool) => new_spool(bytes),
+            None => Ok(Box::new(InMemory::new(bytes)?)),
+        }
+    }
+
+    /// Loads the keys of the prefix without their history; `None` if they do not fit in memory.
+    async fn load_keys(&self) -> Result<Option<Loaded>> {
         let (key, range_end) = prefix_range(&self.settings.prefix);
         let mut range = RangeRequest { key, range_end, limit: PAGE_KEYS, ..<_>::default() };
         range.revision = self.newest().await?;
@@ -86,7 +195,9 @@ impl Source {
         loop {
             let page: RangeResponse = self.call(range.clone()).await?;
             bytes += page.encoded_len() as u64;
-            self.check_size(bytes)?;
+            if bytes > self.settings.memory_bytes {
+                return Ok(None);
+            }
             pairs.extend(page.kvs);
             let Some(last) = pairs.last().filter(|_| page.more) else { break };
             range.key = [&*last.key, &[0]].concat().into();
@@ -100,34 +211,7 @@ impl Source {
         let auth = with_auth_enabled(StoredAuth::default(), self.fetch_auth_enabled().await?);
         // Leave the leases empty: the replica polls for them periodically.
         let revision = range.revision;
-        Ok(Loaded {
-            rows,
-            revision,
-            compact_revision: revision,
-            leases: Vec::new(),
-            auth,
-            has_bump: false,
-        })
+        let metadata = Metadata { compact_revision: revision, leases: Vec::new(), auth };
+        Ok(Some(Loaded { history: History::Keys(rows), revision, metadata, has_bump: false }))
     }
-}
-
-fn read_backup(file: Bytes) -> anyhow::Result<Loaded> {
-    let database = Import::open(backup::check(&file)?.unwrap_or(file))?;
-    let rows: Vec<HistoryRow> = database.rows().collect::<Result<_, _>>()?;
-    // Find an invalid row now: an import that stops halfway leaves the replica without its data.
-    for row in &rows {
-        let at = decode_row_key(&row.key).map_err(|damage| anyhow::anyhow!("{}", damage.0))?;
-        let is_valid = KeyValue::decode(row.value.clone()).is_ok_and(|pair| !pair.key.is_empty());
-        anyhow::ensure!(is_valid, "the change at revision {} cannot be read", at.main);
-    }
-    let compact_revision = database.compact_revision()?.max(0);
-    let last = rows.last().and_then(|row| decode_row_key(&row.key).ok());
-    Ok(Loaded {
-        rows,
-        revision: last.map_or(1, |at| at.main).max(compact_revision),
-        compact_revision,
-        leases: database.leases()?,
-        auth: database.auth()?,
-        has_bump: database.has_bump(),
-    })
 }

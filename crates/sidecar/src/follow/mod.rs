@@ -26,6 +26,7 @@ mod prefix;
 mod replica;
 mod router;
 mod source;
+mod spool;
 mod status;
 mod unversioned;
 mod users;
@@ -34,6 +35,7 @@ use std::sync::Arc;
 
 pub(crate) use self::replica::Replica;
 pub use self::source::{Answers, Settings, Source, Upstream};
+pub use self::spool::{NewSpool, Spool};
 use crate::member::Member;
 
 /// Spawns the task that follows `source`. The task ends when this cluster stops following.

@@ -14,6 +14,7 @@ use api::{Bytes, Code, Error, Result, prefix_end};
 use async_trait::async_trait;
 use tokio::sync::watch;
 
+use super::spool::NewSpool;
 use crate::member::{lock, typed};
 use crate::runtime::timeout;
 
@@ -68,8 +69,10 @@ pub struct Settings {
     /// Whether the transport can send progress requests. If not, the watch covers all keys instead
     /// of the prefix, because only events then show the followed cluster's revision.
     pub has_progress_requests: bool,
-    /// The limit on the followed cluster's data that an import may hold in memory.
+    /// The memory that the host has for requests, and for the keys of a prefix.
     pub memory_bytes: u64,
+    /// Creates the file for a backup of the followed cluster; `None` if the member has no files.
+    pub new_spool: Option<NewSpool>,
     /// The data directory of this member, for messages.
     pub data_dir: Option<String>,
 }
@@ -104,6 +107,11 @@ impl Source {
             token: Mutex::default(),
             failovers: <_>::default(),
         })
+    }
+
+    /// Sets [`Settings::new_spool`], for a host that opens its files later.
+    pub fn spool_in(&mut self, new_spool: NewSpool) {
+        self.settings.new_spool = Some(new_spool);
     }
 
     /// Whether all keys of a range are followed.

@@ -25,6 +25,8 @@ pub(super) struct Status {
     pub(super) interruption: Option<String>,
     /// The reason why the users could not be brought up to date.
     pub(super) users: Option<String>,
+    /// The progress in loading a backup of the followed cluster.
+    pub(super) loading: Option<String>,
     /// The ids under which the followed cluster has the alarm CORRUPT.
     alarms: Vec<u64>,
 }
@@ -36,6 +38,7 @@ impl Default for Status {
             comparison: "not compared".into(),
             interruption: None,
             users: None,
+            loading: None,
             alarms: Vec::new(),
         }
     }
@@ -101,6 +104,9 @@ impl Replica {
             0 => format!("{}; {}", status.lag, status.comparison),
             revision => format!("differs at revision {revision}. {}", self.advice()),
         };
+        if let Some(loading) = &status.loading {
+            line += &format!("; {loading}");
+        }
         if let Some(error) = status.interruption.as_ref().filter(|_| differs_at == 0) {
             line += &format!("; following is interrupted: {error}");
         }

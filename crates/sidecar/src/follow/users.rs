@@ -93,8 +93,8 @@ impl Replica {
             return Ok(());
         }
         let newest = self.source.newest().await?;
-        let backup = self.source.load_backup().await?;
-        let (revision, auth) = (backup.revision, backup.auth);
+        let backup = self.load_backup().await?;
+        let (revision, auth) = (backup.revision, backup.metadata.auth);
         if auth_revision.map_or(revision < newest, |current| auth.revision < current) {
             self.source.fail_over();
             return Err(Error::Unavailable("kvorum: the backup is from a member that lags".into()));

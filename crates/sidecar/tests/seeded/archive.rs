@@ -10,7 +10,7 @@ use api::lease::LeaseGrantRequest;
 use api::maintenance::{AlarmAction, AlarmRequest, AlarmType};
 use api::session::{Request, Response};
 use api::{Bytes, Message as _};
-use sidecar::archive::{Archive, Rebuilt, RestorePoint, Settings, parse_keep};
+use sidecar::archive::{Archive, Rebuilt, RestorePoint, Settings, Sink, parse_keep};
 use storage::MemDirectory;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
@@ -331,17 +331,33 @@ impl World {
         point: RestorePoint,
         at_least: i64,
     ) -> Result<Rebuilt> {
-        let rebuilt = archive.rebuild(&archive.choose(None).await?, point).await;
+        let mut rows = Rows::default();
+        let rebuilt = archive.rebuild(&archive.choose(None).await?, point, &mut rows).await;
         let rebuilt = rebuilt.with_context(|| format!("{point:?}"))?;
         let revision = rebuilt.moment.revision;
         ensure!(revision >= at_least, "{point:?} is revision {revision}, not {at_least}");
         let mut keys = BTreeMap::new();
-        for row in &rebuilt.rows {
+        for row in &rows.0 {
             let KeyValue { key, value, version, .. } = KeyValue::decode(row.value.clone())?;
             drop(if version == 0 { keys.remove(&key) } else { keys.insert(key, value) });
         }
         ensure!(keys == self.history[revision as usize].keys, "{point:?} has other keys");
         Ok(rebuilt)
+    }
+}
+
+#[derive(Default)]
+struct Rows(Vec<api::history::HistoryRow>);
+
+impl Sink for Rows {
+    fn restart(&mut self) -> Result<()> {
+        self.0.clear();
+        Ok(())
+    }
+
+    fn add(&mut self, rows: Vec<api::history::HistoryRow>) -> Result<()> {
+        self.0.extend(rows);
+        Ok(())
     }
 }
 

@@ -203,6 +203,7 @@ impl Cluster {
             has_certificate: false,
             has_progress_requests,
             memory_bytes: u64::MAX,
+            new_spool: None,
             data_dir: Some("data".into()),
         };
         Source::new(self.clone(), settings).expect("valid settings")
@@ -253,7 +254,7 @@ impl Upstream for Cluster {
             file.extend_from_slice(bytes);
             Ok(())
         };
-        backup::write(&metadata, rows, true, append).expect("a backup");
+        backup::write(&metadata, rows, append).expect("a backup");
         let due = Instant::now() + Duration::from_millis(state.rng.below(1000));
         Box::new(Snapshot { file: Some(file.into()), due })
     }

@@ -1,6 +1,8 @@
 //! Fuzzing of the parsers of files: backups, etcd's log, and the objects of an archive. Each target
 //! adds the checksums of its format to the input, so that changed contents get past them.
 
+use std::sync::Arc;
+
 use api::auth::{Role, User};
 use api::history::{GrantedLease, HistoryRow, StoredAuth};
 use api::kv::{KeyValue, PutRequest, RequestOp, TxnRequest};
@@ -39,14 +41,15 @@ pub(crate) fn backups() -> Vec<Vec<u8>> {
             file.extend_from_slice(bytes);
             Ok(())
         };
-        backup::write(&metadata, rows, false, output).expect("write a database");
+        backup::write(&metadata, rows, output).expect("write a database");
+        file.truncate(file.len() / PAGE * PAGE);
         let used = |page: &[u8]| page.iter().rposition(|byte| *byte != 0).map_or(0, |at| at + 1);
         file.chunks(PAGE).flat_map(|page| with_length(&page[..used(page)])).collect()
     };
     vec![seed(1), seed(PAGE / 2)]
 }
 
-/// Reads all of a backup, and restores it.
+/// Reads all of a backup, and writes it again.
 pub(crate) fn backup(input: &[u8]) -> String {
     let (mut reader, mut file) = (Reader(input), Vec::new());
     while !reader.is_empty() && file.len() < PAGES_MAX * PAGE {
@@ -59,26 +62,28 @@ pub(crate) fn backup(input: &[u8]) -> String {
         let fnv = meta[16..72].iter().fold(0xcbf2_9ce4_8422_2325, step);
         meta[72..80].copy_from_slice(&fnv.to_le_bytes());
     }
-    drop(backup::check(&Bytes::copy_from_slice(input)));
     let size = file.len();
-    let import = match Import::open(file.into()) {
+    let import = match Import::open(Arc::new(Bytes::from(file))) {
         Ok(import) => import,
         Err(error) => return error.to_string(),
     };
-    let rows = import.rows().collect::<Result<Vec<_>, _>>();
+    let read = |import: &Import| Ok(import.parts(true).collect::<Result<Vec<_>, _>>()?.concat());
+    let rows: Result<_, backup::Invalid> = read(&import);
     let bytes: usize = rows.iter().flatten().map(|row| row.key.len() + row.value.len()).sum();
     assert!(bytes <= size, "a file of {size} bytes has {bytes} bytes of rows");
     let mut copy = Vec::new();
-    let restored = backup::restore(&import, None, |bytes| {
-        copy.extend_from_slice(bytes);
-        Ok(())
-    });
-    if restored.is_ok() {
-        let copy = Import::open(copy.into()).expect("open the restored database");
-        assert_eq!(copy.rows().collect::<Result<Vec<_>, _>>(), rows);
+    let metadata = import.metadata();
+    if let (Ok(metadata), Ok(rows)) = (&metadata, &rows) {
+        let output = |bytes: &[u8]| {
+            copy.extend_from_slice(bytes);
+            Ok(())
+        };
+        backup::write(metadata, || rows.iter().cloned().map(Ok), output).expect("write a copy");
+        let copy = Import::open(Arc::new(Bytes::from(copy))).expect("open the copy");
+        assert_eq!(read(&copy).as_ref(), Ok(rows));
     }
     let errors = [
-        import.status().err(),
+        import.status(drop).err(),
         import.hash_kv(0).err(),
         import.hash_kv(3).err(),
         import.alarms().err(),
@@ -86,7 +91,7 @@ pub(crate) fn backup(input: &[u8]) -> String {
         import.has_served().err(),
     ];
     let count = rows.map(|rows| "r".repeat(rows.len().min(9)));
-    format!("{count:?} {:?} {errors:?}", restored.err())
+    format!("{count:?} {:?} {errors:?}", metadata.err())
 }
 
 /// A log, as the type and the data of each record.
@@ -200,9 +205,12 @@ pub(crate) fn archive(input: &[u8]) -> String {
     let rebuilt = points.map(|point| {
         let (state, _) = point.state(&catalog)?;
         let _ = (catalog.pieces_of(state).count(), catalog.changes_after(state.revision));
-        let mut rebuild = Rebuild::new(point);
-        parts.iter().try_for_each(|part| rebuild.add_part(part.clone())).ok()?;
-        Some("r".repeat(rebuild.finish().rows.len().min(9)))
+        let (mut rebuild, mut rows) = (Rebuild::new(point, Moment::default()), 0);
+        for part in &parts {
+            rows += rebuild.add_part(part.clone()).ok()?.len();
+        }
+        drop(rebuild.finish());
+        Some("r".repeat(rows.min(9)))
     });
     format!("{whole:?} {} {rebuilt:?}", "p".repeat(parts.len().min(9)))
 }

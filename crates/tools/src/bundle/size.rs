@@ -19,7 +19,7 @@ pub(crate) const NODE_WASM: &str = "kvorum_worker_bg.wasm";
 
 /// Path prefixes of the files that a first visit does not load. They serve lessons, the terminal,
 /// the Lab, embedding, the manual, backups, old data formats, archives, or a page without a hub.
-const ON_DEMAND: [&str; 11] = [
+const ON_DEMAND: [&str; 13] = [
     "docs/",
     "lessons/",
     "assets/embed.js",
@@ -30,6 +30,8 @@ const ON_DEMAND: [&str; 11] = [
     "convert.js",
     "folder.js",
     "offline.js",
+    "restore.js",
+    "restorer.js",
     "tabs.js",
 ];
 

@@ -20,12 +20,13 @@ const EDGES: &[(&str, &[&str])] = &[
     ("client", &["api"]),
     ("recipes", &["api"]),
     ("relay", &["api"]),
-    ("sidecar", &["api", "archive", "backup", "go-duration", "mvcc"]),
+    ("sidecar", &["api", "archive", "backup", "go-duration", "mvcc", "progress"]),
     ("etcd-log", &["api"]),
     ("etcdpb", &["api"]),
     ("gateway", &[]),
     ("go-duration", &[]),
-    ("ctl", &["api", "backup", "client", "gateway", "go-duration", "recipes"]),
+    ("progress", &[]),
+    ("ctl", &["api", "backup", "client", "gateway", "go-duration", "progress", "recipes"]),
     (
         "kvorum",
         &[
@@ -40,6 +41,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "go-duration",
             "migrate",
             "node",
+            "progress",
             "recipes",
             "relay",
             "sidecar",
@@ -51,7 +53,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("lab", &["api", "node", "sim", "storage", "web"]),
     ("disk", &["storage"]),
     ("convert", &["disk", "migrate", "node", "storage"]),
-    ("sidecar-js", &["api", "gateway", "go-duration", "sidecar"]),
+    ("sidecar-js", &["api", "backup", "gateway", "go-duration", "progress", "sidecar"]),
     ("tabs", &["relay"]),
     ("web", &["api", "client"]),
     (

@@ -17,6 +17,8 @@ const LAYERS: &[&str] = &[
     "files",
     "flags",
     "log",
+    "long_work",
+    "restored",
     "metrics",
     "transport",
     "grpc_client",

@@ -1,20 +1,26 @@
 //! The terminal that the commands of `kvorum ctl` run in.
 
-use std::fs;
 use std::io::{BufRead, ErrorKind, IsTerminal, Read, Write};
+use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{Duration, Instant};
 
 use api::Bytes;
-use ctl::{File, Host, ReadRange, Target};
+use api::history::HistoryRow;
+use backup::{Import, Metadata, Source};
+use ctl::{DataDir, File, Host, ReadRange, Target};
+use progress::Output;
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
 use tokio::process::Command;
 
 use super::metrics;
 use crate::commands::child;
-use crate::files;
+use crate::files::{self, OpenFile};
 use crate::grpc_client::members::Members;
+use crate::long_work;
+use crate::restored::{self, Restoring};
 use crate::server::offline;
 use crate::transport::stop;
 
@@ -62,6 +68,10 @@ impl Host for Terminal {
     fn print_error(&self, bytes: &[u8]) {
         // A failure to write to stderr cannot be reported anywhere.
         let _ = std::io::stderr().write_all(bytes);
+    }
+
+    fn error_output(&self) -> Output {
+        long_work::stderr()
     }
 
     fn variables(&self) -> Vec<(String, String)> {
@@ -124,19 +134,32 @@ impl Host for Terminal {
         Ok(status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX))
     }
 
-    fn read(&self, path: &str) -> Result<Bytes, String> {
-        fs::read(path).map(Bytes::from).map_err(|error| match error.kind() {
+    fn open(&self, path: &str) -> Result<Arc<dyn Source>, String> {
+        let file = OpenFile::open(Path::new(path)).map_err(|error| match error.kind() {
             ErrorKind::NotFound => format!("stat {path}: no such file or directory"),
             _ => format!("cannot read {path}: {error}"),
-        })
+        })?;
+        Ok(Arc::new(file))
     }
 
-    fn create_dir(&self, path: &str) -> Result<(), String> {
-        files::create_dir(path)
+    fn create_data_dir(&self, path: &str, backup: &Import) -> Result<impl DataDir, String> {
+        let dir = Path::new(path);
+        let created = restored::check_space(dir, backup).and_then(|()| Restoring::create(dir));
+        created.map_err(|error| format!("{error:#}"))
     }
 
     fn create(&self, path: &str) -> Result<impl File, String> {
         files::create(path)
+    }
+}
+
+impl DataDir for Restoring {
+    fn add(&mut self, rows: Vec<HistoryRow>) -> Result<(), String> {
+        Self::add(self, rows).map_err(|error| format!("{error:#}"))
+    }
+
+    fn finish(self, metadata: Metadata) -> Result<(), String> {
+        Self::finish(self, metadata).map_err(|error| format!("{error:#}"))
     }
 }
 

@@ -1,0 +1,27 @@
+//! Calls the scripts that are loaded on first use: `folder.js`, which writes the cluster's archive
+//! to a local folder, and `restore.js`.
+
+use leptos::prelude::window;
+use wasm_bindgen::prelude::*;
+
+use super::js;
+
+pub(crate) const FOLDER: &str = "folder.js";
+pub(crate) const RESTORE: &str = "restore.js";
+
+#[wasm_bindgen(inline_js = "export const callScript = async (script, name, argument) =>
+  (await import(new URL(script, document.baseURI)))[name](argument);")]
+extern "C" {
+    #[wasm_bindgen(catch, js_name = callScript)]
+    async fn call_script(script: &str, name: &str, argument: JsValue) -> Result<JsValue, JsValue>;
+}
+
+/// Whether this browser lets its user pick a folder.
+pub(crate) fn can_pick_folder() -> bool {
+    js::get(&window(), "showDirectoryPicker").is_function()
+}
+
+/// Calls a function that a script exports.
+pub(crate) async fn call(script: &str, name: &str, argument: JsValue) -> Result<JsValue, String> {
+    call_script(script, name, argument).await.map_err(|error| js::error_text(&error))
+}

@@ -1,0 +1,146 @@
+//! Reads a backup for a restore in a page or a store. A history travels as a sequence
+//! of encoded `HistoryPartResponse`s, of which only the last has more than rows.
+
+use std::sync::Arc;
+
+use api::history::HistoryPartResponse;
+use api::{Bytes, Message as _};
+use backup::{Import, Parts, Source};
+use js_sys::Error;
+use progress::{Amount, Output};
+use send_wrapper::SendWrapper;
+use wasm_bindgen::prelude::*;
+
+use crate::restore::now;
+
+#[wasm_bindgen]
+extern "C" {
+    /// A file that is read synchronously.
+    pub type SyncFile;
+
+    #[wasm_bindgen(method, getter)]
+    fn size(this: &SyncFile) -> f64;
+
+    #[wasm_bindgen(method, catch)]
+    fn read(this: &SyncFile, offset: f64, count: usize) -> Result<Vec<u8>, Error>;
+}
+
+struct File(SendWrapper<SyncFile>);
+
+impl Source for File {
+    fn size(&self) -> u64 {
+        self.0.size() as u64
+    }
+
+    fn read(&self, offset: u64, count: usize) -> Result<Bytes, String> {
+        match self.0.read(offset as f64, count) {
+            Ok(bytes) if bytes.len() == count => Ok(bytes.into()),
+            Ok(_) => Err("the file has become shorter".into()),
+            Err(error) => Err(error.message().into()),
+        }
+    }
+}
+
+/// One pass over a backup of etcd.
+#[wasm_bindgen]
+pub struct BackupReader {
+    /// The backup; `None` after the last part.
+    backup: Option<Import>,
+    parts: Parts,
+}
+
+#[wasm_bindgen]
+impl BackupReader {
+    /// Opens a backup. With `verify`, a wrong checksum makes one of the last parts throw.
+    #[wasm_bindgen(constructor)]
+    pub fn new(file: SyncFile, verify: bool) -> Result<Self, JsError> {
+        let backup = Import::open(Arc::new(File(SendWrapper::new(file))))?;
+        Ok(Self { parts: backup.parts(verify), backup: Some(backup) })
+    }
+
+    /// The next part; `undefined` after the last.
+    #[wasm_bindgen(js_name = nextPart)]
+    pub fn next_part(&mut self) -> Result<Option<Vec<u8>>, JsError> {
+        let part = match self.parts.next() {
+            Some(rows) => Some(HistoryPartResponse { rows: rows?, ..<_>::default() }),
+            None => self
+                .backup
+                .take()
+                .map(|backup| backup.metadata())
+                .transpose()?
+                .map(backup::Metadata::into_part),
+        };
+        Ok(part.map(|part| part.encode_to_vec()))
+    }
+
+    /// The bytes of the file that were read.
+    #[wasm_bindgen(getter)]
+    #[must_use]
+    pub fn done(&self) -> f64 {
+        self.parts.progress().0 as f64
+    }
+}
+
+/// Sums up a history.
+#[wasm_bindgen]
+#[derive(Default)]
+pub struct Tally(backup::Tally);
+
+#[wasm_bindgen]
+impl Tally {
+    /// The sum of an empty history.
+    #[wasm_bindgen(constructor)]
+    #[must_use]
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Adds the next part. Throws if it is damaged.
+    pub fn add(&mut self, part: Vec<u8>) -> Result<(), JsError> {
+        let part = HistoryPartResponse::decode(Bytes::from(part))?;
+        part.rows.iter().try_for_each(|row| self.0.add(row))?;
+        self.0.revision = self.0.revision.max(part.compact_revision).max(1);
+        Ok(())
+    }
+
+    /// Bytes of all versions of all keys.
+    #[wasm_bindgen(getter)]
+    #[must_use]
+    pub fn bytes(&self) -> f64 {
+        self.0.bytes as f64
+    }
+
+    /// A sentence with the number of keys, the revision and the size.
+    #[must_use]
+    pub fn describe(&self) -> String {
+        let (keys, revision, size) = (self.0.keys(), self.0.revision, progress::size(self.0.bytes));
+        let plural = if keys == 1 { "" } else { "s" };
+        format!("It has {keys} key{plural} at revision {revision}, and {size} of history.")
+    }
+}
+
+/// Describes the progress of long work in the page.
+#[wasm_bindgen]
+pub struct Meter(progress::Meter);
+
+#[wasm_bindgen]
+impl Meter {
+    /// Begins to measure.
+    #[wasm_bindgen(constructor)]
+    #[must_use]
+    pub fn new(activity: &str) -> Self {
+        Self(progress::Meter::new(activity, Output::Page, now()))
+    }
+
+    /// The line for these numbers of bytes, unless it is too early for another.
+    pub fn update(&mut self, done: f64, total: f64) -> Option<String> {
+        self.0.update(now(), Amount::Bytes(done as u64, total as u64))
+    }
+}
+
+/// Formats a number of bytes.
+#[wasm_bindgen(js_name = formatSize)]
+#[must_use]
+pub fn format_size(bytes: f64) -> String {
+    progress::size(bytes as u64)
+}
