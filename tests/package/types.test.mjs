@@ -63,6 +63,11 @@ export async function typed(etcd: Client) {
     return count ?? 0;
   });
   is<typeof total, number>(true);
+  for await (const pair of etcd.list('a', { as: point })) is<typeof pair, KeyValue<string, Point>>(true);
+  for await (const pair of etcd.list('a', { bytes: true })) is<typeof pair, KeyValue<Uint8Array>>(true);
+  for await (const pair of etcd.list()) is<typeof pair, KeyValue>(true);
+  await etcd.put('a', { x: 1 }, { as: point, ttl: 60 });
+  await etcd.txn({ then: [{ put: ['a', 'b', { ttl: 60 }] }] });
   const app: Client = etcd.namespace('app/');
   await app.txn({ then: [{ put: ['a', { x: 1 }, { as: json }] }, { put: ['b', 'text'] }] });
   const typedPut: TypedOperation = { put: ['a', { x: 1 }, { as: json }] };

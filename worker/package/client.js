@@ -8,6 +8,7 @@
 
 import { Code, EtcdError } from './error.js';
 import { Lease } from './lease.js';
+import { Listing, readWhole } from './list.js';
 import { Live } from './live.js';
 import {
   deleteRequest, deleteResponse, getRequest, getResponse, putRequest, putResponse, revisionOf,
@@ -19,6 +20,7 @@ import { pauses, sleep } from './pauses.js';
 import { campaign, leader, lock, observe } from './recipes.js';
 import { stm } from './stm.js';
 import { REAL_TIME } from './time.js';
+import { hasTtl, withLeases } from './ttl.js';
 import { typedAnswer, typedWatch } from './values.js';
 import { Watch } from './watch.js';
 
@@ -55,7 +57,9 @@ export class Client {
   }
 
   async put(key, value, options = {}) {
-    const response = await this.call('kv/put', putRequest(key, value, options), options);
+    const request = putRequest(key, value, options);
+    const send = () => this.call('kv/put', request, options);
+    const response = await (hasTtl(request) ? withLeases(this, request, send, options) : send());
     return typedAnswer(putResponse(response, options.bytes), options.as);
   }
 
@@ -63,6 +67,10 @@ export class Client {
     const response = await this.#read('kv/range', getRequest(key, options), options);
     // Where there are only keys there is nothing to be read.
     return typedAnswer(getResponse(response, options.bytes), options.keysOnly ? null : options.as);
+  }
+
+  list(key = '', options = {}) {
+    return new Listing((...args) => this.get(...args), key, options);
   }
 
   async delete(key, options = {}) {
@@ -73,7 +81,9 @@ export class Client {
   async txn(txn, options = {}) {
     const request = txnRequest(txn);
     const ask = onlyReads(txn) ? this.#read : this.call;
-    return txnResponse(await ask.call(this, 'kv/txn', request, options), options.bytes);
+    const send = () => ask.call(this, 'kv/txn', request, options);
+    const response = await (hasTtl(request) ? withLeases(this, request, send, options) : send());
+    return txnResponse(response, options.bytes);
   }
 
   watch(key, options = {}) {
@@ -85,7 +95,7 @@ export class Client {
     const { prefix, fromKey, rangeEnd } = options;
     const range = { prefix, fromKey, rangeEnd, bytes: true };
     return new Live({
-      read: (signal) => this.get(key, { ...range, signal }),
+      read: (signal) => readWhole(this, key, { ...range, signal }),
       watch: (revision, signal) => (
         new Watch(this.#way, this.#time, key, { ...range, revision, signal }, true)),
       closed: this.#ended,

@@ -73,6 +73,27 @@ export interface GetOptions<Bytes extends boolean = false, V = Shown<Bytes>>
   maxCreateRevision?: number;
 }
 
+export interface ListOptions<Bytes extends boolean = false, V = Shown<Bytes>>
+  extends AnswerOptions<Bytes>, KeysOptions {
+  /** The type of the values. */
+  as?: ValueType<V>;
+  /** The revision at which to read; by default the newest one when the first page is read. */
+  revision?: number;
+  /** Return keys without their values. */
+  keysOnly?: boolean;
+  /** The most keys in one request. By default a page has about a megabyte. */
+  pageSize?: number;
+}
+
+/**
+ * The pairs of a range at one revision, in the order of their keys. A loop reads them page by page.
+ * If that revision is compacted meanwhile, the loop throws etcd's error.
+ */
+export interface Listing<T = string, V = T> extends AsyncIterable<KeyValue<T, V>> {
+  /** The revision of all pairs; `undefined` until the first page is read. */
+  readonly revision: number | undefined;
+}
+
 export interface InviteOptions extends CallOptions {
   /** The number of members that can join by the link; by default 1. */
   uses?: number;
@@ -100,6 +121,11 @@ export interface GetResponse<T = string, V = T> {
 export interface PutOptions<Bytes extends boolean = false> extends AnswerOptions<Bytes> {
   /** The lease with which the key is deleted. */
   lease?: Lease | string;
+  /**
+   * The whole seconds after which the key is deleted, unless it is written again. The key gets a
+   * new lease that is not renewed, so this excludes `lease` and `ignoreLease`.
+   */
+  ttl?: number;
   /** Return the previous pair. */
   prevKv?: boolean;
   /** Change only the lease, and keep the value. */
@@ -239,6 +265,8 @@ export interface Live<T = string, V = T> extends AsyncIterable<readonly KeyValue
 export interface StmPutOptions<V = Data> {
   /** The lease with which the key is deleted. */
   lease?: Lease | string;
+  /** The whole seconds after which the key is deleted, instead of `lease`. */
+  ttl?: number;
   /** The type of the value. */
   as?: ValueType<V>;
 }
@@ -352,6 +380,13 @@ export interface Client extends AsyncDisposable {
   get<B extends boolean = false>(
     key: Data, options?: GetOptions<B>,
   ): Promise<GetResponse<Shown<B>>>;
+  /**
+   * Reads any number of keys in pages, all at one revision. `key` is a prefix, unless `fromKey` or
+   * `rangeEnd` is set; by default all keys are read.
+   */
+  list<B extends boolean = false, V = Shown<B>>(
+    key?: Data, options?: ListOptions<B, V>,
+  ): Listing<Shown<B>, Given<V>>;
   /** Deletes one or more keys. */
   delete<B extends boolean = false, V = Shown<B>>(
     key: Data, options?: DeleteOptions<B, V>,
@@ -439,7 +474,7 @@ export interface OpenOptions {
   threads?: boolean;
   /**
    * The file `kvorum_worker_bg.wasm` of this package, or its contents, if a bundler does not
-   * include it. In Node this is a path, in a browser a URL.
+   * include it. In Node this is a path, in a browser a URL. A Worker on Cloudflare needs none.
    */
   wasm?: string | URL | Uint8Array | ArrayBuffer;
   /**

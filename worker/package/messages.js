@@ -1,6 +1,7 @@
 // From what a caller says to etcd's JSON, and back.
 
 import { endOfPrefix, fromBase64, textFromBase64, toBase64 } from './bytes.js';
+import { ttlField } from './ttl.js';
 
 // The byte 0, as the end of a range: all keys from the first one on.
 const ALL = new Uint8Array(1);
@@ -52,6 +53,7 @@ export const putRequest = (key, value, options = {}) => ({
   prev_kv: options.prevKv,
   ignore_value: options.ignoreValue,
   ignore_lease: options.ignoreLease,
+  ...ttlField(options),
 });
 
 export const deleteRequest = (key, options = {}) => ({
