@@ -9,6 +9,7 @@ import { createServer } from 'node:net';
 import { Code, EtcdError } from '../error.js';
 import { HTTP1, HTTP2, QUEUE_BYTES, TCP, eventWriter, maxConnections } from './connections.js';
 import { withClientUrl } from './members.js';
+import { sendSnapshot } from './snapshot.js';
 
 // How a connection of HTTP/2 begins.
 const PREFACE = 'PRI';
@@ -18,6 +19,7 @@ const OBSERVE = '/v3electionpb.Election/Observe';
 const STREAMS = ['/v3/watch', '/v3/election/observe'];
 const PROBES = ['/health', '/version'];
 const KEEP_ALIVE = '/etcdserverpb.Lease/LeaseKeepAlive';
+const SNAPSHOT = /^\/(etcdserverpb\.Maintenance\/Snapshot|v3(beta)?\/maintenance\/snapshot)$/;
 const MEMBER_LIST = /^\/(etcdserverpb\.Cluster\/MemberList|v3(beta)?\/cluster\/member\/list)$/;
 const WILDCARDS = ['0.0.0.0', '[::]'];
 const BACKLOG = 65_535;
@@ -110,6 +112,12 @@ export async function listen(cluster, address, { unref = false } = {}) {
 const tokenOf = ({ token, authorization, 'grpc-metadata-token': byGateway }) => (
   token ?? byGateway ?? authorization?.replace(/^Bearer /i, ''));
 
+function framed(message) {
+  const head = Buffer.alloc(5);
+  head.writeUInt32BE(message.length, 1);
+  return Buffer.concat([head, message]);
+}
+
 /** A call of gRPC: messages with a flag and a length before each. */
 class Call {
   #cluster;
@@ -184,6 +192,12 @@ class Call {
       this.#watch.say(message);
       return;
     }
+    if (SNAPSHOT.test(this.#method)) {
+      const client = { format: 'protobuf', output: this.#stream, signal: this.#over.signal, token: this.#token };
+      this.#last = sendSnapshot(this.#cluster, client, (answer) => this.#stream.write(framed(answer)))
+        .then(() => this.#stream.end(), (error) => this.#fail(error));
+      return;
+    }
     // A renewal is never worth cancelling.
     const signal = this.#method === KEEP_ALIVE ? undefined : this.#over.signal;
     const answer = this.#cluster.call(this.#method, message, signal, this.#token);
@@ -210,9 +224,7 @@ class Call {
 
   #say(message) {
     if (this.#stream.destroyed || this.#stream.writableEnded) return;
-    const head = Buffer.alloc(5);
-    head.writeUInt32BE(message.length, 1);
-    this.#write(Buffer.concat([head, message]));
+    this.#write(framed(message));
     if (!this.#gives && this.#method !== KEEP_ALIVE) this.#stream.end();
   }
 
@@ -234,8 +246,8 @@ async function answer(cluster, request, response) {
   response.on('close', () => over.abort());
   const fail = ({ code = Code.Unknown, message }) => {
     if (response.writableEnded) return;
-    if (!response.headersSent) response.writeHead(STATUS[code] ?? 500, JSON_TYPE);
-    response.end(JSON.stringify({ code, message }));
+    if (response.headersSent) response.end(`${JSON.stringify({ error: { code, message } })}\n`);
+    else response.writeHead(STATUS[code] ?? 500, JSON_TYPE).end(JSON.stringify({ code, message }));
   };
   response.on('error', () => {});
   try {
@@ -259,6 +271,14 @@ async function answer(cluster, request, response) {
         },
       }, token);
       response.on('close', () => watch.end());
+      return;
+    }
+    if (SNAPSHOT.test(path)) {
+      await sendSnapshot(cluster, { format: 'json', output: response, signal: over.signal, token }, (result) => {
+        if (!response.headersSent) response.writeHead(200, JSON_TYPE);
+        response.write(`{"result":${result}}\n`);
+      });
+      response.end();
       return;
     }
     const result = await cluster.call(path, body, over.signal, token);

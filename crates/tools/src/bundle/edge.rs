@@ -13,7 +13,12 @@ use super::{bindgen, package};
 const PROJECT: &str = "worker/cloudflare";
 
 /// The scripts that the project shares with the page and the npm package.
-const SHARED: [&str; 3] = ["worker/host.js", "worker/package/s3.js", "worker/package/upstream.js"];
+const SHARED: [&str; 4] = [
+    "worker/host.js",
+    "worker/package/s3.js",
+    "worker/package/snapshot.js",
+    "worker/package/upstream.js",
+];
 
 /// Writes all files for the deployment to `target/edge`.
 pub(crate) fn build(kind: Kind) -> Result<PathBuf> {

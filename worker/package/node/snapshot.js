@@ -1,0 +1,26 @@
+// Sends a backup to a client of `open({ listen })`, as fast as the client reads.
+
+/// <reference types="node" />
+
+import { once } from 'node:events';
+
+import { instantiate } from '../kvorum_sidecar.js';
+import { snapshot } from '../snapshot.js';
+import { sidecarModule } from './parts.js';
+
+/**
+ * Calls `write` with each answer of `Snapshot`, and waits while `output` is full.
+ *
+ * @param {Pick<import('../cluster.js').Cluster, 'call'>} cluster
+ * @param {{ format: 'protobuf' | 'json', output: import('node:stream').Writable, signal: AbortSignal, token?: string }} client
+ * @param {(answer: string | Uint8Array) => void} write
+ */
+export async function sendSnapshot(cluster, { format, output, signal, token }, write) {
+  const load = async () => instantiate(await sidecarModule());
+  const answers = snapshot(load, (method, request) => cluster.call(method, request, signal, token), format);
+  for await (const answer of answers) {
+    signal.throwIfAborted();
+    write(answer);
+    if (output.writableNeedDrain) await once(output, 'drain', { signal });
+  }
+}
