@@ -22,12 +22,16 @@ export class Consoles {
   #member;
   #sockets = new Map(); // of pages, by number
   #last = MEMBER;
+  #keepalive = 0; // the timer, while there are pages
+  #whenEmpty;
 
-  static async open(host, page) {
-    return new Consoles(await instantiate(module), host, page);
+  // With `whenEmpty` the relay ends when its last page has left, and calls that.
+  static async open(host, page, whenEmpty) {
+    return new Consoles(await instantiate(module), host, page, whenEmpty);
   }
 
-  constructor({ Tabs }, host, page) {
+  constructor({ Tabs }, host, page, whenEmpty) {
+    this.#whenEmpty = whenEmpty;
     this.#relay = new Tabs(page, {
       send: (conn, frame) => {
         const socket = this.#sockets.get(conn);
@@ -43,7 +47,16 @@ export class Consoles {
     this.#relay.opened(MEMBER, '');
     this.#member = new MemberPort((frame) => this.#relay.frame(MEMBER, frame));
     host.addRelay(this.#member);
-    setInterval(() => this.#sockets.forEach((socket) => socket.send('')), KEEPALIVE_MS);
+  }
+
+  #keepAlive() {
+    this.#sockets.forEach((socket) => socket.send(''));
+    if (this.#sockets.size > 0) return;
+    clearInterval(this.#keepalive);
+    this.#keepalive = 0;
+    if (!this.#whenEmpty) return;
+    this.#member.dispatchEvent(new Event('close'));
+    this.#whenEmpty();
   }
 
   // The relay is busy while it sends.
@@ -55,6 +68,7 @@ export class Consoles {
 
   // A page asks for a socket.
   accept({ headers }) {
+    this.#keepalive ||= setInterval(() => this.#keepAlive(), KEEPALIVE_MS);
     if (headers.get('Upgrade') !== 'websocket') return new Response('a socket\n', { status: 426 });
     const [theirs, ours] = Object.values(new WebSocketPair());
     this.#last += 1;

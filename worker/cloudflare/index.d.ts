@@ -6,12 +6,14 @@ import { DurableObject } from 'cloudflare:workers';
 /** The variables in wrangler.jsonc, which README.md describes. */
 export interface Env {
   MEMBER: DurableObjectNamespace<Member>;
-  MEMBERS?: string;
+  /** The names of the members, or their count. */
+  MEMBERS?: string | string[] | number;
   OBJECTS?: string;
   LOCATIONS?: string;
   RELAY?: string;
   JOIN?: string;
-  DATABASE_BYTES?: string;
+  QUOTA_BYTES?: string | number;
+  DATABASE_BYTES?: string | number;
   FOLLOW?: string;
   FOLLOW_PREFIX?: string;
   FOLLOW_USER?: string;

@@ -5,13 +5,15 @@
 //   page ─►             ─► its files, and a socket to one member
 
 import * as links from './links.js';
+import * as variables from './variables.js';
 
 export { Member } from './member.js';
 
 const CORS = {
   'Access-Control-Allow-Origin': '*',
   'Access-Control-Allow-Methods': 'POST, GET, OPTIONS, PUT, DELETE',
-  'Access-Control-Allow-Headers': 'accept, content-type, authorization',
+  'Access-Control-Allow-Headers': 'accept, content-type, authorization, grpc-metadata-token, kvorum-member',
+  'Access-Control-Expose-Headers': 'kvorum-leader',
 };
 const OPEN_TO_ALL = ['/health', '/version'];
 const IS_OF_ETCD = /^\/(v3|v3beta)\/|^\/(health|version|relay)$/;
@@ -69,7 +71,12 @@ async function page(request, env, { pathname, protocol, searchParams }) {
 }
 
 async function ask(request, env) {
-  const objects = links.objects(env);
+  let objects;
+  try {
+    objects = variables.objects(env);
+  } catch (error) {
+    return refuse(500, 13, error.message);
+  }
   const name = request.headers.get('Kvorum-Member') ?? asked ?? objects[0];
   if (!objects.includes(name)) return refuse(404, 5, `there is no member ${JSON.stringify(name)}`);
   try {

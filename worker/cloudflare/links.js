@@ -2,16 +2,12 @@
 // the one with the smaller name opens. To ask an object for anything starts it; so the other one
 // asks, too.
 
+import { listOf, objects } from './variables.js';
+
 export const PEER_PATH = '/peer';
 
 const PAUSE_MIN_MS = 50;
 const PAUSE_MAX_MS = 2500;
-
-// The names of all initial members. They cannot change once the cluster has formed.
-export const members = (env) => (env.MEMBERS || '1,2,3').split(',');
-
-// Those of them that are objects here; others are elsewhere, and all meet at a relay.
-export const objects = (env) => (env.OBJECTS ? env.OBJECTS.split(',') : members(env));
 
 // Whether members meet at a relay, and need no sockets to each other.
 export const meetElsewhere = (env) => Boolean(env.RELAY || env.JOIN);
@@ -21,7 +17,7 @@ export function ask(env, name, request, init) {
   const named = new Request(request, init);
   named.headers.set('Kvorum-Member', name);
   // Where an object is, is decided when it is first asked for.
-  const locationHint = env.LOCATIONS?.split(',')[objects(env).indexOf(name)];
+  const locationHint = listOf(env.LOCATIONS)[objects(env).indexOf(name)];
   return env.MEMBER.get(env.MEMBER.idFromName(name), { locationHint }).fetch(named);
 }
 
@@ -50,8 +46,14 @@ export class Links {
     try {
       const headers = { 'Kvorum-Peer': this.#name };
       if (!meetElsewhere(this.#env) && this.#name < peer) headers.Upgrade = 'websocket';
-      const { webSocket } = await ask(this.#env, peer, `https://member${PEER_PATH}`, { headers });
-      if (webSocket) this.#add(peer, webSocket);
+      const response = await ask(this.#env, peer, `https://member${PEER_PATH}`, { headers });
+      if (response.webSocket) {
+        this.#add(peer, response.webSocket);
+        return;
+      }
+      await response.body?.cancel();
+      // A peer that has halted may start again, for example when its archive is back.
+      if (!response.ok) this.#meetLater(peer, pause);
     } catch {
       // It has just ended, or cannot start now.
       this.#meetLater(peer, pause);

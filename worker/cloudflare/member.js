@@ -13,20 +13,24 @@ import * as sidecarGlue from './kvorum_sidecar.js';
 import sidecarModule from './kvorum_sidecar_bg.wasm';
 import { instantiate } from './kvorum_worker.js';
 import module from './kvorum_worker_bg.wasm';
-import { Links, PEER_PATH, members } from './links.js';
+import { Links, PEER_PATH } from './links.js';
 import { S3 } from './s3.js';
 import { Services } from './services.js';
 import { openSidecar } from './sidecar.js';
+import { snapshot } from './snapshot.js';
 import { Upstream } from './upstream.js';
+import { bytesOf, listOf, members, objects } from './variables.js';
 
 // The platform ends an object that nobody has asked anything for 70 s, whatever it does.
 const AWAKE_MS = 30_000;
-// A database may have 10 GB, and its rows need some for themselves.
+// The platform allows a database 10 GB.
 const DATABASE_BYTES = 9 * 1000 ** 3;
-// The memory that objects share. The member refuses requests that would take much of it.
-const HOST_BYTES = 128 * 1024 * 1024;
+// The store's file may have three times the size of its data, and is rewritten beside itself.
+const QUOTA_MAX_BYTES = 2 * 1024 ** 3;
 // How long the first requests wait for the cluster to form. Later ones are told who is missing.
 const FORM_MS = 10_000;
+
+const loadSidecar = () => sidecarGlue.instantiate(sidecarModule);
 
 export class Member extends DurableObject {
   #host = null;
@@ -44,7 +48,8 @@ export class Member extends DurableObject {
   constructor(ctx, env) {
     super(ctx, env);
     ctx.storage.sql.exec('CREATE TABLE IF NOT EXISTS self (name TEXT)');
-    const [self] = ctx.storage.sql.exec('SELECT name FROM self');
+    // Earlier versions stored NULL for a first request without a name.
+    const [self] = ctx.storage.sql.exec('SELECT name FROM self WHERE name IS NOT NULL');
     if (!self) return;
     this.#started = this.#start(self.name);
     ctx.blockConcurrencyWhile(async () => {
@@ -53,13 +58,15 @@ export class Member extends DurableObject {
     });
   }
 
-  // Starts it, if that has not been done yet: an object learns its name when it is first asked.
-  async #wake(name) {
-    if (!this.#started) {
-      this.ctx.storage.sql.exec('INSERT INTO self VALUES (?)', name);
-      this.#started = Promise.all([this.#start(name), this.alarm()]);
+  // An object learns its name when it is first asked. It keeps it for good, so it must be a member's.
+  #begin(name) {
+    const names = new Set([...members(this.env), ...objects(this.env)]);
+    if (!names.has(name)) {
+      throw new Error('this object is no member yet: get its stub by the name of one, or send that '
+        + `in the header Kvorum-Member; the members are ${[...names].join(', ')}`);
     }
-    await this.#started;
+    this.ctx.storage.sql.exec('INSERT INTO self VALUES (?)', name);
+    return Promise.all([this.#start(name), this.alarm()]);
   }
 
   async alarm() {
@@ -67,7 +74,12 @@ export class Member extends DurableObject {
   }
 
   async fetch(request) {
-    await this.#wake(request.headers.get('Kvorum-Member'));
+    try {
+      this.#started ??= this.#begin(request.headers.get('Kvorum-Member') ?? this.ctx.id.name);
+    } catch ({ message }) {
+      return Response.json({ code: 3, message }, { status: 400 });
+    }
+    await this.#started;
     const { pathname } = new URL(request.url);
     // Whoever asks a new cluster first wakes its members by that.
     if (pathname.startsWith('/v3')) await this.#formed.promise;
@@ -90,21 +102,12 @@ export class Member extends DurableObject {
     setTimeout(this.#formed.resolve, FORM_MS);
     // Objects share a thread, but no instance of the module: what one does to its own is its own.
     const wasm = await instantiate(module);
-    const options = {
-      cluster: 'default',
-      member: name,
-      members: members(env),
-      hostBytes: HOST_BYTES,
-      relay: env.RELAY ? env.RELAY.split(',') : [],
-      ...env.JOIN && { members: [name], permanent: true, ...invited(env.JOIN) },
-    };
-    this.#host = new Host(wasm, options, (message) => this.#tell(message));
-    this.#services = new Services(this.#host, wasm);
     try {
-      const bytes = Number(env.DATABASE_BYTES || DATABASE_BYTES);
-      const load = () => sidecarGlue.instantiate(sidecarModule);
-      const sidecar = await openSidecar(env, { load, S3, Upstream });
-      await this.#host.runWith(wasm.Disk.onFiles(new SqlFiles(ctx.storage.sql, bytes)), sidecar);
+      const files = new SqlFiles(ctx.storage.sql, bytesOf(env, 'DATABASE_BYTES') ?? DATABASE_BYTES);
+      this.#host = new Host(wasm, { ...optionsOf(env, name), files }, (message) => this.#tell(message));
+      this.#services = new Services(this.#host, wasm, (call) => snapshot(loadSidecar, call, 'json'));
+      const sidecar = await openSidecar(env, { load: loadSidecar, S3, Upstream });
+      await this.#host.runWith(wasm.Disk.onFiles(files), sidecar);
     } catch (error) {
       this.#halt(error.message);
       // The archive may be back soon.
@@ -142,6 +145,21 @@ export class Member extends DurableObject {
     console.error('kvorum:', reason);
     this.#halted = reason;
     this.#formed.resolve();
-    this.#host.shut();
+    this.#host?.shut();
   }
+}
+
+function optionsOf(env, name) {
+  const quotaBytes = bytesOf(env, 'QUOTA_BYTES');
+  if (quotaBytes > QUOTA_MAX_BYTES) throw new RangeError(`QUOTA_BYTES is at most ${QUOTA_MAX_BYTES}`);
+  return {
+    cluster: 'default',
+    member: name,
+    members: members(env),
+    // Objects share the 128 MB of their isolate.
+    lowMemory: true,
+    quotaBytes,
+    relay: listOf(env.RELAY),
+    ...env.JOIN && { members: [name], permanent: true, ...invited(env.JOIN) },
+  };
 }

@@ -1,11 +1,16 @@
 // etcd's JSON gateway over a member of this very object: by HTTP, where a watch is a line for each
 // answer, and by WebSocket, where each line is a message. What calls there are the module knows.
 
+import { Backups } from './backups.js';
+import { padded } from './padding.js';
+
 // Calls share a session, and each stream has one of its own.
 const CALLS = 1;
 const JSON_TYPE = { 'Content-Type': 'application/json' };
 const STREAMS = /^\/v3(beta)?\/(watch|lease\/keepalive)$/;
 const LASTS = /\/(watch|observe)$/;
+const WAITS = /\/(lock\/lock|election\/campaign)$/;
+const SNAPSHOT = /^\/v3(beta)?\/maintenance\/snapshot$/;
 const PROBES = ['/health', '/version'];
 const MEMBER_LIST = /\/cluster\/member\/list$/;
 // A watcher for whom more bytes wait is held until it has read half of them: all objects here share
@@ -25,22 +30,26 @@ const CANCELED = { code: 1, text: 'context canceled' };
 export class Services {
   #host;
   #wasm;
+  #snapshot;
+  #backups = new Backups();
   #last = CALLS;
   #held = 0; // bytes of the requests that are being read or answered
   #calls = new Map(); // who waits for an answer, by its number
   #streams = new Map(); // who hears of watches, by session
 
-  constructor(host, wasm) {
+  // `snapshot(call)` yields the answers of a backup in JSON: see worker/package/snapshot.js.
+  constructor(host, wasm, snapshot) {
+    this.#snapshot = snapshot;
     this.#host = host;
     this.#wasm = wasm;
   }
 
   // The member has answered.
-  hear({ session, id, code, text }) {
+  hear({ session, id, code, text, bytes }) {
     if (session === CALLS) {
       // Without a number it is for all: their session is over.
       for (const call of id === 0 ? [...this.#calls.keys()] : [id]) {
-        this.#calls.get(call)?.({ code, text });
+        this.#calls.get(call)?.({ code, text, bytes });
         this.#calls.delete(call);
       }
     } else {
@@ -82,10 +91,29 @@ export class Services {
   async #post(pathname, body, request) {
     const token = tokenOf(request);
     if (LASTS.test(pathname)) return this.#watch(pathname, body, token);
-    const { code, text } = await this.ask(pathname, body, token, request.signal);
+    if (SNAPSHOT.test(pathname)) return this.#backUp(token);
+    const answer = (signal) => this.#answer(pathname, body, request, signal);
+    return WAITS.test(pathname) ? padded(answer, request.signal) : answer(request.signal);
+  }
+
+  async #answer(pathname, body, request, signal) {
+    const { code, text } = await this.ask(pathname, body, tokenOf(request), signal);
     if (code !== 0) return this.#refuse({ code, text });
     const answer = STREAMS.test(pathname) ? line({ code, text }) : withClientUrl(text, request);
     return new Response(answer, { headers: JSON_TYPE });
+  }
+
+  async #backUp(token) {
+    const call = async (method, message) => {
+      const { code, text, bytes } = await this.ask(method, message, token);
+      if (code !== 0) throw Object.assign(new Error(text), { code });
+      return bytes;
+    };
+    try {
+      return new Response(await this.#backups.start(this.#snapshot(call)), { headers: JSON_TYPE });
+    } catch ({ code = 2, message }) {
+      return this.#refuse({ code, text: message });
+    }
   }
 
   // What comes of a call: JSON, or the code of an error and its words. A call that `signal` aborts
