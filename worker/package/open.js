@@ -30,13 +30,14 @@ const OPTIONS = [
  * The function `open` of a platform, which offers
  *
  *   module(wasm)         the compiled wasm module, which may be elsewhere than usual
- *   thread(script)       a member on a thread of its own: post, onmessage, end; likewise
+ *   thread(script)       a member on a thread of its own: post, onmessage, end; if it has threads
  *   openFiles(dir)       a member's directory
  *   names(dir)           what is in a directory, which is made if it is missing
  *   mark(dir, name)      an empty file
  *   share(dir, run)      where others may have a directory: the way to the members that run there
  *   listen(way, url)     a server for clients in other processes
  *   openSidecar(options) what follows another cluster or writes an archive for a member
+ *   limits               options of members where memory is short
  *   hold()               keeps the process alive until the function that it returns is called
  */
 export const opener = (platform) => async function open(options = {}) {
@@ -62,11 +63,11 @@ export const opener = (platform) => async function open(options = {}) {
 /** Starts these members, and gives the way to them once they serve. */
 async function start(platform, options, names) {
   const { dir, join, seed, clock, quotaBytes, threads, wasm, thread, follow, archive } = options;
-  const ports = wire(names, clock);
   // What one caller alone uses in memory need not wait for a thread.
   const isSmall = names.length === 1 && dir === undefined && !join && !follow && !archive;
   const apart = threads ?? (seed === undefined && !clock && !isSmall);
   const time = apart ? undefined : clock ?? new SteadyClock();
+  const ports = wire(names, platform.thread ? clock : time);
   const module = await platform.module(wasm);
   const members = names.map(() => (apart ? platform.thread(thread) : here(platform)));
   try {
@@ -78,7 +79,8 @@ async function start(platform, options, names) {
         members: names,
         clock: time,
         seed: seed === undefined ? undefined : seed + place / MEMBERS_MAX,
-        quotaBytes,
+        ...platform.limits,
+        quotaBytes: quotaBytes ?? platform.limits?.quotaBytes,
         follow,
         archive,
         ...join && { ...invited(join), givesUpPlace: dir === undefined },

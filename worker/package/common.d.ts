@@ -1,0 +1,1 @@
+export { Clock, Code, EtcdError, connect, json, number } from './index.js';
