@@ -1,0 +1,69 @@
+// The example worker/cloudflare/examples/board in two pages, with the package from its tarball.
+
+import assert from 'node:assert/strict';
+import { cp, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+
+import { build } from 'vite';
+
+import { scene } from '../browser/lib/scene.mjs';
+import { until } from '../browser/lib/until.mjs';
+import { Stores } from './stores.mjs';
+
+const example = (name) => new URL(`../../worker/cloudflare/examples/board/${name}`, import.meta.url);
+
+// The platform serves the assets before it asks the Worker.
+const MAIN = `
+  import board from './board.js';
+  export { Store } from './board.js';
+  export default {
+    async fetch(request, env) {
+      const asset = await env.ASSETS.fetch(request.url);
+      return asset.ok ? asset : board.fetch(request, env);
+    },
+  };`;
+
+async function startBoard(stage) {
+  const files = { 'board.js': await readFile(example('worker.js'), 'utf8') };
+  const stores = await Stores.start(stage, { main: MAIN, files });
+  const { dir } = stores.project;
+  await cp(example('public'), join(dir, 'public'), { recursive: true });
+  await cp(example('page.js'), join(dir, 'page.js'));
+  await build({
+    root: dir,
+    configFile: false,
+    logLevel: 'error',
+    publicDir: false,
+    build: {
+      outDir: 'public',
+      emptyOutDir: false,
+      rolldownOptions: { input: join(dir, 'page.js'), output: { entryFileNames: 'bundle.js' } },
+    },
+  });
+  return stores;
+}
+
+scene('two pages share the board of their room, and no other', async (stage) => {
+  const browser = await stage.browser(await startBoard(stage));
+  const [ann, bob, other] = [await browser.open('/?room=one'), await browser.open('/?room=one'), await browser.open('/?room=two')];
+  const texts = ({ page }, selector) => page.locator(selector).allTextContents();
+  const shows = (tab, selector, ...expected) => until(`${selector} to show ${expected}`, async () => (
+    `${await texts(tab, selector)}` === `${expected}`));
+  const click = async (tab, selector) => (await tab.show()).page.click(selector);
+  await shows(ann, '#people', '2 people here');
+
+  await ann.show();
+  for (const text of ['<b>one</b>', 'two']) {
+    await ann.page.fill('#text', text);
+    await ann.page.press('#text', 'Enter');
+  }
+  await shows(bob, '#todo li p', '<b>one</b>', 'two');
+  await click(bob, '#todo li:first-child .on');
+  await shows(ann, '#doing li p', '<b>one</b>');
+  await click(ann, '#todo .delete');
+  await shows(bob, 'li p', '<b>one</b>');
+
+  await shows(other, '#todo .count', '0');
+  assert.deepEqual(await texts(other, 'li p'), []);
+  for (const tab of [ann, bob, other]) assert.deepEqual(await texts(tab, '#error'), ['']);
+});

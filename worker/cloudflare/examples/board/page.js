@@ -1,0 +1,133 @@
+// The board in the browser. The page keeps no state of its own: it shows these keys of its room.
+//
+//   board/cards/COLUMN/ID   the text of a card
+//   board/people/LEASE      exists while a page is open
+
+// @ts-ignore The types come with the package, which is not installed in the repository.
+import { Code, connect } from 'kvorum';
+
+/** @typedef {{ key: string, value: string, modRevision: number }} Card */
+
+const COLUMNS = ['todo', 'doing', 'done'];
+const PRESENCE_SECONDS = 30;
+const RETRY_MS = 2000;
+
+/** @type {(selector: string, within?: ParentNode) => any} */
+const $ = (selector, within = document) => within.querySelector(selector);
+
+const room = new URLSearchParams(location.search).get('room');
+if (room) enter(room).catch(fail);
+else location.replace(`?room=${crypto.randomUUID().slice(0, 13)}`);
+
+/** @param {string} room */
+async function enter(room) {
+  $('#room').textContent = room;
+  const response = await fetch(`/token?room=${encodeURIComponent(room)}`);
+  if (!response.ok) throw new Error(await response.text());
+  const board = connect(`${location.origin}/kv`, { token: await response.text() }).namespace('board/');
+
+  board.live('cards/', { prefix: true }).subscribe((/** @type {Card[]} */ cards) => show(board, cards), fail);
+  board.live('people/', { prefix: true }).subscribe((/** @type {unknown[]} */ { length }) => {
+    $('#people').textContent = length > 1 ? `${length} people here` : 'Only you. Share this page’s address.';
+  }, fail);
+
+  const input = $('#text');
+  $('form').onsubmit = (/** @type {Event} */ event) => {
+    event.preventDefault();
+    const text = input.value.trim();
+    if (!text) return;
+    input.value = '';
+    // Keys are in order, so the time keeps cards in the order of their creation.
+    const id = `${Date.now()}-${crypto.randomUUID().slice(0, 8)}`;
+    report(board.put(`cards/todo/${id}`, text).catch((/** @type {Error} */ error) => {
+      input.value ||= text;
+      throw error;
+    }));
+  };
+  $('fieldset').disabled = false;
+  await stay(board);
+}
+
+/**
+ * @param {any} board
+ * @param {Card[]} cards
+ */
+function show(board, cards) {
+  for (const [index, column] of COLUMNS.entries()) {
+    const list = $(`#${column} ul`);
+    const own = cards.filter(({ key }) => key.startsWith(`cards/${column}/`));
+    // Unchanged cards keep their elements, and so the keyboard's focus.
+    const names = own.map(({ key, modRevision }) => `${key} ${modRevision}`);
+    for (const item of [...list.children]) if (!names.includes(item.dataset.name)) item.remove();
+    for (const [place, card] of own.entries()) {
+      if (list.children[place]?.dataset.name === names[place]) continue;
+      const item = element(board, card, index);
+      item.dataset.name = names[place];
+      list.insertBefore(item, list.children[place] ?? null);
+    }
+    $(`#${column} .count`).textContent = own.length;
+  }
+}
+
+/**
+ * @param {any} board
+ * @param {Card} card
+ * @param {number} index of the card's column
+ */
+function element(board, card, index) {
+  const item = $('template').content.firstElementChild.cloneNode(true);
+  $('p', item).textContent = card.value;
+  for (const [name, column] of [['.back', COLUMNS[index - 1]], ['.on', COLUMNS[index + 1]]]) {
+    $(name, item).hidden = !column;
+    $(name, item).onclick = () => report(move(board, card, column));
+  }
+  $('.delete', item).onclick = () => report(board.delete(card.key));
+  return item;
+}
+
+/**
+ * Moves a card in one transaction. If two people move it at once, one wins, and it is never doubled.
+ *
+ * @param {any} board
+ * @param {Card} card
+ * @param {string} column
+ */
+function move(board, { key, value, modRevision }, column) {
+  return board.txn({
+    if: [{ key, modRevision }],
+    then: [{ delete: key }, { put: [`cards/${column}/${key.split('/').pop()}`, value] }],
+  });
+}
+
+/**
+ * Keeps this page in the list of people. The store removes it when the page no longer renews its lease.
+ *
+ * @param {any} board
+ */
+async function stay(board) {
+  for (;;) {
+    try {
+      const lease = await board.lease(PRESENCE_SECONDS);
+      const lost = new Promise((resolve) => lease.signal.addEventListener('abort', resolve));
+      onpagehide = () => lease.revoke().catch(() => {});
+      await board.put(`people/${lease.id}`, '', { lease }).catch(() => lease.revoke());
+      await lost;
+    } catch (error) {
+      if (/** @type {any} */ (error).code !== Code.Unavailable) throw error;
+    }
+    await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+  }
+}
+
+/** @param {Promise<unknown>} write */
+function report(write) {
+  write.then(() => {
+    $('#error').textContent = '';
+  }, fail);
+}
+
+/** @param {any} error */
+function fail(error) {
+  const advice = error.code === Code.Unauthenticated ? ' Reload the page.' : '';
+  $('#error').textContent = error.message + advice;
+}
