@@ -140,3 +140,25 @@ scene('data that is too large for one answer is listed, and saved as a backup', 
   assert.deepEqual([status.revision, status.totalKey], [sizes.length + 1, sizes.length]);
   await run('ETCDUTL', 'snapshot', 'restore', file, '--data-dir', join(stage.dir, 'restored'));
 });
+
+scene('three members with 20 MB of data fit into one isolate', async (stage) => {
+  const workerd = stage.ends(await Workerd.start({}, {
+    'test.js': ['export default project;', `export default project;
+      const [memories, { instantiate }] = [[], WebAssembly];
+      WebAssembly.instantiate = async (...args) => {
+        const instance = await instantiate(...args);
+        memories.push(instance.exports.memory);
+        return instance;
+      };
+      globalThis.count = { toJSON: () => memories.map(({ buffer }) => buffer.byteLength) };`],
+  }));
+  await workerd.serves('1');
+  const value = Buffer.alloc(10_000, 'v').toString('base64');
+  for (let mb = 0; mb < 20; mb += 1) {
+    const success = Array.from({ length: 100 }, (_, key) => ({ request_put: { key: btoa(`${mb}/${key}`), value } }));
+    await until('a transaction', () => workerd.ask('/v3/kv/txn', { success }));
+  }
+  const sizes = await (await workerd.post('/v3/kv/range', {}, { 'Test-Count': '1' })).json();
+  assert.equal(sizes.length, 3);
+  for (const bytes of sizes) assert.ok(bytes <= 32 * MIB, `a member has ${bytes / MIB} MiB`);
+});
