@@ -82,6 +82,15 @@ impl Watchers {
             self.cancel_compacted(key, store.compact_revision());
             return Ok((0, 0));
         }
+        if behind.bytes > limits.revision_bytes {
+            let cancel_reason = format!(
+                "kvorum: this member has no memory for the events of revision {}; watch from the \
+                 next one, fewer keys, or without prev_kv",
+                behind.next.main
+            );
+            self.cancel_with(key, WatchResponse { cancel_reason, ..WatchResponse::default() });
+            return Ok((0, 0));
+        }
         let part = read(store, watch, behind, synced_revision, limits)?;
         watch.behind = part.behind;
         if watch.behind.is_none() {
@@ -109,16 +118,12 @@ impl Watchers {
 
     /// Cancels a watch whose next revision is compacted. As in etcd the header stays empty.
     fn cancel_compacted(&mut self, key: WatchKey, compact_revision: i64) {
+        self.cancel_with(key, WatchResponse { compact_revision, ..WatchResponse::default() });
+    }
+
+    fn cancel_with(&mut self, key: WatchKey, why: WatchResponse) {
         self.remove(key);
-        self.queue.push_back((
-            key.0,
-            WatchResponse {
-                watch_id: key.1,
-                canceled: true,
-                compact_revision,
-                ..WatchResponse::default()
-            },
-        ));
+        self.queue.push_back((key.0, WatchResponse { watch_id: key.1, canceled: true, ..why }));
     }
 }
 
@@ -131,7 +136,7 @@ fn read(
     limits: WatchLimits,
 ) -> Result<Part> {
     // Events of the current revision are buffered until that revision is complete.
-    let HistoryPosition { next, mut events } = from;
+    let HistoryPosition { next, mut events, mut bytes } = from;
     let mut part = Part { events: Vec::new(), rows: 0, bytes: 0, behind: None };
     let mut revision = next.main;
     for item in changes(store, &watch.range, next) {
@@ -140,14 +145,14 @@ fn read(
             break;
         }
         if at.main != revision {
-            revision = at.main;
+            (revision, bytes) = (at.main, 0);
             part.add_revision(&mut events);
         }
         let step_spent = part.rows >= limits.step_rows || part.bytes >= limits.step_bytes;
         let batch_full =
             part.events.len() >= limits.batch_events || part.bytes >= limits.batch_bytes;
         if step_spent || (batch_full && events.is_empty()) {
-            part.behind = Some(HistoryPosition { next: at, events });
+            part.behind = Some(HistoryPosition { next: at, events, bytes });
             return Ok(part);
         }
         part.rows += 1;
@@ -156,6 +161,7 @@ fn read(
         }
         if let Some(event) = event::event(store, watch, &row)? {
             part.bytes += event.estimated_size();
+            bytes = bytes.saturating_add(event.estimated_size());
             events.push(event);
         }
     }

@@ -64,10 +64,10 @@ impl Watchers {
     fn collect(&self, store: &Store, first: i64) -> Result<Round> {
         let mut round = Round::default();
         let batches = &mut round.batches;
-        let mut sent = 0;
+        let (mut sent, mut bytes) = (0, 0usize);
         for item in store.rows(Revision::first(first), store.revision()) {
             let (at, row) = item?;
-            if round.work >= self.limits.live_events {
+            if round.work >= self.limits.live_events || bytes > self.limits.revision_bytes {
                 // Stop here, and drop the events collected for this revision: a revision must be
                 // sent whole, so its watches read it from history later.
                 for batch in batches.values_mut() {
@@ -89,6 +89,7 @@ impl Watchers {
                 let mid_revision =
                     batch.events.last().is_some_and(|e| e.kv.mod_revision == at.main);
                 let full = sent >= self.limits.live_events
+                    || bytes > self.limits.revision_bytes
                     || batch.events.len() >= self.limits.batch_events
                     || batch.bytes >= self.limits.batch_bytes;
                 // Let a watch fall behind only between revisions, so that none is sent in part.
@@ -96,6 +97,7 @@ impl Watchers {
                     batch.behind = Some(at.main);
                 } else if let Some(event) = event::event(store, watch, &row)? {
                     batch.bytes += event.estimated_size();
+                    bytes = bytes.saturating_add(event.estimated_size());
                     batch.events.push(event);
                     sent += 1;
                 }

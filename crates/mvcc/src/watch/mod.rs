@@ -57,12 +57,14 @@ struct HistoryPosition {
     next: Revision,
     /// The buffered events of an incomplete revision, which are sent together.
     events: Vec<Event>,
+    /// The size of those events.
+    bytes: usize,
 }
 
 impl HistoryPosition {
     /// The position at the beginning of a revision.
     fn at(main: i64) -> Self {
-        Self { next: Revision::first(main), events: Vec::new() }
+        Self { next: Revision::first(main), events: Vec::new(), bytes: 0 }
     }
 
     /// Whether the position is in the middle of a revision, with buffered events.
@@ -97,6 +99,9 @@ struct WatchLimits {
     step_rows: usize,
     /// The estimated bytes of events that one step reads, and also the bytes that it returns.
     step_bytes: usize,
+    /// The estimated bytes of one revision's events above which a watch is cancelled. It also limits
+    /// the events that one call of [`Watchers::changed`] collects.
+    revision_bytes: usize,
 }
 
 const LIMITS: WatchLimits = WatchLimits {
@@ -106,6 +111,7 @@ const LIMITS: WatchLimits = WatchLimits {
     live_events: 10 * limits::WATCH_BATCH_EVENTS,
     step_rows: 10 * limits::WATCH_BATCH_EVENTS,
     step_bytes: 1024 * 1024,
+    revision_bytes: usize::MAX,
 };
 
 /// The result of [`Watchers::step`].
@@ -159,6 +165,13 @@ impl Watchers {
     #[must_use]
     pub fn with_step_rows(mut self, rows: usize) -> Self {
         (self.limits.live_events, self.limits.step_rows) = (rows.max(1), rows.max(1));
+        self
+    }
+
+    /// Limits the bytes of one revision's events, for a host with little memory.
+    #[must_use]
+    pub fn with_revision_bytes(mut self, bytes: usize) -> Self {
+        self.limits.revision_bytes = bytes;
         self
     }
 
