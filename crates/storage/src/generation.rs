@@ -66,6 +66,10 @@ impl Generation {
     /// Reads the size of the file's reserve.
     fn find_reserve(&self) -> Result<(), redb::Error> {
         match self.database.begin_read()?.open_table(RESERVE) {
+            // Full rows are not read, because each takes a megabyte of memory.
+            Ok(table) if table.len()? * RESERVE_PAGE_BYTES == self.reserve_bytes => {
+                self.file_state.set_reserved(self.reserve_bytes);
+            }
             Ok(table) => {
                 // Measure the stored rows, because an earlier run may have had another size
                 // setting.
