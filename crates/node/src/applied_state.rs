@@ -31,6 +31,16 @@ pub(crate) struct AppliedState {
     /// The cluster that this cluster follows or has followed as a replica, if any.
     #[prost(message, optional, tag = "6")]
     pub(crate) followed: Option<Followed>,
+    /// The [schedule](crate::schedule) of a member that sleeps: for each lease, its id and then its
+    /// deadline.
+    #[prost(fixed64, repeated, tag = "7")]
+    pub(crate) deadlines: Vec<u64>,
+    /// The revision for the schedule's next compaction.
+    #[prost(int64, tag = "8")]
+    pub(crate) mark_revision: i64,
+    /// A time at which that revision was the newest.
+    #[prost(uint64, tag = "9")]
+    pub(crate) mark_ms: u64,
 }
 
 impl AppliedState {
@@ -45,7 +55,7 @@ impl AppliedState {
             .map_err(|error| StartError::Corrupt(format!("invalid state in the store: {error}")))
     }
 
-    /// A sample with all fields set.
+    /// A sample with all fields set, except for the schedule's.
     #[cfg(feature = "testing")]
     pub(crate) fn sample() -> Self {
         let mut alarms = Alarms::default();
@@ -57,6 +67,7 @@ impl AppliedState {
             level: 4,
             members: Some(Members::sample()),
             followed: Some(Followed::sample()),
+            ..Self::default()
         }
     }
 

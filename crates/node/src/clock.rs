@@ -52,6 +52,11 @@ impl Clock {
         self.now
     }
 
+    /// The time that the host's clock shows. Unlike [`Self::now`], it may step back.
+    pub(crate) fn wall(&self) -> u64 {
+        self.on_host(self.now)
+    }
+
     pub(crate) fn ticked(&self) -> Time {
         self.ticked
     }

@@ -13,7 +13,8 @@ use crate::request_id::RequestId;
 pub(crate) struct Command {
     #[prost(message, required, tag = "1")]
     pub(crate) id: RequestId,
-    /// A request that [changes](Request::is_change) something.
+    /// A request that [changes](Request::is_change) something, or the renewal of a lease with
+    /// `wall_ms`.
     #[prost(message, required, tag = "2")]
     pub(crate) request: Request,
     /// The user of the request, if permissions were checked when it was proposed.
@@ -26,4 +27,11 @@ pub(crate) struct Command {
     /// that may leave at any time); set instead of a request.
     #[prost(message, optional, tag = "6")]
     pub(crate) status_change: Option<StatusChange>,
+    /// The wall time of the proposal, if the member sleeps: see [`crate::schedule`].
+    #[prost(uint64, optional, tag = "7")]
+    pub(crate) wall_ms: Option<u64>,
+    /// Whether the schedule has made this request, and no client. Alarms and permissions do not
+    /// apply to it.
+    #[prost(bool, tag = "8")]
+    pub(crate) is_scheduled: bool,
 }

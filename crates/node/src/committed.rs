@@ -29,6 +29,8 @@ pub(crate) struct Applying {
     pub(crate) purges: Option<i64>,
     /// The lease that the command revokes.
     pub(crate) revokes: Option<i64>,
+    /// The wall time in the command.
+    pub(crate) wall_ms: Option<u64>,
     pub(crate) work: Work,
 }
 
@@ -63,6 +65,9 @@ pub(crate) fn command_of(entry: &Entry) -> Result<Option<Command>, String> {
         (EntryType::EntryNormal, true) => Ok(None),
         (EntryType::EntryNormal, false) => match Command::decode(&*entry.data) {
             Ok(command) if command.request.is_change() => Ok(Some(command)),
+            Ok(command @ Command { request: Request::LeaseKeepAlive(_), wall_ms: Some(_), .. }) => {
+                Ok(Some(command))
+            }
             Ok(_) if LevelChange::level_in(&entry.data) > 0 => Ok(None),
             Ok(_) => Err(unknown()),
             Err(error) => Err(format!("entry {} cannot be read: {error}", entry.index)),

@@ -186,6 +186,14 @@ pub struct StorageLimits {
     pub log_bytes: usize,
     /// The approximate size of the pieces in which a snapshot is sent. A row is never split.
     pub piece_bytes: usize,
+    /// The bytes of unanswered requests at which further ones are refused, for a host with little
+    /// memory. Reads and writes also have limits of their own.
+    pub waiting_bytes: usize,
+    /// The number of large reads in progress for the host's clients. Each buffers its answer.
+    pub paged_reads: usize,
+    /// The number of keys that one request may delete, for a host with little memory. All changes of
+    /// a revision are in memory at once.
+    pub deleted_keys: Option<i64>,
     /// Limits for the requests of this member's clients.
     pub requests: RequestLimits,
 }
@@ -207,6 +215,9 @@ impl StorageLimits {
         watch_rows: 10_000,
         log_bytes: LOG_BYTES,
         piece_bytes: api::limits::SNAPSHOT_PIECE_BYTES,
+        waiting_bytes: usize::MAX,
+        paged_reads: 8,
+        deleted_keys: None,
         requests: RequestLimits::DEFAULT,
     };
 
@@ -225,7 +236,28 @@ impl StorageLimits {
         log_bytes: LOG_BYTES,
         // Use smaller pieces, because reading or writing them blocks the Worker's only thread.
         piece_bytes: api::limits::SNAPSHOT_PIECE_BYTES / 4,
+        waiting_bytes: usize::MAX,
+        paged_reads: 8,
+        deleted_keys: None,
         requests: RequestLimits::DEFAULT,
+    };
+
+    /// The limits for a Worker that may take 32 MiB. Few changes stay in the log, so that a start
+    /// has little to replay.
+    pub const LOW_MEMORY: Self = Self {
+        flush_rows: 500,
+        flush_bytes: 256 * 1024,
+        flush_entries: 500,
+        keep_bytes: 2 * 1024 * 1024,
+        waiting_bytes: 6 * 1024 * 1024,
+        paged_reads: 2,
+        deleted_keys: Some(25_000),
+        requests: RequestLimits {
+            list_bytes: 4 * 1024 * 1024,
+            read_bytes: 4 * 1024 * 1024,
+            ..RequestLimits::DEFAULT
+        },
+        ..Self::WORKER
     };
 
     /// Unflushed bytes above which proposals stop.

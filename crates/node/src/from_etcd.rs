@@ -205,7 +205,7 @@ impl EtcdCluster {
             users: Some(Users::restored(auth)),
             level: LEVEL,
             members: Some(self.members()),
-            followed: None,
+            ..AppliedState::default()
         };
         applied_state.encode_to_vec().into()
     }

@@ -5,7 +5,6 @@
 use api::bootstrap::{Proposal, Vote};
 use api::frame::MemberIdentity;
 use api::identity::{Boot, ClusterId, Formation, Incarnation, RaftId};
-use api::limits;
 use bytes::Bytes;
 use litemap::LiteMap;
 use prost::Message;
@@ -42,7 +41,7 @@ pub(crate) struct Names {
 /// Slot 2: the boots of this directory. The boot with counter `first + i` had `nonces[i]`.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Boots {
-    /// Invariant: at least 1. Old boots are forgotten beyond [`limits::BOOTS_KEPT`].
+    /// Invariant: at least 1. Old boots are forgotten beyond [`api::limits::BOOTS_KEPT`].
     #[prost(uint64, tag = "1")]
     pub(crate) first: u64,
     #[prost(fixed64, repeated, tag = "2")]
@@ -115,10 +114,12 @@ impl Identity {
         &self.names.token
     }
 
-    /// Reads the identity in a directory, or creates one, and counts this boot.
+    /// Reads the identity in a directory, or creates one, and counts this boot. The directory
+    /// remembers `boots_kept` boots.
     pub(crate) fn open(
         config: &Config,
         slots: &LiteMap<u8, Bytes>,
+        boots_kept: usize,
     ) -> Result<(Self, Vec<Record>), StartError> {
         let names = match read(slots, slot::IDENTITY)? {
             Some(names) => names,
@@ -127,7 +128,7 @@ impl Identity {
         };
         check_names(config, &names)?;
         let mut boots: Boots = read(slots, slot::BOOTS)?.unwrap_or_default();
-        boots.add(config.nonce);
+        boots.add(config.nonce, boots_kept);
         let known_boots = read(slots, slot::KNOWN_BOOTS)?.unwrap_or_default();
         let identity = Self { formed: names.formed(), names, boots, known_boots };
         let records = vec![
@@ -258,10 +259,10 @@ impl KnownBoots {
 }
 
 impl Boots {
-    fn add(&mut self, nonce: u64) {
+    fn add(&mut self, nonce: u64, kept: usize) {
         self.first = self.first.max(1);
         self.nonces.push(nonce);
-        if self.nonces.len() > limits::BOOTS_KEPT {
+        while self.nonces.len() > kept {
             self.nonces.remove(0);
             self.first += 1;
         }
@@ -405,17 +406,19 @@ pub(crate) fn samples() -> [(&'static str, Vec<u8>); 4] {
 
 #[cfg(test)]
 mod tests {
+    use api::limits;
+
     use super::*;
 
     #[test]
     fn boots_are_counted_and_old_ones_forgotten() {
         let mut boots = Boots::default();
         for nonce in 1..=limits::BOOTS_KEPT as u64 {
-            boots.add(nonce * 10);
+            boots.add(nonce * 10, limits::BOOTS_KEPT);
         }
         assert_eq!(boots.last(), Boot { counter: 1024, nonce: 10_240 });
         assert_eq!(boots.nonce(1), 10);
-        boots.add(7);
+        boots.add(7, limits::BOOTS_KEPT);
         assert_eq!(boots.last(), Boot { counter: 1025, nonce: 7 });
         assert_eq!((boots.nonce(0), boots.nonce(1), boots.nonce(2)), (0, 0, 20));
         assert_eq!(boots.nonce(1026), 0);

@@ -1,5 +1,6 @@
 //! The expiry of leases. The leases themselves are replicated. Only the leader tracks how much of
-//! their TTL is left, and the log never holds a time.
+//! their TTL is left, and the log holds no time. A member that sleeps has [another
+//! rule](crate::schedule).
 //!
 //! ```text
 //!  LeaseGrant applied ──► the leader waits ──► expired: it proposes LeaseRevoke ──► applied:
@@ -31,10 +32,11 @@ use api::{Error, Result};
 use mvcc::Store;
 
 use crate::clock::Time;
+use crate::schedule::Schedule;
 
 /// The maximum number of revocations in flight. If more leases expire together, the others wait, so
 /// that clients' writes are proposed in between.
-const MAX_REVOKING: usize = 500;
+pub(crate) const MAX_REVOKING: usize = 500;
 
 /// The time after which a revocation is proposed again if it could not be applied.
 const RETRY_MS: u64 = 1000;
@@ -136,11 +138,9 @@ impl Leases {
     }
 
     /// All leases. On a leader the next to expire come first, as in etcd.
-    pub(crate) fn list(&self, store: &Store) -> LeaseLeasesResponse {
+    pub(crate) fn list(&self, store: &Store, schedule: &Schedule) -> LeaseLeasesResponse {
         let mut ids: Vec<i64> = store.leases().map(|(id, _)| id).collect();
-        if self.term.is_some() {
-            ids.sort_by_key(|id| self.expiry.get(id));
-        }
+        ids.sort_by_key(|id| (self.expiry.get(id), schedule.deadline(*id)));
         let leases = ids.into_iter().map(|id| LeaseStatus { id }).collect();
         let mut response = LeaseLeasesResponse { leases, ..LeaseLeasesResponse::default() };
         response.header.revision = store.revision();
@@ -166,6 +166,6 @@ impl Leases {
     }
 }
 
-fn millis(seconds: i64) -> u64 {
+pub(crate) fn millis(seconds: i64) -> u64 {
     u64::try_from(seconds).unwrap_or(0).saturating_mul(1000)
 }

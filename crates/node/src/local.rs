@@ -21,6 +21,7 @@ use crate::outbox::Outbox;
 use crate::peers::Peers;
 use crate::phase::Phase;
 use crate::rng::Rng;
+use crate::schedule::Retention;
 use crate::sessions::Sessions;
 use crate::sidecar::Sidecar;
 use crate::status::Reporter;
@@ -37,11 +38,18 @@ pub(crate) struct Local {
     pub(crate) sidecar: Sidecar,
     pub(crate) outbox: Outbox,
     pub(crate) reporter: Reporter,
+    /// The history to keep, if this member [sleeps](crate::Node::sleeping).
+    pub(crate) sleeps: Option<Retention>,
 }
 
 impl Local {
     pub(crate) fn now(&self) -> Time {
         self.clock.now()
+    }
+
+    /// The time that a new command carries, if this member sleeps.
+    pub(crate) fn wall_ms(&self) -> Option<u64> {
+        self.sleeps.map(|_| self.clock.wall())
     }
 
     /// The time at which a request that arrives now times out.

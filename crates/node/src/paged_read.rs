@@ -50,7 +50,7 @@ impl PagedRead {
         }
         Err(Error::Invalid(format!(
             "kvorum: this member has no memory to read more than {max_bytes} bytes at once; read \
-             in parts, with a limit"
+             in parts, with a limit or list()"
         )))
     }
 

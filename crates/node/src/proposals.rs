@@ -76,11 +76,16 @@ impl Proposals {
         self.waiting.len()
     }
 
+    /// The size of the unanswered writes.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     pub(crate) fn add(
         &mut self,
         me: (RaftId, u64),
         caller: Caller,
-        (request, auth): (Request, AuthInfo),
+        (request, auth, wall_ms): (Request, AuthInfo, Option<u64>),
         deadline: Time,
     ) -> Result<(), Error> {
         if self.waiting.len() >= limits::PROPOSALS_IN_FLIGHT || self.bytes >= WAITING_BYTES {
@@ -90,7 +95,7 @@ impl Proposals {
         let needs_space = needs_space(&request);
         let changes_members = request.changes_members();
         let auth = (auth != AuthInfo::default()).then_some(auth);
-        let command = Command { id, request, auth, ..Command::default() }.encode_to_vec();
+        let command = Command { id, request, auth, wall_ms, ..Command::default() }.encode_to_vec();
         self.bytes += command.len();
         let proposal = Proposal {
             caller,

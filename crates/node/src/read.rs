@@ -74,6 +74,11 @@ impl Reads {
         self.count == 0
     }
 
+    /// The size of the unanswered reads.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     pub(crate) fn add(&mut self, read: Read) -> Result<(), Error> {
         self.add_to_count(&read)?;
         self.waiting.push(read);

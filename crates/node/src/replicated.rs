@@ -12,6 +12,7 @@ use crate::followed::Followed;
 use crate::identity::Identity;
 use crate::level::check_level;
 use crate::membership::{Members, Rules};
+use crate::schedule::Schedule;
 
 pub(crate) struct Replicated {
     pub(crate) store: Store,
@@ -20,6 +21,7 @@ pub(crate) struct Replicated {
     /// Empty until the cluster has formed.
     pub(crate) members: Members,
     pub(crate) followed: Followed,
+    pub(crate) schedule: Schedule,
     /// The cluster's [level](crate::level).
     pub(crate) level: u32,
     /// The index of the last applied entry.
@@ -35,9 +37,10 @@ impl Replicated {
     ) -> Result<Self, StartError> {
         let level = check_level(saved.level, known)?;
         let (applied, followed) = (saved.applied.index, saved.followed.unwrap_or_default());
+        let schedule = Schedule::of(&saved);
         let (alarms, users, members) = saved.into_parts();
         let store = base.map_or_else(Store::new, Store::with_base);
-        Ok(Self { store, alarms, users, members, followed, level, applied })
+        Ok(Self { store, alarms, users, members, followed, schedule, level, applied })
     }
 
     /// Raises the cluster's level to that of an entry, if it is higher. Fails if it is above

@@ -64,6 +64,11 @@ impl Space {
         self.log_low || self.store_full
     }
 
+    /// Whether the disk is low, or the alarm is still to be raised.
+    pub(crate) fn is_short(&self) -> bool {
+        self.is_disk_low() || self.alarm_wanted
+    }
+
     /// Records the free space that a peer has reported; `u64::MAX` if it has enough.
     pub(crate) fn set_peer(&mut self, peer: RaftId, bytes: u64, now: Time) {
         match bytes {

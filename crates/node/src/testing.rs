@@ -177,6 +177,7 @@ pub fn show_command(bytes: &[u8]) -> String {
         Request::Compact(compact) => format!("compact {}", compact.revision),
         Request::LeaseGrant(grant) => format!("grant {}", grant.id),
         Request::LeaseRevoke(revoke) => format!("revoke {}", revoke.id),
+        Request::LeaseKeepAlive(renew) => format!("renew {}", renew.id),
         Request::Alarm(alarm) => format!("alarm {:?}", alarm.action()).to_lowercase(),
         Request::Authenticate(login) => format!("login {}", login.name),
         Request::Follow(part) => format!("follow {} changes", part.rows.len()),
@@ -262,6 +263,11 @@ pub fn persisted_samples() -> Vec<(&'static str, Vec<u8>)> {
         ("the store's note", AppliedState::sample().encode_to_vec()),
     ];
     samples.extend(crate::identity::samples());
+    let scheduled = Command { wall_ms: Some(1), is_scheduled: true, ..Command::default() };
+    let schedule =
+        AppliedState { deadlines: vec![1, 2], mark_revision: 3, mark_ms: 4, ..<_>::default() };
+    samples.push(("a scheduled command", scheduled.encode_to_vec()));
+    samples.push(("a schedule", schedule.encode_to_vec()));
     samples
 }
 

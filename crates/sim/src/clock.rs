@@ -28,7 +28,8 @@ impl HostClock {
 
     /// The first moment in virtual time at which the clock shows `local`.
     pub(crate) fn real(&self, local: u64) -> u64 {
-        self.real + (local.saturating_sub(self.local) * 1000).div_ceil(self.rate)
+        let wait = local.saturating_sub(self.local).saturating_mul(1000).div_ceil(self.rate);
+        self.real.saturating_add(wait)
     }
 
     /// Moves the clock forwards and changes its speed.

@@ -7,7 +7,7 @@ use api::Message;
 use api::frame::Frame;
 use api::report::{MemberReport, Role};
 use api::session::{ClientMessage, ServerMessage};
-use node::{Input, Node, StorageLimits, Timing};
+use node::{Input, Node, Retention, StorageLimits, Timing};
 
 use crate::clock::{Agenda, Event};
 use crate::direct::Wires;
@@ -54,6 +54,8 @@ pub struct Settings {
     pub host_fault: Option<HostFault>,
     /// The members' limits for memory, log and store.
     pub limits: StorageLimits,
+    /// The history to keep, if the only member sleeps.
+    pub sleeps: Option<Retention>,
 }
 
 impl Default for Settings {
@@ -69,6 +71,7 @@ impl Default for Settings {
             cluster_key: None,
             host_fault: None,
             limits: StorageLimits::NATIVE,
+            sleeps: None,
         }
     }
 }

@@ -153,7 +153,11 @@ impl Cluster {
             fault.forget(&mut recovered, base.as_ref());
         }
         let now = machine.clock.local(self.agenda.now);
-        let node = Node::new(config, now, &recovered, base).map_err(|e| e.to_string())?;
+        let node = match self.settings.sleeps {
+            Some(retention) => Node::sleeping(config, now, &recovered, base, retention),
+            None => Node::new(config, now, &recovered, base),
+        };
+        let node = node.map_err(|e| e.to_string())?;
         self.last_process_id += 1;
         let process_id = self.last_process_id;
         (machine.has_waiting_sync, machine.report) = (false, None);

@@ -3,7 +3,7 @@
 //! ```text
 //!  put a=1 [prev]          get KEYS [serializable] [rev=N] [count]     del KEYS [prev]
 //!  txn if "version(KEYS) = 0" then "put a=1" "keep a" else "get a"     keep: put, ignore_value
-//!  watch KEYS [progress] [rev=N] [id=N]    unwatch ID    members [linearizable]    status    end
+//!  watch KEYS [progress] [prev] [rev=N] [id=N]   unwatch ID   members [linearizable]   status   end
 //!  pause    resume
 //!  compact REV [physical]        alarm get|disarm MEMBER     hashkv
 //!  grant ID SECONDS   revoke ID   keep-alive ID   ttl ID [keys]   leases    put … lease=ID
@@ -199,6 +199,7 @@ fn parse_watch(mut args: ArgumentConsumer<'_>) -> Result<ClientMessage> {
     while let Some(word) = args.next_pos() {
         match word {
             "progress" => watch.progress_notify = true,
+            "prev" => watch.prev_kv = true,
             other => return Err(format!("unknown option {other:?}").into()),
         }
     }

@@ -8,8 +8,10 @@
 //!            [links=direct|both] [election=MS]                 direct links only, or also a hub
 //!            [servers=A,B]                                      members with addresses for clients
 //!            [key=N]                                            a private cluster
+//!            [history=MS]                                       its only member sleeps
 //!            [run=ENTRIES] [keep=ENTRIES] [quota=BYTES] [slice=KEYS]
 //!            [kept=BYTES] [reads=KEYS] [rows=ROWS] [log=BYTES] [piece=BYTES]   see `StorageLimits`
+//!            [deletes=KEYS] [answer=BYTES] [waiting=BYTES]      limits for little memory
 //!  machine P member=M [cluster=C] [token=T] [initial=A,B]      another machine with a directory
 //!          [key=none|K]                                        its cluster key
 //!  changes P [joins] [invited] [guest] [in-memory] [alone] [hasty]
@@ -45,6 +47,7 @@
 //!  stray from=M to=P at=Q   delivers the next frame to another machine
 //!  noise P                  sends bytes that are not a frame
 //!  state   timeouts         prints the state of each machine; its election timeout
+//!  wakes P                  prints when its node needs the next tick
 //! ```
 
 mod forge;
@@ -54,9 +57,10 @@ mod state;
 use std::collections::BTreeMap;
 use std::error::Error;
 
+use api::limits::RequestLimits;
 use api::session::ServerMessage;
 use goldenscript::{ArgumentConsumer, Command, Context};
-use node::{MembershipConfig, StorageLimits};
+use node::{MembershipConfig, Retention, StorageLimits};
 use storage::Crash;
 
 use crate::cluster::{Cluster, Links, Settings};
@@ -119,6 +123,7 @@ pub const ALL: &[(&str, &str)] = scripts![
     "leave-owing",
     "level",
     "lost-majority",
+    "low-memory",
     "membership",
     "health_interval",
     "membership-log-cut",
@@ -133,6 +138,7 @@ pub const ALL: &[(&str, &str)] = scripts![
     "requests",
     "rolled-back",
     "sighting-pending",
+    "sleep",
     "slow-links",
     "snapshot",
     "snapshot-kept",
@@ -311,6 +317,12 @@ impl Runner {
                 self.cluster.set_membership(&name, membership);
             }
             "install" => self.cluster.set_level(&name, next_arg(&mut args)?.parse()?),
+            "wakes" => {
+                return Ok(match self.cluster.node(&name).ok_or("it does not run")?.wake_at() {
+                    u64::MAX => format!("{:>5} {name} rests", self.cluster.now()),
+                    at => format!("{:>5} {name} wakes at {at}", self.cluster.now()),
+                });
+            }
             "wipe" => self.cluster.wipe(&name),
             "fill" => self.cluster.fill_disk(&name, next_arg(&mut args)?.parse()?),
             "slow" => self.cluster.slow_turns(&name, next_arg(&mut args)?.parse()?),
@@ -352,6 +364,8 @@ impl Runner {
         let rows = number(args, "rows")?.map(usize::try_from).transpose()?;
         let log = number(args, "log")?.map(usize::try_from).transpose()?;
         let piece = number(args, "piece")?.map(usize::try_from).transpose()?;
+        let answer = number(args, "answer")?.map(usize::try_from).transpose()?;
+        let waiting = number(args, "waiting")?.map(usize::try_from).transpose()?;
         let limits = StorageLimits {
             flush_entries: number(args, "run")?.unwrap_or(defaults.limits.flush_entries),
             keep_entries: number(args, "keep")?.unwrap_or(defaults.limits.keep_entries),
@@ -362,6 +376,12 @@ impl Runner {
             watch_rows: rows.unwrap_or(defaults.limits.watch_rows),
             log_bytes: log.unwrap_or(defaults.limits.log_bytes),
             piece_bytes: piece.unwrap_or(defaults.limits.piece_bytes),
+            waiting_bytes: waiting.unwrap_or(defaults.limits.waiting_bytes),
+            deleted_keys: number(args, "deletes")?.map(u64::cast_signed),
+            requests: RequestLimits {
+                read_bytes: answer.unwrap_or(usize::MAX),
+                ..defaults.limits.requests
+            },
             ..defaults.limits
         };
         let settings = Settings {
@@ -379,6 +399,7 @@ impl Runner {
             cluster_key: number(args, "key")?.map(u128::from),
             host_fault: None,
             limits,
+            sleeps: number(args, "history")?.map(|ms| Retention { ms, revisions: 0 }),
         };
         *self = Self::default();
         self.cluster = Cluster::new(settings);

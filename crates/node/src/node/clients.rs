@@ -38,11 +38,13 @@ impl Node {
         }
     }
 
-    pub(super) fn handle_client_message(
+    /// Serves a client's message. With a `refusal`, a request or a watch gets this error instead.
+    pub(super) fn serve_client_message(
         &mut self,
         origin: Origin,
         session: u64,
         mut message: ClientMessage,
+        refusal: Option<Error>,
     ) {
         if matches!(message, ClientMessage::End(_)) {
             return self.end_session(origin, session);
@@ -61,7 +63,7 @@ impl Node {
                 // connections.
                 let is_draining =
                     origin == Origin::Host && matches!(self.local.phase, Phase::Leaving { .. });
-                let frontend = self.frontend(is_draining);
+                let frontend = self.frontend(is_draining, refusal);
                 if let Err(error) = frontend
                     .and_then(|mut frontend| frontend.handle_request(caller, request, credentials))
                 {
@@ -69,7 +71,7 @@ impl Node {
                 }
             }
             ClientMessage::Watch(WatchCall { request, credentials }) => {
-                match self.frontend(false) {
+                match self.frontend(false, refusal) {
                     Ok(mut frontend) => frontend.handle_watch(number, request, credentials),
                     Err(error) => self.break_session(origin, session, error),
                 }
@@ -158,7 +160,8 @@ impl Node {
     }
 
     /// The part that handles requests, if this member serves them.
-    fn frontend(&mut self, is_draining: bool) -> Result<Frontend<'_>> {
+    fn frontend(&mut self, is_draining: bool, refusal: Option<Error>) -> Result<Frontend<'_>> {
+        refusal.map_or(Ok(()), Err)?;
         if !is_draining {
             self.check_serving()?;
         }

@@ -28,6 +28,10 @@ impl Node {
     }
 
     fn start(&mut self) {
+        // A sleeping member has started raft already.
+        if self.stage.running().is_some() {
+            return;
+        }
         self.local.phase = Phase::Forming;
         if self.local.identity.formation().is_some() {
             return self.start_raft();
@@ -41,7 +45,7 @@ impl Node {
     }
 
     /// Starts raft, once the list of initial members is durable.
-    fn start_raft(&mut self) {
+    pub(super) fn start_raft(&mut self) {
         let formed = self.local.identity.formed().filter(|_| !self.local.is_refused());
         let (Some((cluster, _)), Stage::Forming(start, _)) = (formed, &mut self.stage) else {
             return;

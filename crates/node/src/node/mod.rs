@@ -10,11 +10,15 @@ mod handshakes;
 mod life;
 mod links;
 mod reports;
+mod sleep;
 mod time;
 #[cfg(feature = "testing")]
 mod view;
 
+use std::collections::VecDeque;
+
 use api::identity::Formation;
+use api::limits::BOOTS_KEPT;
 use api::session::{ClientMessage, Hold};
 use api::sidecar::SidecarTasks;
 use mvcc::Budget;
@@ -39,6 +43,7 @@ use crate::raft_node::RaftNode;
 use crate::replicated::Replicated;
 use crate::rng::{Rng, mix_all};
 use crate::running::{Running, Start};
+use crate::schedule::Retention;
 use crate::scheduler::StoreScheduler;
 use crate::sessions::Sessions;
 use crate::sidecar::{self, Sidecar};
@@ -59,6 +64,8 @@ pub struct Node {
     must_yield: bool,
     /// Whether leases never expire: see [`Self::freeze_leases`].
     has_frozen_leases: bool,
+    /// The messages that wait for a sleeping member to catch up, in order.
+    queued: VecDeque<sleep::Queued>,
 }
 
 /// The parts that depend on whether raft has started.
@@ -102,13 +109,25 @@ impl Node {
     /// Starts a node from the contents of its directory: its log, and the base that
     /// [`generation`](crate::generation) names.
     pub fn new(
-        mut config: Config,
+        config: Config,
         now: u64,
         recovered: &Recovered,
         base: Option<SharedBase>,
     ) -> Result<Self, StartError> {
+        Self::open(config, now, recovered, base, None)
+    }
+
+    fn open(
+        mut config: Config,
+        now: u64,
+        recovered: &Recovered,
+        base: Option<SharedBase>,
+        sleeps: Option<Retention>,
+    ) -> Result<Self, StartError> {
         check_config(&mut config)?;
-        let (identity, records) = Identity::open(&config, &recovered.slots)?;
+        // Only peers ask for earlier boots, and each boot writes the whole list.
+        let boots_kept = if sleeps.is_some() { 1 } else { BOOTS_KEPT };
+        let (identity, records) = Identity::open(&config, &recovered.slots, boots_kept)?;
         config.token = identity.token().to_owned();
         let applied_state =
             base.as_ref().map(|base| AppliedState::of(base.summary())).transpose()?;
@@ -137,11 +156,13 @@ impl Node {
             sessions: Sessions::default(),
             outbox,
             reporter: Reporter::default(),
+            sleeps,
         };
         let scheduler = StoreScheduler::new(stored(&recovered.slots)?, flushed);
         let start = Start { raft: raft_start, scheduler, at: local.now(), ..Start::default() };
         let stage = Stage::Forming(Box::new(start), Box::default());
-        Ok(Self { local, state, stage, must_yield: false, has_frozen_leases: false })
+        let queued = VecDeque::new();
+        Ok(Self { local, state, stage, must_yield: false, has_frozen_leases: false, queued })
     }
 
     /// Invalidates the tokens that were issued before this start, as a restart of etcd does.
@@ -231,12 +252,17 @@ impl Node {
 
     /// Runs every part once.
     fn turn(&mut self) {
-        let Self { local, state, stage, .. } = self;
-        local.outbox.extend(local.sessions.release());
-        local.peers.record_connected(local.now());
-        if let Some(running) = stage.running() {
-            running.serve(local, state);
+        self.local.outbox.extend(self.local.sessions.release());
+        self.local.peers.record_connected(self.local.now());
+        loop {
+            if let Some(running) = self.stage.running() {
+                running.serve(&mut self.local, &mut self.state);
+            }
+            if self.local.is_over() || !self.catch_up() {
+                break;
+            }
         }
+        let Self { local, state, stage, .. } = self;
         state.store.free_flushed(local.config.limits.apply_entries);
         count_keys(local, state);
         match stage.running() {

@@ -6,9 +6,9 @@ use crate::clock::Time;
 
 impl Node {
     /// The time by which the host has to pass [`Input::Tick`](crate::Input::Tick), if nothing else
-    /// happens.
+    /// happens. For a sleeping member at rest this is [`Self::alarm_at`].
     pub fn wake_at(&self) -> u64 {
-        self.local.clock.on_host(self.next_tick())
+        self.rests_until().unwrap_or_else(|| self.local.clock.on_host(self.next_tick()))
     }
 
     /// Stops leases from expiring. This is for a copy of a cluster, in which the holders of leases
@@ -52,7 +52,8 @@ impl Node {
             self.stage.elections().cancel();
         }
         if let Some(running) = self.stage.running() {
-            if is_suspension {
+            // A sleeping member has no peer that could have replaced it.
+            if is_suspension && self.local.sleeps.is_none() {
                 running.handle_suspension();
             }
             // Leases do not age while the process is stalled. Ticks are always a little late, so

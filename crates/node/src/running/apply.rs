@@ -159,16 +159,24 @@ impl Applier<'_> {
     }
 
     fn begin(&mut self, position: LogPosition, command: Command) -> Applying {
-        let Command { id, request, auth, claim, status_change } = command;
+        let Command { id, request, auth, claim, status_change, wall_ms, is_scheduled } = command;
         let purges = match &request {
             Request::Compact(compact) if compact.physical => Some(compact.revision),
             _ => None,
         };
-        let revokes = match &request {
+        let mut revokes = match &request {
             Request::LeaseRevoke(revoke) => Some(revoke.id),
             _ => None,
         };
+        let Replicated { schedule, store, .. } = self.state;
+        // A renewal may have entered the log between the deadline's check and this revocation.
+        let is_renewed = revokes.take_if(|id| is_scheduled && schedule.deadline(*id) > wall_ms);
         let work = match &request {
+            Request::LeaseKeepAlive(renew) => {
+                Work::Done(Ok(schedule.renew(renew.id, wall_ms.unwrap_or(0), store)))
+            }
+            _ if is_renewed.is_some() => Work::Done(Ok(Response::Nothing)),
+            _ if is_scheduled => self.begin_allowed(request),
             Request::Authenticate(login) => Work::Done(self.log_in(position.index, login)),
             request if request.changes_members() => {
                 Work::Done(self.changes().apply_request(id, &auth.unwrap_or_default(), request))
@@ -182,7 +190,7 @@ impl Applier<'_> {
             }
             _ => self.begin_request(&auth.unwrap_or_default(), request),
         };
-        Applying { position, id, purges, revokes, work }
+        Applying { position, id, purges, revokes, wall_ms, work }
     }
 
     fn begin_request(&mut self, auth: &AuthInfo, request: Request) -> Work {
@@ -295,7 +303,7 @@ impl Applier<'_> {
 
     /// Continues to apply a command. Once it is done, answers its caller.
     fn advance(&mut self, applying: Applying, budget: &mut Budget) -> Result<(), String> {
-        let Applying { position, id, purges, revokes, mut work } = applying;
+        let Applying { position, id, purges, revokes, wall_ms, mut work } = applying;
         if let Work::Check(keys, request) = &mut work {
             work = match keys.step(&self.state.store, budget) {
                 Ok(true) => self.begin_allowed(std::mem::take(request)),
@@ -312,7 +320,7 @@ impl Applier<'_> {
             Work::Check(..) => None,
         };
         let Some(result) = result else {
-            let applying = Applying { position, id, purges, revokes, work };
+            let applying = Applying { position, id, purges, revokes, wall_ms, work };
             self.committed.in_progress = Some(applying);
             return Ok(());
         };
@@ -325,6 +333,7 @@ impl Applier<'_> {
             sync_membership(self.local, self.state, self.raft)?;
         }
         self.leases.applied(self.local.now(), revokes, &result);
+        self.state.schedule.applied(wall_ms, revokes, &result, &self.state.store);
         let events = self.watches.watchers.changed(&self.state.store);
         budget.spend_keys(events.map_err(|error| error.to_string())?);
         // A replica's entry may have canceled the last watches, whose clients must still hear it.

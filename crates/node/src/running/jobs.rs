@@ -104,7 +104,9 @@ impl Jobs<'_> {
         let initial = self.local.members_in(AppliedState::default());
         let members = Some(&self.state.members).filter(|members| **members != initial).cloned();
         let followed = Some(self.state.followed).filter(|f| *f != Followed::default());
-        let applied_state = AppliedState { applied, alarms, users, level, members, followed };
+        let mut applied_state =
+            AppliedState { applied, alarms, users, level, members, followed, ..<_>::default() };
+        self.state.schedule.save(&mut applied_state);
         let applied_state = applied_state.encode_to_vec();
         let layer = self.state.store.freeze(Bytes::from(applied_state))?;
         Some((JobKind::Flush, Job::Flush { generation: self.scheduler.flush_generation(), layer }))

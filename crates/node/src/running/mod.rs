@@ -15,6 +15,7 @@ mod reads;
 mod ready;
 mod reconfigure;
 mod requests;
+mod schedule;
 mod snapshots;
 mod space;
 mod views;
@@ -74,6 +75,8 @@ pub(crate) struct Running {
     proposed_level: (u64, u32),
     /// The time at which this member last transferred leadership to a server.
     transferred_at: Option<Time>,
+    /// The index of the last entry that the schedule of a sleeping member has proposed.
+    scheduled_index: u64,
     /// Whether more entries are committed than one turn applies.
     has_more_entries: bool,
     /// Whether more writes wait than one turn proposes.
@@ -106,6 +109,7 @@ impl Running {
         raft.set_force_new_cluster(membership.force_new_cluster);
         members::sync_membership(local, state, &mut raft)?;
         let watchers = Watchers::new(&state.store).with_step_rows(limits.watch_rows);
+        let watchers = watchers.with_revision_bytes(limits.requests.read_bytes);
         Ok(Self {
             raft,
             elections,
@@ -119,6 +123,7 @@ impl Running {
             snapshots: Snapshots::default(),
             proposed_level: (0, 0),
             transferred_at: None,
+            scheduled_index: 0,
             has_more_entries: false,
             has_more_proposals: false,
         })
@@ -173,7 +178,9 @@ impl Running {
     pub(crate) fn tick(&mut self, local: &mut Local, state: &Replicated) {
         if !local.is_refused() {
             self.raft.tick();
-            local.outbox.record_raft(self.raft.take_idle_commit().into_iter().collect());
+            // The only member of a cluster commits its whole log at each start.
+            let commit = local.sleeps.is_none().then(|| self.raft.take_idle_commit()).flatten();
+            local.outbox.record_raft(commit.into_iter().collect());
         }
         let (now, timing) = (local.now(), local.config.timing);
         self.waiting.proposals.forget_recent(now.minus(timing.election_ms));

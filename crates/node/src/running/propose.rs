@@ -256,7 +256,7 @@ impl Proposer<'_> {
     }
 }
 
-/// Proposes to revoke the leases that have expired, if this member leads.
+/// Proposes to revoke the leases that have expired, if this member leads and does not sleep.
 pub(super) fn revoke_expired(
     local: &Local,
     state: &Replicated,
@@ -264,6 +264,9 @@ pub(super) fn revoke_expired(
     leases: &mut Leases,
     proposals: &mut Proposals,
 ) {
+    if local.sleeps.is_some() {
+        return;
+    }
     let me = (raft.id(), local.identity.boot().nonce);
     let Replicated { store, users, followed, .. } = state;
     let (now, grace) = (local.now(), local.config.timing.election_ms);

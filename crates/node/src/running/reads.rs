@@ -54,7 +54,7 @@ impl Reader<'_> {
                     .answer(caller, Ok(Response::MemberList(member_list(self.local, self.state))));
             }
             Request::LeaseLeases(_) => {
-                let leases = self.leases.list(&self.state.store);
+                let leases = self.leases.list(&self.state.store, &self.state.schedule);
                 return self.answer(caller, Ok(Response::LeaseLeases(leases)));
             }
             _ => {}
@@ -115,10 +115,22 @@ impl Reader<'_> {
         }
     }
 
-    /// Queues a request that only the leader can answer. `keys` are added to its answer.
+    /// Queues a request that only the leader can answer. `keys` are added to its answer. A sleeping
+    /// member has its deadlines in the log: it answers from them, and proposes a renewal.
     pub(super) fn ask_leader(&mut self, caller: Caller, request: Request, keys: Vec<Bytes>) {
         let deadline = self.local.request_deadline();
-        if let Err(error) = self.waiting.leader_requests.add(caller, request, keys, deadline) {
+        let queued = match (self.local.wall_ms(), request) {
+            (None, request) => self.waiting.leader_requests.add(caller, request, keys, deadline),
+            (Some(now), Request::LeaseTimeToLive(lease)) => {
+                let answer = self.state.schedule.time_to_live(lease.id, now, &self.state.store);
+                return self.answer(caller, Ok(LeaseTimeToLiveResponse { keys, ..answer }.into()));
+            }
+            (now, renewal) => {
+                let me = (self.raft.id(), self.local.identity.boot().nonce);
+                self.waiting.proposals.add(me, caller, (renewal, <_>::default(), now), deadline)
+            }
+        };
+        if let Err(error) = queued {
             self.answer(caller, Err(error));
         }
     }

@@ -14,6 +14,7 @@ use super::writes::Writer;
 use crate::auth::{AuthInfo, Tokens, has_password};
 use crate::caller::{Caller, Origin};
 use crate::clock::Time;
+use crate::config::StorageLimits;
 use crate::leader_requests::is_leader_request;
 use crate::leases::Leases;
 use crate::local::Local;
@@ -30,6 +31,10 @@ use crate::watches::Watches;
 /// The keys of a lease whose permissions are checked as soon as its renewal arrives. The check of
 /// more keys takes turns with other reads.
 const LEASE_KEYS_AT_ONCE: usize = 16;
+
+/// The size up to which only their number limits unanswered requests, so that large writes cannot
+/// crowd out renewals.
+const SMALL_REQUEST_BYTES: usize = 256;
 
 /// The parts that a client's request may touch.
 pub(crate) struct Frontend<'a> {
@@ -55,6 +60,12 @@ impl Frontend<'_> {
     ) -> Result<()> {
         check::request(&request, &self.local.config.limits.requests)?;
         self.state.followed.check(&request)?;
+        let waiting_bytes = self.waiting.proposals.bytes() + self.waiting.reads.bytes();
+        if waiting_bytes >= self.local.config.limits.waiting_bytes
+            && check::request_bytes(&request) > SMALL_REQUEST_BYTES
+        {
+            return Err(Error::TooManyRequests);
+        }
         // Refuse replication requests from remote clients. Only the sidecar (which follows another
         // cluster) makes them, from within this process.
         let is_for_host = match &request {
@@ -176,8 +187,8 @@ impl Frontend<'_> {
                 let of = |caller: &Caller| sessions.origin(caller.session) == Some(origin);
                 paged_reads.iter().filter(|(caller, _)| of(caller)).count()
             };
-            let accepts =
-                |origin| sessions.accepts(origin) && paged_count(origin) < max_paged_reads(origin);
+            let max = |origin| max_paged_reads(origin, &self.local.config.limits);
+            let accepts = |origin| sessions.accepts(origin) && paged_count(origin) < max(origin);
             let Some(read) = reads.take_ready(accepts) else { return };
             // Drop the read if its session has ended meanwhile.
             if sessions.origin(read.caller.session).is_some() {
@@ -325,9 +336,9 @@ fn is_read(request: &Request) -> bool {
 }
 
 /// The maximum number of concurrent paged reads per origin. Each buffers its partial result.
-fn max_paged_reads(origin: Origin) -> usize {
+fn max_paged_reads(origin: Origin, limits: &StorageLimits) -> usize {
     match origin {
-        Origin::Host | Origin::Member(_) => 8,
+        Origin::Host | Origin::Member(_) => limits.paged_reads,
         Origin::Link(_) => 1,
     }
 }

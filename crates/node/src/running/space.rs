@@ -108,7 +108,7 @@ impl Disk<'_> {
         let me = (me, self.local.identity.boot().nonce);
         // Ignore a full proposal queue: the alarm is proposed again later.
         let auth = if self.state.users.is_enabled() { AuthInfo::member() } else { <_>::default() };
-        let _ = self.proposals.add(me, NO_CALLER, (request, auth), now + ALARM_RETRY_MS);
+        let _ = self.proposals.add(me, NO_CALLER, (request, auth, None), now + ALARM_RETRY_MS);
     }
 
     /// Updates the leader's admission control: whether flushes lag, and how much space the fullest

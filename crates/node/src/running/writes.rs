@@ -2,11 +2,12 @@
 //! [`super::propose`].
 
 use api::cluster::{Invitation, MemberAddRequest, MemberRemoveRequest};
+use api::kv::{DeleteRangeRequest, RangeRequest, RequestOp, TxnRequest};
 use api::lease::LeaseGrantRequest;
 use api::limits::{self, LEARNERS};
 use api::session::Request;
 use api::{Error, Result};
-use mvcc::check;
+use mvcc::{Store, check};
 
 use super::space::Disk;
 use crate::alarms::needs_space;
@@ -22,6 +23,10 @@ use crate::waiting::{Until, Waiting};
 
 /// The overhead that etcd's quota check adds to each write, besides key and value.
 const WRITE_OVERHEAD_BYTES: u64 = 256;
+
+/// The number of leases at which a sleeping member grants no more. It loads all of them each time
+/// that it wakes.
+const SLEEPING_LEASES: usize = 50_000;
 
 /// The parts that accepting a write may touch.
 pub(crate) struct Writer<'a> {
@@ -57,6 +62,8 @@ impl Writer<'_> {
             _ => {}
         }
         self.check_level(&request)?;
+        self.check_sleeping(&request)?;
+        self.check_deletions(&request)?;
         if let Request::LeaseGrant(grant) = &mut request {
             self.complete_grant(grant);
         }
@@ -66,7 +73,7 @@ impl Writer<'_> {
         }
         let me = (self.raft.id(), self.local.identity.boot().nonce);
         let deadline = self.local.request_deadline();
-        self.waiting.proposals.add(me, caller, (request, auth), deadline)
+        self.waiting.proposals.add(me, caller, (request, auth, self.local.wall_ms()), deadline)
     }
 
     /// Begins to hash the password of a request. For a login the hash is compared with the stored
@@ -148,6 +155,37 @@ impl Writer<'_> {
         }
     }
 
+    /// Rejects what a sleeping member does not take: other members, and too many leases.
+    fn check_sleeping(&self, request: &Request) -> Result<()> {
+        let refusal = match request {
+            _ if self.local.sleeps.is_none() => return Ok(()),
+            Request::LeaseGrant(_) if self.state.store.leases().len() >= SLEEPING_LEASES => {
+                format!("has {SLEEPING_LEASES} leases; attach several keys to one lease")
+            }
+            _ if request.changes_members() => "is a cluster of one member".into(),
+            _ => return Ok(()),
+        };
+        Err(Error::Invalid(format!("kvorum: this store {refusal}")))
+    }
+
+    /// Rejects a request that would delete more keys than fit in memory. Once it is in the log,
+    /// every start would run out of memory again.
+    fn check_deletions(&self, request: &Request) -> Result<()> {
+        let Some(max) = self.local.config.limits.deleted_keys else { return Ok(()) };
+        let count = match request {
+            Request::DeleteRange(delete) => keys_in(&self.state.store, delete)?,
+            Request::Txn(txn) => keys_deleted_by(&self.state.store, txn)?,
+            _ => 0,
+        };
+        if count <= max {
+            return Ok(());
+        }
+        Err(Error::Invalid(format!(
+            "kvorum: this member has no memory to delete more than {max} keys at once; delete \
+             smaller ranges"
+        )))
+    }
+
     /// Whether the disk and the quota allow a write to be proposed.
     fn has_space_for(&mut self, request: &Request) -> bool {
         if !needs_space(request) {
@@ -166,6 +204,32 @@ impl Writer<'_> {
         Disk { local, state, raft, proposals: &mut waiting.proposals, space }.raise_alarm();
         waiting.wait(caller, Until::NoSpaceAlarm, local.now() + local.config.timing.election_ms);
     }
+}
+
+/// The number of keys in the ranges that a transaction deletes, in its larger branch.
+fn keys_deleted_by(store: &Store, txn: &TxnRequest) -> Result<i64> {
+    let mut most = 0;
+    for ops in [&txn.success, &txn.failure] {
+        let mut count = 0;
+        for op in ops {
+            count += match op {
+                RequestOp::DeleteRange(delete) => keys_in(store, delete)?,
+                RequestOp::Txn(txn) => keys_deleted_by(store, txn)?,
+                _ => 0,
+            };
+        }
+        most = most.max(count);
+    }
+    Ok(most)
+}
+
+/// The number of keys in the range of a deletion. A single key is not looked up.
+fn keys_in(store: &Store, delete: &DeleteRangeRequest) -> Result<i64> {
+    if delete.range_end.is_empty() {
+        return Ok(1);
+    }
+    let (key, range_end) = (delete.key.clone(), delete.range_end.clone());
+    Ok(store.range(&RangeRequest { key, range_end, count_only: true, ..<_>::default() })?.count)
 }
 
 /// Refuses invalid addresses, as etcd does: they are `http://HOST:PORT` without a path.

@@ -1,0 +1,126 @@
+//! A member that sleeps: it is the only one of its cluster, and its host may stop it whenever it
+//! has nothing to do. Its leases end by the wall clock ([`crate::schedule`]), so a client's message
+//! may find some of them overdue:
+//!
+//! ```text
+//!  message ──► queued ──► the log is replayed ──► leases that were overdue ──► served
+//!                                                 at its arrival are revoked
+//! ```
+//!
+//! A watch does not wait for the revocations, and so reports them.
+
+use api::Error;
+use api::limits::PROPOSALS_IN_FLIGHT;
+use api::session::ClientMessage;
+use mvcc::base::SharedBase;
+use wal::Recovered;
+
+use super::{Node, Stage};
+use crate::caller::Origin;
+use crate::clock::Time;
+use crate::config::{Config, StartError};
+use crate::phase::Phase;
+use crate::schedule::Retention;
+
+/// A client's message that a sleeping member cannot serve yet.
+pub(super) struct Queued {
+    origin: Origin,
+    session: u64,
+    message: ClientMessage,
+    /// The wall time of the message's arrival.
+    arrived_ms: u64,
+    deadline: Time,
+}
+
+impl Node {
+    /// Like [`Self::new`], for a member that sleeps. It takes no further members, compacts its
+    /// history by itself, and needs no ticks at rest. The host's clock must be the wall clock.
+    pub fn sleeping(
+        config: Config,
+        now: u64,
+        recovered: &Recovered,
+        base: Option<SharedBase>,
+        retention: Retention,
+    ) -> Result<Self, StartError> {
+        if config.initial.len() != 1 || config.membership.joins {
+            return Err(StartError::Config("a member that sleeps must be the only one".into()));
+        }
+        let mut node = Self::open(config, now, recovered, base, Some(retention))?;
+        // The boot and the new term share one sync: no peer hears of them, and clients wait for the
+        // term's first entry.
+        node.start_raft();
+        Ok(node)
+    }
+
+    /// The wall time of a sleeping member's next deadline or compaction, or `u64::MAX` if there is
+    /// none. The host has to run the member then. `None` while it is catching up with the clock.
+    pub fn alarm_at(&self) -> Option<u64> {
+        let Stage::Running(running) = &self.stage else { return None };
+        let at = self.state.schedule.next_at(self.local.sleeps?, &self.state.store);
+        let is_known = running.has_replayed(&self.state)
+            && !self.state.schedule.lacks_deadlines(&self.state.store);
+        (is_known && at > self.local.clock.wall()).then_some(at)
+    }
+
+    /// The time until which a sleeping member needs no tick, if it is at rest.
+    pub(super) fn rests_until(&self) -> Option<u64> {
+        let Stage::Running(running) = &self.stage else { return None };
+        self.alarm_at().filter(|_| {
+            matches!(self.local.phase, Phase::Running)
+                && self.local.peers.links().next().is_none()
+                && !running.needs_ticks(&self.local, &self.state)
+                && !self.has_pending_work()
+        })
+    }
+
+    /// Serves a client's message, or queues it if this member sleeps and has to catch up first.
+    pub(super) fn handle_client_message(
+        &mut self,
+        origin: Origin,
+        session: u64,
+        message: ClientMessage,
+    ) {
+        let arrived_ms = self.local.clock.wall();
+        if self.local.sleeps.is_none()
+            || self.queued.is_empty() && self.may_serve(&message, arrived_ms)
+        {
+            return self.serve_client_message(origin, session, message, None);
+        }
+        let deadline = self.local.request_deadline();
+        self.queued.push_back(Queued { origin, session, message, arrived_ms, deadline });
+    }
+
+    /// Serves the queued messages whose time has come, and proposes what is due. Returns whether it
+    /// has done either.
+    pub(super) fn catch_up(&mut self) -> bool {
+        let Some(retention) = self.local.sleeps else { return false };
+        let count = self.queued.len();
+        while let Some(first) = self.queued.front() {
+            let refusal = if self.may_serve(&first.message, first.arrived_ms) {
+                None
+            } else if first.deadline <= self.local.now() {
+                Some(Error::Timeout)
+            } else if self.queued.len() > PROPOSALS_IN_FLIGHT {
+                Some(Error::TooManyRequests)
+            } else {
+                break;
+            };
+            let Some(Queued { origin, session, message, .. }) = self.queued.pop_front() else {
+                break;
+            };
+            self.serve_client_message(origin, session, message, refusal);
+        }
+        let Self { local, state, stage, .. } = self;
+        stage.running().is_some_and(|running| running.propose_scheduled(local, state, retention))
+            || self.queued.len() < count
+    }
+
+    fn may_serve(&self, message: &ClientMessage, arrived_ms: u64) -> bool {
+        let Stage::Running(running) = &self.stage else { return false };
+        // If the clock has stepped back, a lease may no longer be overdue.
+        let at = arrived_ms.min(self.local.clock.wall());
+        running.has_replayed(&self.state)
+            && (!matches!(message, ClientMessage::Request(_))
+                || self.state.schedule.overdue(at).next().is_none())
+    }
+}
