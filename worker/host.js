@@ -59,6 +59,10 @@ const SYSTEM = {
   setTimeout: (then, ms) => setTimeout(then, ms),
   clearTimeout: (timer) => clearTimeout(timer),
 };
+// The clock of a member that sleeps.
+const WALL = { ...SYSTEM, now: () => Date.now() };
+// `Node::alarm_at` where there is nothing to do.
+const NEVER = 2 ** 64;
 
 // Looks how much of what was sent by a link is not written yet: a link does not say so by itself.
 class Room {
@@ -232,6 +236,7 @@ export class Host {
   #options; // of the member; `relay` is an address, or a list of them
   #clock;
   #tell; // tell(message, transfer): to whoever uses the member
+  #tellFirst; // likewise, ahead of what waits
   #member = null; // null before the start and after the end
   #sidecar = null; // follows another cluster, or writes an archive: see worker/sidecar
   #links = []; // by the numbers that the member knows them by
@@ -246,6 +251,10 @@ export class Host {
   #isInCall = false; // whether the module is running
   #afterwards = []; // what waits for the module's return, in order
   #isFlushing = false;
+  #awaitingRest = []; // the callers of `wake`
+  // When a member that sleeps has to run next, by the wall clock: null for never, and undefined until
+  // it has started. The host sets no timer for that, but tells each change as `alarm`.
+  alarmAt;
   // The longest call into the module since the start was done, and which it was.
   longest = { ms: 0, call: '' };
 
@@ -253,7 +262,10 @@ export class Host {
     this.#module = module;
     this.#options = options;
     this.#tell = (message, transfer) => this.#afterCall(() => tell(message, transfer));
-    this.#clock = options.clock ?? SYSTEM;
+    this.#tellFirst = (message) => {
+      this.#afterwards[this.#isFlushing ? 'push' : 'unshift'](() => tell(message));
+    };
+    this.#clock = options.clock ?? (options.sleeps ? WALL : SYSTEM);
     for (const url of [options.relay || []].flat()) this.#add(Relay, url);
     this.#events.port1.onmessage = ({ data }) => this.#take(data);
     // In Node ports keep a process alive. What is awaited does so anyhow.
@@ -267,7 +279,9 @@ export class Host {
   // Starts the member on its disk. Throws if that cannot be.
   run(disk) {
     const { Member } = this.#module;
-    this.#member = this.#call(() => new Member(this.#options, disk, this.#calls(), this.#now()));
+    const { files } = this.#options;
+    const open = () => new Member(this.#options, disk, this.#calls(), this.#now());
+    this.#member = this.#call(files ? () => files.whileOpening(open) : open);
     const { torn } = this.#member;
     if (torn) this.#tell({ type: 'torn', words: torn });
     this.#schedule();
@@ -361,6 +375,21 @@ export class Host {
     this.#enter('end', (m) => m.end(this.#now(), session));
   }
 
+  // Gives the member the time, and resolves when it has nothing more to do now.
+  wake() {
+    return new Promise((resolve) => {
+      this.#awaitingRest.push(resolve);
+      this.#tick();
+      this.#noteRest();
+    });
+  }
+
+  #noteRest() {
+    if (this.#awaitingRest.length === 0) return;
+    if (this.#member && Object.values(this.#due).includes(true)) return;
+    for (const resolve of this.#awaitingRest.splice(0)) resolve();
+  }
+
   // Asks it to hand over and leave; `left` is told when it has.
   leave() {
     if (this.#member) this.finishArchive(() => this.#enter('leave', (m) => m.leave(this.#now())));
@@ -388,6 +417,7 @@ export class Host {
     this.#timers.tick = 0;
     for (const timer of Object.values(this.#timers)) clearTimeout(timer);
     for (const link of this.#links) link.close();
+    this.#noteRest();
     return member;
   }
 
@@ -414,6 +444,7 @@ export class Host {
     const begun = performance.now();
     let result;
     try {
+      if (this.#module.hasCrashed) throw new Error('another store has crashed its module');
       result = this.#call(() => call(this.#member));
     } catch (error) {
       this.shut();
@@ -433,6 +464,12 @@ export class Host {
     this.#isInCall = true;
     try {
       return call();
+    } catch (error) {
+      // Members that sleep share instances of the module: see cloudflare/instances.js.
+      if (this.#options.sleeps && error instanceof WebAssembly.RuntimeError) {
+        this.#module.hasCrashed = true;
+      }
+      throw error;
     } finally {
       this.#isInCall = false;
     }
@@ -467,6 +504,7 @@ export class Host {
     queueMicrotask(() => {
       this.#due.turn = false;
       this.#enter('turn', (m) => m.turn(this.#now()));
+      this.#noteRest();
     });
   }
 
@@ -474,6 +512,7 @@ export class Host {
   #schedule() {
     if (!this.#member) return;
     const at = this.#member.wakeAt();
+    if (this.#options.sleeps && this.#needsNoTimer(at)) return;
     const wait = at - this.#now();
     if (wait <= 0) {
       this.#want('tick');
@@ -488,6 +527,21 @@ export class Host {
     }, wait);
   }
 
+  // Whether a member that sleeps is at rest, or gets a turn after its sync anyway. Tells its alarm
+  // before the answers that depend on it.
+  #needsNoTimer(wakeAt) {
+    const alarm = this.#member.alarmAt();
+    const at = alarm === NEVER ? null : alarm;
+    if (at !== undefined && at !== this.alarmAt) {
+      this.alarmAt = at;
+      this.#tellFirst({ type: 'alarm', at });
+    }
+    if (wakeAt !== alarm) return this.#due.sync && wakeAt > this.#now();
+    this.#clock.clearTimeout(this.#timers.tick);
+    this.#timers.tick = 0;
+    return true;
+  }
+
   #tick() {
     this.#enter('tick', (m) => m.tick(this.#now()));
   }
@@ -498,7 +552,9 @@ export class Host {
     if (this.#due[what]) return;
     this.#due[what] = true;
     // Node takes many messages of a port before it looks at its sockets.
-    const soon = this.#clock.soon ?? globalThis.setImmediate;
+    // The platform of a member that sleeps joins syncs by itself.
+    const isAtOnce = what === 'sync' && this.#options.sleeps;
+    const soon = this.#clock.soon ?? (isAtOnce ? queueMicrotask : globalThis.setImmediate);
     if (soon) soon(() => this.#take(what));
     else this.#events.port2.postMessage(what);
   }

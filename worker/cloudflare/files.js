@@ -8,18 +8,32 @@ const PAGE_BYTES = 4096;
 // terabyte.
 const FILE_PAGES = 2 ** 28;
 // Pages of a file that stay in memory after they were written.
-const KEPT_PAGES = 256;
+const KEPT_PAGES = 16;
+// A file with this many changed pages is saved before its flush: the copy of a store has none.
+const CHANGED_PAGES = 1024;
+// The part of a database that files may fill: SQLite takes up to 4,612 bytes for a page's row.
+const FILES_PART = 6 / 7;
+// The part that logs may take besides, so that deletions still work when the files are full.
+const LOGS_PART = 1 / 64;
 
 const removePages = (sql, from, to) => {
   sql.exec('DELETE FROM pages WHERE id >= ? AND id < ?', from, to);
 };
 
-const isZeros = (page) => page.every((byte) => byte === 0);
+// A page without the zeros at its end.
+function trimmed(page) {
+  const words = new Uint32Array(page.buffer);
+  let count = words.length;
+  while (count > 0 && words[count - 1] === 0) count -= 1;
+  return page.subarray(0, 4 * count);
+}
 
 // The methods of a `FileSystemSyncAccessHandle` that the module calls.
 class Handle {
   #files;
   #sql;
+  #name;
+  // A new file has no row and no id until it is saved.
   #id;
   #size;
   #savedSize;
@@ -30,7 +44,8 @@ class Handle {
   #pages = new Map();
   #changed = new Set();
 
-  constructor(files, sql, { id, size }) {
+  constructor(files, sql, name, { id, size = 0 } = {}) {
+    this.#name = name;
     this.#files = files;
     this.#sql = sql;
     this.#id = id;
@@ -41,10 +56,22 @@ class Handle {
 
   read(into, { at }) {
     const length = Math.max(0, Math.min(into.length, this.#size - at));
-    this.#eachPage(at, length, (number, from, to, done) => {
-      into.set(this.#page(number).subarray(from, to), done);
-    });
-    this.#forget();
+    const place = (number, page) => {
+      const start = number * PAGE_BYTES - at;
+      into.set(page.subarray(Math.max(0, -start), length - start), Math.max(0, start));
+    };
+    const first = Math.floor(at / PAGE_BYTES);
+    const end = length === 0 ? first : Math.ceil((at + length) / PAGE_BYTES);
+    const saved = Math.min(end, this.#savedPages);
+    into.fill(0, 0, length);
+    if (first < saved) {
+      const rows = this.#sql.exec(
+        'SELECT data, id FROM pages WHERE id >= ? AND id < ?', this.#row(first), this.#row(saved));
+      for (const { data, id } of rows) place(id - this.#row(0), new Uint8Array(data));
+    }
+    for (let number = first; number < end; number += 1) {
+      if (this.#changed.has(number)) place(number, this.#pages.get(number));
+    }
     return length;
   }
 
@@ -55,6 +82,7 @@ class Handle {
       page.set(bytes.subarray(done, done + to - from), from);
       this.#changed.add(number);
     });
+    if (this.#changed.size > CHANGED_PAGES) this.#saveAll();
     return bytes.length;
   }
 
@@ -83,6 +111,15 @@ class Handle {
   }
 
   flush() {
+    if (!this.#files.isOpening || !this.#name.startsWith('store-')) this.#saveAll();
+  }
+
+  #saveAll() {
+    if (this.#id === undefined) {
+      const insert = 'INSERT INTO files (name, size) VALUES (?, ?) RETURNING id';
+      this.#id = this.#sql.exec(insert, this.#name, this.#size).one().id;
+      this.#savedSize = this.#size;
+    }
     if (this.#cut < FILE_PAGES) {
       removePages(this.#sql, this.#row(this.#cut), this.#row(FILE_PAGES));
       this.#cut = FILE_PAGES;
@@ -98,7 +135,7 @@ class Handle {
 
   // What was not flushed is not kept.
   close() {
-    this.#files.resized(this.#size, this.#savedSize);
+    this.#files.resized(this.#size, this.#savedSize, Infinity);
     this.#pages.clear();
     this.#changed.clear();
   }
@@ -117,7 +154,8 @@ class Handle {
   }
 
   #resize(length) {
-    this.#files.resized(this.#size, length);
+    const extra = this.#name.startsWith('log-') ? this.#files.logRoom : 0;
+    this.#files.resized(this.#size, length, extra);
     this.#size = length;
   }
 
@@ -149,8 +187,9 @@ class Handle {
 
   // A page of zeros has no row: a new log is five megabytes of them.
   #save(number, page) {
-    if (!isZeros(page)) {
-      this.#sql.exec('INSERT OR REPLACE INTO pages VALUES (?, ?)', this.#row(number), page);
+    const data = trimmed(page);
+    if (data.length > 0) {
+      this.#sql.exec('INSERT OR REPLACE INTO pages VALUES (?, ?)', this.#row(number), data);
       this.#savedPages = Math.max(this.#savedPages, number + 1);
     } else if (number < this.#savedPages) {
       this.#sql.exec('DELETE FROM pages WHERE id = ?', this.#row(number));
@@ -161,15 +200,31 @@ class Handle {
 export class SqlFiles {
   #sql;
   #room;
+  // The bytes that logs may take beyond the room.
+  logRoom;
+  isOpening = false;
 
-  // `bytes` are the most that all files may have: less than the platform gives, as an object whose
+  // `bytes` are the most that the database may have: less than the platform gives, as an object whose
   // database is full could not even say so.
   constructor(sql, bytes) {
     this.#sql = sql;
     sql.exec('CREATE TABLE IF NOT EXISTS files (id INTEGER PRIMARY KEY, name TEXT, size INTEGER)');
     sql.exec('CREATE TABLE IF NOT EXISTS pages (id INTEGER PRIMARY KEY, data BLOB)');
     const { size } = sql.exec('SELECT coalesce(sum(size), 0) AS size FROM files').one();
-    this.#room = bytes - size;
+    this.#room = Math.floor(bytes * FILES_PART) - size;
+    this.logRoom = bytes * LOGS_PART + Math.max(0, -this.#room);
+  }
+
+  // Runs `open`, which starts a member. redb writes to the store's file on opening it, and nothing
+  // else depends on that. So those pages wait for the file's next flush, which saves all or none: a
+  // crash before it is like one before the start.
+  whileOpening(open) {
+    this.isOpening = true;
+    try {
+      return open();
+    } finally {
+      this.isOpening = false;
+    }
   }
 
   names() {
@@ -177,10 +232,7 @@ export class SqlFiles {
   }
 
   open(name) {
-    const known = this.#find(name);
-    if (known) return new Handle(this, this.#sql, known);
-    this.#sql.exec('INSERT INTO files (name, size) VALUES (?, 0)', name);
-    return new Handle(this, this.#sql, this.#find(name));
+    return new Handle(this, this.#sql, name, this.#find(name));
   }
 
   remove(name) {
@@ -191,9 +243,9 @@ export class SqlFiles {
     this.resized(size, 0);
   }
 
-  // A file takes room, or gives some back.
-  resized(from, to) {
-    if (to > from && to - from > this.#room) {
+  // A file takes room, with `extra` bytes beyond it at most, or gives some back.
+  resized(from, to, extra = 0) {
+    if (to > from && to - from > this.#room + extra) {
       throw new DOMException(`the database has no room for ${to - from} bytes more`,
         'QuotaExceededError');
     }

@@ -6,6 +6,9 @@ export class Host {
   run(disk: object): void;
   addPeer(port: object, name: string): void;
   client(session: number, body: Uint8Array): void;
+  /** When a member that sleeps has to run next; `null` for never. */
+  alarmAt: number | null | undefined;
+  wake(): Promise<void>;
   freeze(): void;
   thaw(): void;
   shut(): { free(): void } | null;

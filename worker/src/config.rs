@@ -3,14 +3,20 @@
 use api::cluster::Invitation;
 use api::identity::Incarnation;
 use api::limits::RequestLimits;
-use node::{Config, DEFAULT_TOKEN, Logins, MembershipConfig, StorageLimits, Timing};
+use node::{Config, DEFAULT_TOKEN, Logins, MembershipConfig, Retention, StorageLimits, Timing};
+use storage::LogOptions;
 use wasm_bindgen::prelude::*;
 
 /// The default size of the cache. A tab has less memory than a server.
 const CACHE_BYTES: f64 = 16.0 * 1024.0 * 1024.0;
+/// The size of the cache of a member with little memory.
+const LOW_CACHE_BYTES: f64 = 2.0 * 1024.0 * 1024.0;
 /// The default for the host's memory. An answer of a quarter of it still fits into a JavaScript
 /// string.
 const HOST_BYTES: f64 = 1024.0 * 1024.0 * 1024.0;
+/// The size of the log's segments for a member with little memory, and for one that sleeps.
+const LOW_SEGMENT_BYTES: u64 = 4 * 1024 * 1024;
+const SLEEPING_SEGMENT_BYTES: u64 = 64 * 1024;
 
 #[wasm_bindgen]
 extern "C" {
@@ -81,6 +87,22 @@ extern "C" {
     /// The host's memory in bytes, of which one request may take a part; optional.
     #[wasm_bindgen(method, getter, js_name = hostBytes)]
     fn host_bytes(this: &Options) -> Option<f64>;
+
+    /// Whether the member may take only 32 MiB; by default false. It replaces `hostBytes`.
+    #[wasm_bindgen(method, getter, js_name = lowMemory)]
+    fn low_memory(this: &Options) -> Option<bool>;
+
+    /// Whether the member sleeps: see [`node::Node::sleeping`]. By default false.
+    #[wasm_bindgen(method, getter)]
+    fn sleeps(this: &Options) -> Option<bool>;
+
+    /// How long a sleeping member keeps its history; optional.
+    #[wasm_bindgen(method, getter, js_name = historyMs)]
+    fn history_ms(this: &Options) -> Option<f64>;
+
+    /// The number of revisions that a sleeping member keeps; optional.
+    #[wasm_bindgen(method, getter, js_name = historyRevisions)]
+    fn history_revisions(this: &Options) -> Option<f64>;
 }
 
 impl Options {
@@ -91,8 +113,6 @@ impl Options {
             Some(seed) => Ok(splitmix64(seed)),
         };
         let missing = |option: &str| format!("the member's options have no {option}");
-        let quota_bytes =
-            self.quota().map_or(StorageLimits::WORKER.quota_bytes, |bytes| bytes as u64);
         Ok(Config {
             cluster: self.cluster().ok_or_else(|| missing("cluster"))?,
             token: self.token().unwrap_or_else(|| DEFAULT_TOKEN.into()),
@@ -110,15 +130,50 @@ impl Options {
             urls: <_>::default(),
             logins: Logins::new(u128::from(random()?) << 64 | u128::from(random()?)),
             timing: Timing::default(),
-            limits: StorageLimits {
-                quota_bytes,
-                requests: self.requests(),
-                ..StorageLimits::WORKER
-            },
+            limits: self.limits(),
         })
     }
 
-    pub(crate) fn requests(&self) -> RequestLimits {
+    /// The history to keep, if the member sleeps.
+    pub(crate) fn retention(&self) -> Option<Retention> {
+        (self.sleeps() == Some(true)).then(|| Retention {
+            ms: self.history_ms().unwrap_or(0.0) as u64,
+            revisions: self.history_revisions().unwrap_or(0.0).max(0.0) as i64,
+        })
+    }
+
+    fn limits(&self) -> StorageLimits {
+        let mut limits = match self.low_memory() {
+            Some(true) => StorageLimits::LOW_MEMORY,
+            _ => StorageLimits { requests: self.requests(), ..StorageLimits::WORKER },
+        };
+        limits.quota_bytes = self.quota().map_or(limits.quota_bytes, |bytes| bytes as u64);
+        if self.sleeps() == Some(true) {
+            // No follower will ask for entries.
+            limits.keep_entries = 0;
+        }
+        limits
+    }
+
+    /// The options of the log, for a member with this configuration.
+    pub(crate) fn log(&self, config: &Config) -> LogOptions {
+        let log_id = config.incarnation.0 as u64 ^ config.nonce;
+        let usual = LogOptions::new(log_id, config.limits.log_reserve_bytes());
+        match (self.sleeps(), self.low_memory()) {
+            // A start reads all segments, and their reserve too. So the log of a sleeping member has
+            // none, and its host has to keep space for it.
+            (Some(true), _) => LogOptions {
+                preallocate: SLEEPING_SEGMENT_BYTES / 2,
+                reserve: 0,
+                segment_bytes: SLEEPING_SEGMENT_BYTES,
+                log_id,
+            },
+            (_, Some(true)) => LogOptions { segment_bytes: LOW_SEGMENT_BYTES, ..usual },
+            _ => usual,
+        }
+    }
+
+    fn requests(&self) -> RequestLimits {
         let bytes = self.host_bytes().unwrap_or(HOST_BYTES) as usize;
         RequestLimits {
             list_bytes: bytes / 8,
@@ -146,7 +201,8 @@ impl Options {
     }
 
     pub(crate) fn cache_bytes(&self) -> usize {
-        self.cache().unwrap_or(CACHE_BYTES) as usize
+        let usual = if self.low_memory() == Some(true) { LOW_CACHE_BYTES } else { CACHE_BYTES };
+        self.cache().unwrap_or(usual) as usize
     }
 }
 

@@ -7,9 +7,9 @@ use api::report::MemberReport;
 use api::session::ClientMessage;
 use api::sidecar::{FromSidecar, SidecarTasks};
 use kvorum_disk::Disk;
-use node::{Hashing, Input, LinkId, LinkKind, Node, Output, StorageLimits};
+use node::{Hashing, Input, LinkId, LinkKind, Node, Output};
 use serde::Serialize;
-use storage::{Journal, LogOptions, Opened, Progress, StoreWorker, StoreWorkerOptions};
+use storage::{Journal, Opened, Progress, StoreWorker, StoreWorkerOptions};
 use wasm_bindgen::prelude::*;
 
 use crate::callers::Callers;
@@ -66,17 +66,20 @@ impl Member {
     pub fn new(options: &Options, disk: &Disk, host: Host, now: f64) -> Result<Self, JsError> {
         panic::install_hook();
         let config = options.config().map_err(|error| JsError::new(&error))?;
-        let log_id = config.incarnation.0 as u64 ^ config.nonce;
+        let limits = config.limits;
         let store_worker = StoreWorkerOptions {
             cache_bytes: options.cache_bytes(),
             step_rows: STEP_ROWS,
             job_steps: JOB_STEPS,
-            reserve_bytes: if disk.is_memory() { 0 } else { StorageLimits::WORKER.reserve_bytes() },
+            reserve_bytes: if disk.is_memory() { 0 } else { limits.reserve_bytes() },
         };
-        let log = LogOptions::new(log_id, StorageLimits::WORKER.log_reserve_bytes());
+        let log = options.log(&config);
         let opened = Opened::open(disk.clone(), log, store_worker, node::generation)?;
         let Opened { journal, store_worker, recovered, base } = opened;
-        let mut node = Node::new(config, millis(now), &recovered, base)?;
+        let mut node = match options.retention() {
+            Some(retention) => Node::sleeping(config, millis(now), &recovered, base, retention)?,
+            None => Node::new(config, millis(now), &recovered, base)?,
+        };
         let tasks = SidecarTasks { follows: false, archives: options.archives() == Some(true) };
         node.handle(millis(now), Input::Sidecar(tasks.into()));
         if options.is_branch() == Some(true) {
@@ -89,7 +92,7 @@ impl Member {
             journal,
             store_worker,
             host,
-            callers: Callers::new(options.requests()),
+            callers: Callers::new(limits.requests),
             recipes: Recipes::default(),
             hashings: VecDeque::new(),
             queued_batch: last_batch,
@@ -196,6 +199,12 @@ impl Member {
     #[wasm_bindgen(js_name = wakeAt)]
     pub fn wake_at(&self) -> f64 {
         self.node.wake_at() as f64
+    }
+
+    /// See [`Node::alarm_at`].
+    #[wasm_bindgen(js_name = alarmAt)]
+    pub fn alarm_at(&self) -> Option<f64> {
+        self.node.alarm_at().map(|at| at as f64)
     }
 }
 

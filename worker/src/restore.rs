@@ -4,7 +4,7 @@ use api::Message as _;
 use api::history::HistoryPartResponse;
 use kvorum_disk::Disk;
 use node::restored;
-use storage::{History, Log, LogOptions, Opened, StoreWorkerOptions};
+use storage::{History, Log, Opened, StoreWorkerOptions};
 use wasm_bindgen::prelude::*;
 
 use crate::config::Options;
@@ -13,7 +13,7 @@ use crate::config::Options;
 #[wasm_bindgen(js_name = isNew)]
 pub fn is_new(options: &Options, disk: &Disk) -> Result<bool, JsError> {
     let config = options.config().map_err(|error| JsError::new(&error))?;
-    let (_, recovered) = Log::open(disk.clone(), LogOptions::new(config.incarnation.0 as u64, 0))?;
+    let (_, recovered) = Log::open(disk.clone(), options.log(&config))?;
     Ok(recovered.slots.is_empty())
 }
 
@@ -31,7 +31,7 @@ pub fn restore(options: &Options, disk: &Disk, backup: &[u8]) -> Result<(), JsEr
         job_steps: usize::MAX,
         reserve_bytes: 0,
     };
-    let log = LogOptions::new(config.incarnation.0 as u64, 0);
+    let log = options.log(&config);
     let opened = Opened::open(disk.clone(), log, store_worker, node::generation)?;
     if !opened.recovered.slots.is_empty() {
         return Ok(());
