@@ -4,14 +4,14 @@ use api::history::HistoryPartResponse;
 use api::{Bytes, Message as _};
 use kvorum_disk::Disk;
 use node::restored;
-use storage::{Log, LogOptions, Recovered, RestoreError};
+use storage::{Log, Recovered, RestoreError};
 use wasm_bindgen::prelude::*;
 
 use crate::config::Options;
 
 fn open_log(options: &Options, disk: &Disk) -> Result<(Log<Disk>, Recovered), JsError> {
     let config = options.config().map_err(|error| JsError::new(&error))?;
-    Ok(Log::open(disk.clone(), LogOptions::new(config.incarnation.0 as u64, 0))?)
+    Ok(Log::open(disk.clone(), options.log(&config))?)
 }
 
 /// Whether no member has used this directory yet.
