@@ -74,8 +74,12 @@ impl HistoryCursor {
 /// Encodes a change as a row. For a deletion, `row` has only its key and `mod_revision`.
 #[must_use]
 pub fn history_row(at: Revision, row: &KeyValue) -> HistoryRow {
-    let (mut key, mut value) = (Vec::new(), Vec::new());
-    encode::row_key(KeyVersion::of(at, row), &mut key);
+    let version = KeyVersion::of(at, row);
+    // With exact sizes, the vectors never grow, and become `Bytes` without another allocation.
+    let key_bytes = encode::stored_bytes(0, version) as usize;
+    let value_bytes = encode::row_bytes(row) as usize - key_bytes;
+    let (mut key, mut value) = (Vec::with_capacity(key_bytes), Vec::with_capacity(value_bytes));
+    encode::row_key(version, &mut key);
     encode::row_value(row, &mut value);
     HistoryRow { key: key.into(), value: value.into() }
 }

@@ -56,11 +56,7 @@ impl Layer {
         debug_assert!(self.rows.last().is_none_or(|(last, _)| *last < version.at));
         self.bytes += encode::row_bytes(&row);
         self.memory += memory_of(&row);
-        // Look the key up first, so that it is cloned only when it is new.
-        match self.keys.get_mut(&row.key) {
-            Some(versions) => versions.push(version),
-            None => drop(self.keys.insert(row.key.clone(), vec![version])),
-        }
+        self.keys.entry(row.key.clone()).or_insert_with(|| Vec::with_capacity(1)).push(version);
         if row.lease != 0 {
             self.attached.insert((row.lease, row.key.clone()));
         }
