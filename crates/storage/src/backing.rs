@@ -158,6 +158,17 @@ impl<F: File> Backing<F> {
     }
 }
 
+/// Extends the file of a closed generation to `length` bytes of pages, if the disk has space. redb
+/// takes the new pages as free ones when it opens the file.
+pub(crate) fn extend(file: &impl File, length: u64) -> Result<(), FileError> {
+    let (old, new) = (file.len()?, length.next_multiple_of(PAGE as u64) + SHIFT);
+    match file.set_len(new.max(old)) {
+        // A failed allocation may have added a part of the bytes.
+        Err(error) if error.kind == FileErrorKind::NoSpace => file.set_len(old),
+        extended => extended,
+    }
+}
+
 fn read_header(file: &impl File) -> Result<Header, FileError> {
     let copy = |number: u64| {
         let mut copy = vec![0; COPY_BYTES];

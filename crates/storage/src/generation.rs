@@ -19,6 +19,7 @@ use redb::{
 
 use crate::backing::{Backing, FileState};
 use crate::file::{File, FileError};
+use crate::row_finder::RowFinder;
 use crate::tables::{
     ATTACHED, BALLAST_KEY, Key, METADATA, PEAK_KEY, RESERVE, RESERVE_PAGE_BYTES,
     RESERVE_PAGE_HEAD_BYTES, ROWS, SUMMARY_KEY, VERSIONS, attached_key, damaged, open, open_row,
@@ -61,6 +62,19 @@ impl Generation {
             .find_reserve()
             .map_err(|error| to_file_error(&generation.file_state, &error.to_string()))?;
         Ok(generation)
+    }
+
+    /// Closes a generation that has no readers. redb then cuts the free pages from the end of its
+    /// file. Returns the length of the pages that are left.
+    pub(crate) fn close(self) -> Result<u64, FileError> {
+        let database = Arc::into_inner(self.database);
+        let closed =
+            database.ok_or_else(|| FileError::other("the store's file is in use"))?.close();
+        if self.file_state.take_full() {
+            return Err(FileError::no_space("there is no space to close the store's file"));
+        }
+        closed.map_err(|error| to_file_error(&self.file_state, &error.to_string()))?;
+        Ok(self.file_state.length())
     }
 
     /// Reads the size of the file's reserve.
@@ -160,6 +174,7 @@ impl Generation {
             summary: summary.map_err(|damage| FileError::other(damage.0))?,
             peak_bytes: read(PEAK_KEY)?.map_or(0, |sealed| open_peak(&sealed)),
             rows: transaction.open_table(ROWS).map_err(|error| to_file_error(error.into()))?,
+            row_finder: RowFinder::default(),
             versions: transaction
                 .open_table(VERSIONS)
                 .map_err(|error| to_file_error(error.into()))?,
@@ -265,12 +280,12 @@ impl Change {
             let metadata = self.transaction.open_table(METADATA);
             let mut metadata = metadata.map_err(|error| other(error.into()))?;
             if let Some(summary) = summary {
-                let sealed = seal(SUMMARY_KEY, summary.write());
+                let sealed = seal(SUMMARY_KEY, &summary.write());
                 let insert = metadata.insert(SUMMARY_KEY, sealed.as_slice());
                 insert.map_err(|error| other(error.into()))?;
                 let peak = metadata.get(PEAK_KEY).map_err(|error| other(error.into()))?;
                 if peak.map_or(0, |sealed| open_peak(sealed.value())) < summary.bytes {
-                    let sealed = seal(PEAK_KEY, summary.bytes.to_le_bytes().into());
+                    let sealed = seal(PEAK_KEY, &summary.bytes.to_le_bytes());
                     let insert = metadata.insert(PEAK_KEY, sealed.as_slice());
                     insert.map_err(|error| other(error.into()))?;
                 }
@@ -353,7 +368,7 @@ impl BaseWriter for ChangeWriter<'_> {
     fn insert_row(&mut self, at: Revision, row: &[u8]) -> Result<(), Damage> {
         *self.changes += 1;
         let key = row_key(at);
-        let sealed = seal(&key, row.to_vec());
+        let sealed = seal(&key, row);
         self.rows.insert(key.as_slice(), sealed.as_slice()).map_err(to_damage)?;
         self.file_state.check()
     }
@@ -369,7 +384,7 @@ impl BaseWriter for ChangeWriter<'_> {
     fn attach(&mut self, lease: i64, key: &[u8], at: Revision) -> Result<(), Damage> {
         *self.changes += 1;
         let key = attached_key(lease, key, at);
-        let sealed = seal(&key, Vec::new());
+        let sealed = seal(&key, &[]);
         self.attached.insert(key.as_slice(), sealed.as_slice()).map_err(to_damage)?;
         self.file_state.check()
     }
@@ -425,6 +440,7 @@ struct View {
     /// The highest [`Summary::bytes`] that this file has held; 0 if that is not known.
     peak_bytes: u64,
     rows: ReadOnlyTable<Key, &'static [u8]>,
+    row_finder: RowFinder,
     versions: ReadOnlyTable<Key, &'static [u8]>,
     attached: Option<ReadOnlyTable<Key, &'static [u8]>>,
     file_state: Arc<FileState>,
@@ -552,8 +568,9 @@ impl Base for View {
             return Ok(None);
         }
         let key = row_key(at);
-        let sealed = self.rows.get_owned(key.as_slice()).map_err(to_damage)?;
-        let Some(sealed) = sealed else { return Ok(None) };
+        let Some(sealed) = self.row_finder.find(&self.rows, at).map_err(to_damage)? else {
+            return Ok(None);
+        };
         let row = open(&key, sealed.value())?;
         Ok(Some(match row.len() {
             ..COPY_THRESHOLD_BYTES => Bytes::copy_from_slice(row),

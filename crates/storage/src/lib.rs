@@ -18,6 +18,7 @@ mod log;
 mod memory;
 mod opened;
 mod restore;
+mod row_finder;
 #[cfg(feature = "std-fs")]
 pub mod std_fs;
 mod store_worker;
@@ -38,3 +39,7 @@ pub use opened::{OpenError, Opened};
 pub use restore::{History, RestoreError, restore};
 pub use store_worker::{Progress, StoreWorker, StoreWorkerOptions};
 pub use wal::{Batch, Recovered};
+
+/// Whether this build is for a native host. A wasm module leaves out the code that only makes large
+/// stores faster or smaller, because every visitor of the page loads the module.
+const IS_NATIVE: bool = cfg!(feature = "std-fs");

@@ -18,6 +18,8 @@ use mvcc::base_writer::{self, Flush, FrozenLayer};
 use mvcc::job::{Done, Job, Source};
 use mvcc::piece::{self, Rows};
 
+use crate::IS_NATIVE;
+use crate::backing;
 use crate::directory::{Directory, name_of, numbered};
 use crate::file::{File, FileError, FileErrorKind};
 use crate::generation::{Change, Generation};
@@ -37,6 +39,18 @@ const UNSYNCED_PIECES_MAX: usize = 64;
 /// The estimated growth of the file for each byte of rows: redb rounds page sizes up to powers of
 /// two, and frees overwritten pages only after the next change.
 const FILE_BYTES_PER_ROW_BYTE: u64 = 3;
+
+/// A copy with at least this many bytes of rows is *trimmed*: its file, which redb has grown by
+/// doubling, is cut to the pages in use and some free space.
+const TRIMMED_BYTES_MIN: u64 = 32 * 1024 * 1024;
+
+/// The first length of a copy that will be trimmed: redb's header page, and a power of two. redb
+/// allocates from the smallest aligned block that is free. With any other length, one of these
+/// blocks lies at the end of the file, and nothing could be cut.
+const TRIMMED_FIRST_LENGTH: u64 = 4096 + TRIMMED_BYTES_MIN;
+
+/// A trimmed file keeps this fraction of its length free, so that it does not double at once.
+const TRIMMED_FREE_DIVISOR: u64 = 8;
 
 /// The name of the file that reserves disk space.
 const RESERVE: &str = "reserve";
@@ -297,7 +311,7 @@ where
     }
 
     fn start_next(&mut self, generation: u64, from: Source) -> Outcome<Progress> {
-        let Some(store) = self.create_generation(generation)? else {
+        let Some(mut store) = self.create_generation(generation)? else {
             return Ok(self.wait(Job::Begin { generation, from }));
         };
         let copy = match from {
@@ -307,6 +321,9 @@ where
                 base.map(|base| (base, Some(Revision::first(0))))
             }
         };
+        if copy.as_ref().is_some_and(|(source, _)| is_trimmed(source.summary())) {
+            store = self.resize(store, &|_| TRIMMED_FIRST_LENGTH)?;
+        }
         self.next = Some(Next { store, copy });
         Ok(Progress::Done(Done::Ready))
     }
@@ -324,6 +341,35 @@ where
                 Err(error)
             }
         }
+    }
+
+    /// Closes a generation that has no readers, and opens it with another length, which `length`
+    /// derives from that of the pages in use. After a failure the generation is removed.
+    fn resize(&self, store: Store, length: &dyn Fn(u64) -> u64) -> Outcome<Store> {
+        let Store { number, generation, summary } = store;
+        let name = name_of(KIND, number);
+        let reopened = generation.close().and_then(|used| {
+            let file = self.directory.open(&name)?;
+            let file = file.ok_or_else(|| FileError::other("the store's file is not open"))?;
+            backing::extend(&file, length(used))?;
+            Generation::open(file, self.options.cache_bytes, self.options.reserve_bytes)
+        });
+        if reopened.is_err() {
+            self.directory.remove(&name)?;
+        }
+        Ok(Store { number, generation: reopened?, summary })
+    }
+
+    /// Trims the next generation, which is a complete copy.
+    fn trim_next(&mut self) -> Outcome<()> {
+        let (next, reserve) = (self.next.take().ok_or_else(no_next)?, self.options.reserve_bytes);
+        let store = self.resize(next.store, &|used| {
+            let length = used + used / TRIMMED_FREE_DIVISOR;
+            // After the switch, the reserve moves into a file that is larger than the reserve.
+            if length > reserve { length + reserve } else { length }
+        })?;
+        self.next = Some(Next { store, copy: None });
+        Ok(())
     }
 
     fn flush_layer(&mut self, flush: Flush, to_next: bool) -> Outcome<Progress> {
@@ -444,8 +490,10 @@ where
         }
         next.store.generation.change()?.commit(Some(&summary), true)?;
         next.store.summary = summary;
-        next.copy = None;
-        let base = next.store.generation.base()?;
+        if next.copy.take().is_some() && is_trimmed(&next.store.summary) {
+            self.trim_next()?;
+        }
+        let base = self.next()?.store.generation.base()?;
         Ok(Progress::Done(Done::Finished(base.ok_or_else(no_next)?)))
     }
 
@@ -576,6 +624,11 @@ where
             false => self.current(),
         }
     }
+}
+
+/// Whether the copy of a base is trimmed.
+fn is_trimmed(summary: &Summary) -> bool {
+    IS_NATIVE && summary.bytes >= TRIMMED_BYTES_MIN
 }
 
 /// The error for a missing next generation. The only possible reason is that it was removed because

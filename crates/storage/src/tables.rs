@@ -83,6 +83,10 @@ impl redb::Value for Key {
 
 impl redb::Key for Key {
     fn compare(a: &[u8], b: &[u8]) -> Ordering {
+        // Keys of equal length, such as those of all rows, need only one comparison.
+        if a.len() == b.len() {
+            return a.cmp(b);
+        }
         let split = |bytes: &[u8]| bytes.len().saturating_sub(REVISION_BYTES);
         let ((key_a, at_a), (key_b, at_b)) = (a.split_at(split(a)), b.split_at(split(b)));
         key_a.cmp(key_b).then_with(|| at_a.cmp(at_b))
@@ -118,10 +122,8 @@ pub(crate) fn revision_of(key: &[u8]) -> Result<(&[u8], Revision), Damage> {
     Ok((key, at))
 }
 
-pub(crate) fn seal(key: &[u8], mut value: Vec<u8>) -> Vec<u8> {
-    let checksum = checksum(key, &value);
-    value.extend(checksum);
-    value
+pub(crate) fn seal(key: &[u8], value: &[u8]) -> Vec<u8> {
+    [value, &checksum(key, value)].concat()
 }
 
 /// Verifies the checksum at the end of a value, and returns the value without it.
@@ -139,8 +141,7 @@ fn checksum(key: &[u8], value: &[u8]) -> [u8; CHECKSUM_BYTES] {
 }
 
 pub(crate) fn seal_version(key: &[u8], version: KeyVersion) -> Vec<u8> {
-    let value = [version.create, version.version].map(i64::to_le_bytes).concat();
-    seal(key, value)
+    seal(key, [version.create, version.version].map(i64::to_le_bytes).as_flattened())
 }
 
 /// The key and the version of an entry of `marks`.

@@ -46,10 +46,10 @@ pub fn entries() -> [(&'static str, Vec<u8>); 4] {
     let attached = attached_key(3, b"k", at);
     let create_and_version = KeyVersion { at, create: 4, version: 5 };
     [
-        ("rows", [&row[..], &seal(&row, b"row".into())].concat()),
+        ("rows", [&row[..], &seal(&row, b"row")].concat()),
         ("marks", [&version[..], &seal_version(&version, create_and_version)].concat()),
-        ("attached", [&attached[..], &seal(&attached, Vec::new())].concat()),
-        ("about", [SUMMARY_KEY, &seal(SUMMARY_KEY, b"summary".into())].concat()),
+        ("attached", [&attached[..], &seal(&attached, &[])].concat()),
+        ("about", [SUMMARY_KEY, &seal(SUMMARY_KEY, b"summary")].concat()),
     ]
 }
 

@@ -3,8 +3,8 @@
 
 use api::Bytes;
 use api::kv::{DeleteRangeRequest, PutRequest};
-use mvcc::Store;
-use mvcc::job::{Done, Job};
+use mvcc::job::{Done, Job, Source};
+use mvcc::{Revision, Store};
 use storage::{
     Directory, Faults, FaultyDirectory, File, MemDirectory, Progress, StoreWorker,
     StoreWorkerOptions,
@@ -148,5 +148,46 @@ fn the_reserve_allows_deletions_on_a_full_disk() {
             let job = fill(&mut store, &format!("c{round}-"), 75);
             install_base(&mut store, run(&mut store_worker, job));
         }
+    }
+}
+
+/// Copies the current generation, as a defragmentation does.
+fn copy(store: &mut Store, store_worker: &mut TestWorker) {
+    let begun = run(store_worker, Job::Begin { generation: 2, from: Source::Local });
+    assert!(matches!(begun, Done::Ready), "{begun:?}");
+    while matches!(run(store_worker, Job::Copy), Done::Copied { all: false }) {}
+    let done = run(store_worker, Job::Finish { summary: None });
+    let Done::Finished(base) = done else { panic!("expected a base: {done:?}") };
+    store.replace_base(base);
+    assert!(matches!(run(store_worker, Job::Switch), Done::Settled));
+}
+
+/// The sizes lie on both sides of one at which redb doubles its file.
+#[test]
+fn a_large_copy_is_trimmed_and_has_space_for_the_reserve_and_for_writes() {
+    for rounds in [4, 5] {
+        let directory = FaultyDirectory::new(MemDirectory::new(), Faults::default());
+        let (mut store_worker, _) =
+            StoreWorker::open(directory.clone(), OPTIONS, None).expect("open an empty directory");
+        let mut store = Store::new();
+        for round in 0..rounds {
+            let job = fill(&mut store, &format!("a{round}-"), 900);
+            install_base(&mut store, run(&mut store_worker, job));
+        }
+        copy(&mut store, &mut store_worker);
+        // A row of 10 kB takes 16 KiB in the file.
+        let pages = rounds * 900 * 16 * 1024;
+        let (size, used) = (store.base().expect("a base").size(), directory.used());
+        assert!(size < pages + pages / 4, "{size} bytes for {pages}");
+        assert!(used > size + OPTIONS.reserve_bytes, "the file has no reserve");
+
+        directory.set_capacity(Some(used));
+        let job = fill(&mut store, "b", 100);
+        install_base(&mut store, run(&mut store_worker, job));
+        drop((store, store_worker));
+        let opened = StoreWorker::open(directory, OPTIONS, Some(2)).expect("reopen");
+        let base = opened.1.expect("a base");
+        let rows = base.rows(Revision::first(0)).collect::<Result<Vec<_>, _>>();
+        assert_eq!(rows.expect("intact rows").len() as u64, rounds * 900 + 100);
     }
 }
