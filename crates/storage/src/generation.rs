@@ -19,6 +19,7 @@ use redb::{
 
 use crate::backing::{Backing, FileState};
 use crate::file::{File, FileError};
+use crate::row_finder::RowFinder;
 use crate::tables::{
     ATTACHED, BALLAST_KEY, Key, METADATA, PEAK_KEY, RESERVE, RESERVE_PAGE_BYTES,
     RESERVE_PAGE_HEAD_BYTES, ROWS, SUMMARY_KEY, VERSIONS, attached_key, damaged, open, open_row,
@@ -63,6 +64,19 @@ impl Generation {
         Ok(generation)
     }
 
+    /// Closes a generation that has no readers. redb then cuts the free pages from the end of its
+    /// file. Returns the length of the pages that are left.
+    pub(crate) fn close(self) -> Result<u64, FileError> {
+        let database = Arc::into_inner(self.database);
+        let closed =
+            database.ok_or_else(|| FileError::other("the store's file is in use"))?.close();
+        if self.file_state.take_full() {
+            return Err(FileError::no_space("there is no space to close the store's file"));
+        }
+        closed.map_err(|error| to_file_error(&self.file_state, &error.to_string()))?;
+        Ok(self.file_state.length())
+    }
+
     /// Reads the size of the file's reserve.
     fn find_reserve(&self) -> Result<(), redb::Error> {
         match self.database.begin_read()?.open_table(RESERVE) {
@@ -81,10 +95,6 @@ impl Generation {
             Err(error) => return Err(error.into()),
         }
         Ok(())
-    }
-
-    pub(crate) fn non_durable_commits(&self) -> usize {
-        self.non_durable_commits.load(Ordering::Relaxed)
     }
 
     pub(crate) fn length(&self) -> u64 {
@@ -164,6 +174,7 @@ impl Generation {
             summary: summary.map_err(|damage| FileError::other(damage.0))?,
             peak_bytes: read(PEAK_KEY)?.map_or(0, |sealed| open_peak(&sealed)),
             rows: transaction.open_table(ROWS).map_err(|error| to_file_error(error.into()))?,
+            row_finder: RowFinder::default(),
             versions: transaction
                 .open_table(VERSIONS)
                 .map_err(|error| to_file_error(error.into()))?,
@@ -254,6 +265,14 @@ impl Change {
         self.changes
     }
 
+    /// Whether a transaction that fills a new generation should be committed, given the bytes of its
+    /// rows. It is large, because each commit takes time in proportion to the whole file. But it is
+    /// only about twice the cache, because a host may hold all writes in memory until a sync.
+    pub(crate) fn is_full(&self, row_bytes: u64, cache_bytes: usize) -> bool {
+        let bytes = row_bytes + self.changes as u64 * CHANGE_OVERHEAD_BYTES;
+        bytes >= (2 * cache_bytes as u64).max(FILL_BYTES_MIN)
+    }
+
     /// Makes the changes visible, with a new summary if there is one. After a durable commit they
     /// also survive a crash, and redb opens the file at once instead of checking all of it.
     pub(crate) fn commit(
@@ -269,12 +288,12 @@ impl Change {
             let metadata = self.transaction.open_table(METADATA);
             let mut metadata = metadata.map_err(|error| other(error.into()))?;
             if let Some(summary) = summary {
-                let sealed = seal(SUMMARY_KEY, summary.write());
+                let sealed = seal(SUMMARY_KEY, &summary.write());
                 let insert = metadata.insert(SUMMARY_KEY, sealed.as_slice());
                 insert.map_err(|error| other(error.into()))?;
                 let peak = metadata.get(PEAK_KEY).map_err(|error| other(error.into()))?;
                 if peak.map_or(0, |sealed| open_peak(sealed.value())) < summary.bytes {
-                    let sealed = seal(PEAK_KEY, summary.bytes.to_le_bytes().into());
+                    let sealed = seal(PEAK_KEY, &summary.bytes.to_le_bytes());
                     let insert = metadata.insert(PEAK_KEY, sealed.as_slice());
                     insert.map_err(|error| other(error.into()))?;
                 }
@@ -324,6 +343,9 @@ impl Change {
 /// The bytes that the smallest commit needs in the file, besides its changes.
 const BALLAST_BYTES: usize = 64 * 1024;
 const PAGE_BYTES: usize = 4096;
+/// The least size of a transaction that fills a generation, and what a change adds to its row.
+const FILL_BYTES_MIN: u64 = 2 * 1024 * 1024;
+const CHANGE_OVERHEAD_BYTES: u64 = 256;
 /// Caps the commit count in `bookkeeping_bytes`, and so the space that is preallocated.
 const COUNTED_COMMITS_MAX: usize = 1024;
 
@@ -357,7 +379,7 @@ impl BaseWriter for ChangeWriter<'_> {
     fn insert_row(&mut self, at: Revision, row: &[u8]) -> Result<(), Damage> {
         *self.changes += 1;
         let key = row_key(at);
-        let sealed = seal(&key, row.to_vec());
+        let sealed = seal(&key, row);
         self.rows.insert(key.as_slice(), sealed.as_slice()).map_err(to_damage)?;
         self.file_state.check()
     }
@@ -373,7 +395,7 @@ impl BaseWriter for ChangeWriter<'_> {
     fn attach(&mut self, lease: i64, key: &[u8], at: Revision) -> Result<(), Damage> {
         *self.changes += 1;
         let key = attached_key(lease, key, at);
-        let sealed = seal(&key, Vec::new());
+        let sealed = seal(&key, &[]);
         self.attached.insert(key.as_slice(), sealed.as_slice()).map_err(to_damage)?;
         self.file_state.check()
     }
@@ -429,6 +451,7 @@ struct View {
     /// The highest [`Summary::bytes`] that this file has held; 0 if that is not known.
     peak_bytes: u64,
     rows: ReadOnlyTable<Key, &'static [u8]>,
+    row_finder: RowFinder,
     versions: ReadOnlyTable<Key, &'static [u8]>,
     attached: Option<ReadOnlyTable<Key, &'static [u8]>>,
     file_state: Arc<FileState>,
@@ -556,8 +579,9 @@ impl Base for View {
             return Ok(None);
         }
         let key = row_key(at);
-        let sealed = self.rows.get_owned(key.as_slice()).map_err(to_damage)?;
-        let Some(sealed) = sealed else { return Ok(None) };
+        let Some(sealed) = self.row_finder.find(&self.rows, at).map_err(to_damage)? else {
+            return Ok(None);
+        };
         let row = open(&key, sealed.value())?;
         Ok(Some(match row.len() {
             ..COPY_THRESHOLD_BYTES => Bytes::copy_from_slice(row),

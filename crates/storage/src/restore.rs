@@ -23,12 +23,6 @@ use crate::log::{Log, LogError};
 /// The file of the first generation, which a restore writes.
 pub const RESTORED_FILE: &str = "store-00000001";
 
-/// The least size of a transaction. A transaction is twice as large as the cache, because a host
-/// may hold all writes in memory until they are synced.
-const TRANSACTION_BYTES_MIN: usize = 2 * 1024 * 1024;
-/// The bytes that a row counts in a transaction besides its own, for redb's bookkeeping.
-const ROW_OVERHEAD_BYTES: usize = 512;
-
 /// The size at which a new log batch (records that are appended as one unit) begins. It is low
 /// enough that one more record cannot take a batch over the log's size limit.
 const BATCH_BYTES: usize = 1024 * 1024;
@@ -67,8 +61,9 @@ pub struct Restore {
     /// The open transaction. It is the first field, so that it is dropped before its generation.
     change: Option<Change>,
     generation: Generation,
-    transaction_bytes: usize,
-    uncommitted_bytes: usize,
+    cache_bytes: usize,
+    /// The bytes of rows at the last commit.
+    committed_bytes: u64,
     summary: Summary,
     last: Revision,
     /// The CRC-32C of all rows.
@@ -90,8 +85,8 @@ impl Restore {
         Ok(Self {
             change: None,
             generation: Generation::open(file, cache_bytes, 0)?,
-            transaction_bytes: cache_bytes.saturating_mul(2).max(TRANSACTION_BYTES_MIN),
-            uncommitted_bytes: 0,
+            cache_bytes,
+            committed_bytes: 0,
             summary: Summary::empty(),
             last: Revision::default(),
             checksum: 0,
@@ -116,16 +111,15 @@ impl Restore {
             self.last = at;
             self.checksum = crc32c::crc32c_append(self.checksum, &key);
             self.checksum = crc32c::crc32c_append(self.checksum, &value);
-            self.uncommitted_bytes += value.len() + ROW_OVERHEAD_BYTES;
             decoded.push((at, value));
         }
         let mut change = self.change()?;
         change.writer(|writer| base_writer::fill(writer, &mut self.summary, decoded))?;
-        if self.uncommitted_bytes < self.transaction_bytes {
+        if !change.is_full(self.summary.bytes - self.committed_bytes, self.cache_bytes) {
             self.change = Some(change);
             return Ok(());
         }
-        self.uncommitted_bytes = 0;
+        self.committed_bytes = self.summary.bytes;
         Ok(change.commit(None, true)?)
     }
 

@@ -18,6 +18,8 @@ use mvcc::base_writer::{self, Flush, FrozenLayer};
 use mvcc::job::{Done, Job, Source};
 use mvcc::piece::{self, Rows};
 
+use crate::IS_NATIVE;
+use crate::backing;
 use crate::directory::{Directory, name_of, numbered};
 use crate::file::{File, FileError, FileErrorKind};
 use crate::generation::{Change, Generation};
@@ -30,13 +32,21 @@ pub(crate) const KIND: &str = "store";
 /// a whole transaction in its commit, which is a single step.
 const FLUSH_FACTOR: usize = 4;
 
-/// While a snapshot is received in pieces, a commit is made durable after this many pieces.
-/// Otherwise all pieces would have to be synced at the end.
-const UNSYNCED_PIECES_MAX: usize = 64;
-
 /// The estimated growth of the file for each byte of rows: redb rounds page sizes up to powers of
 /// two, and frees overwritten pages only after the next change.
 const FILE_BYTES_PER_ROW_BYTE: u64 = 3;
+
+/// A copy with at least this many bytes of rows is *trimmed*: its file, which redb has grown by
+/// doubling, is cut to the pages in use and some free space.
+const TRIMMED_BYTES_MIN: u64 = 32 * 1024 * 1024;
+
+/// The first length of a copy that will be trimmed: redb's header page, and a power of two. redb
+/// allocates from the smallest aligned block that is free. With any other length, one of these
+/// blocks lies at the end of the file, and nothing could be cut.
+const TRIMMED_FIRST_LENGTH: u64 = 4096 + TRIMMED_BYTES_MIN;
+
+/// A trimmed file keeps this fraction of its length free, so that it does not double at once.
+const TRIMMED_FREE_DIVISOR: u64 = 8;
 
 /// The name of the file that reserves disk space.
 const RESERVE: &str = "reserve";
@@ -93,9 +103,23 @@ struct Store {
 
 /// The next generation, while it is being filled.
 struct Next {
+    /// Between the pieces of a snapshot: the open transaction. It is dropped before its generation.
+    change: Option<Change>,
+    /// The bytes of a snapshot's rows at the last commit.
+    committed_bytes: u64,
     store: Store,
     /// If it is a copy of the current generation: the source, and the next revision to copy.
     copy: Option<(SharedBase, Option<Revision>)>,
+}
+
+impl Next {
+    fn new(store: Store, copy: Option<(SharedBase, Option<Revision>)>) -> Self {
+        Self { change: None, committed_bytes: 0, store, copy }
+    }
+
+    fn change(&mut self) -> Outcome<Change> {
+        self.change.take().map_or_else(|| self.store.generation.change(), Ok)
+    }
 }
 
 enum Work {
@@ -269,7 +293,7 @@ where
                     Ok(rows) => rows,
                     Err(damage) => return self.refuse(damage.0),
                 };
-                let change = next.store.generation.change()?;
+                let change = next.change()?;
                 Ok(self.continue_with(Work::Fill { rows, change }))
             }
             Job::Copy => {
@@ -303,7 +327,7 @@ where
     }
 
     fn start_next(&mut self, generation: u64, from: Source) -> Outcome<Progress> {
-        let Some(store) = self.create_generation(generation)? else {
+        let Some(mut store) = self.create_generation(generation)? else {
             return Ok(self.wait(Job::Begin { generation, from }));
         };
         let copy = match from {
@@ -313,7 +337,10 @@ where
                 base.map(|base| (base, Some(Revision::first(0))))
             }
         };
-        self.next = Some(Next { store, copy });
+        if copy.as_ref().is_some_and(|(source, _)| is_trimmed(source.summary())) {
+            store = self.resize(store, &|_| TRIMMED_FIRST_LENGTH)?;
+        }
+        self.next = Some(Next::new(store, copy));
         Ok(Progress::Done(Done::Ready))
     }
 
@@ -330,6 +357,35 @@ where
                 Err(error)
             }
         }
+    }
+
+    /// Closes a generation that has no readers, and opens it with another length, which `length`
+    /// derives from that of the pages in use. After a failure the generation is removed.
+    fn resize(&self, store: Store, length: &dyn Fn(u64) -> u64) -> Outcome<Store> {
+        let Store { number, generation, summary } = store;
+        let name = name_of(KIND, number);
+        let reopened = generation.close().and_then(|used| {
+            let file = self.directory.open(&name)?;
+            let file = file.ok_or_else(|| FileError::other("the store's file is not open"))?;
+            backing::extend(&file, length(used))?;
+            Generation::open(file, self.options.cache_bytes, self.options.reserve_bytes)
+        });
+        if reopened.is_err() {
+            self.directory.remove(&name)?;
+        }
+        Ok(Store { number, generation: reopened?, summary })
+    }
+
+    /// Trims the next generation, which is a complete copy.
+    fn trim_next(&mut self) -> Outcome<()> {
+        let (next, reserve) = (self.next.take().ok_or_else(no_next)?, self.options.reserve_bytes);
+        let store = self.resize(next.store, &|used| {
+            let length = used + used / TRIMMED_FREE_DIVISOR;
+            // After the switch, the reserve moves into a file that is larger than the reserve.
+            if length > reserve { length + reserve } else { length }
+        })?;
+        self.next = Some(Next::new(store, None));
+        Ok(())
     }
 
     fn flush_layer(&mut self, flush: Flush, to_next: bool) -> Outcome<Progress> {
@@ -407,17 +463,22 @@ where
     }
 
     fn fill_some(&mut self, mut rows: Rows, mut change: Change) -> Outcome<Progress> {
-        let count = self.options.step_rows;
-        let summary = &mut self.next()?.store.summary;
+        let StoreWorkerOptions { step_rows: count, cache_bytes, .. } = self.options;
+        let next = self.next()?;
+        let summary = &mut next.store.summary;
         if rows.len() > 0 {
             let slice: Vec<_> = rows.by_ref().take(count).collect();
             change.writer(|writer| base_writer::fill(writer, summary, slice))?;
             return Ok(self.continue_with(Work::Fill { rows, change }));
         }
-        // Sync only occasionally. A crash loses nothing, because the leader keeps its log until it
+        // Commit only occasionally. A crash loses nothing, because the leader keeps its log until it
         // has sent the whole snapshot.
-        let durable = self.next()?.store.generation.non_durable_commits() >= UNSYNCED_PIECES_MAX;
-        change.commit(None, durable)?;
+        if change.is_full(summary.bytes - next.committed_bytes, cache_bytes) {
+            next.committed_bytes = summary.bytes;
+            change.commit(None, true)?;
+        } else {
+            next.change = Some(change);
+        }
         Ok(Progress::Done(Done::Ready))
     }
 
@@ -448,10 +509,12 @@ where
         if found != expected {
             return self.refuse(format!("it has {found} bytes of rows instead of {expected}"));
         }
-        next.store.generation.change()?.commit(Some(&summary), true)?;
+        next.change()?.commit(Some(&summary), true)?;
         next.store.summary = summary;
-        next.copy = None;
-        let base = next.store.generation.base()?;
+        if next.copy.take().is_some() && is_trimmed(&next.store.summary) {
+            self.trim_next()?;
+        }
+        let base = self.next()?.store.generation.base()?;
         Ok(Progress::Done(Done::Finished(base.ok_or_else(no_next)?)))
     }
 
@@ -582,6 +645,11 @@ where
             false => self.current(),
         }
     }
+}
+
+/// Whether the copy of a base is trimmed.
+fn is_trimmed(summary: &Summary) -> bool {
+    IS_NATIVE && summary.bytes >= TRIMMED_BYTES_MIN
 }
 
 /// The error for a missing next generation. The only possible reason is that it was removed because
