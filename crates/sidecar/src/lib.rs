@@ -101,6 +101,15 @@ impl Sidecar {
         }
     }
 
+    /// Archives the changes so far, for a cluster of one that sleeps between its uploads. Returns
+    /// the archived revision.
+    ///
+    /// # Errors
+    /// Fails if the storage does, or if it has another history of this cluster.
+    pub async fn upload_once(&self, settings: &archive::Settings) -> anyhow::Result<i64> {
+        archive::upload_once(settings, &self.member).await
+    }
+
     /// Archives the remaining changes before the member shuts down.
     pub async fn finish(&self) {
         if let Some(archiving) = &self.archiving {

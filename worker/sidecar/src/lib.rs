@@ -6,8 +6,10 @@
 //!                                                        └► s3.js, directory.js, r2.js, folder.js
 //! ```
 
+mod backup_file;
 mod log;
 mod options;
+mod snapshot;
 mod storage;
 mod upstream;
 
@@ -23,7 +25,9 @@ use sidecar::follow::Source;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::future_to_promise;
 
+pub use crate::backup_file::read_backup;
 pub use crate::options::{ArchiveOptions, FollowOptions};
+pub use crate::snapshot::Snapshot;
 
 #[wasm_bindgen]
 extern "C" {
@@ -105,6 +109,21 @@ impl Sidecar {
         host.send(FromSidecar::from(tasks).encode_to_vec());
         let host = JsHost(SendWrapper::new(host));
         self.running = Some(Rc::new(sidecar::Sidecar::start(host, follow, archive)));
+    }
+
+    /// Takes the place of [`start`](Self::start) for a member that sleeps: archives the changes so
+    /// far, and leaves no timer behind. Resolves to the archived revision.
+    pub fn upload(&mut self, host: Host) -> Promise {
+        let tasks = SidecarTasks { follows: false, archives: true };
+        host.send(FromSidecar::from(tasks).encode_to_vec());
+        let running = Rc::new(sidecar::Sidecar::start(JsHost(SendWrapper::new(host)), None, None));
+        self.running = Some(running.clone());
+        let settings = self.archive.take();
+        future_to_promise(async move {
+            let settings = settings.ok_or_else(|| JsError::new("there is no archive"))?;
+            let revision = running.upload_once(&settings).await;
+            Ok((revision.map_err(|error| JsError::new(&format!("{error:#}")))? as f64).into())
+        })
     }
 
     /// Handles an encoded `ToSidecar`. It is assumed valid: the member is of the same build.

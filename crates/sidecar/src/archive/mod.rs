@@ -14,6 +14,7 @@
 mod history;
 mod objects;
 mod observer;
+mod once;
 mod reader;
 mod rebuild;
 mod resume;
@@ -29,6 +30,7 @@ mod writer;
 pub use archive::{Key, Rebuilt, RestorePoint};
 
 pub use self::objects::Archive;
+pub(crate) use self::once::upload_once;
 pub use self::settings::{Settings, format_time, parse_keep, parse_moment};
 pub use self::storage::{LIST_PAGE, Storage, Transient};
 pub(crate) use self::upload::Archiving;

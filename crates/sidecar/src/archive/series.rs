@@ -16,7 +16,7 @@
 
 use std::sync::Arc;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use api::Message as _;
 use api::maintenance::StatusResponse;
 use archive::{ChangesName, Moment, Name, Part, PartSplitter, RestorePoint, Unversioned};
@@ -45,6 +45,15 @@ pub(super) enum Occasion {
     Stop,
 }
 
+/// The other clusters that an archive may hold when a series begins in it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Predecessors {
+    /// One of them must be the cluster from which this one was restored.
+    Origin,
+    /// The host vouches for them.
+    Any,
+}
+
 /// The leader's position in its cluster's archive.
 pub(super) struct Series {
     writer: Writer,
@@ -66,6 +75,8 @@ pub(super) struct Series {
     applied: u64,
     /// Whether the newest moment cannot be restored until there is a new full state.
     is_broken: bool,
+    /// The number of objects with changes that followed the newest full state at the resumption.
+    changes_found: usize,
     /// Every change that was acknowledged before this time is in the archive.
     pub(super) archived_until_ms: Option<u64>,
 }
@@ -77,6 +88,7 @@ impl Series {
         settings: &Settings,
         member: &Arc<Member>,
         cluster: String,
+        predecessors: Predecessors,
     ) -> Result<Option<Self>> {
         let term = confirmed_status(member).await?.raft_term;
         if !member.state().leads {
@@ -84,7 +96,7 @@ impl Series {
         }
         let catalog = settings.archive.catalog(&cluster, RestorePoint::Newest).await?;
         let newest = RestorePoint::Newest.state(&catalog);
-        if newest.is_none() {
+        if newest.is_none() && predecessors == Predecessors::Origin {
             check_owner(settings, member, &cluster).await?;
         }
         let writer = Writer::probe(&settings.archive, cluster).await?;
@@ -112,6 +124,7 @@ impl Series {
             without_unversioned: 0,
             applied: 0,
             is_broken: false,
+            changes_found: catalog.changes_after(state.name.revision).len(),
             archived_until_ms: None,
         };
         if newest.is_none() {
@@ -159,6 +172,16 @@ impl Series {
             self.archived_until_ms = Some(before_ms);
         }
         Ok(())
+    }
+
+    /// Uploads all changes, and a full state if one is due, without work in the background. Returns
+    /// the archived revision.
+    pub(super) async fn complete(mut self) -> Result<i64> {
+        while !self.upload(Occasion::Due, &Samples::default()).await? {
+            ensure!(!self.is_superseded, "another member writes to this archive");
+        }
+        self.upkeep.renew_if_due(self.changes_found).await;
+        Ok(self.next.after)
     }
 
     /// The member's status, if it still leads in the same term.

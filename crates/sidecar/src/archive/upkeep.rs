@@ -22,6 +22,9 @@ use crate::runtime::{elapsed_since, now_ms};
 const STATE_BYTES: u64 = 64 * 1024 * 1024;
 /// A new full state is due after this time, if anything has changed.
 const STATE_INTERVAL_MS: u64 = 24 * 60 * 60 * 1000;
+/// For a member that sleeps, a new full state is due after this many objects with changes, because
+/// each of its uploads lists them.
+const STATE_CHANGES: usize = 1000;
 const STATE_RETRY_MS: u64 = 60 * 60 * 1000;
 /// How often the leader checks that its full state is still there: a lifecycle rule may remove it.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5 * 60);
@@ -92,6 +95,16 @@ impl Upkeep {
             }
         }
         None
+    }
+
+    /// Writes a full state now if one is due. `changes` counts the objects after the last one.
+    pub(super) async fn renew_if_due(&self, changes: usize) {
+        if self.changed_bytes > 0
+            && (now_ms() > self.renew_ms || changes >= STATE_CHANGES)
+            && let Err(error) = renew(&self.writer, &self.member, self.keep).await
+        {
+            warn!("cannot archive a new full state; changes are still archived: {error:#}");
+        }
     }
 
     fn start_due_task(&mut self, store_bytes: u64) {

@@ -13,7 +13,7 @@ use tracing::{info, warn};
 use super::observer::Observer;
 use super::reader::Reader;
 use super::samples::Samples;
-use super::series::{Occasion, Series};
+use super::series::{Occasion, Predecessors, Series};
 use super::settings::{Settings, format_time};
 use crate::member::Member;
 use crate::runtime::{elapsed_since, now_ms, timeout};
@@ -121,8 +121,9 @@ impl Archiver {
             Some(series) => series,
             None if occasion == Occasion::Tick => return Ok(()),
             none => {
-                let series = Series::resume(&self.settings, &self.member, cluster).await?;
-                let Some(series) = series else { return Ok(()) };
+                let series =
+                    Series::resume(&self.settings, &self.member, cluster, Predecessors::Origin);
+                let Some(series) = series.await? else { return Ok(()) };
                 none.insert(series)
             }
         };

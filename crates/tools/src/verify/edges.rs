@@ -51,7 +51,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("lab", &["api", "node", "sim", "storage", "web"]),
     ("disk", &["storage"]),
     ("convert", &["disk", "migrate", "node", "storage"]),
-    ("sidecar-js", &["api", "gateway", "go-duration", "sidecar"]),
+    ("sidecar-js", &["api", "backup", "gateway", "go-duration", "sidecar"]),
     ("tabs", &["relay"]),
     ("web", &["api", "client"]),
     (
