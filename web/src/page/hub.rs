@@ -34,6 +34,12 @@ enum Transport {
     Shared(SharedLink),
 }
 
+/// The content of an element in the page's `<head>`; empty if there is none.
+fn meta(selector: &str) -> String {
+    let meta = document().query_selector(selector).ok().flatten();
+    meta.and_then(|meta| meta.get_attribute("content")).unwrap_or_default()
+}
+
 impl Page {
     /// The page's build id, from its `<head>`. It is empty if the URL names another hub, because
     /// that hub's build may differ from this page's.
@@ -41,8 +47,7 @@ impl Page {
         if self.address().hub.is_some() {
             return String::new();
         }
-        let meta = document().query_selector("meta[name=kvorum-build]").ok().flatten();
-        meta.and_then(|meta| meta.get_attribute("content")).unwrap_or_default()
+        meta("meta[name=kvorum-build]")
     }
 
     /// The relay's URL, at the page's own host or at the hub that the page's URL names. It contains
@@ -51,7 +56,9 @@ impl Page {
         let same_host = || {
             let location = window().location();
             let scheme = if location.protocol().as_deref() == Ok("https:") { "wss" } else { "ws" };
-            format!("{scheme}://{}", location.host().unwrap_or_default())
+            // A host with several stores gives each a path.
+            let base = meta("meta[name=kvorum-base]");
+            format!("{scheme}://{}{base}", location.host().unwrap_or_default())
         };
         let hub = self.address().hub.unwrap_or_else(same_host);
         format!("{hub}/relay?keepalive&page={}", self.secret.get_value())
