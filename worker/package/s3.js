@@ -137,13 +137,18 @@ export class S3 {
   async #request(method, target, body, isConditional = false) {
     const url = new URL(this.#bucket + target);
     const headers = await this.#signedHeaders(method, url, body, isConditional);
-    const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
+    // The timer of `AbortSignal.timeout` would outlive the request, and keep a Durable Object awake.
+    const timeout = new AbortController();
+    const timer = setTimeout(() => timeout.abort(new Error('the request has timed out')), REQUEST_TIMEOUT_MS);
+    timer.unref?.();
     const lost = (/** @type {any} */ error) => {
       const text = [`${url.origin}: ${error.cause?.message || error.message}`, ...unreadVariables(this.#env)];
       throw transient(new Error(text.join('; '), { cause: error }));
     };
-    const response = await fetch(url, { method, headers, body, signal }).catch(lost);
-    const [{ status }, answer] = [response, await response.arrayBuffer().catch(lost)];
+    const { response, answer } = await fetch(url, { method, headers, body, signal: timeout.signal })
+      .then(async (begun) => ({ response: begun, answer: await begun.arrayBuffer() }))
+      .catch(lost).finally(() => clearTimeout(timer));
+    const { status } = response;
     if (response.ok || (method === 'DELETE' && status === 404)) return answer;
     if (isConditional && (status === 412 || status === 304)) return undefined;
     // Report only the code and the message, because other elements may echo credentials.
