@@ -14,6 +14,7 @@ const READS_TOO_SLOWLY = 4008;
 // A larger frame is not copied into the modules: a member takes no request of half this size.
 const FRAME_BYTES = 4 * 1024 * 1024;
 const TOO_LARGE = 4002;
+const GOING_AWAY = 1001;
 // By these empty texts a page tells a quiet socket from a dead one.
 const KEEPALIVE_MS = 2000;
 
@@ -21,6 +22,7 @@ export class Consoles {
   #relay;
   #member;
   #sockets = new Map(); // of pages, by number
+  #expiries = new WeakMap(); // of the tokens of sockets
   #last = MEMBER;
   #keepalive = 0; // the timer, while there are pages
   #whenEmpty;
@@ -34,6 +36,7 @@ export class Consoles {
     this.#whenEmpty = whenEmpty;
     this.#relay = new Tabs(page, {
       send: (conn, frame) => {
+        if (this.#dropIfExpired(conn)) return;
         const socket = this.#sockets.get(conn);
         if (conn === MEMBER) this.#member.hear(frame);
         else if (socket?.bufferedAmount > WAITING_BYTES) this.#drop(conn, socket);
@@ -59,6 +62,13 @@ export class Consoles {
     this.#whenEmpty();
   }
 
+  #dropIfExpired(conn) {
+    const socket = this.#sockets.get(conn);
+    const isExpired = Date.now() >= this.#expiries.get(socket);
+    if (isExpired) this.#drop(conn, socket, GOING_AWAY, 'the token has expired');
+    return isExpired;
+  }
+
   // The relay is busy while it sends.
   #drop(conn, socket, code = READS_TOO_SLOWLY, reason = 'the page reads too slowly') {
     socket.close(code, reason);
@@ -66,8 +76,14 @@ export class Consoles {
     queueMicrotask(() => this.#relay.closed(conn));
   }
 
-  // A page asks for a socket.
-  accept({ headers }) {
+  // Ends the sockets of all pages.
+  close() {
+    for (const [conn, socket] of this.#sockets) this.#drop(conn, socket, GOING_AWAY, 'the member stops');
+    clearInterval(this.#keepalive);
+  }
+
+  // A page asks for a socket. It ends at `expires`, if the page's token does.
+  accept({ headers }, expires = Infinity) {
     this.#keepalive ||= setInterval(() => this.#keepAlive(), KEEPALIVE_MS);
     if (headers.get('Upgrade') !== 'websocket') return new Response('a socket\n', { status: 426 });
     const [theirs, ours] = Object.values(new WebSocketPair());
@@ -78,11 +94,12 @@ export class Consoles {
     this.#sockets.set(conn, ours);
     this.#relay.consoleOpened(conn);
     ours.addEventListener('message', ({ data }) => {
-      if (!(data instanceof ArrayBuffer)) return;
+      if (!(data instanceof ArrayBuffer) || this.#dropIfExpired(conn) || !this.#sockets.has(conn)) return;
       if (data.byteLength <= FRAME_BYTES) this.#relay.frame(conn, new Uint8Array(data));
       else this.#drop(conn, ours, TOO_LARGE, `a frame of more than ${FRAME_BYTES} bytes`);
     });
     const end = () => this.#sockets.delete(conn) && this.#relay.closed(conn);
+    if (expires < Infinity) this.#expiries.set(ours, expires);
     ours.addEventListener('close', end);
     ours.addEventListener('error', end);
     return new Response(null, { status: 101, webSocket: theirs });

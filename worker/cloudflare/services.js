@@ -264,13 +264,13 @@ function withClientUrl(text, { url }) {
   return JSON.stringify(list);
 }
 
-function line({ code, text }) {
+export function line({ code, text }) {
   if (code === 0) return `{"result":${text}}\n`;
   return `${JSON.stringify({ error: { code, message: text } })}\n`;
 }
 
 // JSON values one after the other: objects, as all requests are.
-function* values(text) {
+export function* values(text) {
   let [depth, start, quoted] = [0, 0, false];
   for (let at = 0; at < text.length; at += 1) {
     const sign = text[at];

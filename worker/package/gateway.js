@@ -193,12 +193,14 @@ export class Gateway {
   #listen(path, request, say, signal, protocols) {
     return new Promise((resolve, reject) => {
       const [server] = this.#urls;
-      const socket = new WebSocket(server.replace('http', 'ws') + path, protocols);
+      // A store on Cloudflare then sends markers, and pauses until they come back.
+      const query = this.#token === undefined ? '' : '?acknowledges';
+      const socket = new WebSocket(server.replace('http', 'ws') + path + query, protocols);
       const close = () => socket.close();
       signal.addEventListener('abort', close);
       this.#open.signal.addEventListener('abort', close);
       socket.onopen = () => socket.send(JSON.stringify(request));
-      socket.onmessage = ({ data }) => say(JSON.parse(data));
+      socket.onmessage = ({ data }) => (data.startsWith('{"acknowledge"') ? socket.send(data) : say(JSON.parse(data)));
       const closed = new Error('the connection was closed');
       socket.onclose = () => reject(this.#lost(server, closed, signal));
     });

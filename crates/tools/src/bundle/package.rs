@@ -7,6 +7,8 @@
 //! kvorum_worker.js                        wasm-bindgen's script, as a function
 //! kvorum_worker_bg.wasm                   the module
 //! kvorum_sidecar.js, …_bg.wasm            the module for read replicas and continuous backups
+//! cloudflare/shared                       from worker/cloudflare, with the relay's module
+//! page                                    the part of the site that is the console of a store
 //! *.cjs, *.d.cts                          the files for Node, converted for `require`
 //! ```
 
@@ -17,7 +19,7 @@ use std::num::NonZeroU64;
 use std::path::PathBuf;
 
 use crate::compile::{self, Kind};
-use crate::{root, run};
+use crate::{build, root, run};
 use anyhow::{Context, Result, bail};
 
 use super::archive::{self, Entry};
@@ -31,6 +33,25 @@ const HOSTS: [(&str, &str); 4] = [
     ("node/files.mjs", "files.mjs"),
     ("node/program.mjs", "program.mjs"),
 ];
+
+/// Where the package has the code that a store shares with the members of a cluster.
+const SHARED_DIR: &str = "cloudflare/shared/";
+
+/// The scripts in `worker/cloudflare` that a store uses.
+const SHARED: [&str; 8] = [
+    "backups.js",
+    "consoles.js",
+    "files.js",
+    "instances.js",
+    "padding.js",
+    "r2.js",
+    "services.js",
+    "sidecar.js",
+];
+
+/// The beginnings of the names of those files in the site that run members or the Lab in a page.
+const NOT_OF_CONSOLE: [&str; 6] =
+    ["convert/", "kvorum_worker", "lab/", "lessons/", "sidecar/", "tabs/"];
 
 /// Builds and packs the package. Returns its path.
 pub(crate) fn package() -> Result<PathBuf> {
@@ -62,12 +83,16 @@ fn files() -> Result<Files> {
     let mut files = Files::new();
     collect(&root::path("worker/package"), "", &mut files)?;
     for (module, wasm) in compile::modules(compile::OBJECT_MODULES, Kind::Release)? {
-        if [compile::NODE, compile::SIDECAR.name].contains(&module.name) {
-            collect(&bindgen::generate(module.name, &wasm, Kind::Release)?, "", &mut files)?;
-            let glue = format!("{}.js", module.name);
-            let text = files.get_mut(&glue).with_context(|| format!("there is no {glue}"))?;
-            *text = wrap_glue(str::from_utf8(text)?)?.into_bytes();
-        }
+        let is_general = [compile::NODE, compile::SIDECAR.name].contains(&module.name);
+        let dir = if is_general { "" } else { SHARED_DIR };
+        collect(&bindgen::generate(module.name, &wasm, Kind::Release)?, dir, &mut files)?;
+        let glue = format!("{dir}{}.js", module.name);
+        let text = files.get_mut(&glue).with_context(|| format!("there is no {glue}"))?;
+        *text = wrap_glue(str::from_utf8(text)?)?.into_bytes();
+    }
+    for name in SHARED {
+        let script = fs::read(root::path("worker/cloudflare").join(name))?;
+        files.insert(format!("{SHARED_DIR}{name}"), script);
     }
     for (from, to) in HOSTS {
         files.insert(to.into(), fs::read(root::path("worker").join(from))?);
@@ -81,7 +106,21 @@ fn files() -> Result<Files> {
         }
     }
     commonjs::add_package(&mut files)?;
+    add_page(&mut files)?;
     Ok(files)
+}
+
+/// Adds the files that `servePage` serves.
+fn add_page(files: &mut Files) -> Result<()> {
+    let mut site = Files::new();
+    collect(&build::site(Kind::Release)?, "", &mut site)?;
+    for (name, bytes) in site {
+        let is_packed = name.rsplit('.').next() == Some("br");
+        if !is_packed && !NOT_OF_CONSOLE.iter().any(|start| name.starts_with(start)) {
+            files.insert(format!("page/{name}"), bytes);
+        }
+    }
+    Ok(())
 }
 
 /// Puts wasm-bindgen's glue code into a function. Unwrapped, the glue code allows only one instance

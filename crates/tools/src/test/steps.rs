@@ -114,8 +114,16 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "edge",
-        about: "clusters of Durable Objects under workerd",
-        needs: &[Need::Chromium, Need::Node, Need::Etcd, Need::Site, Need::Edge, Need::Bucket],
+        about: "stores and clusters of Durable Objects under workerd",
+        needs: &[
+            Need::Chromium,
+            Need::Node,
+            Need::Etcd,
+            Need::Site,
+            Need::Edge,
+            Need::Bucket,
+            Need::Package,
+        ],
         run: |prepared| step_tests("edge", false, prepared),
     },
     Step {

@@ -207,6 +207,13 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         round: RoundKind::Step("package"),
     },
     LongTest {
+        name: "edge",
+        about: "stores with wrangler, Cloudflare's pool for Vitest, and TypeScript",
+        unit: "tests",
+        covers: &["crates", "tests/edge", "worker"],
+        round: RoundKind::Step("edge"),
+    },
+    LongTest {
         name: "browser-kill",
         about: "browsers that are killed under load: no acknowledged put is lost",
         unit: "rounds",

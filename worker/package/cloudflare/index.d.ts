@@ -1,0 +1,105 @@
+// A store for each name on Cloudflare. These types need those of Workers, which `wrangler types` writes.
+
+import { DurableObject } from 'cloudflare:workers';
+
+import type { Client } from '../index.js';
+
+export { Code, EtcdError, json, number } from '../index.js';
+
+/** The binding of `Store`, or of a subclass. */
+export interface Stores {
+  idFromName(name: string): any;
+  get(id: any, options?: any): any;
+}
+
+export interface StoreOptions {
+  /** The size of all versions of all keys above which writes are refused. The default and maximum is 2 GiB. */
+  quotaBytes?: number;
+  /** The history to keep: a time such as `'90m'` or `'7d'`, a number of revisions, or `'all'`. By default `'24h'`. */
+  history?: string | number;
+  /** Where the store's changes are copied to. */
+  archive?: ArchiveOptions;
+}
+
+export interface ArchiveOptions {
+  /** `r2://BINDING/PREFIX` or `s3://BUCKET/PREFIX`. Each store appends its name. */
+  url: string;
+  /** The time from a change to its upload; by default `'1m'`. */
+  interval?: string;
+  /** What to keep, such as `'48h,14d,8w'`; by default everything. */
+  keep?: string;
+  /** The key that encrypts the archive. */
+  key?: string;
+}
+
+/** The Durable Object. Export it from your Worker, and bind it as a class with SQLite. */
+export class Store<Env = unknown> extends DurableObject<Env> {
+  /** The options of the store with this name. By default they come from the variables `STORE_…`. */
+  options(name: string): StoreOptions;
+}
+
+export interface Placement {
+  /** The region in which a new store is created, such as `'weur'`. By default it is near its first caller. */
+  locationHint?: string;
+}
+
+/** The client of one store. It need not be closed. */
+export interface StoreClient extends Client {
+  /** Reads etcd's backup file: all keys with their history, leases and users. */
+  backup(): Promise<ReadableStream<Uint8Array>>;
+  /** Replaces all data by that of a backup file. If the file is refused, nothing changes. */
+  restore(file: ReadableStream | Blob | ArrayBuffer | ArrayBufferView): Promise<{ revision: number }>;
+  /** Reads the keys of the current revision as lines of JSON, which the page imports. */
+  export(): Promise<ReadableStream<Uint8Array>>;
+  /** Uploads all changes to the archive now. */
+  archive(): Promise<{ revision: number }>;
+  /** Replaces all data by a moment in the archive: by default the newest one of this store. */
+  restoreArchive(options?: { at?: number | Date; from?: string }): Promise<{ revision: number }>;
+  /** Deletes the store with all its data. Its archive stays. */
+  destroy(): Promise<void>;
+}
+
+/** The client of the store with this name, which its first call creates. */
+export function store(
+  stores: Stores, name: string, options?: Placement & { user?: string; password?: string },
+): StoreClient;
+
+/** `write` includes `read`, leases, locks and elections. `admin` is all of etcd's API, and has no prefix. */
+export type Access = 'read' | 'write' | 'admin';
+
+/** At least 32 characters. */
+export type Secret = string;
+
+/** Signs a token with which its holder reaches the keys below `prefix` in one store, for `ttl` seconds. */
+export function signToken(
+  secret: Secret, scope: { store: string; prefix?: string; access: Access; ttl: number },
+): Promise<string>;
+
+/** Callers need a token that is signed with this secret, or with one of these. It names the store. */
+export interface ByToken {
+  secret: Secret | Secret[];
+  /** Refuses the tokens of other stores. */
+  store?: string;
+}
+
+/** Your code has checked the caller. Pages of other origins are refused. */
+export interface Checked {
+  store: string;
+  access: Access;
+  prefix?: string;
+}
+
+/** Answers a request for etcd's JSON API: any path that ends in `/v3/…`, `/health` or `/version`. */
+export function serveApi(request: Request, stores: Stores, options: (ByToken | Checked) & Placement): Promise<Response>;
+
+export interface PageOptions {
+  /** The path below which this Worker serves the page, such as `/admin/room-1/`. */
+  base: string;
+  /** The binding of the static assets, which have a copy of `node_modules/kvorum/page` in `kvorum/`. */
+  assets: { fetch(request: Request): Promise<Response> };
+}
+
+/** Serves Kvorum's page for a store. Its user needs the access `admin`. */
+export function servePage(
+  request: Request, stores: Stores, options: (ByToken | { store: string; access: 'admin' }) & PageOptions & Placement,
+): Promise<Response>;

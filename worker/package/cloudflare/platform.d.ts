@@ -1,0 +1,40 @@
+// The part of the Workers runtime that these scripts use, for the type checker of this repository.
+
+declare module 'cloudflare:workers' {
+  export class DurableObject<Env = Record<string, any>> {
+    constructor(ctx: ObjectState, env: Env);
+    protected ctx: ObjectState;
+    protected env: Env;
+  }
+}
+
+interface ObjectState {
+  storage: {
+    sql: { exec(query: string, ...values: unknown[]): Iterable<any> };
+    transactionSync(work: () => void): void;
+    getAlarm(): Promise<number | null>;
+    setAlarm(at: number): Promise<void>;
+    deleteAlarm(): Promise<void>;
+    deleteAll(): Promise<void>;
+  };
+  acceptWebSocket(socket: WebSocket): void;
+  getWebSockets(): WebSocket[];
+  blockConcurrencyWhile<T>(work: () => Promise<T>): Promise<T>;
+  abort(reason: string): void;
+}
+
+declare const WebSocketPair: new () => { 0: WebSocket; 1: WebSocket };
+
+interface WebSocket {
+  accept(): void;
+  serializeAttachment(value: unknown): void;
+  deserializeAttachment(): any;
+}
+
+interface ResponseInit {
+  webSocket?: WebSocket;
+}
+
+interface Response {
+  readonly webSocket?: WebSocket | null;
+}
