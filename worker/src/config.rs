@@ -160,8 +160,8 @@ impl Options {
         let log_id = config.incarnation.0 as u64 ^ config.nonce;
         let usual = LogOptions::new(log_id, config.limits.log_reserve_bytes());
         match (self.sleeps(), self.low_memory()) {
-            // A start reads all segments, and their reserve too. So the log of a sleeping member has
-            // none, and its host has to keep space for it.
+            // A start reads all segments, and their reserve too. So the log of a sleeping member
+            // has none, and its host has to keep space for it.
             (Some(true), _) => LogOptions {
                 preallocate: SLEEPING_SEGMENT_BYTES / 2,
                 reserve: 0,

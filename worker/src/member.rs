@@ -7,7 +7,7 @@ use api::report::MemberReport;
 use api::session::ClientMessage;
 use api::sidecar::{FromSidecar, SidecarTasks};
 use kvorum_disk::Disk;
-use node::{Hashing, Input, LinkId, LinkKind, Node, Output};
+use node::{Hashing, Input, LinkId, LinkKind, Node, Output, StorageLimits};
 use serde::Serialize;
 use storage::{Journal, Opened, Progress, StoreWorker, StoreWorkerOptions};
 use wasm_bindgen::prelude::*;
@@ -66,12 +66,13 @@ impl Member {
     pub fn new(options: &Options, disk: &Disk, host: Host, now: f64) -> Result<Self, JsError> {
         panic::install_hook();
         let config = options.config().map_err(|error| JsError::new(&error))?;
-        let limits = config.limits;
+        let callers = Callers::new(config.limits.requests);
         let store_worker = StoreWorkerOptions {
             cache_bytes: options.cache_bytes(),
             step_rows: STEP_ROWS,
             job_steps: JOB_STEPS,
-            reserve_bytes: if disk.is_memory() { 0 } else { limits.reserve_bytes() },
+            // With little memory, too: a large deletion on a full disk needs this much.
+            reserve_bytes: if disk.is_memory() { 0 } else { StorageLimits::WORKER.reserve_bytes() },
         };
         let log = options.log(&config);
         let opened = Opened::open(disk.clone(), log, store_worker, node::generation)?;
@@ -92,7 +93,7 @@ impl Member {
             journal,
             store_worker,
             host,
-            callers: Callers::new(limits.requests),
+            callers,
             recipes: Recipes::default(),
             hashings: VecDeque::new(),
             queued_batch: last_batch,
