@@ -191,8 +191,8 @@ pub struct StorageLimits {
     pub waiting_bytes: usize,
     /// The number of large reads in progress for the host's clients. Each buffers its answer.
     pub paged_reads: usize,
-    /// The number of keys that one request may delete, for a host with little memory. All changes of
-    /// a revision are in memory at once.
+    /// The number of keys that one request may delete, for a host with little memory. All changes
+    /// of a revision are in memory at once.
     pub deleted_keys: Option<i64>,
     /// Limits for the requests of this member's clients.
     pub requests: RequestLimits,

@@ -3,8 +3,8 @@
 //! ```text
 //!  put a=1 [prev]          get KEYS [serializable] [rev=N] [count]     del KEYS [prev]
 //!  txn if "version(KEYS) = 0" then "put a=1" "keep a" else "get a"     keep: put, ignore_value
-//!  watch KEYS [progress] [prev] [rev=N] [id=N]   unwatch ID   members [linearizable]   status   end
-//!  pause    resume
+//!  watch KEYS [progress] [prev] [rev=N] [id=N]    unwatch ID    members [linearizable]
+//!  status    end    pause    resume
 //!  compact REV [physical]        alarm get|disarm MEMBER     hashkv
 //!  grant ID SECONDS   revoke ID   keep-alive ID   ttl ID [keys]   leases    put … lease=ID
 //!  defragment                    move-leader MEMBER          stream KEYS [limit=N]: one part

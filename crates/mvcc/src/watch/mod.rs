@@ -99,8 +99,8 @@ struct WatchLimits {
     step_rows: usize,
     /// The estimated bytes of events that one step reads, and also the bytes that it returns.
     step_bytes: usize,
-    /// The estimated bytes of one revision's events above which a watch is cancelled. It also limits
-    /// the events that one call of [`Watchers::changed`] collects.
+    /// The estimated bytes of one revision's events above which a watch is cancelled. It also
+    /// limits the events that one call of [`Watchers::changed`] collects.
     revision_bytes: usize,
 }
 
