@@ -59,7 +59,10 @@ enum Command {
     /// Send the same random requests to the real etcd and to Kvorum, and compare the answers.
     DiffEtcd(diff_etcd::Options),
     /// Benchmark puts in browsers, Node and Durable Objects, beside raw writes to their storage.
-    Figures,
+    Figures {
+        /// Run only tests/figures/NAME.test.mjs.
+        name: Option<String>,
+    },
     /// Check format, lints, docs, dependency rules and licences, without changing the sources.
     Verify,
     /// Format the code, and apply clippy's suggestions.
@@ -88,7 +91,7 @@ fn run_command(command: &Command) -> Result<ExitCode> {
         Command::Test(options) => return test::test(options),
         Command::Vopr(options) => return vopr::vopr(options),
         Command::DiffEtcd(options) => diff_etcd::diff_etcd(options)?,
-        Command::Figures => return test::figures(),
+        Command::Figures { name } => return test::figures(name.as_deref()),
         Command::Verify => return verify::verify(),
         Command::Fix => return verify::fix(),
         Command::Setup => {}

@@ -3,17 +3,21 @@
 
 use std::process::ExitCode;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 
 use super::prepare;
 use super::steps::{IN_BROWSERS, Need, logged, node_tests, test_files};
 use crate::root;
 
-/// Runs the benchmarks, and prints their tables.
-pub(crate) fn figures() -> Result<ExitCode> {
+/// Runs the benchmarks, or the one with this name, and prints their tables.
+pub(crate) fn figures(name: Option<&str>) -> Result<ExitCode> {
+    let mut files = test_files(&root::path("tests/figures"))?;
+    if let Some(name) = name {
+        files.retain(|file| file.ends_with(format!("{name}.test.mjs")));
+        ensure!(!files.is_empty(), "there is no tests/figures/{name}.test.mjs");
+    }
     let prepared = prepare(IN_BROWSERS.iter().chain(&[Need::Edge, Need::Package]));
     prepared.ensure_complete()?;
-    let files = test_files(&root::path("tests/figures"))?;
     let (tables, result) = logged("figures", &mut node_tests(&prepared, &files), tables);
     result?;
     print!("{tables}");
