@@ -243,6 +243,10 @@ export class SqlFiles {
     this.resized(size, 0);
   }
 
+  rename(from, to) {
+    this.#sql.exec('UPDATE files SET name = ? WHERE name = ?', to, from);
+  }
+
   // A file takes room, with `extra` bytes beyond it at most, or gives some back.
   resized(from, to, extra = 0) {
     if (to > from && to - from > this.#room + extra) {

@@ -1,5 +1,5 @@
-//! Reads a backup for a restore in a page or a store. A history travels as a sequence
-//! of encoded `HistoryPartResponse`s, of which only the last has more than rows.
+//! Reads a backup for a restore in a page or a store. A history travels as a sequence of encoded
+//! `HistoryPartResponse`s, of which only the last has more than rows.
 
 use std::sync::Arc;
 
@@ -63,12 +63,10 @@ impl BackupReader {
     pub fn next_part(&mut self) -> Result<Option<Vec<u8>>, JsError> {
         let part = match self.parts.next() {
             Some(rows) => Some(HistoryPartResponse { rows: rows?, ..<_>::default() }),
-            None => self
-                .backup
-                .take()
-                .map(|backup| backup.metadata())
-                .transpose()?
-                .map(backup::Metadata::into_part),
+            None => match self.backup.take() {
+                Some(backup) => Some(backup.metadata()?.into_part()),
+                None => None,
+            },
         };
         Ok(part.map(|part| part.encode_to_vec()))
     }

@@ -10,6 +10,7 @@ mod backup_file;
 mod log;
 mod options;
 mod restore;
+mod snapshot;
 mod spool;
 mod storage;
 mod upstream;
@@ -28,6 +29,7 @@ use wasm_bindgen_futures::future_to_promise;
 pub use crate::backup_file::{BackupReader, Meter, SyncFile, Tally, format_size};
 pub use crate::options::{ArchiveOptions, FollowOptions};
 pub use crate::restore::Store;
+pub use crate::snapshot::Snapshot;
 pub use crate::spool::Files;
 
 #[wasm_bindgen]
@@ -118,6 +120,21 @@ impl Sidecar {
         host.send(FromSidecar::from(tasks).encode_to_vec());
         let host = JsHost(SendWrapper::new(host));
         self.running = Some(Rc::new(sidecar::Sidecar::start(host, follow, archive)));
+    }
+
+    /// Takes the place of [`start`](Self::start) for a member that sleeps: archives the changes so
+    /// far, and leaves no timer behind. Resolves to the archived revision.
+    pub fn upload(&mut self, host: Host) -> Promise {
+        let tasks = SidecarTasks { follows: false, archives: true };
+        host.send(FromSidecar::from(tasks).encode_to_vec());
+        let running = Rc::new(sidecar::Sidecar::start(JsHost(SendWrapper::new(host)), None, None));
+        self.running = Some(running.clone());
+        let settings = self.archive.take();
+        future_to_promise(async move {
+            let settings = settings.ok_or_else(|| JsError::new("there is no archive"))?;
+            let revision = running.upload_once(&settings).await;
+            Ok((revision.map_err(|error| JsError::new(&format!("{error:#}")))? as f64).into())
+        })
     }
 
     /// Handles an encoded `ToSidecar`. It is assumed valid: the member is of the same build.
