@@ -101,12 +101,15 @@ impl Export {
     }
 
     fn drain_output(&mut self) -> Vec<u8> {
-        let bytes = std::mem::take(&mut self.file.pages.out);
+        let out = &mut self.file.pages.out;
         if self.root_page.is_none() {
+            out.clear();
             return Vec::new();
         }
-        self.hash.update(&bytes);
-        bytes
+        self.hash.update(&out);
+        // The next part has about the same size.
+        let next = Vec::with_capacity(out.len() + out.len() / 8);
+        std::mem::replace(out, next)
     }
 }
 

@@ -164,9 +164,11 @@ impl Tree {
     fn push(&mut self, pages: &mut Pages, flags: u32, key: &[u8], value: &[u8]) {
         let bytes = self.leaf.bytes() + ELEMENT + key.len() + value.len();
         if bytes > PAGE && !self.leaf.elements.is_empty() {
-            let leaf = std::mem::take(&mut self.leaf);
-            let id = pages.write(LEAF, &leaf);
-            self.add_child(pages, 0, &leaf.first_key(), id);
+            let id = pages.write(LEAF, &self.leaf);
+            self.add_child(pages, 0, &self.leaf.first_key(), id);
+            // The next leaf uses the same memory.
+            self.leaf.elements.clear();
+            self.leaf.data.clear();
         }
         self.leaf.push(flags, key, value, 0);
     }

@@ -3,6 +3,7 @@
 //! network compression costs more time than it saves.
 
 use http::{HeaderMap, HeaderName, HeaderValue};
+use tonic::metadata::MetadataMap;
 
 const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 /// The header that names the compressions that the client accepts.
@@ -17,6 +18,11 @@ pub(super) fn mirror_compression(headers: &mut HeaderMap) {
     } else {
         headers.remove(ACCEPTED);
     }
+}
+
+/// Whether tonic will compress the answer to a request that has passed [`mirror_compression`].
+pub(super) fn is_wanted(metadata: &MetadataMap) -> bool {
+    metadata.as_ref().contains_key(ACCEPTED)
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Result};
 use tower::Service as _;
 
-use super::{Services, compression, normalized, with_limits};
+use super::{Services, compression, large_range, normalized, with_limits};
 use crate::transport::executor;
 use crate::transport::origin::Addresses;
 
@@ -35,7 +35,7 @@ pub(crate) struct Kv {
 
 impl Kv {
     pub(super) fn new(services: Services, addresses: Addresses) -> Self {
-        Self { service: service(services), addresses }
+        Self { service: service(Services { defers_large_ranges: true, ..services }), addresses }
     }
 
     /// Whether a request is for the KV service, and is plain gRPC, not gRPC-Web.
@@ -54,7 +54,9 @@ impl Kv {
         compression::mirror_compression(request.headers_mut());
         let path = request.uri().path_and_query().cloned();
         let answer = self.service.clone().call(request);
-        Either::Right(async move { Ok(normalized(path.as_ref(), answer.await?)) })
+        Either::Right(async move {
+            Ok(large_range::replace_body(normalized(path.as_ref(), answer.await?)))
+        })
     }
 }
 
@@ -69,7 +71,12 @@ impl pb::kv_server::Kv for Services {
         &self,
         request: Request<pb::RangeRequest>,
     ) -> Result<Response<pb::RangeResponse>> {
-        self.answer(request).await
+        let may_defer = self.defers_large_ranges && !compression::is_wanted(request.metadata());
+        let mut response = self.answer(request).await?;
+        if may_defer {
+            large_range::defer(&mut response);
+        }
+        Ok(response)
     }
 
     /// Streams a range in parts. A part is read only when the previous one is being sent.

@@ -1,22 +1,14 @@
 //! The Cluster and Maintenance services, and Kvorum's own service Follow.
 
+use api::Error;
 use api::follow::{FinishRequest, FinishResponse, VerifyRequest, VerifyResponse};
-use api::{Bytes, Error};
-use backup::Export;
 use etcdpb::Encoded;
 use etcdpb::etcdserverpb as pb;
 use etcdpb::kvorumpb::follow_server::Follow;
-use futures_util::stream::try_unfold;
 use tonic::codegen::BoxStream;
-use tonic::{Code, Request, Response, Result};
+use tonic::{Request, Response, Result};
 
-use super::{Backend, Services};
-
-/// The size of the parts in which a backup is sent, as in etcd.
-const BLOB_BYTES: usize = 32 * 1024;
-
-/// How often a snapshot is restarted if history is compacted while it is being read.
-const SNAPSHOT_RETRIES: u32 = 5;
+use super::{Backend, Services, snapshot};
 
 /// The version of the cluster, without its patch number.
 fn cluster_version() -> String {
@@ -142,47 +134,11 @@ impl pb::maintenance_server::Maintenance for Services {
         Ok(answer.map(|kv| pb::HashResponse { header: kv.header, hash: kv.hash }))
     }
 
-    /// Streams a backup. A part of the history is read only when the previous one is being sent.
     async fn snapshot(
         &self,
         request: Request<pb::SnapshotRequest>,
     ) -> Result<Response<BoxStream<pb::SnapshotResponse>>> {
-        let (metadata, extensions, _) = request.into_parts();
-        let services = self.clone();
-        let state = (Export::new(), Bytes::new(), 0, SNAPSHOT_RETRIES);
-        let blobs = try_unfold(state, move |(mut export, mut bytes, mut sent, mut retries)| {
-            let services = services.clone();
-            let (metadata, extensions) = (metadata.clone(), extensions.clone());
-            async move {
-                while bytes.is_empty() {
-                    let Some(request) = export.next() else { return Ok(None) };
-                    let request =
-                        Request::from_parts(metadata.clone(), extensions.clone(), request);
-                    let part = match services.answer(request).await {
-                        // The store has removed compacted history during the read. No bytes were
-                        // sent yet, so restart. Later removals wait for this read.
-                        Err(status)
-                            if status.code() == Code::Unavailable
-                                && retries > 0
-                                && export.length().is_none() =>
-                        {
-                            (export, retries) = (Export::new(), retries - 1);
-                            continue;
-                        }
-                        part => part?.into_inner(),
-                    };
-                    bytes = export.take(part).map_err(|error| etcdpb::to_status(&error))?.into();
-                }
-                let blob = bytes.split_to(bytes.len().min(BLOB_BYTES));
-                sent += blob.len() as u64;
-                let remaining_bytes = export.length().unwrap_or_default() - sent;
-                let version = api::ETCD_CLUSTER_VERSION.to_owned();
-                let response =
-                    pb::SnapshotResponse { remaining_bytes, blob, version, ..<_>::default() };
-                Ok(Some((response, (export, bytes, sent, retries))))
-            }
-        });
-        Ok(Response::new(Box::pin(blobs)))
+        Ok(Response::new(snapshot::stream(self.clone(), request)))
     }
 
     async fn defragment(&self, request: Request<pb::DefragmentRequest>) -> Result<Response<()>> {

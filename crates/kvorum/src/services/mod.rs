@@ -19,6 +19,7 @@ mod gateway;
 mod grpc_messages;
 mod health;
 mod kv;
+mod large_range;
 mod lease;
 mod lock;
 mod members;
@@ -26,6 +27,7 @@ pub(crate) mod port;
 pub(crate) mod relay;
 pub(crate) mod site;
 mod slow_calls;
+mod snapshot;
 mod watch;
 
 use std::sync::Arc;
@@ -120,6 +122,8 @@ pub(crate) struct Services {
     /// The metrics for calls that arrive as JSON. The port measures those that arrive as gRPC.
     metrics: Option<Metrics>,
     slow_calls: Option<Arc<SlowCalls>>,
+    /// Whether the responses pass [`large_range::replace_body`].
+    defers_large_ranges: bool,
 }
 
 /// Rejects all requests except gRPC calls, for use when HTTP has its own port.
@@ -207,7 +211,14 @@ impl Services {
     pub(crate) fn new(backend: Backend, page: &str) -> Self {
         let receive_bytes = REQUEST_BYTES + REQUEST_OVERHEAD_BYTES;
         let url = page.trim_end_matches('/').into();
-        Self { backend, url, receive_bytes, metrics: None, slow_calls: None }
+        Self {
+            backend,
+            url,
+            receive_bytes,
+            metrics: None,
+            slow_calls: None,
+            defers_large_ranges: false,
+        }
     }
 
     /// Logs the calls that take longer than this.

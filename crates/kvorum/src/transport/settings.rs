@@ -23,6 +23,9 @@ const STREAM_WINDOW: u32 = 2 * 1024 * 1024;
 /// many small frames may wait before it closes the connection.
 pub(crate) const CONNECTION_WINDOW: u32 = 1 << 30;
 const STRICT_CONNECTION_WINDOW: u32 = 8 * 1024 * 1024;
+/// The largest frame that a client may send, in bytes. With HTTP/2's default of 16 KiB, a large put
+/// costs a system call for each frame at both ends.
+const FRAME_BYTES: u32 = 256 * 1024;
 /// The size of the headers of a request, as in Go's HTTP server.
 const HEADER_BYTES: u32 = 1024 * 1024;
 /// The number of headers of an HTTP/1 request.
@@ -93,6 +96,7 @@ impl Transport {
                 streams => streams.min(STREAMS_MAX),
             })
             .initial_connection_window_size(CONNECTION_WINDOW)
+            .max_frame_size(FRAME_BYTES)
             .max_header_list_size(HEADER_BYTES)
             .max_pending_accept_reset_streams(STREAMS_MAX as usize)
             .max_local_error_reset_streams(None)

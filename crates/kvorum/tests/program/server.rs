@@ -366,6 +366,23 @@ async fn every_member_reports_the_addresses_of_all() {
     }
 }
 
+/// Without compression the server sends such an answer in pieces, and with it in one.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_large_answer_is_equal_with_and_without_compression() {
+    let server = start_one().await;
+    let value = |n: usize| n.to_string().repeat(50_000);
+    for n in 0..30 {
+        server.kv().put(put(&format!("k{n:02}"), &value(n))).await.expect("put");
+    }
+    let range = pb::RangeRequest { range_end: "l".into(), limit: 25, ..get("k") };
+    let plain = server.kv().range(range.clone()).await.expect("range").into_inner();
+    assert_eq!((plain.kvs.len(), plain.more, plain.count), (25, true, 30));
+    assert!(plain.kvs.iter().enumerate().all(|(n, kv)| kv.value == value(n)));
+    let gzip = tonic::codec::CompressionEncoding::Gzip;
+    let mut kv = server.kv().send_compressed(gzip).accept_compressed(gzip);
+    assert!(kv.range(range).await.expect("range").into_inner() == plain);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_benchmark_sends_the_requests_of_kubernetes() {
     let server = start_one().await;
