@@ -31,6 +31,33 @@ const NOT_OPEN_MS = 20;
 // CloseCode in crates/api/src/frame.rs: after these the same socket would be closed again.
 const CLOSED_FOR_GOOD = new Set([4003, 4004, 4005, 4007]);
 
+// Several frames in one message, which a relay offers if it is asked by `?bundles`: see
+// crates/kvorum/src/transport/bundle.rs.
+const BUNDLE_MARK = 0;
+const BUNDLE_BYTES = 64 * 1024;
+const LENGTH_BYTES = 4;
+
+function* framesOf(bundle) {
+  const view = new DataView(bundle.buffer);
+  for (let at = 1; at + LENGTH_BYTES <= bundle.length;) {
+    const begin = at + LENGTH_BYTES;
+    at = begin + view.getUint32(at);
+    yield bundle.slice(begin, at);
+  }
+}
+
+function bundleOf(frames, bytes) {
+  const bundle = new Uint8Array(bytes);
+  const view = new DataView(bundle.buffer);
+  let at = 1;
+  for (const frame of frames) {
+    view.setUint32(at, frame.length);
+    bundle.set(frame, at + LENGTH_BYTES);
+    at += LENGTH_BYTES + frame.length;
+  }
+  return bundle;
+}
+
 // What the link of an invitation says: where the cluster is, and by what key it is joined.
 export function invited(link) {
   let url;
@@ -100,6 +127,8 @@ class Relay {
   #reconnect = 0;
   #checking = 0;
   #room;
+  #bundle = null; // the frames that wait to be sent together, once the relay has offered that
+  #bundleBytes = 1;
 
   constructor(url, tell) {
     this.#url = url;
@@ -108,7 +137,7 @@ class Relay {
   }
 
   open() {
-    const mine = new WebSocket(this.#url);
+    const mine = new WebSocket(`${this.#url}${/\?/.test(this.#url) ? '&' : '?'}bundles`);
     mine.binaryType = 'arraybuffer';
     this.#socket = mine;
     mine.onopen = () => {
@@ -123,7 +152,7 @@ class Relay {
     mine.onmessage = ({ data }) => {
       if (mine !== this.#socket) return;
       silentChecks = 0;
-      if (data instanceof ArrayBuffer) this.#tell('frame', new Uint8Array(data));
+      if (data instanceof ArrayBuffer) this.#receive(mine, new Uint8Array(data));
       else this.#checking ||= setInterval(check, CHECK_EVERY_MS);
     };
     mine.onclose = ({ code }) => {
@@ -138,6 +167,25 @@ class Relay {
     mine.onerror = () => {
       if (mine.readyState === WebSocket.CONNECTING) mine.onclose({ code: 1006 });
     };
+  }
+
+  #receive(socket, message) {
+    if (message[0] !== BUNDLE_MARK) {
+      this.#tell('frame', message);
+      return;
+    }
+    this.#bundle ??= [];
+    for (const frame of framesOf(message)) {
+      if (socket === this.#socket) this.#tell('frame', frame);
+    }
+  }
+
+  #sendBundle() {
+    if (!this.#bundle?.length) return;
+    const [frames, bytes] = [this.#bundle, this.#bundleBytes];
+    [this.#bundle, this.#bundleBytes] = [[], 1];
+    if (this.#socket.readyState !== WebSocket.OPEN) return;
+    this.#socket.send(frames.length === 1 ? frames[0] : bundleOf(frames, bytes));
   }
 
   #openLater() {
@@ -165,6 +213,8 @@ class Relay {
     clearInterval(this.#checking);
     this.#checking = 0;
     this.#room.close();
+    this.#sendBundle();
+    this.#bundle = null;
     this.#socket?.close(1000);
     this.#socket = null;
   }
@@ -177,7 +227,14 @@ class Relay {
       socket.close(1000);
       return false;
     }
-    socket.send(frame);
+    const bytes = LENGTH_BYTES + frame.length;
+    if (this.#bundleBytes + bytes > BUNDLE_BYTES) this.#sendBundle();
+    if (this.#bundle && bytes < BUNDLE_BYTES) {
+      this.#bundleBytes += bytes;
+      if (this.#bundle.push(frame) === 1) queueMicrotask(() => this.#sendBundle());
+    } else {
+      socket.send(frame);
+    }
     return this.#room.isFull(socket);
   }
 }

@@ -5,6 +5,7 @@
 //! ```
 
 pub(crate) mod bind;
+mod bundle;
 pub(crate) mod descriptors;
 pub(crate) mod executor;
 pub(crate) mod link;

@@ -1,5 +1,5 @@
-//! Connects a WebSocket to a link (see [`super::link`]): each binary message is one frame. Both the
-//! dialing and the accepting end use this code, for relays as well as for peers.
+//! Connects a WebSocket to a link (see [`super::link`]): each binary message is one frame, or a
+//! [`bundle`]. Both the dialing and the accepting end use this code, for relays and for peers.
 //!
 //! ```text
 //!  another process ◄──WebSocket──► serve ◄──Link──► the task of the relay or the node
@@ -20,6 +20,7 @@ use tokio_tungstenite::tungstenite::error::CapacityError;
 use tokio_tungstenite::tungstenite::protocol::{CloseFrame, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
 
+use super::bundle;
 use super::link::{Event, Link, LinkSender};
 use super::ping::Pings;
 use super::queue::Outgoing;
@@ -40,6 +41,8 @@ const MAX_READ_BYTES: usize = 2 * limits::FRAME_BYTES;
 const REFUSAL_BYTES: usize = 64 * 1024;
 /// Frames that are written before the socket is flushed.
 const WRITE_BATCH: usize = 128;
+/// The bytes after which a batch takes no more frames, because the queue no longer counts them.
+const WRITE_BATCH_BYTES: usize = 128 * 1024;
 /// The most bytes of a reason that fit into a close frame.
 const CLOSE_REASON_BYTES: usize = 123;
 /// WebSocket's close code for "going away": this process ends.
@@ -90,13 +93,15 @@ pub(crate) struct Options<'a> {
     /// Whether to send an empty text message with each ping. Scripts in browsers cannot see pings,
     /// and could not otherwise distinguish an idle socket from a dead one.
     pub(crate) keepalive: bool,
+    /// Whether the other end has asked for [`bundle`]s.
+    pub(crate) bundles: bool,
 }
 
 /// Serves a socket until it ends.
 pub(crate) async fn serve<S: AsyncRead + AsyncWrite + Unpin, E: Event>(
     socket: WebSocketStream<S>,
     mut link: Link<E>,
-    Options { limit, keepalive }: Options<'_>,
+    options: Options<'_>,
     mut stop: Stop,
 ) -> Ended {
     let (mut sink, mut stream) = socket.split();
@@ -104,8 +109,8 @@ pub(crate) async fn serve<S: AsyncRead + AsyncWrite + Unpin, E: Event>(
     // Reading and writing happen at the same time. Otherwise two ends that both write would wait
     // for each other.
     let end = tokio::select! {
-        end = read(&mut stream, link.sender(), limit, pings) => end,
-        end = write(&mut sink, &mut link, pings, keepalive) => end,
+        end = read(&mut stream, link.sender(), options, pings) => end,
+        end = write(&mut sink, &mut link, pings, options) => end,
         () = stop.signaled() => EndCause::Stopped,
     };
     // Notify the task now, without waiting for the close handshake.
@@ -141,7 +146,7 @@ pub(crate) async fn serve<S: AsyncRead + AsyncWrite + Unpin, E: Event>(
 async fn read<E: Event>(
     stream: &mut (impl Stream<Item = Result<Message, Error>> + Unpin),
     sender: LinkSender<E>,
-    limit: Option<&RateLimit>,
+    Options { limit, bundles, .. }: Options<'_>,
     pings: Pings,
 ) -> EndCause {
     let (opened, mut has_sent_frame) = (Instant::now(), false);
@@ -153,11 +158,11 @@ async fn read<E: Event>(
             sender.record_round_trip(round_trip);
         }
         match parse_frame(message) {
-            Ok(Some(frame)) => {
+            Ok(Some(message)) => {
                 has_sent_frame = true;
-                let bytes = frame.len();
-                if sender.send(frame).await.is_err() {
-                    return EndCause::Stopped;
+                let bytes = message.len();
+                if let Err(end) = forward(&sender, message, bundles).await {
+                    return end;
                 }
                 if let Some(limit) = limit {
                     limit.charge(bytes).await;
@@ -174,20 +179,43 @@ async fn read<E: Event>(
     }
 }
 
+/// Passes the frames of a message to the task.
+async fn forward<E: Event>(
+    sender: &LinkSender<E>,
+    message: Bytes,
+    bundles: bool,
+) -> Result<(), EndCause> {
+    if !(bundles && bundle::is_bundle(&message)) {
+        return sender.send(message).await.map_err(|_| EndCause::Stopped);
+    }
+    // Only a relay sends an empty bundle. It would count as the first frame of a socket.
+    let Some(frames) = bundle::unpack(&message).filter(|frames| !frames.is_empty()) else {
+        let reason = "a bundle of frames is empty, too large, or ends within a frame".into();
+        return Err(EndCause::Refused { code: CloseCode::Malformed, reason });
+    };
+    for frame in frames {
+        sender.send(frame).await.map_err(|_| EndCause::Stopped)?;
+    }
+    Ok(())
+}
+
 /// Writes outgoing frames and pings until the socket ends.
 async fn write<E: Event>(
     sink: &mut (impl Sink<Message, Error = Error> + Unpin),
     link: &mut Link<E>,
     pings: Pings,
-    keepalive: bool,
+    Options { keepalive, bundles, .. }: Options<'_>,
 ) -> EndCause {
+    if bundles && let Err(end) = with_write_timeout(sink.send(bundle::EMPTY.into())).await {
+        return end;
+    }
     let mut ping = interval(PING_INTERVAL);
     ping.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         let written = tokio::select! {
             next = link.next() => match next {
                 None => return EndCause::Stopped,
-                Some(next) => write_all(sink, link, next).await,
+                Some(next) => write_all(sink, link, next, bundles).await,
             },
             _ = ping.tick() => with_write_timeout(async {
                 if keepalive {
@@ -202,25 +230,28 @@ async fn write<E: Event>(
     }
 }
 
-/// Writes all frames that are queued, up to [`WRITE_BATCH`], and flushes once.
+/// Writes all frames that are queued, up to [`WRITE_BATCH`] and [`WRITE_BATCH_BYTES`], and flushes
+/// once.
 async fn write_all<E: Event>(
     sink: &mut (impl Sink<Message, Error = Error> + Unpin),
     link: &mut Link<E>,
     first: Outgoing,
+    bundles: bool,
 ) -> Result<(), EndCause> {
-    let mut next = Some(first);
-    let mut written = 0;
-    while let Some(outgoing) = next {
-        match outgoing {
-            Outgoing::Close { code, reason } => {
-                // Earlier frames should be sent first, if the other end reads them in time.
-                let _ = timeout(CLOSE_TIMEOUT, sink.flush()).await;
-                return Err(EndCause::Closed { code, reason });
-            }
-            Outgoing::Frame(frame) => with_write_timeout(sink.feed(Message::Binary(frame))).await?,
-        }
-        written += 1;
-        next = if written < WRITE_BATCH { link.try_next() } else { None };
+    let (mut next, mut frames, mut bytes) = (Some(first), Vec::new(), 0);
+    while let Some(Outgoing::Frame(frame)) = &mut next {
+        bytes += frame.len();
+        frames.push(std::mem::take(frame));
+        let has_space = frames.len() < WRITE_BATCH && bytes < WRITE_BATCH_BYTES;
+        next = if has_space { link.try_next() } else { None };
+    }
+    for message in if bundles { bundle::pack(&frames) } else { frames } {
+        with_write_timeout(sink.feed(Message::Binary(message))).await?;
+    }
+    if let Some(Outgoing::Close { code, reason }) = next {
+        // Earlier frames should be sent first, if the other end reads them in time.
+        let _ = timeout(CLOSE_TIMEOUT, sink.flush()).await;
+        return Err(EndCause::Closed { code, reason });
     }
     with_write_timeout(sink.flush()).await
 }

@@ -220,3 +220,31 @@ async fn a_message_that_is_too_large_is_refused() {
     assert_eq!(u16::from(close.code), CloseCode::TooLarge as u16);
     sending.await.expect("no panic");
 }
+
+fn bundle(frames: &[Vec<u8>]) -> Vec<u8> {
+    let with_length = |frame: &Vec<u8>| [&(frame.len() as u32).to_be_bytes()[..], frame].concat();
+    [0].into_iter().chain(frames.iter().flat_map(with_length)).collect()
+}
+
+#[tokio::test]
+async fn only_a_socket_that_asks_for_bundles_sends_and_gets_them() {
+    let hub = Hub::start().await;
+    let (mut plain, _) = attached(&hub, ClientKind::Member(member("1", 1, None))).await;
+    let mut asking = hub.socket_at("?bundles").await;
+    assert_eq!(receive(&mut asking).await, bundle(&[]), "the relay offers bundles");
+    let greeting = |body: u8| {
+        let route = api::frame::Route::Names { from: "2".into(), to: "1".into() };
+        Frame::Peer { route, body: &[body] }.encode()
+    };
+    let second = register(ClientKind::Member(member("2", 2, None)));
+    let whole = bundle(&[second, greeting(1), greeting(2)]);
+    send(&mut asking, whole.clone()).await;
+    assert!(matches!(Frame::decode(&receive(&mut plain).await), Ok(Frame::Present(_))));
+    assert_eq!(receive(&mut plain).await, greeting(1));
+    assert_eq!(receive(&mut plain).await, greeting(2));
+
+    send(&mut asking, whole[..whole.len() - 1].to_vec()).await;
+    assert_eq!(closed(&mut asking).await.0, CloseCode::Malformed as u16);
+    send(&mut plain, bundle(&[greeting(3)])).await;
+    assert_eq!(closed(&mut plain).await.0, CloseCode::Reload as u16, "0 is no version of frames");
+}
