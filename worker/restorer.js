@@ -48,7 +48,7 @@ async function load(path) {
 }
 
 /**
- * Passes all parts of a backup to `add`.
+ * Passes all parts of a backup to `add`. Returns whether the file has a checksum.
  * @param {File} file
  * @param {string} activity
  * @param {boolean} verify
@@ -59,12 +59,14 @@ function readBackup(file, activity, verify, add) {
   /** @param {number} at @param {number} count */
   const read = (at, count) => new Uint8Array(slices.readAsArrayBuffer(file.slice(at, at + count)));
   const reader = new reading.BackupReader({ size: file.size, read }, verify);
+  const { hasChecksum } = reader;
   const meter = new reading.Meter(activity);
   for (let part = reader.nextPart(); part; part = reader.nextPart()) {
     add(part);
     show(meter.update(reader.done, file.size));
   }
   reader.free();
+  return hasChecksum;
 }
 
 /** @param {FileSystemDirectoryHandle} directory @param {number} number @returns {Promise<any>} */
@@ -152,8 +154,10 @@ async function prepare({ file, folder, at, members, staging }) {
   const store = (staging && await inFiles(staging, members)) ?? inMemory();
   let tally = new reading.Tally();
   let token;
+  let warning = '';
   if (file) {
-    readBackup(file, 'Checking the file', true, (part) => tally.add(part));
+    const isChecked = readBackup(file, 'Checking the file', true, (part) => tally.add(part));
+    if (!isChecked) warning = ' The file has no checksum, so damage to its values cannot be found.';
     await store.check(tally.bytes);
     readBackup(file, 'Writing the new store', false, store.add);
   } else {
@@ -173,7 +177,7 @@ async function prepare({ file, folder, at, members, staging }) {
     });
     if (token === undefined) throw new Error(`the folder “${folder?.name}” has no archive`);
   }
-  return { summary: tally.describe(), backup: { ...await store.finish(), token } };
+  return { summary: tally.describe() + warning, backup: { ...await store.finish(), token } };
 }
 
 self.onmessage = async ({ data }) => {

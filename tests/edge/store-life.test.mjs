@@ -36,7 +36,7 @@ scene('a store is saved, restored, exported and deleted', async (stage) => {
   await Promise.all([watch.ready, until('the live keys', () => live.value?.length === 1)]);
   const restore = async (body) => (await fetch(`${stores.url}/restore/b`, { method: 'POST', body })).json();
   const damaged = Buffer.from(file).fill(1, 20_000, 20_010);
-  for (const body of ['no backup', damaged, file.subarray(0, file.length / 2), new Uint8Array(0)]) {
+  for (const body of ['no backup', damaged, file.subarray(0, file.length / 2), damaged.subarray(0, -1), damaged.subarray(0, -32), new Uint8Array(0)]) {
     assert.match((await restore(body)).error.message, /the backup is refused/);
   }
   assert.equal((await all(b)).length, 1);

@@ -32,6 +32,9 @@ export const fromBackup = (ctx, stream) => async (store, files) => {
   };
   const { BackupReader } = await loadSidecar();
   const reader = refusing(() => new BackupReader({ size, read }, true));
+  if (!reader.hasChecksum) {
+    throw new EtcdError(Code.InvalidArgument, 'the backup is refused: it has no checksum, so it is cut off or not from `snapshot save`');
+  }
   const next = () => refusing(() => reader.nextPart());
   for (let part = next(); part; part = next()) {
     try {

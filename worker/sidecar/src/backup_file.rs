@@ -55,7 +55,20 @@ impl BackupReader {
     #[wasm_bindgen(constructor)]
     pub fn new(file: SyncFile, verify: bool) -> Result<Self, JsError> {
         let backup = Import::open(Arc::new(File(SendWrapper::new(file))))?;
+        // A database from a data directory has no checksum, and consists of whole sectors.
+        if !backup.has_hash() && !backup.file_size().is_multiple_of(512) {
+            return Err(JsError::new(
+                "the backup is damaged: it is cut off, or has bytes appended",
+            ));
+        }
         Ok(Self { parts: backup.parts(verify), backup: Some(backup) })
+    }
+
+    /// Whether the file has a checksum. Ask before the last part.
+    #[wasm_bindgen(getter, js_name = hasChecksum)]
+    #[must_use]
+    pub fn has_checksum(&self) -> bool {
+        self.backup.as_ref().is_some_and(Import::has_hash)
     }
 
     /// The next part; `undefined` after the last.
