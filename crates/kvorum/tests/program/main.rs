@@ -8,6 +8,7 @@ mod archive;
 mod archive_storage;
 mod backup;
 mod bad_input;
+mod bench;
 mod bucket;
 mod cluster;
 mod connections;

@@ -4,11 +4,14 @@
 //! clusters are measured alternately, so that other load on the machine affects both alike.
 
 mod ceiling;
+mod compare;
 mod kubernetes;
+mod large;
 mod process;
 mod report;
 mod resources;
 mod server;
+mod table;
 mod work;
 
 use std::io::IsTerminal;
@@ -16,7 +19,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::task::JoinHandle;
 
 use crate::commands::bench::process::Usage;
 use crate::commands::bench::report::Outcome;
@@ -59,24 +64,14 @@ pub(crate) struct BenchArgs {
 pub(crate) async fn run(args: BenchArgs) -> Result<()> {
     match &args.work {
         Work::Ceiling(args) => return ceiling::serve(args).await,
-        Work::Recovery(args) => return resources::recovery(args).await,
-        Work::Memory(args) => return resources::memory(args).await,
-        Work::Growth(args) => return resources::growth(args).await,
+        Work::Compare(args) => return until_signal(compare::run(args)).await,
+        Work::Large(args) => return until_signal(large::run(args)).await,
+        Work::Recovery(args) => return until_signal(resources::recovery(args)).await,
+        Work::Memory(args) => return until_signal(resources::memory(args)).await,
+        Work::Growth(args) => return until_signal(resources::growth(args)).await,
         _ => {}
     }
-    ensure!(args.conns > 0 && args.clients > 0, "--conns and --clients must be at least 1");
-    let mut clusters = vec![Cluster::connect(&args, &args.endpoints).await?];
-    if !args.against.is_empty() {
-        clusters.push(Cluster::connect(&args, &args.against).await?);
-    }
-    let rounds = if clusters.len() == 1 { 1 } else { ROUNDS.min(args.total) };
-    for round in 0..rounds {
-        let range = args.total * round / rounds..args.total * (round + 1) / rounds;
-        for cluster in &mut clusters {
-            cluster.run_round(&args, range.clone()).await?;
-        }
-    }
-    let outcomes: Vec<Outcome> = clusters.into_iter().map(|cluster| cluster.outcome).collect();
+    let outcomes = measure(&args).await?;
     match args.json {
         true => println!("{}", report::json(&outcomes)),
         false => print!("{}", report::text(&outcomes)),
@@ -84,6 +79,35 @@ pub(crate) async fn run(args: BenchArgs) -> Result<()> {
     let errors: u64 = outcomes.iter().flat_map(|outcome| outcome.errors.values()).sum();
     ensure!(errors == 0, "{errors} requests failed");
     Ok(())
+}
+
+/// Runs a benchmark that starts servers. A signal drops it, which ends them and removes their data.
+async fn until_signal(benchmark: impl Future<Output = Result<()>>) -> Result<()> {
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
+    tokio::select! {
+        result = Box::pin(benchmark) => return result,
+        _ = interrupt.recv() => {}
+        _ = terminate.recv() => {}
+    }
+    bail!("the benchmark was interrupted")
+}
+
+/// Sends the requests of a workload. Returns the results of each cluster.
+async fn measure(args: &BenchArgs) -> Result<Vec<Outcome>> {
+    ensure!(args.conns > 0 && args.clients > 0, "--conns and --clients must be at least 1");
+    let mut clusters = vec![Cluster::connect(args, &args.endpoints).await?];
+    if !args.against.is_empty() {
+        clusters.push(Cluster::connect(args, &args.against).await?);
+    }
+    let rounds = if clusters.len() == 1 { 1 } else { ROUNDS.min(args.total) };
+    for round in 0..rounds {
+        let range = args.total * round / rounds..args.total * (round + 1) / rounds;
+        for cluster in &mut clusters {
+            cluster.run_round(args, range.clone()).await?;
+        }
+    }
+    Ok(clusters.into_iter().map(|cluster| cluster.outcome).collect())
 }
 
 struct Cluster {
@@ -130,7 +154,7 @@ impl Cluster {
                 }
             }));
         }
-        let progress = tokio::spawn(show_progress(self.outcome.name.clone(), next, args.total));
+        let progress = ProgressBar::show(self.outcome.name.clone(), next, args.total);
         for caller in tasks {
             let (caller, results) = caller.await?;
             self.callers.push(caller);
@@ -138,25 +162,34 @@ impl Cluster {
                 .into_iter()
                 .for_each(|(kind, answer)| self.outcome.record_request(kind, answer));
         }
-        progress.abort();
-        if std::io::stderr().is_terminal() {
-            // Remove the progress bar.
-            eprint!("\r\x1b[K");
-        }
+        drop(progress);
         self.outcome.record_round(started.elapsed(), before, Usage::read(&self.outcome.name).await);
         Ok(())
     }
 }
 
-/// Draws a progress bar until the task is aborted. Does nothing unless stderr is a terminal.
-async fn show_progress(name: String, next: Arc<AtomicU64>, total: u64) {
-    if !std::io::stderr().is_terminal() {
-        return;
+/// A progress bar that is drawn until this is dropped, if stderr is a terminal.
+struct ProgressBar(Option<JoinHandle<()>>);
+
+impl ProgressBar {
+    fn show(name: String, done: Arc<AtomicU64>, total: u64) -> Self {
+        let draw = async move {
+            loop {
+                tokio::time::sleep(Duration::from_millis(250)).await;
+                let done = done.load(Ordering::Relaxed).min(total);
+                let bar = "=".repeat((done * 40 / total.max(1)) as usize);
+                eprint!("\r{name} [{bar:40}] {done} of {total}");
+            }
+        };
+        Self(std::io::stderr().is_terminal().then(|| tokio::spawn(draw)))
     }
-    loop {
-        tokio::time::sleep(Duration::from_millis(250)).await;
-        let done = next.load(Ordering::Relaxed).min(total);
-        let bar = "=".repeat((done * 40 / total.max(1)) as usize);
-        eprint!("\r{name} [{bar:40}] {done} of {total}");
+}
+
+impl Drop for ProgressBar {
+    fn drop(&mut self) {
+        if let Some(task) = &self.0 {
+            task.abort();
+            eprint!("\r\x1b[K");
+        }
     }
 }

@@ -81,6 +81,12 @@ pub(super) fn memory(process: &str) -> Option<Memory> {
     Some(Memory { current: field("VmRSS:")?, peak: field("VmHWM:")? })
 }
 
+/// Sets the peak memory of a process to its current memory.
+pub(super) fn reset_peak(process: &str) {
+    // This fails on a system without `/proc`, where no peak can be read either.
+    let _ = fs::write(format!("{process}/clear_refs"), "5");
+}
+
 /// The number of syncs of the log, from a metric that both etcd and Kvorum have.
 async fn syncs(address: &str) -> Option<f64> {
     let mut stream = TcpStream::connect(address).await.ok()?;

@@ -68,8 +68,18 @@ impl Outcome {
         self.latencies_by_kind.values_mut().for_each(|latencies| latencies.sort_unstable());
     }
 
-    fn quantile_ms(&self, quantile: f64) -> f64 {
+    pub(super) fn quantile_ms(&self, quantile: f64) -> f64 {
         quantile_ms(&self.latencies, quantile)
+    }
+
+    /// Successful requests a second.
+    pub(super) fn rate(&self) -> f64 {
+        self.latencies.len() as f64 / self.seconds.max(f64::MIN_POSITIVE)
+    }
+
+    /// The server's CPU time for a request, in microseconds.
+    pub(super) fn cpu_us(&self) -> Option<f64> {
+        self.cpu.map(|cpu| cpu.as_secs_f64() * 1e6 / self.latencies.len().max(1) as f64)
     }
 
     /// The rows of the report. Figures that could not be measured are left out.
@@ -77,7 +87,7 @@ impl Outcome {
         let count = self.latencies.len() as f64;
         let sum: Duration = self.latencies.iter().sum();
         let mut figures = vec![
-            ("requests a second", count / self.seconds.max(f64::MIN_POSITIVE)),
+            ("requests a second", self.rate()),
             ("mean ms", sum.as_secs_f64() * 1000.0 / count.max(1.0)),
             ("p50 ms", self.quantile_ms(0.5)),
             ("p90 ms", self.quantile_ms(0.9)),
@@ -85,8 +95,7 @@ impl Outcome {
             ("p99.9 ms", self.quantile_ms(0.999)),
             ("slowest ms", self.quantile_ms(1.0)),
         ];
-        let cpu = self.cpu.map(|cpu| cpu.as_secs_f64() * 1e6 / count.max(1.0));
-        figures.extend(cpu.map(|cpu| ("CPU us a request", cpu)));
+        figures.extend(self.cpu_us().map(|cpu| ("CPU us a request", cpu)));
         figures.extend(self.memory.map(|bytes| ("memory MiB", bytes as f64 / 1_048_576.0)));
         figures.extend((self.syncs > 0.0).then(|| ("requests a sync", count / self.syncs)));
         let mut figures: Vec<(String, f64)> =

@@ -1,12 +1,17 @@
 //! Recovery time, memory and disk growth, measured on servers that the benchmark starts itself.
 
 use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use clap::Args;
 use etcdpb::etcdserverpb as pb;
+use pb::kv_client::KvClient;
+use tonic::transport::Channel;
 
+use crate::commands::bench::ProgressBar;
 use crate::commands::bench::process::Memory;
 use crate::commands::bench::server::Server;
 
@@ -17,7 +22,7 @@ const PUTS_PER_TXN: u64 = 128;
 const CALLERS: u64 = 8;
 /// The number of timed restarts for each number of keys.
 const RESTARTS: usize = 5;
-const VALUE_BYTES: usize = 1000;
+pub(super) const VALUE_BYTES: usize = 1000;
 /// Random reads after a restart.
 const READS: u64 = 20_000;
 const GROWTH_KEYS: u64 = 20_000;
@@ -86,15 +91,8 @@ pub(super) async fn memory(args: &MemoryArgs) -> Result<()> {
     server.kill();
     let elapsed = server.restart().await?;
     show("after a start", server.memory()?);
-    let (started, mut kv) = (Instant::now(), server.kv()?);
-    for n in 0..READS {
-        // Use a large stride, so that the reads are spread over the whole store.
-        let n = (n * 7_919_u64.wrapping_mul(104_729)) % keys;
-        let read = pb::RangeRequest { key: key(n).into(), ..<_>::default() };
-        let found = kv.range(read).await?.into_inner().kvs;
-        let is_intact = found.len() == 1 && found[0].value == value(n, 0, VALUE_BYTES);
-        ensure!(is_intact, "key {n} has the wrong value");
-    }
+    let started = Instant::now();
+    check_values(&server, keys, READS).await?;
     show("after the reads", server.memory()?);
     let disk = mib(server.disk_usage(&[""])?);
     println!(
@@ -129,7 +127,31 @@ pub(super) async fn growth(args: &GrowthArgs) -> Result<()> {
     Ok(())
 }
 
-fn mib(bytes: u64) -> String {
+/// Reads `reads` of the keys that [`fill`] has put in round 0, and checks their values.
+pub(super) async fn check_values(server: &Server, keys: u64, reads: u64) -> Result<()> {
+    let mut kv = server.kv()?;
+    for n in 0..reads {
+        // Use a large stride, so that the reads are spread over the whole store.
+        let n = (n * 7_919_u64.wrapping_mul(104_729)) % keys;
+        let read = pb::RangeRequest { key: key(n).into(), serializable: true, ..<_>::default() };
+        let found = kv.range(read).await?.into_inner().kvs;
+        let is_intact = found.len() == 1 && found[0].value == value(n, 0, VALUE_BYTES);
+        ensure!(is_intact, "key {n} has the wrong value");
+    }
+    Ok(())
+}
+
+/// Fails unless a server has this number of keys in its own store.
+pub(super) async fn check_count(channel: Channel, keys: u64) -> Result<()> {
+    let (key, range_end) = ("\0".into(), "\0".into());
+    let all = pb::RangeRequest { key, range_end, ..<_>::default() };
+    let read = pb::RangeRequest { count_only: true, serializable: true, ..all };
+    let count = KvClient::new(channel).range(read).await?.into_inner().count;
+    ensure!(u64::try_from(count) == Ok(keys), "the server has {count} keys instead of {keys}");
+    Ok(())
+}
+
+pub(super) fn mib(bytes: u64) -> String {
     format!("{:.0}", bytes as f64 / MIB)
 }
 
@@ -148,11 +170,12 @@ fn value(n: u64, round: u64, bytes: usize) -> Vec<u8> {
 }
 
 /// Puts keys 0 to `keys` - 1. Returns how long that took.
-async fn fill(server: &Server, keys: u64, bytes: usize, round: u64) -> Result<Duration> {
+pub(super) async fn fill(server: &Server, keys: u64, bytes: usize, round: u64) -> Result<Duration> {
     let started = Instant::now();
-    let mut callers = Vec::new();
+    let (mut callers, done) = (Vec::new(), Arc::new(AtomicU64::new(0)));
+    let _progress = ProgressBar::show("keys".into(), done.clone(), keys);
     for caller in 0..CALLERS {
-        let mut kv = server.kv()?;
+        let (mut kv, done) = (server.kv()?, done.clone());
         callers.push(tokio::spawn(async move {
             let mut from = caller * PUTS_PER_TXN;
             while from < keys {
@@ -162,6 +185,7 @@ async fn fill(server: &Server, keys: u64, bytes: usize, round: u64) -> Result<Du
                 };
                 let success = (from..(from + PUTS_PER_TXN).min(keys)).map(put).collect();
                 kv.txn(pb::TxnRequest { success, ..<_>::default() }).await?;
+                done.fetch_add(PUTS_PER_TXN, Ordering::Relaxed);
                 from += CALLERS * PUTS_PER_TXN;
             }
             Ok::<_, tonic::Status>(())

@@ -1,104 +1,273 @@
 //! Servers that a benchmark starts, kills and restarts.
 
-use std::fs;
+use std::fs::{self, File};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use etcdpb::etcdserverpb as pb;
 use pb::kv_client::KvClient;
+use tokio::time::sleep;
 use tonic::transport::{Channel, Endpoint};
 
-use crate::commands::bench::process::{Memory, memory};
+use crate::commands::bench::process::{self, Memory};
 
-const START_TIMEOUT: Duration = Duration::from_secs(60);
+/// The limit on any wait for a server. It is long enough to load the largest store.
+const WAIT_TIMEOUT: Duration = Duration::from_secs(3600);
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// A quota that no benchmark reaches.
 const QUOTA: &str = "--quota-backend-bytes=17179869184";
+/// The lines of a failed program's output that an error quotes.
+const QUOTED_LINES: usize = 5;
 
-/// A cluster of one member. Dropping this kills the server and removes its data.
+/// A member of Kvorum or etcd. Dropping this kills the server and removes its data.
 pub(super) struct Server {
-    command: Command,
-    child: Option<Child>,
-    url: String,
-    dir: PathBuf,
+    /// The program of etcd; `None` for this program.
+    etcd: Option<PathBuf>,
+    /// Flags besides those for the name, the addresses and the directory.
+    pub(super) flags: Vec<String>,
+    /// The value of `--initial-cluster`.
+    pub(super) initial_cluster: String,
+    pub(super) url: String,
+    pub(super) peer_url: String,
+    name: String,
+    /// Declared before `scratch`, so that the process ends before its files are removed.
+    child: Option<KillOnDrop>,
+    scratch: Scratch,
+}
+
+/// A directory that is removed when this is dropped. It is created in the current directory, so
+/// that the user can choose the disk.
+struct Scratch(tempfile::TempDir);
+
+impl Scratch {
+    fn new() -> Result<Self> {
+        let dir = tempfile::Builder::new().prefix(".kvorum-bench-").tempdir_in(".");
+        Ok(Self(dir.context("cannot create a directory in the current one")?))
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    /// Starts a program whose messages go to a file in this directory.
+    fn spawn(&self, command: &mut Command) -> Result<Child> {
+        let output = File::create(self.path("output"))?;
+        let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(output).spawn();
+        child.with_context(|| format!("{} cannot be started", command.get_program().display()))
+    }
+
+    /// The last messages of the program that was started last.
+    fn output(&self) -> String {
+        let output = fs::read_to_string(self.path("output")).unwrap_or_default();
+        let lines: Vec<&str> = output.lines().collect();
+        lines[lines.len().saturating_sub(QUOTED_LINES)..].join("\n")
+    }
+
+    /// Runs a program to its end. Returns its peak memory in bytes, as last seen while it ran.
+    async fn run(&self, command: &mut Command) -> Result<u64> {
+        let (mut child, mut peak) = (KillOnDrop(self.spawn(command)?), 0);
+        loop {
+            if let Some(status) = child.0.try_wait()? {
+                ensure!(status.success(), "{command:?} failed ({status}):\n{}", self.output());
+                return Ok(peak);
+            }
+            peak = memory_of(&child.0).map_or(peak, |memory| memory.peak);
+            sleep(5 * POLL_INTERVAL).await;
+        }
+    }
+}
+
+struct KillOnDrop(Child);
+
+impl Drop for KillOnDrop {
+    fn drop(&mut self) {
+        // These fail if the process has ended by itself.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// A backup file, which is removed when this is dropped.
+pub(super) struct Backup(Scratch);
+
+impl Backup {
+    fn path(&self) -> PathBuf {
+        self.0.path("backup.db")
+    }
+
+    pub(super) fn bytes(&self) -> Result<u64> {
+        Ok(fs::metadata(self.path())?.len())
+    }
 }
 
 impl Server {
-    /// Starts `etcd` if given, or else this program, and waits until it answers. The data directory
-    /// is created in the current directory, so that the user can choose the disk.
-    pub(super) async fn start(etcd: Option<&Path>, flags: &[&str]) -> Result<Self> {
+    /// The only member of a new cluster, not started yet: `etcd` if given, or else this program.
+    pub(super) fn new(etcd: Option<&Path>) -> Result<Self> {
         let (client, peer) = (free_port()?, free_port()?);
         let [url, peer_url] = [client, peer].map(|port| format!("http://127.0.0.1:{port}"));
-        let dir = std::env::current_dir()?.join(format!(".kvorum-bench-{client}"));
-        let mut command = match etcd {
-            Some(etcd) => Command::new(etcd),
-            None => Command::new(std::env::current_exe()?),
-        };
-        command.args(etcd.is_none().then_some("server"));
-        command.arg("--data-dir").arg(&dir).args(["--name=bench", QUOTA]).args(flags);
-        command.args(["--listen-client-urls", &url, "--advertise-client-urls", &url]);
-        command.args(["--listen-peer-urls", &peer_url, "--initial-advertise-peer-urls", &peer_url]);
-        command.args(["--initial-cluster", &format!("bench={peer_url}")]);
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-        let mut server = Self { command, child: None, url, dir };
+        let name = format!("bench-{client}");
+        Ok(Self {
+            etcd: etcd.map(Path::to_owned),
+            flags: Vec::new(),
+            initial_cluster: format!("{name}={peer_url}"),
+            url,
+            peer_url,
+            name,
+            scratch: Scratch::new()?,
+            child: None,
+        })
+    }
+
+    /// Starts a cluster of one member, and waits until it answers.
+    pub(super) async fn start(etcd: Option<&Path>, flags: &[&str]) -> Result<Self> {
+        let mut server = Self::new(etcd)?;
+        server.flags.extend(flags.iter().map(|flag| (*flag).to_owned()));
         server.restart().await?;
         Ok(server)
+    }
+
+    /// Starts a cluster, and waits until all its members answer.
+    pub(super) async fn start_cluster(etcd: Option<&Path>, members: usize) -> Result<Vec<Self>> {
+        let mut servers = (0..members).map(|_| Self::new(etcd)).collect::<Result<Vec<_>>>()?;
+        let all: Vec<&str> = servers.iter().map(|server| &*server.initial_cluster).collect();
+        let all = all.join(",");
+        for server in &mut servers {
+            server.initial_cluster.clone_from(&all);
+            server.spawn()?;
+        }
+        for server in &mut servers {
+            server.wait_until_serving().await?;
+        }
+        Ok(servers)
+    }
+
+    /// Starts the process, without waiting for it.
+    pub(super) fn spawn(&mut self) -> Result<()> {
+        let mut command = match &self.etcd {
+            Some(etcd) => Command::new(etcd),
+            None => this_program("server")?,
+        };
+        self.add_identity(&mut command);
+        command.args(["--listen-client-urls", &self.url, "--advertise-client-urls", &self.url]);
+        command.args(["--listen-peer-urls", &self.peer_url, QUOTA]).args(&self.flags);
+        self.child = Some(KillOnDrop(self.scratch.spawn(&mut command)?));
+        Ok(())
+    }
+
+    /// Adds the flags that a server and a restore have in common.
+    fn add_identity(&self, command: &mut Command) {
+        command.arg("--data-dir").arg(self.scratch.path("data")).args(["--name", &self.name]);
+        command.args(["--initial-advertise-peer-urls", &self.peer_url]);
+        command.args(["--initial-cluster", &self.initial_cluster]);
     }
 
     /// Starts the server again. Returns the time until it answered a linearizable read.
     pub(super) async fn restart(&mut self) -> Result<Duration> {
         let started = Instant::now();
-        let program = self.command.get_program().to_owned();
-        let child = self.command.spawn();
-        let child = child.with_context(|| format!("{} cannot be started", program.display()))?;
-        self.child = Some(child);
+        self.spawn()?;
+        self.wait_until_serving().await?;
+        Ok(started.elapsed())
+    }
+
+    async fn wait_until_serving(&mut self) -> Result<()> {
+        let read = pb::RangeRequest { key: "k".into(), ..<_>::default() };
+        self.retry(|channel| {
+            let read = read.clone();
+            async move { Ok(KvClient::new(channel).range(read).await.map(drop)?) }
+        })
+        .await
+    }
+
+    /// Repeats a call to this server until it succeeds. Fails if the server ends.
+    pub(super) async fn retry<T, F>(&mut self, mut call: impl FnMut(Channel) -> F) -> Result<T>
+    where
+        F: Future<Output = Result<T>>,
+    {
+        let started = Instant::now();
         loop {
-            let read = pb::RangeRequest { key: "k".into(), ..<_>::default() };
-            match self.kv()?.range(read).await {
-                Ok(_) => return Ok(started.elapsed()),
-                Err(error) => {
-                    let why = || format!("{} does not serve: {error}", program.display());
-                    ensure!(started.elapsed() < START_TIMEOUT, why());
-                    tokio::time::sleep(Duration::from_millis(2)).await;
-                }
+            let error = match call(self.channel()?).await {
+                Ok(answer) => return Ok(answer),
+                Err(error) => error,
+            };
+            let child = self.child.as_mut().context("the server does not run")?;
+            if let Some(status) = child.0.try_wait()? {
+                bail!("the server has ended ({status}):\n{}", self.scratch.output());
             }
+            let waited = started.elapsed();
+            ensure!(waited < WAIT_TIMEOUT, "{} does not answer: {error}", self.url);
+            // Poll less often during a long wait, which adds at most 1% to the measured time.
+            sleep(POLL_INTERVAL.max(waited / 100)).await;
         }
     }
 
     /// Ends the server with SIGKILL.
     pub(super) fn kill(&mut self) {
-        if let Some(mut child) = self.child.take() {
-            // This fails if the server has ended by itself.
-            let _ = child.kill();
-            let _ = child.wait();
-        }
+        self.child = None;
+    }
+
+    /// Saves a backup with `kvorum ctl`, whichever program the server is.
+    pub(super) async fn save(&self) -> Result<Backup> {
+        let backup = Backup(Scratch::new()?);
+        let mut command = this_program("ctl")?;
+        command.args(["--endpoints", &self.url, "snapshot", "save"]).arg(backup.path());
+        backup.0.run(&mut command).await?;
+        Ok(backup)
+    }
+
+    /// Restores a backup for a server that has not run yet, and waits for its first answer. etcd
+    /// needs `etcdutl` in the directory of its program. Returns the peak memory of either process.
+    pub(super) async fn restore(&mut self, backup: &Backup) -> Result<u64> {
+        let mut command = match &self.etcd {
+            Some(etcd) => Command::new(etcd.with_file_name("etcdutl")),
+            None => this_program("ctl")?,
+        };
+        self.add_identity(command.args(["snapshot", "restore"]).arg(backup.path()));
+        let peak = self.scratch.run(&mut command).await?;
+        self.restart().await?;
+        Ok(peak.max(self.peak_memory()))
+    }
+
+    pub(super) fn channel(&self) -> Result<Channel> {
+        Ok(Endpoint::from_shared(self.url.clone())?.connect_lazy())
     }
 
     pub(super) fn kv(&self) -> Result<KvClient<Channel>> {
-        let channel = Endpoint::from_shared(self.url.clone())?.connect_lazy();
-        Ok(KvClient::new(channel).max_decoding_message_size(usize::MAX))
+        Ok(KvClient::new(self.channel()?).max_decoding_message_size(usize::MAX))
     }
 
     /// The total size of the files and directories whose names start with one of `prefixes`.
     pub(super) fn disk_usage(&self, prefixes: &[&str]) -> Result<u64> {
-        total_size(&self.dir, prefixes)
+        total_size(&self.scratch.path("data"), prefixes)
     }
 
     pub(super) fn memory(&self) -> Result<Memory> {
-        let id = self.child.as_ref().context("the server does not run")?.id();
-        memory(&format!("/proc/{id}")).context("cannot read the memory usage")
+        let child = self.child.as_ref().context("the server does not run")?;
+        memory_of(&child.0).context("cannot read the memory usage")
+    }
+
+    /// The peak memory in bytes since the start or the last reset; 0 on a system without `/proc`.
+    pub(super) fn peak_memory(&self) -> u64 {
+        self.memory().map_or(0, |memory| memory.peak)
+    }
+
+    pub(super) fn reset_peak_memory(&self) {
+        if let Some(child) = &self.child {
+            process::reset_peak(&format!("/proc/{}", child.0.id()));
+        }
     }
 }
 
-impl Drop for Server {
-    fn drop(&mut self) {
-        self.kill();
-        if let Err(error) = fs::remove_dir_all(&self.dir) {
-            eprintln!("cannot remove {}: {error}", self.dir.display());
-        }
-    }
+fn this_program(subcommand: &str) -> Result<Command> {
+    let mut command = Command::new(std::env::current_exe()?);
+    command.arg(subcommand);
+    Ok(command)
+}
+
+fn memory_of(child: &Child) -> Option<Memory> {
+    process::memory(&format!("/proc/{}", child.id()))
 }
 
 fn free_port() -> Result<u16> {
@@ -113,7 +282,8 @@ fn total_size(dir: &Path, prefixes: &[&str]) -> Result<u64> {
         let is_match = prefixes.iter().any(|prefix| name.starts_with(prefix));
         bytes += match entry.file_type()?.is_dir() {
             true => total_size(&entry.path(), if is_match { &[""] } else { prefixes })?,
-            false if is_match => entry.metadata()?.len(),
+            // The server may have removed the file since it was listed.
+            false if is_match => entry.metadata().map_or(0, |metadata| metadata.len()),
             false => 0,
         };
     }

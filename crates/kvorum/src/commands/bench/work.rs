@@ -11,7 +11,9 @@ use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::{Status, Streaming};
 
 use crate::commands::bench::ceiling::CeilingArgs;
+use crate::commands::bench::compare::CompareArgs;
 use crate::commands::bench::kubernetes::{self, KubernetesArgs};
+use crate::commands::bench::large::LargeArgs;
 use crate::commands::bench::resources::{GrowthArgs, MemoryArgs, RecoveryArgs};
 use crate::grpc_client::connection::Connection;
 
@@ -48,6 +50,10 @@ pub(crate) enum Work {
     Kubernetes(KubernetesArgs),
     /// Serve an API that answers with constants, to show what gRPC alone costs
     Ceiling(CeilingArgs),
+    /// Start Kvorum and etcd, give both the same work, and print a table with the ratios
+    Compare(CompareArgs),
+    /// Start a server, and time the work on a large store: restart, save, restore, follow, replace
+    Large(LargeArgs),
     /// Start servers, kill them, and time how soon they answer again
     Recovery(RecoveryArgs),
     /// Start a server, fill it far beyond its cache, and show how much memory it takes
@@ -187,7 +193,12 @@ impl Caller {
                 let client = kubernetes::Client::new(args, kv.clone(), connection, number);
                 Workload::Kubernetes(Box::new(client.await?))
             }
-            Work::Ceiling(_) | Work::Recovery(_) | Work::Memory(_) | Work::Growth(_) => {
+            Work::Ceiling(_)
+            | Work::Compare(_)
+            | Work::Large(_)
+            | Work::Recovery(_)
+            | Work::Memory(_)
+            | Work::Growth(_) => {
                 bail!("this benchmark has no callers")
             }
         };
