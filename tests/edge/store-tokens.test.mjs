@@ -9,7 +9,7 @@ import { join } from 'node:path';
 
 import { scene } from '../browser/lib/scene.mjs';
 import { until } from '../browser/lib/until.mjs';
-import { SECRET, Stores } from './stores.mjs';
+import { SECRET, Stores, WebSocket } from './stores.mjs';
 
 const [inside, outside] = ['a/k', 'b/k'].map((key) => btoa(key));
 
@@ -113,7 +113,11 @@ scene('sockets do not outlive their token', async (stage) => {
   const stores = await Stores.start(stage);
   const owner = stores.client('s');
   const holder = await owner.call('lock/lock', { name: btoa('a/l'), lease: await stores.act('grant', 's', 600) });
-  const token = await stores.token('s', 'write', { prefix: 'a/', ttl: 3 });
+  const headers = { Cookie: `kvorum-page=${await stores.token('s', 'admin', { ttl: 4 })}` };
+  const token = await stores.token('s', 'write', { prefix: 'a/', ttl: 4 });
+  const page = new WebSocket(`${stores.url.replace('http', 'ws')}/page/s/relay`, { headers });
+  stage.ends({ end: () => page.terminate() });
+  const pageClosed = once(page, 'close');
   const [watcher, waiter, renewer] = await Promise.all([
     stores.socket(token, 'watch', { create_request: { key: inside } }),
     stores.socket(token, 'lock/lock', { name: btoa('a/l') }),
@@ -125,6 +129,8 @@ scene('sockets do not outlive their token', async (stage) => {
   await owner.put('a/k', 'later');
   await owner.call('lock/unlock', holder);
   renewer.send('{}');
+  page.send(new Uint8Array(1));
+  assert.match(String((await pageClosed)[1]), /the token has expired/);
   for (const socket of [watcher, waiter, renewer, await stores.socket(token, 'watch')]) {
     await until('the refusal', () => socket.heard.at(-1)?.error?.code === 16 && socket.readyState === socket.CLOSED);
     assert.doesNotMatch(JSON.stringify(socket.heard), /events|"key"/);
@@ -170,4 +176,7 @@ scene("the Worker serves Kvorum's page for each store", async (stage) => {
     await tab.put('from', `page ${name}`);
     await until('the put', async () => (await stores.client(name).get('from')).kvs[0].value === `page ${name}`);
   }
+  await tabs.two.page.close();
+  await stores.client('two').destroy();
+  assert.equal((await stores.client('two').get('name')).count, 0);
 });

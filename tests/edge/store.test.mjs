@@ -56,6 +56,7 @@ scene('options come from the Worker or from a subclass', async (stage) => {
     for (let n = 0; n < 10; n += 1) await small.put('k', 'x'.repeat(30_000));
   }, /database space exceeded/);
   await assert.rejects(stores.client('{"histroy":1}').get('k'), /the nearest one is history/);
+  await assert.rejects(stores.act('watch', '{"histroy":1}', 'k', 1), /the nearest one is history/);
   await assert.rejects(stores.client('{"history":"soon"}').get('k'), /history is a time/);
   await assert.rejects(stores.client('{"quotaBytes":1e10}').get('k'), /quota is a number of bytes up to/);
 });

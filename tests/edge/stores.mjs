@@ -13,7 +13,7 @@ import { freePorts } from '../browser/lib/server.mjs';
 import { until } from '../browser/lib/until.mjs';
 
 // Node 20 has no WebSocket without a flag.
-const { ws: WebSocket } = createRequire(import.meta.url)('playwright-core/lib/utilsBundle');
+export const { ws: WebSocket } = createRequire(import.meta.url)('playwright-core/lib/utilsBundle');
 
 export const SECRET = 'a secret of at least 32 characters';
 const PACKAGE = 'node_modules/kvorum';

@@ -57,10 +57,12 @@ export function checkName(name) {
  * @param {any} error
  * @returns {Answer}
  */
-export const refusal = (error) => ({
-  code: error instanceof EtcdError ? error.code : Code.FailedPrecondition,
-  text: String(error?.message ?? error),
-});
+export function refusal(error) {
+  const text = String(error?.message ?? error);
+  if (error instanceof EtcdError) return { code: error.code, text };
+  // A watch that is refused for a wrong option must end, and not try again for ever.
+  return { code: error instanceof TypeError || error instanceof RangeError ? Code.InvalidArgument : Code.FailedPrecondition, text };
+}
 
 /** Returns the message in an answer, or throws its error. @param {Answer} answer */
 export function resultOf({ code, text }) {

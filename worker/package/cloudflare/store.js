@@ -88,7 +88,7 @@ export class Store extends DurableObject {
       const caller = JSON.parse(decodeURIComponent(header));
       const { pathname } = new URL(request.url);
       const running = await this.#run(caller.store);
-      if (pathname === RELAY) return await running.acceptConsole(request, caller);
+      if (pathname === RELAY && caller.access === 'admin') return await running.acceptConsole(request, caller);
       if (request.headers.has('Upgrade')) return acceptSocket(this.ctx, caller, pathname);
       await confineRequest(caller, SNAPSHOT, '', running.fields.secret);
       const headers = { 'Grpc-Metadata-Token': caller.user ?? '' };

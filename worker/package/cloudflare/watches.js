@@ -52,7 +52,7 @@ export class Watches {
       this.bytes = sizeOf([...this.#watches, ...created, watch]);
       this.#connection.running.sockets.checkRoomForWatch();
       if (this.bytes > STATE_BYTES) {
-        throw new EtcdError(Code.ResourceExhausted,
+        throw new EtcdError(Code.InvalidArgument,
           `kvorum: the requests of one stream's watches have more than ${STATE_BYTES} bytes: use more streams, or a prefix`);
       }
       this.#pending.push({ watch, isResumed: false });
