@@ -50,7 +50,7 @@ const TRIMMED_BYTES_MIN: u64 = 32 * 1024 * 1024;
 const TRIMMED_FIRST_LENGTH: u64 = 4096 + TRIMMED_BYTES_MIN;
 
 /// A trimmed file keeps this fraction of its length free, so that it does not double at once.
-const TRIMMED_FREE_DIVISOR: u64 = 8;
+const TRIMMED_FREE_DIVISOR: u64 = 10;
 
 /// The name of the file that reserves disk space.
 const RESERVE: &str = "reserve";
