@@ -36,7 +36,7 @@ scene('a store is saved, restored, exported and deleted', async (stage) => {
   await Promise.all([watch.ready, until('the live keys', () => live.value?.length === 1)]);
   const restore = async (body) => (await fetch(`${stores.url}/restore/b`, { method: 'POST', body })).json();
   const damaged = Buffer.from(file).fill(1, 20_000, 20_010);
-  for (const body of ['no backup', damaged, file.subarray(0, file.length / 2), new Uint8Array(0)]) {
+  for (const body of ['no backup', damaged, damaged.subarray(0, -1), damaged.subarray(0, -32), file.subarray(0, file.length / 2), new Uint8Array(0)]) {
     assert.match((await restore(body)).error.message, /the backup is refused/);
   }
   assert.equal((await all(b)).length, 1);
@@ -58,6 +58,12 @@ scene('a store is saved, restored, exported and deleted', async (stage) => {
 
   await b.put('again', '');
   await until('the watch after the restart', () => live.value.length === 5);
+  await stores.client('c').put('k', '');
+  await (await stores.connect('c')).lock('l', async ({ signal }) => {
+    await until('the watch of the lock', async () => (await stores.act('inspect', 'c')).sockets === 1);
+    await stores.client('c').destroy();
+    await until('the loss of the lock', () => signal.aborted);
+  }, { ttl: 600 });
   await b.destroy();
   await until('the end of the live keys', () => /the store was deleted/.test(failure.message));
   const { tables, alarm } = await stores.act('inspect', 'b');
@@ -99,6 +105,13 @@ scene('a store is restored from its archive', async (stage) => {
   await a.destroy();
   assert.equal(await value(a), undefined);
   await a.restoreArchive();
+  assert.equal(await value(a), 'last');
+  await a.destroy();
+  await sleep(1000);
+  const deleted = Date.now();
+  await sleep(1000);
+  await a.put('k', 'stray');
+  await stores.act('rewind', 'a', deleted);
   assert.equal(await value(a), 'last');
   await below.restoreArchive();
   assert.equal(await value(below), 'of another store');

@@ -36,8 +36,8 @@ scene('a token reaches nothing beyond its store, prefix and access', async (stag
   assert.deepEqual((await page.call('lease/timetolive', { ID: lease.id, keys: true })).keys, [inside]);
 
   const [writer, reader] = await Promise.all(['write', 'read'].map((access) => stores.token('s', access, { prefix: 'a/' })));
-  const asNumber = await stores.post(writer, 'lease/keepalive', `{"ID":${lease.id}}`);
-  assert.equal((await asNumber.json()).result.ID, lease.id);
+  const asNumber = await stores.post(writer, 'lease/keepalive', `{"ID":${lease.id}}`.repeat(2));
+  assert.deepEqual((await asNumber.text()).trim().split('\n').map((line) => JSON.parse(line).result.ID), [lease.id, lease.id]);
   const { revision } = await owner.status();
   const ranges = [
     { key: outside }, { key: btoa('a') }, {}, { key: inside, range_end: 'AA==' }, { key: inside, range_end: 'AA' },

@@ -136,6 +136,7 @@ scene('a long history flows to watchers that read slowly', async (stage) => {
   socket.pause();
   socket.send(JSON.stringify(create));
   const response = await stores.post(token, 'watch', create);
+  assert.equal(response.headers.get('Content-Encoding'), 'identity', 'wrangler would compress the stream, and hold it back');
   assert.equal((await stores.act('watch', 'a', 'k', count, { revision: 1 })).length, count);
   await until('both readers to be paused', async () => (await stores.act('inspect', 'a')).unread.filter((bytes) => bytes > 2 ** 20).length === 2);
   assert.ok(Math.max(...(await stores.act('inspect', 'a')).unread) < 8 * 2 ** 20);

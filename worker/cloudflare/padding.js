@@ -31,5 +31,6 @@ export async function padded(wait, signal) {
     await writer.write(new Uint8Array(await response.arrayBuffer()));
     await (response.ok ? writer.close() : writer.abort(new Error('kvorum: the wait has failed')));
   }).catch(leave);
-  return new Response(readable, { headers: { 'Content-Type': 'application/json' } });
+  // Compression would hold the spaces back.
+  return new Response(readable, { headers: { 'Content-Type': 'application/json', 'Content-Encoding': 'identity' } });
 }

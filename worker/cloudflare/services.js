@@ -174,7 +174,8 @@ export class Services {
     }, token);
     writer.closed.catch(() => stream.end());
     for (const request of requests) stream.say(request);
-    return new Response(readable, { headers: JSON_TYPE });
+    // Compression would hold the lines back.
+    return new Response(readable, { headers: { ...JSON_TYPE, 'Content-Encoding': 'identity' } });
   }
 
   #converse(path, request) {

@@ -61,8 +61,9 @@ async function guard(etcd, { key, revision, lease }) {
 export async function lock(etcd, name, work, options) {
   const held = await queue(etcd, name, '', options);
   const { key, lease } = held;
-  // It ends with an error when the lease does.
-  guard(etcd, held).catch(() => {});
+  // It ends with an error when the lease does, and when a store is restored or deleted.
+  const isReplaced = ({ code }) => !lease.signal.aborted && [Code.OutOfRange, Code.NotFound].includes(code);
+  guard(etcd, held).catch((error) => isReplaced(error) && lease.revoke()).catch(() => {});
   try {
     return await work({ key, signal: lease.signal });
   } finally {

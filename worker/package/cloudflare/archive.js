@@ -14,7 +14,9 @@ const RETRY_MS = 60_000;
 /** The numbers of `FromSidecar::Archived` and of its revision, in crates/api/src/sidecar.rs. */
 const [ARCHIVED, REVISION] = [5, 1];
 
-export const noArchive = () => new EtcdError(Code.FailedPrecondition, 'this store has no archive: set STORE_ARCHIVE');
+/** @param {string} name */
+export const noArchive = (name) => (
+  new EtcdError(Code.FailedPrecondition, `store ${JSON.stringify(name)} has no archive: set STORE_ARCHIVE, or the option archive`));
 
 /**
  * A sidecar for the archive of the store with this name.
@@ -25,6 +27,8 @@ export const noArchive = () => new EtcdError(Code.FailedPrecondition, 'this stor
  * @param {string} [moment] what it restores
  */
 export function sidecarFor(env, { url, keep, key }, name, moment) {
+  const [, binding] = url.match(/^r2:\/\/([^/]+)/) ?? [];
+  if (binding && !env[binding]?.put) throw new TypeError(`a store's archive names ${binding}, and r2_buckets has no such binding`);
   // The name is one part of the path, so that no store's archive lies within another's.
   const part = encodeURIComponent(name).replaceAll('.', '%2E');
   const variables = { ARCHIVE: `${url.replace(/\/+$/, '')}/${part}`, ARCHIVE_KEEP: keep, ARCHIVE_KEY: key, ARCHIVE_RESTORE: moment };

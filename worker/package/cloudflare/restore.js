@@ -10,12 +10,18 @@ import { loadMember, loadSidecar } from './shared.js';
 
 /** The size of a backup file. Objects share 128 MB of memory, and a restore makes several copies. */
 const BACKUP_BYTES = 16 * 1024 * 1024;
+/** A backup is whole sectors, and their SHA-256. */
+const [SECTOR_BYTES, CHECKSUM_BYTES] = [512, 32];
 
 /** @param {ReadableStream} stream @returns {Promise<Uint8Array>} */
 export async function readBackup(stream) {
   const file = await readAll(stream, BACKUP_BYTES);
   if (!file) {
     throw new EtcdError(Code.ResourceExhausted, `a store restores a backup of at most ${BACKUP_BYTES} bytes: restore this one to a server`);
+  }
+  // The module also reads a database without a checksum, and would take a file that is cut off for one.
+  if (file.size % SECTOR_BYTES !== CHECKSUM_BYTES) {
+    throw new EtcdError(Code.InvalidArgument, 'the backup is refused: it does not end with a checksum, so it is cut off or is no backup');
   }
   const [sidecar, bytes] = await Promise.all([loadSidecar(), file.arrayBuffer()]);
   try {

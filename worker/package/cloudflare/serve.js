@@ -8,10 +8,11 @@ import { Code, EtcdError } from '../error.js';
 import { checkOptions } from '../options.js';
 import { KEEP_ALIVE, OBSERVE, REQUEST_BYTES, SNAPSHOT, WATCH, readAll, refusal, tooLarge, waits } from './calls.js';
 import { Remote, checkBinding, errorOf } from './remote.js';
-import { line, padded } from './shared.js';
+import { line, padded, values } from './shared.js';
 import { admission } from './tokens.js';
 
 const API_PATH = /^.*\/v3(?:beta)?(\/.+)$|\/(health|version)$/;
+const LASTING = /\/(watch|observe|lock|campaign)$/;
 const JSON_TYPE = { 'Content-Type': 'application/json' };
 const CORS = {
   'Access-Control-Allow-Origin': '*',
@@ -21,6 +22,8 @@ const CORS = {
 };
 /** The HTTP status for each code of gRPC, as `http_status` in crates/gateway. */
 const STATUS = [200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401];
+/** The renewals in the body of one request. Each is a call to the object. */
+const RENEWALS_MAX = 32;
 /** The answer of `version` in crates/recipes, for callers that name no store. */
 const VERSION = { etcdserver: '3.7.3', etcdcluster: '3.7.0', storage: '3.7.0' };
 /** A socket for which more waits in the Worker is full. It does not tell when it has room, so it is looked at. */
@@ -56,8 +59,9 @@ export async function serveApi(request, stores, options) {
   if (webSocket) {
     return new Response(null, { status, webSocket, headers: protocolToken ? { 'Sec-WebSocket-Protocol': 'Bearer' } : {} });
   }
-  // Compression would hold back the lines of a stream.
-  return new Response(body, { status, headers: { ...JSON_TYPE, 'Cache-Control': 'no-store, no-transform', ...hasTokens && CORS } });
+  // Compression would hold back the lines of a stream, and the spaces of a wait.
+  const encoding = LASTING.test(new URL(request.url).pathname) && { 'Content-Encoding': 'identity' };
+  return new Response(body, { status, headers: { ...JSON_TYPE, 'Cache-Control': 'no-store', ...encoding, ...hasTokens && CORS } });
 }
 
 /** The path as etcd would get it. @param {Request} request */
@@ -138,9 +142,15 @@ async function answer(request, remote, path) {
   if (path === SNAPSHOT) return remote.fetch(path);
   if (path === WATCH || path === OBSERVE) return stream(remote, path, body, request.signal);
   if (waits(path)) return padded((signal) => wait(remote, path, body, signal), request.signal);
-  const { code, text } = await remote.call('kvorumCall', [path, body]);
-  if (code !== 0) throw new EtcdError(code, text);
-  return new Response(path === KEEP_ALIVE ? line({ code, text }) : text);
+  const call = async (/** @type {string} */ message) => {
+    const answered = await remote.call('kvorumCall', [path, message]);
+    if (answered.code !== 0) throw new EtcdError(answered.code, answered.text);
+    return answered;
+  };
+  if (path !== KEEP_ALIVE) return new Response((await call(body)).text);
+  const renewals = [...values(body)];
+  if (renewals.length > RENEWALS_MAX) throw new EtcdError(Code.ResourceExhausted, `a body has at most ${RENEWALS_MAX} renewals`);
+  return new Response((await Promise.all(renewals.map(call))).map(line).join(''));
 }
 
 /**

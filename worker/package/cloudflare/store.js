@@ -56,7 +56,7 @@ export class Store extends DurableObject {
   kvorumRestoreArchive({ store }, from, moment) {
     return answered(async () => {
       const { archive } = settingsOf(this.options(from));
-      if (!archive) throw noArchive();
+      if (!archive) throw noArchive(from);
       await this.#uploadChanges();
       return this.#restore(store, await readArchive(this.env, archive, from, moment));
     });
@@ -66,7 +66,7 @@ export class Store extends DurableObject {
   kvorumArchive({ store }) {
     return answered(async () => {
       const { archive } = await this.#run(store);
-      if (!archive) throw noArchive();
+      if (!archive) throw noArchive(store);
       return { revision: await archive.upload() };
     });
   }
