@@ -9,6 +9,8 @@ use crate::{root, run};
 use anyhow::{Context, Result};
 use wasm_bindgen_cli_support::Bindgen;
 
+use super::function_order;
+
 /// The version of the wasm-bindgen tool. It must equal that of the library in the wasm modules.
 pub(crate) const VERSION: &str = "0.2.130";
 
@@ -19,7 +21,7 @@ pub(crate) fn generate(name: &str, wasm: &Path, kind: Kind) -> Result<PathBuf> {
     let cache_dir = root::target().join("wasm-bindgen").join(kind.name());
     let (out, stamp) = (cache_dir.join(name), cache_dir.join(format!("{name}.input")));
     let bytes = fs::read(wasm).with_context(|| format!("cannot read {}", wasm.display()))?;
-    let input = Digest::default().add(VERSION, &bytes).hex();
+    let input = Digest::default().add(&format!("{VERSION}, sorted"), &bytes).hex();
     let has_output = out.join(format!("{name}_bg.wasm")).exists();
     if has_output && fs::read_to_string(&stamp).is_ok_and(|previous| previous == input) {
         return Ok(out);
@@ -34,6 +36,10 @@ pub(crate) fn generate(name: &str, wasm: &Path, kind: Kind) -> Result<PathBuf> {
     bindgen.input_path(wasm).out_name(name).typescript(false).debug(debug).keep_debug(debug);
     bindgen.remove_producers_section(true).remove_name_section(!debug);
     bindgen.web(true)?.generate(&out).with_context(|| format!("wasm-bindgen fails on {name}"))?;
+    if !debug {
+        let module = out.join(format!("{name}_bg.wasm"));
+        fs::write(&module, function_order::sorted(&fs::read(&module)?)?)?;
+    }
     fs::write(&stamp, input)?;
     Ok(out)
 }

@@ -6,6 +6,7 @@ mod bindgen;
 mod deb;
 pub(crate) mod dist;
 pub(crate) mod edge;
+mod function_order;
 pub(crate) mod imports;
 mod manual;
 pub(crate) mod package;

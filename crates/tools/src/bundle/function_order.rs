@@ -1,0 +1,107 @@
+//! Sorts the functions of a wasm module by type and code. wasm-bindgen orders them by size; with
+//! similar ones next to each other, the compressed module is about 3% smaller.
+
+use std::convert::Infallible;
+
+use anyhow::{Result, anyhow};
+use wasm_encoder::reencode::{Error, Reencode};
+use wasm_encoder::{CodeSection, FunctionSection, Module};
+use wasmparser::{CodeSectionReader, FunctionSectionReader, Parser, Payload, TypeRef};
+
+/// A new order of the functions that a module defines. Imported functions keep their indexes.
+struct Order {
+    imported: u32,
+    /// The old position of each function, in the new order.
+    old: Vec<usize>,
+    /// The new position of each function, in the old order.
+    new: Vec<u32>,
+}
+
+/// Returns the module with its functions sorted. It must have no name section.
+pub(super) fn sorted(wasm: &[u8]) -> Result<Vec<u8>> {
+    let (mut imported, mut types, mut bodies) = (0, Vec::new(), Vec::new());
+    for payload in Parser::new(0).parse_all(wasm) {
+        match payload? {
+            Payload::ImportSection(imports) => {
+                for import in imports.into_imports() {
+                    imported += u32::from(matches!(import?.ty, TypeRef::Func(_)));
+                }
+            }
+            Payload::FunctionSection(all) => types = all.into_iter().collect::<Result<_, _>>()?,
+            Payload::CodeSectionEntry(body) => bodies.push(body.as_bytes()),
+            _ => {}
+        }
+    }
+    let mut old: Vec<usize> = (0..bodies.len()).collect();
+    old.sort_by_key(|&position| (types[position], bodies[position]));
+    let mut new = vec![0; old.len()];
+    (0..).zip(&old).for_each(|(to, &from)| new[from] = to);
+    let mut module = Module::new();
+    let written = Order { imported, old, new }.parse_core_module(&mut module, Parser::new(0), wasm);
+    written.map_err(|error| anyhow!("cannot sort the functions of a module: {error}"))?;
+    Ok(module.finish())
+}
+
+impl Reencode for Order {
+    type Error = Infallible;
+
+    fn function_index(&mut self, index: u32) -> Result<u32, Error> {
+        let position = index.checked_sub(self.imported);
+        Ok(position.map_or(index, |position| self.imported + self.new[position as usize]))
+    }
+
+    fn parse_function_section(
+        &mut self,
+        functions: &mut FunctionSection,
+        section: FunctionSectionReader<'_>,
+    ) -> Result<(), Error> {
+        let types = section.into_iter().collect::<Result<Vec<_>, _>>()?;
+        for &position in &self.old {
+            functions.function(types[position]);
+        }
+        Ok(())
+    }
+
+    fn parse_code_section(
+        &mut self,
+        code: &mut CodeSection,
+        section: CodeSectionReader<'_>,
+    ) -> Result<(), Error> {
+        let bodies = section.into_iter().collect::<Result<Vec<_>, _>>()?;
+        let mut order = self.old.clone().into_iter();
+        order.try_for_each(|position| self.parse_function_body(code, bodies[position].clone()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use wasm_encoder::{
+        EntityType, ExportKind, ExportSection, Function, ImportSection, TypeSection,
+    };
+
+    use super::*;
+
+    /// A module with an imported function, whose own functions each call this one.
+    fn module(callees: [u32; 2], exported: u32) -> Vec<u8> {
+        let (mut types, mut imports) = (TypeSection::new(), ImportSection::new());
+        let (mut functions, mut code) = (FunctionSection::new(), CodeSection::new());
+        let (mut exports, mut module) = (ExportSection::new(), Module::new());
+        types.ty().function([], []);
+        imports.import("host", "log", EntityType::Function(0));
+        exports.export("run", ExportKind::Func, exported);
+        for callee in callees {
+            let mut body = Function::new([]);
+            body.instructions().call(callee).end();
+            functions.function(0);
+            code.function(&body);
+        }
+        module.section(&types).section(&imports).section(&functions);
+        module.section(&exports).section(&code);
+        module.finish()
+    }
+
+    #[test]
+    fn calls_and_exports_follow_the_functions() {
+        assert_eq!(sorted(&module([2, 0], 1)).unwrap(), module([0, 1], 2));
+    }
+}
