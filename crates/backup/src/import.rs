@@ -24,9 +24,15 @@ pub enum Invalid {
     /// The file is not a backup.
     #[error("this is not a backup of etcd; `etcdctl snapshot save FILE` writes one")]
     Foreign,
+    /// The file is compressed or packed with this program.
+    #[error("this is not a backup of etcd, but a file of {0}: unpack it first")]
+    Packed(&'static str),
     /// A page is damaged.
     #[error("the backup is damaged: page {0} cannot be read")]
     Page(u64),
+    /// The file ends before its last page.
+    #[error("the backup is damaged: the file is cut off")]
+    CutOff,
     /// The file was changed after it was written.
     #[error("the backup is damaged: its SHA-256 checksum does not match")]
     Changed,
@@ -46,6 +52,15 @@ const MAX_DEPTH: usize = 32;
 const MAX_BUCKETS: usize = 256;
 /// The maximum size of a page with its overflow pages. A leaf holds a few values of at most 10 MiB.
 const MAX_PAGE_BYTES: u64 = 256 * 1024 * 1024;
+
+/// The first bytes of the formats in which backups are often kept.
+const PACKED: [(&[u8], &str); 5] = [
+    (b"\x1f\x8b", "gzip"),
+    (b"\x28\xb5\x2f\xfd", "zstd"),
+    (b"\xfd7zXZ", "xz"),
+    (b"BZh", "bzip2"),
+    (b"PK\x03\x04", "zip"),
+];
 
 /// The data of a database other than its rows.
 #[derive(Clone, Debug, Default)]
@@ -90,12 +105,14 @@ impl Import {
     pub fn open(source: Arc<dyn Source>) -> Result<Self> {
         let read = |offset| ReadAhead::new(source.clone()).read(offset, META_BYTES);
         // Tell a file that cannot be read from one that is not a backup.
-        read(0)?;
+        let first = read(0)?.unwrap_or_default();
+        let packed = PACKED.iter().find(|(magic, _)| first.starts_with(magic));
+        let foreign = packed.map_or(Invalid::Foreign, |(_, program)| Invalid::Packed(program));
         let meta = newest_meta(|offset| read(offset).ok()?);
-        let Meta { page_size, root, pages, .. } = meta.ok_or(Invalid::Foreign)?;
+        let Meta { page_size, root, pages, .. } = meta.ok_or(foreign)?;
         let mut import = Self { source, page_size, pages, buckets: BTreeMap::new() };
         for item in import.pairs(Some(&Bucket::Root(root))) {
-            match item? {
+            match item.map_err(|error| if import.is_cut_off() { Invalid::CutOff } else { error })? {
                 Item::Bucket(name, bucket) if import.buckets.len() < MAX_BUCKETS => {
                     import.buckets.insert(name, bucket)
                 }
@@ -109,6 +126,12 @@ impl Import {
     #[must_use]
     pub fn file_size(&self) -> u64 {
         self.source.size()
+    }
+
+    /// Whether the file ends before the last page of its database.
+    #[must_use]
+    pub fn is_cut_off(&self) -> bool {
+        self.source.size() < self.size()
     }
 
     /// The compact revision, leases, users and roles.
@@ -411,6 +434,12 @@ mod tests {
         assert_eq!(count_rows(&to_one_page), Err(Invalid::Page(4)));
         let overlapping_values = (LEAF, [0, 800 << 32]);
         assert_eq!(count_rows(&[overlapping_values]), Err(Invalid::Page(2)));
+    }
+
+    #[test]
+    fn a_compressed_file_is_named() {
+        let file = Bytes::from([&b"\x1f\x8b"[..], &[8; 100]].concat());
+        assert_eq!(Import::open(Arc::new(file)).err(), Some(Invalid::Packed("gzip")));
     }
 
     #[test]

@@ -1,5 +1,7 @@
 //! `snapshot save`: streams a member's backup to a file.
 
+use std::time::Duration;
+
 use api::maintenance::SnapshotRequest;
 use progress::Amount;
 
@@ -7,6 +9,9 @@ use crate::host::{Cluster, File, Host, Stream};
 use crate::long_work::Progress;
 use crate::shell::{Client, Failure, Shell, error_text, text};
 use crate::{follow, methods};
+
+/// How often the wait for the first bytes is shown.
+const WAIT_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) async fn save<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let [path] = &*shell.input.args else {
@@ -35,8 +40,17 @@ pub(crate) async fn save<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
 async fn receive<H: Host>(client: &Client<'_, H>, path: &str) -> Result<String, Failure> {
     let mut stream = client.cluster().open::<methods::Snapshot>(SnapshotRequest {});
     let (mut file, mut version, mut remaining) = (None, String::new(), u64::MAX);
+    // A member of Kvorum reads all of its history once before it sends the first bytes.
+    let mut progress = Progress::new(client.host, "waiting for the member's backup");
+    let mut next = loop {
+        match client.with_timeout(WAIT_INTERVAL, stream.next()).await {
+            Some(first) => break first,
+            None => progress.show(Amount::Unknown),
+        }
+    };
+    drop(progress);
     let (mut progress, mut saved) = (Progress::new(client.host, "saving"), 0);
-    while let Some(part) = stream.next().await {
+    while let Some(part) = next {
         let part = part.map_err(|error| Failure::interrupted(error_text(&error)))?;
         // Create the file only when the first chunk arrives, so that a refused call creates none.
         let file = match &mut file {
@@ -47,6 +61,7 @@ async fn receive<H: Host>(client: &Client<'_, H>, path: &str) -> Result<String, 
         saved += part.blob.len() as u64;
         (version, remaining) = (part.version, part.remaining_bytes);
         progress.show(Amount::Bytes(saved, saved.saturating_add(remaining)));
+        next = stream.next().await;
     }
     match file {
         Some(file) if remaining == 0 => {

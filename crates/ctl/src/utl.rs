@@ -144,7 +144,10 @@ pub(crate) fn restore<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
     };
     let (backup, verify) = (Import::open(file)?, !input.is_on("skip-hash-check"));
     if verify && !backup.has_hash() {
-        return Err(Failure::error("snapshot missing hash but --skip-hash-check=false"));
+        let hint = if backup.is_cut_off() { ": the file is cut off" } else { "" };
+        return Err(Failure::error(format!(
+            "snapshot missing hash but --skip-hash-check=false{hint}"
+        )));
     }
     bump_revision(0, bump).map_err(Failure::args)?;
 
@@ -166,7 +169,9 @@ pub(crate) fn restore<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
     }
     data_dir.finish(metadata).map_err(Failure::error)?;
     drop(progress);
-    let keys = tally.keys();
+    let (keys, revision) = (tally.keys(), revision.max(1));
+    let is_plain = dir.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c));
+    let dir = if is_plain { dir.clone() } else { format!("'{}'", dir.replace('\'', r"'\''")) };
     let summary = format!("restored {keys} keys of {path} at revision {revision}");
     host.print_error(
         format!("{summary}: `kvorum server --data-dir {dir}` serves them\n").as_bytes(),

@@ -82,6 +82,12 @@ impl Log {
         self.entries.iter().all(|entry| entry.kind == 1)
     }
 
+    /// The index of the last entry or snapshot.
+    #[must_use]
+    pub fn last_index(&self) -> u64 {
+        self.entries.last().map_or(0, |entry| entry.at.index).max(self.snapshot().index)
+    }
+
     /// The newest committed snapshot. The database includes it, unless etcd crashed before it had
     /// replaced its database by a leader's snapshot.
     #[must_use]

@@ -29,10 +29,20 @@ impl OpenFile {
     /// Opens a file. A pipe is copied to a temporary file, because it has no random access.
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
         let mut file = fs::File::open(path)?;
-        if !file.metadata()?.is_file() {
-            let mut copy = tempfile::tempfile()?;
-            io::copy(&mut file, &mut copy)?;
-            file = copy;
+        let kind = file.metadata()?;
+        if kind.is_dir() {
+            return Err(ErrorKind::IsADirectory.into());
+        }
+        if !kind.is_file() {
+            let copy = tempfile::tempfile();
+            let copy = copy.and_then(|mut copy| io::copy(&mut file, &mut copy).map(|_| copy));
+            file = copy.map_err(|error| {
+                let dir = std::env::temp_dir();
+                io::Error::other(format!(
+                    "its copy in {} (TMPDIR) has failed: {error}",
+                    dir.display()
+                ))
+            })?;
         }
         Ok(Self { size: file.metadata()?.len().into(), file })
     }

@@ -36,6 +36,8 @@ const CACHE_BYTES: usize = 64 * 1024 * 1024;
 const QUEUED_PARTS: usize = 2;
 /// A store takes at most this many times the size of its backup.
 const STORE_FACTOR_MAX: u64 = 4;
+/// The index and partly filled pages usually add at least this fraction of the rows.
+const STORE_OVERHEAD_DIVISOR: u64 = 4;
 
 /// A directory that is being restored. A thread writes the store, while the caller reads the next
 /// rows. If this is dropped before it is finished, what it has written is removed.
@@ -160,9 +162,10 @@ pub(crate) fn check_space(dir: &Path, database: &Import) -> Result<()> {
     for rows in database.parts(false) {
         needed += rows?.iter().map(|row| (row.key.len() + row.value.len()) as u64).sum::<u64>();
     }
+    needed += needed / STORE_OVERHEAD_DIVISOR;
     ensure!(
         needed < free,
-        "the keys and their history take more than {}, and {} has only {} free: make space, or \
+        "a store with these keys needs at least {}, and {} has only {} free: make space, or \
          choose another disk",
         size(needed),
         dir.display(),

@@ -123,7 +123,7 @@ impl Restore {
         Ok(change.commit(None, true)?)
     }
 
-    /// Completes the store, and closes its file. Returns a digest of its rows.
+    /// Completes the store, and closes its file. Returns a digest of its rows and its revision.
     ///
     /// `compact_revision` is 0 if the history was never compacted. `leases` are ids with their
     /// granted TTLs in seconds. `applied_state` is the member's encoded state.
@@ -138,6 +138,10 @@ impl Restore {
     ) -> Result<u64, RestoreError> {
         let bytes = self.summary.bytes;
         let summary = history::summary(self.last.main, compact_revision, leases);
+        // Members whose revisions were bumped by different numbers must not form a cluster.
+        if summary.revision > self.last.main.max(1) {
+            self.checksum = crc32c::crc32c_append(self.checksum, &summary.revision.to_be_bytes());
+        }
         self.change()?.commit(Some(&Summary { bytes, applied_state, ..summary }), true)?;
         // Read the summary back, as a member will at its start.
         self.generation.base()?;

@@ -96,6 +96,17 @@ fn a_full_disk_is_named() {
 }
 
 #[test]
+fn the_digest_differs_if_the_revision_does() {
+    let digest = |compact_revision| {
+        let mut store = Restore::begin(&MemDirectory::new(), CACHE_BYTES).unwrap();
+        store.add([row(2), row(4)]).unwrap();
+        store.finish(compact_revision, Vec::new(), Bytes::new()).unwrap()
+    };
+    assert_eq!(digest(0), digest(4));
+    assert!(digest(0) != digest(14) && digest(14) != digest(24));
+}
+
+#[test]
 fn rows_out_of_order_are_refused_also_across_parts() {
     let mut store = Restore::begin(&MemDirectory::new(), CACHE_BYTES).unwrap();
     store.add([row(2), row(4)]).unwrap();

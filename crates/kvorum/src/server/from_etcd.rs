@@ -104,6 +104,15 @@ pub(super) fn take_over(
         database = read_database(&dir.join(format!("member/snap/{snapshot:016x}.snap.db")))?;
     }
     let (applied, stored_term) = database.applied()?;
+    if log.last_index() < applied {
+        // etcd may apply an entry before it has synced it, so this is not always damage.
+        tracing::warn!(
+            "etcd's log ends at entry {}, before its database at {applied}. If `member/wal` is an \
+             incomplete copy, the newest writes may be missing: copy `member` again, into an empty \
+             data directory",
+            log.last_index()
+        );
+    }
     let term = log.term_of(applied).unwrap_or(stored_term);
     let state = EtcdState { applied: (applied, term), commit: log.commit, term: log.term };
     let entries = log.entries_after(applied).map_err(|why| log_error(&dir.join(WAL_DIR), &why))?;

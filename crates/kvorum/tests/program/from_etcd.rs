@@ -66,6 +66,21 @@ async fn a_server_continues_where_etcd_was_stopped() {
     continues_after(Etcd::stop).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the real etcd: cargo xtask test"]
+async fn a_log_that_ends_before_the_database_is_reported() {
+    let (etcd, etcdctl) = (find_binary("ETCD", "etcd"), find_binary("ETCDCTL", "etcdctl"));
+    let first = Etcd::start(&etcd, &etcdctl);
+    run_line(&etcdctl, &first.address, &format!("put a {}", "x".repeat(50_000)));
+    let dir = first.stop();
+    let log = dir.path().join("data/member/wal/0000000000000000-0000000000000000.wal");
+    let log = std::fs::OpenOptions::new().write(true).open(log).expect("open the log");
+    log.set_len(20_000).expect("cut the log");
+    let mut ours = server::members(&["default"]).remove(0).at(dir.path().join("data"));
+    ours.start_and_wait().await;
+    assert!(ours.printed().contains("the newest writes may be missing"), "{}", ours.printed());
+}
+
 async fn continues_after(stop_etcd: fn(Etcd) -> tempfile::TempDir) {
     let (etcd, etcdctl) = (find_binary("ETCD", "etcd"), find_binary("ETCDCTL", "etcdctl"));
     let first = Etcd::start(&etcd, &etcdctl);

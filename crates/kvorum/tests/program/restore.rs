@@ -111,6 +111,10 @@ async fn a_backup_may_come_through_a_pipe_and_a_damaged_one_leaves_nothing() {
     assert_eq!(printed.code, Some(0), "{printed:?}");
     assert_eq!(value_at(&piped).await, "saved\n");
 
+    fs::write(&backup.file, &bytes[..bytes.len() - 5000]).expect("write");
+    let (_, printed) = backup.try_restore("cut");
+    assert!(printed.err.contains("the file is cut off"), "{printed:?}");
+
     bytes[1_500_000] ^= 1;
     fs::write(&backup.file, bytes).expect("write");
     let (data, printed) = backup.try_restore("damaged");
