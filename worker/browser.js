@@ -125,7 +125,7 @@ async function start(options) {
     await open(options);
     if (options.backup) {
       await restore(options);
-      // It has closed its files.
+      files?.close();
       if (files) await open({ ...options, backup: undefined });
     }
   } catch (error) {

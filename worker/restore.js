@@ -48,13 +48,12 @@ let current;
 export async function prepare({ cluster, members, source, show }) {
   const from = source instanceof File ? { file: source } : { folder: await pick({}), at: source };
   if (!from.file && !from.folder) return undefined;
-  await settling;
-  const unlock = await lock(cluster);
+  const unlock = await exclusively(cluster, () => own(cluster));
   if (!unlock) throw new Error('another restore of this cluster is under way in this browser');
   const restore = /** @type {NonNullable<typeof current>} */ ({ cluster, members, unlock });
   current = restore;
   try {
-    await settle(cluster);
+    await exclusively(cluster, () => settle(cluster));
     const staging = await directory([RESTORES, cluster, 'new'], CREATE);
     const { summary, backup } = await inWorker({ ...from, members: members.length, staging }, show);
     restore.backup = backup;
@@ -69,16 +68,18 @@ export async function prepare({ cluster, members, source, show }) {
 export async function swap() {
   const { cluster, members, backup } = current ?? {};
   if (!cluster || !members || !backup) throw new Error('choose the backup again');
-  const work = await directory([RESTORES, cluster]);
-  if (!work) return backup;
-  const home = /** @type {FileSystemDirectoryHandle} */ (await directory([MEMBERS, cluster], CREATE));
-  await moveAll(home, await work.getDirectoryHandle('old', CREATE));
-  await work.getFileHandle(SWAPPED, CREATE);
-  const staging = await work.getDirectoryHandle('new');
-  for (const [number, member] of (backup.parts ? [] : members).entries()) {
-    const store = await staging.getFileHandle(`${number}`);
-    await move(store, await home.getDirectoryHandle(member, CREATE), STORE);
-  }
+  await exclusively(cluster, async () => {
+    const work = await directory([RESTORES, cluster]);
+    if (!work) return;
+    const home = /** @type {FileSystemDirectoryHandle} */ (await directory([MEMBERS, cluster], CREATE));
+    await moveAll(home, await work.getDirectoryHandle('old', CREATE));
+    await work.getFileHandle(SWAPPED, CREATE);
+    const staging = await work.getDirectoryHandle('new');
+    for (const [number, member] of (backup.parts ? [] : members).entries()) {
+      const store = await staging.getFileHandle(`${number}`);
+      await move(store, await home.getDirectoryHandle(member, CREATE), STORE);
+    }
+  });
   return backup;
 }
 
@@ -92,23 +93,24 @@ export function rollBack() {
   return end(false);
 }
 
-/** Completes or takes back a restore whose tab was closed. @param {string} cluster */
-export async function recover(cluster) {
-  const unlock = await lock(cluster);
-  if (unlock) await settle(cluster).finally(unlock);
+/**
+ * Completes or takes back a restore whose tab was closed. In any case it waits while files are
+ * being moved, so that no member starts on half of them.
+ * @param {string} cluster
+ */
+export function recover(cluster) {
+  return exclusively(cluster, async () => {
+    const unlock = await own(cluster);
+    if (unlock) await settle(cluster).finally(unlock);
+  });
 }
-
-/** The end of the previous restore. @type {Promise<unknown> | undefined} */
-let settling;
 
 /** @param {boolean} isCommitted */
 function end(isCommitted) {
   if (!current) return undefined;
   const { cluster, unlock } = current;
   current = undefined;
-  const ended = settle(cluster, isCommitted).finally(unlock);
-  settling = ended.catch(() => {});
-  return ended;
+  return exclusively(cluster, () => settle(cluster, isCommitted).finally(unlock));
 }
 
 /**
@@ -169,16 +171,31 @@ function inWorker(job, show) {
 }
 
 /**
- * Takes the lock for restores of a cluster, if it is free. Pages without locks have no files.
+ * Runs `work` while no other call, in any tab, moves the cluster's files.
+ * @template T
  * @param {string} cluster
+ * @param {() => Promise<T>} work
+ */
+async function exclusively(cluster, work) {
+  const unlock = await lock(`${RESTORES}-moves/${cluster}`, {});
+  return work().finally(unlock);
+}
+
+/** Takes the lock that a restore holds until its end, if it is free. @param {string} cluster */
+const own = (cluster) => lock(`${RESTORES}/${cluster}`, { ifAvailable: true });
+
+/**
+ * Takes a Web Lock. A page that gets none has no files either, and needs none.
+ * @param {string} name
+ * @param {LockOptions} options
  * @returns {Promise<(() => Promise<unknown> | void) | undefined>} the function that releases it
  */
-function lock(cluster) {
+function lock(name, options) {
   return new Promise((resolve) => {
     const withoutLock = () => resolve(() => {});
     if (!navigator.locks) return withoutLock();
     /** @type {Promise<unknown>} */
-    const released = navigator.locks.request(`${RESTORES}/${cluster}`, { ifAvailable: true }, (held) => (
+    const released = navigator.locks.request(name, options, (held) => (
       held ? new Promise((release) => resolve(() => (release(null), released))) : resolve(undefined)
     )).catch(withoutLock);
     return undefined;

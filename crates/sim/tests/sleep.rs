@@ -7,12 +7,12 @@ use api::identity::Incarnation;
 use api::kv::{PutRequest, RangeRequest};
 use api::lease::{LeaseGrantRequest, LeaseKeepAliveRequest, LeaseLeasesRequest};
 use api::session::{Answer, Call, ClientMessage, Request, Response, ServerMessage};
-use api::{Bytes, Error};
+use api::Error;
 use node::{Config, Logins, Retention, StorageLimits, restored};
 use sim::host_fault::HostFault;
 use sim::random::Random;
 use sim::{Cluster, Links, Settings};
-use storage::{Crash, History, LogOptions, MemDirectory, Opened, StoreWorkerOptions};
+use storage::{Crash, Log, LogOptions, MemDirectory, Restore};
 
 const NAME: &str = "1";
 const SEEDS: u64 = 40;
@@ -258,13 +258,9 @@ fn restored_with_lease(id: i64, ttl: i64) -> MemDirectory {
         limits: StorageLimits::LOW_MEMORY,
     };
     let directory = MemDirectory::new();
-    let options =
-        StoreWorkerOptions { cache_bytes: 1 << 20, step_rows: 1, job_steps: 1, reserve_bytes: 0 };
-    let opened = Opened::open(directory.clone(), LogOptions::new(1, 0), options, node::generation);
-    let rows = std::iter::empty::<Result<(Bytes, Bytes), String>>();
-    let history = History { rows, compact_revision: 0, leases: vec![(id, ttl)] };
-    let applied = restored::applied_state(<_>::default());
-    let records = |digest| restored::records(&config, digest);
-    storage::restore(opened.unwrap(), history, applied, records).unwrap();
+    let store = Restore::begin(&directory, 1 << 20).unwrap();
+    let digest = store.finish(0, vec![(id, ttl)], restored::applied_state(<_>::default())).unwrap();
+    let log = Log::open(directory.clone(), LogOptions::new(1, 0)).unwrap();
+    storage::begin_log(log, restored::records(&config, digest)).unwrap();
     directory
 }
