@@ -36,7 +36,7 @@ pub struct Retention {
 pub(crate) struct Schedule {
     /// Invariant: the store has each of these leases.
     deadlines: BTreeMap<i64, u64>,
-    /// The same leases, ordered by deadline.
+    /// The leases of `deadlines`, ordered by deadline.
     queue: BTreeSet<(u64, i64)>,
     /// A revision, and a time at which it was the newest.
     mark: (i64, u64),

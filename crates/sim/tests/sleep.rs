@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use api::Error;
 use api::identity::Incarnation;
 use api::kv::{PutRequest, RangeRequest};
 use api::lease::{LeaseGrantRequest, LeaseKeepAliveRequest, LeaseLeasesRequest};
 use api::session::{Answer, Call, ClientMessage, Request, Response, ServerMessage};
-use api::Error;
 use node::{Config, Logins, Retention, StorageLimits, restored};
 use sim::host_fault::HostFault;
 use sim::random::Random;

@@ -265,7 +265,7 @@ impl Change {
         self.changes
     }
 
-    /// Whether a transaction that fills a new generation should be committed, given the bytes of its
+    /// Whether a transaction that fills a generation is due for its commit, given the bytes of its
     /// rows. It is large, because each commit takes time in proportion to the whole file. But it is
     /// only about twice the cache, because a host may hold all writes in memory until a sync.
     pub(crate) fn is_full(&self, row_bytes: u64, cache_bytes: usize) -> bool {

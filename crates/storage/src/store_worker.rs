@@ -471,8 +471,8 @@ where
             change.writer(|writer| base_writer::fill(writer, summary, slice))?;
             return Ok(self.continue_with(Work::Fill { rows, change }));
         }
-        // Commit only occasionally. A crash loses nothing, because the leader keeps its log until it
-        // has sent the whole snapshot.
+        // Commit only occasionally. A crash loses nothing, because the leader keeps its log until
+        // it has sent the whole snapshot.
         if change.is_full(summary.bytes - next.committed_bytes, cache_bytes) {
             next.committed_bytes = summary.bytes;
             change.commit(None, true)?;

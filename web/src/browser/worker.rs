@@ -25,7 +25,7 @@ pub(crate) struct Start {
     pub(crate) key: String,
     pub(crate) relay: String,
     pub(crate) build: String,
-    /// The backup to restore if the data directory is empty, as `browser.js` takes it; or undefined.
+    /// The backup to restore if the directory is empty, as `browser.js` takes it; or undefined.
     pub(crate) backup: JsValue,
     pub(crate) is_archiving: bool,
     /// Whether the member holds a branch (a local copy of another cluster's keys).

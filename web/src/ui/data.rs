@@ -23,6 +23,7 @@ use crate::rules::source::Source;
 #[component]
 pub(super) fn Data() -> impl IntoView {
     let hosts_members = page().source.runs_members();
+    let can_archive = hosts_members && script::can_pick_folder();
     view! {
         <section class="panel data">
             <h2>"Data"</h2>
@@ -30,7 +31,7 @@ pub(super) fn Data() -> impl IntoView {
             {(!hosts_members).then(|| view! { <BranchRow/> })}
             <BackupRow/>
             {hosts_members.then(|| view! { <RestoreRow/> })}
-            {(hosts_members && script::can_pick_folder()).then(|| view! { <FolderRow/><RewindRow/> })}
+            {can_archive.then(|| view! { <FolderRow/><RewindRow/> })}
             <ExportRow/>
             <ImportRow/>
             <CompactRow/>

@@ -89,7 +89,7 @@ impl Sidecar {
         Ok(Self { follow, archive, restore: restore.flatten(), restore_is_relative, running: None })
     }
 
-    /// Keeps backups of the followed cluster in the member's files instead of memory, if it has any.
+    /// Keeps backups of the followed cluster in the member's files, if it has any.
     #[wasm_bindgen(js_name = spoolIn)]
     pub fn spool_in(&mut self, files: Option<Files>) {
         if let Some((source, files)) = self.follow.as_mut().zip(files) {

@@ -10,7 +10,7 @@ use wasm_bindgen::prelude::*;
 
 /// The beginning of the names of spools.
 const PREFIX: &str = "incoming-";
-/// A spool is flushed after this many bytes, because a host may hold all writes in memory till then.
+/// A spool is flushed after this many bytes, because a host may hold writes in memory until then.
 const FLUSH_BYTES: u64 = 2 * 1024 * 1024;
 
 /// The number of the next spool.

@@ -129,7 +129,7 @@ impl Replica {
         let progress = Progress::new(self, "checking its backup");
         let mut pass = Pass { parts: Some(backup.parts(true)), keys: None, count: 0, progress };
         let mut revision = 1;
-        // Find an invalid row now: an import that stops halfway leaves the replica without its data.
+        // Find an invalid row now: an import that stops halfway leaves the replica without data.
         while let Some(rows) = pass.next().await? {
             for HistoryRow { key, value } in rows {
                 revision = decode_row_key(&key).map_err(|damage| broken(damage.0))?.main;
