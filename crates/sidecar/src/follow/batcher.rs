@@ -58,10 +58,9 @@ impl Batcher {
         if self.rows.is_empty() || !is_revision_complete && !self.is_full() {
             return None;
         }
+        let count = self.batch_length(self.rows.len() - usize::from(!is_revision_complete));
         let (mut rows, mut bytes, mut before) = (Vec::new(), 0, None);
-        let held_back = usize::from(!is_revision_complete);
-        while self.rows.len() > held_back && bytes < BATCH_BYTES && rows.len() < BATCH_ROWS {
-            let Some((at, row)) = self.rows.pop_front() else { break };
+        for (at, row) in self.rows.drain(..count) {
             if self.taken.0 != at.main {
                 self.taken = (at.main, 0);
             }
@@ -73,6 +72,20 @@ impl Batcher {
         self.bytes -= bytes;
         let more = self.rows.front().is_some_and(|(next, _)| next.main == self.taken.0);
         before.map(|before| ChangeBatch { rows, more, before })
+    }
+
+    /// How many of the first `available` changes make the next batch. It ends between two revisions
+    /// if it can: a store is flushed only there, and takes no more changes while its flush is due.
+    fn batch_length(&self, available: usize) -> usize {
+        let (mut count, mut bytes, mut last_boundary) = (0, 0, None);
+        while count < available.min(BATCH_ROWS) && bytes < BATCH_BYTES {
+            let (at, row) = &self.rows[count];
+            (count, bytes) = (count + 1, bytes + row.key.len() + row.value.len());
+            if self.rows.get(count).is_none_or(|(next, _)| next.main != at.main) {
+                last_boundary = Some(count);
+            }
+        }
+        last_boundary.unwrap_or(count)
     }
 }
 
@@ -93,12 +106,24 @@ mod tests {
         batcher.add_events(events(2, 2));
         assert!(batcher.next_batch(false).is_none(), "got a batch before the buffer was full");
         batcher.add_events(events(3, BATCH_ROWS));
-        let batch = batcher.next_batch(false).expect("a full batch");
-        assert_eq!((batch.rows.len(), batch.more, batch.before), (BATCH_ROWS, true, 0));
+        let mut next = |is_revision_complete| {
+            let batch = batcher.next_batch(is_revision_complete).expect("a batch");
+            (batch.rows.len(), batch.more, batch.before)
+        };
+        assert_eq!([next(false), next(false)], [(2, false, 0), (BATCH_ROWS - 1, true, 0)]);
         batcher.add_events(events(4, 1));
         let batch = batcher.next_batch(true).expect("the remaining rows");
-        assert_eq!((batch.rows.len(), batch.more, batch.before), (3, false, BATCH_ROWS as u32 - 2));
+        assert_eq!((batch.rows.len(), batch.more, batch.before), (2, false, BATCH_ROWS as u32 - 1));
         assert!(batcher.next_batch(true).is_none() && batcher.bytes == 0);
+    }
+
+    #[test]
+    fn a_history_of_transactions_is_divided_between_them() {
+        let mut batcher = Batcher::default();
+        (2..300).for_each(|main| batcher.add_events(events(main, 127)));
+        let batches: Vec<_> = std::iter::from_fn(|| batcher.next_batch(true)).collect();
+        assert_eq!(batches.iter().map(|batch| batch.rows.len()).sum::<usize>(), 298 * 127);
+        assert!(batches.len() > 5 && batches.iter().all(|batch| !batch.more));
     }
 
     #[test]

@@ -155,7 +155,7 @@ impl Replica {
             let text = format!("kvorum: cannot keep the backup of the followed cluster: {reason}");
             Error::Other(Code::FailedPrecondition, text)
         };
-        let mut progress = Progress::new(self, "downloading its backup");
+        let mut progress = None;
         let (mut stream, mut spool) = (self.source.snapshot(), None::<Box<dyn Spool>>);
         let mut remaining = u64::MAX;
         while let Some(Some(part)) = timeout(PART_TIMEOUT, stream.next()).await {
@@ -169,6 +169,9 @@ impl Replica {
                 }
             };
             spool.append(&part.blob).map_err(no_space)?;
+            // The rate counts from the first bytes, which a member of Kvorum sends late.
+            let progress =
+                progress.get_or_insert_with(|| Progress::new(self, "downloading its backup"));
             progress.show(Amount::Bytes(spool.size(), spool.size().saturating_add(remaining)));
         }
         match spool.filter(|_| remaining == 0) {
