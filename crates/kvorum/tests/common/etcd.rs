@@ -33,6 +33,11 @@ pub(crate) struct CommandOutput {
 /// Finds one of etcd's binaries: at the path in the environment variable `variable` if that is set,
 /// or else where `cargo xtask test` builds it.
 pub(crate) fn find_binary(variable: &str, name: &str) -> PathBuf {
+    // Without this check a test that lacks the mark would fail only in a fresh clone.
+    assert!(
+        std::env::args().any(|argument| argument.ends_with("-ignored")),
+        "a test that needs {name} must have #[ignore]: `cargo test` needs nothing but Rust"
+    );
     let built = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/etcd").join(name);
     let path = std::env::var_os(variable).map_or(built, PathBuf::from);
     assert!(

@@ -18,6 +18,7 @@ fn rows_of(args: &[&str]) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs the real etcd: cargo xtask test"]
 fn the_comparison_prints_the_chosen_rows_and_removes_its_data() {
     let etcd = find_binary("ETCD", "etcd").canonicalize().expect("the path of etcd");
     let etcd = format!("--etcd={}", etcd.display());

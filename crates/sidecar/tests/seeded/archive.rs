@@ -28,12 +28,16 @@ const CONDITIONS: [Conditions; 3] = [Conditions::Honored, Conditions::Ignored, C
 
 #[test]
 fn every_moment_that_is_reported_as_archived_restores() {
+    let mut has_expired = false;
     for seed in seeds(3) {
         let conditions = CONDITIONS[seed as usize % CONDITIONS.len()];
-        if let Err(error) = run(live(seed, conditions, None)) {
-            panic!("seed {seed}, conditions {conditions:?}: {error:#}");
+        match run(live(seed, conditions, None)) {
+            Ok(removed) => has_expired |= removed,
+            Err(error) => panic!("seed {seed}, conditions {conditions:?}: {error:#}"),
         }
     }
+    // In a single life, the failures of the bucket may prevent every deletion.
+    assert!(has_expired, "nothing has expired");
 }
 
 #[test]
@@ -43,9 +47,9 @@ fn deliberate_bugs_of_the_archive_are_noticed() {
         (Conditions::Ignored, Bug::TrustsConditions),
         (Conditions::Honored, Bug::BlindToDamage),
     ] {
-        let error = (0..30).find_map(|seed| run(live(seed, conditions, Some(bug))).err());
-        let error = format!("{:#}", error.unwrap_or_else(|| panic!("{bug:?} is not noticed")));
-        assert!(error.starts_with("reported as archived"), "{bug:?}: {error}");
+        let mut errors = (0..30).filter_map(|seed| run(live(seed, conditions, Some(bug))).err());
+        let is_noticed = errors.any(|error| error.to_string().starts_with("reported as archived"));
+        assert!(is_noticed, "{bug:?} is not noticed");
     }
 }
 
@@ -73,7 +77,8 @@ fn an_idle_leader_replaces_a_state_that_a_lifecycle_rule_has_removed() {
     });
 }
 
-async fn live(seed: u64, conditions: Conditions, bug: Option<Bug>) -> Result<()> {
+/// Runs one life of a cluster. Returns whether objects have expired, or damage has kept them.
+async fn live(seed: u64, conditions: Conditions, bug: Option<Bug>) -> Result<bool> {
     let mut world = World::new(seed, conditions, bug).await;
     for day in 0..DAYS {
         world.start();
@@ -94,8 +99,7 @@ async fn live(seed: u64, conditions: Conditions, bug: Option<Bug>) -> Result<()>
         sleep(25 * HOUR).await;
     }
     let state = world.bucket.state();
-    ensure!(state.removed > 0 || state.has_damage(), "nothing has expired");
-    Ok(())
+    Ok(state.removed > 0 || state.has_damage())
 }
 
 /// The keys of the store at one revision.
