@@ -19,6 +19,7 @@
 //! * [`limits`]: limits on sizes and counts.
 //! * [`lists`]: the memory that a request will take when it is decoded.
 
+pub mod ask;
 pub mod auth;
 pub mod bootstrap;
 mod borrowed;

@@ -132,6 +132,19 @@ borrowed_one_of! {
                 /// The reason.
                 error: Error = 4,
             } = 14,
+            /// A request that a client of the sender has [asked](crate::ask) the receiver for.
+            Request {
+                /// An id that the sender has chosen.
+                id: u64 = 1,
+                /// The encoded [`Request`](crate::session::Request).
+                request: &'a [u8] = 2,
+            } = 17,
+            /// The answer to a `Request`.
+            Response {
+                /// The answer, encoded as an [`Answer`](crate::session::Answer) with an
+                /// [`AskMemberResponse`](crate::ask::AskMemberResponse).
+                answer: &'a [u8] = 1,
+            } = 18,
         }
     }
 }

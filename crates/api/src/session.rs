@@ -19,6 +19,7 @@ use bytes::{Buf, BufMut, Bytes};
 use prost::encoding::{self, DecodeContext, WireType};
 use prost::{DecodeError, Message};
 
+use crate::ask::{AskMemberRequest, AskMemberResponse};
 use crate::auth::{
     AuthDisableRequest, AuthDisableResponse, AuthEnableRequest, AuthEnableResponse,
     AuthRoleAddRequest, AuthRoleAddResponse, AuthRoleDeleteRequest, AuthRoleDeleteResponse,
@@ -190,6 +191,8 @@ calls! {
     RangePart(RangePartRequest) -> RangePartResponse = 12,
     /// Reads a part of history.
     HistoryPart(HistoryPartRequest) -> HistoryPartResponse = 13,
+    /// A request that this member passes on to another one.
+    AskMember(AskMemberRequest) -> AskMemberResponse = 14,
     /// Grants a lease.
     LeaseGrant(LeaseGrantRequest) -> LeaseGrantResponse = 20,
     /// Revokes a lease.
@@ -298,6 +301,7 @@ impl Request {
     pub fn is_read(&self) -> bool {
         match self {
             Self::Txn(txn) => only_reads(txn),
+            Self::AskMember(ask) => ask.inner().is_some_and(|request| request.is_read()),
             Self::Alarm(alarm) => alarm.action() == AlarmAction::Get,
             Self::Range(_)
             | Self::RangePart(_)

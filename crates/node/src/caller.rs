@@ -5,6 +5,10 @@ use api::sidecar::SessionAnswer;
 
 use crate::config::LinkId;
 
+/// The session in which a member passes on requests that are meant for this one. In its other
+/// session it asks this member as its leader.
+pub(crate) const ASKED_SESSION: u64 = 1;
+
 /// How a client is connected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Origin {

@@ -38,6 +38,8 @@ pub(crate) struct Local {
     pub(crate) sidecar: Sidecar,
     pub(crate) outbox: Outbox,
     pub(crate) reporter: Reporter,
+    /// The requests of clients since the start, without those that observe the cluster.
+    pub(crate) requests: u64,
     /// The history to keep, if this member [sleeps](crate::Node::sleeping).
     pub(crate) sleeps: Option<Retention>,
 }

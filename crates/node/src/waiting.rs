@@ -3,12 +3,14 @@
 
 use std::collections::VecDeque;
 
+use api::ask::AskMemberResponse;
 use api::frame::PeerBody;
+use api::identity::RaftId;
 use api::session::{Answer, Response};
 use api::{Error, Message, Result};
 
 use crate::auth::Passwords;
-use crate::caller::{Caller, Origin};
+use crate::caller::{ASKED_SESSION, Caller, Origin};
 use crate::clock::Time;
 use crate::leader_requests::LeaderRequests;
 use crate::local::Local;
@@ -50,17 +52,24 @@ pub(crate) enum Until {
     Leader(u64),
     /// The NOSPACE alarm is raised for this member.
     NoSpaceAlarm,
+    /// A member answers the request with this id, which was passed on to it.
+    Answer { member: RaftId, id: u64 },
 }
 
 impl Until {
     /// The error that the caller gets at the deadline.
     pub(crate) fn timeout_error(&self) -> Error {
         match self {
-            Self::Purged { .. } | Self::Defragmented { .. } => Error::Timeout,
+            Self::Purged { .. } | Self::Defragmented { .. } | Self::Answer { .. } => Error::Timeout,
             Self::Leader(_) => Error::TimeoutLeaderTransfer,
             Self::NoSpaceAlarm => Error::NoSpace,
         }
     }
+}
+
+/// The error of a request for a member to which this one has no link.
+pub(crate) fn unreachable_member() -> Error {
+    Error::Unavailable("kvorum: the member is unreachable".into())
 }
 
 impl Waiting {
@@ -92,9 +101,25 @@ impl Waiting {
         caller: Caller,
         result: Result<Response>,
     ) {
-        let Some(Origin::Member(member)) = local.sessions.origin(caller.session) else {
+        let Some((Origin::Member(member), session)) = local.sessions.find(caller.session) else {
             return local.reply(caller, result, raft.term(), state.store.revision());
         };
+        if session == ASKED_SESSION {
+            let result = local.header_fields(raft.term()).fill_result(result).map(|response| {
+                Response::AskMember(AskMemberResponse {
+                    response: response.encode_to_vec().into(),
+                    requests: local.requests,
+                    store_bytes: state.store.bytes(),
+                    voters: raft.voters().to_vec(),
+                    ..<_>::default()
+                })
+            });
+            let answer = Answer { id: caller.id, result };
+            if member == raft.id() {
+                return self.handle_response(local, state, raft, member, answer);
+            }
+            return local.send_to(member, &PeerBody::Response { answer: &answer.encode_to_vec() });
+        }
         // Do not send timeouts: the member retries until its own client's deadline.
         if matches!(result, Err(Error::Timeout)) {
             return;
@@ -103,6 +128,25 @@ impl Waiting {
         match member == raft.id() {
             true => self.handle_leader_answer(local, state, raft, answer),
             false => local.send_to(member, &PeerBody::Answered { answer: &answer.encode_to_vec() }),
+        }
+    }
+
+    /// Handles a member's answer to a request that was passed on to it.
+    pub(crate) fn handle_response(
+        &mut self,
+        local: &mut Local,
+        state: &Replicated,
+        raft: &RaftNode,
+        from: RaftId,
+        Answer { id: answered, result }: Answer,
+    ) {
+        let is_answered = |wait: &Wait| match wait.until {
+            Until::Answer { member, id } => member == from && id == answered,
+            _ => false,
+        };
+        if let Some(index) = self.waits.iter().position(is_answered) {
+            let caller = self.waits.remove(index).caller;
+            self.answer(local, state, raft, caller, result);
         }
     }
 

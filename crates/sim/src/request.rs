@@ -19,6 +19,7 @@
 use std::error::Error;
 
 use api::Bytes;
+use api::ask::AskMemberRequest;
 use api::cluster::{
     Invitation, Member, MemberAddRequest, MemberListRequest, MemberPromoteRequest,
     MemberRemoveRequest,
@@ -99,6 +100,14 @@ pub(crate) fn parse(
         }
         "leases" => Request::LeaseLeases(LeaseLeasesRequest {}),
         "defragment" => Request::Defragment(DefragmentRequest {}),
+        "ask" => {
+            let member = args.next_pos().and_then(raft_id).ok_or("unknown member")?;
+            let verb = args.next_pos().ok_or("missing request")?;
+            let ClientMessage::Request(call) = parse(verb, id, args, raft_id)? else {
+                return Err("expected a request".into());
+            };
+            return Ok(Call::new(id, AskMemberRequest::new(member, &call.request).into()).into());
+        }
         "move-leader" => {
             let target_id = args.next_pos().and_then(raft_id).ok_or("unknown member")?;
             Request::MoveLeader(MoveLeaderRequest { target_id })
@@ -346,6 +355,9 @@ fn show_response(response: &Response) -> String {
         Response::Alarm(alarm) => {
             let alarms = alarm.alarms.iter().map(|a| a.alarm().name());
             format!("alarms [{}]", alarms.collect::<Vec<_>>().join(", "))
+        }
+        Response::AskMember(asked) => {
+            format!("{} after {} requests", show_response(&asked.inner()), asked.requests)
         }
         Response::Defragment(_) => "defragmented".into(),
         Response::Follow(part) => format!("followed to rev {}", part.header.revision),

@@ -89,6 +89,7 @@ pub const ALL: &[(&str, &str)] = scripts![
     "console",
     "copied",
     "decider-wiped",
+    "ask-member",
     "defragment",
     "direct",
     "followed",

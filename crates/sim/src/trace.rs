@@ -297,7 +297,10 @@ impl Trace {
             PeerBody::LeaderRequests { calls } => self.line(now, machine, Kind::Forward, |_| {
                 format!("-> {to} asks {} questions", calls.len())
             }),
-            PeerBody::Answered { .. } => {
+            PeerBody::Request { .. } => {
+                self.line(now, machine, Kind::Forward, |_| format!("-> {to} a request"));
+            }
+            PeerBody::Answered { .. } | PeerBody::Response { .. } => {
                 self.line(now, machine, Kind::Forward, |_| format!("-> {to} an answer"));
             }
             PeerBody::FreeSpace { bytes } => self.line(now, machine, Kind::Raft, |_| match bytes {
@@ -363,6 +366,8 @@ impl Trace {
             Ok(PeerBody::FreeSpace { .. }) => vec!["room".into()],
             Ok(PeerBody::LeaderRequests { .. }) => vec!["questions".into()],
             Ok(PeerBody::Answered { .. }) => vec!["answered".into()],
+            Ok(PeerBody::Request { .. }) => vec!["request".into()],
+            Ok(PeerBody::Response { .. }) => vec!["response".into()],
             Ok(PeerBody::Offer { .. }) => vec!["offer".into()],
             Ok(PeerBody::Ask { .. }) => vec!["ask".into()],
             Ok(PeerBody::Piece { .. }) => vec!["piece".into()],

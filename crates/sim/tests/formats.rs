@@ -150,6 +150,8 @@ fn messages_between_members_keep_their_encoding() {
         ("Room", PeerBody::FreeSpace { bytes: 1 }),
         ("Questions", PeerBody::LeaderRequests { calls: vec![bytes] }),
         ("Answered", PeerBody::Answered { answer: bytes }),
+        ("Request", PeerBody::Request { id: 1, request: bytes }),
+        ("Response", PeerBody::Response { answer: bytes }),
         ("Offer", PeerBody::Offer { id: 1, message: bytes }),
         ("Ask", PeerBody::Ask { id: 1, from, anew: true }),
         ("Piece", PeerBody::Piece { id: 1, from, next, rows: bytes, summary: bytes }),

@@ -50,6 +50,7 @@ impl Users {
                 self.check_keys(auth, Read, &part.range.key, &part.range.range_end)
             }
             Request::Put(put) => self.check_put(auth, put),
+            Request::AskMember(ask) => self.check(auth, &ask.inner().unwrap_or(Request::Nothing)),
             Request::DeleteRange(delete) => self.check_delete(auth, delete),
             Request::Txn(txn) => self.check_txn(auth, txn),
             Request::Status(_)

@@ -1,7 +1,7 @@
 //! The sessions of clients, and of the [sidecar](crate::sidecar). Their requests are passed to the
 //! running member, or refused with the reason why it does not serve.
 
-use api::session::{Call, ClientMessage, Credentials, Hold, Response, WatchCall};
+use api::session::{Call, ClientMessage, Credentials, Hold, Request, Response, WatchCall};
 use api::sidecar::{FromSidecar, SessionAnswer, SessionMessage};
 use api::{Code, Error, Result, lists};
 
@@ -59,6 +59,10 @@ impl Node {
         match message {
             ClientMessage::Request(Call { id, request, credentials }) => {
                 let caller = Caller { session: number, id };
+                self.local.requests += u64::from(!matches!(
+                    request,
+                    Request::Status(_) | Request::MemberList(_) | Request::AskMember(_)
+                ));
                 // A leaving member still serves the host's clients, until the host closes their
                 // connections.
                 let is_draining =

@@ -156,6 +156,7 @@ impl Node {
             sessions: Sessions::default(),
             outbox,
             reporter: Reporter::default(),
+            requests: 0,
             sleeps,
         };
         let scheduler = StoreScheduler::new(stored(&recovered.slots)?, flushed);

@@ -5,6 +5,7 @@
 //! data to disk.
 
 mod apply;
+mod asked;
 mod jobs;
 mod leader;
 mod logins;

@@ -57,6 +57,13 @@ impl Running {
                 Ok(answer) => self.waiting.handle_leader_answer(local, state, &self.raft, answer),
                 Err(error) => local.close_if_invalid(link, from, Err(error.to_string())),
             },
+            PeerBody::Request { id, request } => {
+                self.frontend(local, state).serve_member(from, id, request);
+            }
+            PeerBody::Response { answer } => match Answer::decode(answer) {
+                Ok(answer) => self.waiting.handle_response(local, state, &self.raft, from, answer),
+                Err(error) => local.close_if_invalid(link, from, Err(error.to_string())),
+            },
             PeerBody::FreeSpace { bytes } => self.space.set_peer(from, bytes, local.now()),
             PeerBody::Ask { id, from: revision, anew } => {
                 self.transfers(local, state).handle_piece_request(from, id, revision, anew);

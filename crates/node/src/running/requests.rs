@@ -12,7 +12,7 @@ use super::logins::Authorizer;
 use super::reads::Reader;
 use super::writes::Writer;
 use crate::auth::{AuthInfo, Tokens, has_password};
-use crate::caller::{Caller, Origin};
+use crate::caller::{ASKED_SESSION, Caller, Origin};
 use crate::clock::Time;
 use crate::config::StorageLimits;
 use crate::leader_requests::is_leader_request;
@@ -102,6 +102,7 @@ impl Frontend<'_> {
             Request::Status(_) => self.answer(caller, Ok(Response::Status(self.status()))),
             Request::Defragment(_) => self.defragment(caller),
             Request::MoveLeader(to) => return self.move_leader(caller, to.target_id),
+            Request::AskMember(ask) => return self.ask_member(caller, ask),
             Request::Finish(_) | Request::Verify(_) | Request::ArchiveRange(_) => {
                 let output = self.local.sidecar.ask(&self.state.followed, caller, request)?;
                 self.local.outbox.push(output);
@@ -229,7 +230,9 @@ impl Frontend<'_> {
         auth: AuthInfo,
         budget: &mut Budget,
     ) -> Result<()> {
-        if let Some(Origin::Member(_)) = self.local.sessions.origin(caller.session) {
+        if let Some((Origin::Member(_), session)) = self.local.sessions.find(caller.session)
+            && session != ASKED_SESSION
+        {
             self.answer_as_leader(caller, &request);
             return Ok(());
         }
@@ -318,7 +321,7 @@ impl Frontend<'_> {
         Reader { local, state, raft, waiting, leases, scheduler }
     }
 
-    fn answer(&mut self, caller: Caller, result: Result<Response>) {
+    pub(super) fn answer(&mut self, caller: Caller, result: Result<Response>) {
         self.waiting.answer(self.local, self.state, self.raft, caller, result);
     }
 }
@@ -330,6 +333,7 @@ fn is_read(request: &Request) -> bool {
         // A login reads the stored password.
         Request::Authenticate(_) => true,
         Request::Status(_) | Request::Defragment(_) | Request::MoveLeader(_) => false,
+        Request::AskMember(_) => false,
         Request::Finish(_) | Request::Verify(_) | Request::ArchiveRange(_) => false,
         _ => !request.is_change() && !is_leader_request(request),
     }

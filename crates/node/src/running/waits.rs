@@ -11,7 +11,7 @@ use crate::local::Local;
 use crate::replicated::Replicated;
 use crate::scheduler::ARCHIVE_WAIT_MS;
 use crate::sidecar::awaits_archive;
-use crate::waiting::Until;
+use crate::waiting::{Until, unreachable_member};
 
 impl Running {
     /// Answers the callers whose condition holds, or whose deadline has passed.
@@ -46,6 +46,10 @@ impl Running {
             Until::Defragmented { generation } => self.scheduler.defragment_result(generation),
             Until::Leader(id) => (self.raft.leader() == id)
                 .then(|| Ok(Response::MoveLeader(MoveLeaderResponse::default()))),
+            Until::Answer { member, .. } => {
+                let is_lost = member != self.raft.id() && !local.peers.up().contains(&member.0);
+                is_lost.then(|| Err(unreachable_member()))
+            }
             Until::NoSpaceAlarm => state
                 .alarms
                 .is_raised(no_space_alarm(self.raft.id()))

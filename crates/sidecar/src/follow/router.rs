@@ -295,6 +295,7 @@ fn permission_probe(request: &Request) -> Option<Request> {
     match request {
         Request::Status(_) | Request::MemberList(_) => Some(any_user),
         Request::Alarm(alarm) if alarm.action() == AlarmAction::Get => Some(any_user),
+        Request::AskMember(ask) => ask.inner().as_ref().and_then(permission_probe).or(Some(root)),
         Request::Alarm(_)
         | Request::HashKv(_)
         | Request::HistoryPart(_)

@@ -60,6 +60,7 @@ pub(super) const CALLS: &[Row] = &[
     ("Snapshot", Root, "{}", ""),
     ("HistoryPart", Root, "", ""),
     ("ArchiveRange", Root, "", "archive"),
+    ("AskMember", Root, "", "do not pass this request on"),
     ("MoveLeader", Root, r#"{"targetID":1}"#, "bad leader transferee"),
     ("Downgrade", Root, r#"{"action":"CANCEL"}"#, ""),
     ("Finish", Root, "", "follow"),
