@@ -27,7 +27,7 @@ async function withBackup(stage, hub) {
   const choose = async () => tab.page.getByLabel('File to restore').setInputFiles(file);
   const prepare = async () => {
     await choose();
-    await tab.says('[data-field=prepared]', /^It has 2 keys at revision 5, and 3 MB of history\.$/);
+    await tab.says('[data-field=prepared]', /^It has 2 keys at revision 5, and 3\.1 MB of history\.$/);
   };
   return { tab, choose, prepare };
 }

@@ -1,6 +1,8 @@
 //! Reads a backup of Kvorum or etcd. The file is a bbolt database: a B+tree of pages for each
 //! *bucket* (a named table).
 
+mod tree;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -9,6 +11,7 @@ use api::maintenance::AlarmMember;
 use api::{Bytes, Message};
 use thiserror::Error;
 
+pub(crate) use self::tree::Branches;
 use crate::pages::{
     BRANCH, BUCKET, ELEMENT, HEADER, LEAF, META_BYTES, Meta, newest_meta, u16_at, u32_at, u64_at,
 };
@@ -30,6 +33,9 @@ pub enum Invalid {
     /// A page is damaged.
     #[error("the backup is damaged: page {0} cannot be read")]
     Page(u64),
+    /// Two pages share bytes.
+    #[error("the backup is damaged: two of its pages overlap")]
+    Overlap,
     /// The file ends before its last page.
     #[error("the backup is damaged: the file is cut off")]
     CutOff,

@@ -4,21 +4,26 @@
 //! ```text
 //!  HistoryPart responses ──► Export ──► bytes of the file, in order
 //!  Source                ──► Import ──► Parts: rows, in order; Metadata
+//!                                  └► Scan ──► Catalog: the versions of each key, for reads
 //! ```
 //!
-//! Both hold only about one part of the history in memory.
+//! `Export` and `Parts` hold only about one part of the history in memory.
 
+mod catalog;
 mod export;
 mod import;
 mod pages;
 mod parts;
+mod scan;
 mod source;
 mod status;
 mod write;
 
+pub use catalog::{Catalog, Version};
 pub use export::Export;
 pub use import::{Import, Invalid, Metadata};
 pub use parts::{Parts, Tally};
+pub use scan::Scan;
 pub use source::Source;
 pub use status::{KvHash, Status};
 pub use write::write;

@@ -48,6 +48,10 @@ impl ReadAhead {
         Self { source, blocks: VecDeque::new() }
     }
 
+    pub(crate) fn size(&self) -> u64 {
+        self.source.size()
+    }
+
     /// Reads `count` bytes; `None` if the file ends before them. The result shares the memory of a
     /// whole block.
     pub(crate) fn read(&mut self, offset: u64, count: usize) -> Result<Option<Bytes>> {

@@ -14,7 +14,6 @@ use progress::Amount;
 
 use crate::cluster::lines;
 use crate::datascale::value;
-use crate::go;
 use crate::host::{Cluster, Host, MEMBER_SCHEME};
 use crate::long_work::Progress;
 use crate::methods;
@@ -330,7 +329,7 @@ pub(crate) async fn status<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
 }
 
 fn status_row(endpoint: &str, answer: &StatusResponse) -> Vec<String> {
-    let size = |bytes: i64| go::size(bytes.max(0).unsigned_abs());
+    let size = |bytes: i64| progress::size(bytes.max(0).unsigned_abs());
     let downgrade = answer.downgrade_info.clone().unwrap_or_default();
     let used = answer.db_size_in_use * 100 / answer.db_size.max(1);
     vec![

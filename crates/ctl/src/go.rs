@@ -156,17 +156,6 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     })
 }
 
-/// Formats a number of bytes: `20 kB`, `2.1 GB`.
-pub(crate) fn size(bytes: u64) -> String {
-    if bytes < 10 {
-        return format!("{bytes} B");
-    }
-    let power = (bytes as f64).log(1000.0).floor();
-    let unit = ["B", "kB", "MB", "GB", "TB", "PB", "EB"][power as usize];
-    let value = (bytes as f64 / 1000f64.powf(power) * 10.0 + 0.5).floor() / 10.0;
-    if value < 10.0 { format!("{value:.1} {unit}") } else { format!("{value:.0} {unit}") }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -189,12 +178,6 @@ mod tests {
         assert_eq!(duration("5").unwrap_err(), "time: missing unit in duration \"5\"");
         assert_eq!(duration("5q").unwrap_err(), "time: unknown unit \"q\" in duration \"5q\"");
         assert_eq!(duration("x").unwrap_err(), "time: invalid duration \"x\"");
-    }
-
-    #[test]
-    fn sizes_are_rounded_as_by_etcdctl() {
-        let sizes = [9, 999, 20_480, 1_000_000, 2_147_483_648].map(size);
-        assert_eq!(sizes, ["9 B", "999 B", "20 kB", "1.0 MB", "2.1 GB"]);
     }
 
     #[test]

@@ -95,6 +95,11 @@ pub trait Host {
     /// it must be empty. Fails at once if the backup cannot fit there.
     fn create_data_dir(&self, path: &str, backup: &Import) -> Result<impl DataDir, String>;
 
+    /// The step that follows the restore of a data directory, whose path is quoted for a shell.
+    fn step_after_restore(&self, dir: &str) -> String {
+        format!("`kvorum server --data-dir {dir}` serves them")
+    }
+
     /// Creates a file.
     fn create(&self, path: &str) -> Result<impl File, String>;
 }

@@ -30,6 +30,7 @@ mod secrets;
 mod session;
 mod shell;
 mod snapshot;
+mod space;
 mod suggest;
 mod table;
 mod txn;
@@ -57,6 +58,7 @@ pub(crate) enum Action {
     Txn,
     Compaction,
     Diff,
+    Usage,
     Watch,
     LeaseGrant,
     LeaseRevoke,
@@ -210,6 +212,7 @@ async fn dispatch<H: Host>(
             cluster::downgrade(shell, action).await
         }
         Action::Diff => diff::diff(shell).await,
+        Action::Usage => space::usage(shell).await,
         Action::EndpointHealth => endpoint::health(shell).await,
         Action::EndpointStatus => endpoint::status(shell).await,
         Action::EndpointHashKv => endpoint::hash_kv(shell).await,

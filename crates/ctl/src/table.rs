@@ -247,6 +247,16 @@ const COMMANDS: &[Command] = &[
         Diff,
     ),
     command(
+        "usage",
+        "[PREFIX]",
+        "Show which keys and old versions take the space of a cluster or a backup (not in etcd)",
+        &[
+            flag("file", Text, "", "read this backup, and no cluster"),
+            flag("top", Int, "10", "the number of rows in each list"),
+        ],
+        Usage,
+    ),
+    command(
         "txn",
         "",
         "Run a transaction",

@@ -106,7 +106,7 @@ pub(crate) fn status<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
     ];
     show(shell, &properties, |property| match property.names[2] {
         "Hash" => format!("{:x}", status.hash),
-        "Size" => go::size(status.size),
+        "Size" => progress::size(status.size),
         _ => property.value.clone(),
     })
 }
@@ -173,9 +173,7 @@ pub(crate) fn restore<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
     let is_plain = dir.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c));
     let dir = if is_plain { dir.clone() } else { format!("'{}'", dir.replace('\'', r"'\''")) };
     let summary = format!("restored {keys} keys of {path} at revision {revision}");
-    host.print_error(
-        format!("{summary}: `kvorum server --data-dir {dir}` serves them\n").as_bytes(),
-    );
+    host.print_error(format!("{summary}: {}\n", host.step_after_restore(&dir)).as_bytes());
     Ok(())
 }
 

@@ -42,6 +42,10 @@ pub enum Amount {
     Bytes(u64, u64),
     /// Objects of an archive.
     Objects(u64, u64),
+    /// Keys of a cluster.
+    Keys(u64, u64),
+    /// Revisions of a cluster.
+    Revisions(u64, u64),
     /// The work does not report its progress.
     Unknown,
 }
@@ -90,6 +94,8 @@ impl Meter {
             Amount::Bytes(done, total) => {
                 (done, total, format!("{} of {}", size(done.min(total)), size(total)))
             }
+            Amount::Keys(done, total) => (done, total, format!("{done} of {total} keys")),
+            Amount::Revisions(done, total) => (done, total, format!("{done} of {total} revisions")),
             Amount::Objects(done, total) => {
                 (done, total, format!("{} of {total} objects", done.min(total)))
             }
@@ -109,12 +115,13 @@ impl Meter {
 /// Formats a number of bytes in decimal units, as etcdctl does.
 #[must_use]
 pub fn size(bytes: u64) -> String {
-    match bytes {
-        ..1000 => format!("{bytes} B"),
-        1000..1_000_000 => format!("{} kB", bytes / 1000),
-        1_000_000..1_000_000_000 => format!("{} MB", bytes / 1_000_000),
-        _ => format!("{}.{} GB", bytes / 1_000_000_000, bytes / 100_000_000 % 10),
+    if bytes < 1000 {
+        return format!("{bytes} B");
     }
+    let power = (bytes as f64).log(1000.0).floor();
+    let unit = ["B", "kB", "MB", "GB", "TB", "PB", "EB"][power as usize];
+    let value = (bytes as f64 / 1000f64.powf(power) * 10.0 + 0.5).floor() / 10.0;
+    if value < 10.0 { format!("{value:.1} {unit}") } else { format!("{value:.0} {unit}") }
 }
 
 fn time(seconds: u64) -> String {
@@ -132,13 +139,19 @@ mod tests {
     const SECOND: Duration = Duration::from_secs(1);
 
     #[test]
+    fn sizes_are_rounded_as_by_etcdctl() {
+        let sizes = [9, 999, 20_480, 1_000_000, 2_147_483_648].map(size);
+        assert_eq!(sizes, ["9 B", "999 B", "20 kB", "1.0 MB", "2.1 GB"]);
+    }
+
+    #[test]
     fn a_line_has_the_amount_and_the_time_that_is_left() {
         let meter = Meter::new("saving", Output::Log, SECOND);
         for (seconds, amount, line) in [
             (6, Amount::Bytes(312_000_000, 940_000_000), "312 MB of 940 MB (33%), 13 s left"),
-            (60, Amount::Bytes(1 << 30, 8 << 30), "1.0 GB of 8.5 GB (12%), 7 min left"),
+            (60, Amount::Bytes(1 << 30, 8 << 30), "1.1 GB of 8.6 GB (12%), 7 min left"),
             (10, Amount::Objects(1, 1000), "1 of 1000 objects (0%), 2 h 46 min left"),
-            (10, Amount::Bytes(0, 2000), "0 B of 2 kB (0%)"),
+            (10, Amount::Bytes(0, 2000), "0 B of 2.0 kB (0%)"),
             (10, Amount::Bytes(9, 7), "7 B of 7 B (100%), 0 s left"),
             (10, Amount::Bytes(0, 0), "0 B of 0 B (100%)"),
             (10, Amount::Unknown, "10 s so far"),

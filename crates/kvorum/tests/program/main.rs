@@ -51,5 +51,6 @@ mod settings;
 mod slow_watchers;
 mod take_over;
 mod tls;
+mod usage;
 mod users;
 mod wire;

@@ -21,7 +21,7 @@ use crate::{root, run};
 const VERSIONS: [&str; 4] = ["3.4", "3.5", "3.6", "3.7"];
 
 /// The modules of `crates/kvorum/tests/program` that run.
-const MODULES: [&str; 3] = ["from_etcd::", "take_over::", "moves::"];
+const MODULES: [&str; 4] = ["from_etcd::", "take_over::", "moves::", "usage::"];
 
 /// Runs the tests with all versions, even if one fails.
 pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {

@@ -26,7 +26,8 @@ const EDGES: &[(&str, &[&str])] = &[
     ("gateway", &[]),
     ("go-duration", &[]),
     ("progress", &[]),
-    ("ctl", &["api", "backup", "client", "gateway", "go-duration", "progress", "recipes"]),
+    ("usage", &["api", "backup", "progress"]),
+    ("ctl", &["api", "backup", "client", "gateway", "go-duration", "progress", "recipes", "usage"]),
     (
         "kvorum",
         &[

@@ -1,0 +1,17 @@
+//! Answers what fills a store: sums the sizes of keys and of their old versions, by prefix.
+//!
+//! ```text
+//!  a cluster ──► scan ──► Ledger ─┐
+//!  a backup  ──► backup::Catalog ─┴─► Report
+//! ```
+//!
+//! All sizes are those of keys and values. A database's file is larger, by its pages and indexes.
+
+mod kubernetes;
+mod ledger;
+mod report;
+mod scan;
+
+pub use ledger::{Ledger, Use};
+pub use report::{Entry, Report};
+pub use scan::{Cluster, scan};

@@ -1,0 +1,222 @@
+//! Reads all versions of a cluster's keys, with calls that every etcd has: the keys at the compact
+//! revision, and then a watch from there up to the revision at which the scan began.
+//!
+//! The watch covers all keys even if a prefix is measured. Every revision has an event, so the last
+//! one shows that nothing is missing; before 3.5.13, etcd's progress notifications do not.
+
+use api::kv::{RangeRequest, RangeResponse};
+use api::watch::{WatchCreateRequest, WatchResponse};
+use api::{Bytes, Code, Error, Result, prefix_range};
+use progress::Amount;
+
+use crate::ledger::Ledger;
+
+/// The keys of the first page. Later pages have as many as fit into [`PAGE_BYTES`].
+const FIRST_PAGE_KEYS: i64 = 16;
+const PAGE_BYTES: usize = 4 * 1024 * 1024;
+const PAGE_KEYS_MAX: i64 = 10_000;
+/// How often a scan begins, if compactions overtake it.
+const ATTEMPTS: usize = 3;
+
+/// The calls that a scan makes.
+pub trait Cluster {
+    /// Reads a range.
+    fn range(&mut self, range: RangeRequest) -> impl Future<Output = Result<RangeResponse>>;
+
+    /// Starts a watch in place of the previous one.
+    fn watch(&mut self, create: WatchCreateRequest);
+
+    /// The next response of the watch.
+    fn next(&mut self) -> impl Future<Output = Result<WatchResponse>>;
+
+    /// Shows how far the scan is.
+    fn show(&mut self, amount: Amount);
+}
+
+/// Measures the keys with a prefix. A user who may not read all keys gets only their newest
+/// versions.
+///
+/// # Errors
+/// Fails with the cluster's error.
+pub async fn scan(cluster: &mut impl Cluster, prefix: &Bytes) -> Result<Ledger> {
+    for _ in 1..ATTEMPTS {
+        match scan_once(cluster, prefix).await {
+            Err(Error::Compacted) => {}
+            result => return result,
+        }
+    }
+    scan_once(cluster, prefix).await
+}
+
+async fn scan_once(cluster: &mut impl Cluster, prefix: &Bytes) -> Result<Ledger> {
+    let mut ledger = Ledger::default();
+    let (key, range_end) = prefix_range(&Bytes::new());
+    let all = RangeRequest { key, range_end, count_only: true, ..<_>::default() };
+    ledger.revision = match cluster.range(all.clone()).await {
+        Err(Error::PermissionDenied) => {
+            ledger.revision = read_keys(cluster, prefix, 0, &mut ledger).await?;
+            return Ok(ledger);
+        }
+        answer => answer?.header.revision,
+    };
+    let compact_revision = compact_revision(cluster, ledger.revision).await?;
+    ledger.compact_revision = Some(compact_revision);
+    let first = compact_revision.max(1);
+    read_keys(cluster, prefix, first, &mut ledger).await?;
+    let (key, range_end, mut read) = (all.key, all.range_end, first);
+    if first < ledger.revision {
+        let start_revision = first + 1;
+        cluster.watch(WatchCreateRequest { key, range_end, start_revision, ..<_>::default() });
+    }
+    while read < ledger.revision {
+        let response = cluster.next().await?;
+        match response.canceled {
+            true if response.compact_revision > 0 => return Err(Error::Compacted),
+            true => return Err(Error::Other(Code::Unavailable, response.cancel_reason)),
+            false => {}
+        }
+        for event in &response.events {
+            read = event.kv.mod_revision;
+            if read <= ledger.revision && event.kv.key.starts_with(prefix) {
+                ledger.record(&event.kv);
+            }
+        }
+        let done = read.min(ledger.revision) - first;
+        cluster.show(Amount::Revisions(done as u64, (ledger.revision - first) as u64));
+    }
+    Ok(ledger)
+}
+
+/// Finds the oldest revision that can be read, by bisection; 0 if that is the first one.
+async fn compact_revision(cluster: &mut impl Cluster, newest: i64) -> Result<i64> {
+    let (mut low, mut high) = (1, newest);
+    while low < high {
+        let revision = if low == 1 { 1 } else { low.midpoint(high) };
+        let key = Bytes::from_static(&[0]);
+        let probe = RangeRequest { key, revision, count_only: true, ..<_>::default() };
+        match cluster.range(probe).await {
+            Err(Error::Compacted) => low = revision + 1,
+            answer => high = answer.map(|_| revision)?,
+        }
+    }
+    Ok(if low == 1 { 0 } else { low })
+}
+
+/// Records the keys at a revision, or at the newest if it is 0. Returns that revision.
+async fn read_keys(
+    cluster: &mut impl Cluster,
+    prefix: &Bytes,
+    revision: i64,
+    ledger: &mut Ledger,
+) -> Result<i64> {
+    let (key, range_end) = prefix_range(prefix);
+    let mut range =
+        RangeRequest { key, range_end, revision, limit: FIRST_PAGE_KEYS, ..<_>::default() };
+    let mut done = 0;
+    loop {
+        let page = match cluster.range(range.clone()).await {
+            Err(error) if is_too_large(&error) && range.limit > 1 => {
+                range.limit = (range.limit / 8).max(1);
+                continue;
+            }
+            page => page?,
+        };
+        if range.revision == 0 {
+            range.revision = page.header.revision;
+        }
+        page.kvs.iter().for_each(|pair| ledger.record(pair));
+        cluster.show(Amount::Keys(done + page.kvs.len() as u64, done + page.count as u64));
+        done += page.kvs.len() as u64;
+        let Some(last) = page.kvs.last().filter(|_| page.more) else { return Ok(range.revision) };
+        let bytes: usize = page.kvs.iter().map(|pair| pair.key.len() + pair.value.len()).sum();
+        let fitting = (PAGE_BYTES / bytes.div_ceil(page.kvs.len()).max(1)) as i64;
+        range.limit = fitting.min(4 * range.limit).clamp(1, PAGE_KEYS_MAX);
+        range.key = [&*last.key, &[0]].concat().into();
+    }
+}
+
+fn is_too_large(error: &Error) -> bool {
+    matches!(error.code(), Code::InvalidArgument | Code::ResourceExhausted)
+}
+
+#[cfg(test)]
+mod tests {
+    use api::kv::{KeyValue, ResponseHeader};
+    use api::watch::Event;
+    use futures_util::FutureExt as _;
+
+    use super::*;
+    use crate::Report;
+
+    /// A cluster whose only key, `k`, is put at every revision from 2 on.
+    #[derive(Default)]
+    struct Counter {
+        revision: i64,
+        compacted: i64,
+        /// The revision to which the cluster is compacted when a watch starts.
+        compacts_to: i64,
+        watched: i64,
+        denies_all_keys: bool,
+    }
+
+    fn pair(mod_revision: i64) -> KeyValue {
+        KeyValue { key: "k".into(), mod_revision, version: mod_revision - 1, ..<_>::default() }
+    }
+
+    impl Cluster for Counter {
+        async fn range(&mut self, range: RangeRequest) -> Result<RangeResponse> {
+            let revision = if range.revision > 0 { range.revision } else { self.revision };
+            let header = ResponseHeader { revision: self.revision, ..<_>::default() };
+            let kvs = (revision > 1).then(|| pair(revision)).into_iter().collect();
+            match revision < self.compacted {
+                _ if self.denies_all_keys && range.key != "k" => Err(Error::PermissionDenied),
+                true => Err(Error::Compacted),
+                false => Ok(RangeResponse { header, kvs, ..<_>::default() }),
+            }
+        }
+
+        fn watch(&mut self, create: WatchCreateRequest) {
+            (self.watched, self.compacted) = (create.start_revision, self.compacts_to);
+        }
+
+        async fn next(&mut self) -> Result<WatchResponse> {
+            let (canceled, compact_revision) = (self.watched < self.compacted, self.compacted);
+            // The last response also has a write that is newer than the scan.
+            let events = (self.watched..self.watched + 4).map(pair);
+            let events = events.map(|kv| Event { kv, ..<_>::default() }).collect();
+            self.watched += 4;
+            Ok(WatchResponse { canceled, compact_revision, events, ..<_>::default() })
+        }
+
+        fn show(&mut self, _: Amount) {}
+    }
+
+    /// The compact revision, the old versions and the rewrites.
+    fn measure(mut cluster: Counter) -> (Option<i64>, u64, u64) {
+        let ledger = scan(&mut cluster, &"k".into()).now_or_never().unwrap().unwrap();
+        let report = Report::of_ledger(&ledger, b"", 1);
+        (report.compact_revision, report.total.old_versions, report.total.rewrites)
+    }
+
+    #[test]
+    fn all_versions_from_the_compact_revision_on_are_counted_once() {
+        assert_eq!(measure(Counter { revision: 1, ..<_>::default() }), (Some(0), 0, 0));
+        assert_eq!(measure(Counter { revision: 11, ..<_>::default() }), (Some(0), 9, 9));
+        for compacted in 2..=11 {
+            let cluster = Counter { revision: 11, compacted, ..<_>::default() };
+            assert_eq!(measure(cluster), (Some(compacted), 11 - compacted as u64, 9));
+        }
+    }
+
+    #[test]
+    fn a_scan_that_a_compaction_overtakes_begins_again() {
+        let cluster = Counter { revision: 11, compacts_to: 8, ..<_>::default() };
+        assert_eq!(measure(cluster), (Some(8), 3, 9));
+    }
+
+    #[test]
+    fn old_versions_are_unknown_to_a_user_of_one_prefix() {
+        let cluster = Counter { revision: 11, denies_all_keys: true, ..<_>::default() };
+        assert_eq!(measure(cluster), (None, 0, 9));
+    }
+}
