@@ -20,6 +20,7 @@ scene('a page archives into a folder, and restores an earlier revision from it',
   const tab = await (await stage.browser(hub)).open('/');
   await tab.leader();
   await stubFolderPicker(tab);
+  await tab.section('Data');
   await press(tab, 'Choose a folder');
   await tab.says('[data-field=archived]', /Every change older than/);
 
@@ -33,6 +34,7 @@ scene('a page archives into a folder, and restores an earlier revision from it',
   await archived(hub);
 
   await stubFolderPicker(tab);
+  await tab.section('Data');
   await tab.page.getByLabel('Moment').fill('2');
   await press(tab, 'Rewind');
   await press(tab, 'Restore it');
@@ -48,6 +50,7 @@ scene('a page offers a backup when there are changes', async (stage) => {
   const tab = await browser.open('/');
   await browser.saves(stage.dir);
   await tab.leader();
+  await tab.section('Data');
   await tab.page.getByLabel('Offer a new one every hour').check();
   await tab.page.reload();
   await tab.leader();

@@ -27,11 +27,22 @@ scene('axe finds nothing wrong with the page, in light and in dark', async (stag
   await tab.leader();
   await tab.put('app/config', '{"a": 1}');
   await tab.row('app/config', '{"a": 1}');
-  for (const name of ['Invite', 'Events', 'Leases', 'Transaction', 'Delete many', 'History']) {
+  for (const name of ['Events', 'Leases', 'Transaction', 'Delete many', 'History']) {
     const button = tab.page.getByRole('button', { name, exact: true });
     await button.or(tab.page.getByRole('tab', { name, exact: true })).click();
   }
-  await look(tab, 'the page');
+  await look(tab, 'the keys');
+  await hub.etcdctl.run('put', 'app/other', 'value');
+  await hub.etcdctl.run('user', 'add', 'ann:secret');
+  await tab.section('Cluster');
+  await tab.page.getByRole('button', { name: 'Invite', exact: true }).click();
+  const shown = { Cluster: '.card', Health: '.operations button', Space: '.tile', Access: '[data-user]',
+    Data: '.deed', Learn: '.lesson-list button' };
+  for (const [section, part] of Object.entries(shown)) {
+    await tab.section(section);
+    await tab.page.locator(part).first().waitFor();
+    await look(tab, section);
+  }
   const terminal = await browser.open('/?terminal');
   await terminal.page.getByRole('textbox', { name: 'Command' }).waitFor();
   await look(terminal, 'the terminal');

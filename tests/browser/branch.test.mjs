@@ -33,6 +33,7 @@ async function change(tab, key, value) {
 }
 
 async function createBranch(tab, folder, asOf = '') {
+  await tab.section('Data');
   await tab.page.getByLabel('Folder').fill(folder);
   await tab.page.getByLabel('As of').fill(asOf);
   await press(tab, 'Try it here');
@@ -54,7 +55,8 @@ scene('a branch applies its edits to the server, reports conflicts, and can be s
   await press(tab, 'Send back');
   await tab.says(PANEL, /have changed in the cluster since the copy: app\/b\. /);
   assert.equal(await etcdctl.value('app/a'), '1');
-  await press(tab, 'Revert app/b');
+  await tab.says('[data-change=conflict] .old', /in the cluster: theirs/);
+  await press(tab, 'Take the cluster’s app/b');
   await tab.says(PANEL, /Changes of 2 keys/);
   await press(tab, 'Send back');
   await tab.says(PANEL, /No changes.*2 keys sent back, as revision 7/s);
@@ -64,8 +66,13 @@ scene('a branch applies its edits to the server, reports conflicts, and can be s
   await press(tab, 'Keep');
   await tab.says(PANEL, /kept in this browser/);
   await tab.page.getByRole('link', { name: 'Back to the cluster' }).click();
+  await tab.section('Data');
   await tab.page.getByRole('link', { name: 'app/ at revision 5' }).click();
   await tab.says(PANEL, /Changes of 1 key:.*mine.*later/s);
+  await run(etcdctl, 'del app/a');
+  await press(tab, 'Send back');
+  await tab.says('[data-change=conflict]', /also deleted in the cluster/);
+  await press(tab, 'Keep mine app/a');
   await press(tab, 'Send back');
   await tab.says(PANEL, /1 key sent back/);
   assert.equal(await etcdctl.value('app/a'), 'later');

@@ -21,6 +21,7 @@ scene('a cluster is exported at one revision and imported as a new one', async (
   await hub.etcdctl.run('put', 'k', '\u{1}\u{fffd}ü');
 
   await browser.saves(stage.dir);
+  await page.section('Data');
   await deed(page, 'export').getByRole('button', { name: 'Export' }).click();
   await page.says('[data-deed=export] [role=status]', new RegExp(`${count + 1} keys at revision`));
   const file = await until('the file to be saved', async () => {
@@ -45,6 +46,7 @@ scene('a cluster is exported at one revision and imported as a new one', async (
 
   // What is older than the newest revision goes, and nothing else.
   await deed(page, 'compact').getByRole('button', { name: 'Compact' }).click();
+  await deed(page, 'compact').getByRole('button', { name: 'Drop the history for good?' }).click();
   await page.says('[data-deed=compact] [role=status]', /^Compacted at revision \d+: /);
   const { err } = await hub.etcdctl.try(['get', 'k', '--rev=2']);
   assert.match(err, /required revision has been compacted/);
@@ -73,6 +75,7 @@ scene('a cluster is exported at one revision and imported as a new one', async (
 
   await choose(copy, file);
   await copy.says('[data-deed=import] [role=status]', new RegExp(`${count + 1} keys imported`));
+  await copy.section('Keys');
   await copy.page.getByLabel('Prefix').fill('many/00042');
   await copy.row('many/00042', 'value 42');
   assert.equal(await hub.etcdctl.value('many/00042'), 'value 42', 'the first one lives on');
@@ -81,6 +84,7 @@ scene('a cluster is exported at one revision and imported as a new one', async (
   await choose(copy, file);
   await copy.says('[data-deed=import] [role=alert]', /not new: it is at revision/);
   await copy.put('many/00042', 'changed');
+  await copy.section('Data');
   await deed(copy, 'import').getByLabel(/overwriting existing keys/).check();
   await choose(copy, file);
   await copy.says('[data-deed=import] [role=status]', new RegExp(`${count + 1} keys imported`));
@@ -98,6 +102,7 @@ scene('a wiped cluster is gone, and nothing starts by itself', async (stage) => 
   await page.leader();
   await hub.etcdctl.run('put', 'k', 'v');
   await page.row('k', 'v');
+  await page.section('Data');
   await deed(page, 'wipe').getByRole('button', { name: 'Wipe' }).click();
   const dialog = page.page.getByRole('dialog');
   await page.says('dialog [data-field=consequences]', /has 1 key\..*cannot be recovered/);
@@ -155,6 +160,7 @@ function deed(tab, name) {
 }
 
 async function choose(tab, file) {
+  await tab.section('Data');
   await tab.page.setInputFiles('[data-deed=import] input[type=file]', file);
 }
 
@@ -179,6 +185,7 @@ scene('a backup is restored with its revisions, and what is none changes nothing
   const file = join(stage.dir, 'backup.db');
   await hub.etcdctl.run('snapshot', 'save', file);
   await hub.etcdctl.run('del', 'kept');
+  await page.section('Data');
   const chooser = page.page.getByLabel('File to restore');
   const alert = '[data-deed=restore] [role=alert]';
 
@@ -195,6 +202,7 @@ scene('a backup is restored with its revisions, and what is none changes nothing
   // Who thinks better of it, and begins anew, gets an empty cluster.
   await chooser.setInputFiles(file);
   await page.page.getByRole('button', { name: 'Cancel' }).click();
+  await page.section('Data');
   await deed(page, 'wipe').getByRole('button', { name: 'Wipe' }).click();
   await page.page.getByRole('button', { name: 'Wipe it' }).click();
   for (const name of MEMBERS) await page.member(name, { role: 'stopped', place: /runs nowhere/ });

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 
 import { ctl } from './lib/etcdctl.mjs';
+import { logIn } from './lib/login.mjs';
 import { scene } from './lib/scene.mjs';
 import { openTerminal } from './lib/terminal.mjs';
 import { until } from './lib/until.mjs';
@@ -45,12 +46,11 @@ scene('the page of a server refuses other clusters, and guesses no state', async
   await drawn(tab, 'Link between a and b', /, down$/);
   await until('a leader among two', () => c.etcdctl.run('put', 'key', 'of two'));
   const health = await run('endpoint health --cluster');
-  assert.equal(count(health, /is healthy/), 1, health);
-  assert.match(health, new RegExp(`${b.url} is healthy`));
-  assert.match(health, new RegExp(`${a.url} is unknown`));
-  assert.match(health, /the health of 2 of 3 endpoints is unknown\nexit code 1/);
+  assert.equal(count(health, /is healthy/), 2, health);
+  assert.match(health, new RegExp(`${a.url} is unhealthy: .*the member is unreachable`));
   const status = await run('endpoint status --cluster');
-  assert.deepEqual([count(status, /^http\S+, [0-9a-f]+, /), count(status, /is unknown/)], [1, 2]);
+  const ids = [...status.matchAll(/^http\S+, ([0-9a-f]+), /gm)].map(([, id]) => id);
+  assert.equal(new Set(ids).size, 2, status);
 
   // A server that has started after the death of another does not know that one's client URL.
   await c.kill();
@@ -62,6 +62,11 @@ scene('the page of a server refuses other clusters, and guesses no state', async
   await run('user add root:pw', 'user grant-role root root', 'auth enable');
   assert.equal(await run(`get key --user root:pw --endpoints=${c.url}`), 'key\nagain\n');
   assert.match(await run('del key --user root:pw --endpoints=staging.test:2379'), REFUSED);
+
+  // Without --user, the terminal has the page's login.
+  assert.match(await run('user list'), /user name is empty/);
+  await logIn(tab, 'root', 'pw');
+  assert.equal(await run('user list'), 'root\n');
 });
 
 scene('the terminal asks each member of its tab', async (stage) => {
@@ -69,7 +74,8 @@ scene('the terminal asks each member of its tab', async (stage) => {
   const tab = await (await stage.browser(hub)).open();
   await tab.leader();
   const run = await openTerminal(tab);
-  const exam = '--cacert=ca.crt --cert=server.crt --key=server.key';
+  const exam = '--cacert=PKI/ca.crt --cert=PKI/server.crt --key=PKI/server.key'
+    .replaceAll('PKI', '/etc/kubernetes/pki/etcd');
   for (const own of [hub.url, `https://127.0.0.1:2379 ${exam}`, 'localhost:2379']) {
     assert.equal(await run(`put key value --endpoints=${own}`), 'OK\n');
   }

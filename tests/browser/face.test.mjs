@@ -16,6 +16,9 @@ scene('the keyboard is enough', async (stage) => {
   const { page, ...tab } = await formed(stage, hub);
   const keyboard = page.keyboard;
 
+  await tabTo(page, { text: 'Keys' });
+  await keyboard.press('Enter');
+  await page.locator('#key').waitFor();
   await tabTo(page, { id: 'key' });
   assert.ok(await focusIsSeen(page), 'the focus on Key is seen');
   await keyboard.type('typed');
@@ -44,7 +47,10 @@ scene('the keyboard is enough', async (stage) => {
   await until('the focus to be on the table', async () => (await focused(page)).id === 'rows');
 
   // A member's Stop and Restart are the same button.
-  await tabTo(page, { text: 'Stop', member: '3' }, 'Shift+Tab');
+  await tabTo(page, { text: 'Cluster' }, 'Shift+Tab');
+  await keyboard.press('Enter');
+  await page.locator('.cards').waitFor();
+  await tabTo(page, { text: 'Stop', member: '3' });
   assert.ok(await focusIsSeen(page), 'the focus on Stop is seen');
   await keyboard.press('Space');
   await tab.tab.member('3', { role: 'stopped', reason: null });
@@ -57,6 +63,7 @@ scene('the keyboard is enough', async (stage) => {
   assert.equal((await focused(page)).text, 'Stop');
 
   // A put without a key leads to the key, and what was said is gone when one is typed.
+  await tab.tab.section('Keys');
   await page.locator('#key').fill('');
   await page.locator('#value').fill('');
   await page.locator('#value').press('Enter');
@@ -143,8 +150,8 @@ scene('wide, narrow, light and dark', async (stage) => {
 /** By how many pixels the page is wider than the screen. */
 function overflow(page) {
   return page.evaluate(() => {
-    const { scrollWidth, clientWidth } = document.documentElement;
-    return Math.max(0, scrollWidth - clientWidth);
+    const parts = [document.documentElement, document.querySelector('main')];
+    return Math.max(...parts.map(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth));
   });
 }
 

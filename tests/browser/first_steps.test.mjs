@@ -12,14 +12,15 @@ scene('a visitor puts a key, crashes the leader, and finds the key again', async
   const tab = await browser.open('/');
   const { page } = tab;
   await tab.leader();
-  await tab.says(STEPS, /^A real etcd cluster, running in this tab/);
+  await tab.says(STEPS, /^etcd is a key-value store .* A real cluster runs in this tab/);
   await page.getByRole('button', { name: 'Put it' }).click();
   await tab.says(STEPS, /^key1 is on disk on a majority/);
   assert.equal(await hub.etcdctl.value('key1'), 'value1');
   await page.getByRole('button', { name: 'Crash the leader' }).click();
   await tab.says(STEPS, /^New leader after \d+ ms\. key1 is still there: value1\.$/);
   await page.getByRole('button', { name: /^Bring member . back$/ }).click();
-  await tab.says(STEPS, /^A real etcd cluster/);
+  await page.getByRole('link', { name: 'To the lessons' }).click();
+  await page.getByRole('button', { name: 'What etcd is for' }).waitFor();
 });
 
 scene('a command in the terminal uses the cluster of its page', async (stage) => {

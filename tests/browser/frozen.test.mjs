@@ -134,7 +134,7 @@ scene('a page whose process dies has its member again when it is loaded anew', a
     assertBack(read, { acknowledged, after: read.at });
     const again = await browser.connectAnew();
     tabs = Object.fromEntries(MEMBERS.map((of) =>
-      [of, again.find((tab) => tab.page.url().endsWith(`member=${of}`))]));
+      [of, again.find((tab) => new URL(tab.page.url()).search.endsWith(`member=${of}`))]));
     await tabs[name].member(name, RUNS);
     await tabs[name].leader();
     await held(await controlWorker(tabs[witness]), name, { locks });

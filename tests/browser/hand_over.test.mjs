@@ -80,6 +80,7 @@ scene('stopped members: no majority, then one again', async (stage) => {
   // The same on the page, in words.
   await page.put('k', 'from the page');
   await page.putSays(/etcdserver: (no leader|request timed out)/);
+  await page.section('Keys');
   await page.page.getByLabel('Serializable').check();
   await page.readingSays(/^$/);
   await page.row('k', 'two of three');

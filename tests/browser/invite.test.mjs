@@ -15,7 +15,8 @@ scene('whoever opens the link of an invitation is a member', async (stage) => {
   const tab = await home.open('/');
   await tab.leader();
   const link = await invite(tab, 'Ann & Bo');
-  assert.equal(await tab.page.getByRole('img', { name: 'The link as a QR code' }).count(), 1);
+  const codes = await tab.page.getByRole('img', { name: 'The link as a QR code' }).count();
+  assert.equal(codes, 0, 'no phone reaches 127.0.0.1');
 
   const away = await stage.browser(hub);
   const guest = await away.open(link.slice(hub.url.length));
@@ -139,6 +140,7 @@ scene('a member whose data is gone is replaced on its card', async (stage) => {
 /** Makes a link on the page, and answers it. */
 async function invite(tab, from = '') {
   await tab.show();
+  await tab.section('Cluster');
   await tab.page.getByRole('button', { name: 'Invite', exact: true }).click();
   await tab.page.getByLabel('From').fill(from);
   await tab.page.getByRole('button', { name: 'Make a link' }).click();

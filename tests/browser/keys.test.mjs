@@ -95,6 +95,7 @@ scene('without a majority the page says what waits and for what', async (stage) 
   await tab.caption(/^All keys as of revision \d+\. There is no leader/);
 
   // Rows of the prefix before say so while another one is waited for, and are gone after that.
+  await tab.section('Keys');
   await tab.page.getByLabel('Prefix').fill('pro');
   const waits = /^Read keys that start with “pro”: waiting for a majority \(members 2 and 3 do not/;
   await tab.says('.above .waits', waits);
@@ -130,7 +131,7 @@ scene('bytes come back as they were', async (stage) => {
     return [Buffer.from(kvs[0].value, 'base64').toString('latin1'), kvs[0].version];
   };
   const put = () => tab.page.getByRole('button', { name: 'Put', exact: true }).click();
-  const escapes = tab.page.getByLabel('Escapes');
+  const escapes = tab.page.getByLabel('Bytes as \\xff');
 
   const binary = Buffer.from([0, 0xff, 0xfe, 1, 0x5c, 0x0d, 0x0a]);
   await etcdctl.feed(binary, 'put', 'bin');
@@ -296,7 +297,7 @@ scene('a deletion can be taken back', async (stage) => {
 
 async function formed(stage) {
   const hub = await stage.hub();
-  const tab = await (await stage.browser(hub)).open('/');
+  const tab = await (await stage.browser(hub)).open('/#/keys');
   await tab.leader();
   return { hub, tab, etcdctl: hub.etcdctl };
 }

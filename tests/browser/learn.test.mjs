@@ -1,7 +1,7 @@
 // What teaches: a lesson beside the live cluster, the Lab, and a cluster within somebody's own page.
 
 import assert from 'node:assert/strict';
-import { mkdir, stat, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { need } from './lib/env.mjs';
@@ -44,6 +44,7 @@ scene('a lesson ticks off what was done to the cluster', async (stage) => {
   await press('Back to now');
   await tab.put('colour', 'blue');
   await done('Write without it');
+  await tab.section('Cluster');
   await press('Restart');
   await done('Bring it back');
   await tab.says('.lessons .over', /Lesson complete/);
@@ -90,6 +91,7 @@ scene('each lesson about live members can be learned', async (stage) => {
   };
   // A click on what is selected would let go of it.
   const select = async (part) => {
+    await tab.section('Cluster');
     if ((await part.getAttribute('aria-pressed')) !== 'true') await part.press('Enter');
   };
   const link = async (a, b, state) => {
@@ -164,15 +166,6 @@ scene('each lesson about live members can be learned', async (stage) => {
         await type(`compaction ${revision}`)();
       }],
       type('get diary --rev=2'),
-    ],
-    'Backup and restore': [
-      type('put exam passed'), type('snapshot save exam.db'), type('del exam'),
-      ['Where the backup was made', async () => {
-        const file = join(stage.dir, 'exam.db');
-        await until('the file', async () => (await stat(file)).size % 512 === 32);
-        await page.getByLabel('File to restore').setInputFiles(file);
-        await page.getByRole('button', { name: 'Restore it' }).click();
-      }],
     ],
   };
   for (const [title, steps] of Object.entries(lessons)) {

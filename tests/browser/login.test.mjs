@@ -24,6 +24,7 @@ scene('whoever logs in on the page sees and changes what he may', async (stage) 
   await tab.says('[data-notice=login] .error', /invalid user ID or password/);
   await logIn(tab, 'ann', 'pw');
   await tab.says('[data-field=user]', /ann/);
+  await tab.section('Keys');
   await tab.page.getByLabel('Prefix', { exact: true }).fill('team/');
   await tab.put('team/a', 'by ann');
   await tab.row('team/a', 'by ann');

@@ -48,6 +48,7 @@ scene('a page and etcdctl see the same keys', async (stage) => {
   // Only keys with the prefix, and what else there is comes back without it.
   await etcdctl.run('put', 'other', 'x');
   await page.row('other', 'x');
+  await page.section('Keys');
   await page.page.getByLabel('Prefix').fill('key');
   await page.row('other', undefined);
   await page.row('key2', 'seen');
@@ -68,6 +69,7 @@ scene('a page reads the past, and says in words what is wrong', async (stage) =>
   await etcdctl.run('put', 'k', 'second');
   await page.row('k', 'second');
 
+  await page.section('Keys');
   const at = page.page.getByLabel('Read at revision');
   await at.fill(String(header.revision));
   await page.row('k', 'first');

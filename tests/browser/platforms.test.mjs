@@ -24,6 +24,7 @@ scene('in Safari the page warns that data expires, and offers a backup', async (
   await until('the file', async () => (await readdir(stage.dir)).some((name) => name.endsWith('.db')));
   await tab.says(BACKUP_NOTICE, /^$/);
 
+  await tab.section('Data');
   const checkbox = tab.page.getByLabel('Offer a new one every hour');
   assert(await checkbox.isChecked());
   await checkbox.uncheck();

@@ -30,7 +30,7 @@ scene('lessons leave the data of a server alone', async (stage) => {
 
   const tab = await browser.open('/');
   await tab.row('key', 'c');
-  await tab.page.getByRole('button', { name: 'Lessons', exact: true }).click();
+  await tab.section('Learn');
   const offer = tab.page.getByRole('link', { name: 'Open the lessons in a new tab' });
   const practice = await browser.opens(() => offer.click());
   await practice.says('.lesson-list', /Compaction/);
@@ -56,4 +56,10 @@ scene('lessons get a cluster at an address that is not secure', async (stage) =>
   const browser = await stage.browser(server, ['--host-resolver-rules=MAP etcd.test 127.0.0.1']);
   const url = server.url.replace('127.0.0.1', 'etcd.test');
   await learnCompaction(await browser.open(`${url}/?lesson=compaction`));
+
+  // Other devices may reach such an address, so its invitations have a QR code.
+  const { page } = await browser.open(url);
+  await page.getByRole('button', { name: 'Invite', exact: true }).click();
+  await page.getByRole('button', { name: 'Make a link' }).click();
+  await page.getByRole('img', { name: 'The link as a QR code' }).waitFor();
 }, { chromium: 'a switch of Chromium resolves the name' });

@@ -33,6 +33,7 @@ scene('members of a private cluster share it through a hub that reads, changes a
   await home.row('secret', SECRET);
 
   // By one link another browser joins, and a server.
+  await home.section('Cluster');
   await home.page.getByRole('button', { name: 'Invite', exact: true }).click();
   await home.page.getByLabel('How many').selectOption('5');
   await home.page.getByRole('button', { name: 'Make a link' }).click();

@@ -82,9 +82,10 @@ scene('the terminal is etcdctl', async (stage) => {
   await type('ETCDCTL_API=3 etcdctl snapshot restore backup.db --data-dir /var/lib/etcd-new');
   await says(/restored \d+ keys of backup\.db at revision \d+/);
   await type('snapshot status other.db');
-  await says(/other\.db: no such file: available files: .*backup\.db/);
+  await says(/other\.db: no such file or directory\nHint: the saved files are .*backup\.db/);
 
   // So does the button beside the other things that are done to all data.
+  await tab.section('Data');
   await tab.page.locator('[data-deed=backup]').getByRole('button', { name: 'Save' }).click();
   await says(/Snapshot saved at default-[-\d]+\.db/);
 

@@ -55,6 +55,7 @@ async function liveInMemory(stage, hub, browser, why) {
   await hub.etcdctl.run('put', 'k', 'v');
 
   // The first steps crash the leader without its Worker.
+  await page.section('Cluster');
   await page.page.getByRole('button', { name: 'Put it' }).click();
   await page.says(STEPS, /^key1 is in the memory of a majority/);
   await page.page.getByRole('button', { name: 'Crash the leader' }).click();

@@ -23,6 +23,9 @@ scene('the Worker serves a page that shows and changes its cluster', async (stag
   assert.equal(atob((await read.json()).kvs[0].value), 'the page');
   await workerd.post('/v3/kv/put', { key: btoa('from'), value: btoa('curl') }, asked);
   await tab.row('from', 'curl');
+  await tab.says('[data-field=majority]', /^(\d) of \1 voters answer/);
+  await tab.section('Space');
+  await tab.says('[data-field=usage]', /in \d+ keys?, and/);
 
   const lesson = await browser.open('/?lesson=compaction');
   await lesson.says('[data-field=practice]', /only in your browser/);
@@ -46,6 +49,7 @@ scene('the page saves the data of Durable Objects, and puts it back', async (sta
     const name = (await readdir(stage.dir)).find((one) => one.endsWith(end));
     return name && join(stage.dir, name);
   });
+  await tab.section('Data');
   await deed('backup').getByRole('button', { name: 'Save' }).click();
   const status = await ctl(workerd, 'snapshot', 'status', await saved('.db'), '-w', 'json');
   assert.equal(JSON.parse(status).totalKey, 1);

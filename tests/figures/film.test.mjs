@@ -1,4 +1,5 @@
-// The film at the head of README: what the first screen offers, a put, a crash of the leader and the way back.
+// The film at the head of README: what the first screen offers, a put, a crash of the leader and the way back;
+// then Health and Space.
 // It is docs/page.webp, an animated WebP of what the tests' browser has seen. `cargo xtask figures` makes it anew.
 
 import { writeFile } from 'node:fs/promises';
@@ -6,16 +7,33 @@ import { writeFile } from 'node:fs/promises';
 import { scene } from '../browser/lib/scene.mjs';
 import { sleep } from '../browser/lib/until.mjs';
 
-const [WIDTH, HEIGHT] = [1000, 560];
-const EVERY_MS = 250;
-const QUALITY = 60;
+const [WIDTH, HEIGHT] = [1280, 720];
+const EVERY_MS = 350;
+const QUALITY = 45;
 const FILE = new URL('../../docs/page.webp', import.meta.url);
+
+/** Gives Space, and the plots of Health, something to show. */
+async function fill({ etcdctl }) {
+  const kinds = ['pods', 'secrets', 'leases', 'events'];
+  for (const count of [120, 50, 30]) {
+    const puts = Array.from({ length: count }, (_, n) => (
+      `put /registry/${kinds[n % 7 % 4]}/team-${n % 5}/n${n} ${'v'.repeat(300 + (n * 371) % 4000)}\n`));
+    await etcdctl.feed(`\n${puts.join('')}\n\n`, 'txn');
+  }
+  for (let second = 0; second < 90; second += 1) {
+    for (let n = 0; n <= second % 23 / 4; n += 1) await etcdctl.run('put', '/registry/leases/node/a', 'renewed');
+    await sleep(900);
+  }
+}
 
 scene('the film of the page', async (stage) => {
   const hub = await stage.hub();
   const browser = await stage.browser(hub);
   const tab = await browser.open('/');
   await tab.leader();
+  await tab.section('Health');
+  await fill(hub);
+  await tab.section('Cluster');
   const { page } = tab;
   await page.setViewportSize({ width: WIDTH, height: HEIGHT });
   await page.mouse.move(0, 0);
@@ -36,7 +54,15 @@ scene('the film of the page', async (stage) => {
   await press('Crash the leader');
   await film(4000);
   await press(/^Bring member/);
-  await film(2500);
+  await film(1500);
+  for (const section of ['Health', 'Space']) {
+    await tab.section(section);
+    await sleep(700);
+    // These stand still, so two frames are enough.
+    await film(1);
+    await sleep(2500);
+    await film(1);
+  }
   await writeFile(FILE, animated(frames));
   console.log(`# ${frames.length} frames`);
 });

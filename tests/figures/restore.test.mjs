@@ -3,24 +3,17 @@
 
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { readFile, stat } from 'node:fs/promises';
+import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
 import { need } from '../browser/lib/env.mjs';
 import { ctl } from '../browser/lib/etcdctl.mjs';
 import { scene } from '../browser/lib/scene.mjs';
+import { peak } from './memory.mjs';
 
 const KEYS = Number(process.env.BENCH_KEYS ?? 220_000);
 const WITHIN_MS = 600_000;
-
-/** The most memory that one of the browser's processes has had, in MiB. */
-async function peak(browser) {
-  const renderers = (await browser.processes()).filter(({ type }) => type === 'renderer');
-  const peaks = await Promise.all(renderers.map(async ({ id }) => (
-    Number(/VmHWM:\s*(\d+)/.exec(await readFile(`/proc/${id}/status`, 'utf8'))[1]))));
-  return Math.round(Math.max(...peaks) / 1024);
-}
 
 scene('a restore in a page', async (stage) => {
   const [server] = await stage.servers(['a']);
@@ -35,6 +28,7 @@ scene('a restore in a page', async (stage) => {
   const tab = await browser.open('/');
   await tab.leader();
   // With a prefix, the page lists none of the restored keys.
+  await tab.section('Keys');
   await tab.page.getByLabel('Prefix', { exact: true }).fill('none');
   const [before, begun] = [await peak(browser), performance.now()];
   // Playwright would send the whole file through its connection.

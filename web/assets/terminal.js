@@ -3,10 +3,10 @@
 // session that it needs is an event `session` with a port, at whose other end somebody answers as a
 // member would.
 
-import init, { complete, run, runsOn } from '../terminal/kvorum_terminal.js';
+import { define } from './manifest.js';
+import { terminalModule } from './terminal-module.js';
 
-const wasm = new URL('../terminal/kvorum_terminal_bg.wasm', import.meta.url);
-const module = init({ module_or_path: wasm });
+const module = terminalModule();
 
 const href = new URL('terminal.css', import.meta.url);
 document.head.append(Object.assign(document.createElement('link'), { rel: 'stylesheet', href }));
@@ -73,6 +73,20 @@ class Job {
 
   interrupt() {
     for (const end of this.ends.splice(0)) end();
+  }
+
+  /** Tells the page that a data directory was restored. */
+  restored() {
+    this.terminal.dispatchEvent(new CustomEvent('restored', { bubbles: true }));
+  }
+
+  /** Shows the editor of etcd's manifest below the command. */
+  editManifest() {
+    define();
+    this.terminal.querySelector('kvorum-manifest')?.remove();
+    const editor = document.createElement('kvorum-manifest');
+    editor.autofocus = true;
+    this.terminal.log.append(editor);
   }
 
   save(name, parts) {
@@ -149,6 +163,7 @@ class Terminal extends HTMLElement {
 
   /** Ends with the command, or once it runs on beside the prompt. */
   async run(line) {
+    const { run, runsOn } = await module;
     const job = new Job(this, line);
     const ended = run(line, job).then((code) => {
       if (code !== 0 && code !== INTERRUPTED) this.say(`exit code ${code}\n`, 'code', job);
@@ -292,7 +307,7 @@ class Terminal extends HTMLElement {
   async complete() {
     const { input } = this;
     const [before, after] = [input.value.slice(0, input.selectionStart), input.value.slice(input.selectionStart)];
-    await module;
+    const { complete } = await module;
     const words = await complete(before, new Job(this, before));
     // Somebody has typed on.
     if (input.value !== before + after || words.length === 0) return;

@@ -12,11 +12,12 @@ mod browser;
 mod page;
 mod ui;
 
-/// Components and helpers that the Lab (`crates/lab`, the page of a simulated cluster) shares.
+/// Components and helpers that the Lab (`crates/lab`) and the console (`crates/console`) share.
 pub mod parts {
     pub use crate::browser::clipboard::copy;
     pub use crate::browser::time::{now_ms, sleep};
     pub use crate::browser::visit::prefers_reduced_motion;
+    pub use crate::ui::move_focus_after_render;
     pub use crate::ui::{Diagram, LessonPanel, Lessons, Logo, NavLinks, Part, prose};
 }
 

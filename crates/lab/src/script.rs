@@ -39,7 +39,7 @@ pub type MemberId = u8;
 pub struct Script {
     /// The seed of all random numbers.
     pub seed: u64,
-    /// The number of members: 1, 3 or 5.
+    /// The number of members: 1 to 5.
     pub members: MemberId,
     /// The actions on the cluster, by time.
     pub inputs: Vec<Input>,
@@ -332,8 +332,8 @@ fn number<T: std::str::FromStr>(word: Option<&str>, expected: &str) -> Result<T>
 
 fn members(word: Option<&str>) -> Result<MemberId> {
     match number(word, "a number of members")? {
-        count @ (1 | 3 | 5) => Ok(count),
-        count => Err(format!("A cluster here has 1, 3 or 5 members, not {count}.")),
+        count @ 1..=5 => Ok(count),
+        count => Err(format!("A cluster here has 1 to 5 members, not {count}.")),
     }
 }
 
@@ -434,7 +434,7 @@ mod tests {
     #[test]
     fn invalid_scripts_are_refused() {
         let invalid = [
-            ("members 2", "1, 3 or 5"),
+            ("members 6", "1 to 5"),
             ("10 crash 4", "no member 4"),
             ("10 melt 1", "melt"),
             ("crash 1", "not a time"),

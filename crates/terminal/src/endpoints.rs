@@ -31,8 +31,8 @@ pub(crate) enum Route {
     Any,
     /// Requests go to this member of the page.
     Hosted(String),
-    /// The page cannot reach the members at the endpoints, so another member answers.
-    Substitute,
+    /// The page cannot reach the member with this id, so another member passes requests on.
+    Other(u64),
 }
 
 impl Page {
@@ -62,14 +62,12 @@ impl Page {
                     Route::Hosted(member.name.clone())
                 }
                 Some(member) if self.is_server && member.id == list.header.member_id => Route::Any,
-                Some(_) => Route::Substitute,
+                Some(member) => Route::Other(member.id),
                 None => return Err(self.refusal(endpoint)),
             });
         }
-        Ok(routes
-            .into_iter()
-            .find(|route| *route != Route::Substitute)
-            .unwrap_or(Route::Substitute))
+        let direct = routes.iter().find(|route| !matches!(route, Route::Other(_)));
+        Ok(direct.or(routes.first()).cloned().unwrap_or(Route::Any))
     }
 
     fn refusal(&self, endpoint: &str) -> Error {
@@ -80,6 +78,11 @@ impl Page {
             self.endpoint()
         ))
     }
+}
+
+/// Whether an endpoint is etcd's default address, and begins with this scheme.
+pub(crate) fn is_loopback(endpoint: &str, scheme: &str) -> bool {
+    endpoint.starts_with(scheme) && LOOPBACK.iter().any(|own| is_same(own, endpoint))
 }
 
 fn is_at(member: &Member, endpoint: &str) -> bool {
@@ -94,6 +97,8 @@ fn is_same(a: &str, b: &str) -> bool {
 
 fn host_and_port(endpoint: &str) -> String {
     let endpoint = endpoint.trim_end_matches('/').to_ascii_lowercase();
+    // Courses for the exam put brackets around this address, and etcdctl accepts them.
+    let endpoint = endpoint.replace("[127.0.0.1]", "127.0.0.1");
     let (address, default_port) = match endpoint.strip_prefix("http://") {
         Some(address) => (address, 80),
         None => (endpoint.strip_prefix("https://").unwrap_or(&endpoint), 443),
@@ -129,8 +134,8 @@ mod tests {
         for own in ["https://etcd.example/", "ETCD.example:443", "a:2379", "b:2379,a:2379"] {
             assert_eq!(route(&server(), own), Some(Route::Any), "{own}");
         }
-        for other in ["https://b:2379", "member://c"] {
-            assert_eq!(route(&server(), other), Some(Route::Substitute), "{other}");
+        for (other, id) in [("https://b:2379", 2), ("member://c", 3)] {
+            assert_eq!(route(&server(), other), Some(Route::Other(id)), "{other}");
         }
     }
 
@@ -145,12 +150,17 @@ mod tests {
     #[test]
     fn a_cluster_in_the_browser_accepts_the_default_addresses() {
         let page = Page { is_in_browser: true, hosted: vec!["c".into()], ..Page::default() };
-        for own in ["127.0.0.1:2379", "https://127.0.0.1:2379", "http://localhost:2379/"] {
+        for own in [
+            "127.0.0.1:2379",
+            "https://127.0.0.1:2379",
+            "http://localhost:2379/",
+            "[127.0.0.1]:2379",
+        ] {
             assert!(page.has_address(own), "{own}");
         }
         assert!(!page.has_address("127.0.0.1:23790") && !page.has_address("localhost"));
         assert_eq!(route(&page, "member://c"), Some(Route::Hosted("c".into())));
-        assert_eq!(route(&page, "a:2379"), Some(Route::Substitute));
+        assert_eq!(route(&page, "a:2379"), Some(Route::Other(1)));
     }
 
     #[test]

@@ -1,5 +1,5 @@
-//! An in-memory file system for the browser's etcdctl terminal. Files last until the page is
-//! closed, so that `snapshot status` and `snapshot restore` can read the result of `snapshot save`.
+//! An in-memory file system for the terminal. Files last until the page is closed, so that
+//! `snapshot status` and `snapshot restore` can read the result of `snapshot save`.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -8,8 +8,10 @@ use api::Bytes;
 
 /// The limit on the total size of stored files. A file beyond it is downloaded but not stored.
 const BYTES_MAX: usize = 256 * 1024 * 1024;
+/// The working directory, and the home directory.
+const HOME: &str = "/root";
 
-/// Files, by their paths.
+/// Files, by their absolute paths. A directory exists while there is a file in it.
 #[derive(Debug, Default)]
 pub(crate) struct Files {
     files: BTreeMap<String, Bytes>,
@@ -24,33 +26,75 @@ pub(crate) fn with<T>(work: impl FnOnce(&mut Files) -> T) -> T {
     FILES.with_borrow_mut(work)
 }
 
+/// The absolute path, without `.`, `..` and a slash at its end. That of the root is empty.
+pub(crate) fn absolute(path: &str) -> String {
+    let relative = path.strip_prefix('~').filter(|rest| rest.is_empty() || rest.starts_with('/'));
+    let base = if path.starts_with('/') { "" } else { HOME };
+    let mut absolute = String::new();
+    for name in base.split('/').chain(relative.unwrap_or(path).split('/')) {
+        match name {
+            "" | "." => {}
+            ".." => absolute.truncate(absolute.rfind('/').unwrap_or(0)),
+            name => absolute.extend(["/", name]),
+        }
+    }
+    absolute
+}
+
 impl Files {
+    pub(crate) fn get(&self, path: &str) -> Option<Bytes> {
+        self.files.get(&absolute(path)).cloned()
+    }
+
+    /// Reads a file. The error is Go's, with the files that the user may have meant.
     pub(crate) fn read(&self, path: &str) -> Result<Bytes, String> {
-        self.files.get(path).cloned().ok_or_else(|| match self.files.is_empty() {
-            true => format!("open {path}: no such file: `snapshot save {path}` creates one"),
-            false => {
-                let names: Vec<&str> = self.files.keys().map(String::as_str).collect();
-                format!("open {path}: no such file: available files: {}", names.join(", "))
-            }
+        self.get(path).ok_or_else(|| {
+            let is_backup = |name: &&String| !name.starts_with("/etc/") && !name.contains("/snap/");
+            let backups: Vec<&str> = self.files.keys().filter(is_backup).map(|n| &**n).collect();
+            let hint = match backups.is_empty() {
+                true => format!("`snapshot save {path}` creates it"),
+                false => format!("the saved files are {}", backups.join(", ")),
+            };
+            format!("open {path}: no such file or directory\nHint: {hint}.")
         })
     }
 
-    /// Fails if a file lies in this directory.
-    pub(crate) fn check_empty(&self, path: &str) -> Result<(), String> {
-        let inside = format!("{path}/");
-        match self.files.keys().any(|other| other.starts_with(&inside)) {
-            true => Err(format!("data-dir {path:?} not empty or could not be read")),
-            false => Ok(()),
-        }
+    /// The names in a directory. Those of directories end with a slash.
+    pub(crate) fn list(&self, path: &str) -> Vec<&str> {
+        let inside = absolute(path) + "/";
+        let paths = self.files.keys().filter_map(|other| other.strip_prefix(&inside));
+        let mut names: Vec<_> = paths.filter_map(|rest| rest.split_inclusive('/').next()).collect();
+        names.dedup();
+        names
     }
 
-    /// Replaces a file. The new contents are dropped if they would exceed [`BYTES_MAX`].
-    pub(crate) fn write(&mut self, path: &str, bytes: Vec<u8>) {
-        self.files.remove(path);
-        let used: usize = self.files.values().map(Bytes::len).sum();
-        if used + bytes.len() <= BYTES_MAX {
-            self.files.insert(path.to_owned(), bytes.into());
+    /// Fails if this is a file, or a directory with files.
+    pub(crate) fn check_empty(&self, path: &str) -> Result<(), String> {
+        if self.list(path).is_empty() && self.get(path).is_none() {
+            return Ok(());
         }
+        Err(format!(
+            "data-dir {path:?} not empty or could not be read\nHint: a restore creates its \
+             directory. Name a new one, such as {}-new.",
+            absolute(path)
+        ))
+    }
+
+    /// Replaces a file. Returns false, and stores nothing, if it would exceed [`BYTES_MAX`].
+    pub(crate) fn write(&mut self, path: &str, bytes: Vec<u8>) -> bool {
+        self.files.remove(&absolute(path));
+        let used: usize = self.files.values().map(Bytes::len).sum();
+        let fits = Self::is_within_limit(used + bytes.len());
+        if fits {
+            self.files.insert(absolute(path), bytes.into());
+        }
+        fits
+    }
+
+    /// Removes a file, or a directory with all that is in it.
+    pub(crate) fn remove(&mut self, path: &str) {
+        let inside = absolute(path) + "/";
+        self.files.retain(|other, _| !format!("{other}/").starts_with(&inside));
     }
 
     /// Whether a file of this size would fit if no other were stored.
@@ -64,13 +108,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn written_files_can_be_read() {
+    fn written_files_can_be_read_by_any_of_their_paths() {
         let mut files = Files::default();
-        assert!(files.read("a.db").unwrap_err().contains("`snapshot save a.db` creates one"));
+        assert!(files.read("a.db").unwrap_err().contains("`snapshot save a.db` creates it"));
         files.write("a.db", vec![1, 2]);
-        assert_eq!(files.read("a.db").unwrap(), vec![1, 2]);
-        assert!(files.read("b.db").unwrap_err().ends_with("available files: a.db"));
+        for path in ["a.db", "./a.db", "~/a.db", "/root//a.db", "/opt/../root/a.db"] {
+            assert_eq!(files.read(path).unwrap(), vec![1, 2], "{path}");
+        }
+        assert!(files.read("b.db").unwrap_err().ends_with("the saved files are /root/a.db."));
         files.write("new/member/db", Vec::new());
-        assert!(files.check_empty("new").is_err() && files.check_empty("ne").is_ok());
+        assert!(files.check_empty("new/").is_err() && files.check_empty("ne").is_ok());
+        assert_eq!(files.list(""), ["a.db", "new/"]);
+        files.remove("new");
+        assert_eq!(files.list("/root"), ["a.db"]);
     }
 }

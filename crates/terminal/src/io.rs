@@ -13,6 +13,7 @@ use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{Blob, MessagePort};
 
+use crate::control_plane::{self, DATABASE, MANIFEST};
 use crate::endpoints::Page;
 use crate::files::{self, Files};
 use crate::session::Session;
@@ -53,6 +54,14 @@ extern "C" {
     /// Offers a file for download.
     #[wasm_bindgen(method)]
     fn save(this: &Io, name: &str, parts: &Array);
+
+    /// Tells the page that a data directory was restored.
+    #[wasm_bindgen(method)]
+    fn restored(this: &Io);
+
+    /// Shows the editor of etcd's manifest.
+    #[wasm_bindgen(method, js_name = editManifest)]
+    pub(crate) fn edit_manifest(this: &Io);
 
     /// The page's description of itself, with the fields of [`Page`].
     type Description;
@@ -121,6 +130,13 @@ impl Host for Terminal {
     type Cluster = Session;
 
     fn connect(&self, target: Target) -> Result<Session, String> {
+        if self.io.page().is_in_browser {
+            files::with(|files| control_plane::check_tls(files, &target))?;
+        } else if target.authority.is_some() || target.certificate.is_some() {
+            return Err("a page reads no certificates, and uses its own connection: leave out \
+                        --cacert, --cert and --key"
+                .into());
+        }
         Ok(Session::new(&self.io, target.endpoints, target.token))
     }
 
@@ -187,23 +203,39 @@ impl Host for Terminal {
 
     fn create_data_dir(&self, path: &str, _: &Import) -> Result<impl DataDir, String> {
         files::with(|files| files.check_empty(path))?;
-        Ok(OutputDir { path: path.to_owned(), rows: Vec::new() })
+        Ok(OutputDir { io: &self.io, path: path.to_owned(), rows: Vec::new() })
+    }
+
+    fn step_after_restore(&self, dir: &str) -> String {
+        match self.io.page().is_in_browser {
+            true => format!(
+                "etcd still runs on its old data\nHint: edit its manifest with `vi {MANIFEST}`, so \
+                 that the volume etcd-data is {dir}."
+            ),
+            false => "the directory is only in this page's memory; restore the downloaded file \
+                      with kvorum ctl in a shell"
+                .into(),
+        }
     }
 
     fn create(&self, path: &str) -> Result<impl File, String> {
+        if files::with(|files| !files.list(path).is_empty()) {
+            return Err(format!("{path} is a directory: name a file"));
+        }
         let (io, name) = (&self.io, path.to_owned());
         Ok(OutputFile { io, name, parts: Array::new(), contents: Some(Vec::new()) })
     }
 }
 
 /// A data directory that is being restored. It gets a database as from etcdutl, for later commands.
-struct OutputDir {
+struct OutputDir<'t> {
+    io: &'t Io,
     path: String,
     /// The rows, which share the memory of the stored backup.
     rows: Vec<HistoryRow>,
 }
 
-impl DataDir for OutputDir {
+impl DataDir for OutputDir<'_> {
     fn add(&mut self, rows: Vec<HistoryRow>) -> Result<(), String> {
         self.rows.extend(rows);
         Ok(())
@@ -216,7 +248,14 @@ impl DataDir for OutputDir {
             Ok(())
         });
         written.map_err(|error| error.to_string())?;
-        files::with(|files| files.write(&format!("{}/member/snap/db", self.path), database));
+        if !files::with(|files| files.write(&format!("{}/{DATABASE}", self.path), database)) {
+            return Err(
+                "the terminal's files are limited to 256 MiB: remove some with rm, or use \
+                        Restore under Data"
+                    .into(),
+            );
+        }
+        self.io.restored();
         Ok(())
     }
 }

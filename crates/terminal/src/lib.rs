@@ -8,12 +8,14 @@
 //! The port carries `api::session`, Kvorum's own protocol between a client and a member.
 //! The module also formats YAML for the page.
 
+mod control_plane;
 mod endpoints;
 mod environment;
 mod files;
 mod io;
 mod line;
 mod session;
+mod utilities;
 mod yaml;
 
 use std::cell::RefCell;
@@ -30,6 +32,7 @@ use crate::environment::Environment;
 use crate::io::{Io, Terminal};
 use crate::line::Line;
 use crate::session::Session;
+use crate::utilities::Outcome;
 
 const MAX_COMPLETION_KEYS: i64 = 200;
 /// The exit code of an interrupted command in shells.
@@ -53,6 +56,15 @@ pub async fn run(line: String, io: Io) -> u8 {
     if ENVIRONMENT.with_borrow_mut(|environment| environment.apply(&line)) {
         return 0;
     }
+    if io.page().is_in_browser {
+        files::with(control_plane::install);
+    }
+    if let Some(code) = run_utility(&line, &io) {
+        return code;
+    }
+    if line.is_named && line.program == "etcdctl" && line.is_for_etcdutl() {
+        io.complain("Warning: since etcd 3.6 only etcdutl has this command. Use that instead.\n");
+    }
     let variables = ENVIRONMENT.with_borrow(|environment| environment.with(line.variables));
     let terminal = Terminal::new(io, variables);
     let work = pin!(ctl::run(&terminal, line.program, &line.words));
@@ -60,6 +72,45 @@ pub async fn run(line: String, io: Io) -> u8 {
         Either::Left((code, _)) => code,
         Either::Right(_) => EXIT_INTERRUPTED,
     }
+}
+
+/// Runs a line that is not for etcdctl or etcdutl, and returns its exit code.
+fn run_utility(line: &Line, io: &Io) -> Option<u8> {
+    let words = line.words.iter().map(|word| String::from_utf8_lossy(word).into_owned());
+    let words: Vec<String> = words.collect();
+    match &*words {
+        _ if line.is_named => return None,
+        [] => return Some(0),
+        _ => {}
+    }
+    match files::with(|files| utilities::run(files, &words))? {
+        Ok(Outcome::Printed(text)) => io.print(&text),
+        Ok(Outcome::EditsManifest) => io.edit_manifest(),
+        Err(why) => {
+            io.complain(&format!("{why}\n"));
+            return Some(1);
+        }
+    }
+    Some(0)
+}
+
+/// The manifest of etcd's static pod.
+#[wasm_bindgen]
+#[must_use]
+pub fn manifest() -> String {
+    files::with(control_plane::install);
+    let manifest = files::with(|files| files.get(control_plane::MANIFEST));
+    String::from_utf8_lossy(&manifest.unwrap_or_default()).into_owned()
+}
+
+/// Saves the manifest. Returns the restored database that it names, or throws an error that says
+/// what a real node would do.
+#[wasm_bindgen(js_name = saveManifest)]
+pub fn save_manifest(manifest: &str) -> Result<Vec<u8>, JsError> {
+    files::with(|files| {
+        files.write(control_plane::MANIFEST, manifest.into());
+        control_plane::database(files, manifest).map(Vec::from).map_err(|why| JsError::new(&why))
+    })
 }
 
 /// Whether the next line can be entered while the command of this line is running.

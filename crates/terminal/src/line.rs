@@ -1,9 +1,12 @@
-//! Parses a line like a shell: `[NAME=VALUE …] [etcdctl|etcdutl] WORDS`.
+//! Parses a line like a shell: `[sudo] [NAME=VALUE …] [etcdctl|etcdutl] WORDS`.
 
 use api::Bytes;
 
 /// The known programs. The first one is the default.
 const PROGRAMS: [&str; 2] = ["etcdctl", "etcdutl"];
+
+/// The options of `sudo` that people put before a command. They change nothing here.
+const SUDO_OPTIONS: [&str; 3] = ["-E", "-i", "-s"];
 
 /// Shell operators, which this terminal does not support.
 const OPERATORS: [&str; 7] = ["|", ">", ">>", "<", "&", "&&", ";"];
@@ -15,6 +18,8 @@ const GROUP_THRESHOLD: usize = 20;
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Line {
     pub(crate) program: &'static str,
+    /// Whether the line has named the program.
+    pub(crate) is_named: bool,
     pub(crate) variables: Vec<(String, String)>,
     /// The arguments, without the name of the program.
     pub(crate) words: Vec<Bytes>,
@@ -22,20 +27,26 @@ pub(crate) struct Line {
 
 impl Line {
     /// Parses a line. So that examples from etcd's manual can be pasted, it may begin with
-    /// environment variables and the program's name, and end with a comment.
+    /// `sudo`, variables and the program's name, and end with a comment.
     pub(crate) fn parse(line: &str) -> Result<Self, String> {
         let words = shlex::split(line).ok_or("a quote is not closed")?;
         let mut unquoted = line.split_whitespace().filter(|word| OPERATORS.contains(word));
         if let Some(operator) = unquoted.find(|operator| words.iter().any(|word| word == operator))
         {
             return Err(format!(
-                "there is no shell here, only etcdctl and etcdutl: leave `{operator}` out"
+                "there is no shell here: leave `{operator}` out, and enter one command at a time"
             ));
         }
         let mut words = words.into_iter().peekable();
         let mut variables = Vec::new();
-        while let Some((name, value)) = words.peek().and_then(|word| variable(word)) {
-            variables.push((name.to_owned(), value.to_owned()));
+        let mut is_sudo = false;
+        while let Some(word) = words.peek() {
+            match variable(word) {
+                Some((name, value)) => variables.push((name.to_owned(), value.to_owned())),
+                None if word == "sudo" => is_sudo = true,
+                None if is_sudo && SUDO_OPTIONS.contains(&&**word) => {}
+                None => break,
+            }
             words.next();
         }
         let named = words.peek().and_then(|word| PROGRAMS.into_iter().find(|name| name == word));
@@ -43,7 +54,14 @@ impl Line {
             words.next();
         }
         let program = named.unwrap_or(PROGRAMS[0]);
-        Ok(Self { program, variables, words: words.map(Bytes::from).collect() })
+        let is_named = named.is_some();
+        Ok(Self { program, is_named, variables, words: words.map(Bytes::from).collect() })
+    }
+
+    /// Whether the line has a command that works on a backup.
+    pub(crate) fn is_for_etcdutl(&self) -> bool {
+        let mut commands = self.words.windows(2);
+        commands.any(|pair| pair[0] == "snapshot" && (pair[1] == "restore" || pair[1] == "status"))
     }
 }
 
@@ -83,6 +101,10 @@ mod tests {
         let line = Line::parse("ETCDCTL_API=3 etcdctl put a 'x  y' # why").unwrap();
         assert_eq!(line.variables, [("ETCDCTL_API".into(), "3".into())]);
         assert_eq!(line.words, ["put", "a", "x  y"]);
+        for line in ["sudo -E ETCDCTL_API=3 etcdctl get a", "ETCDCTL_API=3 sudo etcdctl get a"] {
+            let line = Line::parse(line).unwrap();
+            assert_eq!((line.variables.len(), line.words), (1, vec!["get".into(), "a".into()]));
+        }
         assert_eq!(Line::parse("put a=b c").unwrap().words, ["put", "a=b", "c"]);
         assert_eq!(Line::parse("").unwrap().words, [""; 0]);
         let line = Line::parse("etcdutl snapshot status a.db").unwrap();

@@ -2,31 +2,27 @@
 //! `MessagePort`. The page forwards the requests to a member.
 
 use std::any::Any;
-use std::cell::{OnceCell, RefCell};
-use std::collections::BTreeMap;
+use std::cell::OnceCell;
 use std::rc::Rc;
 
+use api::ask::{AskMemberRequest, AskMemberResponse};
 use api::cluster::MemberListRequest;
 use api::kv::{RangeRequest, RangeStreamResponse};
 use api::maintenance::SnapshotResponse;
-use api::session::{
-    Call, ClientMessage, Credentials, End, Request, Response, ServerMessage, WatchCall,
-};
-use api::watch::{WatchRequest, WatchResponse};
-use api::{Code, Error, Message};
+use api::session::{ClientMessage, Credentials, Request, Response, WatchCall};
+use api::watch::WatchRequest;
+use api::{Code, Error};
 use backup::Export;
 use ctl::{Cluster, Method, Stream, methods};
-use futures_channel::{mpsc, oneshot};
+use futures_channel::mpsc;
 use futures_util::StreamExt;
-use js_sys::Uint8Array;
-use wasm_bindgen::prelude::*;
-use web_sys::{MessageEvent, MessagePort};
+use port::{Connection, WatchResult};
 
 use crate::endpoints::Route;
 use crate::io::Io;
 
-const NOT_ASKED: &str = "a page can ask only its own server, and the members in its tab; use that \
-    member's page, or kvorum ctl in a shell";
+const NOT_ASKED: &str = "a page reads the own copy only of its server, and of the members in its \
+    tab; use that member's page, or kvorum ctl in a shell";
 
 /// A session with a member. It ends when its last clone is dropped.
 #[derive(Clone)]
@@ -39,83 +35,7 @@ pub(crate) struct Session {
     credentials: Option<Credentials>,
 }
 
-/// A port, and the callers that wait for its messages.
-struct Connection {
-    port: MessagePort,
-    pending: Rc<RefCell<Pending>>,
-    _on_message: Closure<dyn FnMut(MessageEvent)>,
-}
-
 type CallResult = Result<Response, Error>;
-type WatchResult = Result<WatchResponse, Error>;
-
-#[derive(Default)]
-struct Pending {
-    last_call_id: u64,
-    calls: BTreeMap<u64, oneshot::Sender<CallResult>>,
-    watcher: Option<mpsc::UnboundedSender<WatchResult>>,
-}
-
-impl Connection {
-    fn open(io: &Io, route: &Route) -> Self {
-        let port = io.connect(match route {
-            Route::Hosted(name) => Some(name),
-            Route::Any | Route::Substitute => None,
-        });
-        let pending = Rc::new(RefCell::new(Pending::default()));
-        let shared = pending.clone();
-        let on_message = Closure::new(move |event: MessageEvent| {
-            let body = Uint8Array::new(&event.data()).to_vec();
-            let pending = &mut *shared.borrow_mut();
-            // Ignore errors when delivering a result: the caller may have stopped waiting.
-            match ServerMessage::decode(&*body) {
-                Ok(ServerMessage::Response(answer)) => {
-                    if let Some(reply) = pending.calls.remove(&answer.id) {
-                        drop(reply.send(answer.result));
-                    }
-                }
-                Ok(ServerMessage::Watch(response)) => pending.notify(Ok(response)),
-                Ok(ServerMessage::Lost(error)) => pending.notify(Err(error)),
-                // Ignore unknown messages, which a page of a different build may send.
-                Ok(ServerMessage::Nothing) | Err(_) => {}
-            }
-        });
-        port.set_onmessage(Some(on_message.as_ref().unchecked_ref()));
-        Self { port, pending, _on_message: on_message }
-    }
-
-    async fn call(&self, request: Request, credentials: Option<Credentials>) -> CallResult {
-        let (sender, receiver) = oneshot::channel();
-        let id = {
-            let mut pending = self.pending.borrow_mut();
-            pending.last_call_id += 1;
-            let id = pending.last_call_id;
-            pending.calls.insert(id, sender);
-            id
-        };
-        self.send(&ClientMessage::Request(Call { id, request, credentials }));
-        receiver.await.unwrap_or_else(|_| Err(Error::Unavailable("the page is gone".into())))
-    }
-
-    fn send(&self, message: &ClientMessage) {
-        // Posting a `Uint8Array` cannot fail.
-        let _ = self.port.post_message(&Uint8Array::from(&*message.encode_to_vec()));
-    }
-}
-
-impl Pending {
-    fn notify(&self, result: WatchResult) {
-        drop(self.watcher.as_ref().map(|watcher| watcher.unbounded_send(result)));
-    }
-}
-
-impl Drop for Connection {
-    fn drop(&mut self) {
-        self.send(&ClientMessage::End(End {}));
-        self.port.set_onmessage(None);
-        self.port.close();
-    }
-}
 
 impl Session {
     /// Creates a session with these endpoints; without any, with the page's cluster. `token`
@@ -128,13 +48,13 @@ impl Session {
     pub(crate) async fn send_request(&self, request: Request) -> CallResult {
         let credentials = self.credentials.clone();
         match self.check().await {
-            Ok((Route::Substitute, _)) if is_about_one_member(&request) => {
-                Err(Error::Unimplemented(NOT_ASKED.into()))
+            Ok((Route::Other(member), connection)) => {
+                ask_other(connection, *member, request, credentials).await
             }
             Ok((_, connection)) => connection.call(request, credentials).await,
             // Only users may list the members, so a login precedes the check of their URLs.
             Err(Error::UserEmpty) if matches!(request, Request::Authenticate(_)) => {
-                Connection::open(&self.io, &Route::Any).call(request, credentials).await
+                connect(&self.io, &Route::Any).call(request, credentials).await
             }
             Err(error) => Err(error),
         }
@@ -150,24 +70,56 @@ impl Session {
             true => Route::Any,
             false => {
                 let request = Request::MemberList(MemberListRequest { linearizable: false });
-                let connection = Connection::open(&self.io, &Route::Any);
+                let connection = connect(&self.io, &Route::Any);
                 match connection.call(request, self.credentials.clone()).await? {
                     Response::MemberList(list) => page.route(&self.endpoints, &list)?,
                     _ => return Err(unsupported::<methods::MemberList>()),
                 }
             }
         };
-        Ok(self.checked.get_or_init(|| (route.clone(), Connection::open(&self.io, &route))))
+        Ok(self.checked.get_or_init(|| (route.clone(), connect(&self.io, &route))))
     }
 }
 
-/// Whether the answer to a request, or its effect, depends on the member that receives it.
-fn is_about_one_member(request: &Request) -> bool {
-    match request {
-        Request::Range(range) => range.serializable,
-        Request::Status(_) | Request::HashKv(_) | Request::Defragment(_) => true,
-        _ => false,
+fn connect(io: &Io, route: &Route) -> Connection {
+    Connection::open(io.connect(match route {
+        Route::Hosted(name) => Some(name),
+        Route::Any | Route::Other(_) => None,
+    }))
+}
+
+/// Sends a request that is meant for a member that the page does not reach. The member itself
+/// answers whatever depends on it.
+async fn ask_other(
+    connection: &Connection,
+    member: u64,
+    request: Request,
+    credentials: Option<Credentials>,
+) -> CallResult {
+    let ask = async |request: &Request| {
+        let ask = AskMemberRequest::new(member, request).into();
+        let answer = connection.call(ask, credentials.clone()).await?;
+        Ok(AskMemberResponse::try_from(answer).map_or(Response::Nothing, |asked| asked.inner()))
+    };
+    match &request {
+        Request::Range(range) if range.serializable => {
+            return Err(Error::Unimplemented(NOT_ASKED.into()));
+        }
+        // All members answer a read alike, but `endpoint health` means to find out whether this
+        // one can.
+        Request::Range(range) => {
+            let count = RangeRequest { key: range.key.clone(), count_only: true, ..<_>::default() };
+            let count = Request::from(count);
+            if AskMemberRequest::new(member, &count).inner().is_some() {
+                ask(&count).await?;
+            }
+        }
+        _ if AskMemberRequest::new(member, &request).inner().is_some() => {
+            return ask(&request).await;
+        }
+        _ => {}
     }
+    connection.call(request, credentials).await
 }
 
 impl Cluster for Session {
@@ -184,9 +136,8 @@ impl Cluster for Session {
             methods::Watch::PATH => {
                 // Open a separate connection, because each one carries only one watch stream.
                 // `ctl` has checked the endpoints, and all members have the same events.
-                let connection = Connection::open(&self.io, &Route::Any);
-                let (watcher, responses) = mpsc::unbounded();
-                connection.pending.borrow_mut().watcher = Some(watcher);
+                let connection = connect(&self.io, &Route::Any);
+                let responses = connection.responses();
                 StreamKind::Watch(connection, responses)
             }
             methods::RangeStream::PATH => StreamKind::Range(downcast(first.clone())),
@@ -211,7 +162,7 @@ impl Cluster for Session {
 
     async fn why_not_asked(&self) -> Option<String> {
         match self.check().await {
-            Ok((route, _)) => (*route == Route::Substitute).then(|| NOT_ASKED.into()),
+            Ok(_) => None,
             Err(error) => Some(error.text().to_owned()),
         }
     }

@@ -49,6 +49,7 @@ pub(crate) const MODULES: &[Module] = &[
     Module { package: "kvorum-web", name: "kvorum_web", dir: "" },
     NODE_MODULE,
     Module { package: "kvorum-terminal", name: "kvorum_terminal", dir: "terminal/" },
+    Module { package: "kvorum-console", name: "kvorum_console", dir: "console/" },
     TABS,
     CONVERT,
     SIDECAR,

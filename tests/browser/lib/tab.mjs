@@ -37,6 +37,18 @@ export class Tab {
     return this;
   }
 
+  /** Goes to a section, as its link does. A page without sections stays as it is. */
+  async section(name) {
+    const address = name.toLowerCase();
+    await until(`the section ${name}`, () => this.page.evaluate((of) => {
+      if (!document.querySelector('nav.sections')) return !!document.querySelector('main');
+      if (!document.querySelector(`[data-section=${of}]`).hidden) return true;
+      location.replace(`#/${of}`);
+      return false;
+    }, address));
+    return this;
+  }
+
   async close() {
     await this.page.close();
   }
@@ -116,6 +128,7 @@ export class Tab {
   /** Puts by the form. */
   async put(key, value) {
     await this.show();
+    await this.section('Keys');
     await this.page.getByLabel('Key', { exact: true }).fill(key);
     await this.page.getByLabel('Value', { exact: true }).fill(value);
     await this.page.getByRole('button', { name: 'Put', exact: true }).click();
@@ -124,6 +137,7 @@ export class Tab {
   /** Opens a key in the editor. */
   async edit(key) {
     await this.show();
+    await this.section('Keys');
     await this.rowOf(key).click();
     await until(`${key} to be in the editor`, () =>
       this.page.evaluate((of) => document.querySelector('#key').value === of, key));
@@ -138,6 +152,7 @@ export class Tab {
   /** Presses a button or follows a link of a member's card. */
   async press(member, name) {
     await this.show();
+    await this.section('Cluster');
     await this.on(member, name).click();
   }
 

@@ -1,5 +1,5 @@
 //! Calls the scripts that are loaded on first use: `folder.js`, which writes the cluster's archive
-//! to a local folder, and `restore.js`.
+//! to a local folder, `restore.js`, and those of the console and the manifest's editor.
 
 use leptos::prelude::window;
 use wasm_bindgen::prelude::*;
@@ -7,6 +7,8 @@ use wasm_bindgen::prelude::*;
 use super::js;
 
 pub(crate) const FOLDER: &str = "folder.js";
+pub(crate) const CONSOLE: &str = "assets/console.js";
+pub(crate) const MANIFEST: &str = "assets/manifest.js";
 pub(crate) const RESTORE: &str = "restore.js";
 
 #[wasm_bindgen(inline_js = "export const callScript = async (script, name, argument) =>

@@ -28,6 +28,11 @@ pub(crate) fn replace(query: &str) {
     let _ = history.and_then(|h| h.replace_state_with_url(&JsValue::NULL, "", Some(query)));
 }
 
+/// The fragment of the page's URL, with its `#`.
+pub(crate) fn hash() -> String {
+    window().location().hash().unwrap_or_default()
+}
+
 /// The page's URL without query and fragment.
 pub(crate) fn base_url() -> String {
     let location = window().location();

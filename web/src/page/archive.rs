@@ -32,8 +32,8 @@ impl Page {
     /// Loads the chosen folder from local storage, and updates the members of this page.
     pub(super) fn folder_changed(self) {
         self.archive_folder.set(storage::get_local(&self.folder_storage_key()).unwrap_or_default());
-        self.status_lines.set(Vec::new());
-        for name in self.lifecycles.get_untracked().keys() {
+        self.alarms.lines.set(Vec::new());
+        for name in self.hosting.lifecycles.get_untracked().keys() {
             self.send_to_worker(name, &ToWorker::Archive(self.is_archiving()));
         }
     }

@@ -6,6 +6,7 @@
 //! ```
 
 use api::history::{HistoryPartRequest, HistoryPartResponse};
+use api::kv::KeyValue;
 use api::session::Response;
 use api::watch::WatchCreateRequest;
 use api::{Bytes, Code, Error, Message as _};
@@ -42,8 +43,8 @@ pub(crate) struct Branch {
     /// Whether the branch is in files of this browser, and not only in memory.
     pub(crate) is_saved: RwSignal<bool>,
     pub(crate) changes: RwSignal<Changes>,
-    /// The keys whose conflicts made the cluster reject the changes.
-    pub(crate) conflicts: RwSignal<Vec<Bytes>>,
+    /// The keys whose conflicts made the cluster reject the changes, as they are there.
+    pub(crate) conflicts: RwSignal<Vec<(Bytes, Option<KeyValue>)>>,
     pub(crate) progress: RwSignal<Progress>,
     watch: StoredValue<Option<WatchId>>,
 }
@@ -85,8 +86,8 @@ impl Branch {
         } else {
             // A failed copy is retried after a login or a reconnect.
             Effect::new(move |_| {
-                branch.origin.reroutes.track();
-                if branch.origin.link.get() == Link::Up && !branch.is_open.get_untracked() {
+                branch.origin.connection.reroutes.track();
+                if branch.origin.relay.link.get() == Link::Up && !branch.is_open.get_untracked() {
                     branch.run("Copying…", branch.copy());
                 }
             });
@@ -104,7 +105,8 @@ impl Branch {
 
     async fn copy(self) -> Result<String, String> {
         let folder = self.record.get_untracked().folder;
-        let copy = KeyCopy::read(self.origin, &folder, &parameter("at"), self.progress).await;
+        let copy =
+            KeyCopy::read(self.origin.connection, &folder, &parameter("at"), self.progress).await;
         let copy = copy.map_err(|error| match error {
             Error::UserEmpty | Error::InvalidAuthToken | Error::AuthOldRevision => {
                 "Log in to copy the keys.".into()
@@ -126,7 +128,7 @@ impl Branch {
     async fn start(self, backup: Option<&[u8]>, in_files: bool) -> Result<(), String> {
         let page = self.page;
         page.start_branch(MEMBER, backup, !in_files);
-        while !page.has_leader.get_untracked() {
+        while !page.connection.has_leader.get_untracked() {
             let (lifecycle, card) = untrack(|| (page.lifecycle(MEMBER), page.card(MEMBER)));
             if !lifecycle.is_some_and(|lifecycle| lifecycle.is_starting() || lifecycle.runs()) {
                 page.release_member(MEMBER);
@@ -147,12 +149,12 @@ impl Branch {
     /// Rebuilds `changes` by a watch from the copied revision on, which also keeps them up to date.
     fn watch_changes(self) {
         if let Some(old) = self.watch.get_value() {
-            self.page.unwatch(old);
+            self.page.connection.unwatch(old);
         }
         self.changes.set(Changes::default());
         let Record { revision, sent, .. } = self.record.get_untracked();
         let create = WatchCreateRequest { prev_kv: true, ..Scope::default().watch(revision + 1) };
-        self.watch.set_value(Some(self.page.watch(create, move |response| {
+        self.watch.set_value(Some(self.page.connection.watch(create, move |response| {
             self.changes.update(|changes| changes.add(&response.events, &sent));
         })));
     }
@@ -161,9 +163,19 @@ impl Branch {
     pub(crate) fn revert(self, change: &Change) {
         let request = change.revert().into();
         self.run("", async move {
-            let result = self.page.request(&request).await.result;
+            let result = self.page.connection.request(&request).await.result;
             result.map(|_| String::new()).map_err(|error| format!("Not reverted: {error}"))
         });
+    }
+
+    /// Ends a conflict: the key keeps its value in the branch, or gets that in the cluster.
+    pub(crate) fn resolve(self, change: &Change, theirs: Option<KeyValue>, takes_theirs: bool) {
+        self.changes.update(|changes| changes.rebase(&change.key, theirs.clone()));
+        self.conflicts.update(|conflicts| conflicts.retain(|(key, _)| *key != change.key));
+        self.progress.set(Progress::Idle);
+        if takes_theirs {
+            self.revert(&Change { base: theirs, ..change.clone() });
+        }
     }
 
     /// Writes the changes to the copied cluster, in one transaction.
@@ -179,17 +191,18 @@ impl Branch {
             if cluster.0 != self.record.get_untracked().cluster {
                 return Err("Nothing was sent: the server now runs another cluster.".into());
             }
-            let answer = self.origin.request(&txn.clone().into()).await.result;
+            let answer = self.origin.connection.request(&txn.clone().into()).await.result;
             let Response::Txn(answer) = answer.map_err(|error| send_error_text(&error))? else {
                 return Err("The response has an unexpected type.".into());
             };
             if !answer.succeeded {
                 let keys = changes::conflicts(&txn, &answer);
-                let names: Vec<String> = keys.iter().map(|key| readable_key(key).text).collect();
+                let names: Vec<String> =
+                    keys.iter().map(|(key, _)| readable_key(key).text).collect();
                 self.conflicts.set(keys);
                 return Err(format!(
                     "Nothing was sent. These keys have changed in the cluster since the copy: {}. \
-                     Revert them here to send the rest.",
+                     Choose a side for each, and send again.",
                     names.join(", ")
                 ));
             }
@@ -224,7 +237,7 @@ impl Branch {
     async fn history(self) -> Result<Vec<u8>, Error> {
         let (mut backup, mut next) = (Vec::new(), Some(HistoryPartRequest::default()));
         while let Some(request) = next {
-            let answer = self.page.request(&request.into()).await.result?;
+            let answer = self.page.connection.request(&request.into()).await.result?;
             let part = HistoryPartResponse::try_from(answer).map_err(|_| Error::Stopped)?;
             // Concatenate the parts: protobuf decodes them as one message with all their rows.
             backup.extend(part.encode_to_vec());
@@ -246,7 +259,7 @@ impl Branch {
                 self.is_saved.set(false);
                 self.save_record();
             }
-            self.origin.navigate("?");
+            self.origin.connection.navigate("?");
             Ok(String::new())
         });
     }

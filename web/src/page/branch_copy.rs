@@ -10,7 +10,7 @@ use client::Timeouts;
 use leptos::prelude::*;
 
 use super::pager::RangePager;
-use super::{Page, TIMEOUTS};
+use super::{Connection, TIMEOUTS};
 use crate::rules::branch::{self, BYTES_MAX};
 use crate::rules::progress::Progress;
 use crate::rules::scope::Scope;
@@ -27,7 +27,7 @@ const DEFAULT_TTL: i64 = 60;
 
 /// The keys that were read so far.
 pub(super) struct KeyCopy {
-    origin: Page,
+    origin: Connection,
     progress: RwSignal<Progress>,
     pairs: Vec<KeyValue>,
     bytes: usize,
@@ -39,7 +39,7 @@ impl KeyCopy {
     /// Reads the keys with the prefix `folder`. `at` is a revision, a time, or empty for the newest
     /// revision.
     pub(super) async fn read(
-        origin: Page,
+        origin: Connection,
         folder: &str,
         at: &str,
         progress: RwSignal<Progress>,
@@ -82,7 +82,7 @@ impl KeyCopy {
                 ArchiveRangeRequest { at, prefix: folder.to_owned().into(), after }.into();
             let answer = self.origin.request_within(&request, ARCHIVE_TIMEOUTS).await.result?;
             let Response::ArchiveRange(part) = answer else {
-                return Err(super::requests::unexpected_response());
+                return Err(super::connection::unexpected_response());
             };
             (self.cluster, self.revision) = (part.header.cluster_id, part.header.revision);
             self.add(part.kvs)?;

@@ -9,9 +9,9 @@ use api::session::{Request, Response};
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
+use super::connection::unexpected_response;
 use super::pager::RangePager;
-use super::requests::unexpected_response;
-use super::{Page, progress};
+use super::{Connection, progress};
 use crate::rules::progress::Progress;
 use crate::rules::scope::Scope;
 use crate::rules::text;
@@ -28,7 +28,7 @@ pub(crate) enum BulkChange {
 /// The last change, which can be undone. Copies share the same state.
 #[derive(Clone, Copy)]
 pub(crate) struct BulkUndo {
-    page: Page,
+    connection: Connection,
     pub(crate) change: RwSignal<Option<BulkChange>>,
     pub(crate) progress: RwSignal<Progress>,
 }
@@ -41,8 +41,8 @@ struct Counts {
 }
 
 impl BulkUndo {
-    pub(crate) fn new(page: Page) -> Self {
-        Self { page, change: RwSignal::default(), progress: RwSignal::default() }
+    pub(crate) fn new(connection: Connection) -> Self {
+        Self { connection, change: RwSignal::default(), progress: RwSignal::default() }
     }
 
     /// Replaces the change that can be undone.
@@ -102,7 +102,7 @@ impl BulkUndo {
                 ..Scope::default().range(0)
             },
         };
-        let mut pager = RangePager::new(self.page, range);
+        let mut pager = RangePager::new(self.connection, range);
         while let Some(part) = pager.next().await? {
             let mut steps = match change {
                 BulkChange::Deleted(..) => part.kvs.into_iter().map(Step::restore).collect(),
@@ -159,7 +159,7 @@ impl BulkUndo {
     }
 
     async fn txn(self, txn: TxnRequest) -> Result<(bool, Vec<ResponseOp>), Error> {
-        match self.page.request(&Request::Txn(txn)).await.result? {
+        match self.connection.request(&Request::Txn(txn)).await.result? {
             Response::Txn(txn) => Ok((txn.succeeded, txn.responses)),
             _ => Err(unexpected_response()),
         }

@@ -29,14 +29,14 @@ impl Compact {
     async fn run(self) -> Result<String, String> {
         // Read an arbitrary key, only to get the newest revision from the response header.
         let probe = RangeRequest { key: [0].as_slice().into(), ..RangeRequest::default() };
-        let newest = self.page.request(&Request::Range(probe)).await.result;
+        let newest = self.page.connection.request(&Request::Range(probe)).await.result;
         let revision = newest.map_err(|error| format!("Compact: {}", error.text()))?;
         let revision = revision.header().revision;
         let mut result = self.compact(revision).await;
         if compact::is_unknown(result.as_ref().copied()) {
             result = self.compact(revision).await;
         }
-        self.page.refresh_alarms().await;
+        self.page.alarms.refresh().await;
         compact::text(revision, result.as_ref().copied())
     }
 
@@ -44,6 +44,6 @@ impl Compact {
     /// `etcdctl compact --physical` does.
     async fn compact(self, revision: i64) -> Result<(), Error> {
         let request = CompactionRequest { revision, physical: true };
-        self.page.request(&Request::Compact(request)).await.result.map(drop)
+        self.page.connection.request(&Request::Compact(request)).await.result.map(drop)
     }
 }

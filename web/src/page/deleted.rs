@@ -5,7 +5,7 @@ use api::kv::{DeleteRangeRequest, KeyValue};
 use api::session::{Request, Response};
 use leptos::prelude::*;
 
-use super::{Page, TIMEOUTS};
+use super::{Connection, TIMEOUTS};
 use crate::browser::time;
 use crate::rules::outcome::{Answered, Outcome, PendingRequest};
 use crate::rules::undo::{self, Step};
@@ -14,7 +14,7 @@ use crate::rules::{bytes, command, text};
 /// The keys that were deleted on this page. Copies share the same state.
 #[derive(Clone, Copy)]
 pub(crate) struct Deleted {
-    page: Page,
+    connection: Connection,
     /// The deleted keys that can be restored, the newest last.
     pairs: RwSignal<Vec<KeyValue>>,
     pub(crate) outcome: RwSignal<Option<Outcome>>,
@@ -23,10 +23,10 @@ pub(crate) struct Deleted {
 }
 
 impl Deleted {
-    pub(crate) fn new(page: Page) -> Self {
+    pub(crate) fn new(connection: Connection) -> Self {
         let (pairs, outcome, count) =
             (RwSignal::default(), RwSignal::default(), RwSignal::default());
-        Self { page, pairs, outcome, count }
+        Self { connection, pairs, outcome, count }
     }
 
     /// The key that `undo` would restore.
@@ -37,16 +37,16 @@ impl Deleted {
     /// Deletes a key. `outcome` shows the pending request, or its failure.
     pub(crate) fn delete(self, key: Bytes, outcome: RwSignal<Option<Outcome>>) {
         let name = name(&key);
-        self.page.command.set(command::delete(&key, false));
+        self.connection.command.set(command::delete(&key, false));
         let description = format!("Delete {name}");
         outcome.set(Some(pending_outcome(description.clone())));
         let request = DeleteRangeRequest { key, prev_kv: true, ..DeleteRangeRequest::default() };
-        self.page.call(&Request::DeleteRange(request), TIMEOUTS, move |answer| {
+        self.connection.call(&Request::DeleteRange(request), TIMEOUTS, move |answer| {
             // Use `try_set`, because the component that owns `outcome` may be unmounted by now.
             match answer.result {
                 Ok(response) => {
                     outcome.try_set(None);
-                    let answered = self.page.answered(&response, answer.millis);
+                    let answered = self.connection.answered(&response, answer.millis);
                     if let Response::DeleteRange(deleted) = response {
                         self.record(&name, deleted.prev_kvs, answered);
                     }
@@ -79,11 +79,11 @@ impl Deleted {
         let description = format!("Restore {name}");
         self.outcome.set(Some(pending_outcome(description.clone())));
         let request = Request::Txn(undo::txn(&[Step::restore(kv.clone())]));
-        self.page.call(&request, TIMEOUTS, move |answer| {
+        self.connection.call(&request, TIMEOUTS, move |answer| {
             let outcome = match answer.result {
                 Ok(response) => {
                     self.pairs.update(|pairs| pairs.retain(|pair| *pair != kv));
-                    let answered = self.page.answered(&response, answer.millis);
+                    let answered = self.connection.answered(&response, answer.millis);
                     let done = matches!(&response, Response::Txn(txn) if txn.succeeded);
                     let skipped = format!("{name} was not restored: it exists again");
                     let text = if done { description } else { skipped };

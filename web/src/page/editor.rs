@@ -8,7 +8,7 @@ use client::WatchId;
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
-use super::{Keys, Page, TIMEOUTS};
+use super::{Connection, Keys, TIMEOUTS};
 use crate::browser::time;
 use crate::rules::basis::{self, Basis};
 use crate::rules::draft::{Draft, DraftError, Field};
@@ -21,7 +21,7 @@ const OUTCOME_POLL_MS: u32 = 1000;
 /// The editor's state. Copies share it.
 #[derive(Clone, Copy)]
 pub(crate) struct Editor {
-    pub(crate) page: Page,
+    pub(crate) connection: Connection,
     keys: Keys,
     pub(crate) key: RwSignal<String>,
     pub(crate) value: RwSignal<String>,
@@ -39,9 +39,9 @@ pub(crate) struct Editor {
 }
 
 impl Editor {
-    pub(crate) fn new(page: Page, keys: Keys) -> Self {
+    pub(crate) fn new(connection: Connection, keys: Keys) -> Self {
         Self {
-            page,
+            connection,
             keys,
             key: RwSignal::default(),
             value: RwSignal::default(),
@@ -76,7 +76,7 @@ impl Editor {
     /// Opens a key at a revision. A put is still based on the newest version.
     pub(crate) fn open_at(self, key: Bytes, revision: Option<i64>, serializable: bool) {
         let action = self.begin_action();
-        self.page.command.set(command::get(&key, revision, serializable));
+        self.connection.command.set(command::get(&key, revision, serializable));
         self.in_front.set(true);
         self.field_error.set(None);
         let name = bytes::readable_key(&key).text;
@@ -114,12 +114,12 @@ impl Editor {
     ) -> Result<(KeyValue, i64), Error> {
         let range =
             RangeRequest { key: key.clone(), revision, serializable, ..RangeRequest::default() };
-        match self.page.request(&Request::Range(range)).await.result? {
+        match self.connection.request(&Request::Range(range)).await.result? {
             Response::Range(RangeResponse { header, mut kvs, .. }) => {
                 let absent = || basis::absent(key, header.revision);
                 Ok((kvs.pop().unwrap_or_else(absent), header.revision))
             }
-            _ => Err(super::requests::unexpected_response()),
+            _ => Err(super::connection::unexpected_response()),
         }
     }
 
@@ -141,13 +141,14 @@ impl Editor {
     fn watch_key(self, key: &Bytes, start_revision: i64) {
         self.unwatch_key();
         let create = WatchCreateRequest { key: key.clone(), start_revision, ..<_>::default() };
-        let watch = self.page.watch(create, move |response| self.handle_watch_response(response));
+        let watch =
+            self.connection.watch(create, move |response| self.handle_watch_response(response));
         self.watch.set_value(Some(watch));
     }
 
     fn unwatch_key(self) {
         if let Some(watch) = self.watch.try_update_value(Option::take).flatten() {
-            self.page.unwatch(watch);
+            self.connection.unwatch(watch);
         }
     }
 
@@ -238,15 +239,17 @@ impl Editor {
         let action = self.begin_action();
         self.set_pending(description.clone());
         let seen = self.seen(&key);
-        self.page.command.set(command::put(&KeyValue { value: value.clone(), ..seen.clone() }));
+        self.connection
+            .command
+            .set(command::put(&KeyValue { value: value.clone(), ..seen.clone() }));
         let request = Request::Txn(basis::put(&seen, value.clone()));
-        self.page.call(&request, TIMEOUTS, move |answer| {
+        self.connection.call(&request, TIMEOUTS, move |answer| {
             if self.is_superseded(action) {
                 return;
             }
             match answer.result {
                 Ok(response) => {
-                    let answered = self.page.answered(&response, answer.millis);
+                    let answered = self.connection.answered(&response, answer.millis);
                     let Response::Txn(answer) = response else { return };
                     let latest = basis::after(&seen, value, &answer);
                     self.watch_key(&latest.key, answer.header.revision + 1);

@@ -81,7 +81,9 @@ impl Page {
 
     /// Whether a link can get a fault: one of its ends has to be in this page.
     pub(crate) fn can_inject_fault(self, a: &str, b: &str) -> bool {
-        self.lifecycles.with(|lifecycles| lifecycles.contains_key(a) || lifecycles.contains_key(b))
+        self.hosting
+            .lifecycles
+            .with(|lifecycles| lifecycles.contains_key(a) || lifecycles.contains_key(b))
     }
 
     /// Sends the current recording and fault settings to a newly started member, and marks it as
@@ -120,7 +122,7 @@ impl Page {
 
     /// The names of the members of this page.
     pub(crate) fn hosted(self) -> Vec<String> {
-        self.lifecycles.with_untracked(|lifecycles| lifecycles.keys().cloned().collect())
+        self.hosting.lifecycles.with_untracked(|lifecycles| lifecycles.keys().cloned().collect())
     }
 
     /// Passes the messages that `reporter` has recorded to the listener.

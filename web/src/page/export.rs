@@ -41,7 +41,7 @@ impl Export {
         let (readable, mut keys) = (self.readable.get_untracked(), 0);
         let scope = Scope { prefix: self.prefix.get_untracked(), ..Scope::default() };
         let range = RangeRequest { keys_only: false, ..scope.range(0) };
-        let (mut pager, mut revision) = (RangePager::new(self.page, range), 0);
+        let (mut pager, mut revision) = (RangePager::new(self.page.connection, range), 0);
         while let Some(part) = pager.next().await.map_err(|error| error_text(&error))? {
             if revision == 0 {
                 revision = part.header.revision;

@@ -7,14 +7,14 @@ use api::session::{Request, Response};
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
-use super::Page;
+use super::Connection;
 
 const VERSIONS_PER_READ: usize = 20;
 
 /// The history of one key. Copies share the same state.
 #[derive(Clone, Copy)]
 pub(crate) struct History {
-    page: Page,
+    connection: Connection,
     /// The versions that were read, the newest first.
     pub(crate) versions: RwSignal<Vec<KeyValue>>,
     /// Why no older versions can be read; `None` if there may be more.
@@ -24,9 +24,9 @@ pub(crate) struct History {
 }
 
 impl History {
-    pub(crate) fn new(page: Page) -> Self {
+    pub(crate) fn new(connection: Connection) -> Self {
         let (versions, end_reason) = (RwSignal::default(), RwSignal::default());
-        Self { page, versions, end_reason, key_counter: StoredValue::default() }
+        Self { connection, versions, end_reason, key_counter: StoredValue::default() }
     }
 
     pub(crate) fn reset(self, newest: KeyValue) {
@@ -66,7 +66,7 @@ impl History {
         }
         let (key, revision) = (kv.key.clone(), kv.mod_revision - 1);
         let range = RangeRequest { key, revision, ..RangeRequest::default() };
-        match self.page.request(&Request::Range(range)).await.result {
+        match self.connection.request(&Request::Range(range)).await.result {
             Ok(Response::Range(mut found)) => {
                 found.kvs.pop().ok_or("The key did not exist then.".into())
             }

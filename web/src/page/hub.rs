@@ -6,22 +6,58 @@ use api::frame::{Attached, ClientKind, CloseCode, Frame, MemberIdentity, Registe
 use api::report::MemberReport;
 use client::Input;
 use leptos::prelude::*;
+use litemap::LiteMap;
 use wasm_bindgen_futures::spawn_local;
 
+use super::rebind::Resolver;
 use super::{Link, Page};
 use crate::browser::shared::SharedLink;
 use crate::browser::socket::{Socket, SocketEvent};
 use crate::browser::{build, time, visit};
 use crate::rules::backoff;
 use crate::rules::plan::Binding;
+use crate::rules::route::Route;
 use crate::rules::source::Source;
 
 /// The consecutive failures before the hub is shown as unreachable, so that a quick restart of the
 /// hub causes no notice.
 const FAILURES_BEFORE_NOTICE: u32 = 3;
 
+/// The link to the relay, and what the relay has told. Copies share the same state.
+#[derive(Clone, Copy)]
+pub(crate) struct Relay {
+    pub(crate) link: RwSignal<Link>,
+    /// The cluster that owns the cluster name, as last reported by the hub.
+    pub(super) binding: RwSignal<Binding>,
+    /// Members that are connected to the hub.
+    pub(super) present: RwSignal<LiteMap<String, MemberIdentity>>,
+    /// Reports that came through the hub.
+    pub(super) reports: RwSignal<LiteMap<String, MemberReport>>,
+    /// A random secret that is shared only with the hub and this page's Workers.
+    pub(super) secret: StoredValue<String>,
+    pub(super) pending_rebind: StoredValue<Option<Resolver>, LocalStorage>,
+    hub: StoredValue<Hub, LocalStorage>,
+}
+
+impl Relay {
+    pub(super) fn new() -> Self {
+        let (link, binding, present, reports, pending_rebind, hub) = <_>::default();
+        let secret = StoredValue::new(time::secret());
+        Self { link, binding, present, reports, secret, pending_rebind, hub }
+    }
+
+    /// Sends a frame, or drops it if there is no link.
+    pub(super) fn send(self, frame: &Frame<'_>) {
+        self.hub.with_value(|hub| match &hub.transport {
+            Some(Transport::Socket(socket)) => socket.send(&frame.encode()),
+            Some(Transport::Shared(shared)) => shared.send(&frame.encode()),
+            None => {}
+        });
+    }
+}
+
 #[derive(Default)]
-pub(crate) struct Hub {
+struct Hub {
     transport: Option<Transport>,
     failures: u32,
     /// Incremented for each link, so that a retry for an older link is dropped.
@@ -61,11 +97,11 @@ impl Page {
             format!("{scheme}://{}{base}", location.host().unwrap_or_default())
         };
         let hub = self.address().hub.unwrap_or_else(same_host);
-        format!("{hub}/relay?keepalive&page={}", self.secret.get_value())
+        format!("{hub}/relay?keepalive&page={}", self.relay.secret.get_value())
     }
 
     pub(super) fn connect(self) {
-        self.hub.update_value(|hub| hub.link_number += 1);
+        self.relay.hub.update_value(|hub| hub.link_number += 1);
         if self.source == Source::Static {
             return self.connect_to_tab_relay();
         }
@@ -83,47 +119,38 @@ impl Page {
     /// Opens a link to the relay in this browser. Members may start without waiting for that relay,
     /// because without a hub no other browser can own the cluster's name.
     fn connect_to_tab_relay(self) {
-        if self.binding.get_untracked() == Binding::Unknown {
-            self.binding.set(Binding::Free);
+        if self.relay.binding.get_untracked() == Binding::Unknown {
+            self.relay.binding.set(Binding::Free);
         }
-        let shared = SharedLink::open(&self.secret.get_value(), move |event| match event {
+        let shared = SharedLink::open(&self.relay.secret.get_value(), move |event| match event {
             SocketEvent::Frame(bytes) => self.handle_frame(&bytes),
             SocketEvent::Open | SocketEvent::Closed { .. } => {
                 self.disconnect();
-                self.link.set(Link::Alone);
+                self.relay.link.set(Link::Alone);
                 self.reroute();
             }
         });
-        let Some(shared) = shared else { return self.link.set(Link::Alone) };
+        let Some(shared) = shared else { return self.relay.link.set(Link::Alone) };
         self.set_transport(Transport::Shared(shared));
         self.register();
     }
 
     fn set_transport(self, transport: Transport) {
-        self.hub.update_value(|hub| hub.transport = Some(transport));
+        self.relay.hub.update_value(|hub| hub.transport = Some(transport));
     }
 
     /// Closes the link, and does not reconnect.
     pub(super) fn disconnect(self) {
-        self.hub.update_value(|hub| {
+        self.relay.hub.update_value(|hub| {
             hub.link_number += 1;
             hub.transport = None;
         });
         self.forget_remote();
     }
 
-    /// Sends a frame, or drops it if there is no link.
-    pub(super) fn send(self, frame: &Frame<'_>) {
-        self.hub.with_value(|hub| match &hub.transport {
-            Some(Transport::Socket(socket)) => socket.send(&frame.encode()),
-            Some(Transport::Shared(shared)) => shared.send(&frame.encode()),
-            None => {}
-        });
-    }
-
     fn register(self) {
         let (cluster, build) = (self.address().cluster, self.build());
-        self.send(&Frame::Register(Register { cluster, build, who: ClientKind::Console }));
+        self.relay.send(&Frame::Register(Register { cluster, build, who: ClientKind::Console }));
     }
 
     fn handle_frame(self, bytes: &[u8]) {
@@ -133,29 +160,33 @@ impl Page {
             Ok(Frame::Gone(identity)) => self.handle_gone(&identity),
             Ok(Frame::Report(report)) => self.handle_remote_report(report),
             Ok(Frame::Server { session, body }) => {
-                self.hub_answered(Input::Message { session, body });
+                self.connection.handle_answer(&Route::Hub, Input::Message { session, body });
             }
             Ok(Frame::Piece { session, last, body }) => {
-                self.hub_answered(Input::Piece { session, last, body });
+                self.connection.handle_answer(&Route::Hub, Input::Piece { session, last, body });
             }
             Ok(Frame::Rebound { reason }) => {
                 self.rebind_answered(if reason.is_empty() { Ok(()) } else { Err(reason) });
             }
-            Ok(Frame::Refused { code: CloseCode::Reload, .. }) => self.link.set(Link::OldBuild),
+            Ok(Frame::Refused { code: CloseCode::Reload, .. }) => {
+                self.relay.link.set(Link::OldBuild);
+            }
             // Ignore other refusals: the relay closes the link next, with the same code.
             Ok(Frame::Refused { .. }) => {}
             // The remaining frames are only for members.
             Ok(_) => {}
             // The hub speaks another protocol version, so the page has to be reloaded.
-            Err(error) if error.close_code() == CloseCode::Reload => self.link.set(Link::OldBuild),
+            Err(error) if error.close_code() == CloseCode::Reload => {
+                self.relay.link.set(Link::OldBuild);
+            }
             Err(_) => {}
         }
     }
 
     fn handle_attached(self, attached: &Attached) {
-        self.hub.update_value(|hub| hub.failures = 0);
-        self.binding.set(attached.bound.map_or(Binding::Free, Binding::Bound));
-        self.link.set(Link::Up);
+        self.relay.hub.update_value(|hub| hub.failures = 0);
+        self.relay.binding.set(attached.bound.map_or(Binding::Free, Binding::Bound));
+        self.relay.link.set(Link::Up);
         self.reroute();
         if self.source.runs_members() {
             self.reconcile_after_attach();
@@ -166,15 +197,15 @@ impl Page {
         // The hub admits only members of the cluster that owns the name, so take the owner from
         // this member. It changes if another browser has given the name to a new cluster.
         if let Some((cluster, _)) = identity.formed {
-            self.binding.set(Binding::Bound(cluster));
+            self.relay.binding.set(Binding::Bound(cluster));
         }
         let name = identity.name.clone();
         // A new boot id means that the member has restarted, so drop its old report.
-        let before = self.present.with_untracked(|all| all.get(&name).map(|p| p.boot));
+        let before = self.relay.present.with_untracked(|all| all.get(&name).map(|p| p.boot));
         if before.is_some_and(|boot| boot != identity.boot) {
-            self.remote_reports.update(|reports| drop(reports.remove(&name)));
+            self.relay.reports.update(|reports| drop(reports.remove(&name)));
         }
-        self.present.update(|all| drop(all.insert(name, identity)));
+        self.relay.present.update(|all| drop(all.insert(name, identity)));
         // Choose the route again, because requests can now reach this member.
         self.reroute();
     }
@@ -182,15 +213,15 @@ impl Page {
     fn handle_gone(self, identity: &MemberIdentity) {
         let current =
             |p: &MemberIdentity| p.boot == identity.boot && p.incarnation == identity.incarnation;
-        if self.present.with_untracked(|all| all.get(&identity.name).is_some_and(current)) {
-            self.present.update(|all| drop(all.remove(&identity.name)));
-            self.remote_reports.update(|reports| drop(reports.remove(&identity.name)));
+        if self.relay.present.with_untracked(|all| all.get(&identity.name).is_some_and(current)) {
+            self.relay.present.update(|all| drop(all.remove(&identity.name)));
+            self.relay.reports.update(|reports| drop(reports.remove(&identity.name)));
         }
     }
 
     fn handle_remote_report(self, report: MemberReport) {
         self.bind_if_free(report.cluster);
-        self.remote_reports.update(|reports| drop(reports.insert(report.name.clone(), report)));
+        self.relay.reports.update(|reports| drop(reports.insert(report.name.clone(), report)));
         if self.source.runs_members() {
             self.start_absent_member();
         }
@@ -198,23 +229,23 @@ impl Page {
 
     fn link_lost(self, code: u16) {
         if code == CloseCode::Reload as u16 {
-            self.link.set(Link::OldBuild);
+            self.relay.link.set(Link::OldBuild);
         }
         let mut failures = 0;
         let mut link_number = 0;
-        self.hub.update_value(|hub| {
+        self.relay.hub.update_value(|hub| {
             hub.transport = None;
             hub.failures = hub.failures.saturating_add(1);
             (failures, link_number) = (hub.failures, hub.link_number);
         });
         self.forget_remote();
-        if self.link.get_untracked() == Link::OldBuild {
+        if self.relay.link.get_untracked() == Link::OldBuild {
             return;
         }
         if failures >= FAILURES_BEFORE_NOTICE {
-            self.link.set(Link::Down);
-        } else if self.link.get_untracked() == Link::Up {
-            self.link.set(Link::Opening);
+            self.relay.link.set(Link::Down);
+        } else if self.relay.link.get_untracked() == Link::Up {
+            self.relay.link.set(Link::Opening);
         }
         self.reroute();
         spawn_local(async move {
@@ -224,7 +255,7 @@ impl Page {
             let probes_first =
                 visit::user_agent().contains("Firefox") && self.address().hub.is_none();
             let is_back = !probes_first || !build::is_server_down().await;
-            if self.hub.with_value(|hub| hub.link_number == link_number) {
+            if self.relay.hub.with_value(|hub| hub.link_number == link_number) {
                 if is_back { self.connect() } else { self.link_lost(0) }
             }
         });
@@ -232,8 +263,8 @@ impl Page {
 
     /// Clears the state that came through the hub, because it is no longer updated.
     fn forget_remote(self) {
-        self.present.update(litemap::LiteMap::clear);
-        self.remote_reports.update(litemap::LiteMap::clear);
+        self.relay.present.update(LiteMap::clear);
+        self.relay.reports.update(LiteMap::clear);
         self.rebind_answered(Err("the link to the hub was lost".into()));
     }
 }

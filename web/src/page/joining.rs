@@ -11,9 +11,10 @@ use leptos::prelude::*;
 
 use super::Page;
 use crate::browser::{storage, visit};
+use crate::rules::plan;
 
-/// The lifetime of the invitation for a replacement member, which joins at once.
-const REPLACEMENT_INVITATION_SECONDS: i64 = 600;
+/// The lifetime of the invitation for a member of this page, which joins at once.
+const OWN_INVITATION_SECONDS: i64 = 600;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct InvitationOptions {
@@ -21,6 +22,8 @@ pub(crate) struct InvitationOptions {
     pub(crate) seconds: i64,
     /// Whether the invited members become voters.
     pub(crate) votes: bool,
+    /// Whether they stay without a vote until they are promoted.
+    pub(crate) is_learner: bool,
 }
 
 /// An invitation that can still be used.
@@ -50,13 +53,14 @@ impl Page {
     /// Creates an invitation, and returns its key.
     async fn invitation(
         self,
-        InvitationOptions { uses, seconds, votes }: InvitationOptions,
+        InvitationOptions { uses, seconds, votes, is_learner }: InvitationOptions,
     ) -> Result<String, String> {
         let grant = LeaseGrantRequest { ttl: seconds, id: 0 };
         let Response::LeaseGrant(lease) = self.response(grant).await? else {
             return Err(unexpected_answer());
         };
-        let invitation_terms = Invitation { uses, lease: lease.id, votes, ..<_>::default() };
+        let invitation_terms =
+            Invitation { uses, lease: lease.id, votes, is_learner, ..<_>::default() };
         let add =
             MemberAddRequest { invitation: Some(invitation_terms), ..MemberAddRequest::default() };
         match self.response(add).await? {
@@ -82,7 +86,7 @@ impl Page {
 
     pub(crate) async fn remove_member(self, name: &str) -> Result<(), String> {
         let Some(id) = self.lookup_raft_id(name).await? else { return Ok(()) };
-        match self.request(&MemberRemoveRequest { id }.into()).await.result {
+        match self.connection.request(&MemberRemoveRequest { id }.into()).await.result {
             Ok(_) | Err(Error::MemberNotFound) => Ok(()),
             Err(error) => Err(error.text().to_string()),
         }
@@ -113,18 +117,37 @@ impl Page {
     /// member with the same name.
     pub(crate) async fn replace(self, name: String) -> Result<(), String> {
         self.remove_member(&name).await?;
-        let options =
-            InvitationOptions { uses: 1, seconds: REPLACEMENT_INVITATION_SECONDS, votes: false };
+        self.join_here(name, false).await
+    }
+
+    /// Adds a learner that runs in this page, under the first free number.
+    pub(crate) async fn add_member(self) -> Result<(), String> {
+        let taken: Vec<String> = untrack(|| self.roster()).into_iter().map(|m| m.0).collect();
+        if taken.is_empty() {
+            return Err("Only a cluster with a leader can add a member.".into());
+        }
+        let name = plan::free_name(&taken).ok_or("This cluster has all nine members.")?;
+        self.join_here(name, true).await
+    }
+
+    /// Invites an empty member of this name, and starts it.
+    async fn join_here(self, name: String, is_learner: bool) -> Result<(), String> {
+        let seconds = OWN_INVITATION_SECONDS;
+        let options = InvitationOptions { uses: 1, seconds, votes: false, is_learner };
         let key = self.invitation(options).await?;
         self.release_member(&name);
         storage::remove_member(&self.address().cluster, &name).await?;
-        self.invitation_keys.update_value(|keys| drop(keys.insert(name.clone(), key)));
+        self.hosting.invitation_keys.update_value(|keys| drop(keys.insert(name.clone(), key)));
         self.acquire_member(name, false).await;
         Ok(())
     }
 
     async fn response(self, request: impl Into<Request>) -> Result<Response, String> {
-        self.request(&request.into()).await.result.map_err(|error| error.text().to_string())
+        self.connection
+            .request(&request.into())
+            .await
+            .result
+            .map_err(|error| error.text().to_string())
     }
 }
 

@@ -22,7 +22,7 @@ use wasm_bindgen_futures::spawn_local;
 
 use super::pager::RangePager;
 use super::rows::DRAW_INTERVAL_MS;
-use super::{Page, TIMEOUTS};
+use super::{Connection, TIMEOUTS};
 use crate::browser::time;
 use crate::rules::command;
 use crate::rules::key_table::{Connectivity, KeyTable};
@@ -41,7 +41,7 @@ const FIRST_KEYS: i64 = 1000;
 /// The list of keys. Copies share the same state.
 #[derive(Clone, Copy)]
 pub(crate) struct Keys {
-    pub(crate) page: Page,
+    pub(crate) connection: Connection,
     /// The prefix, as it was typed.
     pub(crate) prefix: RwSignal<String>,
     /// The revision, as it was typed. Empty means the newest one.
@@ -77,10 +77,10 @@ pub(super) struct Tasks {
 
 impl Keys {
     /// Reads all keys, and reads again whenever the filters change.
-    pub(crate) fn open(page: Page) -> Self {
+    pub(crate) fn open(connection: Connection) -> Self {
         let tasks = Tasks { draws: Throttle::new(DRAW_INTERVAL_MS), ..Tasks::default() };
         let keys = Self {
-            page,
+            connection,
             prefix: RwSignal::default(),
             revision: RwSignal::default(),
             serializable: RwSignal::default(),
@@ -97,7 +97,8 @@ impl Keys {
 
     /// Whether the page reaches a member, and whether there is a leader.
     pub(crate) fn connectivity(self) -> Connectivity {
-        let (is_reachable, has_leader) = (self.page.is_reachable.get(), self.page.has_leader.get());
+        let (is_reachable, has_leader) =
+            (self.connection.is_reachable.get(), self.connection.has_leader.get());
         Connectivity { is_reachable, has_leader }
     }
 
@@ -117,7 +118,7 @@ impl Keys {
             self.serializable.track();
             if before.is_some() {
                 if let Ok(scope) = self.scope() {
-                    self.page.command.set(command::list(&scope));
+                    self.connection.command.set(command::list(&scope));
                 }
                 self.read_after(DEBOUNCE);
             } else {
@@ -136,7 +137,15 @@ impl Keys {
             self.viewport.track();
             self.schedule_value_reads();
         });
-        let cluster = Memo::new(move |_| self.page.cluster_id());
+        // Another user may not read the same keys.
+        Effect::new(move |before: Option<Option<String>>| {
+            let user = self.connection.login.user.get();
+            if before.is_some_and(|before| before != user) {
+                self.reset();
+            }
+            user
+        });
+        let cluster = Memo::new(move |_| self.connection.cluster.get());
         Effect::new(move |before: Option<Option<ClusterId>>| {
             let now = cluster.get();
             if before.flatten().is_some_and(|before| now != Some(before)) {
@@ -145,8 +154,8 @@ impl Keys {
             now
         });
         Effect::new(move |_| {
-            self.page.reroutes.track();
-            self.page.has_leader.track();
+            self.connection.reroutes.track();
+            self.connection.has_leader.track();
             let is_reading = self.tasks.with_value(|tasks| tasks.call.is_some());
             let needs_read = self.table.with_untracked(|table| {
                 // Repeat a serializable read, because it shows one member's copy and the page may
@@ -191,12 +200,12 @@ impl Keys {
             sent_ms: time::now_ms(),
         }));
         let request = Request::Range(scope.range(FIRST_KEYS));
-        let call = self.page.call(&request, TIMEOUTS, move |answer| {
+        let call = self.connection.call(&request, TIMEOUTS, move |answer| {
             self.tasks.update_value(|tasks| tasks.call = None);
             self.pending.set(None);
             match answer.result {
                 Ok(response) => {
-                    let answered = self.page.answered(&response, answer.millis);
+                    let answered = self.connection.answered(&response, answer.millis);
                     if let Response::Range(part) = response {
                         self.show(scope, part, answered);
                     }
@@ -209,7 +218,7 @@ impl Keys {
 
     fn cancel_read(self) {
         if let Some(call) = self.tasks.try_update_value(|tasks| tasks.call.take()).flatten() {
-            self.page.abandon(call);
+            self.connection.abandon(call);
         }
         if self.pending.with_untracked(Option::is_some) {
             self.pending.set(None);
@@ -226,7 +235,7 @@ impl Keys {
         self.table.update(|table| table.show(scope.clone(), part, answered));
         if scope.revision.is_none() {
             let on_response = move |response| self.handle_watch_response(response);
-            let watch = self.page.watch(scope.watch(next), on_response);
+            let watch = self.connection.watch(scope.watch(next), on_response);
             self.tasks.update_value(|tasks| tasks.watch = Some(watch));
         }
         self.read_next();
@@ -250,7 +259,7 @@ impl Keys {
             let scope = self.table.with_untracked(|table| table.scope().cloned());
             let Some(scope) = scope.filter(|_| is_latest()) else { return };
             let range = RangeRequest { keys_only: false, ..scope.range(0) };
-            let mut pager = RangePager::new(self.page, range);
+            let mut pager = RangePager::new(self.connection, range);
             // A failure ends the search: the keys that were found stay.
             while let Ok(Some(part)) = pager.next().await
                 && is_latest()
@@ -266,19 +275,23 @@ impl Keys {
 
     fn unwatch(self) {
         if let Some(watch) = self.tasks.try_update_value(|tasks| tasks.watch.take()).flatten() {
-            self.page.unwatch(watch);
+            self.connection.unwatch(watch);
         }
     }
 
     /// Shows that a read has failed, and tries again if the error is temporary.
     pub(super) fn handle_read_error(self, error: &Error) {
-        self.table.update(|table| table.failed(error.text()));
+        let hint = match error {
+            Error::PermissionDenied => ". Enter a Prefix that you may read: Access lists yours.",
+            _ => "",
+        };
+        self.table.update(|table| table.failed(&format!("{}{hint}", error.text())));
         if self.table.with_untracked(|table| !table.has_read()) {
             self.unwatch();
         }
         // Retry only if there is a leader. Otherwise `register_effects` reads again once one is
         // elected.
-        if error.code() == api::Code::Unavailable && self.page.has_leader.get_untracked() {
+        if error.code() == api::Code::Unavailable && self.connection.has_leader.get_untracked() {
             self.read_after(RETRY_DELAY);
         }
     }

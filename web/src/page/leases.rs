@@ -8,7 +8,7 @@ use api::session::{Request, Response};
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
-use super::Page;
+use super::Connection;
 use crate::browser::time;
 
 const POLL_INTERVAL_MS: u32 = 1000;
@@ -27,7 +27,7 @@ pub(crate) struct Lease {
 /// The list of leases. Copies share the same state.
 #[derive(Clone, Copy)]
 pub(crate) struct Leases {
-    page: Page,
+    connection: Connection,
     pub(crate) all: RwSignal<Vec<Lease>>,
     /// How many leases the cluster has, shown or not.
     pub(crate) count: RwSignal<usize>,
@@ -36,9 +36,9 @@ pub(crate) struct Leases {
 
 impl Leases {
     /// Reads the leases regularly, as long as they are shown.
-    pub(crate) fn start_polling(page: Page) -> Self {
+    pub(crate) fn start_polling(connection: Connection) -> Self {
         let leases = Self {
-            page,
+            connection,
             all: RwSignal::default(),
             count: RwSignal::default(),
             error: RwSignal::default(),
@@ -49,13 +49,15 @@ impl Leases {
 
     /// Reads the leases, then sleeps for the interval. Returns `None` once the list is unmounted.
     async fn poll(self) -> Option<()> {
-        let list = self.page.request(&Request::LeaseLeases(LeaseLeasesRequest {})).await.result;
+        let list =
+            self.connection.request(&Request::LeaseLeases(LeaseLeasesRequest {})).await.result;
         let mut all = Vec::new();
         if let Ok(Response::LeaseLeases(list)) = list {
             self.count.try_set(list.leases.len());
             for lease in list.leases.into_iter().take(SHOWN_MAX) {
                 let request = LeaseTimeToLiveRequest { id: lease.id, keys: true };
-                let answer = self.page.request(&Request::LeaseTimeToLive(request)).await.result;
+                let answer =
+                    self.connection.request(&Request::LeaseTimeToLive(request)).await.result;
                 if let Ok(Response::LeaseTimeToLive(answer)) = answer
                     && answer.ttl >= 0
                 {
@@ -83,7 +85,7 @@ impl Leases {
 
     fn send(self, request: Request) {
         spawn_local(async move {
-            let result = self.page.request(&request).await.result;
+            let result = self.connection.request(&request).await.result;
             let why = result.err().map(|error| error.text().to_string());
             self.error.try_set(why);
         });

@@ -10,7 +10,7 @@ use api::watch::{EventType, WatchCreateRequest, WatchResponse};
 use client::WatchId;
 use leptos::prelude::*;
 
-use super::{Page, TIMEOUTS};
+use super::{Connection, TIMEOUTS};
 use crate::rules::lesson::Facts;
 use crate::rules::live;
 
@@ -37,43 +37,40 @@ impl LessonFacts {
         self.request_counts.read().iter().for_each(|(name, count)| facts.set(*name, count));
         self.keys.with(|keys| keys.values().for_each(|kv| live::add_key(facts, kv)));
     }
-}
 
-impl Page {
     /// Replaces the set of watched keys.
-    pub(crate) fn watch_lesson_keys(self, keys: Vec<String>) {
-        for watch in self.lesson_facts.watches.try_update_value(std::mem::take).unwrap_or_default()
-        {
-            self.unwatch(watch);
+    pub(crate) fn watch_keys(self, connection: Connection, keys: Vec<String>) {
+        for watch in self.watches.try_update_value(std::mem::take).unwrap_or_default() {
+            connection.unwatch(watch);
         }
-        self.lesson_facts.keys.update(LiteMap::clear);
-        self.lesson_facts.lesson.update_value(|lesson| *lesson += 1);
+        self.keys.update(LiteMap::clear);
+        self.lesson.update_value(|lesson| *lesson += 1);
         for key in keys {
-            self.watch_key(key.into_bytes(), self.lesson_facts.lesson.get_value());
+            self.watch_key(connection, key.into_bytes(), self.lesson.get_value());
         }
     }
 
-    fn watch_key(self, key: Vec<u8>, lesson: u64) {
+    fn watch_key(self, connection: Connection, key: Vec<u8>, lesson: u64) {
         let range = RangeRequest { key: key.clone().into(), ..RangeRequest::default() };
-        self.call(&Request::Range(range), TIMEOUTS, move |answer| {
-            if self.lesson_facts.lesson.get_value() != lesson {
+        connection.call(&Request::Range(range), TIMEOUTS, move |answer| {
+            if self.lesson.get_value() != lesson {
                 return;
             }
             let Ok(Response::Range(found)) = answer.result else {
-                return set_timeout(move || self.watch_key(key, lesson), RETRY_DELAY);
+                return set_timeout(move || self.watch_key(connection, key, lesson), RETRY_DELAY);
             };
             let start_revision = found.header.revision + 1;
-            self.lesson_facts.keys.update(|keys| {
+            self.keys.update(|keys| {
                 keys.extend(found.kvs.into_iter().map(|kv| (kv.key.to_vec(), kv)));
             });
             let create = WatchCreateRequest { key: key.into(), start_revision, ..<_>::default() };
-            let watch = self.watch(create, move |response| self.key_changed(response));
-            self.lesson_facts.watches.update_value(|watches| watches.push(watch));
+            let watch = connection.watch(create, move |response| self.key_changed(response));
+            self.watches.update_value(|watches| watches.push(watch));
         });
     }
 
     fn key_changed(self, response: WatchResponse) {
-        self.lesson_facts.keys.update(|keys| {
+        self.keys.update(|keys| {
             for event in response.events {
                 match event.kind() {
                     EventType::Put => drop(keys.insert(event.kv.key.to_vec(), event.kv)),

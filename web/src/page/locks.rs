@@ -37,8 +37,8 @@ impl Page {
         let held = locks::held(&prefix).await;
         let held = held.iter().filter_map(|name| name.strip_prefix(&prefix)).map(String::from);
         let held = held.collect();
-        if self.locked.with_untracked(|locked| *locked != held) {
-            self.locked.set(held);
+        if self.hosting.locked.with_untracked(|locked| *locked != held) {
+            self.hosting.locked.set(held);
             // List the directories again, because the tab whose locks changed may have created or
             // removed one.
             self.list_directories().await;
@@ -64,7 +64,8 @@ impl Page {
     }
 
     fn is_active(self, name: &str) -> bool {
-        self.lifecycles
+        self.hosting
+            .lifecycles
             .with_untracked(|lifecycles| lifecycles.get(name).is_some_and(Lifecycle::is_active))
     }
 
@@ -74,7 +75,7 @@ impl Page {
         let prefix = self.active_lock_name("");
         let held = locks::held(&prefix).await;
         let active = held.iter().filter_map(|name| name.strip_prefix(&prefix)).map(String::from);
-        let own = self.hosts.with_value(|hosts| hosts.keys().cloned().collect());
+        let own = self.hosting.hosts.with_value(|hosts| hosts.keys().cloned().collect());
         plan::rebind_obstacle(&active.collect(), &own)
     }
 }

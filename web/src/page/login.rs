@@ -6,7 +6,7 @@ use api::session::{Credentials, Response};
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
-use super::Page;
+use super::Connection;
 use crate::browser::storage;
 
 /// The key in session storage by which a page passes its login to the next page.
@@ -20,7 +20,7 @@ pub(crate) struct Login {
     password: StoredValue<Option<String>>,
 }
 
-impl Page {
+impl Connection {
     /// Asks for a login if a request has failed because there is none. A token that has expired is
     /// renewed with the password.
     pub(super) fn check_login(self, error: &Error) {

@@ -29,7 +29,7 @@ impl Page {
             };
             // Keep the stored id if there are no members: the page drops them when it is unloaded,
             // and the next page needs the id.
-            if self.lifecycles.with(|lifecycles| !lifecycles.is_empty()) {
+            if self.hosting.lifecycles.with(|lifecycles| !lifecycles.is_empty()) {
                 let ends = self.cluster_id().filter(|_| self.names().iter().all(is_in_memory));
                 storage::set_session(&name, ends.map(|id| id.0.to_string()).as_deref());
             }
@@ -41,7 +41,7 @@ impl Page {
     pub(super) async fn replace_lost_cluster(self) {
         let Some(lost) = self.lost_cluster.try_update_value(Option::take).flatten() else { return };
         for _ in 0..ATTEMPTS {
-            let is_bound = self.binding.get_untracked() == Binding::Bound(lost);
+            let is_bound = self.relay.binding.get_untracked() == Binding::Bound(lost);
             if !is_bound || self.rebind(Rebind::Back).await.is_ok() {
                 return;
             }

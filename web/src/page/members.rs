@@ -3,6 +3,9 @@
 
 use litemap::LiteMap;
 
+use std::collections::BTreeSet;
+
+use api::report::MemberReport;
 use js_sys::Uint8Array;
 use leptos::prelude::*;
 use wasm_bindgen::JsValue;
@@ -15,7 +18,7 @@ use crate::browser::locks::{self, LockGuard};
 use crate::browser::worker::{FromWorker, Start, ToWorker, Worker};
 use crate::browser::{shared, storage, time, visit};
 use crate::rules::lifecycle::{Lifecycle, MemberEvent, Phase, Reaction, Storage};
-use crate::rules::plan::{self, Binding, Membership, Verdict};
+use crate::rules::plan::{self, Binding, Directories, Membership, Verdict};
 use crate::rules::source::Source;
 
 /// How long a page waits for a lock that is about to be released, by a tab that is closing or
@@ -25,6 +28,32 @@ pub(super) const LOCK_WAIT_MS: u32 = 2000;
 /// How long a member may take to shut down gracefully. This is less than [`LOCK_WAIT_MS`], so that
 /// a page that waits for the lock still gets it if the Worker hangs.
 const LEAVE_TIMEOUT_MS: u32 = 1500;
+
+/// The members that this page runs, and what it knows of this browser. Copies share the same state.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Hosting {
+    pub(super) hosts: StoredValue<LiteMap<String, Host>, LocalStorage>,
+    pub(super) lifecycles: RwSignal<LiteMap<String, Lifecycle>>,
+    pub(super) reports: RwSignal<LiteMap<String, MemberReport>>,
+    pub(super) pending_locks: StoredValue<u32>,
+    /// Members whose lock any page of this browser holds.
+    pub(super) locked: RwSignal<BTreeSet<String>>,
+    /// Members that this page has seen running in this browser.
+    pub(super) seen_here: StoredValue<BTreeSet<String>>,
+    /// The directories in this browser under the cluster's name.
+    pub(super) directories: RwSignal<Directories>,
+    /// Whether the browser denies the page access to files.
+    pub(super) is_storage_denied: RwSignal<bool>,
+    /// Why this page may not run members.
+    pub(super) cannot_host: RwSignal<Option<String>>,
+    /// The invitation keys with which this page's members join, by member name.
+    pub(super) invitation_keys: StoredValue<LiteMap<String, String>>,
+    /// Whether members that start here are to keep their data in memory.
+    force_memory: StoredValue<bool>,
+    /// The key that hides the cluster's messages from a public hub. All tabs of this browser share
+    /// it.
+    cluster_key: StoredValue<String>,
+}
 
 /// A member's Worker and locks. Dropping this terminates the Worker, then releases the locks.
 pub(crate) struct Host {
@@ -51,7 +80,7 @@ impl Page {
         let address = self.address();
         if !window().is_secure_context() {
             if !address.is_without_hub {
-                return self.cannot_host.set(Some(INSECURE.into()));
+                return self.hosting.cannot_host.set(Some(INSECURE.into()));
             }
             // An insecure page has no files, so its members run in memory and need no locks.
             for name in address.members() {
@@ -61,7 +90,8 @@ impl Page {
             return;
         }
         if let (Some(member), Some(key)) = (&address.member, &address.join) {
-            self.invitation_keys
+            self.hosting
+                .invitation_keys
                 .update_value(|keys| drop(keys.insert(member.clone(), key.clone())));
         }
         if address.member.is_none() {
@@ -70,10 +100,10 @@ impl Page {
         // Navigating back to this page must not reclaim a member that has moved to another tab.
         let request_handover = address.member.is_some() && !visit::is_history_navigation();
         for name in address.members() {
-            self.pending_locks.update_value(|pending_locks| *pending_locks += 1);
+            self.hosting.pending_locks.update_value(|pending_locks| *pending_locks += 1);
             spawn_local(async move {
                 self.acquire_member(name, request_handover).await;
-                self.pending_locks.update_value(|pending_locks| *pending_locks -= 1);
+                self.hosting.pending_locks.update_value(|pending_locks| *pending_locks -= 1);
                 self.reroute();
                 // Check again, because reports that arrived while the page waited for the lock
                 // could not start the member.
@@ -87,8 +117,10 @@ impl Page {
         spawn_local(async move {
             self.list_directories().await;
             let address = self.address();
-            let stored =
-                self.directories.with_untracked(|all| all.keys().cloned().collect::<Vec<_>>());
+            let stored = self
+                .hosting
+                .directories
+                .with_untracked(|all| all.keys().cloned().collect::<Vec<_>>());
             for name in stored.into_iter().filter(|name| address.joins(name)) {
                 self.acquire_member(name, false).await;
             }
@@ -99,8 +131,8 @@ impl Page {
     pub(super) fn start_branch(self, name: &str, backup: Option<&[u8]>, in_memory: bool) {
         self.release_member(name);
         self.unbind();
-        self.backup.set_value(backup.map(Uint8Array::from).into());
-        self.force_memory.set_value(in_memory);
+        self.restoring.backup.set_value(backup.map(Uint8Array::from).into());
+        self.hosting.force_memory.set_value(in_memory);
         self.add_host(name.into(), None, Lifecycle::default());
         self.start_worker(name);
     }
@@ -114,7 +146,7 @@ impl Page {
     /// Acquires a member's lock, and starts the member if it may run here. With `request_handover`,
     /// the page that holds the lock is asked to release it.
     pub(super) async fn acquire_member(self, name: String, request_handover: bool) {
-        if self.hosts.with_value(|hosts| hosts.contains_key(&name)) {
+        if self.hosting.hosts.with_value(|hosts| hosts.contains_key(&name)) {
             return;
         }
         let lock = locks::acquire(&self.lock_name(&name), LOCK_WAIT_MS);
@@ -140,16 +172,18 @@ impl Page {
     /// were started before the hub was reached, and turn out to belong to another cluster.
     pub(super) async fn reconcile_members(self) {
         self.list_directories().await;
-        if self.source == Source::UntrustedHub && self.cluster_key.with_value(String::is_empty) {
+        if self.source == Source::UntrustedHub
+            && self.hosting.cluster_key.with_value(String::is_empty)
+        {
             let name = format!("kvorum/{}/key", self.address().cluster);
-            self.cluster_key.set_value(storage::shared_by_tabs(&name, time::secret).await);
+            self.hosting.cluster_key.set_value(storage::shared_by_tabs(&name, time::secret).await);
         }
         let (binding, directories) =
-            (self.binding.get_untracked(), self.directories.get_untracked());
+            (self.relay.binding.get_untracked(), self.hosting.directories.get_untracked());
         for name in self.members_in_phase(&Phase::WaitingForHub) {
             let address = self.address();
             let is_requested = address.member.as_ref() == Some(&name) && address.joins(&name);
-            let invited = self.invitation_keys.with_value(|keys| keys.contains_key(&name));
+            let invited = self.hosting.invitation_keys.with_value(|keys| keys.contains_key(&name));
             let membership =
                 (address.member.as_ref() == Some(&name)).then(|| self.membership_of(&name));
             match plan::verdict(&name, &address.initial, binding, &directories, membership) {
@@ -170,35 +204,35 @@ impl Page {
 
     /// Whether the cluster has a member of this name already.
     fn membership_of(self, name: &str) -> Membership {
-        self.remote_reports.with_untracked(|reports| plan::membership(name, reports.values()))
+        self.relay.reports.with_untracked(|reports| plan::membership(name, reports.values()))
     }
 
     /// Starts the member that the URL names, if the reports of other members show that it was
     /// absent when the cluster formed.
     pub(super) fn start_absent_member(self) {
         let Some(name) = self.address().member else { return };
-        let is_busy = self.pending_locks.get_value() > 0 || self.phase(&name).is_some();
+        let is_busy = self.hosting.pending_locks.get_value() > 0 || self.phase(&name).is_some();
         if is_busy || self.membership_of(&name) != Membership::Free {
             return;
         }
-        self.pending_locks.update_value(|pending_locks| *pending_locks += 1);
+        self.hosting.pending_locks.update_value(|pending_locks| *pending_locks += 1);
         spawn_local(async move {
             self.acquire_member(name, false).await;
-            self.pending_locks.update_value(|pending_locks| *pending_locks -= 1);
+            self.hosting.pending_locks.update_value(|pending_locks| *pending_locks -= 1);
         });
     }
 
     pub(super) async fn list_directories(self) {
         let listed = storage::list(&self.address().cluster).await;
-        self.is_storage_denied.set(listed.is_err());
+        self.hosting.is_storage_denied.set(listed.is_err());
         let listed = listed.unwrap_or_default();
-        if self.directories.get_untracked() != listed {
-            self.directories.set(listed);
+        if self.hosting.directories.get_untracked() != listed {
+            self.hosting.directories.set(listed);
         }
     }
 
     fn members_in_phase(self, phase: &Phase) -> Vec<String> {
-        self.lifecycles.with_untracked(|lifecycles| {
+        self.hosting.lifecycles.with_untracked(|lifecycles| {
             let found = lifecycles.iter().filter(|(_, lifecycle)| lifecycle.phase == *phase);
             found.map(|(name, _)| name.clone()).collect()
         })
@@ -215,8 +249,10 @@ impl Page {
             leaving: None,
             worker_id: 0,
         };
-        self.hosts.update_value(|hosts| drop(hosts.insert(name.clone(), host)));
-        self.lifecycles.update(|lifecycles| drop(lifecycles.insert(name.clone(), lifecycle)));
+        self.hosting.hosts.update_value(|hosts| drop(hosts.insert(name.clone(), host)));
+        self.hosting
+            .lifecycles
+            .update(|lifecycles| drop(lifecycles.insert(name.clone(), lifecycle)));
         self.load_worker(&name);
     }
 
@@ -235,12 +271,12 @@ impl Page {
         let is_preloaded = |hosts: &LiteMap<String, Host>| {
             hosts.get(name).is_some_and(|host| host.worker.is_some() && !host.is_started)
         };
-        if !self.hosts.with_value(is_preloaded) {
+        if !self.hosting.hosts.with_value(is_preloaded) {
             self.load_worker(name);
         }
         let address = self.address();
         let is_browser_only = !self.source.is_reached_by_others();
-        let invitation = self.invitation_keys.with_value(|keys| keys.get(name).cloned());
+        let invitation = self.hosting.invitation_keys.with_value(|keys| keys.get(name).cloned());
         let joins = invitation.is_some() || address.joins(name);
         let is_initial = address.initial.iter().any(|initial| initial == name);
         let start = ToWorker::Start(Start {
@@ -250,16 +286,16 @@ impl Page {
             joins,
             invitation: invitation.unwrap_or_default(),
             // An initial member stays permanent, even if it rejoins by invitation as a replacement.
-            permanent: is_initial,
-            key: self.cluster_key.get_value(),
+            permanent: is_initial || plan::is_added(name),
+            key: self.hosting.cluster_key.get_value(),
             relay: if is_browser_only { String::new() } else { self.relay_url() },
             build: self.build(),
-            backup: if joins { JsValue::UNDEFINED } else { self.backup.get_value() },
+            backup: if joins { JsValue::UNDEFINED } else { self.restoring.backup.get_value() },
             is_archiving: self.is_archiving(),
             is_branch: self.source == Source::Branch,
-            in_memory: self.force_memory.get_value(),
+            in_memory: self.hosting.force_memory.get_value(),
         });
-        let started = self.hosts.try_update_value(|hosts| {
+        let started = self.hosting.hosts.try_update_value(|hosts| {
             let host = hosts.get_mut(name)?;
             host.is_started = host.worker.is_some();
             host.worker.as_ref()?.send(&start);
@@ -276,8 +312,9 @@ impl Page {
     /// other members of this page.
     fn give_ports(self, name: &str) {
         let is_browser_only = self.source == Source::Static;
-        let port = if is_browser_only { shared::port(&self.secret.get_value()) } else { None };
-        self.hosts.with_value(|hosts| {
+        let port =
+            if is_browser_only { shared::port(&self.relay.secret.get_value()) } else { None };
+        self.hosting.hosts.with_value(|hosts| {
             let Some(worker) = hosts.get(name).and_then(|host| host.worker.as_ref()) else {
                 return;
             };
@@ -300,19 +337,19 @@ impl Page {
         | FromWorker::Failed { reason: why, .. }
         | FromWorker::Crashed(why) = &message
         {
-            self.restore_ended(Some(why));
+            self.restoring.end(Some(why));
         }
         match message {
             FromWorker::Report(report) => {
                 self.bind_if_free(report.cluster);
-                self.local_reports.update(|reports| drop(reports.insert(name.into(), report)));
+                self.hosting.reports.update(|reports| drop(reports.insert(name.into(), report)));
                 self.apply_event(name, MemberEvent::Reported);
                 self.reroute();
             }
             FromWorker::Server { session, body } => self.member_answered(name, session, &body),
             FromWorker::Formed(cluster) => {
-                self.backup.set_value(JsValue::UNDEFINED);
-                self.restore_ended(None);
+                self.restoring.backup.set_value(JsValue::UNDEFINED);
+                self.restoring.end(None);
                 self.bind_if_free(Some(cluster));
                 spawn_local(self.list_directories());
                 if self.is_archiving() {
@@ -321,14 +358,14 @@ impl Page {
             }
             FromWorker::Storage(storage) => {
                 if storage == Storage::Files {
-                    self.start_quota_polling();
+                    self.quota.start_polling();
                 }
                 self.apply_event(name, MemberEvent::StorageReported(storage));
             }
             FromWorker::RecordedMessages(messages) => self.handle_recorded_messages(name, messages),
             FromWorker::Left => self.apply_event(name, MemberEvent::Left),
             FromWorker::Paused => {
-                self.local_reports.update(|reports| drop(reports.remove(name)));
+                self.hosting.reports.update(|reports| drop(reports.remove(name)));
                 self.apply_event(name, MemberEvent::Paused);
             }
             FromWorker::Halted(reason) => self.apply_event(name, MemberEvent::Halted(reason)),
@@ -345,7 +382,9 @@ impl Page {
         let before = lifecycle.clone();
         let reaction = lifecycle.apply(time::now_ms() as u64, event);
         if lifecycle != before {
-            self.lifecycles.update(|lifecycles| drop(lifecycles.insert(name.into(), lifecycle)));
+            self.hosting
+                .lifecycles
+                .update(|lifecycles| drop(lifecycles.insert(name.into(), lifecycle)));
         }
         self.update_active_lock(name, before.is_active());
         if before.phase == Phase::Leaving && self.phase(name) != Some(Phase::Leaving) {
@@ -375,7 +414,7 @@ impl Page {
     }
 
     fn worker_id(self, name: &str) -> Option<u32> {
-        self.hosts.with_value(|hosts| hosts.get(name).map(|host| host.worker_id))
+        self.hosting.hosts.with_value(|hosts| hosts.get(name).map(|host| host.worker_id))
     }
 
     fn phase(self, name: &str) -> Option<Phase> {
@@ -383,7 +422,7 @@ impl Page {
     }
 
     pub(super) fn update_host(self, name: &str, update: impl FnOnce(&mut Host)) {
-        self.hosts.update_value(|hosts| {
+        self.hosting.hosts.update_value(|hosts| {
             if let Some(host) = hosts.get_mut(name) {
                 update(host);
             }
@@ -396,15 +435,15 @@ impl Page {
             host.is_started = false;
             host.worker_id += 1;
         });
-        self.local_reports.update(|reports| drop(reports.remove(name)));
+        self.hosting.reports.update(|reports| drop(reports.remove(name)));
     }
 
     /// Terminates a member's Worker, and releases its lock.
     pub(super) fn release_member(self, name: &str) {
-        let host = self.hosts.try_update_value(|hosts| hosts.remove(name)).flatten();
+        let host = self.hosting.hosts.try_update_value(|hosts| hosts.remove(name)).flatten();
         drop(host);
-        self.lifecycles.update(|lifecycles| drop(lifecycles.remove(name)));
-        self.local_reports.update(|reports| drop(reports.remove(name)));
+        self.hosting.lifecycles.update(|lifecycles| drop(lifecycles.remove(name)));
+        self.hosting.reports.update(|reports| drop(reports.remove(name)));
         self.reroute();
         self.broadcast(&TabMessage::Changed);
         spawn_local(self.refresh_locks());
@@ -419,6 +458,7 @@ impl Page {
     /// The button `Crash`: kills a member without a shutdown. Its Worker is terminated too, unless
     /// the Worker holds the data in memory.
     pub(crate) fn crash(self, name: &str) {
+        self.lesson_facts.count("crashes");
         if self.lifecycle_untracked(name).is_some_and(|lifecycle| lifecycle.in_memory()) {
             self.send_to_worker(name, &ToWorker::Crash);
         } else {
@@ -462,7 +502,7 @@ impl Page {
 
     /// Waits until a member has left, but at most [`LEAVE_TIMEOUT_MS`].
     async fn wait_until_left(self, name: &str) {
-        let left = self.hosts.try_update_value(|hosts| {
+        let left = self.hosting.hosts.try_update_value(|hosts| {
             let left_signal = hosts.get_mut(name)?.leaving.get_or_insert_with(DropSignal::new);
             Some(left_signal.wait_timeout(LEAVE_TIMEOUT_MS))
         });
@@ -472,11 +512,11 @@ impl Page {
     }
 
     fn lifecycle_untracked(self, name: &str) -> Option<Lifecycle> {
-        self.lifecycles.with_untracked(|lifecycles| lifecycles.get(name).cloned())
+        self.hosting.lifecycles.with_untracked(|lifecycles| lifecycles.get(name).cloned())
     }
 
     pub(super) fn send_to_worker(self, name: &str, message: &ToWorker) {
-        self.hosts.with_value(|hosts| {
+        self.hosting.hosts.with_value(|hosts| {
             if let Some(worker) = hosts.get(name).and_then(|host| host.worker.as_ref()) {
                 worker.send(message);
             }
@@ -505,10 +545,10 @@ impl Page {
 
     /// Terminates all members of this page at once. Returns their last lifecycles.
     pub(super) fn release_all_members(self) -> LiteMap<String, Lifecycle> {
-        let hosts = self.hosts.try_update_value(std::mem::take);
+        let hosts = self.hosting.hosts.try_update_value(std::mem::take);
         drop(hosts);
-        self.local_reports.update(LiteMap::clear);
-        let lifecycles = self.lifecycles.try_update(std::mem::take).unwrap_or_default();
+        self.hosting.reports.update(LiteMap::clear);
+        let lifecycles = self.hosting.lifecycles.try_update(std::mem::take).unwrap_or_default();
         self.reroute();
         lifecycles
     }
@@ -533,14 +573,14 @@ impl Page {
     /// The name and boot id (the id of the current run) of each member in this page. The hub uses
     /// them to tell these members from those that run elsewhere.
     pub(super) fn hosted_boots(self) -> Vec<(String, api::identity::Boot)> {
-        self.local_reports.with_untracked(|reports| {
+        self.hosting.reports.with_untracked(|reports| {
             reports.iter().map(|(name, report)| (name.clone(), report.boot)).collect()
         })
     }
 
     /// Records that no cluster owns the name any more.
     pub(super) fn unbind(self) {
-        self.binding.set(Binding::Free);
+        self.relay.binding.set(Binding::Free);
     }
 }
 

@@ -4,29 +4,29 @@ use api::Error;
 use api::kv::{RangeRequest, RangeResponse};
 use api::session::{Request, Response};
 
-use super::Page;
-use super::requests::unexpected_response;
+use super::Connection;
+use super::connection::unexpected_response;
 use crate::rules::scope::key_after;
 
 /// The initial number of keys per request. It is lowered if the values are large.
 const KEYS_PER_PAGE: i64 = 1000;
 
-/// A paginated read. `page` is the web page's state, whose client sends the requests.
+/// A paginated read.
 pub(super) struct RangePager {
-    page: Page,
+    connection: Connection,
     rest: Option<RangeRequest>,
 }
 
 impl RangePager {
-    pub(super) fn new(page: Page, range: RangeRequest) -> Self {
-        Self { page, rest: Some(RangeRequest { limit: KEYS_PER_PAGE, ..range }) }
+    pub(super) fn new(connection: Connection, range: RangeRequest) -> Self {
+        Self { connection, rest: Some(RangeRequest { limit: KEYS_PER_PAGE, ..range }) }
     }
 
     /// Reads the next part of the range. Returns `None` after the last one.
     pub(super) async fn next(&mut self) -> Result<Option<RangeResponse>, Error> {
         let Some(mut range) = self.rest.take() else { return Ok(None) };
         let read = loop {
-            match self.page.request(&Request::Range(range.clone())).await.result {
+            match self.connection.request(&Request::Range(range.clone())).await.result {
                 Ok(Response::Range(read)) => break read,
                 Ok(_) => return Err(unexpected_response()),
                 // The response is too large for one message, so retry with fewer keys.

@@ -3,21 +3,29 @@
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
-use super::Page;
 use crate::browser::{storage, time, visit};
 use crate::rules::quota::{self, StorageEstimate};
 
 /// How often the page queries the storage estimate. The browser does not report changes.
 const POLL_INTERVAL_MS: u32 = 5000;
 
-impl Page {
+/// The browser's storage estimate, once a member of this page has files. Copies share it.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Quota(RwSignal<Option<StorageEstimate>>);
+
+impl Quota {
+    /// How this browser stores the data of this page's members, as text.
+    pub(crate) fn text(self) -> Option<String> {
+        self.0.with(|quota| quota.as_ref().map(StorageEstimate::text)).filter(|t| !t.is_empty())
+    }
+
     /// Requests persistent storage, and starts polling the storage estimate. Only the first call
     /// has an effect.
-    pub(super) fn start_quota_polling(self) {
-        if self.quota.with_untracked(Option::is_some) {
+    pub(super) fn start_polling(self) {
+        if self.0.with_untracked(Option::is_some) {
             return;
         }
-        self.quota.set(Some(StorageEstimate::default()));
+        self.0.set(Some(StorageEstimate::default()));
         spawn_local(async move {
             // If the browser prompts the user, this waits for the user's answer.
             storage::request_persistence().await;
@@ -33,7 +41,7 @@ impl Page {
 
     /// Whether this page's members store data that the browser deletes after a week without use.
     pub(crate) fn data_expires(self) -> bool {
-        self.quota.get().is_some_and(|quota| quota.expires)
+        self.0.get().is_some_and(|quota| quota.expires)
     }
 
     async fn estimate_storage(self) {
@@ -43,8 +51,8 @@ impl Page {
             persisted: storage::persisted().await,
             expires,
         };
-        if self.quota.get_untracked() != Some(quota) {
-            self.quota.set(Some(quota));
+        if self.0.get_untracked() != Some(quota) {
+            self.0.set(Some(quota));
         }
     }
 }

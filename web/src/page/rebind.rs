@@ -42,10 +42,12 @@ impl Page {
         self.request_rebind().await?;
         self.broadcast(&TabMessage::Rebinding);
         drop(self.release_all_members());
-        self.backup.set_value(JsValue::UNDEFINED);
+        self.restoring.backup.set_value(JsValue::UNDEFINED);
         let removed = match to {
             Rebind::Back => Ok(()),
-            Rebind::Restore => restore::step("swap").await.map(|new| self.backup.set_value(new)),
+            Rebind::Restore => {
+                restore::step("swap").await.map(|new| self.restoring.backup.set_value(new))
+            }
             Rebind::New | Rebind::Wipe => self.remove_directories().await,
         };
         self.unbind();
@@ -64,20 +66,21 @@ impl Page {
     }
 
     async fn request_rebind(self) -> Result<(), String> {
-        match self.link.get_untracked() {
+        match self.relay.link.get_untracked() {
             Link::Up => {}
             Link::Alone => return Ok(()),
             _ => return Err("The hub is not reachable, and must confirm this.".into()),
         }
-        let answer = Promise::new(&mut |resolve, _| self.pending_rebind.set_value(Some(resolve)));
-        self.send(&Frame::Rebind { hosted: self.hosted_boots() });
+        let answer =
+            Promise::new(&mut |resolve, _| self.relay.pending_rebind.set_value(Some(resolve)));
+        self.relay.send(&Frame::Rebind { hosted: self.hosted_boots() });
         let answer = JsFuture::from(answer).await.map_err(|e| js::error_text(&e))?;
         answer.as_string().map_or(Ok(()), Err)
     }
 
     /// Completes a pending rebind request, when the hub has answered or the link was lost.
     pub(super) fn rebind_answered(self, result: Result<(), String>) {
-        let resolver = self.pending_rebind.try_update_value(Option::take).flatten();
+        let resolver = self.relay.pending_rebind.try_update_value(Option::take).flatten();
         if let Some(resolver) = resolver {
             let why = result.err().map_or(JsValue::UNDEFINED, JsValue::from);
             // Calling `resolve` cannot throw.
@@ -86,7 +89,7 @@ impl Page {
     }
 
     pub(super) async fn remove_directories(self) -> Result<(), String> {
-        if self.is_storage_denied.get_untracked() {
+        if self.hosting.is_storage_denied.get_untracked() {
             return Ok(());
         }
         let cluster = self.address().cluster;

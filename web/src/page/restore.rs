@@ -7,6 +7,7 @@ use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
 
 use super::Page;
+use super::rebind::Resolver;
 use crate::browser::js;
 use crate::browser::script::{self, RESTORE};
 use crate::rules::progress::Progress;
@@ -14,6 +15,25 @@ use crate::rules::progress::Progress;
 /// Calls `swap`, `commit` or `rollBack` of `restore.js`.
 pub(super) async fn step(name: &str) -> Result<JsValue, String> {
     script::call(RESTORE, name, JsValue::UNDEFINED).await
+}
+
+/// A restore that has replaced the old cluster's files. Copies share the same state.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Restoring {
+    /// Resolves once the restored cluster has formed, or with the reason why a member has failed.
+    pending: StoredValue<Option<Resolver>, LocalStorage>,
+    /// The backup from which this page's members start, until their cluster has formed.
+    pub(super) backup: StoredValue<JsValue, LocalStorage>,
+}
+
+impl Restoring {
+    /// Tells a pending restore that its cluster has formed, or why a member has failed.
+    pub(super) fn end(self, failure: Option<&str>) {
+        if let Some(resolve) = self.pending.try_update_value(Option::take).flatten() {
+            // Calling `resolve` cannot throw.
+            let _ = resolve.call1(&JsValue::UNDEFINED, &failure.into());
+        }
+    }
 }
 
 impl Page {
@@ -46,7 +66,7 @@ impl Page {
         let failure = match swapped {
             Err(why) => Some(why),
             Ok(()) => {
-                let wait = &mut |resolve, _| self.pending_restore.set_value(Some(resolve));
+                let wait = &mut |resolve, _| self.restoring.pending.set_value(Some(resolve));
                 let outcome = JsFuture::from(Promise::new(wait));
                 self.start_members();
                 outcome.await.ok().and_then(|why| why.as_string())
@@ -54,17 +74,9 @@ impl Page {
         };
         let Some(why) = failure else { return step("commit").await.map(drop) };
         drop(self.release_all_members());
-        self.backup.set_value(JsValue::UNDEFINED);
+        self.restoring.backup.set_value(JsValue::UNDEFINED);
         step("rollBack").await?;
         self.start_members();
         Err(format!("The restore has failed, and the old cluster is back: {why}"))
-    }
-
-    /// Tells a pending restore that its cluster has formed, or why a member has failed.
-    pub(super) fn restore_ended(self, failure: Option<&str>) {
-        if let Some(resolve) = self.pending_restore.try_update_value(Option::take).flatten() {
-            // Calling `resolve` cannot throw.
-            let _ = resolve.call1(&JsValue::UNDEFINED, &failure.into());
-        }
     }
 }

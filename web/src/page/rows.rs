@@ -10,8 +10,8 @@ use api::{Bytes, Error};
 use leptos::prelude::*;
 
 use super::TIMEOUTS;
+use super::connection::now;
 use super::keys::{DEBOUNCE, Keys, clear};
-use super::requests::now;
 use crate::rules::key_table::KeyTable;
 
 /// The minimum interval between two redraws of the list.
@@ -63,7 +63,7 @@ impl Keys {
         let range = RangeRequest { key: from, revision, ..scope.range(0) };
         let listing_number = self.tasks.with_value(|tasks| tasks.listing_number);
         let part = Request::RangePart(RangePartRequest { range });
-        self.page.call(&part, TIMEOUTS, move |answer| {
+        self.connection.call(&part, TIMEOUTS, move |answer| {
             if self.tasks.with_value(|tasks| tasks.listing_number) != listing_number {
                 return;
             }
@@ -131,7 +131,7 @@ impl Keys {
         let request =
             RangeRequest { key: key.clone(), revision, serializable: true, ..<_>::default() };
         let listing_number = self.tasks.with_value(|tasks| tasks.listing_number);
-        self.page.call(&Request::Range(request), TIMEOUTS, move |answer| {
+        self.connection.call(&Request::Range(request), TIMEOUTS, move |answer| {
             if self.tasks.with_value(|tasks| tasks.listing_number) != listing_number {
                 return;
             }

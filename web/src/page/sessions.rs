@@ -2,8 +2,9 @@
 //! They speak the client protocol over a message port, and the page's own client forwards their
 //! requests. A client may also have a session with one particular member of this page.
 
-use api::session::{Answer, Call, ClientMessage, ServerMessage};
+use api::session::{Answer, Call, ClientMessage, Request, ServerMessage};
 use api::{Error, Message};
+use client::Timeouts;
 use leptos::prelude::*;
 use litemap::LiteMap;
 use web_sys::MessagePort;
@@ -17,11 +18,21 @@ use crate::rules::source::Source;
 /// The first number of a session with a particular member. The page's own client counts from 1.
 const FIRST_MEMBER_SESSION: u64 = 1 << 48;
 
-/// The ports of the clients that have a session with a particular member, by session number.
-#[derive(Default)]
+/// The timeouts of requests that work through the whole store.
+const LONG_TIMEOUTS: Timeouts = Timeouts { total: 60 * 60 * 1000, ..TIMEOUTS };
+
+/// The sessions that clients have with a particular member. Copies share the same state.
+#[derive(Clone, Copy, Default)]
 pub(super) struct MemberSessions {
-    ports: LiteMap<u64, Port>,
-    opened: u64,
+    ports: StoredValue<LiteMap<u64, Port>, LocalStorage>,
+    opened: StoredValue<u64>,
+}
+
+impl MemberSessions {
+    /// The port of a session that [`Page::serve_by`] has opened.
+    pub(super) fn port(self, session: u64) -> Option<Port> {
+        self.ports.with_value(|ports| ports.get(&session).cloned())
+    }
 }
 
 impl Page {
@@ -31,38 +42,45 @@ impl Page {
         if self.source == Source::Branch {
             return self.serve(port);
         }
-        self.member_sessions.update_value(|sessions| sessions.opened += 1);
-        let session = FIRST_MEMBER_SESSION + self.member_sessions.with_value(|all| all.opened);
+        let MemberSessions { ports, opened } = self.member_sessions;
+        opened.update_value(|opened| *opened += 1);
+        let session = FIRST_MEMBER_SESSION + opened.get_value();
         Port::open(port, move |port, body| {
+            let Some(message) = self.decode_as_user(&body) else { return };
             let runs = untrack(|| self.lifecycle(&name)).is_some_and(|state| state.is_serving());
-            self.member_sessions.update_value(|all| drop(all.ports.insert(session, port.clone())));
-            match ClientMessage::decode(&*body) {
-                Ok(ClientMessage::Request(Call { id, .. })) if !runs => {
+            ports.update_value(|ports| drop(ports.insert(session, port.clone())));
+            match message {
+                ClientMessage::Request(Call { id, .. }) if !runs => {
                     let result = Err(Error::Unavailable(format!("member {name} does not run")));
                     port.send(&ServerMessage::Response(Answer { id, result }).encode_to_vec());
                 }
-                Ok(ClientMessage::End(_)) => {
-                    self.member_sessions.update_value(|all| drop(all.ports.remove(&session)));
+                ClientMessage::End(_) => {
+                    ports.update_value(|ports| drop(ports.remove(&session)));
                     port.close();
                 }
                 _ => {}
             }
             if runs {
+                let body = message.encode_to_vec();
                 self.send_to_worker(&name, &ToWorker::Client { session, body });
             }
         });
     }
 
-    /// The port of a session that [`serve_by`](Self::serve_by) has opened.
-    pub(super) fn member_port(self, session: u64) -> Option<Port> {
-        self.member_sessions.with_value(|all| all.ports.get(&session).cloned())
+    /// Decodes a client's message. One without a login of its own gets the page's.
+    fn decode_as_user(self, body: &[u8]) -> Option<ClientMessage> {
+        let mut message = ClientMessage::decode(body).ok()?;
+        if let Some(credentials @ None) = message.credentials_mut() {
+            *credentials = self.connection.credentials();
+        }
+        Some(message)
     }
 
     /// Answers on this port as a member would.
     pub(crate) fn serve(self, port: MessagePort) {
         let mut stream = None;
-        Port::open(port, move |port, body| match ClientMessage::decode(&*body) {
-            Ok(ClientMessage::Request(call)) => {
+        Port::open(port, move |port, body| match self.decode_as_user(&body) {
+            Some(ClientMessage::Request(call)) => {
                 let (port, id) = (port.clone(), call.id);
                 let reply = move |result| {
                     port.send(&ServerMessage::Response(Answer { id, result }).encode_to_vec());
@@ -71,14 +89,16 @@ impl Page {
                     Some(error) => reply(Err(error)),
                     None => {
                         let Call { credentials, request, .. } = call;
-                        self.call_as(credentials, &request, TIMEOUTS, move |a| reply(a.result));
+                        let timeouts = if is_long(&request) { LONG_TIMEOUTS } else { TIMEOUTS };
+                        self.connection
+                            .call_as(credentials, &request, timeouts, move |a| reply(a.result));
                     }
                 }
             }
-            Ok(ClientMessage::Watch(call)) => {
+            Some(ClientMessage::Watch(call)) => {
                 let stream = *stream.get_or_insert_with(|| {
                     let port = port.clone();
-                    self.open_stream(move |result| {
+                    self.connection.open_stream(move |result| {
                         let message = match result {
                             Ok(response) => ServerMessage::Watch(response),
                             Err(error) => ServerMessage::Lost(error),
@@ -86,16 +106,23 @@ impl Page {
                         port.send(&message.encode_to_vec());
                     })
                 });
-                self.send_on_stream(stream, call);
+                self.connection.send_on_stream(stream, call);
             }
-            Ok(ClientMessage::End(_)) => {
+            Some(ClientMessage::End(_)) => {
                 if let Some(stream) = stream.take() {
-                    self.close_stream(stream);
+                    self.connection.close_stream(stream);
                 }
                 port.close();
             }
             // Ignore other messages: the client may be of another version.
-            Ok(ClientMessage::Hold(_) | ClientMessage::Nothing) | Err(_) => {}
+            Some(ClientMessage::Hold(_) | ClientMessage::Nothing) | None => {}
         });
+    }
+}
+
+fn is_long(request: &Request) -> bool {
+    match request {
+        Request::AskMember(ask) => ask.inner().as_ref().is_some_and(is_long),
+        request => matches!(request, Request::Defragment(_) | Request::HashKv(_)),
     }
 }

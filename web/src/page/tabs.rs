@@ -56,7 +56,7 @@ impl Page {
                 event.dyn_ref::<PageTransitionEvent>().is_some_and(PageTransitionEvent::persisted);
             if is_restored {
                 // Ask the hub again which cluster owns the name: that may have changed meanwhile.
-                self.binding.set(Binding::Unknown);
+                self.relay.binding.set(Binding::Unknown);
                 self.connect();
                 if self.source.runs_members() {
                     self.join_tabs();

@@ -44,6 +44,9 @@ pub fn value_text(value: &[u8]) -> Option<&str> {
 
 /// The beginning of a value, as long as a row can show.
 pub fn head(value: &[u8]) -> Readable {
+    if let Some(text) = super::kube::summary(value) {
+        return Readable { text, escaped: false };
+    }
     // A character has at most four bytes.
     let start = &value[..value.len().min(HEAD_CHARS * 4)];
     let complete = match std::str::from_utf8(start) {

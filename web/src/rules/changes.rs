@@ -83,6 +83,13 @@ impl Changes {
         }
     }
 
+    /// Accepts that a key is now `theirs` in the cluster, so that sending it back overwrites that.
+    pub fn rebase(&mut self, key: &Bytes, theirs: Option<KeyValue>) {
+        if let Some(change) = self.keys.get_mut(key) {
+            change.base = theirs;
+        }
+    }
+
     /// The keys that differ from the cluster, in order.
     pub fn iter(&self) -> impl Iterator<Item = &Change> {
         self.keys.values().filter(|change| change.differs())
@@ -96,7 +103,7 @@ impl Changes {
             let (key, expected) = (change.key.clone(), mod_revision(change.base.as_ref()));
             txn.compare.push(Compare::new(key.clone(), CompareResult::Equal, expected));
             txn.success.push(change.write(change.current.as_ref()));
-            txn.failure.push(RangeRequest { key, keys_only: true, ..<_>::default() }.into());
+            txn.failure.push(RangeRequest { key, ..<_>::default() }.into());
         }
         txn
     }
@@ -123,10 +130,11 @@ impl Changes {
 }
 
 /// The keys whose comparisons in [`Changes::txn`] have failed.
-pub fn conflicts(txn: &TxnRequest, answer: &TxnResponse) -> Vec<Bytes> {
+pub fn conflicts(txn: &TxnRequest, answer: &TxnResponse) -> Vec<(Bytes, Option<KeyValue>)> {
     let conflict = |(compare, read): (&Compare, &ResponseOp)| match read {
         ResponseOp::Range(read) if compare.operand() == mod_revision(read.kvs.first()) => None,
-        _ => Some(compare.key.clone()),
+        ResponseOp::Range(read) => Some((compare.key.clone(), read.kvs.first().cloned())),
+        _ => None,
     };
     txn.compare.iter().zip(&answer.responses).filter_map(conflict).collect()
 }

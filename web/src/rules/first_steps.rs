@@ -28,6 +28,8 @@ pub enum Step {
         /// The member that crashed.
         crashed: String,
     },
+    /// The crashed member was started again.
+    Done,
     /// A step has failed, for this reason.
     Failed(String),
 }
@@ -37,7 +39,10 @@ impl Step {
     pub fn text(&self) -> String {
         match self {
             Self::Put => {
-                "A real etcd cluster, running in this tab. Put a key, and watch it travel.".into()
+                "etcd is a key-value store that loses nothing when a machine fails, which is why \
+                 Kubernetes keeps its state in it. A real cluster runs in this tab: put a key, and \
+                 watch it travel."
+                    .into()
             }
             Self::Stored { key, in_memory } => {
                 let location = if *in_memory { "in the memory of" } else { "on disk on" };
@@ -51,6 +56,7 @@ impl Step {
             Self::Survived { ms, key, value: None, .. } => {
                 format!("New leader after {ms} ms. {key} was deleted meanwhile.")
             }
+            Self::Done => "It catches up, and nothing is lost. The lessons show why.".into(),
             Self::Failed(why) => why.clone(),
         }
     }
@@ -73,7 +79,7 @@ mod tests {
             "New leader after 180 ms. key1 is still there: value1."
         );
         assert!(survived(None).text().contains("deleted"));
-        assert!(Step::default().text().starts_with("A real etcd cluster"));
+        assert!(Step::default().text().starts_with("etcd is a key-value store"));
         let stored = |in_memory| Step::Stored { key: "key1".into(), in_memory }.text();
         assert!(stored(false).starts_with("key1 is on disk on a majority"));
         assert!(stored(true).starts_with("key1 is in the memory of a majority"));

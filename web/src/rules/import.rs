@@ -87,6 +87,15 @@ pub fn check_imported(pairs: &[Pair], answer: &TxnResponse) -> Result<(), String
     Ok(())
 }
 
+/// Whether the name of a dropped file says that it has keys as text, and is not a backup.
+pub fn is_text_file(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    let mut suffixes = name.split('.').skip(1);
+    !name.ends_with(".db")
+        && suffixes
+            .any(|suffix| matches!(suffix, "json" | "jsonl" | "yaml" | "yml" | "env" | "txt"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -281,7 +281,7 @@ impl KeyTable {
         Some(match listing.tree().keys() {
             _ if all == 0 => return None,
             found if listing.is_search() => format!("{} of {keys}", text::number(found as u64)),
-            _ if read >= KEYS_MAX => {
+            _ if read >= KEYS_MAX && read < all => {
                 format!("The first {read_count} of {keys}: a prefix shows others")
             }
             _ if read < all => format!("{read_count} of {keys}"),

@@ -37,6 +37,20 @@ enum Field<'a> {
 
 /// Formats an object; `None` if the value is not one.
 pub fn readable(value: &[u8]) -> Option<String> {
+    let (version, kind, object) = unwrap(value)?;
+    let mut text = format!("apiVersion: {version}\nkind: {kind}\n");
+    let names = if matches!(kind, "ConfigMap" | "Secret") { DATA } else { OBJECT };
+    write_fields(&mut text, &decode_message(object)?, names, 0);
+    Some(text)
+}
+
+/// The kind and the API version of an object, for its row in the list.
+pub fn summary(value: &[u8]) -> Option<String> {
+    unwrap(value).map(|(version, kind, _)| format!("{kind:.60} ({version:.60})"))
+}
+
+/// The API version, the kind and the encoded fields of an object.
+fn unwrap(value: &[u8]) -> Option<(&str, &str, &[u8])> {
     let envelope = decode_message(value.strip_prefix(MAGIC)?)?;
     let part = |wanted: u64| {
         envelope.iter().find_map(|(number, field)| match field {
@@ -48,11 +62,7 @@ pub fn readable(value: &[u8]) -> Option<String> {
         Field::Bytes(word) => std::str::from_utf8(word).ok(),
         Field::Number(_) => None,
     });
-    let (version, kind) = (fields.next()?, fields.next()?);
-    let mut text = format!("apiVersion: {version}\nkind: {kind}\n");
-    let names = if matches!(kind, "ConfigMap" | "Secret") { DATA } else { OBJECT };
-    write_fields(&mut text, &decode_message(part(2)?)?, names, 0);
-    Some(text)
+    Some((fields.next()?, fields.next()?, part(2)?))
 }
 
 /// Decodes the fields of a message; `None` if the bytes are invalid.

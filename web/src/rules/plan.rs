@@ -158,6 +158,16 @@ pub fn rebind_obstacle(active: &BTreeSet<String>, own: &BTreeSet<String>) -> Opt
     ))
 }
 
+/// Whether a name is one that a page gives to the members that it adds. They are not guests.
+pub fn is_added(name: &str) -> bool {
+    matches!(name.as_bytes(), [b'1'..=b'9'])
+}
+
+/// The name for a member that a page adds.
+pub fn free_name(taken: &[String]) -> Option<String> {
+    ('1'..='9').map(String::from).find(|name| !taken.contains(name))
+}
+
 #[cfg(test)]
 mod tests {
     use api::identity::RaftId;

@@ -9,6 +9,8 @@ pub enum Route {
     Local(String),
     /// Any member, through the hub.
     Hub,
+    /// The Worker that reads an opened backup.
+    Backup,
 }
 
 /// Whether a member can answer any requests, at least serializable reads.

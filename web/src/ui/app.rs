@@ -1,25 +1,33 @@
 //! The root component of the page.
 
+use leptos::ev::CustomEvent;
 use leptos::prelude::*;
+use wasm_bindgen::JsCast;
 
 use super::backup::{BackupOffer, Backups};
 use super::branch::BranchPage;
+use super::console::Console;
 use super::data::Data;
 use super::dialog::{RebindDialog, RebindPrompt};
 use super::first_commands::FirstCommands;
 use super::header::Header;
-use super::keys::KeysPanel;
+use super::learn::Learn;
 use super::lessons::{LessonPanel, Lessons, PracticeOffer};
 use super::live::Live;
 use super::login::LoginForm;
-use super::members::Members;
+use super::members::{ClusterBar, Members};
 use super::notices::Notices;
+use super::opened_backup::{BackupBanner, KeysOfClusterOrBackup, accept_drops};
+use super::progress::ProgressLines;
+use super::sections::{Sections, Shown};
 use super::terminal::{self, Terminal};
 use crate::browser::visit;
-use crate::page::Page;
+use crate::page::{Import, OpenedBackup, Page};
 use crate::rules::address::Address;
 use crate::rules::lesson::Stage;
 use crate::rules::live;
+use crate::rules::progress::Progress;
+use crate::rules::section::Section;
 use crate::rules::source::Source;
 use crate::rules::title;
 
@@ -44,6 +52,7 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
     let title = Memo::new(move |_| title::title(&cluster, &page.local_members()));
     Effect::new(move |_| title.with(|title| document().set_title(title)));
     provide_context(page);
+    provide_context(page.connection);
     let live = Live::open(page);
     let is_in_browser = Memo::new(move |_| page.is_in_browser());
     let lessons = lessons(page, live, is_in_browser);
@@ -57,23 +66,40 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
         }
         .into_any();
     }
+    let cluster_view = if source == Source::Server { Section::Health } else { Section::Cluster };
+    let lists_lessons = visit::parameter("lesson").is_some_and(|name| name.is_empty());
+    let first = if lists_lessons { Section::Learn } else { cluster_view };
+    provide_context(Sections::new(first, cluster_view));
+    let (backup, import) = (OpenedBackup::new(), Import::new(page));
+    provide_context(backup);
+    provide_context(import);
+    accept_drops(backup, import);
+    let progress = restore_from_manifest(page);
     view! {
-        <Header/>
-        <main>
-            <LoginForm/>
-            <Notices/>
-            <BackupOffer/>
+        <Header has_sections=true/>
+        <div class="workspace">
+            <main>
+                <LoginForm/>
+                <Notices/>
+                <BackupOffer/>
+                <BackupBanner/>
+                <div class="restoring"><ProgressLines progress/></div>
+                <ClusterBar/>
+                <Shown section=Section::Cluster><Members live/><FirstCommands/></Shown>
+                <Shown section=Section::Health><Console section=Section::Health/></Shown>
+                <Shown section=Section::Keys><KeysOfClusterOrBackup/></Shown>
+                <Shown section=Section::Space><Console section=Section::Space/></Shown>
+                <Shown section=Section::Access><Console section=Section::Access/></Shown>
+                <Shown section=Section::Data><Data/></Shown>
+                <Shown section=Section::Learn><Learn lessons is_in_browser/></Shown>
+            </main>
             <Show
                 when=move || is_in_browser.get()
                 fallback=move || view! { <PracticeOffer lessons/> }
             >
                 <LessonPanel lessons/>
             </Show>
-            <Members live lessons/>
-            <FirstCommands/>
-            <KeysPanel/>
-            <Data/>
-        </main>
+        </div>
         <Show when=move || source.runs_members()>
             <RebindDialog/>
         </Show>
@@ -82,10 +108,28 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
     .into_any()
 }
 
+/// Restores the cluster when the manifest of etcd's pod, in a lesson or the terminal, is saved with
+/// the path of a restored directory.
+fn restore_from_manifest(page: Page) -> RwSignal<Progress> {
+    let (prompt, progress) = (expect_context::<RebindPrompt>(), RwSignal::default());
+    let listener = window_event_listener_untyped("restore", move |event| {
+        prompt.restore(page, event.unchecked_into::<CustomEvent>().detail(), progress);
+    });
+    on_cleanup(move || listener.remove());
+    progress
+}
+
 fn lessons(page: Page, live: Live, is_in_browser: Memo<bool>) -> Lessons {
     let facts = Signal::derive(move || {
         let mut facts = live.static_scene.with(live::facts);
         page.lesson_facts.add_to(&mut facts);
+        let roster = Some(page.roster()).filter(|roster| !roster.is_empty());
+        for (name, votes) in [("voters", true), ("learners", false)] {
+            facts.set_if(
+                name,
+                roster.as_ref().map(|all| all.iter().filter(|m| m.1 == votes).count()),
+            );
+        }
         facts
     });
     let lessons = Lessons::new(Stage::Live, facts);
@@ -97,7 +141,7 @@ fn lessons(page: Page, live: Live, is_in_browser: Memo<bool>) -> Lessons {
     Effect::new(move |_| {
         // Restart the watches when the cluster changes, because its revisions start at 1 again.
         cluster.track();
-        page.watch_lesson_keys(keys.get());
+        page.lesson_facts.watch_keys(page.connection, keys.get());
     });
     // Remove all faults when a lesson is opened, because lessons assume a healthy cluster.
     Effect::new(move |_| {

@@ -18,12 +18,14 @@ use crate::rules::progress::Progress;
 pub(super) fn SidecarStatus() -> impl IntoView {
     let page = page();
     let follows = move || {
-        let line =
-            format!("This server {}.", page.status_line("follows")?.replacen(": ", " and ", 1));
+        let line = format!(
+            "This server {}.",
+            page.alarms.status_line("follows")?.replacen(": ", " and ", 1)
+        );
         Some(view! { <p data-field="follows">{line}</p> })
     };
     let archived = move || {
-        let line = page.status_line("archived")?;
+        let line = page.alarms.status_line("archived")?;
         let (until, failure) = archive::read_status(&line);
         let seconds =
             until.map(|until| ((Date::now() - Date::parse(until)) / 1000.0).ceil() as u64);
@@ -54,7 +56,7 @@ pub(super) fn FolderRow() -> impl IntoView {
         name => format!("the folder “{name}”"),
     };
     let needs_permission =
-        move || page.status_line("archived").is_some_and(|text| text.contains("permission"));
+        move || page.alarms.status_line("archived").is_some_and(|text| text.contains("permission"));
     view! {
         <div class="deed" data-deed="archive">
             <p><strong>"Archive"</strong> " every change within seconds, into " {location} "."</p>

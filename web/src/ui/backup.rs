@@ -27,7 +27,7 @@ impl Backups {
     /// The last offer; empty if offers are off. They are on by default in browsers that delete the
     /// data of unused sites.
     fn last_offer(self) -> String {
-        let default = || self.page.data_expires().then(never_offered);
+        let default = || self.page.quota.data_expires().then(never_offered);
         self.offered.get().or_else(default).unwrap_or_default()
     }
 
@@ -84,10 +84,15 @@ pub(super) fn BackupOffer() -> impl IntoView {
     let is_due = move || {
         // `status_line` is refreshed every few seconds, so reading it also makes this closure rerun
         // regularly. A `;` in the line means that archiving is failing.
-        let is_archived =
-            backups.page.status_line("archived until").is_some_and(|line| !line.contains(';'));
-        let revision =
-            backups.page.revision().filter(|_| backups.page.has_leader.get() && !is_archived);
+        let is_archived = backups
+            .page
+            .alarms
+            .status_line("archived until")
+            .is_some_and(|line| !line.contains(';'));
+        let revision = backups
+            .page
+            .revision()
+            .filter(|_| backups.page.connection.has_leader.get() && !is_archived);
         revision.is_some_and(|rev| archive::is_offer_due(&backups.last_offer(), Date::now(), rev))
     };
     let later = move |_| backups.remember(archive::encode_offer(Date::now(), 0));
@@ -96,7 +101,7 @@ pub(super) fn BackupOffer() -> impl IntoView {
             <div class="notice" data-notice="backup" role="status">
                 <p>
                     <strong>"Some changes are not backed up. "</strong>
-                    {move || backups.page.data_expires().then_some(quota::EXPIRY_WARNING)}
+                    {move || backups.page.quota.data_expires().then_some(quota::EXPIRY_WARNING)}
                 </p>
                 <div class="actions">
                     <button type="button" on:click=move |_| backups.save()>"Save a backup"</button>

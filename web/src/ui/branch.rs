@@ -30,6 +30,7 @@ pub(super) fn BranchPage(address: Address) -> impl IntoView {
     let branch = Branch::open(address);
     document().set_title("Branch · Kvorum");
     provide_context(branch.page);
+    provide_context(branch.page.connection);
     // Makes the browser ask for confirmation before unsaved changes are lost.
     let unload = window_event_listener_untyped("beforeunload", move |event| {
         let has_changes = branch.changes.with_untracked(|changes| changes.iter().next().is_some());
@@ -40,14 +41,14 @@ pub(super) fn BranchPage(address: Address) -> impl IntoView {
     on_cleanup(move || unload.remove());
     view! {
         <Provider value=branch.origin><Header/></Provider>
-        <main>
+        <div class="workspace"><main>
             <Provider value=branch.origin><LoginForm/><Notices/></Provider>
             <ChangesPanel branch/>
             <Show when=move || branch.is_open.get()>
                 <KeysPanel/>
                 <section class="panel data"><h2>"Data"</h2><ExportRow/></section>
             </Show>
-        </main>
+        </main></div>
         <Terminal alone=false/>
     }
 }
@@ -112,20 +113,38 @@ fn ChangesPanel(branch: Branch) -> impl IntoView {
 fn change_row(branch: Branch, change: Change) -> impl IntoView {
     let (name, key, kind) = (readable_key(&change.key).text, change.key.clone(), change.kind());
     let value = |pair: &Option<KeyValue>| pair.clone().unwrap_or_default().value;
-    let values = Some((value(&change.base), value(&change.current)));
-    let conflict = move || {
-        branch.conflicts.with(|keys| keys.contains(&key)).then_some("also changed in the cluster")
+    let conflict =
+        branch.conflicts.with(|all| all.iter().find(|(other, _)| *other == key).cloned());
+    let theirs = conflict.map(|(_, theirs)| theirs);
+    let values = Some((value(theirs.as_ref().unwrap_or(&change.base)), value(&change.current)));
+    let choice = |theirs: Option<KeyValue>, label: &'static str, takes_theirs| {
+        let (change, name) = (change.clone(), name.clone());
+        let choose = move |_| branch.resolve(&change, theirs.clone(), takes_theirs);
+        view! {
+            <button type="button" on:click=choose>
+                {label} <span class="unseen">" " {name}</span>
+            </button>
+        }
     };
+    let kind_of_row = if theirs.is_some() { "conflict" } else { kind };
+    let conflict = theirs.map(|theirs| {
+        let what = if theirs.is_some() { "changed" } else { "deleted" };
+        view! {
+            <span class="error">"also " {what} " in the cluster (−), and here (+)"</span>
+            {choice(theirs.clone(), "Take the cluster’s", true)}
+            {choice(theirs, "Keep mine", false)}
+        }
+    });
     let revert = move |_| {
         focus::move_to("#branch");
         branch.revert(&change);
     };
     view! {
-        <li data-change=kind>
+        <li data-change=kind_of_row>
             <div class="actions">
                 <strong class="mono">{name.clone()}</strong>
                 <span class="soft">{kind}</span>
-                <span class="error">{conflict}</span>
+                {conflict}
                 <button type="button" class="quiet" on:click=revert>
                     "Revert" <span class="unseen">" " {name}</span>
                 </button>

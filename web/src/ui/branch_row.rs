@@ -14,11 +14,11 @@ pub(super) fn BranchRow() -> impl IntoView {
     let open = move |event: web_sys::SubmitEvent| {
         event.prevent_default();
         let (folder, at): (String, String) = (folder.get_untracked(), at.get_untracked());
-        page.navigate(&branch::address(&folder, &at));
+        page.connection.navigate(&branch::address(&folder, &at));
     };
     let times = move || {
         let text = " From the archive it can also copy a time in UTC, or an age such as 10m.";
-        page.status_line("archived").map(|_| text)
+        page.alarms.status_line("archived").map(|_| text)
     };
     let saved = Branch::saved().into_iter().map(|record| {
         let address = format!("?branch={}", record.name);

@@ -4,7 +4,7 @@ use api::session::{Request, Response};
 use leptos::prelude::*;
 
 use self::FieldKind::{Choice, Text};
-use super::context::page;
+use super::context::connection;
 use crate::page::TIMEOUTS;
 use crate::rules::builder::{self, Fields, RESULTS, TARGETS, VERBS};
 use crate::rules::command;
@@ -32,7 +32,7 @@ fn read(lines: RwSignal<Vec<Line>>) -> Vec<Fields> {
 
 #[component]
 pub(super) fn Builder() -> impl IntoView {
-    let page = page();
+    let connection = connection();
     let [guards, then, otherwise] = [(); 3].map(|()| RwSignal::new(Vec::<Line>::new()));
     let text = RwSignal::new(Vec::<String>::new());
     let error = RwSignal::new(None::<String>);
@@ -45,8 +45,8 @@ pub(super) fn Builder() -> impl IntoView {
             Ok(txn) => txn,
             Err(why) => return error.set(Some(why)),
         };
-        page.command.set(command::txn(&txn));
-        page.call(&Request::Txn(txn), TIMEOUTS, move |answer| match answer.result {
+        connection.command.set(command::txn(&txn));
+        connection.call(&Request::Txn(txn), TIMEOUTS, move |answer| match answer.result {
             Ok(Response::Txn(answer)) => drop(text.try_set(builder::describe(&answer))),
             Ok(_) => {}
             Err(why) => drop(error.try_set(Some(format!("Transaction: {}", why.text())))),

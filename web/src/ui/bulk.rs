@@ -5,7 +5,7 @@ use api::session::{Request, Response};
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
-use super::context::page;
+use super::context::connection;
 use super::deleted::UndoMany;
 use crate::page::{BulkChange, BulkUndo, Keys};
 use crate::rules::{bulk, bytes, command, text};
@@ -15,7 +15,7 @@ type Preview = Option<(String, RangeResponse)>;
 
 #[component]
 pub(super) fn DeleteMany() -> impl IntoView {
-    let (page, keys) = (page(), expect_context::<Keys>());
+    let (connection, keys) = (connection(), expect_context::<Keys>());
     let undo = expect_context::<BulkUndo>();
     let prefix = RwSignal::new(keys.prefix.get_untracked());
     let preview = RwSignal::new(Preview::None);
@@ -28,7 +28,11 @@ pub(super) fn DeleteMany() -> impl IntoView {
         preview.set(None);
         let requested = prefix.get_untracked();
         spawn_local(async move {
-            match page.request(&Request::Range(bulk::preview_request(&requested))).await.result {
+            match connection
+                .request(&Request::Range(bulk::preview_request(&requested)))
+                .await
+                .result
+            {
                 Ok(Response::Range(page)) if page.count == 0 => {
                     show(Ok("No key starts with this.".into()));
                 }
@@ -41,10 +45,10 @@ pub(super) fn DeleteMany() -> impl IntoView {
     let delete = move |_| {
         let Some((prefix, found)) = preview.get_untracked() else { return };
         preview.set(None);
-        page.command.set(command::delete(prefix.as_bytes(), true));
+        connection.command.set(command::delete(prefix.as_bytes(), true));
         let request = Request::Txn(bulk::delete(&prefix, found.header.revision));
         spawn_local(async move {
-            show(match page.request(&request).await.result {
+            show(match connection.request(&request).await.result {
                 Ok(Response::Txn(txn)) if txn.succeeded => {
                     let change = BulkChange::Deleted(prefix, txn.header.revision);
                     undo.remember(Some(change));

@@ -12,6 +12,8 @@ use crate::rules::source::Source;
 
 const ETCDCTL_DEFAULT: &str = "127.0.0.1:2379";
 
+/// The beginnings of lines in lessons that name their own program.
+const PROGRAMS: [&str; 5] = ["etcdutl ", "export ", "grep ", "ls ", "sudo "];
 const COPIED_MS: u32 = 1500;
 
 /// Whether etcdctl in a shell can reach this page's cluster. etcdctl cannot select a cluster by
@@ -30,13 +32,18 @@ pub(super) fn is_reached_by_shells() -> bool {
 pub(super) fn Command(command: String) -> impl IntoView {
     let terminal = expect_context::<TerminalInput>();
     let endpoint = if is_reached_by_shells() { endpoint() } else { String::new() };
-    let shown = format!("etcdctl {endpoint}{command}");
-    let can_copy = is_reached_by_shells() && clipboard::is_available();
+    let is_whole_line = PROGRAMS.iter().any(|program| command.starts_with(program));
+    let shown =
+        if is_whole_line { command.clone() } else { format!("etcdctl {endpoint}{command}") };
+    // Each word is a box, so that a line breaks between flags, and not at their dashes.
+    let word = |word: &str| view! { <span>{word.to_owned()}</span> };
+    let words = shown.split_inclusive(' ').map(word).collect_view();
+    let can_copy = !is_whole_line && is_reached_by_shells() && clipboard::is_available();
     let copy = can_copy.then(|| view! { <CopyButton text=shown.clone()/> });
     let name = command.clone();
     view! {
         <li>
-            <code>{shown}</code>
+            <code>{words}</code>
             <button type="button" class="copy" on:click=move |_| terminal.run(command.clone())>
                 "Run"
                 <span class="unseen">" " {name}</span>

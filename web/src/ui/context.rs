@@ -2,9 +2,14 @@
 
 use leptos::prelude::*;
 
-use crate::page::Page;
+use crate::page::{Connection, Page};
 
 /// The state of the page that a component belongs to.
 pub(super) fn page() -> Page {
     expect_context::<Page>()
+}
+
+/// The client of the cluster, or of the backup, whose keys a component shows.
+pub(super) fn connection() -> Connection {
+    expect_context::<Connection>()
 }

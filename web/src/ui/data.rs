@@ -1,4 +1,4 @@
-//! The *Data* panel: backup, restore, archive, export, import, compaction and wipe.
+//! The *Data* panel: backups, archive, export, import, compaction and wipe.
 
 use leptos::ev::DragEvent;
 use leptos::html;
@@ -9,34 +9,53 @@ use super::archive::{FolderRow, RewindRow, SidecarStatus};
 use super::backup::BackupRow;
 use super::branch_row::BranchRow;
 use super::context::page;
-use super::deleted::UndoMany;
 use super::dialog::RebindPrompt;
 use super::field::Field;
+use super::import::ImportRow;
+use super::opened_backup::look_into;
 use super::progress::{ProgressButton, ProgressLines};
 use crate::browser::script;
-use crate::page::{Compact, Export, Import};
-use crate::rules::address::Address;
+use crate::page::{Compact, Export, OpenedBackup};
 use crate::rules::progress::Progress;
 use crate::rules::rebind::Rebind;
-use crate::rules::source::Source;
 
 #[component]
 pub(super) fn Data() -> impl IntoView {
-    let hosts_members = page().source.runs_members();
+    let page = page();
+    let hosts_members = page.source.runs_members();
     let can_archive = hosts_members && script::can_pick_folder();
     view! {
         <section class="panel data">
-            <h2>"Data"</h2>
+            <h2 tabindex="-1">"Data"</h2>
             <SidecarStatus/>
             {(!hosts_members).then(|| view! { <BranchRow/> })}
             <BackupRow/>
+            <LookRow/>
             {hosts_members.then(|| view! { <RestoreRow/> })}
             {can_archive.then(|| view! { <FolderRow/><RewindRow/> })}
             <ExportRow/>
             <ImportRow/>
             <CompactRow/>
             {hosts_members.then(|| view! { <WipeRow/> })}
+            <Show when=move || page.quota.text().is_some()>
+                <p class="soft" data-field="room">{move || page.quota.text()}</p>
+            </Show>
         </section>
+    }
+}
+
+#[component]
+fn LookRow() -> impl IntoView {
+    let backup = expect_context::<OpenedBackup>();
+    view! {
+        <div class="deed" data-deed="look">
+            <p>
+                <strong>"Look inside"</strong>
+                " a backup of any etcd, without restoring it: choose the file, or drop it anywhere."
+            </p>
+            <FileButton name="Look inside" progress=RwSignal::default()
+                chosen=move |file| look_into(backup, file)/>
+        </div>
     }
 }
 
@@ -64,16 +83,15 @@ fn RestoreRow() -> impl IntoView {
                 <strong>"Restore"</strong>
                 " a backup of Kvorum or of etcd: choose the file, or drop it here."
             </p>
-            <FileButton name="Restore" accept=".db" progress chosen=read/>
+            <FileButton name="Restore" progress chosen=read/>
             <ProgressLines progress/>
         </div>
     }
 }
 
 #[component]
-fn FileButton(
+pub(super) fn FileButton(
     name: &'static str,
-    accept: &'static str,
     progress: RwSignal<Progress>,
     chosen: impl Fn(File) + 'static,
 ) -> impl IntoView {
@@ -97,7 +115,6 @@ fn FileButton(
             node_ref=chooser
             type="file"
             hidden
-            accept=accept
             aria-label=format!("File to {}", name.to_lowercase())
             on:change=on_change
         />
@@ -116,7 +133,7 @@ pub(super) fn ExportRow() -> impl IntoView {
             </p>
             <label class="check">
                 <input type="checkbox" bind:checked=export.readable/>
-                <span>"Readable, as YAML, which cannot be imported"</span>
+                <span>"Readable, as YAML, without a checksum"</span>
             </label>
             <Field label="Only keys that start with " placeholder="all" value=export.prefix/>
             <ProgressButton progress=export.progress name="Export" start=move || export.start()/>
@@ -126,43 +143,14 @@ pub(super) fn ExportRow() -> impl IntoView {
 }
 
 #[component]
-fn ImportRow() -> impl IntoView {
-    let page = page();
-    let import = Import::new(page);
-    let is_new = Memo::new(move |_| page.revision().is_none_or(|revision| revision == 1));
-    let has_started = move || import.progress.with(|progress| *progress != Progress::Idle);
-    let imports_here = move || is_new.get() || import.overwrite.get() || has_started();
-    view! {
-        <div class="deed" data-deed="import">
-            <p>
-                <strong>"Import"</strong>
-                " an exported file, as a new cluster or into this one."
-            </p>
-            <Show when=move || !is_new.get()>
-                <label class="check">
-                    <input type="checkbox" bind:checked=import.overwrite/>
-                    <span>"Into this cluster, overwriting existing keys"</span>
-                </label>
-            </Show>
-            <Show when=imports_here fallback=|| view! { <NewName/> }>
-                <FileButton
-                    name="Import"
-                    accept=".jsonl"
-                    progress=import.progress
-                    chosen=move |file| import.start(file)
-                />
-            </Show>
-            <ProgressLines progress=import.progress/>
-            <Show when=move || !import.progress.with(Progress::is_busy)>
-                <UndoMany undo=import.undo next=&["[data-deed=import] button"]/>
-            </Show>
-        </div>
-    }
-}
-
-#[component]
 fn CompactRow() -> impl IntoView {
-    let compact = Compact::new(page());
+    let (compact, is_asked) = (Compact::new(page()), RwSignal::new(false));
+    let press = move |_| {
+        is_asked.update(|is_asked| *is_asked = !*is_asked);
+        if !is_asked.get_untracked() {
+            compact.start();
+        }
+    };
     view! {
         <div class="deed" data-deed="compact">
             <p>
@@ -170,49 +158,13 @@ fn CompactRow() -> impl IntoView {
                 " the history: old versions and deleted keys are dropped. Older revisions cannot \
                 be read any more."
             </p>
-            <ProgressButton progress=compact.progress name="Compact" start=move || compact.start()/>
+            <button type="button" class:danger=is_asked on:click=press
+                on:blur=move |_| is_asked.set(false)>
+                {move || if is_asked.get() { "Drop the history for good?" } else { "Compact" }}
+            </button>
             <ProgressLines progress=compact.progress/>
         </div>
     }
-}
-
-/// Asks for the name of a new cluster to import into. Shown if the current cluster already has
-/// data.
-#[component]
-fn NewName() -> impl IntoView {
-    let source = page().source;
-    let address = StoredValue::new(page().address());
-    let name = RwSignal::new(String::new());
-    let error = RwSignal::new(None::<String>);
-    let open = move |event: web_sys::SubmitEvent| {
-        event.prevent_default();
-        let query = address.with_value(|address| address.cluster_url(&name.get_untracked()));
-        match Address::parse(&query) {
-            // Open the new cluster in another tab, because this tab runs the current cluster's
-            // members.
-            Ok(_) => {
-                error.set(None);
-                drop(window().open_with_url_and_target(&query, "_blank"));
-            }
-            Err(why) => error.set(Some(why)),
-        }
-    };
-    if source == Source::Server {
-        return view! {
-            <p class="soft">"This cluster has data. Allow overwriting its keys."</p>
-        }
-        .into_any();
-    }
-    view! {
-        <form class="deed-name" on:submit=open>
-            <label for="import-name">"This cluster has data. Name of the new cluster"</label>
-            <input id="import-name" class="mono" type="text" autocomplete="off" spellcheck="false"
-                autocapitalize="off" aria-describedby="import-name-error" bind:value=name/>
-            <button type="submit">"Open it"</button>
-            <p id="import-name-error" class="error" role="alert">{move || error.get()}</p>
-        </form>
-    }
-    .into_any()
 }
 
 #[component]

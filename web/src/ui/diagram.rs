@@ -22,6 +22,16 @@ const DETAILED_MEMBERS_MAX: usize = 7;
 /// The longest name that is drawn within a member.
 const NAME_CHARS: usize = 5;
 
+/// The messages that the legend explains.
+const SHAPES: [(Kind, &str); 6] = [
+    (Kind::Heartbeat, "heartbeat"),
+    (Kind::Append, "entries"),
+    (Kind::AppendAnswer, "stored"),
+    (Kind::Vote, "vote for me?"),
+    (Kind::VoteGranted, "yes"),
+    (Kind::VoteRefused, "no"),
+];
+
 /// A part of the diagram that can be selected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Part {
@@ -85,7 +95,18 @@ pub fn Diagram(scene: Signal<Scene>, picked: RwSignal<Option<Part>>) -> impl Int
                 </For>
             </svg>
             <Strips scene=static_scene/>
+            <ul class="shapes" aria-label="The messages">{SHAPES.map(shape)}</ul>
         </figure>
+    }
+}
+
+fn shape((kind, meaning): (Kind, &'static str)) -> impl IntoView {
+    let (kind, mark) = mark(kind);
+    view! {
+        <li>
+            <svg viewBox="-8 -8 16 16" aria-hidden="true" data-kind=kind><path d=mark/></svg>
+            {meaning}
+        </li>
     }
 }
 

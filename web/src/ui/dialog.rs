@@ -132,7 +132,7 @@ fn count_keys(page: Page, key_count: RwSignal<Option<i64>>) {
         serializable: true,
         ..RangeRequest::default()
     };
-    page.call(&Request::Range(all), TIMEOUTS, move |answer| {
+    page.connection.call(&Request::Range(all), TIMEOUTS, move |answer| {
         if let Ok(Response::Range(RangeResponse { count, .. })) = answer.result {
             key_count.set(Some(count));
         }

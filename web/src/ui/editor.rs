@@ -10,18 +10,18 @@ use super::fold::Fold;
 use super::history::KeyHistory;
 use super::waiting::Waiting;
 use crate::browser::{reader, visit};
-use crate::page::{Deleted, Editor, Page};
+use crate::page::{Connection, Deleted, Editor};
 use crate::rules::basis::Basis;
 use crate::rules::draft::{Draft, Field};
 use crate::rules::outcome::{Outcome, PendingRequest};
 use crate::rules::{json, kube, link, yaml};
 
 /// Clears a failure that was caused by unavailability, once the cluster has a leader again.
-fn clear_transient_failure(page: Page, outcome: RwSignal<Option<Outcome>>) {
+fn clear_transient_failure(connection: Connection, outcome: RwSignal<Option<Outcome>>) {
     Effect::new(move |_| {
         let is_transient =
             outcome.with_untracked(|o| o.as_ref().is_some_and(Outcome::is_transient));
-        if page.has_leader.get() && is_transient {
+        if connection.has_leader.get() && is_transient {
             outcome.set(None);
         }
     });
@@ -35,9 +35,9 @@ fn put(editor: Editor) {
 }
 
 #[component]
-pub(super) fn KeyEditor() -> impl IntoView {
+pub(super) fn KeyEditor(read_only: bool) -> impl IntoView {
     let editor = expect_context::<Editor>();
-    clear_transient_failure(editor.page, editor.outcome);
+    clear_transient_failure(editor.connection, editor.outcome);
     let close = move |_| {
         editor.in_front.set(false);
         focus::move_to("#rows");
@@ -46,9 +46,9 @@ pub(super) fn KeyEditor() -> impl IntoView {
         <div class="editor" data-front=move || editor.in_front.get().to_string()
             on:keydown=move |event| if event.key() == "Escape" { close(()) }>
             <button type="button" class="back" on:click=move |_| close(())>"← All keys"</button>
-            <Fields/>
-            <Conflict/>
             <Kubernetes/>
+            <Fields read_only/>
+            <Conflict/>
             <Metadata/>
             <Show when=move || {
                 editor.basis.with(|basis| basis.as_ref().is_some_and(|b| !b.is_gone()))
@@ -60,7 +60,7 @@ pub(super) fn KeyEditor() -> impl IntoView {
 }
 
 #[component]
-fn Fields() -> impl IntoView {
+fn Fields(read_only: bool) -> impl IntoView {
     let editor = expect_context::<Editor>();
     let pending =
         Signal::derive(move || editor.outcome.with(|outcome| outcome.as_ref()?.pending().cloned()));
@@ -73,7 +73,7 @@ fn Fields() -> impl IntoView {
         let one_line = !editor.value.with_untracked(|value| value.contains('\n'));
         let is_plain_enter =
             !event.shift_key() && !event.is_composing() && !visit::is_touch_device() && one_line;
-        if event.key() == "Enter" && (is_plain_enter || command) {
+        if event.key() == "Enter" && (is_plain_enter || command) && !read_only {
             event.prevent_default();
             put(editor);
         }
@@ -85,8 +85,8 @@ fn Fields() -> impl IntoView {
         }>
             <div class="field">
                 <label for="key">"Key"</label>
-                <input id="key" class="mono" type="text" autocomplete="off" spellcheck="false"
-                    autocapitalize="off" aria-describedby="put-error"
+                <input id="key" readonly=read_only class="mono" type="text" autocomplete="off"
+                    spellcheck="false" autocapitalize="off" aria-describedby="put-error"
                     aria-invalid=move || is_invalid(Field::Key).to_string() prop:value=editor.key
                     on:input=move |event| {
                         editor.key.set(event_target_value(&event));
@@ -98,7 +98,7 @@ fn Fields() -> impl IntoView {
                 <textarea id="value" class="mono" rows="4" autocomplete="off" spellcheck="false"
                     autocapitalize="off" aria-describedby="put-hint put-error"
                     aria-invalid=move || is_invalid(Field::Value).to_string()
-                    prop:value=editor.value
+                    prop:value=editor.value readonly=read_only
                     on:input=move |event| {
                         editor.value.set(event_target_value(&event));
                         editor.clear_messages();
@@ -120,7 +120,7 @@ fn Fields() -> impl IntoView {
                 <label class="check">
                     <input type="checkbox" prop:checked=editor.escapes
                         on:change=move |event| editor.set_escapes(event_target_checked(&event))/>
-                    <span title=r"\xff is a byte">"Escapes"</span>
+                    <span>r"Bytes as \xff"</span>
                 </label>
             </div>
             <Feedback pending/>
@@ -226,7 +226,7 @@ fn Feedback(pending: Signal<Option<PendingRequest>>) -> impl IntoView {
     view! {
         <div class="outcome">
             <p id="put-hint" class="hint" hidden=move || !has_no_message()>
-                "Enter puts one line, Ctrl+Enter puts many."
+                "Enter puts the key. Shift+Enter begins a new line; then Ctrl+Enter puts it."
             </p>
             <Waiting pending/>
             <p class="done" role="status" data-field="put-answer">{done}</p>
@@ -299,7 +299,9 @@ fn Kubernetes() -> impl IntoView {
     });
     view! {
         <Show when=move || object.with(Option::is_some)>
-            <pre class="object mono" aria-label="The object">{move || object.get()}</pre>
+            <pre class="object mono" role="region" tabindex="0" aria-label="The object">
+                {move || object.get()}
+            </pre>
         </Show>
     }
 }

@@ -6,7 +6,7 @@ use api::watch::{Event, EventType, WatchResponse};
 use client::WatchId;
 use leptos::prelude::*;
 
-use super::context::page;
+use super::context::connection;
 use crate::page::{Editor, Keys};
 use crate::rules::bytes;
 use crate::rules::scope::Scope;
@@ -15,7 +15,7 @@ const EVENTS_MAX: usize = 300;
 
 #[component]
 pub(super) fn Feed() -> impl IntoView {
-    let (page, keys) = (page(), expect_context::<Keys>());
+    let (connection, keys) = (connection(), expect_context::<Keys>());
     let events = RwSignal::new(VecDeque::<Event>::new());
     let paused = RwSignal::new(false);
     // The number of events that have arrived while the list was paused.
@@ -23,7 +23,7 @@ pub(super) fn Feed() -> impl IntoView {
     let watch = StoredValue::new_local(None::<WatchId>);
     let unwatch = move || {
         if let Some(watch) = watch.try_update_value(Option::take).flatten() {
-            page.unwatch(watch);
+            connection.unwatch(watch);
         }
     };
     let on_message = move |response: WatchResponse| {
@@ -42,7 +42,7 @@ pub(super) fn Feed() -> impl IntoView {
     Effect::new(move |_| {
         unwatch();
         let scope = Scope { prefix: keys.prefix.get(), ..Scope::default() };
-        watch.set_value(Some(page.watch(scope.watch(0), on_message)));
+        watch.set_value(Some(connection.watch(scope.watch(0), on_message)));
     });
     on_cleanup(unwatch);
     let toggle = move |_| {

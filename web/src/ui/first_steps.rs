@@ -45,11 +45,16 @@ pub(super) fn FirstSteps() -> impl IntoView {
         }
         .into_any(),
         Step::Joining | Step::Electing => ().into_any(),
+        Step::Done => view! {
+            <a class="button primary" href="#/learn">"To the lessons"</a>
+            <button type="button" on:click=move |_| step.set(Step::Put)>"Once more"</button>
+        }
+        .into_any(),
         Step::Survived { crashed, .. } => {
             let name = crashed.clone();
             let restart_crashed = move |_| {
                 page.restart(&name);
-                step.set(Step::Put);
+                step.set(Step::Done);
             };
             view! {
                 <button type="button" class="primary" on:click=restart_crashed>
@@ -70,7 +75,7 @@ pub(super) fn FirstSteps() -> impl IntoView {
 async fn put(page: Page, key: String, value: String) -> Step {
     let request =
         PutRequest { key: key.clone().into(), value: value.into(), ..PutRequest::default() };
-    match page.request(&request.into()).await.result {
+    match page.connection.request(&request.into()).await.result {
         Ok(_) => Step::Stored { key, in_memory: untrack(|| page.in_memory()).is_some() },
         Err(error) => Step::Failed(format!("Not put: {}", error.text())),
     }
@@ -104,12 +109,12 @@ async fn crash_leader(page: Page, key: String, step: RwSignal<Step>) {
     let crashed_ms = time::now_ms();
     step.set(Step::Electing);
     if !wait_until(|| leader().is_some_and(|name| name != crashed)).await {
-        let text = "There is no majority without it: restart it on its card below.";
+        let text = "There is no majority without it: restart it on its card.";
         return step.set(Step::Failed(text.into()));
     }
     let ms = (time::now_ms() - crashed_ms) as u64;
     let range = RangeRequest { key: key.clone().into(), ..RangeRequest::default() };
-    let value = match page.request(&range.into()).await.result {
+    let value = match page.connection.request(&range.into()).await.result {
         Ok(Response::Range(range)) => {
             range.kvs.first().map(|pair| String::from_utf8_lossy(&pair.value).into_owned())
         }

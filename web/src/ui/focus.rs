@@ -34,7 +34,7 @@ pub(super) fn move_to(selector: &str) {
 }
 
 /// Moves the focus after the next update of the page, to the first of these elements that exists.
-pub(super) fn move_after_render(selectors: &'static [&'static str]) {
+pub fn move_after_render(selectors: &'static [&'static str]) {
     set_timeout(move || move_to_first(selectors), Duration::ZERO);
 }
 

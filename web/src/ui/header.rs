@@ -4,11 +4,12 @@ use leptos::prelude::*;
 
 use super::context::page;
 use super::login::User;
+use super::sections::Navigation;
 use crate::page::Link;
 use crate::rules::source::Source;
 
 #[component]
-pub(super) fn Header() -> impl IntoView {
+pub(super) fn Header(#[prop(optional)] has_sections: bool) -> impl IntoView {
     let page = page();
     let cluster = page.address().cluster;
     let id = move || page.cluster_id().map(|id| id.to_string());
@@ -19,9 +20,11 @@ pub(super) fn Header() -> impl IntoView {
                 <Logo/>
                 "Kvorum"
             </h1>
-            <Show when=move || page.source.runs_members()>
-                <NavLinks lab=false/>
-            </Show>
+            {has_sections.then(|| view! { <Navigation/> })}
+            <p class="elsewhere">
+                {page.source.runs_members().then(|| view! { <a href="?lab">"Lab"</a> })}
+                <a href="docs/index.html">"Manual"</a>
+            </p>
             <dl class="facts">
                 <div>
                     <dt>"Cluster"</dt>
@@ -42,10 +45,10 @@ pub(super) fn Header() -> impl IntoView {
                 <User/>
                 <div>
                     <dt>{page.source.title()}</dt>
-                    <dd data-field="hub" data-state=move || link_state(&page.link.get())>
+                    <dd data-field="hub" data-state=move || link_state(&page.relay.link.get())>
                         <span class="dot" aria-hidden="true"></span>
                         <span role="status">
-                            {move || link_text(&page.link.get(), page.source)}
+                            {move || link_text(&page.relay.link.get(), page.source)}
                         </span>
                     </dd>
                 </div>
@@ -54,17 +57,13 @@ pub(super) fn Header() -> impl IntoView {
     }
 }
 
-/// Links to the cluster of this page, to the Lab, and to the manual.
+/// The Lab's links: to the cluster of this page, to itself, and to the manual.
 #[component]
-pub fn NavLinks(
-    /// Whether the page shows the Lab.
-    lab: bool,
-) -> impl IntoView {
-    let current = |is_current: bool| is_current.then_some("page");
+pub fn NavLinks() -> impl IntoView {
     view! {
         <nav aria-label="Clusters">
-            <a href="?" aria-current=current(!lab)>"Live"</a>
-            <a href="?lab" aria-current=current(lab)>"Lab"</a>
+            <a href="?">"Live"</a>
+            <a href="?lab" aria-current="page">"Lab"</a>
             <a href="docs/index.html">"Manual"</a>
         </nav>
     }

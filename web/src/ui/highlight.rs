@@ -35,7 +35,7 @@ pub(super) fn controls(paragraphs: &[String]) {
 }
 
 fn highlight_only(names: &[String]) {
-    let Ok(controls) = document().query_selector_all("button, label") else { return };
+    let Ok(controls) = document().query_selector_all("button, label, nav a") else { return };
     for control in (0..controls.length()).filter_map(|index| controls.get(index)) {
         let Ok(control) = control.dyn_into::<Element>() else { continue };
         let text = control.text_content().unwrap_or_default();

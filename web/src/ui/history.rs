@@ -11,7 +11,7 @@ use crate::rules::draft::Draft;
 #[component]
 pub(super) fn KeyHistory() -> impl IntoView {
     let editor = expect_context::<Editor>();
-    let history = History::new(editor.page);
+    let history = History::new(editor.connection);
     let chosen = RwSignal::new(None::<KeyValue>);
     let latest = Memo::new(move |_| {
         editor.basis.with(|basis| basis.as_ref().filter(|b| !b.is_gone()).map(|b| b.latest.clone()))

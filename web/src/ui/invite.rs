@@ -4,9 +4,9 @@ use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
 use super::context::page;
-use crate::browser::{clipboard, visit};
+use crate::browser::script::{self, CONSOLE};
+use crate::browser::{clipboard, js, visit};
 use crate::page::{InvitationOptions, OpenInvitation};
-use crate::rules::qr;
 
 const HOUR: i64 = 3600;
 const DAY: i64 = 24 * HOUR;
@@ -34,6 +34,7 @@ pub(super) fn Invite() -> impl IntoView {
             uses: uses.get_untracked().parse().unwrap_or(1),
             seconds: seconds.get_untracked().parse().unwrap_or(DAY),
             votes: votes.get_untracked(),
+            is_learner: false,
         };
         let from = from.get_untracked();
         spawn_local(async move {
@@ -86,7 +87,7 @@ pub(super) fn Invite() -> impl IntoView {
                 </label>
                 <label>
                     <input type="checkbox" bind:checked=votes/>
-                    " with a vote, which counts while the number of other voters is even"
+                    " may vote, if that makes the number of voters odd"
                 </label>
                 <label>
                     "from "
@@ -119,10 +120,15 @@ pub(super) fn Invite() -> impl IntoView {
 /// The new link as text with a button to copy it, and as a QR code.
 #[component]
 fn Link(link: RwSignal<Option<String>>) -> impl IntoView {
-    let copied = RwSignal::new(false);
+    let (copied, code) = (RwSignal::new(false), RwSignal::new(None));
     Effect::new(move |_| {
-        link.track();
         copied.set(false);
+        // A phone cannot reach an address of this machine.
+        let Some(text) = link.get().filter(|_| !visit::is_local()) else { return };
+        spawn_local(async move {
+            let drawn = script::call(CONSOLE, "drawQrCode", text.into()).await.unwrap_or_default();
+            code.try_set(js::get_string(&drawn, "box").zip(js::get_string(&drawn, "path")));
+        });
     });
     let copy = move |_| {
         let text = link.get_untracked().unwrap_or_default();
@@ -138,17 +144,15 @@ fn Link(link: RwSignal<Option<String>>) -> impl IntoView {
                 {move || if copied.get() { "Copied" } else { "Copy" }}
             </button>
         </p>
-        {move || link.with(|link| qr::draw(link.as_ref()?)).map(|code| view! { <Code code/> })}
+        {move || code.get().map(qr_code)}
     }
 }
 
 /// A QR code. It is dark on white in all colour schemes, because many cameras need this.
-#[component]
-fn Code(code: qr::Drawing) -> impl IntoView {
-    let view_box = format!("0 0 {0} {0}", code.size);
+fn qr_code((view_box, path): (String, String)) -> impl IntoView {
     view! {
         <svg class="qr" role="img" aria-label="The link as a QR code" viewBox=view_box>
-            <path d=code.path/>
+            <path d=path/>
         </svg>
     }
 }

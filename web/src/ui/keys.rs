@@ -1,22 +1,30 @@
 //! The panel of keys, with filters, list and editor.
 
+use std::time::Duration;
+
 use leptos::ev;
 use leptos::prelude::*;
 
 use super::builder::Builder;
 use super::bulk::DeleteMany;
 use super::command::Command;
-use super::context::page;
+use super::context::connection;
 use super::deleted::Undo;
 use super::editor::KeyEditor;
 use super::feed::Feed;
 use super::leases::LeaseList;
 use super::list::KeyList;
+use super::sections::{Sections, go_to};
 use super::tabs::{Tab, Tabs};
 use super::waiting::Waiting;
-use crate::page::{BulkUndo, Deleted, Editor, Keys};
+use crate::browser::visit;
+use crate::page::{BulkUndo, Deleted, Editor, Keys, OpenedBackup};
 use crate::rules::key_table::{Caption, Freshness, KeyTable};
 use crate::rules::link;
+use crate::rules::section::{self, Section};
+
+/// The time that the page takes to show another section.
+const SECTION_DELAY: Duration = Duration::from_millis(50);
 
 const TABS: &[Tab] = &[
     ("Events", || view! { <Feed/> }.into_any()),
@@ -26,43 +34,60 @@ const TABS: &[Tab] = &[
 ];
 
 #[component]
-pub(super) fn KeysPanel() -> impl IntoView {
-    let page = page();
-    let keys = Keys::open(page);
-    let deleted = Deleted::new(page);
+pub(super) fn KeysPanel(
+    /// Whether the keys are those of a backup.
+    #[prop(optional)]
+    read_only: bool,
+) -> impl IntoView {
+    let connection = connection();
+    let keys = Keys::open(connection);
+    let deleted = Deleted::new(connection);
     provide_context(keys);
     provide_context(deleted);
     // Create the undo state here, so that it outlives the *Delete many* form.
-    provide_context(BulkUndo::new(page));
-    let editor = Editor::new(page, keys);
+    provide_context(BulkUndo::new(connection));
+    let editor = Editor::new(connection, keys);
     provide_context(editor);
-    open_linked(editor);
-    let on_slash = window_event_listener(ev::keydown, |event| {
+    open_linked(editor, keys, read_only);
+    let has_sections = use_context::<Sections>().is_some();
+    let on_slash = window_event_listener(ev::keydown, move |event| {
         // A slash moves the focus to the search, unless the user is typing in a field.
         if event.key() == "/" && super::focus::is_outside_inputs() {
             event.prevent_default();
+            if has_sections && Section::of(&visit::hash()) != Some(Section::Keys) {
+                go_to(Section::Keys);
+                set_timeout(|| super::focus::move_to("#search"), SECTION_DELAY);
+            }
             super::focus::move_to("#search");
         }
     });
     on_cleanup(move || on_slash.remove());
     // Drop the undo history when the cluster changes, so that keys are not restored into another
     // one.
-    let cluster = Memo::new(move |_| page.cluster_id());
+    let cluster = Memo::new(move |_| connection.cluster.get());
     Effect::new(move |before: Option<_>| {
         let now = cluster.get();
         if before.flatten().is_some_and(|before| now != Some(before)) {
             deleted.dismiss();
+            if read_only {
+                editor.clear();
+                editor.in_front.set(false);
+                [keys.prefix, keys.search, keys.revision].iter().for_each(|f| f.set(String::new()));
+            }
         }
         now
     });
     let count = Memo::new(move |_| keys.table.with(KeyTable::count));
     view! {
-        <section class="panel keys">
-            <h2>"Keys"</h2>
+        <section class="panel keys" class:read-only=read_only>
+            <h2 class="unseen" tabindex="-1">"Keys"</h2>
             <Filters/>
             <ListHeader/>
             <div class="console">
                 <div class="browse">
+                    <div class="headings" aria-hidden="true">
+                        <span>"Key"</span><span>"Value"</span><span>"Revision"</span>
+                    </div>
                     <KeyList/>
                     <div class="below">
                         <p class="count" data-field="count">{move || count.get()}</p>
@@ -72,11 +97,13 @@ pub(super) fn KeysPanel() -> impl IntoView {
                         }>"New key"</button>
                     </div>
                 </div>
-                <KeyEditor/>
+                <KeyEditor read_only/>
             </div>
-            <EquivalentCommand/>
-            <Undo/>
-            <Tabs name="More about the keys" tabs=TABS/>
+            {(!read_only).then(|| view! {
+                <Undo/>
+                <Tabs name="More about the keys" tabs=TABS/>
+                <EquivalentCommand/>
+            })}
         </section>
     }
 }
@@ -84,18 +111,27 @@ pub(super) fn KeysPanel() -> impl IntoView {
 /// The command that does the same as the last action, so that the user learns etcdctl.
 #[component]
 fn EquivalentCommand() -> impl IntoView {
-    let page = page();
+    let connection = connection();
     let line = move || {
-        let command = page.command.get();
+        let command = connection.command.get();
         (!command.is_empty()).then(|| view! { <Command command/> })
     };
     view! { <ul class="commands same" aria-label="The same with etcdctl">{line}</ul> }
 }
 
-/// Opens the key that the URL's fragment names, now and whenever the fragment changes.
-fn open_linked(editor: Editor) {
+/// Opens the key or the prefix that the URL's fragment names, now and whenever that changes.
+fn open_linked(editor: Editor, keys: Keys, read_only: bool) {
+    let backup = use_context::<OpenedBackup>();
     let open = move || {
-        let hash = window().location().hash().unwrap_or_default();
+        let hash = visit::hash();
+        // A link is meant for the panel that is shown: the backup's while there is one.
+        if backup.is_some_and(|backup| backup.file.read_untracked().is_some() != read_only) {
+            return;
+        }
+        if let Some((prefix, search)) = section::read_keys_address(&hash) {
+            keys.prefix.set(prefix);
+            keys.search.set(search);
+        }
         if let Some((key, revision)) = link::read(&hash) {
             editor.open_at(key, revision, false);
         }
@@ -134,7 +170,7 @@ fn Filters() -> impl IntoView {
                     placeholder="now" aria-describedby="read-error"
                     aria-invalid=move || is_invalid().to_string() bind:value=keys.revision/>
             </div>
-            <label class="check">
+            <label class="check of-cluster">
                 <input type="checkbox" bind:checked=keys.serializable/>
                 <span>"Serializable " <small>"(one member’s own copy)"</small></span>
             </label>

@@ -2,13 +2,16 @@
 
 use leptos::prelude::*;
 
-use super::context::page;
+use super::context::connection;
 use crate::page::{Editor, Lease, Leases};
 use crate::rules::bytes;
 
+/// How many keys of a lease are listed.
+const LISTED_KEYS: usize = 5;
+
 #[component]
 pub(super) fn LeaseList() -> impl IntoView {
-    let leases = Leases::start_polling(page());
+    let leases = Leases::start_polling(connection());
     let ttl = RwSignal::new(String::from("60"));
     let grant = move |event: web_sys::SubmitEvent| {
         event.prevent_default();
@@ -54,6 +57,7 @@ pub(super) fn LeaseList() -> impl IntoView {
 fn LeaseItem(lease: Lease, leases: Leases) -> impl IntoView {
     let editor = expect_context::<Editor>();
     let Lease { id, granted, keys, .. } = lease;
+    let more = keys.len().saturating_sub(LISTED_KEYS);
     let left = Memo::new(move |_| {
         leases.all.with(|all| all.iter().find(|lease| lease.id == id).map_or(0, |l| l.left))
     });
@@ -70,7 +74,10 @@ fn LeaseItem(lease: Lease, leases: Leases) -> impl IntoView {
             <button type="button" class="quiet" on:click=move |_| leases.revoke(id)>
                 "Revoke"
             </button>
-            <span class="its-keys">{keys.into_iter().map(key).collect_view()}</span>
+            <span class="its-keys">
+                {keys.into_iter().take(LISTED_KEYS).map(key).collect_view()}
+                {(more > 0).then(|| format!("and {more} more"))}
+            </span>
         </li>
     }
 }

@@ -1,14 +1,18 @@
 //! The panel of lessons, with the list or the open lesson.
 
+use leptos::html;
 use leptos::prelude::*;
+use wasm_bindgen::JsValue;
 use wasm_bindgen_futures::spawn_local;
 
 use super::command::Command;
+use super::sections::go_to;
 use super::word::Word;
 use super::{focus, highlight};
-use crate::browser::{self, storage, visit};
+use crate::browser::{self, script, storage, visit};
 use crate::rules::address::PRACTICE;
 use crate::rules::lesson::{Facts, Guess, Lesson, LessonProgress, Run, Stage, Step, runs};
+use crate::rules::section::Section;
 
 /// The file with the names of all lesson files in order, one per line.
 const LIST_FILE: &str = "lessons/list.txt";
@@ -27,6 +31,8 @@ pub struct Lessons {
     /// All lessons by file, or the errors in them.
     all: RwSignal<Vec<(String, Result<Lesson, String>)>>,
     finished: RwSignal<Vec<String>>,
+    /// Notified when a lesson is chosen, so that the open one begins again, too.
+    begun: Trigger,
     facts: Signal<Facts>,
 }
 
@@ -40,14 +46,17 @@ impl Lessons {
             open: RwSignal::default(),
             all: RwSignal::default(),
             finished: RwSignal::new(finished.lines().map(String::from).collect()),
+            begun: Trigger::new(),
             facts,
         }
     }
 
     /// Shows the lessons if the page's address contains `lesson` or `lesson=NAME`.
     pub fn show_if_requested(self) {
-        if let Some(name) = visit::parameter("lesson") {
-            self.show(Some(&*name).filter(|name| !name.is_empty()));
+        match visit::parameter("lesson").as_deref() {
+            Some("") if self.stage == Stage::Lab => self.show(None),
+            None | Some("") => {}
+            name => self.show(name),
         }
     }
 
@@ -55,8 +64,33 @@ impl Lessons {
     pub(super) fn show(self, name: Option<&str>) {
         self.shown.set(true);
         self.open.set(name.map(|name| format!("{name}.md")));
+        self.load();
+    }
+
+    /// Reads the files of the lessons, once.
+    pub(super) fn load(self) {
         if self.all.with_untracked(Vec::is_empty) {
             spawn_local(self.read());
+        }
+    }
+
+    /// Opens a lesson from its first step, beside the cluster.
+    fn begin(self, file: String) {
+        self.open.set(Some(file));
+        self.begun.notify();
+        self.shown.set(true);
+        if self.stage == Stage::Live {
+            go_to(Section::Cluster);
+        }
+        focus::move_after_render(&["#lesson-title"]);
+    }
+
+    /// Goes from a lesson to the list, which is a section of its own outside of the Lab.
+    fn list(self) {
+        self.open.set(None);
+        if self.stage == Stage::Live {
+            self.shown.set(false);
+            go_to(Section::Learn);
         }
     }
 
@@ -121,13 +155,17 @@ impl Lessons {
 /// The panel of lessons, if it is visible.
 #[component]
 pub fn LessonPanel(lessons: Lessons) -> impl IntoView {
-    let lesson = Memo::new(move |_| lessons.lesson());
+    let open = Memo::new(move |_| lessons.lesson());
+    let lesson = move || {
+        lessons.begun.track();
+        open.get()
+    };
     view! {
         <Show when=move || lessons.shown.get()>
             <aside class="panel lessons" aria-labelledby="lesson-title">
-                {move || match lesson.get() {
+                {move || match lesson() {
                     Some(lesson) => view! { <LessonView lessons lesson/> }.into_any(),
-                    None => view! { <List lessons/> }.into_any(),
+                    None => view! { <ListHeader lessons/><LessonList lessons/> }.into_any(),
                 }}
             </aside>
         </Show>
@@ -137,24 +175,38 @@ pub fn LessonPanel(lessons: Lessons) -> impl IntoView {
 /// Replaces the panel of lessons on the page of a cluster that they must not change.
 #[component]
 pub(super) fn PracticeOffer(lessons: Lessons) -> impl IntoView {
+    view! {
+        <Show when=move || lessons.shown.get()>
+            <aside class="panel lessons" aria-labelledby="lesson-title">
+                <ListHeader lessons/>
+                <PracticeLink lessons/>
+            </aside>
+        </Show>
+    }
+}
+
+#[component]
+pub(super) fn PracticeLink(lessons: Lessons) -> impl IntoView {
     let url = move || {
         let file = lessons.open.get().unwrap_or_default();
         format!("?{PRACTICE}&lesson={}", file.trim_end_matches(".md"))
     };
     view! {
-        <Show when=move || lessons.shown.get()>
-            <aside class="panel lessons" aria-labelledby="lesson-title">
-                <header>
-                    <h2 id="lesson-title">"Lessons"</h2>
-                    <CloseButton lessons/>
-                </header>
-                <p>
-                    "Lessons change keys and erase history. This cluster has members outside your \
-                    browser, so they get a cluster of their own."
-                </p>
-                <p><a href=url target="_blank">"Open the lessons in a new tab"</a></p>
-            </aside>
-        </Show>
+        <p>
+            "Lessons change keys and erase history. This cluster has members outside your \
+            browser, so they get a cluster of their own."
+        </p>
+        <p><a href=url target="_blank">"Open the lessons in a new tab"</a></p>
+    }
+}
+
+#[component]
+fn ListHeader(lessons: Lessons) -> impl IntoView {
+    view! {
+        <header>
+            <h2 id="lesson-title">"Lessons"</h2>
+            <CloseButton lessons/>
+        </header>
     }
 }
 
@@ -162,7 +214,8 @@ pub(super) fn PracticeOffer(lessons: Lessons) -> impl IntoView {
 fn CloseButton(lessons: Lessons) -> impl IntoView {
     let close = move |_| {
         lessons.shown.set(false);
-        focus::move_after_render(&["#lessons"]);
+        lessons.open.set(None);
+        focus::move_after_render(&["#lessons", ".sections [aria-current]"]);
     };
     view! {
         <button type="button" class="quiet" on:click=close aria-label="Close the lessons">
@@ -172,14 +225,14 @@ fn CloseButton(lessons: Lessons) -> impl IntoView {
 }
 
 #[component]
-fn List(lessons: Lessons) -> impl IntoView {
+pub(super) fn LessonList(lessons: Lessons) -> impl IntoView {
     let entry = move |(file, lesson): (String, Result<Lesson, String>)| match lesson {
         Ok(lesson) if lesson.stage != lessons.stage => ().into_any(),
         Ok(lesson) => {
             let done = lessons.finished.with(|finished| finished.contains(&file));
             view! {
                 <li data-done=done.to_string()>
-                    <button type="button" on:click=move |_| lessons.open.set(Some(file.clone()))>
+                    <button type="button" on:click=move |_| lessons.begin(file.clone())>
                         {lesson.title}
                     </button>
                 </li>
@@ -189,10 +242,6 @@ fn List(lessons: Lessons) -> impl IntoView {
         Err(why) => view! { <li class="error">{file} ": " {why}</li> }.into_any(),
     };
     view! {
-        <header>
-            <h2 id="lesson-title">"Lessons"</h2>
-            <CloseButton lessons/>
-        </header>
         <p class="soft">
             "Each takes some minutes. They watch the cluster: what you do there ticks off their \
             steps."
@@ -258,7 +307,7 @@ fn LessonView(lessons: Lessons, lesson: Lesson) -> impl IntoView {
                 <p class="over">"Lesson complete."</p>
                 {move || lessons.next().map(|next| view! { <NextButton next lessons/> })}
             </Show>
-            <button type="button" on:click=move |_| lessons.open.set(None)>"All lessons"</button>
+            <button type="button" on:click=move |_| lessons.list()>"All lessons"</button>
         </footer>
     }
 }
@@ -266,7 +315,7 @@ fn LessonView(lessons: Lessons, lesson: Lesson) -> impl IntoView {
 #[component]
 fn NextButton(next: (String, String), lessons: Lessons) -> impl IntoView {
     let (file, title) = next;
-    let open = move |_| lessons.open.set(Some(file.clone()));
+    let open = move |_| lessons.begin(file.clone());
     view! {
         <button type="button" class="primary" on:click=open>{format!("Next: {title}")}</button>
     }
@@ -329,6 +378,7 @@ fn StepItem(
             view! {
                 {filled(|step| &step.text)}
                 {move || view! { <Commands commands=commands.get()/> }}
+                {step.read_value().shows_manifest.then(manifest_editor)}
             }
             .into_any()
         }
@@ -339,12 +389,28 @@ fn StepItem(
         .into_any(),
     };
     let title = step.read_value().title.clone();
+    let node = NodeRef::<html::Li>::new();
+    Effect::new(move |_| {
+        // Keep the current step in sight: on a phone the panel has room for no more.
+        let is_current = state() == "now" && lessons.stage == Stage::Live;
+        if let Some(node) = node.get().filter(|_| is_current && step_index > 0) {
+            request_animation_frame(move || {
+                let room = node.offset_parent().map_or(0, |panel| panel.client_height());
+                node.scroll_into_view_with_bool(node.client_height() > room);
+            });
+        }
+    });
     view! {
-        <li data-step=state>
+        <li data-step=state node_ref=node>
             <h3>{prose(&title)} <span class="unseen">{move || format!(" ({})", state())}</span></h3>
             {body}
         </li>
     }
+}
+
+fn manifest_editor() -> impl IntoView {
+    spawn_local(async { drop(script::call(script::MANIFEST, "define", JsValue::UNDEFINED).await) });
+    view! { <kvorum-manifest></kvorum-manifest> }
 }
 
 #[component]
@@ -382,7 +448,7 @@ fn guessed(
     let right = guessed.chosen == guessed.right;
     let text = match right {
         true => format!("You were right: {}.", guessed.right),
-        false => format!("You said {}; it was {}.", guessed.chosen, guessed.right),
+        false => format!("You said “{}”. The answer: “{}”.", guessed.chosen, guessed.right),
     };
     Some(view! { <p class="guessed" data-right=right.to_string()>{text}</p> })
 }

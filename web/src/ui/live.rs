@@ -9,9 +9,9 @@ use super::first_steps::FirstSteps;
 use crate::browser::{time, visit};
 use crate::page::Page;
 use crate::rules::flight::{Flights, RecordedMessage};
-use crate::rules::live;
 use crate::rules::replay::{Recorder, Replay};
-use crate::rules::scene::{FaultKind, Member, Message, Scene};
+use crate::rules::scene::{FaultKind, Member, Message, Role, Scene};
+use crate::rules::{live, plan};
 
 /// The delay before an election's replay is offered. Workers report its last messages only after
 /// the new leader is known.
@@ -66,7 +66,12 @@ impl Live {
         let member = |name: String| {
             let before = before.and_then(|all| all.iter().find(|member| member.name == name));
             let (card, report) = (self.page.card(&name), self.page.report(&name));
-            live::member(&name, &card, report.as_ref(), frozen.contains(&name), before)
+            let member =
+                live::member(&name, &card, report.as_ref(), frozen.contains(&name), before);
+            let is_learner = member.role == Role::Follower && self.page.is_observer(&name);
+            let role =
+                if is_learner && plan::is_added(&name) { Role::Learner } else { member.role };
+            Member { role, ..member }
         };
         self.page.names().into_iter().map(member).collect()
     }

@@ -8,7 +8,7 @@ use super::context::page;
 #[component]
 pub(super) fn LoginForm() -> impl IntoView {
     let page = page();
-    let login = page.login;
+    let login = page.connection.login;
     let (user, password) = (RwSignal::new(String::new()), RwSignal::new(String::new()));
     let (error, busy) = (RwSignal::new(None::<String>), RwSignal::new(false));
     let submit = move |event: web_sys::SubmitEvent| {
@@ -19,7 +19,7 @@ pub(super) fn LoginForm() -> impl IntoView {
         busy.set(true);
         let (name, secret) = (user.get_untracked(), password.get_untracked());
         spawn_local(async move {
-            let result = page.log_in(name, secret).await;
+            let result = page.connection.log_in(name, secret).await;
             busy.set(false);
             if result.is_ok() {
                 password.set(String::new());
@@ -58,7 +58,7 @@ pub(super) fn LoginForm() -> impl IntoView {
 #[component]
 pub(super) fn User() -> impl IntoView {
     let page = page();
-    let name = move || page.login.user.get();
+    let name = move || page.connection.login.user.get();
     view! {
         <Show when=move || name().is_some()>
             <div>
@@ -66,7 +66,7 @@ pub(super) fn User() -> impl IntoView {
                 <dd data-field="user">
                     {name}
                     " "
-                    <button type="button" class="quiet" on:click=move |_| page.log_out()>
+                    <button type="button" class="quiet" on:click=move |_| page.connection.log_out()>
                         "Log out"
                     </button>
                 </dd>

@@ -1,5 +1,5 @@
-//! The *Members* section. It has a card for each member: a box with the member's state, its
-//! buttons, and the figures from its latest status report.
+//! The section *Cluster*. It has the drawing, and a card for each member: a box with the member's
+//! state, its buttons, and the figures from its latest status report.
 
 use api::report::{LinkState, MemberReport, PeerReport};
 use leptos::prelude::*;
@@ -8,49 +8,79 @@ use wasm_bindgen_futures::spawn_local;
 use super::context::page;
 use super::dialog::RebindPrompt;
 use super::invite::Invite;
-use super::lessons::Lessons;
 use super::live::{Live, LiveDiagram};
+use super::progress::{ProgressButton, ProgressLines};
+use super::sections::sections;
 use crate::page::Page;
 use crate::rules::card::{self, Card, Location, State};
 use crate::rules::lifecycle::Lifecycle;
+use crate::rules::progress::Progress;
 use crate::rules::quorum::Quorum;
 use crate::rules::rebind::Rebind;
+use crate::rules::section::Section;
 use crate::rules::source::Source;
-use crate::rules::text;
+use crate::rules::{plan, text};
 
+/// With more peers than this, a card lists only the links that are not up.
+const LISTED_LINKS_MAX: usize = 4;
+
+/// The head of both views of the cluster, with the ways to add members.
 #[component]
-pub(super) fn Members(live: Live, lessons: Lessons) -> impl IntoView {
-    let page = page();
-    let is_invite_open = RwSignal::new(false);
-    let quorum = Memo::new(move |_| page.quorum());
+pub(super) fn ClusterBar() -> impl IntoView {
+    let (page, sections) = (page(), sections());
+    let (is_invite_open, progress) = (RwSignal::new(false), RwSignal::new(Progress::Idle));
+    let link = move |(section, name): (Section, &'static str)| {
+        let current = move || (sections.current.get() == section).then_some("page");
+        view! { <a href=section.address() aria-current=current>{name}</a> }
+    };
+    let add = move || {
+        if !progress.read_untracked().is_busy() {
+            progress.set(Progress::Busy("Adding a learner…".into()));
+            spawn_local(async move {
+                let added = page.add_member().await;
+                progress.set(added.map_or_else(Progress::Failed, |()| Progress::Idle));
+            });
+        }
+    };
+    let can_add = Memo::new(move |_| page.is_in_browser());
     view! {
-        <section class="members">
+        <div
+            class="cluster-bar members"
+            hidden=move || !sections.shows(Section::Cluster) && !sections.shows(Section::Health)
+        >
             <header>
                 <h2 id="members" tabindex="-1">"Members"</h2>
-                <div class="actions">
-                    <Show when=move || page.source.is_reached_by_others()>
-                        <button
-                            type="button"
-                            id="invite"
-                            aria-expanded=move || is_invite_open.get().to_string()
-                            on:click=move |_| is_invite_open.update(|open| *open = !*open)
-                        >
-                            "Invite"
-                        </button>
-                    </Show>
+                <nav aria-label="Views of the cluster">
+                    {[(Section::Cluster, "Drawing"), (Section::Health, "Health")].map(link)}
+                </nav>
+                <Show when=move || can_add.get()>
+                    <ProgressButton progress name="Add a member" start=add/>
+                </Show>
+                <Show when=move || page.source.is_reached_by_others()>
                     <button
                         type="button"
-                        id="lessons"
-                        aria-expanded=move || lessons.shown.get().to_string()
-                        on:click=move |_| lessons.toggle()
+                        id="invite"
+                        aria-expanded=move || is_invite_open.get().to_string()
+                        on:click=move |_| is_invite_open.update(|open| *open = !*open)
                     >
-                        "Lessons"
+                        "Invite"
                     </button>
-                </div>
+                </Show>
             </header>
+            <ProgressLines progress/>
             <Show when=move || is_invite_open.get()>
                 <Invite/>
             </Show>
+        </div>
+    }
+}
+
+#[component]
+pub(super) fn Members(live: Live) -> impl IntoView {
+    let page = page();
+    let quorum = Memo::new(move |_| page.quorum());
+    view! {
+        <section class="members">
             {page
                 .welcome()
                 .map(|welcome| view! {
@@ -78,15 +108,14 @@ pub(super) fn Members(live: Live, lessons: Lessons) -> impl IntoView {
                      them. Only pages and servers that are members can access it: invite them."
                 </p>
             </Show>
-            <LiveDiagram live/>
-            <div class="cards">
-                <For each=move || page.names() key=String::clone let(name)>
-                    <MemberCard name quorum/>
-                </For>
+            <div class="drawing-and-cards">
+                <LiveDiagram live/>
+                <div class="cards">
+                    <For each=move || page.names() key=String::clone let(name)>
+                        <MemberCard name quorum/>
+                    </For>
+                </div>
             </div>
-            <Show when=move || page.quota().is_some()>
-                <p class="about after" data-field="room">{move || page.quota()}</p>
-            </Show>
         </section>
     }
 }
@@ -99,6 +128,11 @@ fn MemberCard(name: String, quorum: Memo<Quorum>) -> impl IntoView {
     let report = Memo::new(move |_| page.report(&stored_name.read_value()));
     let heading = format!("member-{}", text::token(&name));
     let storage = move || storage_text(page.lifecycle(&stored_name.read_value()).as_ref());
+    let role = move || {
+        let name = stored_name.read_value();
+        let is_learner = plan::is_added(&name) && page.is_observer(&name);
+        card.with(|c| if is_learner && c.state.runs() { "learner".into() } else { c.text.clone() })
+    };
     let absence_note = move || {
         card.with(|card| {
             quorum.get().absence_note(card, page.is_observer(&stored_name.read_value()))
@@ -116,7 +150,7 @@ fn MemberCard(name: String, quorum: Memo<Quorum>) -> impl IntoView {
         >
             <header>
                 <h3 id=heading.clone()>"Member " {name.clone()}</h3>
-                <span class="role" role="status">{move || card.with(|c| c.text.clone())}</span>
+                <span class="role" role="status">{role}</span>
             </header>
             <p class="place">
                 {move || card.with(|c| location_text(c.location))}
@@ -175,18 +209,22 @@ fn Figures(report: Signal<Option<MemberReport>>) -> impl IntoView {
 fn Links(report: Signal<Option<MemberReport>>) -> impl IntoView {
     let peers = move || report.with(|r| r.as_ref().map_or_else(Vec::new, |r| r.peers.clone()));
     let page = page();
-    let link = move |peer: PeerReport| {
+    let link = move |(peer, is_crowded): (PeerReport, bool)| {
         // Show the link as down if the peer has stopped, even if this member has not noticed yet.
         let runs = page.card(&peer.name).state.runs();
         let state = link_text(if runs { peer.link } else { LinkState::Down });
         view! {
-            <li data-peer=peer.name.clone() data-link=state>
+            <li data-peer=peer.name.clone() data-link=state hidden={is_crowded && state == "up"}>
                 <span class="dot" aria-hidden="true"></span>
                 {format!("to {} {state}", peer.name)}
             </li>
         }
     };
-    view! { <ul class="links">{move || peers().into_iter().map(link).collect_view()}</ul> }
+    let links = move || {
+        let is_crowded = peers().len() > LISTED_LINKS_MAX;
+        peers().into_iter().map(|peer| link((peer, is_crowded))).collect_view()
+    };
+    view! { <ul class="links">{links}</ul> }
 }
 
 fn link_text(link: LinkState) -> &'static str {
@@ -264,10 +302,10 @@ fn ConfirmButton(
         (ConfirmedAction::Replace, true) => "Replace it with an empty one?",
         (ConfirmedAction::Remove, false) => "Remove",
         (ConfirmedAction::Remove, true) => "Remove it permanently?",
+        (ConfirmedAction::Vote, false) if plan::is_added(&name.read_value()) => "Promote",
         (ConfirmedAction::Vote, false) => "Give a vote",
-        (ConfirmedAction::Vote, true) => {
-            "Its vote counts while the number of other voters is even. Continue?"
-        }
+        (ConfirmedAction::Vote, true) if plan::is_added(&name.read_value()) => "Let it vote?",
+        (ConfirmedAction::Vote, true) => "Let it vote, if that makes the number of voters odd?",
     };
     let click = move |_| {
         let is_confirmed = is_confirming.get_untracked();

@@ -18,7 +18,7 @@ pub(super) struct NoSpaceActions {
 
 impl NoSpaceActions {
     pub(super) fn new(page: Page) -> Self {
-        Self { compact: Compact::new(page), disarm: Disarm::new(page) }
+        Self { compact: Compact::new(page), disarm: Disarm::new(page.alarms) }
     }
 
     /// Clears the results shown for an earlier alarm. Actions that still run are left alone.

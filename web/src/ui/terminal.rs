@@ -97,7 +97,8 @@ pub(super) fn Terminal(alone: bool) -> impl IntoView {
                 </button>
             </Show>
             <Show when=move || loaded.get()>
-                <kvorum-terminal hidden=move || !open.get() on:session=serve on:describe=describe>
+                <kvorum-terminal hidden=move || !open.get() on:session=serve on:describe=describe
+                    on:restored=move |_: CustomEvent| page.lesson_facts.count("restores")>
                     {move || match failed.get() {
                         true => "The terminal could not be loaded. Reload the page.",
                         false => "Loading…",

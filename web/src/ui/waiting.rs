@@ -5,7 +5,7 @@ use std::time::Duration;
 use leptos::leptos_dom::helpers::IntervalHandle;
 use leptos::prelude::*;
 
-use super::context::page;
+use super::context::connection;
 use crate::browser::time;
 use crate::rules::outcome::{self, PendingRequest};
 
@@ -13,7 +13,7 @@ const TICK_INTERVAL: Duration = Duration::from_millis(100);
 
 #[component]
 pub(super) fn Waiting(#[prop(into)] pending: Signal<Option<PendingRequest>>) -> impl IntoView {
-    let page = page();
+    let connection = connection();
     let now = RwSignal::new(0.0);
     let clock = StoredValue::new(None::<IntervalHandle>);
     let stop = move || {
@@ -31,8 +31,13 @@ pub(super) fn Waiting(#[prop(into)] pending: Signal<Option<PendingRequest>>) -> 
     });
     on_cleanup(stop);
     let text = Memo::new(move |_| {
-        let awaited =
-            || outcome::awaited(&page.notices(), page.is_reachable.get(), page.has_leader.get());
+        let awaited = || {
+            outcome::awaited(
+                &connection.problems(),
+                connection.is_reachable.get(),
+                connection.has_leader.get(),
+            )
+        };
         pending.with(|pending| pending.as_ref()?.text(now.get(), &awaited()))
     });
     let description =

@@ -141,6 +141,11 @@ fn ClusterActions() -> impl IntoView {
         view! { <option value=name>{label}</option> }
     };
     let set_rule = move |event| player.act(&format!("break {}", event_target_value(&event)));
+    let count = Memo::new(move |_| player.view.with(|view| view.scene.members.len()));
+    let size = move |size: usize| {
+        view! { <option value=size prop:selected=move || count.get() == size>{size}</option> }
+    };
+    let resize = move |event| player.start_anew(&format!("members {}", event_target_value(&event)));
     view! {
         <div class="actions">
             <Show when=move || has_faults.get()>
@@ -151,6 +156,10 @@ fn ClusterActions() -> impl IntoView {
             <Show when=move || player.undo_stack.with(|stack| !stack.is_empty())>
                 <button type="button" on:click=move |_| player.undo()>"Undo"</button>
             </Show>
+            <label class="inline" title="Starts a new cluster">
+                "Members "
+                <select id="size" on:change=resize>{(1..=5).map(size).collect_view()}</select>
+            </label>
             <label class="inline">
                 "Rules "
                 <select id="rules" on:change=set_rule>{RULES.map(rule).collect_view()}</select>

@@ -76,13 +76,15 @@ fn LabPage() -> impl IntoView {
         on_key.remove();
         on_hash.remove();
     });
+    // The memo keeps an open lesson from being drawn anew with each new cluster.
+    let script_error = Memo::new(move |_| player.script_error.get());
     view! {
         <header class="top">
             <h1>
                 <Logo/>
                 "Kvorum"
             </h1>
-            <NavLinks lab=true/>
+            <NavLinks/>
             <button
                 type="button"
                 id="lessons"
@@ -93,7 +95,7 @@ fn LabPage() -> impl IntoView {
             </button>
             <Share/>
         </header>
-        {move || match player.script_error.get() {
+        {move || match script_error.get() {
             None => view! { <Workspace lessons/> }.into_any(),
             Some(error) => view! { <InvalidScript error/> }.into_any(),
         }}
@@ -139,6 +141,11 @@ fn facts(player: Player) -> Signal<Facts> {
 fn Workspace(lessons: Lessons) -> impl IntoView {
     let player = player();
     let picked = RwSignal::new(None::<Part>);
+    let size = Memo::new(move |_| player.view.with(|view| view.scene.members.len()));
+    Effect::new(move |_| {
+        size.track();
+        picked.set(None);
+    });
     let scene = Signal::derive(move || player.view.with(|view| view.scene.clone()));
     view! {
         <main class="lab" on:click=blur_button>

@@ -83,6 +83,13 @@ impl Player {
         self.shared.set(link.filter(|(_, at)| *at > 0));
     }
 
+    /// Replaces the cluster by a new one, and plays it.
+    pub(super) fn start_anew(self, script: &str) {
+        self.undo_stack.update(Vec::clear);
+        self.open_link(script);
+        self.playing.set(true);
+    }
+
     /// Plays from the beginning up to the shared moment.
     pub(super) fn watch_shared(self) {
         let Some((_, at)) = self.shared.get_untracked() else { return };

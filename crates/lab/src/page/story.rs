@@ -36,7 +36,10 @@ pub(super) fn Story() -> impl IntoView {
                 </For>
             </ol>
             <Show when=move || count.get() == 0>
-                <p class="soft">"Nothing has happened yet. Press Play."</p>
+                <p class="soft">
+                    "Nothing has happened yet."
+                    {move || (!player.playing.get()).then_some(" Press Play.")}
+                </p>
             </Show>
         </section>
     }

@@ -79,6 +79,9 @@ pub(crate) fn build(kind: Kind, dir: &Path) -> Result<()> {
             let script = files.entry(name).or_default();
             *script = without_line_comments(&String::from_utf8_lossy(script)).into();
         }
+        for (_, style) in files.iter_mut().filter(|(name, _)| name.ends_with(".css")) {
+            *style = without_style_comments(&String::from_utf8_lossy(style)).into();
+        }
     }
     let build = fill(&mut files)?;
     run::step("Packing", &format!("{} files", files.len()));
@@ -107,6 +110,12 @@ fn without_doc_comments(glue: &str) -> String {
 fn without_line_comments(script: &str) -> String {
     let code = |line| if str::trim_start(line).starts_with("// ") { "\n" } else { line };
     script.split_inclusive('\n').map(code).collect()
+}
+
+/// Removes the comments and the indentation of a style sheet. No string in it may contain `/*`.
+fn without_style_comments(style: &str) -> String {
+    let code = style.split("/*").map(|part| part.split_once("*/").map_or(part, |(_, code)| code));
+    code.collect::<String>().lines().map(str::trim).collect::<Vec<_>>().join(" ")
 }
 
 /// Adds the files that are not compiled.
@@ -322,6 +331,12 @@ mod tests {
     fn only_doc_comments_are_removed_from_glue() {
         let glue = "a();\n  /**\n   * Text.\n   */\n  b(); /** kept */\n";
         assert_eq!(super::without_doc_comments(glue), "a();\n  b(); /** kept */\n");
+    }
+
+    #[test]
+    fn comments_are_removed_from_styles() {
+        let style = "/* A\n b */a,\nb {\n  top: 0; /* c */\n}\n";
+        assert_eq!(super::without_style_comments(style), "a, b { top: 0; }");
     }
 
     #[test]

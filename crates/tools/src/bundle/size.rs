@@ -18,15 +18,19 @@ const LOAD_MAX: usize = 1_000_000;
 pub(crate) const NODE_WASM: &str = "kvorum_worker_bg.wasm";
 
 /// Path prefixes of the files that a first visit does not load. They serve lessons, the terminal,
-/// the Lab, embedding, the manual, backups, old data formats, archives, or a page without a hub.
-const ON_DEMAND: [&str; 13] = [
+/// the console, the Lab, embedding, the manual, backups, old data formats, archives, or a page
+/// without a hub.
+const ON_DEMAND: [&str; 16] = [
     "docs/",
     "lessons/",
+    "assets/console.",
     "assets/embed.js",
     "assets/lab.css",
+    "assets/manifest.js",
     "assets/manual.",
     "assets/reader.js",
-    "assets/terminal.",
+    "assets/terminal",
+    "assets/viewer.js",
     "convert.js",
     "folder.js",
     "offline.js",

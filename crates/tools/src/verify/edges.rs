@@ -27,6 +27,8 @@ const EDGES: &[(&str, &[&str])] = &[
     ("go-duration", &[]),
     ("progress", &[]),
     ("usage", &["api", "backup", "progress"]),
+    ("port", &["api"]),
+    ("console", &["api", "backup", "port", "progress", "usage", "web"]),
     ("ctl", &["api", "backup", "client", "gateway", "go-duration", "progress", "recipes", "usage"]),
     (
         "kvorum",
@@ -61,7 +63,7 @@ const EDGES: &[(&str, &[&str])] = &[
         "worker",
         &["api", "client", "disk", "etcdpb", "gateway", "node", "recipes", "relay", "storage"],
     ),
-    ("terminal", &["api", "backup", "ctl"]),
+    ("terminal", &["api", "backup", "ctl", "port"]),
     ("protobuf", &[]),
     ("raft-proto", &[]),
     ("tools", &[]),
@@ -139,7 +141,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
     ),
     ("tonic", &["etcdpb", "kvorum"]),
     ("tonic-prost", &["etcdpb", "kvorum"]),
-    ("leptos", &["lab", "web"]),
+    ("leptos", &["console", "lab", "web"]),
 ];
 
 /// Dependencies that must not exist, not even indirectly.

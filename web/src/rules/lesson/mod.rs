@@ -46,6 +46,8 @@ pub struct Step {
     pub text: Vec<String>,
     /// Commands that the user can run from here, without the word `etcdctl`.
     pub commands: Vec<String>,
+    /// Whether the step shows the editor of etcd's manifest.
+    pub shows_manifest: bool,
     /// A question before the task.
     pub guess: Option<Guess>,
     /// The conditions that complete the step.

@@ -64,6 +64,7 @@ impl Lesson {
         match name {
             "until" => step.until.push(Condition::parse(value)?),
             "try" => step.commands.push(value.into()),
+            "show" if value == "manifest" => step.shows_manifest = true,
             "done" => step.done.push(value.into()),
             "keep" => {
                 let (kept, fact) =
@@ -81,7 +82,8 @@ impl Lesson {
             }
             _ => {
                 return Err(format!(
-                    "a step has no `{name}`; it has guess, right, try, until, keep and done"
+                    "a step has no `{name}`; it has guess, right, try, until, keep, done and \
+                     `show: manifest`"
                 ));
             }
         }

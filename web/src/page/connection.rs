@@ -1,4 +1,5 @@
-//! Requests and watches. One client sends them, to a member of this page or through the hub.
+//! Requests and watches. One client sends them, to a member of this page, through the hub, or to
+//! an opened backup.
 
 use litemap::LiteMap;
 use std::cell::Cell;
@@ -6,7 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use api::Error;
-use api::frame::Frame;
+use api::identity::ClusterId;
 use api::session::{Credentials, Request, Response, WatchCall};
 use api::watch::{WatchCreateRequest, WatchResponse};
 use client::{CallId, Client, Input, Output, StreamId, Timeouts, WatchId};
@@ -16,15 +17,12 @@ use leptos::prelude::*;
 use wasm_bindgen::JsValue;
 use wasm_bindgen_futures::JsFuture;
 
-use super::{Link, Page};
+use super::login::Login;
 use crate::browser::time;
-use crate::browser::worker::ToWorker;
-use crate::rules::alarm;
-use crate::rules::lifecycle::Lifecycle;
+use crate::rules::notice::Notice;
 use crate::rules::outcome::Answered;
 use crate::rules::request_kind;
-use crate::rules::route::{self, Route};
-use crate::rules::source::Source;
+use crate::rules::route::Route;
 
 /// The default timeouts. `total` is a little longer than etcd's request timeout, so that the
 /// member's own error arrives first. `wait` (for a reachable member) covers a member's restart.
@@ -42,7 +40,7 @@ type OnStream = Rc<dyn Fn(Result<WatchResponse, Error>)>;
 
 /// The requests, watches and streams in flight.
 #[derive(Default)]
-pub(crate) struct Requests {
+struct Requests {
     client: Client,
     route: Option<Route>,
     /// The pending calls: the start time, the kind that lessons count, and the callback.
@@ -52,7 +50,72 @@ pub(crate) struct Requests {
     timer: Option<TimeoutHandle>,
 }
 
-impl Page {
+/// The way by which a connection's messages travel, and what is known about its other end.
+pub(super) trait Carrier {
+    fn send(&self, route: &Route, session: u64, body: Vec<u8>);
+
+    /// Runs when a request of this kind is answered.
+    fn answered(&self, _kind: &'static str, _result: &Result<Response, Error>) {}
+
+    /// Runs after the caller has handled its answer.
+    fn settle(&self) {}
+
+    /// The name of the member with this raft id.
+    fn member_name(&self, id: u64) -> String;
+
+    /// The problems that may keep requests waiting.
+    fn problems(&self) -> Vec<Notice> {
+        Vec::new()
+    }
+}
+
+/// A client of a cluster. It is all that the sections know of the page, except *Cluster* and
+/// *Data*. Copies share the same state.
+#[derive(Clone, Copy)]
+pub(crate) struct Connection {
+    requests: StoredValue<Requests, LocalStorage>,
+    carrier: StoredValue<Option<Rc<dyn Carrier>>, LocalStorage>,
+    /// The cluster's id, once it has formed.
+    pub(crate) cluster: Memo<Option<ClusterId>>,
+    pub(crate) has_leader: Memo<bool>,
+    /// Whether a member is reachable, judging by the last request.
+    pub(crate) is_reachable: RwSignal<bool>,
+    /// Incremented whenever requests go to another member or are made as another user, so that
+    /// views read again.
+    pub(crate) reroutes: RwSignal<u32>,
+    /// The etcdctl command that is equivalent to the user's last action, without `etcdctl`.
+    pub(crate) command: RwSignal<String>,
+    pub(crate) login: Login,
+}
+
+impl Connection {
+    /// A connection without a route. It needs its carrier before the first request.
+    pub(super) fn new(cluster: Memo<Option<ClusterId>>, has_leader: Memo<bool>) -> Self {
+        Self {
+            requests: StoredValue::new_local(Requests::default()),
+            carrier: StoredValue::new_local(None),
+            cluster,
+            has_leader,
+            is_reachable: RwSignal::default(),
+            reroutes: RwSignal::default(),
+            command: RwSignal::default(),
+            login: Login::default(),
+        }
+    }
+
+    pub(super) fn set_carrier(self, carrier: impl Carrier + 'static) {
+        self.carrier.set_value(Some(Rc::new(carrier)));
+    }
+
+    fn carrier(self) -> Rc<dyn Carrier> {
+        self.carrier.get_value().expect("the carrier is set before the first request")
+    }
+
+    /// The problems that may keep requests waiting.
+    pub(crate) fn problems(self) -> Vec<Notice> {
+        self.carrier().problems()
+    }
+
     /// Sends a request. `on_answer` is called exactly once.
     pub(crate) fn call(
         self,
@@ -111,7 +174,11 @@ impl Page {
     /// The member that sent a response, its revision, and the latency.
     pub(crate) fn answered(self, response: &Response, millis: f64) -> Answered {
         let header = response.header();
-        Answered { by: self.display_name(header.member_id), revision: header.revision, millis }
+        Answered {
+            by: self.carrier().member_name(header.member_id),
+            revision: header.revision,
+            millis,
+        }
     }
 
     /// Watches until [`unwatch`](Self::unwatch). The watch survives reconnects and route changes.
@@ -175,31 +242,16 @@ impl Page {
         self.reroutes.update(|n| *n = n.wrapping_add(1));
     }
 
-    /// Switches to the best route for requests.
-    pub(super) fn reroute(self) {
-        // A public hub does not forward client requests, so avoid it if this page has members. A
-        // page without members uses it anyway, to show the hub's error.
-        let has_members = !self.lifecycles.with_untracked(LiteMap::is_empty);
-        let is_hub_unusable = self.source == Source::UntrustedHub && has_members;
-        // Make requests wait while this page's members start, because the hub would answer that
-        // there are no members.
-        let is_starting = self
-            .lifecycles
-            .with_untracked(|lifecycles| lifecycles.values().any(Lifecycle::is_starting))
-            || self.pending_locks.get_value() > 0 && self.present.with_untracked(LiteMap::is_empty);
-        let is_opening = is_starting && !self.has_route();
-        let hub_up = self.link.get_untracked() == Link::Up && !is_hub_unusable && !is_opening;
-        let chosen = self.local_reports.with_untracked(|reports| {
-            self.lifecycles.with_untracked(|lifecycles| {
-                let running = reports.values().filter(|report| {
-                    let serves = lifecycles.get(&report.name).is_some_and(Lifecycle::is_serving);
-                    serves && !self.is_frozen(&report.name)
-                });
-                self.requests.with_value(|r| {
-                    route::choose(r.route.as_ref(), !r.calls.is_empty(), running, hub_up)
-                })
-            })
-        });
+    pub(super) fn route(self) -> Option<Route> {
+        self.requests.with_value(|r| r.route.clone())
+    }
+
+    pub(super) fn has_pending_calls(self) -> bool {
+        self.requests.with_value(|r| !r.calls.is_empty())
+    }
+
+    /// Sends later requests by another route.
+    pub(super) fn set_route(self, chosen: Option<Route>) {
         if self.requests.with_value(|r| r.route == chosen) {
             return;
         }
@@ -220,26 +272,8 @@ impl Page {
         self.reroutes.update(|n| *n = n.wrapping_add(1));
     }
 
-    pub(super) fn has_route(self) -> bool {
-        self.requests.with_value(|r| r.route.is_some())
-    }
-
-    /// Handles an answer from a member of this page.
-    pub(super) fn member_answered(self, name: &str, session: u64, body: &[u8]) {
-        match self.member_port(session) {
-            Some(port) => port.send(body),
-            None => {
-                self.handle_answer(&Route::Local(name.into()), Input::Message { session, body });
-            }
-        }
-    }
-
-    /// Handles an answer from a member behind the hub.
-    pub(super) fn hub_answered(self, answer: Input<'_>) {
-        self.handle_answer(&Route::Hub, answer);
-    }
-
-    fn handle_answer(self, from: &Route, answer: Input<'_>) {
+    /// Handles what has come by a route, unless that is not the current one.
+    pub(super) fn handle_answer(self, from: &Route, answer: Input<'_>) {
         self.requests.update_value(|r| {
             if r.route.as_ref() == Some(from) {
                 r.client.handle(now(), answer);
@@ -262,21 +296,20 @@ impl Page {
 
     fn handle_output(self, output: Output) {
         match output {
-            Output::Send { session, body } => self.send_to_member(session, body),
+            Output::Send { session, body } => {
+                if let Some(route) = self.route() {
+                    self.carrier().send(&route, session, body);
+                }
+            }
             Output::Answer { call, result } => {
                 let call = self.requests.try_update_value(|r| r.calls.remove(&call)).flatten();
-                if result.as_ref().is_err_and(alarm::refused) {
-                    self.refresh_alarms_soon();
-                }
                 if let Err(error) = &result {
                     self.check_login(error);
                 }
                 if let Some((sent_ms, kind, on_answer)) = call {
-                    self.lesson_facts.count(request_kind::counter(kind, &result));
+                    self.carrier().answered(kind, &result);
                     on_answer(Answer { result, millis: time::now_ms() - sent_ms });
-                    // Choose the route again, because `reroute` does not switch while a call is
-                    // pending.
-                    self.reroute();
+                    self.carrier().settle();
                 }
             }
             Output::Watch { watch, response } => {
@@ -294,16 +327,6 @@ impl Page {
                     callback(result);
                 }
             }
-        }
-    }
-
-    fn send_to_member(self, session: u64, body: Vec<u8>) {
-        match self.requests.with_value(|r| r.route.clone()) {
-            Some(Route::Local(name)) => {
-                self.send_to_worker(&name, &ToWorker::Client { session, body });
-            }
-            Some(Route::Hub) => self.send(&Frame::Client { session, body: &body }),
-            None => {}
         }
     }
 

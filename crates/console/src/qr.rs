@@ -1,11 +1,13 @@
 //! Draws QR codes.
 
 use qrcodegen::{QrCode, QrCodeEcc};
+use wasm_bindgen::prelude::*;
 
 /// The width of the margin in squares, as the standard requires.
 const MARGIN: i32 = 4;
 
 /// A QR code as a drawing.
+#[wasm_bindgen(getter_with_clone)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Drawing {
     /// The drawing's width and height, with the margin.
@@ -15,6 +17,7 @@ pub struct Drawing {
 }
 
 /// Draws a text; `None` if it is too long for a QR code.
+#[wasm_bindgen(js_name = drawQrCode)]
 pub fn draw(text: &str) -> Option<Drawing> {
     let code = QrCode::encode_binary(text.as_bytes(), QrCodeEcc::Low).ok()?;
     let (size, mut path) = (code.size(), String::new());

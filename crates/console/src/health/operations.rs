@@ -1,0 +1,188 @@
+//! What an operator does to the members: each operation says first what it means for the majority.
+
+use api::cluster::{
+    MemberAddRequest, MemberAddResponse, MemberPromoteRequest, MemberRemoveRequest,
+};
+use api::maintenance::{
+    AlarmAction, AlarmRequest, AlarmType, DefragmentRequest, MoveLeaderRequest,
+};
+use api::session::Response;
+use api::{Error, Result};
+use kvorum_web::parts::sleep;
+use leptos::prelude::*;
+
+use super::survey::{Row, Survey};
+use crate::action::Actions;
+use crate::visit::Visit;
+
+/// The end of the peer URL of a member that has none, because it is behind a relay.
+const RELAY_URL_SUFFIX: &str = ".relay:2380";
+
+/// The attempts at a change, and their interval. etcd wants members to be connected for 5 seconds.
+const ATTEMPTS: u32 = 14;
+const RETRY_MS: u32 = 500;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Operation {
+    Promote,
+    MakeLeader,
+    Disarm,
+    Defragment,
+    Remove,
+}
+
+use Operation::{Defragment, Disarm, MakeLeader, Promote, Remove};
+
+impl Operation {
+    /// The operations that can succeed on a member now.
+    pub(super) fn possible(survey: &Survey, row: &Row) -> Vec<Self> {
+        let (has_leader, role) = (survey.leader().is_some(), survey.role(row));
+        let is_possible = |operation: &Self| match operation {
+            Promote => has_leader && matches!(role, "learner" | "guest"),
+            MakeLeader => has_leader && role == "follower",
+            Disarm => has_leader && survey.alarms(row).is_some_and(|alarms| !alarms.is_empty()),
+            Defragment => row.answer.is_ok(),
+            Remove => has_leader && survey.can_spare(row),
+        };
+        [Promote, MakeLeader, Disarm, Defragment, Remove].into_iter().filter(is_possible).collect()
+    }
+
+    pub(super) fn label(self) -> &'static str {
+        ["Promote", "Make leader", "Disarm", "Defragment", "Remove"][self as usize]
+    }
+
+    fn consequences(self, survey: &Survey, row: &Row) -> String {
+        let name = row.name();
+        match self {
+            Promote if row.member.is_guest && survey.voters().0 % 2 == 1 => format!(
+                "{name} is a guest, and votes only if that makes the number of voters odd. It is \
+                 odd already, so the majority stays as it is."
+            ),
+            Promote => format!("{name} gets a vote. {}", survey.with_another_voter()),
+            MakeLeader => format!(
+                "The leader hands over to {name}. Writes wait for a moment; the majority stays as \
+                 it is."
+            ),
+            Disarm if survey.alarms(row).is_some_and(|all| all.contains(&AlarmType::Corrupt)) => {
+                format!(
+                    "The data of {name} has differed from the others'. Disarming repairs nothing: \
+                     replace the member first. The majority stays as it is."
+                )
+            }
+            Disarm => format!(
+                "Writes are accepted again, unless {name} still lacks space: delete keys and \
+                 compact first. The majority stays as it is."
+            ),
+            Defragment => format!(
+                "{name} copies its data into a new file, and needs the disk space for that. It \
+                 keeps serving and voting, so the majority stays as it is."
+            ),
+            Remove => {
+                format!("{name} leaves for good, and cannot return. {}", survey.after_removal(row))
+            }
+        }
+    }
+
+    pub(super) fn ask(self, visit: Visit, actions: Actions, survey: &Survey, row: &Row) {
+        let label = format!("{} {}", self.label(), row.name());
+        let (consequences, survey, row) =
+            (self.consequences(survey, row), survey.clone(), row.clone());
+        actions.ask(consequences, label, move || {
+            let (survey, row) = (survey.clone(), row.clone());
+            patiently(move || self.run(visit, survey.clone(), row.clone()))
+        });
+    }
+
+    async fn run(self, visit: Visit, survey: Survey, row: Row) -> Result<String> {
+        let (id, name) = (row.member.id, row.name());
+        let done = match self {
+            Promote => {
+                visit.call::<Response>(MemberPromoteRequest { id }).await.map(|_| "is promoted")
+            }
+            Remove => {
+                visit.call::<Response>(MemberRemoveRequest { id }).await.map(|_| "is removed")
+            }
+            Defragment => visit.ask(id, DefragmentRequest {}).await.map(|_| "is defragmented"),
+            MakeLeader => {
+                let leader = survey.leader().map_or(0, |status| status.leader);
+                visit.ask(leader, MoveLeaderRequest { target_id: id }).await.map(|_| "leads now")
+            }
+            Disarm => {
+                for alarm in survey.alarms(&row).unwrap_or_default() {
+                    let (action, alarm) = (AlarmAction::Deactivate.into(), alarm.into());
+                    visit.call::<Response>(AlarmRequest { action, member_id: id, alarm }).await?;
+                }
+                Ok("has its alarms disarmed")
+            }
+        };
+        Ok(format!("{name} {}.", done?))
+    }
+}
+
+/// Repeats a change of members while the cluster refuses it for a reason that passes in seconds.
+async fn patiently<F: Future<Output = Result<String>>>(change: impl Fn() -> F) -> Result<String> {
+    for _ in 1..ATTEMPTS {
+        match change().await {
+            Err(Error::Unhealthy | Error::LearnerNotReady) => sleep(RETRY_MS).await,
+            result => return result,
+        }
+    }
+    change().await
+}
+
+/// Whether a server can join: it needs a member that it can connect to, and all voters.
+pub(super) fn takes_servers(survey: &Survey) -> bool {
+    let mut urls = survey.rows.iter().flat_map(|row| &row.member.peer_urls);
+    let (all, up) = survey.voters();
+    survey.leader().is_some() && up == all && urls.any(|url| !url.ends_with(RELAY_URL_SUFFIX))
+}
+
+#[component]
+pub(super) fn AddServer(visit: Visit, actions: Actions, survey: RwSignal<Survey>) -> impl IntoView {
+    let (name, url) = (RwSignal::new(String::new()), RwSignal::new(String::new()));
+    let submit = move |event: web_sys::SubmitEvent| {
+        event.prevent_default();
+        let [name, url] = [name, url].map(|field| field.get_untracked().trim().to_owned());
+        let consequences = format!(
+            "{name} joins as a learner, without a vote, so the majority stays as it is. Promote it \
+             once it has caught up."
+        );
+        actions.ask(consequences, format!("Add {name}"), move || {
+            let (name, url) = (name.clone(), url.clone());
+            patiently(move || add(visit, name.clone(), url.clone()))
+        });
+    };
+    let is_possible = Memo::new(move |_| takes_servers(&survey.read()));
+    view! {
+        <form class="inline-form" hidden=move || !is_possible.get() on:submit=submit>
+            <label class="inline">
+                "New server "
+                <input type="text" required size="8" placeholder="name" autocapitalize="off"
+                    bind:value=name/>
+            </label>
+            <label class="inline">
+                "Peer URL "
+                <input type="text" required size="26" placeholder="http://10.0.0.4:2380"
+                    autocapitalize="off" bind:value=url/>
+            </label>
+            <button type="submit">"Add"</button>
+        </form>
+    }
+}
+
+async fn add(visit: Visit, name: String, url: String) -> Result<String> {
+    let peer_urls = vec![url.clone()];
+    let request = MemberAddRequest { peer_urls, is_learner: true, ..<_>::default() };
+    let added: MemberAddResponse = visit.call(request).await?;
+    let mut cluster = format!("{name}={url}");
+    for member in added.members.iter().filter(|member| !member.name.is_empty()) {
+        for url in member.peer_urls.iter().filter(|url| !url.ends_with(RELAY_URL_SUFFIX)) {
+            cluster += &format!(",{}={url}", member.name);
+        }
+    }
+    Ok(format!(
+        "{name} is added. Start it with an empty directory, its own --listen-… URLs, and:\n\
+         kvorum server --name {name} --initial-advertise-peer-urls {url} --initial-cluster-state \
+         existing --initial-cluster {cluster}"
+    ))
+}

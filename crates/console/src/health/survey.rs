@@ -1,0 +1,184 @@
+//! What the members have answered at one moment, and what follows from that. Whatever no member has
+//! said is unknown.
+
+use api::ask::AskMemberResponse;
+use api::cluster::Member;
+use api::maintenance::{AlarmType, StatusResponse};
+use kvorum_web::rules::alarm;
+
+/// The reason for a member that has a link, and does not answer.
+pub(super) const SILENT: &str = "No answer: it is paused, overloaded, or of an older version.";
+
+/// A member, with its own answer or the reason why there is none.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Row {
+    pub(super) member: Member,
+    pub(super) answer: Result<(StatusResponse, AskMemberResponse), String>,
+}
+
+impl Row {
+    pub(super) fn status(&self) -> Option<&StatusResponse> {
+        self.answer.as_ref().ok().map(|(status, _)| status)
+    }
+
+    fn is_silent(&self) -> bool {
+        self.answer.as_ref().is_err_and(|why| why == SILENT)
+    }
+
+    /// The name; the id of a member that was added, and has never started.
+    pub(super) fn name(&self) -> String {
+        let Member { name, id, .. } = &self.member;
+        if name.is_empty() { format!("{id:x}") } else { name.clone() }
+    }
+}
+
+/// The state of all members.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Survey {
+    pub(super) rows: Vec<Row>,
+}
+
+impl Survey {
+    fn answers(&self) -> impl Iterator<Item = &(StatusResponse, AskMemberResponse)> {
+        self.rows.iter().filter_map(|row| row.answer.as_ref().ok())
+    }
+
+    /// The answer of the member that has applied the most.
+    fn newest(&self) -> Option<&(StatusResponse, AskMemberResponse)> {
+        self.answers().max_by_key(|(status, _)| status.raft_applied_index)
+    }
+
+    /// The member that says that it leads, unless another one knows a later term.
+    pub(super) fn leader(&self) -> Option<&StatusResponse> {
+        let term = self.answers().map(|(status, _)| status.raft_term).max()?;
+        let leads = |status: &&StatusResponse| {
+            status.leader == status.header.member_id && status.raft_term == term
+        };
+        self.answers().map(|(status, _)| status).find(leads)
+    }
+
+    pub(super) fn revision(&self) -> Option<i64> {
+        self.newest().map(|(status, _)| status.header.revision)
+    }
+
+    pub(super) fn votes(&self, row: &Row) -> bool {
+        self.newest().is_some_and(|(_, asked)| asked.voters.contains(&row.member.id))
+    }
+
+    pub(super) fn role(&self, row: &Row) -> &'static str {
+        let Some(status) = row.status() else { return "unknown" };
+        match status.leader {
+            _ if self.leader() == Some(status) => "leader",
+            leader if leader == row.member.id => "former leader",
+            0 => "has no leader",
+            _ if self.votes(row) => "follower",
+            _ if row.member.is_guest => "guest",
+            _ => "learner",
+        }
+    }
+
+    /// The entries that the leader has committed, and the member has not applied.
+    pub(super) fn lag(&self, row: &Row) -> Option<u64> {
+        Some(self.leader()?.raft_index.saturating_sub(row.status()?.raft_applied_index))
+    }
+
+    /// The alarms of a member. They are in the log, so any member knows them.
+    pub(super) fn alarms(&self, row: &Row) -> Option<Vec<AlarmType>> {
+        let raised = alarm::raised(&self.newest()?.0.errors).into_iter();
+        Some(raised.filter(|raised| raised.member_id == row.member.id).map(|r| r.alarm()).collect())
+    }
+
+    /// The number of voters, and of those that answer.
+    pub(super) fn voters(&self) -> (usize, usize) {
+        let voters = || self.rows.iter().filter(|row| self.votes(row));
+        (voters().count(), voters().filter(|row| row.answer.is_ok()).count())
+    }
+
+    pub(super) fn summary(&self) -> String {
+        match self.voters() {
+            (0, _) => "No member answers.".into(),
+            (all, up) if self.leader().is_none() && up > all / 2 => {
+                format!("{up} of {all} voters answer, but none of them leads.")
+            }
+            (all, up) if self.rows.iter().any(|row| self.votes(row) && row.is_silent()) => {
+                majority(all, up) + " Voters without an answer are not counted, but may still vote."
+            }
+            (all, up) => majority(all, up),
+        }
+    }
+
+    /// Whether the voters that answer are still a majority without this member.
+    pub(super) fn can_spare(&self, row: &Row) -> bool {
+        let (all, up) = self.voters();
+        !self.votes(row) || up - usize::from(row.answer.is_ok()) > (all - 1) / 2
+    }
+
+    pub(super) fn after_removal(&self, row: &Row) -> String {
+        let (all, up) = self.voters();
+        match self.votes(row) {
+            true => format!("Then {}", majority(all - 1, up - usize::from(row.answer.is_ok()))),
+            false => "It has no vote, so the majority stays as it is.".into(),
+        }
+    }
+
+    /// The majority once there is one more voter, which answers.
+    pub(super) fn with_another_voter(&self) -> String {
+        let (all, up) = self.voters();
+        format!("Then {}", majority(all + 1, up + 1))
+    }
+}
+
+/// What it means that `up` of `all` voters answer.
+fn majority(all: usize, up: usize) -> String {
+    let needed = all / 2 + 1;
+    let spare = match up.checked_sub(needed) {
+        None => "Nothing can be written until more are back.".into(),
+        Some(0) => "If one of them fails, nothing can be written.".into(),
+        Some(spare) => format!("Any {spare} of them may fail."),
+    };
+    format!("{up} of {all} voters answer, and a write needs {needed}. {spare}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Three voters and a learner. An answer is a term, a leader and an applied index.
+    fn survey(answers: [Option<(u64, u64, u64)>; 4]) -> Survey {
+        let row = |(id, answer): (u64, Option<_>)| {
+            let answer = answer.map(|(raft_term, leader, raft_applied_index)| {
+                let mut status = StatusResponse { raft_term, leader, ..<_>::default() };
+                (status.header.member_id, status.raft_index) = (id, raft_applied_index);
+                status.raft_applied_index = raft_applied_index;
+                (status, AskMemberResponse { voters: vec![1, 2, 3], ..<_>::default() })
+            });
+            Row { member: Member { id, ..<_>::default() }, answer: answer.ok_or(String::new()) }
+        };
+        Survey { rows: (1..).zip(answers).map(row).collect() }
+    }
+
+    fn roles(survey: &Survey) -> Vec<(&str, Option<u64>)> {
+        survey.rows.iter().map(|row| (survey.role(row), survey.lag(row))).collect()
+    }
+
+    #[test]
+    fn a_member_without_an_answer_is_unknown_and_does_not_count() {
+        let survey = survey([Some((2, 1, 9)), Some((2, 1, 7)), None, Some((2, 1, 9))]);
+        let known = [("leader", Some(0)), ("follower", Some(2))];
+        assert_eq!(roles(&survey), [known, [("unknown", None), ("learner", Some(0))]].concat());
+        assert!(survey.summary().starts_with("2 of 3 voters answer, and a write needs 2. If one"));
+        let spared: Vec<bool> = survey.rows.iter().map(|row| survey.can_spare(row)).collect();
+        assert_eq!(spared, [false, false, true, true]);
+        let after = |index: usize| survey.after_removal(&survey.rows[index]);
+        assert!(after(1).starts_with("Then 1 of 2") && after(1).contains("Nothing can be written"));
+        assert!(after(2).starts_with("Then 2 of 2") && after(3).contains("no vote"));
+        assert!(survey.with_another_voter().starts_with("Then 3 of 4 voters answer, and a write"));
+    }
+
+    #[test]
+    fn a_leader_of_an_older_term_does_not_lead() {
+        let survey = survey([Some((2, 1, 9)), Some((3, 0, 9)), None, None]);
+        assert_eq!(roles(&survey)[..2], [("former leader", None), ("has no leader", None)]);
+        assert_eq!(survey.summary(), "2 of 3 voters answer, but none of them leads.");
+    }
+}

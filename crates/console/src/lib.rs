@@ -1,0 +1,52 @@
+//! The parts of the page that are loaded when they are first needed, by `web/assets/console.js`:
+//! the sections *Health*, *Space* and *Access*, the reader of files to import, the reader of
+//! backups, which runs in a Worker, and QR codes.
+//!
+//! ```text
+//!  page ── show ──► View ──► health, space, access ══ MessagePort ══► the page's client
+//! ```
+
+// `#[component]` makes the generated items public, even for a private function.
+#![allow(unreachable_pub)]
+
+mod access;
+mod action;
+mod health;
+mod import;
+mod qr;
+mod space;
+mod viewer;
+mod visit;
+
+use leptos::mount::mount_to;
+use leptos::prelude::*;
+use wasm_bindgen::prelude::*;
+use web_sys::HtmlElement;
+
+use crate::visit::{Host, Subject, Visit};
+
+/// A section in an element of the page. It stays there for as long as the page is open.
+#[wasm_bindgen]
+pub struct View(Visit);
+
+#[wasm_bindgen]
+impl View {
+    /// Draws the section `health`, `space` or `access`.
+    #[wasm_bindgen(constructor)]
+    #[must_use]
+    pub fn new(section: String, element: HtmlElement, host: Host) -> Self {
+        let visit = Visit::new(host, element.clone());
+        let view = move || match &*section {
+            "health" => view! { <health::Health visit/> }.into_any(),
+            "space" => view! { <space::Space visit/> }.into_any(),
+            _ => view! { <access::Access visit/> }.into_any(),
+        };
+        mount_to(element, view).forget();
+        Self(visit)
+    }
+
+    /// Tells the section that it is shown again, or that its cluster or its user has changed.
+    pub fn show(&self, cluster: Option<String>, user: Option<String>, is_backup: bool) {
+        self.0.subject.set(Subject { cluster, user, is_backup });
+    }
+}

@@ -1,0 +1,170 @@
+//! Gets the report on the cluster, or on the opened backup.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use api::kv::{RangeRequest, RangeResponse};
+use api::session::ClientMessage;
+use api::watch::{WatchCreateRequest, WatchRequest, WatchResponse};
+use api::{Error, Result};
+use futures_channel::mpsc::UnboundedReceiver;
+use futures_util::StreamExt as _;
+use js_sys::Uint8Array;
+use kvorum_web::parts::now_ms;
+use leptos::prelude::*;
+use port::{Connection, WatchResult};
+use progress::{Amount, Meter, Output};
+use usage::{Ledger, Report};
+use wasm_bindgen_futures::{JsFuture, spawn_local};
+
+use crate::visit::{Subject, Visit, explain, within};
+
+/// The entries in each list of a report.
+pub(crate) const TOP: usize = 40;
+/// A scan that takes no longer is repeated whenever the section is shown.
+const QUICK_MS: f64 = 1000.0;
+/// How long the watch of the history may be silent.
+const SILENCE_MS: u32 = 60_000;
+
+/// The last scan of the cluster. It also answers for longer prefixes.
+struct Scan {
+    subject: Subject,
+    prefix: String,
+    ledger: Ledger,
+    took_ms: f64,
+}
+
+/// The state of the section. Copies share it.
+#[derive(Clone, Copy)]
+pub(super) struct Measure {
+    visit: Visit,
+    pub(super) prefix: RwSignal<String>,
+    pub(super) report: RwSignal<Option<Report>>,
+    pub(super) progress: RwSignal<Option<String>>,
+    pub(super) error: RwSignal<Option<String>>,
+    scan: StoredValue<Option<Rc<Scan>>, LocalStorage>,
+    /// Incremented for each measurement, so that an older one ends.
+    number: StoredValue<u64>,
+}
+
+impl Measure {
+    pub(super) fn new(visit: Visit) -> Self {
+        let (prefix, report, progress, error, scan, number) = <_>::default();
+        let measure = Self { visit, prefix, report, progress, error, scan, number };
+        Effect::new(move |before: Option<Subject>| {
+            let subject = visit.subject.get();
+            if before.as_ref() != Some(&subject) {
+                prefix.set(String::new());
+                report.set(None);
+            } else if progress.read_untracked().is_some() {
+                return subject;
+            }
+            measure.start(scan.get_value().is_some_and(|scan| scan.took_ms < QUICK_MS));
+            subject
+        });
+        measure
+    }
+
+    /// Reports on the prefix: from the last scan, unless it has to be `anew`.
+    pub(super) fn start(self, anew: bool) {
+        self.number.update_value(|number| *number += 1);
+        let (number, subject) = (self.number.get_value(), self.visit.subject.get_untracked());
+        self.error.set(None);
+        self.progress.set(subject.cluster.as_ref().map(|_| "Measuring…".into()));
+        if subject.cluster.is_none() {
+            return;
+        }
+        let prefix = self.prefix.get_untracked();
+        spawn_local(async move {
+            let report = match subject.is_backup {
+                true => self.of_backup(&prefix).await,
+                false => self.of_cluster(subject, prefix, anew, number).await,
+            };
+            if self.number.get_value() == number {
+                self.progress.set(None);
+                self.error.set(report.as_ref().err().map(|error| match error {
+                    Error::PermissionDenied => "Enter a Prefix that you may read.".into(),
+                    error => explain(error),
+                }));
+                self.report.set(report.ok());
+            }
+        });
+    }
+
+    async fn of_backup(self, prefix: &str) -> Result<Report> {
+        let asked = self.visit.host.with_value(|host| host.usage_of_backup(prefix));
+        let encoded = JsFuture::from(asked).await.map(|bytes| Uint8Array::new(&bytes).to_vec());
+        let report = encoded.ok().and_then(|encoded| postcard::from_bytes(&encoded).ok());
+        report.ok_or_else(|| Error::Invalid("the backup could not be measured".into()))
+    }
+
+    async fn of_cluster(
+        self,
+        subject: Subject,
+        prefix: String,
+        anew: bool,
+        number: u64,
+    ) -> Result<Report> {
+        let covers = |scan: &Rc<Scan>| scan.subject == subject && prefix.starts_with(&scan.prefix);
+        let scan = match self.scan.get_value().filter(|scan| !anew && covers(scan)) {
+            Some(scan) => scan,
+            None => {
+                self.scan.set_value(None);
+                let (started, meter) = (now_ms(), Meter::new("Measuring", Output::Page, now()));
+                let mut reader = Reader { measure: self, number, meter, watch: None };
+                let ledger = usage::scan(&mut reader, &prefix.clone().into()).await?;
+                Rc::new(Scan {
+                    subject,
+                    prefix: prefix.clone(),
+                    ledger,
+                    took_ms: now_ms() - started,
+                })
+            }
+        };
+        self.scan.set_value(Some(scan.clone()));
+        Ok(Report::of_ledger(&scan.ledger, prefix.as_bytes(), TOP))
+    }
+}
+
+fn now() -> Duration {
+    Duration::from_secs_f64(now_ms() / 1000.0)
+}
+
+struct Reader {
+    measure: Measure,
+    number: u64,
+    meter: Meter,
+    watch: Option<(Connection, UnboundedReceiver<WatchResult>)>,
+}
+
+impl Reader {
+    fn check_wanted(&self) -> Result<()> {
+        if self.measure.number.get_value() == self.number { Ok(()) } else { Err(Error::Canceled) }
+    }
+}
+
+impl usage::Cluster for Reader {
+    async fn range(&mut self, range: RangeRequest) -> Result<RangeResponse> {
+        self.check_wanted()?;
+        self.measure.visit.call(range).await
+    }
+
+    fn watch(&mut self, create: WatchCreateRequest) {
+        let connection = self.measure.visit.connect();
+        let responses = connection.responses();
+        connection.send(&ClientMessage::Watch(WatchRequest::Create(create).into()));
+        self.watch = Some((connection, responses));
+    }
+
+    async fn next(&mut self) -> Result<WatchResponse> {
+        self.check_wanted()?;
+        let (_, responses) = self.watch.as_mut().ok_or(Error::Canceled)?;
+        within(SILENCE_MS, async { responses.next().await.ok_or(Error::Canceled)? }).await
+    }
+
+    fn show(&mut self, amount: Amount) {
+        if let (Ok(()), Some(line)) = (self.check_wanted(), self.meter.update(now(), amount)) {
+            self.measure.progress.set(Some(line));
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! Answers the page's reads from a backup, as a member would. It runs in a Worker
+//! (`web/assets/viewer.js`), because only there can a file be read synchronously.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::kv::{RangeRequest, ResponseHeader};
+use api::session::{Answer, ClientMessage, RangePartResponse, Request, Response, ServerMessage};
+use api::watch::{WatchRequest, WatchResponse};
+use api::{Bytes, Error, Message};
+use backup::{Catalog, Import, Scan, Source};
+use kvorum_web::rules::scope::key_after;
+use kvorum_web::rules::text;
+use progress::{Amount, Meter, Output};
+use send_wrapper::SendWrapper;
+use usage::Report;
+use wasm_bindgen::prelude::*;
+
+use crate::space::TOP;
+
+#[wasm_bindgen]
+extern "C" {
+    /// The file that the user has chosen.
+    pub type ChosenFile;
+
+    #[wasm_bindgen(method, getter)]
+    fn size(this: &ChosenFile) -> f64;
+
+    #[wasm_bindgen(method, catch)]
+    fn read(this: &ChosenFile, offset: f64, count: usize) -> Result<Vec<u8>, JsValue>;
+
+    #[wasm_bindgen(js_namespace = performance, js_name = now)]
+    fn now_ms() -> f64;
+}
+
+struct File(SendWrapper<ChosenFile>);
+
+impl Source for File {
+    fn size(&self) -> u64 {
+        self.0.size() as u64
+    }
+
+    fn read(&self, offset: u64, count: usize) -> Result<Bytes, String> {
+        let bytes = self.0.read(offset as f64, count).ok().filter(|bytes| bytes.len() == count);
+        Ok(bytes.ok_or("the file was changed or moved since it was chosen")?.into())
+    }
+}
+
+fn now() -> Duration {
+    Duration::from_secs_f64(now_ms() / 1000.0)
+}
+
+/// A backup that is being read. Its functions throw if it is damaged.
+#[wasm_bindgen]
+pub struct Opening {
+    scan: Scan,
+    meter: Meter,
+    has_checksum: bool,
+}
+
+#[wasm_bindgen]
+impl Opening {
+    /// Throws if the file is not a backup.
+    #[wasm_bindgen(constructor)]
+    pub fn new(file: ChosenFile) -> Result<Self, JsError> {
+        let backup = Import::open(Arc::new(File(SendWrapper::new(file))))?;
+        let (has_checksum, scan) = (backup.has_hash(), Scan::new(backup)?);
+        Ok(Self { scan, meter: Meter::new("Reading", Output::Page, now()), has_checksum })
+    }
+
+    /// Adds the next bytes of the file. Returns a line of progress, if one is due.
+    pub fn add(&mut self, bytes: Vec<u8>) -> Result<Option<String>, JsError> {
+        self.scan.add(bytes.into())?;
+        let (done, size) = self.scan.progress();
+        Ok(self.meter.update(now(), Amount::Bytes(done, size)))
+    }
+
+    /// Ends the reading, after the last bytes.
+    pub fn finish(self) -> Result<Viewer, JsError> {
+        let (size, catalog) = (progress::size(self.scan.progress().1), self.scan.finish()?);
+        let all = catalog.with_prefix(b"").filter_map(|(_, versions)| versions.last());
+        let keys = text::keys(all.filter(|last| last.version > 0).count() as u64);
+        let (revision, oldest) = (catalog.revision, catalog.compact_revision.max(1));
+        let checksum =
+            if self.has_checksum { "Its checksum is right" } else { "It has no checksum" };
+        let summary = format!(
+            "{size}, with {keys} at revision {revision}, and history from revision {oldest}. \
+             {checksum}."
+        );
+        Ok(Viewer { catalog, summary })
+    }
+}
+
+/// An opened backup.
+#[wasm_bindgen]
+pub struct Viewer {
+    catalog: Catalog,
+    summary: String,
+}
+
+#[wasm_bindgen]
+impl Viewer {
+    /// A sentence about the backup.
+    #[must_use]
+    pub fn summary(&self) -> String {
+        self.summary.clone()
+    }
+
+    /// The encoded report on the keys with a prefix.
+    pub fn usage(&self, prefix: &str) -> Result<Vec<u8>, JsError> {
+        Ok(postcard::to_stdvec(&Report::of_backup(&self.catalog, prefix.as_bytes(), TOP))?)
+    }
+
+    /// The answer to a message of the page's client, if it needs one.
+    pub fn answer(&mut self, body: &[u8]) -> Option<Vec<u8>> {
+        let message = match ClientMessage::decode(body).ok()? {
+            ClientMessage::Request(call) => {
+                ServerMessage::Response(Answer { id: call.id, result: self.serve(call.request) })
+            }
+            // Nothing ever changes, so a watch is only confirmed.
+            ClientMessage::Watch(call) => {
+                let WatchRequest::Create(create) = call.request else { return None };
+                let header = ResponseHeader { revision: self.catalog.revision, ..<_>::default() };
+                let (watch_id, created) = (create.watch_id, true);
+                ServerMessage::Watch(WatchResponse { header, watch_id, created, ..<_>::default() })
+            }
+            _ => return None,
+        };
+        Some(message.encode_to_vec())
+    }
+
+    fn serve(&mut self, request: Request) -> api::Result<Response> {
+        match request {
+            Request::Range(range) => Ok(self.catalog.range(&range)?.into()),
+            Request::RangePart(part) => {
+                let read = self.catalog.range(&RangeRequest { limit: 0, ..part.range })?;
+                let next = read.kvs.last().filter(|_| read.more).map(|last| key_after(&last.key));
+                let (header, next, count) = (read.header, next.unwrap_or_default(), read.count);
+                Ok(RangePartResponse { header, kvs: read.kvs, more: false, count, next }.into())
+            }
+            _ => Err(Error::Invalid("a backup is read-only".into())),
+        }
+    }
+}

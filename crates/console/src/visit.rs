@@ -1,0 +1,112 @@
+//! What a section knows of the page: its cluster, its user, and a client.
+
+use std::pin::pin;
+use std::rc::Rc;
+
+use api::ask::{AskMemberRequest, AskMemberResponse};
+use api::session::{Request, Response};
+use api::{Error, Result};
+use futures_util::future::{Either, select};
+use js_sys::Promise;
+use kvorum_web::parts::sleep;
+use leptos::prelude::*;
+use port::Connection;
+use wasm_bindgen::prelude::*;
+use web_sys::{HtmlElement, MessagePort};
+
+/// The time in which the page renews a token that has ended.
+const RENEWAL_MS: u32 = 700;
+
+#[wasm_bindgen]
+extern "C" {
+    /// The page, as `web/assets/console.js` presents it.
+    #[derive(Clone)]
+    pub type Host;
+
+    /// Opens a port on which the page answers as a member would, with its user's login.
+    #[wasm_bindgen(method)]
+    fn connect(this: &Host) -> MessagePort;
+
+    /// Resolves to the encoded report on the opened backup.
+    #[wasm_bindgen(method, js_name = usageOfBackup)]
+    pub(crate) fn usage_of_backup(this: &Host, prefix: &str) -> Promise;
+}
+
+/// What a section is to show.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Subject {
+    /// The id of the cluster or the backup; `None` until that can be read.
+    pub(crate) cluster: Option<String>,
+    pub(crate) user: Option<String>,
+    pub(crate) is_backup: bool,
+}
+
+/// The page of one section. Copies share the same state.
+#[derive(Clone, Copy)]
+pub(crate) struct Visit {
+    /// Set each time that the section is shown.
+    pub(crate) subject: RwSignal<Subject>,
+    pub(crate) host: StoredValue<Host, LocalStorage>,
+    element: StoredValue<HtmlElement, LocalStorage>,
+    connection: StoredValue<Rc<Connection>, LocalStorage>,
+}
+
+impl Visit {
+    pub(crate) fn new(host: Host, element: HtmlElement) -> Self {
+        Self {
+            subject: RwSignal::default(),
+            connection: StoredValue::new_local(Rc::new(Connection::open(host.connect()))),
+            host: StoredValue::new_local(host),
+            element: StoredValue::new_local(element),
+        }
+    }
+
+    pub(crate) fn is_visible(self) -> bool {
+        self.element.with_value(|element| element.offset_parent().is_some()) && !document().hidden()
+    }
+
+    /// Opens another session, for a watch.
+    pub(crate) fn connect(self) -> Connection {
+        Connection::open(self.host.with_value(Host::connect))
+    }
+
+    /// Sends a request. One that is refused for its token is sent again with the next.
+    pub(crate) async fn call<A: TryFrom<Response>>(self, request: impl Into<Request>) -> Result<A> {
+        let (connection, request) = (self.connection.get_value(), request.into());
+        let mut answer = connection.call(request.clone(), None).await;
+        if matches!(answer, Err(Error::InvalidAuthToken | Error::AuthOldRevision)) {
+            sleep(RENEWAL_MS).await;
+            answer = connection.call(request, None).await;
+        }
+        A::try_from(answer?).map_err(|_| Error::Invalid("the response has another type".into()))
+    }
+
+    /// Sends a request that only this member may answer.
+    pub(crate) async fn ask(
+        self,
+        member: u64,
+        request: impl Into<Request>,
+    ) -> Result<AskMemberResponse> {
+        self.call(AskMemberRequest::new(member, &request.into())).await
+    }
+}
+
+/// Gives up on a call after this time.
+pub(crate) async fn within<T>(ms: u32, call: impl Future<Output = Result<T>>) -> Result<T> {
+    match select(pin!(call), pin!(sleep(ms))).await {
+        Either::Left((result, _)) => result,
+        Either::Right(_) => Err(Error::Timeout),
+    }
+}
+
+/// An error as a sentence.
+pub(crate) fn explain(error: &Error) -> String {
+    match error {
+        Error::UserEmpty => "Log in to see this.".into(),
+        error => {
+            let text = error.text();
+            let text = text.trim_start_matches("etcdserver: ").trim_start_matches("kvorum: ");
+            kvorum_web::rules::text::sentence(text) + "."
+        }
+    }
+}

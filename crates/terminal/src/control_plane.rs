@@ -1,0 +1,219 @@
+//! The files of a control plane node as kubeadm lays them out, for practising the backup and the
+//! restore of Kubernetes' etcd on a cluster in the browser. The certificates are only names: their
+//! paths are checked, and nothing is encrypted.
+
+use api::Bytes;
+use ctl::Target;
+use serde_yaml_ng::Value;
+
+use crate::endpoints::is_loopback;
+use crate::files::{Files, absolute};
+
+pub(crate) const MANIFEST: &str = "/etc/kubernetes/manifests/etcd.yaml";
+const PKI: &str = "/etc/kubernetes/pki";
+/// The data directory with which the manifest begins.
+const DATA_DIR: &str = "/var/lib/etcd";
+/// The database within a data directory.
+pub(crate) const DATABASE: &str = "member/snap/db";
+
+/// The pairs of certificate and key that etcd's authority has signed, and the others.
+const OF_ETCD: [&str; 5] =
+    ["etcd/ca", "etcd/server", "etcd/peer", "etcd/healthcheck-client", "apiserver-etcd-client"];
+const OF_KUBERNETES: [&str; 2] = ["ca", "apiserver"];
+
+const FLAGS_HINT: &str = "Hint: --cacert, --cert and --key are --trusted-ca-file, --cert-file and \
+    --key-file in /etc/kubernetes/manifests/etcd.yaml.";
+
+/// Creates the node's files, unless they exist.
+pub(crate) fn install(files: &mut Files) {
+    if files.get(MANIFEST).is_some() {
+        return;
+    }
+    files.write(MANIFEST, include_str!("etcd.yaml").into());
+    files.write(&format!("{DATA_DIR}/{DATABASE}"), Vec::new());
+    for name in OF_ETCD.iter().chain(&OF_KUBERNETES) {
+        files.write(&format!("{PKI}/{name}.crt"), format!("The certificate of {name}.\n").into());
+        files.write(&format!("{PKI}/{name}.key"), format!("The private key of {name}.\n").into());
+    }
+}
+
+/// Whether a path is one of the node's own files or directories, or contains one.
+pub(crate) fn is_own(path: &str) -> bool {
+    let path = absolute(path) + "/";
+    let overlaps = |own: String| own.starts_with(&path) || path.starts_with(&own);
+    ["/etc/kubernetes", DATA_DIR].iter().any(|own| overlaps(format!("{own}/")))
+}
+
+/// Refuses the settings with which etcdctl would not get through to this node's etcd, in etcdctl's
+/// words. A command without any settings for TLS is accepted.
+pub(crate) fn check_tls(files: &Files, target: &Target) -> Result<(), String> {
+    let uses = |scheme| target.endpoints.iter().any(|endpoint| is_loopback(endpoint, scheme));
+    if !target.tls && !uses("https://") {
+        return Ok(());
+    } else if uses("http://") {
+        return Err(
+            "context deadline exceeded\nHint: this etcd listens on https://, not http://.".into()
+        );
+    }
+    tls_error(files, target).map_or(Ok(()), |error| Err(format!("{error}\n{FLAGS_HINT}")))
+}
+
+fn tls_error(files: &Files, target: &Target) -> Option<String> {
+    let pair = target.certificate.iter().flat_map(|(certificate, key)| [certificate, key]);
+    if let Some(path) = pair.chain(&target.authority).find(|path| files.get(path).is_none()) {
+        return Some(format!("open {path}: no such file or directory"));
+    }
+    let name = |path: &String, suffix| {
+        let path = absolute(path);
+        Some(path.strip_prefix(PKI)?.strip_prefix('/')?.strip_suffix(suffix)?.to_owned())
+    };
+    let client = match target.certificate.as_ref().map(|(a, b)| (name(a, ".crt"), name(b, ".key")))
+    {
+        Some((None, _)) => {
+            return Some("tls: failed to find certificate PEM data in certificate input".into());
+        }
+        Some((_, None)) => {
+            return Some(
+                "tls: found a certificate rather than a key in the PEM for the private key".into(),
+            );
+        }
+        Some((certificate, key)) if certificate != key => {
+            return Some("tls: private key does not match public key".into());
+        }
+        pair => pair.and_then(|(certificate, _)| certificate),
+    };
+    let authority = target.authority.as_ref().and_then(|path| name(path, ".crt"));
+    let handshake = match authority.as_deref() {
+        Some("etcd/ca" | "etcd/server") => None,
+        _ if target.skip_verify => None,
+        _ => {
+            Some("tls: failed to verify certificate: x509: certificate signed by unknown authority")
+        }
+    };
+    let is_trusted = client.is_some_and(|client| OF_ETCD.contains(&&*client));
+    let why = handshake.or((!is_trusted).then_some("remote error: tls: certificate required"))?;
+    Some(format!("context deadline exceeded ({why})"))
+}
+
+/// The restored database from which etcd would start with this manifest. The error says what a real
+/// node would do instead.
+pub(crate) fn database(files: &Files, manifest: &str) -> Result<Bytes, String> {
+    let pod: Value = serde_yaml_ng::from_str(manifest).map_err(|error| {
+        format!("The kubelet cannot read this manifest, and would stop etcd: {error}.")
+    })?;
+    let dir = host_directory(&pod)?;
+    match files.get(&format!("{dir}/{DATABASE}")) {
+        Some(database) if !database.is_empty() => Ok(database),
+        Some(_) => Err(format!(
+            "etcd still gets the node's old directory, {dir}. Change the path of the volume \
+             etcd-data, under hostPath, to the directory that you have restored."
+        )),
+        None if files.get(&dir).is_some() => Err(format!(
+            "{dir} is a file, and etcd needs a directory: `etcdutl snapshot restore {dir} \
+             --data-dir DIRECTORY` creates one."
+        )),
+        None => Err(format!(
+            "There is no {dir}/{DATABASE}, so etcd would start with no keys at all. The path must \
+             be exactly the --data-dir of your restore."
+        )),
+    }
+}
+
+/// Follows `--data-dir` through the container's mounts to a directory of the node.
+fn host_directory(pod: &Value) -> Result<String, String> {
+    fn items(list: &Value) -> impl Iterator<Item = &Value> {
+        list.as_sequence().into_iter().flatten()
+    }
+    let container = &pod["spec"]["containers"][0];
+    let mut flags = items(&container["command"]).filter_map(Value::as_str);
+    let data_dir = flags.find_map(|flag| flag.strip_prefix("--data-dir=")).map(absolute);
+    let data_dir = data_dir.ok_or("The command lacks --data-dir, so etcd would start empty.")?;
+    let mounts = items(&container["volumeMounts"]).filter_map(|mount| {
+        let rest = data_dir.strip_prefix(&absolute(mount["mountPath"].as_str()?))?;
+        (rest.is_empty() || rest.starts_with('/')).then_some((&mount["name"], rest))
+    });
+    let (name, rest) = mounts.min_by_key(|(_, rest)| rest.len()).ok_or_else(|| {
+        format!(
+            "--data-dir is a path inside the container, and no volume is mounted at {data_dir}: \
+             etcd would start with no keys at all. Leave --data-dir and mountPath as they were, \
+             and change the path under hostPath."
+        )
+    })?;
+    let volume = items(&pod["spec"]["volumes"]).find(|volume| volume["name"] == *name);
+    match volume.and_then(|volume| volume["hostPath"]["path"].as_str()) {
+        Some(path) if path.starts_with('/') => Ok(absolute(path) + rest),
+        Some(path) => Err(format!("A hostPath begins with a slash: write {}.", absolute(path))),
+        None => Err("The mount of the data has no volume with a hostPath of that name.".into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn node() -> Files {
+        let mut files = Files::default();
+        install(&mut files);
+        files.write("/opt/a.db", vec![1]);
+        files.write("/var/lib/new/member/snap/db", vec![2]);
+        files
+    }
+
+    /// The error for an authority, a certificate and a key below the directory of certificates.
+    fn tls(names: [&str; 3]) -> String {
+        let [authority, certificate, key] =
+            names.map(|name| (!name.is_empty()).then(|| format!("{PKI}/{name}")));
+        let endpoints = vec!["https://127.0.0.1:2379".into()];
+        let certificate = certificate.zip(key);
+        let target = Target { endpoints, authority, certificate, ..<_>::default() };
+        check_tls(&node(), &target).err().unwrap_or_default()
+    }
+
+    #[test]
+    fn only_the_right_certificates_get_through() {
+        for client in OF_ETCD {
+            assert_eq!(
+                tls(["etcd/ca.crt", &format!("{client}.crt"), &format!("{client}.key")]),
+                ""
+            );
+        }
+        for (names, error) in [
+            (["etcd/ca.crt", "server.crt", "etcd/server.key"], "pki/server.crt: no such file"),
+            (["ca.crt", "etcd/server.crt", "etcd/server.key"], "unknown authority"),
+            (["", "", ""], "unknown authority"),
+            (["etcd/ca.crt", "", ""], "certificate required"),
+            (["etcd/ca.crt", "apiserver.crt", "apiserver.key"], "certificate required"),
+            (["etcd/ca.crt", "etcd/server.crt", "etcd/peer.key"], "does not match"),
+            (["etcd/ca.crt", "etcd/server.key", "etcd/server.crt"], "failed to find certificate"),
+        ] {
+            assert!(tls(names).contains(error) && tls(names).ends_with(FLAGS_HINT), "{names:?}");
+        }
+        let plain = Target { endpoints: vec!["127.0.0.1:2379".into()], ..<_>::default() };
+        assert_eq!(check_tls(&node(), &plain), Ok(()));
+        let http = Target { endpoints: vec!["http://127.0.0.1:2379".into()], tls: true, ..plain };
+        assert!(check_tls(&node(), &http).unwrap_err().contains("listens on https"));
+    }
+
+    #[test]
+    fn etcd_starts_from_the_directory_that_is_mounted_at_its_data_dir() {
+        let edited = |old: &str, new: &str| {
+            let manifest =
+                include_str!("etcd.yaml").replace(&format!("{old}\n"), &format!("{new}\n"));
+            database(&node(), &manifest)
+        };
+        let path = |new: &str| edited(" path: /var/lib/etcd", &format!(" path: {new}"));
+        assert_eq!(path("/var/lib/new/").unwrap(), vec![2]);
+        assert_eq!(edited("/var/lib/etcd", "/var/lib/new").unwrap(), vec![2]);
+        for (result, error) in [
+            (path("/var/lib/etcd"), "old directory"),
+            (path("/var/lib/new/member"), "no keys at all"),
+            (path("/opt/a.db"), "is a file"),
+            (path("new"), "write /root/new"),
+            (path("[a"), "cannot read this manifest"),
+            (edited("dir=/var/lib/etcd", "dir=/var/lib/new"), "inside the container"),
+            (edited("dir=/var/lib/etcd", "dir=/var/lib/etcd-new"), "inside the container"),
+        ] {
+            assert!(result.clone().unwrap_err().contains(error), "{result:?}");
+        }
+    }
+}

@@ -1,0 +1,107 @@
+// Loads the module console/ when the page first needs it: for the sections Health, Space and Access,
+// for a file to import, for a QR code, and in a Worker for a backup to look into.
+
+/** The size of the largest file that is imported, other than an export. It is read as a whole. */
+const IMPORT_BYTES_MAX = 64 * 1024 * 1024;
+
+/** @type {Promise<any> | undefined} */
+let loaded;
+
+async function load() {
+  const base = new URL('../console/kvorum_console', import.meta.url);
+  const wasm = fetch(`${base}_bg.wasm`);
+  const href = new URL('console.css', import.meta.url);
+  document.head.append(Object.assign(document.createElement('link'), { rel: 'stylesheet', href }));
+  const module = await import(`${base}.js`);
+  await module.default({ module_or_path: wasm });
+  return module;
+}
+
+const consoleModule = () => (loaded ??= load());
+
+/** The sections that are drawn, by their elements. @type {Map<HTMLElement, any>} */
+const views = new Map();
+
+/**
+ * Draws a section, or tells it that it is shown again.
+ * @param {{element: HTMLElement, section: string, serve: (port: MessagePort) => void,
+ *   cluster?: string, user?: string, isBackup: boolean}} view
+ */
+export async function show({ element, section, serve, cluster, user, isBackup }) {
+  const { View } = await consoleModule();
+  const connect = () => {
+    const { port1, port2 } = new MessageChannel();
+    serve(port2);
+    return port1;
+  };
+  if (!views.has(element)) views.set(element, new View(section, element, { connect, usageOfBackup }));
+  views.get(element).show(cluster, user, isBackup);
+}
+
+/**
+ * Turns a file into an export, and describes it.
+ * @param {{file: File, prefix: string}} job
+ */
+export async function readImport({ file, prefix }) {
+  const { convertImport } = await consoleModule();
+  if (file.size > IMPORT_BYTES_MAX) {
+    throw new Error(`${file.name} is larger than 64 MiB. Split it; or, if it is a backup, use Look `
+      + 'inside or Restore. An export of any size is taken by the button Import.');
+  }
+  const converted = convertImport(file.name, new Uint8Array(await file.arrayBuffer()), prefix);
+  const { lines, summary, sample } = converted;
+  converted.free();
+  return { file: new File([lines], file.name), summary, sample };
+}
+
+/**
+ * The `viewBox` and the path of a QR code; nothing if the text is too long for one.
+ * @param {string} text
+ */
+export async function drawQrCode(text) {
+  const code = (await consoleModule()).drawQrCode(text);
+  return code && { box: `0 0 ${code.size} ${code.size}`, path: code.path };
+}
+
+/** The Worker of the opened backup. @type {Worker | undefined} */
+let viewer;
+
+/**
+ * Reads a backup. `show` gets the progress, and `receive` the answers to what is sent.
+ * @param {{file: File, show: (line: string) => void,
+ *   receive: (session: number, body: Uint8Array) => void}} job
+ */
+export function openBackup({ file, show: showProgress, receive }) {
+  closeBackup();
+  const worker = new Worker(new URL('viewer.js', import.meta.url), { type: 'module' });
+  viewer = worker;
+  /** @type {(session: number, body: Uint8Array) => void} */
+  const send = (session, body) => worker.postMessage({ session, body }, [body.buffer]);
+  return new Promise((resolve, reject) => {
+    worker.onerror = () => reject(new Error('the reader of backups could not be loaded'));
+    worker.onmessage = ({ data }) => {
+      if (data.body) receive(data.session, data.body);
+      else if (data.line) showProgress(data.line);
+      else if (data.summary) resolve({ summary: data.summary, send });
+      else reject(new Error(data.why));
+    };
+    worker.postMessage({ file });
+  });
+}
+
+export function closeBackup() {
+  viewer?.terminate();
+  viewer = undefined;
+}
+
+/** @param {string} prefix */
+function usageOfBackup(prefix) {
+  const { port1, port2 } = new MessageChannel();
+  viewer?.postMessage({ prefix }, [port2]);
+  return new Promise((resolve) => {
+    port1.onmessage = ({ data }) => {
+      port1.close();
+      resolve(data);
+    };
+  });
+}

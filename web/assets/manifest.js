@@ -1,0 +1,46 @@
+// <kvorum-manifest>: an editor for the manifest of etcd's static pod, in a lesson or the terminal.
+// If a saved manifest names a restored directory, the event `restore` has its database.
+
+import { terminalModule } from './terminal-module.js';
+
+const PATH = '/etc/kubernetes/manifests/etcd.yaml';
+
+class Manifest extends HTMLElement {
+  #isDrawn = false;
+
+  async connectedCallback() {
+    if (this.#isDrawn) return;
+    this.#isDrawn = true;
+    const text = Object.assign(document.createElement('textarea'), {
+      rows: 12, wrap: 'off', spellcheck: false, autocapitalize: 'off',
+    });
+    const label = document.createElement('label');
+    const save = Object.assign(document.createElement('button'), { type: 'button' });
+    const status = Object.assign(document.createElement('p'), { className: 'error', role: 'alert' });
+    label.append(`${PATH}: edit it as plain text, and press the button`, text);
+    save.append('Save the manifest');
+    this.append(label, save, status);
+    try {
+      const { manifest, saveManifest } = await terminalModule();
+      text.value = manifest();
+      text.scrollTop = text.scrollHeight;
+      if (this.hasAttribute('autofocus')) text.focus();
+      save.addEventListener('click', () => {
+        status.textContent = '';
+        try {
+          const detail = new File([saveManifest(text.value)], 'db');
+          this.dispatchEvent(new CustomEvent('restore', { detail, bubbles: true }));
+        } catch (error) {
+          status.textContent = /** @type {Error} */ (error).message;
+        }
+      });
+    } catch {
+      status.textContent = 'The editor could not be loaded. Reload the page.';
+    }
+  }
+}
+
+/** Defines the element. */
+export function define() {
+  if (!customElements.get('kvorum-manifest')) customElements.define('kvorum-manifest', Manifest);
+}

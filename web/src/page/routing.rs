@@ -1,0 +1,88 @@
+//! Carries the page's requests to a member: one of its own, or any behind the hub.
+
+use api::Error;
+use api::frame::Frame;
+use api::session::Response;
+use client::Input;
+use leptos::prelude::*;
+use litemap::LiteMap;
+
+use super::connection::Carrier;
+use super::{Link, Page};
+use crate::browser::worker::ToWorker;
+use crate::rules::lifecycle::Lifecycle;
+use crate::rules::notice::Notice;
+use crate::rules::route::{self, Route};
+use crate::rules::source::Source;
+use crate::rules::{alarm, request_kind};
+
+impl Page {
+    /// Switches to the best route for requests.
+    pub(super) fn reroute(self) {
+        // A public hub does not forward client requests, so avoid it if this page has members. A
+        // page without members uses it anyway, to show the hub's error.
+        let has_members = !self.hosting.lifecycles.with_untracked(LiteMap::is_empty);
+        let is_hub_unusable = self.source == Source::UntrustedHub && has_members;
+        // Make requests wait while this page's members start, because the hub would answer that
+        // there are no members.
+        let is_starting = self
+            .hosting
+            .lifecycles
+            .with_untracked(|lifecycles| lifecycles.values().any(Lifecycle::is_starting))
+            || self.hosting.pending_locks.get_value() > 0
+                && self.relay.present.with_untracked(LiteMap::is_empty);
+        let is_opening = is_starting && self.connection.route().is_none();
+        let hub_up = self.relay.link.get_untracked() == Link::Up && !is_hub_unusable && !is_opening;
+        let connection = self.connection;
+        let chosen = self.hosting.reports.with_untracked(|reports| {
+            self.hosting.lifecycles.with_untracked(|lifecycles| {
+                let running = reports.values().filter(|report| {
+                    let serves = lifecycles.get(&report.name).is_some_and(Lifecycle::is_serving);
+                    serves && !self.is_frozen(&report.name)
+                });
+                let (route, is_busy) = (connection.route(), connection.has_pending_calls());
+                route::choose(route.as_ref(), is_busy, running, hub_up)
+            })
+        });
+        connection.set_route(chosen);
+    }
+
+    /// Handles an answer from a member of this page.
+    pub(super) fn member_answered(self, name: &str, session: u64, body: &[u8]) {
+        let route = Route::Local(name.into());
+        match self.member_sessions.port(session) {
+            Some(port) => port.send(body),
+            None => self.connection.handle_answer(&route, Input::Message { session, body }),
+        }
+    }
+}
+
+impl Carrier for Page {
+    fn send(&self, route: &Route, session: u64, body: Vec<u8>) {
+        match route {
+            Route::Local(name) => self.send_to_worker(name, &ToWorker::Client { session, body }),
+            Route::Hub => self.relay.send(&Frame::Client { session, body: &body }),
+            Route::Backup => {}
+        }
+    }
+
+    fn answered(&self, kind: &'static str, result: &Result<Response, Error>) {
+        if result.as_ref().is_err_and(alarm::refused) {
+            self.alarms.refresh_soon();
+        }
+        self.lesson_facts.count(request_kind::counter(kind, result));
+    }
+
+    /// Chooses the route again, because that does not switch while a call is pending.
+    fn settle(&self) {
+        self.reroute();
+    }
+
+    fn member_name(&self, id: u64) -> String {
+        self.name_of(id).unwrap_or_else(|| format!("{id:x}"))
+    }
+
+    fn problems(&self) -> Vec<Notice> {
+        self.notices()
+    }
+}
