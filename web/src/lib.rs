@@ -73,7 +73,7 @@ async fn runs_member(address: &Address) -> bool {
 }
 
 /// Fills in the member and cluster names that the URL lacks. An invited member reuses the name with
-/// which this browser has joined before, or gets a random one. On a public hub, an unnamed cluster
+/// which this browser has joined before, or gets a new one. On a public hub, an unnamed cluster
 /// gets a random name.
 async fn complete_address(mut address: Address, source: Source) -> Address {
     if source == Source::UntrustedHub && browser::visit::parameter("cluster").is_none() {
@@ -84,7 +84,12 @@ async fn complete_address(mut address: Address, source: Source) -> Address {
     if address.join.is_some() && address.member.is_none() {
         let directories = browser::storage::list(&address.cluster).await.unwrap_or_default();
         let name = rules::plan::joined(&address.initial, &directories);
-        let name = name.unwrap_or_else(|| format!("guest-{:.4}", browser::time::secret()));
+        let name = name.unwrap_or_else(|| {
+            let question = "Your name, which the other members see (letters a to z, and digits):";
+            let asks = browser::visit::parameter("ask");
+            let entered = asks.and_then(|_| window().prompt_with_message(question).ok()?);
+            rules::address::guest_name(&entered.unwrap_or_default(), &browser::time::secret())
+        });
         browser::visit::add_parameter("member", &name);
         address.member = Some(name);
     }

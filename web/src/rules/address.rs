@@ -171,6 +171,13 @@ impl Address {
 
 /// Validates a cluster or member name. Only a few characters are allowed, because names become
 /// parts of paths, lock names and URLs.
+/// The name of a guest's member: the letters and digits of what its user has entered, and a suffix
+/// that sets it apart from namesakes.
+pub fn guest_name(entered: &str, suffix: &str) -> String {
+    let name: String = entered.chars().filter(char::is_ascii_alphanumeric).take(16).collect();
+    format!("{}-{suffix:.4}", if name.is_empty() { "guest" } else { &name })
+}
+
 fn validate_name(kind: &str, name: &str) -> Result<String, String> {
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     if name.is_empty() || !name.chars().all(plain) || name.chars().all(|c| c == '.') {

@@ -16,7 +16,7 @@ pub(super) fn Invite() -> impl IntoView {
     let page = page();
     let (uses, seconds, votes) =
         (RwSignal::new("1".to_owned()), RwSignal::new(DAY.to_string()), RwSignal::new(false));
-    let from = RwSignal::new(String::new());
+    let (from, asks_name) = (RwSignal::new(String::new()), RwSignal::new(false));
     let link = RwSignal::new(None::<String>);
     let error = RwSignal::new(None::<String>);
     let open = RwSignal::new(Vec::<OpenInvitation>::new());
@@ -36,9 +36,10 @@ pub(super) fn Invite() -> impl IntoView {
             votes: votes.get_untracked(),
             is_learner: false,
         };
-        let from = from.get_untracked();
+        let (from, asks_name) = (from.get_untracked(), asks_name.get_untracked());
         spawn_local(async move {
             let (made, why) = match page.invite(options, &from).await {
+                Ok(made) if asks_name => (Some(made.replacen('#', "&ask#", 1)), None),
                 Ok(made) => (Some(made), None),
                 Err(why) => (None, Some(why)),
             };
@@ -88,6 +89,10 @@ pub(super) fn Invite() -> impl IntoView {
                 <label>
                     <input type="checkbox" bind:checked=votes/>
                     " may vote, if that makes the number of voters odd"
+                </label>
+                <label>
+                    <input type="checkbox" bind:checked=asks_name/>
+                    " is asked for a name"
                 </label>
                 <label>
                     "from "
