@@ -19,7 +19,7 @@ use wasm_bindgen_futures::spawn_local;
 use web_sys::SubmitEvent;
 
 use crate::action::{Actions, Outcome};
-use crate::visit::{Visit, explain};
+use crate::page::{PageHandle, explain};
 
 /// How many users and roles are listed. The filter finds the others.
 const LISTED_MAX: usize = 100;
@@ -38,8 +38,8 @@ struct Directory {
     all_roles: Vec<String>,
 }
 
-async fn read(visit: Visit, own: Option<String>, filter: &str) -> Result<Directory> {
-    let is_enabled = visit.call::<AuthStatusResponse>(AuthStatusRequest {}).await?.enabled;
+async fn read(page: PageHandle, own: Option<String>, filter: &str) -> Result<Directory> {
+    let is_enabled = page.call::<AuthStatusResponse>(AuthStatusRequest {}).await?.enabled;
     let listed = |all: &[String]| {
         all.iter()
             .filter(|name| name.contains(filter))
@@ -47,24 +47,24 @@ async fn read(visit: Visit, own: Option<String>, filter: &str) -> Result<Directo
             .cloned()
             .collect::<Vec<_>>()
     };
-    let (is_root, all_users) =
-        match visit.call::<AuthUserListResponse>(AuthUserListRequest {}).await {
-            Err(Error::PermissionDenied) => (false, own.into_iter().collect()),
-            list => (true, list?.users),
-        };
+    let (is_root, all_users) = match page.call::<AuthUserListResponse>(AuthUserListRequest {}).await
+    {
+        Err(Error::PermissionDenied) => (false, own.into_iter().collect()),
+        list => (true, list?.users),
+    };
     let users: Vec<_> = try_join_all(listed(&all_users).into_iter().map(async |name| {
         let user: AuthUserGetResponse =
-            visit.call(AuthUserGetRequest { name: name.clone() }).await?;
+            page.call(AuthUserGetRequest { name: name.clone() }).await?;
         Ok::<_, Error>((name, user.roles))
     }))
     .await?;
     let all_roles = match is_root {
-        true => visit.call::<AuthRoleListResponse>(AuthRoleListRequest {}).await?.roles,
+        true => page.call::<AuthRoleListResponse>(AuthRoleListRequest {}).await?.roles,
         false => users.iter().flat_map(|(_, roles)| roles.clone()).collect(),
     };
     let roles = try_join_all(listed(&all_roles).into_iter().map(async |role| {
         let found: AuthRoleGetResponse =
-            visit.call(AuthRoleGetRequest { role: role.clone() }).await?;
+            page.call(AuthRoleGetRequest { role: role.clone() }).await?;
         Ok::<_, Error>((role, found.perm))
     }))
     .await?;
@@ -88,7 +88,7 @@ fn describe(Permission { key, range_end, .. }: &Permission) -> (String, Option<S
 /// The state of the section. Copies share it.
 #[derive(Clone, Copy)]
 struct State {
-    visit: Visit,
+    page: PageHandle,
     actions: Actions,
     directory: RwSignal<Directory>,
 }
@@ -96,7 +96,7 @@ struct State {
 impl State {
     async fn send(self, requests: Vec<Request>, done: String) -> Result<String> {
         for request in requests {
-            self.visit.call::<Response>(request).await?;
+            self.page.call::<Response>(request).await?;
         }
         Ok(done)
     }
@@ -127,16 +127,16 @@ impl State {
 }
 
 #[component]
-pub(crate) fn Access(visit: Visit) -> impl IntoView {
-    let state = State { visit, actions: Actions::new(visit), directory: RwSignal::default() };
+pub(crate) fn Access(page: PageHandle) -> impl IntoView {
+    let state = State { page, actions: Actions::new(page), directory: RwSignal::default() };
     let (directory, filter) = (state.directory, RwSignal::new(String::new()));
     let (error, reads) = (RwSignal::new(Some("Reading…".to_owned())), StoredValue::new(0));
     Effect::new(move |_| {
         state.actions.ended.track();
-        let (own, filter, number) = (visit.subject.get().user, filter.get(), reads.get_value() + 1);
+        let (own, filter, number) = (page.subject.get().user, filter.get(), reads.get_value() + 1);
         reads.set_value(number);
         spawn_local(async move {
-            let found = read(visit, own, &filter).await;
+            let found = read(page, own, &filter).await;
             if reads.get_value() == number {
                 error.set(found.as_ref().err().map(explain));
                 directory.set(found.unwrap_or_default());

@@ -9,7 +9,7 @@ use kvorum_web::rules::progress::Progress;
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
-use crate::visit::{Visit, explain};
+use crate::page::{PageHandle, explain};
 
 type Work = Rc<dyn Fn() -> Pin<Box<dyn Future<Output = Result<String>>>>>;
 
@@ -24,10 +24,10 @@ pub(crate) struct Actions {
 }
 
 impl Actions {
-    pub(crate) fn new(visit: Visit) -> Self {
+    pub(crate) fn new(page: PageHandle) -> Self {
         let (asked, progress) = (RwSignal::new_local(None), RwSignal::new(Progress::Idle));
         // Questions and outcomes are not shown to the next user.
-        let user = Memo::new(move |_| visit.subject.get().user);
+        let user = Memo::new(move |_| page.subject.get().user);
         Effect::new(move |_| {
             user.track();
             asked.set(None);

@@ -13,21 +13,21 @@ mod access;
 mod action;
 mod health;
 mod import;
+mod page;
 mod qr;
 mod space;
 mod viewer;
-mod visit;
 
 use leptos::mount::mount_to;
 use leptos::prelude::*;
 use wasm_bindgen::prelude::*;
 use web_sys::HtmlElement;
 
-use crate::visit::{Host, Subject, Visit};
+use crate::page::{Host, PageHandle, Subject};
 
 /// A section in an element of the page. It stays there for as long as the page is open.
 #[wasm_bindgen]
-pub struct View(Visit);
+pub struct View(PageHandle);
 
 #[wasm_bindgen]
 impl View {
@@ -35,14 +35,14 @@ impl View {
     #[wasm_bindgen(constructor)]
     #[must_use]
     pub fn new(section: String, element: HtmlElement, host: Host) -> Self {
-        let visit = Visit::new(host, element.clone());
+        let page = PageHandle::new(host, element.clone());
         let view = move || match &*section {
-            "health" => view! { <health::Health visit/> }.into_any(),
-            "space" => view! { <space::Space visit/> }.into_any(),
-            _ => view! { <access::Access visit/> }.into_any(),
+            "health" => view! { <health::Health page/> }.into_any(),
+            "space" => view! { <space::Space page/> }.into_any(),
+            _ => view! { <access::Access page/> }.into_any(),
         };
         mount_to(element, view).forget();
-        Self(visit)
+        Self(page)
     }
 
     /// Tells the section that it is shown again, or that its cluster or its user has changed.

@@ -2,7 +2,6 @@
 //! (`web/assets/viewer.js`), because only there can a file be read synchronously.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use api::kv::{RangeRequest, ResponseHeader};
 use api::session::{Answer, ClientMessage, RangePartResponse, Request, Response, ServerMessage};
@@ -16,6 +15,7 @@ use send_wrapper::SendWrapper;
 use usage::Report;
 use wasm_bindgen::prelude::*;
 
+use crate::page::now;
 use crate::space::TOP;
 
 #[wasm_bindgen]
@@ -28,9 +28,6 @@ extern "C" {
 
     #[wasm_bindgen(method, catch)]
     fn read(this: &ChosenFile, offset: f64, count: usize) -> Result<Vec<u8>, JsValue>;
-
-    #[wasm_bindgen(js_namespace = performance, js_name = now)]
-    fn now_ms() -> f64;
 }
 
 struct File(SendWrapper<ChosenFile>);
@@ -44,10 +41,6 @@ impl Source for File {
         let bytes = self.0.read(offset as f64, count).ok().filter(|bytes| bytes.len() == count);
         Ok(bytes.ok_or("the file was changed or moved since it was chosen")?.into())
     }
-}
-
-fn now() -> Duration {
-    Duration::from_secs_f64(now_ms() / 1000.0)
 }
 
 /// A backup that is being read. Its functions throw if it is damaged.

@@ -22,7 +22,7 @@ use self::operations::{AddServer, Operation};
 use self::plot::{Plot, Sample};
 use self::survey::{Row, SILENT, Survey};
 use crate::action::{Actions, Outcome};
-use crate::visit::{Visit, explain, within};
+use crate::page::{PageHandle, explain, with_timeout};
 
 /// The pause between surveys, and how many times as long it is while they are not looked at.
 const INTERVAL_MS: u32 = 1000;
@@ -31,9 +31,9 @@ const ANSWER_MS: u32 = 2000;
 const UNKNOWN: &str = "unknown";
 
 #[component]
-pub(crate) fn Health(visit: Visit) -> impl IntoView {
+pub(crate) fn Health(page: PageHandle) -> impl IntoView {
     let (survey, samples) = (RwSignal::new(Survey::default()), RwSignal::new(VecDeque::new()));
-    let (summary, actions) = (RwSignal::new("Asking the members…".to_owned()), Actions::new(visit));
+    let (summary, actions) = (RwSignal::new("Asking the members…".to_owned()), Actions::new(page));
     // What an operation means is taken from a survey, which has to be newer than the last one.
     let (is_root, is_fresh, ended_ms) =
         (RwSignal::new(false), RwSignal::new(true), StoredValue::new(0.0));
@@ -45,9 +45,9 @@ pub(crate) fn Health(visit: Visit) -> impl IntoView {
     spawn_local(async move {
         let (mut before_ms, mut checked) = (None, None);
         loop {
-            let (subject, at_ms) = (visit.subject.get_untracked(), now_ms());
+            let (subject, at_ms) = (page.subject.get_untracked(), now_ms());
             let before = survey.get_untracked();
-            let (now, latency_ms) = join(ask_all(visit), time_read(visit, &before)).await;
+            let (now, latency_ms) = join(ask_all(page), time_read(page, &before)).await;
             let text = now.as_ref().map_or_else(why_unlisted, Survey::summary);
             let now = now.unwrap_or_else(|_| unanswered(&before));
             if let Some(before_ms) = before_ms.replace(at_ms) {
@@ -56,7 +56,8 @@ pub(crate) fn Health(visit: Visit) -> impl IntoView {
             }
             if checked.as_ref() != Some(&subject) && now.leader().is_some() {
                 // Listing the roles needs the same permission as the operations.
-                let roles = within(ANSWER_MS, visit.call::<Response>(AuthRoleListRequest {})).await;
+                let roles =
+                    with_timeout(ANSWER_MS, page.call::<Response>(AuthRoleListRequest {})).await;
                 is_root.set(roles.is_ok());
                 checked = matches!(roles, Ok(_) | Err(Error::PermissionDenied)).then_some(subject);
             }
@@ -67,7 +68,7 @@ pub(crate) fn Health(visit: Visit) -> impl IntoView {
             is_fresh.set(at_ms >= ended_ms.get_value());
             for _ in 0..HIDDEN_INTERVALS {
                 sleep(INTERVAL_MS).await;
-                if visit.is_visible() {
+                if page.is_visible() {
                     break;
                 }
             }
@@ -87,13 +88,13 @@ pub(crate) fn Health(visit: Visit) -> impl IntoView {
                 </thead>
                 <tbody>
                     <For each=ids key=|id| *id let(id)>
-                        <MemberRow id survey visit actions is_root is_fresh/>
+                        <MemberRow id survey page actions is_root is_fresh/>
                     </For>
                 </tbody>
             </table>
             <Outcome actions/>
             <Show when=move || is_root.get()>
-                <AddServer visit actions survey/>
+                <AddServer page actions survey/>
             </Show>
             <div class="plots">
                 <Plot name="Requests a second" samples value=|sample| sample.requests/>
@@ -106,12 +107,12 @@ pub(crate) fn Health(visit: Visit) -> impl IntoView {
 }
 
 /// Lists the members, and asks each.
-async fn ask_all(visit: Visit) -> Result<Survey> {
-    let list = visit.call::<MemberListResponse>(MemberListRequest { linearizable: false });
-    let mut members = within(ANSWER_MS, list).await?.members;
+async fn ask_all(page: PageHandle) -> Result<Survey> {
+    let list = page.call::<MemberListResponse>(MemberListRequest { linearizable: false });
+    let mut members = with_timeout(ANSWER_MS, list).await?.members;
     members.sort_by(|a, b| a.name.cmp(&b.name));
     let ask = async |member: Member| {
-        let answer = within(ANSWER_MS, visit.ask(member.id, StatusRequest {})).await;
+        let answer = with_timeout(ANSWER_MS, page.ask(member.id, StatusRequest {})).await;
         let answer = answer.map_err(|error| match error {
             _ if member.name.is_empty() => "It was added, and has not started yet.".into(),
             Error::Timeout => SILENT.into(),
@@ -142,17 +143,17 @@ fn unanswered(known: &Survey) -> Survey {
 }
 
 /// The time that a linearizable read on the leader takes, as seen from this page.
-async fn time_read(visit: Visit, known: &Survey) -> Option<f64> {
+async fn time_read(page: PageHandle, known: &Survey) -> Option<f64> {
     let (leader, started) = (known.leader()?.leader, now_ms());
     let read = RangeRequest { key: "health".into(), count_only: true, ..<_>::default() };
-    within(ANSWER_MS, visit.ask(leader, read)).await.ok().map(|_| now_ms() - started)
+    with_timeout(ANSWER_MS, page.ask(leader, read)).await.ok().map(|_| now_ms() - started)
 }
 
 #[component]
 fn MemberRow(
     id: u64,
     survey: RwSignal<Survey>,
-    visit: Visit,
+    page: PageHandle,
     actions: Actions,
     is_root: RwSignal<bool>,
     is_fresh: RwSignal<bool>,
@@ -190,7 +191,7 @@ fn MemberRow(
         untrack(|| {
             row()
                 .filter(|_| is_fresh.get())
-                .map(|row| operation.ask(visit, actions, &survey.get(), &row))
+                .map(|row| operation.ask(page, actions, &survey.get(), &row))
         });
     };
     view! {

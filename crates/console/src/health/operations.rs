@@ -13,7 +13,7 @@ use leptos::prelude::*;
 
 use super::survey::{Row, Survey};
 use crate::action::Actions;
-use crate::visit::Visit;
+use crate::page::PageHandle;
 
 /// The end of the peer URL of a member that has none, because it is behind a relay.
 const RELAY_URL_SUFFIX: &str = ".relay:2380";
@@ -83,34 +83,32 @@ impl Operation {
         }
     }
 
-    pub(super) fn ask(self, visit: Visit, actions: Actions, survey: &Survey, row: &Row) {
+    pub(super) fn ask(self, page: PageHandle, actions: Actions, survey: &Survey, row: &Row) {
         let label = format!("{} {}", self.label(), row.name());
         let (consequences, survey, row) =
             (self.consequences(survey, row), survey.clone(), row.clone());
         actions.ask(consequences, label, move || {
             let (survey, row) = (survey.clone(), row.clone());
-            patiently(move || self.run(visit, survey.clone(), row.clone()))
+            with_retries(move || self.run(page, survey.clone(), row.clone()))
         });
     }
 
-    async fn run(self, visit: Visit, survey: Survey, row: Row) -> Result<String> {
+    async fn run(self, page: PageHandle, survey: Survey, row: Row) -> Result<String> {
         let (id, name) = (row.member.id, row.name());
         let done = match self {
             Promote => {
-                visit.call::<Response>(MemberPromoteRequest { id }).await.map(|_| "is promoted")
+                page.call::<Response>(MemberPromoteRequest { id }).await.map(|_| "is promoted")
             }
-            Remove => {
-                visit.call::<Response>(MemberRemoveRequest { id }).await.map(|_| "is removed")
-            }
-            Defragment => visit.ask(id, DefragmentRequest {}).await.map(|_| "is defragmented"),
+            Remove => page.call::<Response>(MemberRemoveRequest { id }).await.map(|_| "is removed"),
+            Defragment => page.ask(id, DefragmentRequest {}).await.map(|_| "is defragmented"),
             MakeLeader => {
                 let leader = survey.leader().map_or(0, |status| status.leader);
-                visit.ask(leader, MoveLeaderRequest { target_id: id }).await.map(|_| "leads now")
+                page.ask(leader, MoveLeaderRequest { target_id: id }).await.map(|_| "leads now")
             }
             Disarm => {
                 for alarm in survey.alarms(&row).unwrap_or_default() {
                     let (action, alarm) = (AlarmAction::Deactivate.into(), alarm.into());
-                    visit.call::<Response>(AlarmRequest { action, member_id: id, alarm }).await?;
+                    page.call::<Response>(AlarmRequest { action, member_id: id, alarm }).await?;
                 }
                 Ok("has its alarms disarmed")
             }
@@ -120,7 +118,9 @@ impl Operation {
 }
 
 /// Repeats a change of members while the cluster refuses it for a reason that passes in seconds.
-async fn patiently<F: Future<Output = Result<String>>>(change: impl Fn() -> F) -> Result<String> {
+async fn with_retries<F: Future<Output = Result<String>>>(
+    change: impl Fn() -> F,
+) -> Result<String> {
     for _ in 1..ATTEMPTS {
         match change().await {
             Err(Error::Unhealthy | Error::LearnerNotReady) => sleep(RETRY_MS).await,
@@ -130,7 +130,7 @@ async fn patiently<F: Future<Output = Result<String>>>(change: impl Fn() -> F) -
     change().await
 }
 
-/// Whether a server can join: it needs a member that it can connect to, and all voters.
+/// Whether a server can join: some member must have a peer URL, and all voters must answer.
 pub(super) fn takes_servers(survey: &Survey) -> bool {
     let mut urls = survey.rows.iter().flat_map(|row| &row.member.peer_urls);
     let (all, up) = survey.voters();
@@ -138,7 +138,11 @@ pub(super) fn takes_servers(survey: &Survey) -> bool {
 }
 
 #[component]
-pub(super) fn AddServer(visit: Visit, actions: Actions, survey: RwSignal<Survey>) -> impl IntoView {
+pub(super) fn AddServer(
+    page: PageHandle,
+    actions: Actions,
+    survey: RwSignal<Survey>,
+) -> impl IntoView {
     let (name, url) = (RwSignal::new(String::new()), RwSignal::new(String::new()));
     let submit = move |event: web_sys::SubmitEvent| {
         event.prevent_default();
@@ -149,7 +153,7 @@ pub(super) fn AddServer(visit: Visit, actions: Actions, survey: RwSignal<Survey>
         );
         actions.ask(consequences, format!("Add {name}"), move || {
             let (name, url) = (name.clone(), url.clone());
-            patiently(move || add(visit, name.clone(), url.clone()))
+            with_retries(move || add(page, name.clone(), url.clone()))
         });
     };
     let is_possible = Memo::new(move |_| takes_servers(&survey.read()));
@@ -170,10 +174,10 @@ pub(super) fn AddServer(visit: Visit, actions: Actions, survey: RwSignal<Survey>
     }
 }
 
-async fn add(visit: Visit, name: String, url: String) -> Result<String> {
+async fn add(page: PageHandle, name: String, url: String) -> Result<String> {
     let peer_urls = vec![url.clone()];
     let request = MemberAddRequest { peer_urls, is_learner: true, ..<_>::default() };
-    let added: MemberAddResponse = visit.call(request).await?;
+    let added: MemberAddResponse = page.call(request).await?;
     let mut cluster = format!("{name}={url}");
     for member in added.members.iter().filter(|member| !member.name.is_empty()) {
         for url in member.peer_urls.iter().filter(|url| !url.ends_with(RELAY_URL_SUFFIX)) {

@@ -1,7 +1,6 @@
 //! Gets the report on the cluster, or on the opened backup.
 
 use std::rc::Rc;
-use std::time::Duration;
 
 use api::kv::{RangeRequest, RangeResponse};
 use api::session::ClientMessage;
@@ -17,7 +16,7 @@ use progress::{Amount, Meter, Output};
 use usage::{Ledger, Report};
 use wasm_bindgen_futures::{JsFuture, spawn_local};
 
-use crate::visit::{Subject, Visit, explain, within};
+use crate::page::{PageHandle, Subject, explain, now, with_timeout};
 
 /// The entries in each list of a report.
 pub(crate) const TOP: usize = 40;
@@ -37,7 +36,7 @@ struct Scan {
 /// The state of the section. Copies share it.
 #[derive(Clone, Copy)]
 pub(super) struct Measure {
-    visit: Visit,
+    page: PageHandle,
     pub(super) prefix: RwSignal<String>,
     pub(super) report: RwSignal<Option<Report>>,
     pub(super) progress: RwSignal<Option<String>>,
@@ -48,11 +47,11 @@ pub(super) struct Measure {
 }
 
 impl Measure {
-    pub(super) fn new(visit: Visit) -> Self {
+    pub(super) fn new(page: PageHandle) -> Self {
         let (prefix, report, progress, error, scan, number) = <_>::default();
-        let measure = Self { visit, prefix, report, progress, error, scan, number };
+        let measure = Self { page, prefix, report, progress, error, scan, number };
         Effect::new(move |before: Option<Subject>| {
-            let subject = visit.subject.get();
+            let subject = page.subject.get();
             if before.as_ref() != Some(&subject) {
                 prefix.set(String::new());
                 report.set(None);
@@ -68,7 +67,7 @@ impl Measure {
     /// Reports on the prefix: from the last scan, unless it has to be `anew`.
     pub(super) fn start(self, anew: bool) {
         self.number.update_value(|number| *number += 1);
-        let (number, subject) = (self.number.get_value(), self.visit.subject.get_untracked());
+        let (number, subject) = (self.number.get_value(), self.page.subject.get_untracked());
         self.error.set(None);
         self.progress.set(subject.cluster.as_ref().map(|_| "Measuring…".into()));
         if subject.cluster.is_none() {
@@ -92,7 +91,7 @@ impl Measure {
     }
 
     async fn of_backup(self, prefix: &str) -> Result<Report> {
-        let asked = self.visit.host.with_value(|host| host.usage_of_backup(prefix));
+        let asked = self.page.host.with_value(|host| host.usage_of_backup(prefix));
         let encoded = JsFuture::from(asked).await.map(|bytes| Uint8Array::new(&bytes).to_vec());
         let report = encoded.ok().and_then(|encoded| postcard::from_bytes(&encoded).ok());
         report.ok_or_else(|| Error::Invalid("the backup could not be measured".into()))
@@ -126,10 +125,6 @@ impl Measure {
     }
 }
 
-fn now() -> Duration {
-    Duration::from_secs_f64(now_ms() / 1000.0)
-}
-
 struct Reader {
     measure: Measure,
     number: u64,
@@ -146,11 +141,11 @@ impl Reader {
 impl usage::Cluster for Reader {
     async fn range(&mut self, range: RangeRequest) -> Result<RangeResponse> {
         self.check_wanted()?;
-        self.measure.visit.call(range).await
+        self.measure.page.call(range).await
     }
 
     fn watch(&mut self, create: WatchCreateRequest) {
-        let connection = self.measure.visit.connect();
+        let connection = self.measure.page.connect();
         let responses = connection.responses();
         connection.send(&ClientMessage::Watch(WatchRequest::Create(create).into()));
         self.watch = Some((connection, responses));
@@ -159,7 +154,7 @@ impl usage::Cluster for Reader {
     async fn next(&mut self) -> Result<WatchResponse> {
         self.check_wanted()?;
         let (_, responses) = self.watch.as_mut().ok_or(Error::Canceled)?;
-        within(SILENCE_MS, async { responses.next().await.ok_or(Error::Canceled)? }).await
+        with_timeout(SILENCE_MS, async { responses.next().await.ok_or(Error::Canceled)? }).await
     }
 
     fn show(&mut self, amount: Amount) {

@@ -13,7 +13,7 @@ use usage::{Entry, Report, Use};
 use self::measure::Measure;
 pub(crate) use self::measure::TOP;
 use self::treemap::{Rect, layout};
-use crate::visit::Visit;
+use crate::page::PageHandle;
 
 /// The treemap in its own units. It is stretched to its place.
 const MAP: Rect = Rect { x: 0.0, y: 0.0, width: 130.0, height: 100.0 };
@@ -33,8 +33,8 @@ const LISTS: [List; 6] = [
 ];
 
 #[component]
-pub(crate) fn Space(visit: Visit) -> impl IntoView {
-    let measure = Measure::new(visit);
+pub(crate) fn Space(page: PageHandle) -> impl IntoView {
+    let measure = Measure::new(page);
     let report = measure.report;
     let submit = move |event: web_sys::SubmitEvent| {
         event.prevent_default();

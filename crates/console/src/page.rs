@@ -2,6 +2,7 @@
 
 use std::pin::pin;
 use std::rc::Rc;
+use std::time::Duration;
 
 use api::ask::{AskMemberRequest, AskMemberResponse};
 use api::session::{Request, Response};
@@ -30,6 +31,9 @@ extern "C" {
     /// Resolves to the encoded report on the opened backup.
     #[wasm_bindgen(method, js_name = usageOfBackup)]
     pub(crate) fn usage_of_backup(this: &Host, prefix: &str) -> Promise;
+
+    #[wasm_bindgen(js_namespace = performance, js_name = now)]
+    fn performance_now() -> f64;
 }
 
 /// What a section is to show.
@@ -41,9 +45,9 @@ pub(crate) struct Subject {
     pub(crate) is_backup: bool,
 }
 
-/// The page of one section. Copies share the same state.
+/// A section's handle to the page. Copies share the same state.
 #[derive(Clone, Copy)]
-pub(crate) struct Visit {
+pub(crate) struct PageHandle {
     /// Set each time that the section is shown.
     pub(crate) subject: RwSignal<Subject>,
     pub(crate) host: StoredValue<Host, LocalStorage>,
@@ -51,7 +55,7 @@ pub(crate) struct Visit {
     connection: StoredValue<Rc<Connection>, LocalStorage>,
 }
 
-impl Visit {
+impl PageHandle {
     pub(crate) fn new(host: Host, element: HtmlElement) -> Self {
         Self {
             subject: RwSignal::default(),
@@ -70,7 +74,7 @@ impl Visit {
         Connection::open(self.host.with_value(Host::connect))
     }
 
-    /// Sends a request. One that is refused for its token is sent again with the next.
+    /// Sends a request. If its token has expired, sends it again once the page has renewed that.
     pub(crate) async fn call<A: TryFrom<Response>>(self, request: impl Into<Request>) -> Result<A> {
         let (connection, request) = (self.connection.get_value(), request.into());
         let mut answer = connection.call(request.clone(), None).await;
@@ -91,8 +95,13 @@ impl Visit {
     }
 }
 
+/// The monotonic time, in a page or a Worker.
+pub(crate) fn now() -> Duration {
+    Duration::from_secs_f64(performance_now() / 1000.0)
+}
+
 /// Gives up on a call after this time.
-pub(crate) async fn within<T>(ms: u32, call: impl Future<Output = Result<T>>) -> Result<T> {
+pub(crate) async fn with_timeout<T>(ms: u32, call: impl Future<Output = Result<T>>) -> Result<T> {
     match select(pin!(call), pin!(sleep(ms))).await {
         Either::Left((result, _)) => result,
         Either::Right(_) => Err(Error::Timeout),
