@@ -29,7 +29,7 @@ use prost::Message;
 use crate::borrowed::{Field, Value, borrowed_one_of, message_fields, pair_field};
 use crate::identity::{Boot, ClusterId, Incarnation, RaftId};
 use crate::limits;
-pub use crate::peer::{Answer, Hello, PeerBody};
+pub use crate::peer::{Answer, Fingerprint, Hello, PeerBody};
 use crate::report::MemberReport;
 use crate::through::message_through;
 

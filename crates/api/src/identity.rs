@@ -117,6 +117,35 @@ pub struct Formation {
     #[prost(message, repeated, tag = "5")]
     #[serde(default)]
     pub absent: Vec<InitialMember>,
+    /// If the cluster began with a backup, a digest of its revisions, leases and users. The token
+    /// has the digest of its rows. 0 otherwise, and in clusters of earlier releases.
+    #[prost(fixed64, tag = "6")]
+    #[serde(default)]
+    pub backup: u64,
+}
+
+/// Identifies a history among those with the same cluster id. Copies of directories lead to several
+/// of them: by `--force-new-cluster`, or if the data of an etcd is taken over twice.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub struct HistoryOrigin {
+    /// A random number; 0 until a cluster of an earlier release, or of etcd, has agreed on one.
+    #[prost(fixed64, tag = "1")]
+    pub id: u64,
+    /// The number of times that a member was forced to continue this history alone.
+    #[prost(uint32, tag = "2")]
+    pub forks: u32,
+    /// The index of the last entry by which the last forced member has removed the others; 0 until
+    /// it has removed all.
+    #[prost(uint64, tag = "3")]
+    pub forked_at: u64,
+}
+
+impl HistoryOrigin {
+    /// Whether the logs of two members may meet. A member without an origin may still learn it from
+    /// the log, unless that is a fork's: all members of a fork get it when they are admitted.
+    pub fn matches(self, other: Self) -> bool {
+        self.forks == other.forks && (self.id == other.id || self.id == 0 || other.id == 0)
+    }
 }
 
 impl Formation {

@@ -7,7 +7,7 @@ use crate::Error;
 use crate::bootstrap::{Proposal, Vote};
 use crate::borrowed::{borrowed_one_of, message_fields, pair_field};
 use crate::frame::{FrameError, MemberIdentity};
-use crate::identity::{Boot, Formation, Incarnation};
+use crate::identity::{Boot, Formation, HistoryOrigin, Incarnation};
 
 borrowed_one_of! {
     /// A message from member to member. Relays do not read it.
@@ -48,6 +48,10 @@ borrowed_one_of! {
                 /// Whether the member was removed from the cluster. It then stops, and cannot
                 /// return.
                 removed: bool = 4,
+                /// The sender's boot. Earlier releases do not send it.
+                by: Option<Boot> = 5,
+                /// The origin of the sender's history. Earlier releases do not send it.
+                origin: Option<HistoryOrigin> = 6,
             } = 3,
             /// Writes for the leader to propose, if it still leads in `term`.
             Forward {
@@ -120,6 +124,8 @@ borrowed_one_of! {
                 member: u64 = 1,
                 /// The cluster's initial members.
                 formation: Formation = 2,
+                /// The origin of the cluster's history. Earlier releases do not send it.
+                origin: Option<HistoryOrigin> = 3,
             } = 13,
             /// A forwarded command was refused. It is not in any log, and never will be.
             Declined {
@@ -145,13 +151,44 @@ borrowed_one_of! {
                 /// [`AskMemberResponse`](crate::ask::AskMemberResponse).
                 answer: &'a [u8] = 1,
             } = 18,
+            /// Asks the leader for a checkpoint: an entry at which members compare their data.
+            Compare {
+                /// The last entry that the sender has applied. A later checkpoint will do.
+                applied: u64 = 1,
+            } = 19,
+            /// The state of the sender's data at a checkpoint.
+            Compared {
+                /// The index of the checkpoint.
+                index: u64 = 1,
+                /// The sender's data after that entry.
+                fingerprint: Fingerprint = 2,
+                /// Whether the sender lacks the receiver's fingerprint.
+                wants_answer: bool = 3,
+            } = 20,
         }
     }
 }
 
-message_fields!(FRAME_CONTROL_BYTES: Formation, Hello, Proposal, Vote);
+message_fields!(FRAME_CONTROL_BYTES: Formation, Hello, Proposal, Vote, HistoryOrigin, Fingerprint);
 // An error has no lists, and its text may quote a request.
 message_fields!(FRAME_BYTES: Error);
+
+/// What is equal on all members that have applied the same entries.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub struct Fingerprint {
+    /// The store's revision.
+    #[prost(int64, tag = "1")]
+    pub revision: i64,
+    /// The store's compact revision.
+    #[prost(int64, tag = "2")]
+    pub compact_revision: i64,
+    /// The result of HashKV at that revision.
+    #[prost(fixed32, tag = "3")]
+    pub hash: u32,
+    /// A digest of what has no revision: leases, users and roles.
+    #[prost(fixed64, tag = "4")]
+    pub unversioned: u64,
+}
 
 /// A position in the store's history: main and sub revision.
 #[derive(Clone, PartialEq, Message)]
@@ -237,6 +274,12 @@ pub struct Hello {
     /// The name under which clients see the sender, if one is configured.
     #[prost(string, tag = "17")]
     pub shown_name: String,
+    /// The origin of the sender's history, once its cluster has formed.
+    #[prost(message, optional, tag = "18")]
+    pub origin: Option<HistoryOrigin>,
+    /// The [digest](Formation::backup) of the backup with which the sender's history begins, or 0.
+    #[prost(fixed64, tag = "19")]
+    pub backup: u64,
 }
 
 /// The response to a challenge. It proves that the hello is not a replay, and that the sender's

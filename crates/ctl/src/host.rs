@@ -93,15 +93,41 @@ pub trait Host {
 
     /// Creates the data directory to which this backup will be restored. If the directory exists,
     /// it must be empty. Fails at once if the backup cannot fit there.
-    fn create_data_dir(&self, path: &str, backup: &Import) -> Result<impl DataDir, String>;
+    fn create_data_dir(
+        &self,
+        path: &str,
+        backup: &Import,
+        member: &RestoredMember,
+    ) -> Result<impl DataDir, String>;
 
     /// The step that follows the restore of a data directory, whose path is quoted for a shell.
-    fn step_after_restore(&self, dir: &str) -> String {
-        format!("`kvorum server --data-dir {dir}` serves them")
+    fn step_after_restore(&self, dir: &str, member: &RestoredMember) -> String {
+        let RestoredMember { name, peer_urls, count, .. } = member;
+        match count {
+            1 => format!("`kvorum server --data-dir {dir}` serves them"),
+            _ => format!(
+                "`kvorum server --data-dir {dir} --listen-peer-urls {peer_urls}` starts member \
+                 {name}, one of {count}. Restore the same backup for the others: a majority serves \
+                 the keys"
+            ),
+        }
     }
 
     /// Creates a file.
     fn create(&self, path: &str) -> Result<impl File, String>;
+}
+
+/// The member for which a backup is restored.
+#[derive(Clone, Debug)]
+pub struct RestoredMember {
+    /// The member's name.
+    pub name: String,
+    /// The member's peer URLs, separated by commas.
+    pub peer_urls: String,
+    /// All members of its cluster, as in `--initial-cluster`.
+    pub initial_cluster: String,
+    /// The number of these members.
+    pub count: usize,
 }
 
 /// A file that is being written. If it is dropped before it is finished, the file is removed.

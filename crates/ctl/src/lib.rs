@@ -38,7 +38,9 @@ mod utl;
 mod watch;
 mod watches;
 
-pub use host::{Cluster, DataDir, File, Host, MEMBER_SCHEME, ReadRange, Stream, Target};
+pub use host::{
+    Cluster, DataDir, File, Host, MEMBER_SCHEME, ReadRange, RestoredMember, Stream, Target,
+};
 pub use methods::Method;
 pub use secrets::{HIDDEN, hide_secrets, without_login};
 pub use suggest::{Suggestion, runs_until_interrupted, suggest};

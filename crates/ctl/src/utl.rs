@@ -1,10 +1,12 @@
 //! The commands of etcdutl, which work on files and need no cluster.
 
+use std::collections::BTreeSet;
+
 use backup::{Import, Invalid, Tally};
 use progress::Amount;
 
 use crate::go;
-use crate::host::{DataDir as _, Host};
+use crate::host::{DataDir as _, Host, RestoredMember};
 use crate::long_work::Progress;
 use crate::print::{Format, table};
 use crate::shell::{Failure, Shell, text};
@@ -136,10 +138,9 @@ pub(crate) fn restore<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
     if (bump > 0) != input.is_on("mark-compacted") {
         return Err(Failure::args("--mark-compacted required if --revision-bump > 0"));
     }
-    check_name(shell)?;
-    let name = input.text("name");
+    let member = restored_member(shell)?;
     let dir = match input.text("data-dir") {
-        "" => format!("{name}.etcd"),
+        "" => format!("{}.etcd", member.name),
         dir => dir.to_owned(),
     };
     let (backup, verify) = (Import::open(file)?, !input.is_on("skip-hash-check"));
@@ -151,7 +152,7 @@ pub(crate) fn restore<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
     }
     bump_revision(0, bump).map_err(Failure::args)?;
 
-    let mut data_dir = host.create_data_dir(&dir, &backup).map_err(Failure::error)?;
+    let mut data_dir = host.create_data_dir(&dir, &backup, &member).map_err(Failure::error)?;
     let (mut parts, mut tally) = (backup.parts(verify), Tally::default());
     let mut progress = Progress::new(host, "restoring");
     while let Some(rows) = parts.next() {
@@ -173,13 +174,12 @@ pub(crate) fn restore<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
     let is_plain = dir.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c));
     let dir = if is_plain { dir.clone() } else { format!("'{}'", dir.replace('\'', r"'\''")) };
     let summary = format!("restored {keys} keys of {path} at revision {revision}");
-    host.print_error(format!("{summary}: {}\n", host.step_after_restore(&dir)).as_bytes());
+    host.print_error(format!("{summary}: {}\n", host.step_after_restore(&dir, &member)).as_bytes());
     Ok(())
 }
 
-/// Checks that the initial cluster contains the member. Otherwise the server would later refuse the
-/// directory.
-fn check_name<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
+/// The member that the flags name. The initial cluster must contain it.
+fn restored_member<H: Host>(shell: &Shell<'_, H>) -> Result<RestoredMember, Failure> {
     let (input, name) = (&shell.input, shell.input.text("name"));
     let cluster = input.list("initial-cluster");
     let urls: Vec<&str> = cluster
@@ -195,7 +195,15 @@ fn check_name<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
     }
     let advertised = input.list("initial-advertise-peer-urls");
     match urls.iter().find(|url| !advertised.iter().any(|advertised| advertised == *url)) {
-        None => Ok(()),
+        None => {
+            let names = cluster.iter().filter_map(|member| Some(member.split_once('=')?.0));
+            Ok(RestoredMember {
+                name: name.to_owned(),
+                peer_urls: urls.join(","),
+                initial_cluster: cluster.join(","),
+                count: names.collect::<BTreeSet<_>>().len(),
+            })
+        }
         Some(url) => Err(Failure::error(format!(
             "--initial-cluster has {name}={url} but missing from \
              --initial-advertise-peer-urls={}",

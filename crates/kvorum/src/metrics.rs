@@ -14,7 +14,7 @@ use api::{ETCD_CLUSTER_VERSION, ETCD_VERSION};
 use axum::response::{IntoResponse, Response as HttpResponse};
 use http::header::CONTENT_TYPE;
 use http::{Request, StatusCode};
-use node::Counts;
+use node::{Counts, Outcome};
 use prometheus::core::Collector;
 use prometheus::{
     Histogram, HistogramOpts, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry,
@@ -63,6 +63,8 @@ struct Inner {
     follow_lag: IntGauge,
     defrag_copied: IntGauge,
     defrag_total: IntGauge,
+    data_differs: IntGauge,
+    comparisons: IntCounterVec,
     slow_applies: IntCounter,
     apply_timer: Mutex<apply::ApplyTimer>,
     slow_reads: IntCounter,
@@ -162,6 +164,16 @@ impl Metrics {
                 "kvorum_follow_behind_revisions",
                 "Revisions that this member is behind the followed cluster",
             ),
+            data_differs: gauge(
+                "kvorum_data_differs",
+                "Whether this member's data differs from another's, and no majority confirms it",
+            ),
+            comparisons: counters(
+                &registry,
+                "kvorum_data_comparisons_total",
+                "Comparisons of this member's data with that of another",
+                &["result"],
+            ),
             apply_timer: Mutex::default(),
             slow_applies: counter(
                 "etcd_server_slow_apply_total",
@@ -220,6 +232,15 @@ impl Metrics {
         self.0.archived_until.set(saturating_i64(seconds));
     }
 
+    pub(crate) fn count_comparison(&self, outcome: &Outcome) {
+        let Outcome { equal, different, not_compared, .. } = outcome;
+        for (result, members) in
+            [("equal", equal), ("different", different), ("not_compared", not_compared)]
+        {
+            self.0.comparisons.with_label_values(&[result]).inc_by(members.len() as u64);
+        }
+    }
+
     pub(crate) fn write_failed(&self) {
         self.0.failed_writes.inc();
     }
@@ -271,6 +292,7 @@ impl Metrics {
         inner.watchers.set(saturating_i64(counts.watchers as u64));
         inner.leases.set(saturating_i64(counts.leases as u64));
         inner.quota_used.set(saturating_i64(counts.store_bytes));
+        inner.data_differs.set(counts.differs.into());
         inner.compact_revision.set(counts.compact_revision);
         inner.watch_streams.set(saturating_i64(watch_streams as u64));
     }

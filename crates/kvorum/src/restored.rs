@@ -4,6 +4,7 @@
 //!  DIR/member.new/…              while the restore runs; renamed to `member` once it is complete
 //!  DIR/member/store-00000001     the store; the first start moves it to DIR, and begins the log
 //!  DIR/member/digest             the digest of its rows, until the log has begun
+//!  DIR/member/members            the restore's --name and --initial-cluster, a line each
 //!  DIR/member/archive            the id of the archived cluster, if it comes from an archive
 //! ```
 //!
@@ -28,6 +29,7 @@ use crate::files;
 const STAGING_DIR: &str = "member.new";
 const MEMBER_DIR: &str = "member";
 const DIGEST_FILE: &str = "digest";
+const MEMBERS_FILE: &str = "members";
 const ORIGIN_FILE: &str = "archive";
 
 /// The size of the store's cache during a restore.
@@ -77,6 +79,12 @@ impl Restoring {
     /// Records the id of the archived cluster that is restored.
     pub(crate) fn set_origin(&self, cluster: &str) -> Result<()> {
         write_synced(&self.dir.join(STAGING_DIR).join(ORIGIN_FILE), cluster)
+    }
+
+    /// Records the name of the member, and all members of its cluster.
+    pub(crate) fn set_members(&self, name: &str, initial_cluster: &str) -> Result<()> {
+        let path = self.dir.join(STAGING_DIR).join(MEMBERS_FILE);
+        write_synced(&path, &format!("{name}\n{initial_cluster}\n"))
     }
 
     /// Discards the rows that were added.
@@ -142,7 +150,7 @@ fn write_store(directory: &StdDirectory, path: &Path, steps: &Receiver<Step>) ->
     Ok(())
 }
 
-fn write_synced(path: &Path, text: &str) -> Result<()> {
+pub(crate) fn write_synced(path: &Path, text: &str) -> Result<()> {
     let written = fs::File::create(path)
         .and_then(|mut file| file.write_all(text.as_bytes()).and_then(|()| file.sync_all()));
     written.with_context(|| format!("cannot write {}", path.display()))
@@ -177,6 +185,18 @@ pub(crate) fn check_space(dir: &Path, database: &Import) -> Result<()> {
 /// The id of the archived cluster that the directory was restored from.
 pub(crate) fn origin(dir: &Path) -> Option<String> {
     fs::read_to_string(dir.join(MEMBER_DIR).join(ORIGIN_FILE)).ok()
+}
+
+/// What [`Restoring::set_members`] has recorded; `None` for an archive, and for earlier releases.
+pub(crate) fn members(dir: &Path) -> Result<Option<(String, String)>> {
+    let path = dir.join(MEMBER_DIR).join(MEMBERS_FILE);
+    let context = || format!("cannot read {}", path.display());
+    let text = match fs::read_to_string(&path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        text => text.with_context(context)?,
+    };
+    let (name, members) = text.trim_end().split_once('\n').with_context(context)?;
+    Ok(Some((name.trim_end().into(), members.into())))
 }
 
 /// Fails if a restore into the directory was interrupted, or still runs.

@@ -41,6 +41,9 @@ pub(crate) struct AppliedState {
     /// A time at which that revision was the newest.
     #[prost(uint64, tag = "9")]
     pub(crate) mark_ms: u64,
+    /// The id of the origin on which the cluster has agreed, if it formed without one.
+    #[prost(fixed64, tag = "10")]
+    pub(crate) origin: u64,
 }
 
 impl AppliedState {

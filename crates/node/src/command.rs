@@ -7,7 +7,7 @@ use crate::auth::AuthInfo;
 use crate::membership::{Claim, StatusChange};
 use crate::request_id::RequestId;
 
-/// The payload of a log entry. Protobuf tag 4 is reserved for
+/// The payload of a log entry. Protobuf tags 4, 9 and 10 are reserved for
 /// [`LevelChange`](crate::level::LevelChange), which is decoded from the same bytes.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct Command {

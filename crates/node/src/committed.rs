@@ -68,7 +68,7 @@ pub(crate) fn command_of(entry: &Entry) -> Result<Option<Command>, String> {
             Ok(command @ Command { request: Request::LeaseKeepAlive(_), wall_ms: Some(_), .. }) => {
                 Ok(Some(command))
             }
-            Ok(_) if LevelChange::level_in(&entry.data) > 0 => Ok(None),
+            Ok(_) if LevelChange::read(&entry.data).level > 0 => Ok(None),
             Ok(_) => Err(unknown()),
             Err(error) => Err(format!("entry {} cannot be read: {error}", entry.index)),
         },

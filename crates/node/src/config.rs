@@ -105,7 +105,7 @@ pub struct MembershipConfig {
     /// (`--strict-reconfig-check`).
     pub strict: bool,
     /// Whether the member starts a new cluster from its data directory, and removes all other
-    /// members (`--force-new-cluster`).
+    /// members (`--force-new-cluster`). Ignored unless the directory belongs to a cluster.
     pub force_new_cluster: bool,
     /// Cap on learners when a client of this member adds one (`--max-learners`).
     pub max_learners: u32,
@@ -306,11 +306,23 @@ pub struct Timing {
     pub election_ms: u64,
     /// The interval of progress notifications to idle watches that have asked for them.
     pub progress_ms: u64,
+    /// The interval at which a leader has all members compare their data, or 0
+    /// (`--corrupt-check-time`).
+    pub corrupt_check_ms: u64,
+    /// The interval at which it does so if there has been a compaction since, or 0
+    /// (`--compact-hash-check-time`).
+    pub compact_hash_check_ms: u64,
 }
 
 impl Default for Timing {
     fn default() -> Self {
-        Self { heartbeat_ms: 100, election_ms: 1000, progress_ms: 600_000 }
+        Self {
+            heartbeat_ms: 100,
+            election_ms: 1000,
+            progress_ms: 600_000,
+            corrupt_check_ms: 0,
+            compact_hash_check_ms: 0,
+        }
     }
 }
 

@@ -69,8 +69,7 @@ impl LogState {
     #[must_use]
     pub fn into_records(self) -> Vec<Record> {
         let Self { cluster, token, name, incarnation, formation, .. } = self;
-        let names =
-            Names { cluster, token, name, incarnation, formation, member: None, vote: None };
+        let names = Names { cluster, token, name, incarnation, formation, ..Names::default() };
         let boots = Boots { first: self.first_boot, nonces: self.nonces };
         let peers = self.peers.into_iter().map(|KnownPeer { name, boot, acknowledged }| {
             KnownBoot { name, boot, acknowledged, ..KnownBoot::default() }

@@ -136,6 +136,12 @@ pub fn converted_members(recovered: &wal::Recovered) -> Option<Vec<u64>> {
     Some(formation.members.iter().map(|member| member.incarnation.0 as u64).collect())
 }
 
+/// The id of the etcd cluster in the token of a converted cluster.
+#[must_use]
+pub fn etcd_cluster_in(token: &str) -> Option<u64> {
+    u64::from_str_radix(token.strip_prefix(TOKEN_PREFIX)?, 16).ok()
+}
+
 /// Whether a cluster was converted from etcd's data directories.
 pub(crate) fn is_converted(formation: &Formation) -> bool {
     formation.token.starts_with(TOKEN_PREFIX)

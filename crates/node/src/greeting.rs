@@ -16,6 +16,7 @@
 //! leader proposes a [`Claim`] for it, and the peer is admitted once that is committed.
 
 mod admission;
+mod origin;
 
 use api::cluster::Invitation;
 use api::frame::{Answer, Hello, MemberIdentity, PeerBody, Route};
@@ -24,6 +25,7 @@ use api::limits;
 use litemap::LiteMap;
 use wal::Record;
 
+pub(crate) use self::origin::may_notify_removed;
 use crate::bootstrap;
 use crate::clock::Time;
 use crate::config::{LinkId, Urls};
@@ -45,6 +47,8 @@ const MAX_URLS: usize = 16;
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Action {
     Send(LinkId, Vec<u8>),
+    /// Close a direct link, for this reason.
+    Close(LinkId, String),
     /// Sync this record, then accept the peer's boot and greet it.
     RecordBoot {
         name: String,
@@ -90,6 +94,7 @@ pub(crate) struct Greeting<'a> {
     pub(crate) shown_name: &'a str,
     pub(crate) members: &'a Members,
     pub(crate) rules: Rules,
+    pub(crate) applied: u64,
     pub(crate) last_index: u64,
     /// The feature level of this build.
     pub(crate) level: u32,
@@ -106,7 +111,7 @@ impl Greeting<'_> {
         identity: MemberIdentity,
         is_refused: bool,
     ) -> Option<Action> {
-        if self.was_removed(&identity) {
+        if self.was_removed(&identity) && self.may_notify_removed(link) {
             return Some(self.notify_removed(link, &identity));
         }
         if is_refused || !self.may_greet(&identity) {
@@ -161,6 +166,8 @@ impl Greeting<'_> {
             // Report the handshake as done only if the peer has also answered on this link.
             knows_accepted: accepts_us && handshake.answered,
             level: self.level,
+            origin: self.identity.formed().map(|_| self.identity.origin()),
+            backup: self.identity.backup(),
         };
         Some(self.send(link, name, &PeerBody::Hello(hello)))
     }
@@ -187,7 +194,9 @@ impl Greeting<'_> {
     }
 
     pub(crate) fn handle_hello(&mut self, link: LinkId, hello: &Hello) -> Vec<Action> {
-        if self.was_removed(&hello.me) {
+        let other_history = self.other_history(hello);
+        if self.was_removed(&hello.me) && (other_history.is_none() || self.may_notify_removed(link))
+        {
             return vec![self.notify_removed(link, &hello.me)];
         }
         if !self.may_greet(&hello.me) && !self.is_invited(hello) {
@@ -200,15 +209,12 @@ impl Greeting<'_> {
         if !self.peers.by_name.contains_key(name) {
             return Vec::new();
         }
-        let token_matches = hello.token == self.token || hello.joins || self.is_joining();
-        if hello.cluster_name != self.cluster || !token_matches {
-            // Do not refuse the peer while unformed: this member may be the misconfigured one.
-            if self.identity.formation().is_none() {
-                return Vec::new();
-            }
-            let reason = "its cluster has another name or token; start it with this cluster's \
-                 name and token";
-            return vec![self.refuse(link, &hello.me, reason)];
+        if let Some(reason) = other_history {
+            self.peers.forget(name, (hello.me.boot, link));
+            return vec![Action::Close(link, reason)];
+        }
+        if let Some(actions) = self.check_beginning(link, hello) {
+            return actions;
         }
         self.peers.begin_handshake(link, hello.me.clone());
         let path = (hello.me.boot, link);
@@ -321,14 +327,16 @@ impl Greeting<'_> {
 
     /// Notifies a peer that it was admitted as the member `id`.
     fn send_admission(&self, link: LinkId, name: &str, id: RaftId) -> Option<Action> {
-        let formation = self.identity.formation()?.clone();
-        Some(self.send(link, name, &PeerBody::Admitted { member: id.0, formation }))
+        Some(self.send(link, name, &admission(self.identity, id)?))
     }
 
     /// Handles the list of members that a formed peer has sent.
     pub(crate) fn handle_formation(&self, formation: &Formation) -> Option<Action> {
         if self.identity.formation().is_some() || formation.token != self.token || self.joins {
             return None;
+        }
+        if let Some(reason) = self.mismatch_with(formation, false) {
+            return Some(Action::Refused(reason));
         }
         let mut listed: Vec<&String> =
             formation.members.iter().chain(&formation.absent).map(|member| &member.name).collect();
@@ -370,8 +378,8 @@ impl Greeting<'_> {
     /// The list that would form the cluster at this moment.
     pub(crate) fn list(&self) -> Formation {
         let key = self.key.map_or_else(Vec::new, |key| key.to_be_bytes().to_vec());
-        let token = self.token.to_string();
-        let mut list = Formation { token, level: self.level, key, ..Formation::default() };
+        let (token, backup) = (self.token.to_string(), self.identity.backup());
+        let mut list = Formation { token, level: self.level, key, backup, ..Formation::default() };
         for name in self.initial {
             let urls = self.known_urls.get(name);
             let peer_urls = urls.map(|urls| urls.peer.clone()).unwrap_or_default();
@@ -537,7 +545,7 @@ impl Greeting<'_> {
     fn refuse(&mut self, link: LinkId, peer: &MemberIdentity, reason: &str) -> Action {
         self.peers.forget(&peer.name, (peer.boot, link));
         let reason = format!("member {} refuses it: {reason}", self.identity.name());
-        self.send(link, &peer.name, &refusal(peer, reason, false))
+        self.send(link, &peer.name, &refusal(self.identity, peer, reason, false))
     }
 
     /// Notifies a peer that it was removed from the cluster.
@@ -565,11 +573,30 @@ pub(crate) fn named_frame(
 
 /// The message that tells a peer that it was removed from the cluster of `identity`.
 pub(crate) fn removal(identity: &Identity, peer: &MemberIdentity) -> PeerBody<'static> {
-    refusal(peer, removed_message(identity), true)
+    refusal(identity, peer, removed_message(identity), true)
 }
 
-fn refusal(peer: &MemberIdentity, reason: String, removed: bool) -> PeerBody<'static> {
-    PeerBody::Refused { incarnation: peer.incarnation, boot: peer.boot, reason, removed }
+fn refusal(
+    identity: &Identity,
+    peer: &MemberIdentity,
+    reason: String,
+    removed: bool,
+) -> PeerBody<'static> {
+    let (by, origin) = (Some(identity.boot()), Some(identity.origin()));
+    PeerBody::Refused {
+        incarnation: peer.incarnation,
+        boot: peer.boot,
+        reason,
+        removed,
+        by,
+        origin,
+    }
+}
+
+/// The message that tells a peer that the cluster of `identity` has admitted it as the member `id`.
+pub(crate) fn admission(identity: &Identity, id: RaftId) -> Option<PeerBody<'static>> {
+    let formation = identity.formation()?.clone();
+    Some(PeerBody::Admitted { member: id.0, formation, origin: Some(identity.origin()) })
 }
 
 pub(crate) fn removed_message(identity: &Identity) -> String {

@@ -4,7 +4,7 @@
 
 use api::bootstrap::{Proposal, Vote};
 use api::frame::MemberIdentity;
-use api::identity::{Boot, ClusterId, Formation, Incarnation, RaftId};
+use api::identity::{Boot, ClusterId, Formation, HistoryOrigin, Incarnation, RaftId};
 use bytes::Bytes;
 use litemap::LiteMap;
 use prost::Message;
@@ -13,8 +13,10 @@ use wal::Record;
 
 use crate::bootstrap::vote_on;
 use crate::config::{Config, StartError};
+use crate::level;
 use crate::log::LogPosition;
 use crate::raft_node::RaftStart;
+use crate::rng::mix_all;
 use crate::slot;
 
 /// Slot 1: the names of the member and its cluster, and the list of initial members.
@@ -36,6 +38,18 @@ pub(crate) struct Names {
     /// The member's vote on the list of initial members; `None` once the cluster has formed.
     #[prost(message, optional, tag = "7")]
     pub(crate) vote: Option<Vote>,
+    /// The origin of the history, unless that is the cluster's id or is not known yet.
+    #[prost(message, optional, tag = "8")]
+    pub(crate) origin: Option<HistoryOrigin>,
+    /// Whether this is the member whose `--force-new-cluster` has made that origin.
+    #[prost(bool, tag = "9")]
+    pub(crate) is_forced: bool,
+    /// Whether the data has yet to be [compared](crate::comparison) with that of the voters.
+    #[prost(bool, tag = "10")]
+    pub(crate) is_unchecked: bool,
+    /// If the data was found to differ from that of a majority, the message for the user.
+    #[prost(string, tag = "11")]
+    pub(crate) differs: String,
 }
 
 /// Slot 2: the boots of this directory. The boot with counter `first + i` had `nonces[i]`.
@@ -89,6 +103,8 @@ pub(crate) struct Identity {
     names: Names,
     /// Caches `names.formed()`, which computes two hashes and is called often.
     formed: Option<(ClusterId, RaftId)>,
+    /// The [digest](Formation::backup) of a restored directory, until its cluster has formed.
+    backup: u64,
     boots: Boots,
     known_boots: KnownBoots,
 }
@@ -101,9 +117,7 @@ impl Names {
             token: config.token.clone(),
             name: config.name.clone(),
             incarnation: config.incarnation,
-            formation: None,
-            member: None,
-            vote: None,
+            ..Self::default()
         }
     }
 }
@@ -115,22 +129,27 @@ impl Identity {
     }
 
     /// Reads the identity in a directory, or creates one, and counts this boot. The directory
-    /// remembers `boots_kept` boots.
+    /// remembers `boots_kept` boots. `backup` computes the [digest](Formation::backup) of its store.
     pub(crate) fn open(
         config: &Config,
         slots: &LiteMap<u8, Bytes>,
         boots_kept: usize,
+        backup: impl FnOnce() -> u64,
     ) -> Result<(Self, Vec<Record>), StartError> {
-        let names = match read(slots, slot::IDENTITY)? {
+        let mut names = match read(slots, slot::IDENTITY)? {
             Some(names) => names,
             None if slots.is_empty() => Names::new(config),
             None => return Err(StartError::Corrupt("it has no identity".into())),
         };
         check_names(config, &names)?;
+        let backup = if names.formation.is_none() { backup() } else { 0 };
+        if config.membership.force_new_cluster && names.formation.is_some() {
+            names.fork(mix_all(&[config.seed, config.nonce]));
+        }
         let mut boots: Boots = read(slots, slot::BOOTS)?.unwrap_or_default();
         boots.add(config.nonce, boots_kept);
         let known_boots = read(slots, slot::KNOWN_BOOTS)?.unwrap_or_default();
-        let identity = Self { formed: names.formed(), names, boots, known_boots };
+        let identity = Self { formed: names.formed(), names, backup, boots, known_boots };
         let records = vec![
             slot::record(slot::IDENTITY, identity.names.encode_to_vec()),
             slot::record(slot::BOOTS, identity.boots.encode_to_vec()),
@@ -153,6 +172,74 @@ impl Identity {
     /// The cluster and this member's id in it, once the cluster has formed.
     pub(crate) fn formed(&self) -> Option<(ClusterId, RaftId)> {
         self.formed
+    }
+
+    /// The [digest](Formation::backup) of the backup with which this history begins, or 0.
+    pub(crate) fn backup(&self) -> u64 {
+        self.formation().map_or(self.backup, |formation| formation.backup)
+    }
+
+    /// The origin of this history. Its id is 0 if there is none yet.
+    pub(crate) fn origin(&self) -> HistoryOrigin {
+        self.names.origin.unwrap_or_else(|| {
+            let has_own = self.formation().is_some_and(|list| list.level >= level::ORIGINS);
+            let id = self.formed.filter(|_| has_own).map_or(0, |(cluster, _)| cluster.0);
+            HistoryOrigin { id, ..HistoryOrigin::default() }
+        })
+    }
+
+    /// Records the origin on which the cluster has agreed, unless this directory has one.
+    pub(crate) fn adopt_origin(&mut self, id: u64) -> Option<Record> {
+        (id != 0 && self.origin().id == 0).then(|| {
+            self.names.origin = Some(HistoryOrigin { id, ..HistoryOrigin::default() });
+            self.record()
+        })
+    }
+
+    /// Whether this member has made its history's origin, by `--force-new-cluster`.
+    pub(crate) fn is_forced(&self) -> bool {
+        self.names.is_forced
+    }
+
+    /// Whether this member was forced, now or before a crash, and has others left to remove.
+    pub(crate) fn is_forcing(&self) -> bool {
+        self.is_forced() && self.origin().forked_at == 0
+    }
+
+    /// Records that this forced member is alone once it has applied the entry at `index`.
+    pub(crate) fn end_forcing(&mut self, index: u64) -> Record {
+        self.names.origin.get_or_insert_default().forked_at = index;
+        self.record()
+    }
+
+    /// Whether the members after the entry `applied` are still those of the cluster from which this
+    /// history has forked. That cluster may be running.
+    pub(crate) fn is_before_fork(&self, applied: u64) -> bool {
+        self.is_forcing() || applied < self.origin().forked_at
+    }
+
+    pub(crate) fn is_unchecked(&self) -> bool {
+        self.names.is_unchecked
+    }
+
+    /// Records whether the data has yet to be compared, if that is news.
+    pub(crate) fn set_unchecked(&mut self, is_unchecked: bool) -> Option<Record> {
+        let before = std::mem::replace(&mut self.names.is_unchecked, is_unchecked);
+        (before != is_unchecked).then(|| self.record())
+    }
+
+    /// The message for the user, if the data differs from that of a majority.
+    pub(crate) fn differs(&self) -> Option<&String> {
+        Some(&self.names.differs).filter(|text| !text.is_empty())
+    }
+
+    pub(crate) fn set_differs(&mut self, text: String) -> Record {
+        self.names.differs = text;
+        self.record()
+    }
+
+    fn record(&self) -> Record {
+        slot::record(slot::IDENTITY, self.names.encode_to_vec())
     }
 
     pub(crate) fn boot(&self) -> Boot {
@@ -182,7 +269,7 @@ impl Identity {
     /// Votes on a proposal. Returns the record that must be durable before the vote is sent.
     pub(crate) fn vote_on(&mut self, proposal: &Proposal) -> Option<Record> {
         let vote = self.names.vote.get_or_insert_default();
-        vote_on(vote, proposal).then(|| slot::record(slot::IDENTITY, self.names.encode_to_vec()))
+        vote_on(vote, proposal).then(|| self.record())
     }
 
     /// Records the list that forms the cluster. This happens only once.
@@ -191,11 +278,17 @@ impl Identity {
         self.names.vote = None;
         self.names.formation = Some(formation);
         self.formed = self.names.formed();
-        slot::record(slot::IDENTITY, self.names.encode_to_vec())
+        self.record()
     }
 
     /// Records that a running cluster has admitted this directory. This happens only once.
-    pub(crate) fn join(&mut self, formation: Formation, member: RaftId) -> Record {
+    pub(crate) fn join(
+        &mut self,
+        formation: Formation,
+        member: RaftId,
+        origin: Option<HistoryOrigin>,
+    ) -> Record {
+        (self.names.origin, self.names.is_unchecked) = (origin, true);
         self.names.token.clone_from(&formation.token);
         self.names.member = Some(member);
         self.form(formation)
@@ -234,6 +327,13 @@ impl Identity {
 }
 
 impl Names {
+    /// Begins a history of its own, in which this directory's data is right by definition.
+    fn fork(&mut self, random: u64) {
+        let forks = self.origin.map_or(0, |origin| origin.forks).saturating_add(1);
+        self.origin = Some(HistoryOrigin { id: random.max(1), forks, forked_at: 0 });
+        (self.is_forced, self.is_unchecked, self.differs) = (true, false, String::new());
+    }
+
     fn formed(&self) -> Option<(ClusterId, RaftId)> {
         let formation = self.formation.as_ref()?;
         let initial = || formation.member(&self.name).map(|me| formation.raft_id(me));
@@ -285,13 +385,21 @@ pub(crate) fn stored(slots: &LiteMap<u8, Bytes>) -> Result<Option<Stored>, Start
 }
 
 /// The member to which a directory belongs, according to its log.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DirectoryOwner {
     /// The member's name in the cluster.
     pub name: String,
     /// Whether the directory belongs to a cluster. The list of initial members is then no longer
     /// used.
     pub has_formed: bool,
+    /// Whether a running cluster has admitted the directory.
+    pub has_joined: bool,
+    /// Whether the member has ever been started with `--force-new-cluster`.
+    pub is_forced: bool,
+    /// The cluster's token, which says whether it began with a backup or with etcd's data.
+    pub token: String,
+    /// The id of the directory.
+    pub incarnation: Incarnation,
 }
 
 /// The member to which a directory belongs; `None` before the first start.
@@ -303,7 +411,9 @@ pub fn owner(recovered: &wal::Recovered) -> Result<Option<DirectoryOwner>, Start
     // An older format may decode without an error, but leaves these fields empty.
     match Names::decode(&**bytes) {
         Ok(names) if !names.name.is_empty() && !names.cluster.is_empty() => {
-            Ok(Some(DirectoryOwner { name: names.name, has_formed: names.formation.is_some() }))
+            let Names { name, token, incarnation, is_forced, .. } = names;
+            let (has_formed, has_joined) = (names.formation.is_some(), names.member.is_some());
+            Ok(Some(DirectoryOwner { name, has_formed, has_joined, is_forced, token, incarnation }))
         }
         _ => Err(StartError::OldFormat),
     }
@@ -375,7 +485,7 @@ fn read<T: Message + Default>(
 
 /// A sample of each slot in this file, with all fields set.
 #[cfg(feature = "testing")]
-pub(crate) fn samples() -> [(&'static str, Vec<u8>); 4] {
+pub(crate) fn samples() -> [(&'static str, Vec<u8>); 5] {
     let member = api::identity::InitialMember {
         name: "a".into(),
         incarnation: Incarnation(1),
@@ -389,6 +499,15 @@ pub(crate) fn samples() -> [(&'static str, Vec<u8>); 4] {
         formation: Some(Formation { token: "t".into(), members: vec![member], ..<_>::default() }),
         member: Some(RaftId(4)),
         vote: Some(Vote::default()),
+        ..Names::default()
+    };
+    let history = Names {
+        formation: Some(Formation { backup: 1, ..<_>::default() }),
+        origin: Some(HistoryOrigin { id: 2, forks: 3, forked_at: 4 }),
+        is_forced: true,
+        is_unchecked: true,
+        differs: "d".into(),
+        ..Names::default()
     };
     let boots = Boots { first: 1, nonces: vec![2, 3] };
     let boot = Boot { counter: 1, nonce: 2 };
@@ -398,6 +517,7 @@ pub(crate) fn samples() -> [(&'static str, Vec<u8>); 4] {
     let stored = Stored { generation: 1, anchor: LogPosition { index: 2, term: 3 } };
     [
         ("slot 1, names", names.encode_to_vec()),
+        ("slot 1, a history", history.encode_to_vec()),
         ("slot 2, runs", boots.encode_to_vec()),
         ("slot 4, known boots", known_boots.encode_to_vec()),
         ("slot 5, the store", stored.encode_to_vec()),

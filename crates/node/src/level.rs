@@ -29,7 +29,12 @@ const ADDED: &[fn(&Request) -> bool] = &[
     needs_level_4,
     |request| matches!(request, Request::Follow(_)),
     |request| matches!(request, Request::Follow(part) if part.out_of_band.is_some()),
+    // Level 7 has origins and checkpoints, which are no requests.
+    |_| false,
 ];
+
+/// The first level at which histories have an origin, and members compare their data.
+pub(crate) const ORIGINS: u32 = 7;
 
 /// Whether a request is larger than older builds accept, sets `max_learners`, or is an invitation
 /// that grants a vote.
@@ -57,17 +62,35 @@ pub(crate) fn check_level(agreed: u32, known: u32) -> Result<u32, StartError> {
     }
 }
 
-/// The payload of an entry that raises the level. [`Command`](crate::command::Command) leaves
-/// protobuf tag 4 unused, so the two payloads can be told apart.
+/// The payload of an entry that raises the level, or that only uses it.
+/// [`Command`](crate::command::Command) leaves these protobuf tags unused, so the two payloads can
+/// be told apart.
 #[derive(Clone, Copy, PartialEq, Message)]
 pub(crate) struct LevelChange {
     #[prost(uint32, tag = "4")]
     pub(crate) level: u32,
+    /// The id of the history's origin, in the entry by which a cluster reaches [`ORIGINS`].
+    #[prost(fixed64, tag = "9")]
+    pub(crate) origin: u64,
+    /// Set if members [compare](crate::comparison) their data at this entry.
+    #[prost(message, optional, tag = "10")]
+    pub(crate) checkpoint: Option<Checkpoint>,
+}
+
+/// The kind of a comparison of the members' data.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub(crate) struct Checkpoint {
+    /// Whether all members take part, and not only the voters and those that have asked for it.
+    #[prost(bool, tag = "1")]
+    pub(crate) is_for_all: bool,
+    /// Whether a difference raises the alarm CORRUPT.
+    #[prost(bool, tag = "2")]
+    pub(crate) raises_alarm: bool,
 }
 
 impl LevelChange {
-    /// The level in a payload; 0 if the payload is a command.
-    pub(crate) fn level_in(payload: &[u8]) -> u32 {
-        Self::decode(payload).map_or(0, |raised| raised.level)
+    /// Decodes a payload. The level is 0 if the payload is a command.
+    pub(crate) fn read(payload: &[u8]) -> Self {
+        Self::decode(payload).unwrap_or_default()
     }
 }

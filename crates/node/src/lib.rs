@@ -31,6 +31,7 @@ mod cipher;
 mod clock;
 mod command;
 mod committed;
+mod comparison;
 mod config;
 pub mod converted;
 mod elections;
@@ -80,6 +81,7 @@ mod window;
 
 pub use auth::{Hashing, SignedTokens};
 pub use cipher::Cipher;
+pub use comparison::{Outcome, Verdict};
 pub use config::{
     Config, DEFAULT_TOKEN, LinkId, LinkKind, Logins, MembershipConfig, StartError, StorageLimits,
     Timing, Urls,

@@ -73,6 +73,10 @@ pub(crate) struct ActivePeer {
     level: u32,
     /// The time of the first tick at which the peer was connected.
     pub(crate) up_since: Option<Time>,
+    /// The time of the last turn before which a frame of the peer arrived.
+    heard_at: Time,
+    /// Whether a frame has arrived since the last turn.
+    is_heard: bool,
 }
 
 /// The counters of the frames exchanged with one boot of a peer. They outlive links: a counter is
@@ -176,6 +180,9 @@ pub(crate) struct Peers {
     cipher: Option<Cipher>,
     /// The number of encrypted frames that could not be read since the last readable one.
     decrypt_failures: u32,
+    /// The time of the last turn in which this member did not lead. Followers do not answer each
+    /// other, so a peer's silence counts only from then on.
+    followed_at: Time,
     rng: Rng,
 }
 
@@ -188,7 +195,8 @@ impl Peers {
         let peer = || Peer { is_member: true, ..Peer::default() };
         let by_name = names.map(|name| (name.clone(), peer())).collect();
         let (links, names) = (LiteMap::new(), LiteMap::new());
-        Self { links, by_name, names, cipher: key.map(Cipher::new), decrypt_failures: 0, rng }
+        let (cipher, followed_at) = (key.map(Cipher::new), Time::default());
+        Self { links, by_name, names, cipher, decrypt_failures: 0, followed_at, rng }
     }
 
     /// Sets the encryption key; `None` if the cluster is not private.
@@ -199,8 +207,12 @@ impl Peers {
     /// Whether frames on this link are encrypted: the cluster is private, and the link leads to a
     /// relay that is not the host's own.
     pub(crate) fn encrypts(&self, link: LinkId) -> bool {
-        self.cipher.is_some()
-            && self.links.get(&link).is_some_and(|link| link.kind == LinkKind::Relay)
+        self.cipher.is_some() && self.is_foreign_relay(link)
+    }
+
+    /// Whether the link leads to a relay that is not the host's own.
+    pub(crate) fn is_foreign_relay(&self, link: LinkId) -> bool {
+        self.links.get(&link).is_some_and(|link| link.kind == LinkKind::Relay)
     }
 
     /// The frame with this body, encrypted if the link requires it.
@@ -259,15 +271,15 @@ impl Peers {
         });
     }
 
-    /// Ends the exchange with a removed member. Returns the links to it.
-    pub(crate) fn disconnect_removed(&mut self, id: RaftId) -> Vec<(LinkId, MemberIdentity)> {
+    /// Ends the exchange with a removed member. Returns the handshakes with it.
+    pub(crate) fn disconnect_removed(&mut self, id: RaftId) -> Vec<(LinkId, Handshake)> {
         let Some(peer) = self.names.get(&id).and_then(|name| self.by_name.get_mut(name)) else {
             return Vec::new();
         };
         let is_removed =
             |handshake: &Handshake| handshake.identity.formed.is_some_and(|(_, raft)| raft == id);
         let links = peer.handshakes.iter().filter(|(_, handshake)| is_removed(handshake));
-        let links = links.map(|((_, link), h)| (*link, h.identity.clone())).collect();
+        let links = links.map(|((_, link), h)| (*link, h.clone())).collect();
         peer.handshakes.retain(|_, handshake| !is_removed(handshake));
         if peer.raft == Some(id) {
             (peer.active, peer.raft) = (None, None);
@@ -276,18 +288,35 @@ impl Peers {
         links
     }
 
-    /// Records the time since which each peer is connected.
-    pub(crate) fn record_connected(&mut self, now: Time) {
+    /// Records the time since which each peer is connected, and at which it was last heard.
+    pub(crate) fn record_connected(&mut self, now: Time, leads: bool) {
+        if !leads {
+            self.followed_at = now;
+        }
         for active in self.by_name.iter_mut().filter_map(|(_, peer)| peer.active.as_mut()) {
             if active.accepts_us {
                 active.up_since.get_or_insert(now);
+            }
+            if std::mem::take(&mut active.is_heard) {
+                active.heard_at = now;
             }
         }
     }
 
     pub(crate) fn up_since(&self, id: RaftId) -> Option<Time> {
+        self.active(id)?.up_since
+    }
+
+    /// For a connected peer: the time of its last frame, and the time since which it owes this
+    /// leader one. A link may outlive the process at its other end.
+    pub(crate) fn heard(&self, id: RaftId) -> Option<(Time, Time)> {
+        let active = self.active(id)?;
+        Some((active.heard_at, active.heard_at.max(active.up_since?).max(self.followed_at)))
+    }
+
+    fn active(&self, id: RaftId) -> Option<&ActivePeer> {
         let peer = self.by_name.get(self.names.get(&id)?).filter(|peer| peer.raft == Some(id))?;
-        peer.active.as_ref()?.up_since
+        peer.active.as_ref()
     }
 
     /// The connected peers that belong to no cluster yet, each with the newest link to it.
@@ -426,10 +455,18 @@ impl Peers {
 
     /// Whether to obey when the named peer refuses this member. The peer must have formed, and
     /// belong to `cluster` if this member has one. Otherwise a stray browser tab with another token
-    /// could stop a whole cluster.
-    pub(crate) fn may_refuse(&self, name: &str, cluster: Option<ClusterId>) -> bool {
+    /// could stop a whole cluster. Link and boot tell it from a member with the same name.
+    pub(crate) fn may_refuse(
+        &self,
+        name: &str,
+        link: LinkId,
+        boot: Option<Boot>,
+        cluster: Option<ClusterId>,
+    ) -> bool {
         let Some(peer) = self.by_name.get(name) else { return false };
-        let mut formed = peer.handshakes.values().filter_map(|handshake| handshake.identity.formed);
+        let is_sender = |(by, on): &Path| *on == link && boot.is_none_or(|boot| boot == *by);
+        let handshakes = peer.handshakes.iter().filter(|(path, _)| is_sender(path));
+        let mut formed = handshakes.filter_map(|(_, handshake)| handshake.identity.formed);
         formed.any(|(theirs, _)| cluster.is_none_or(|ours| ours == theirs))
     }
 
@@ -450,7 +487,15 @@ impl Peers {
             peer.raft = Some(id);
             self.names.insert(id, name.to_owned());
         }
-        peer.active = Some(ActivePeer { link, boot: peer_boot, accepts_us, level, up_since: None });
+        peer.active = Some(ActivePeer {
+            link,
+            boot: peer_boot,
+            accepts_us,
+            level,
+            up_since: None,
+            heard_at: Time::default(),
+            is_heard: false,
+        });
         peer.counters.entry(peer_boot).or_default();
         while peer.counters.len() > MAX_BOOTS {
             remove_first(&mut peer.counters);
@@ -498,7 +543,7 @@ impl Peers {
             return false;
         };
         let Some(active) = peer.active.as_mut().filter(|p| p.boot == boot) else { return false };
-        active.accepts_us = true;
+        (active.accepts_us, active.is_heard) = (true, true);
         let new = peer.counters.entry(boot).or_default().received.accept(counter);
         if new {
             peer.prefer_link(link);
@@ -588,10 +633,13 @@ mod tests {
     #[test]
     fn unknown_peers_cannot_refuse_a_member() {
         let formed = peers_with_handshake(Some((ClusterId(7), RaftId(3))));
-        assert!(formed.may_refuse("2", Some(ClusterId(7))), "same cluster");
-        assert!(formed.may_refuse("2", None), "this member is unformed");
-        assert!(!formed.may_refuse("2", Some(ClusterId(8))), "another cluster");
-        assert!(!formed.may_refuse("3", Some(ClusterId(7))), "unknown name");
-        assert!(!peers_with_handshake(None).may_refuse("2", None), "the peer is unformed");
+        let ours = Some(ClusterId(7));
+        assert!(formed.may_refuse("2", 1, None, ours), "same cluster");
+        assert!(formed.may_refuse("2", 1, None, None), "this member is unformed");
+        assert!(!formed.may_refuse("2", 1, None, Some(ClusterId(8))), "another cluster");
+        assert!(!formed.may_refuse("3", 1, None, ours), "unknown name");
+        assert!(!formed.may_refuse("2", 2, None, ours), "the same name on another link");
+        assert!(!formed.may_refuse("2", 1, Some(Boot::default()), ours), "another boot");
+        assert!(!peers_with_handshake(None).may_refuse("2", 1, None, None), "it is unformed");
     }
 }

@@ -24,6 +24,8 @@ pub(crate) struct Replicated {
     pub(crate) schedule: Schedule,
     /// The cluster's [level](crate::level).
     pub(crate) level: u32,
+    /// The id of the origin on which the cluster has agreed, if it formed without one.
+    pub(crate) origin: u64,
     /// The index of the last applied entry.
     pub(crate) applied: u64,
 }
@@ -37,10 +39,10 @@ impl Replicated {
     ) -> Result<Self, StartError> {
         let level = check_level(saved.level, known)?;
         let (applied, followed) = (saved.applied.index, saved.followed.unwrap_or_default());
-        let schedule = Schedule::of(&saved);
+        let (schedule, origin) = (Schedule::of(&saved), saved.origin);
         let (alarms, users, members) = saved.into_parts();
         let store = base.map_or_else(Store::new, Store::with_base);
-        Ok(Self { store, alarms, users, members, followed, schedule, level, applied })
+        Ok(Self { store, alarms, users, members, followed, schedule, level, origin, applied })
     }
 
     /// Raises the cluster's level to that of an entry, if it is higher. Fails if it is above

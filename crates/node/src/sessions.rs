@@ -63,6 +63,11 @@ impl Sessions {
         ended.iter().filter_map(|&session| self.end(Origin::Link(link), session)).collect()
     }
 
+    /// All sessions, each by its origin and the id that it has there.
+    pub(crate) fn all(&self) -> Vec<(Origin, u64)> {
+        self.numbers.keys().copied().collect()
+    }
+
     /// The sessions of a link, each with its number.
     fn of_link(&self, link: LinkId) -> impl Iterator<Item = (u64, u64)> {
         let origin = Origin::Link(link);

@@ -66,4 +66,6 @@ pub struct Counts {
     pub compact_revision: i64,
     /// The bytes of all versions of all keys, which the quota limits.
     pub store_bytes: u64,
+    /// Whether the data differs from that of another member, and no majority has confirmed it.
+    pub differs: bool,
 }

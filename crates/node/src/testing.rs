@@ -17,7 +17,7 @@ use wal::{Record, Recovered};
 use crate::applied_state::AppliedState;
 use crate::command::Command;
 use crate::identity::Stored;
-use crate::level::LevelChange;
+use crate::level::{Checkpoint, LevelChange};
 use crate::log::LogPosition;
 use crate::membership::{Claim, StatusChange};
 use crate::request_id::RequestId;
@@ -184,9 +184,10 @@ pub fn show_command(bytes: &[u8]) -> String {
         request if request.changes_members() => "members".into(),
         request if request.is_change() => "users".into(),
         _ if command.claim.is_some() => "claim".into(),
-        _ => match LevelChange::level_in(bytes) {
-            0 => "not a change".into(),
-            level => format!("level {level}"),
+        _ => match LevelChange::read(bytes) {
+            LevelChange { level: 0, .. } => "not a change".into(),
+            LevelChange { origin: 0, checkpoint: Some(_), .. } => "checkpoint".into(),
+            LevelChange { level, .. } => format!("level {level}"),
         },
     }
 }
@@ -255,7 +256,7 @@ pub fn persisted_samples() -> Vec<(&'static str, Vec<u8>)> {
     });
     let status_change = Some(StatusChange { id: RaftId(1), votes: true, is_permanent: true });
     let mut samples = vec![
-        ("a level", LevelChange { level: 2 }.encode_to_vec()),
+        ("a level", LevelChange { level: 2, ..<_>::default() }.encode_to_vec()),
         ("a claim", Command { claim, ..Command::default() }.encode_to_vec()),
         ("a standing", Command { status_change, ..Command::default() }.encode_to_vec()),
         ("an entry", entry.encode_to_vec()),
@@ -268,6 +269,9 @@ pub fn persisted_samples() -> Vec<(&'static str, Vec<u8>)> {
         AppliedState { deadlines: vec![1, 2], mark_revision: 3, mark_ms: 4, ..<_>::default() };
     samples.push(("a scheduled command", scheduled.encode_to_vec()));
     samples.push(("a schedule", schedule.encode_to_vec()));
+    let checkpoint = Some(Checkpoint { is_for_all: true, raises_alarm: true });
+    samples.push(("a checkpoint", LevelChange { level: 7, origin: 1, checkpoint }.encode_to_vec()));
+    samples.push(("an origin", AppliedState { origin: 1, ..<_>::default() }.encode_to_vec()));
     samples
 }
 

@@ -43,26 +43,30 @@ fn max_voting_guests(others: usize) -> usize {
     }
 }
 
-/// The next change that is due, if there is one.
+/// The next change that is due, if there is one. `is_safe` says whether the voters after a change
+/// have a quorum.
 pub(crate) fn next_change(
     members: &Members,
     rules: Rules,
     state_of: impl Fn(&ClusterMember) -> PeerState,
+    is_safe: impl Fn(VoteChange) -> bool,
 ) -> Option<VoteChange> {
     let (guests, others): (Vec<_>, Vec<_>) =
         members.iter().partition(|member| rules.is_guest(member));
     let is_promotable = |member: &&&ClusterMember| {
         member.is_started() && !member.learner && !member.votes && state_of(member).is_caught_up
     };
-    let next = others.iter().find(is_promotable);
+    let mut promotable = others.iter().filter(is_promotable);
+    let next = promotable.find(|member| is_safe(VoteChange::Promote(member.id)));
     let voters = others.iter().filter(|member| member.votes).count();
     let voting: Vec<_> = guests.iter().filter(|member| member.votes).collect();
     let disconnected = voting.iter().find(|guest| !state_of(guest).is_connected);
     // Demote a guest before promoting a permanent member, so that the guest never raises the
-    // majority.
+    // majority. But the quorum may need its vote until then.
     let future_voters = if voters == 0 { 0 } else { voters + usize::from(next.is_some()) };
-    if voting.len() > max_voting_guests(future_voters) {
-        return disconnected.or(voting.last()).map(|guest| VoteChange::Demote(guest.id));
+    let demotion = disconnected.or(voting.last()).map(|guest| VoteChange::Demote(guest.id));
+    if voting.len() > max_voting_guests(future_voters) && demotion.is_some_and(&is_safe) {
+        return demotion;
     }
     if let Some(member) = next {
         return Some(VoteChange::Promote(member.id));
@@ -121,7 +125,7 @@ mod tests {
     /// Makes all changes that are due. Returns the numbers of servers and guests that then vote.
     fn settled(members: &mut Members, is_up: impl Fn(&ClusterMember) -> bool) -> (usize, usize) {
         let state_of = |m: &ClusterMember| PeerState { is_connected: is_up(m), is_caught_up: true };
-        while let Some(change) = next_change(members, RULES, state_of) {
+        while let Some(change) = next_change(members, RULES, state_of, |_| true) {
             let (id, votes) = match change {
                 VoteChange::Promote(id) => (id, true),
                 VoteChange::Demote(id) => (id, false),

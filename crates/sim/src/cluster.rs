@@ -42,6 +42,11 @@ pub struct Settings {
     pub sync_ms: u64,
     /// The election timeout, in milliseconds.
     pub election_ms: u64,
+    /// The intervals of `--corrupt-check-time` and `--compact-hash-check-time`, or 0.
+    pub check_ms: (u64, u64),
+    /// Whether machines have addresses. Two then get a direct link only if one of them dials the
+    /// other, as a server does. Otherwise all are linked.
+    pub has_addresses: bool,
     /// The names of members without a vote.
     pub learners: Vec<String>,
     /// The names of the members that advertise a client URL, as servers do.
@@ -65,6 +70,8 @@ impl Default for Settings {
             latency_ms: 1,
             sync_ms: 1,
             election_ms: Timing::default().election_ms,
+            check_ms: (0, 0),
+            has_addresses: false,
             learners: Vec::new(),
             servers: Vec::new(),
             links: Links::default(),
@@ -159,7 +166,8 @@ impl Cluster {
         let disk = Disk::new(Image::new(), self.settings.has_lying_disks());
         let new = Machine::new(member, cluster, token, all, disk);
         let cluster_key = self.settings.cluster_key;
-        self.machines.insert(machine.into(), Machine { cluster_key, ..new });
+        self.machines
+            .insert(machine.into(), Machine { cluster_key, address: machine.into(), ..new });
     }
 
     /// Sets the cluster key with which the machine's node starts.

@@ -85,8 +85,34 @@ impl Cluster {
         Some(End { machine: machine.to_owned(), process_id })
     }
 
+    /// Gives a machine the address of a member, which no other machine has from then on.
+    pub fn set_address(&mut self, machine: &str, member: &str) {
+        for (name, other) in &mut self.machines {
+            if name == machine {
+                other.address = member.into();
+            } else if other.address == member {
+                other.address.clear();
+            }
+        }
+    }
+
+    /// Lets a machine always dial an address, as a flag would.
+    pub fn also_dial(&mut self, machine: &str, address: &str) {
+        self.with_machine(machine, |machine| machine.dials.1 = Some(address.into()));
+    }
+
+    fn dials(&self, from: &str, to: &str) -> bool {
+        let (Some(from), Some(to)) = (self.machines.get(from), self.machines.get(to)) else {
+            return false;
+        };
+        let mut addresses = from.dials.0.iter().chain(&from.dials.1);
+        !self.settings.has_addresses || addresses.any(|address| *address == to.address)
+    }
+
     pub(crate) fn dial(&mut self, machine: &str, to: &str) {
-        if self.wires.are_linked(machine, to) {
+        if self.wires.are_linked(machine, to)
+            || !(self.dials(machine, to) || self.dials(to, machine))
+        {
             return;
         }
         // Do not retry if a machine is unreachable: it dials when it starts or is linked again.

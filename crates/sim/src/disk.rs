@@ -8,7 +8,7 @@ use storage::{
 };
 
 /// Small sizes, so that a disk takes little memory, and files often grow and become full.
-const LOG: LogOptions =
+pub(crate) const LOG: LogOptions =
     LogOptions { log_id: 0, preallocate: 4096, reserve: 2048, segment_bytes: 16 * 1024 };
 
 /// Small sizes, so that every store job, such as a flush, takes several steps.

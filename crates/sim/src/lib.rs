@@ -14,6 +14,7 @@
 
 #![cfg(feature = "testing")]
 
+mod backup;
 pub mod clock;
 pub mod cluster;
 mod direct;
@@ -26,6 +27,7 @@ pub mod invariants;
 mod machine;
 pub mod model;
 pub mod net;
+pub mod operator;
 pub mod random;
 mod request;
 pub mod script;

@@ -7,7 +7,7 @@ use node::{Input, Logins, MembershipConfig, Node, Output, Timing, Urls};
 use storage::{Crash, Fault, FreeSpace, Journal, Opened, Progress, StoreWorker};
 
 use crate::clock::{Event, HostClock};
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Settings};
 use crate::direct::Wires;
 use crate::disk::{Disk, DiskDirectory, Image};
 use crate::durable::Durable;
@@ -23,6 +23,11 @@ pub(crate) struct Machine {
     pub(crate) token: String,
     pub(crate) cluster_key: Option<u128>,
     pub(crate) initial: Vec<String>,
+    /// The member whose address this machine has, if machines have addresses. At first that is the
+    /// machine's own name.
+    pub(crate) address: String,
+    /// The addresses that the host dials for the node, and one that it always dials.
+    pub(crate) dials: (Vec<String>, Option<String>),
     /// The member's options for membership changes.
     pub(crate) membership: MembershipConfig,
     /// The feature level of the installed build: the version of the replicated commands that it
@@ -82,6 +87,8 @@ impl Machine {
             token: token.into(),
             cluster_key: None,
             initial: initial.to_vec(),
+            address: String::new(),
+            dials: <_>::default(),
             membership: MembershipConfig::default(),
             level: node::LEVEL,
             disk,
@@ -99,6 +106,43 @@ impl Machine {
             clock: HostClock::default(),
             sync_ms: None,
             step_ms: 1,
+        }
+    }
+
+    /// The configuration of the machine's member.
+    pub(crate) fn config(
+        &self,
+        settings: &Settings,
+        incarnation: Incarnation,
+        nonce: u64,
+    ) -> node::Config {
+        let is_server = settings.servers.contains(&self.member);
+        let url = format!("http://{}:2379", self.member);
+        let urls =
+            is_server.then(|| (self.member.clone(), Urls { client: vec![url], ..Urls::default() }));
+        node::Config {
+            cluster: self.cluster.clone(),
+            token: self.token.clone(),
+            cluster_key: self.cluster_key,
+            name: self.member.clone(),
+            shown_name: String::new(),
+            initial: self.initial.clone(),
+            learners: settings.learners.clone(),
+            membership: self.membership,
+            incarnation,
+            nonce,
+            seed: settings.seed,
+            level: self.level,
+            build: String::new(),
+            urls: urls.into_iter().collect(),
+            logins: Logins { bcrypt_cost: 4, ..Logins::new(settings.seed.into()) },
+            timing: Timing {
+                election_ms: settings.election_ms,
+                corrupt_check_ms: settings.check_ms.0,
+                compact_hash_check_ms: settings.check_ms.1,
+                ..Timing::default()
+            },
+            limits: settings.limits,
         }
     }
 
@@ -125,33 +169,15 @@ impl Cluster {
         if machine.running.is_some() {
             return Err("it runs already".into());
         }
-        let is_server = self.settings.servers.contains(&machine.member);
-        let url = format!("http://{}:2379", machine.member);
-        let urls = is_server
-            .then(|| (machine.member.clone(), Urls { client: vec![url], ..Urls::default() }));
-        let config = node::Config {
-            cluster: machine.cluster.clone(),
-            token: machine.token.clone(),
-            cluster_key: machine.cluster_key,
-            name: machine.member.clone(),
-            shown_name: String::new(),
-            initial: machine.initial.clone(),
-            learners: self.settings.learners.clone(),
-            membership: machine.membership,
-            incarnation: Incarnation(incarnation),
-            nonce,
-            seed: self.settings.seed,
-            level: machine.level,
-            build: String::new(),
-            urls: urls.into_iter().collect(),
-            logins: Logins { bcrypt_cost: 4, ..Logins::new(self.settings.seed.into()) },
-            timing: Timing { election_ms: self.settings.election_ms, ..Timing::default() },
-            limits: self.settings.limits,
-        };
+        let config = machine.config(&self.settings, Incarnation(incarnation), nonce);
         let Opened { journal, store_worker, mut recovered, base } = machine.disk.open(log_id)?;
         if let Some(fault) = self.settings.host_fault {
             fault.forget(&mut recovered, base.as_ref());
         }
+        let has_formed =
+            node::owner(&recovered).is_ok_and(|owner| owner.is_some_and(|o| o.has_formed));
+        machine.dials.0.clone_from(&machine.initial);
+        machine.dials.0.retain(|member| !has_formed && *member != machine.member);
         let now = machine.clock.local(self.agenda.now);
         let node = match self.settings.sleeps {
             Some(retention) => Node::sleeping(config, now, &recovered, base, retention),
@@ -467,6 +493,11 @@ impl Cluster {
             }
             Output::Reply { session: _, message } => self.replies.push((name.into(), message)),
             Output::Report(report) => machine.report = Some(report),
+            Output::Peers { urls, .. } if self.settings.has_addresses => {
+                machine.dials.0 = urls.into_iter().map(|(member, _)| member).collect();
+                let process_id = running.process_id;
+                self.agenda.after(0, Event::Connect { machine: name.into(), process_id });
+            }
             Output::Formed(_) | Output::Sidecar(_) | Output::Peers { .. } => {}
             Output::Left | Output::Halt(_) => self.end(name),
             Output::Close { link, code, .. } => self.close_wire(name, link.into(), code),

@@ -9,6 +9,8 @@
 //!            [servers=A,B]                                      members with addresses for clients
 //!            [key=N]                                            a private cluster
 //!            [history=MS]                                       its only member sleeps
+//!            [dialed=yes]                                       links only by `address`
+//!            [check=MS] [compact-check=MS]                      etcd's periodic checks of hashes
 //!            [run=ENTRIES] [keep=ENTRIES] [quota=BYTES] [slice=KEYS]
 //!            [kept=BYTES] [reads=KEYS] [rows=ROWS] [log=BYTES] [piece=BYTES]   see `StorageLimits`
 //!            [deletes=KEYS] [answer=BYTES] [waiting=BYTES]      limits for little memory
@@ -28,6 +30,8 @@
 //!  puts CLIENT COUNT [size=BYTES]        puts the keys k0, k1 and so on
 //!  crash P… [keep]          unsynced bytes are lost; with `keep` they are kept
 //!  leave P   freeze P…   thaw P…   wipe P   copy P Q   save P NAME   roll-back P NAME
+//!  backup P NAME   restore P NAME [bump=N]   corrupt P VALUE   puts a key without a log entry
+//!  address P M              gives it the address of a member; at first it has that of its own name
 //!  hold-sync P   let-sync P   blocks and unblocks the syncs of the disk
 //!  fill P BYTES   mend P    limits the free space; clears the faults of the disk
 //!  step-back P MS           sets its clock back
@@ -47,6 +51,7 @@
 //!  stray from=M to=P at=Q   delivers the next frame to another machine
 //!  noise P                  sends bytes that are not a frame
 //!  state   timeouts         prints the state of each machine; its election timeout
+//!  comparisons              prints the last comparison of each member's data
 //!  wakes P                  prints when its node needs the next tick
 //! ```
 
@@ -57,6 +62,7 @@ mod state;
 use std::collections::BTreeMap;
 use std::error::Error;
 
+use api::history::HistoryPartResponse;
 use api::limits::RequestLimits;
 use api::session::ServerMessage;
 use goldenscript::{ArgumentConsumer, Command, Context};
@@ -87,7 +93,11 @@ pub const ALL: &[(&str, &str)] = scripts![
     "clock-steps-back",
     "compaction",
     "console",
+    "compared",
     "copied",
+    "forced-copy",
+    "quorum-after-change",
+    "restored",
     "decider-wiped",
     "ask-member",
     "defragment",
@@ -183,6 +193,7 @@ const TOKEN: &str = "token";
 struct Runner {
     cluster: Cluster,
     saved: BTreeMap<String, Image>,
+    backups: BTreeMap<String, HistoryPartResponse>,
     last_request_id: u64,
     /// The number of requests without an answer.
     pending: i64,
@@ -273,6 +284,7 @@ impl Runner {
                 }
             }
             "state" => return Ok(self.state()),
+            "comparisons" => return Ok(self.comparisons()),
             "timeouts" => return Ok(self.timeouts()),
             other => return self.machine_command(other, args),
         }
@@ -346,6 +358,17 @@ impl Runner {
             "save" => {
                 self.saved.insert(next_arg(&mut args)?, self.cluster.image(&name));
             }
+            "backup" => {
+                let backup = self.cluster.node(&name).ok_or("it does not run")?.backup();
+                self.backups.insert(next_arg(&mut args)?, backup);
+            }
+            "restore" => {
+                let backup = self.backups.get(&next_arg(&mut args)?).ok_or("unknown backup")?;
+                let bump = number(&mut args, "bump")?.unwrap_or(0);
+                self.cluster.restore_backup(&name, backup, bump.cast_signed());
+            }
+            "corrupt" => self.cluster.corrupt(&name, &next_arg(&mut args)?),
+            "address" => self.cluster.set_address(&name, &next_arg(&mut args)?),
             "roll-back" => {
                 let image = self.saved.get(&next_arg(&mut args)?).ok_or("unknown saved image")?;
                 self.cluster.set_disk(&name, image.clone());
@@ -390,6 +413,11 @@ impl Runner {
             latency_ms: number(args, "latency")?.unwrap_or(defaults.latency_ms),
             sync_ms: number(args, "sync")?.unwrap_or(defaults.sync_ms),
             election_ms: number(args, "election")?.unwrap_or(defaults.election_ms),
+            check_ms: (
+                number(args, "check")?.unwrap_or(0),
+                number(args, "compact-check")?.unwrap_or(0),
+            ),
+            has_addresses: args.take_key("dialed").is_some(),
             learners: list(args.take_key("learners")),
             servers: list(args.take_key("servers")),
             links: match args.take_key("links") {

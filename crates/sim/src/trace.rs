@@ -303,6 +303,14 @@ impl Trace {
             PeerBody::Answered { .. } | PeerBody::Response { .. } => {
                 self.line(now, machine, Kind::Forward, |_| format!("-> {to} an answer"));
             }
+            PeerBody::Compare { .. } => {
+                self.line(now, machine, Kind::Hello, |_| format!("-> {to} wants a checkpoint"));
+            }
+            PeerBody::Compared { index, fingerprint, .. } => {
+                self.line(now, machine, Kind::Hello, |_| {
+                    format!("-> {to} has revision {} at checkpoint {index}", fingerprint.revision)
+                })
+            }
             PeerBody::FreeSpace { bytes } => self.line(now, machine, Kind::Raft, |_| match bytes {
                 u64::MAX => format!("-> {to} has room"),
                 bytes => format!("-> {to} has room for {bytes}"),
@@ -368,6 +376,8 @@ impl Trace {
             Ok(PeerBody::Answered { .. }) => vec!["answered".into()],
             Ok(PeerBody::Request { .. }) => vec!["request".into()],
             Ok(PeerBody::Response { .. }) => vec!["response".into()],
+            Ok(PeerBody::Compare { .. }) => vec!["compare".into()],
+            Ok(PeerBody::Compared { .. }) => vec!["compared".into()],
             Ok(PeerBody::Offer { .. }) => vec!["offer".into()],
             Ok(PeerBody::Ask { .. }) => vec!["ask".into()],
             Ok(PeerBody::Piece { .. }) => vec!["piece".into()],

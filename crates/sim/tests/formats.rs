@@ -15,10 +15,12 @@ use std::{env, fs};
 use api::bootstrap::{Ballot, Proposal, Vote};
 use api::cluster::{Invitation, MemberAddRequest, MemberRemoveRequest};
 use api::frame::{
-    Answer as Proof, Attached, ClientKind, CloseCode, Frame, Hello, MemberIdentity, PeerBody,
-    Register, Route,
+    Answer as Proof, Attached, ClientKind, CloseCode, Fingerprint, Frame, Hello, MemberIdentity,
+    PeerBody, Register, Route,
 };
-use api::identity::{Boot, ClusterId, Formation, Incarnation, InitialMember, RaftId};
+use api::identity::{
+    Boot, ClusterId, Formation, HistoryOrigin, Incarnation, InitialMember, RaftId,
+};
 use api::kv::{
     Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TargetUnion, TxnRequest,
 };
@@ -120,6 +122,7 @@ fn messages_between_members_keep_their_encoding() {
         invitation: b"i".into(),
         is_permanent: true,
         shown_name: "s".into(),
+        ..Hello::default()
     };
     let formation = Formation {
         token: "t".into(),
@@ -127,19 +130,33 @@ fn messages_between_members_keep_their_encoding() {
         level: 2,
         key: vec![3],
         absent: vec![member],
+        backup: 0,
     };
+    let origin = Some(HistoryOrigin { id: 1, forks: 2, forked_at: 3 });
+    let fingerprint = Fingerprint { revision: 1, compact_revision: 2, hash: 3, unversioned: 4 };
     let ballot = Ballot { round: 1, proposer: "a".into() };
     let proposal = Proposal { ballot: ballot.clone(), list: Some(formation.clone()) };
     let vote = Vote { promised: ballot, accepted: Some(proposal.clone()) };
-    let (incarnation, reason) = (Incarnation(3), "why".into());
+    let refused = |by, origin| {
+        let (incarnation, reason) = (Incarnation(3), "why".into());
+        PeerBody::Refused { incarnation, boot, reason, removed: true, by, origin }
+    };
     let (from, next, bytes) = ((2, 3), Some((4, 5)), &b"\xff"[..]);
     let samples = [
         ("Hello", PeerBody::Hello(hello)),
         ("Formation", PeerBody::Formation(formation.clone())),
         ("Proposal", PeerBody::Proposal(proposal)),
         ("Vote", PeerBody::Vote(vote)),
-        ("Admitted", PeerBody::Admitted { member: 1, formation }),
-        ("Refused", PeerBody::Refused { incarnation, boot, reason, removed: true }),
+        ("Admitted", PeerBody::Admitted { member: 1, formation, origin: None }),
+        ("Refused", refused(None, None)),
+        ("Hello, with an origin", PeerBody::Hello(Hello { origin, backup: 4, ..<_>::default() })),
+        (
+            "Admitted, with an origin",
+            PeerBody::Admitted { member: 1, formation: <_>::default(), origin },
+        ),
+        ("Refused, with an origin", refused(Some(boot), origin)),
+        ("Compare", PeerBody::Compare { applied: 1 }),
+        ("Compared", PeerBody::Compared { index: 1, fingerprint, wants_answer: true }),
         ("Raft", PeerBody::Raft(vec![bytes, bytes])),
         ("Forward", PeerBody::Forward { term: 1, commands: vec![bytes] }),
         ("NoRoom", PeerBody::NoSpace { term: 1, nonce: 2, sequence: 3 }),

@@ -36,7 +36,7 @@ pub use memory::{Crash, MemDirectory, MemFile};
 pub use mvcc::base::SharedBase;
 pub use mvcc::job::{Done, Job};
 pub use opened::{OpenError, Opened};
-pub use restore::{RESTORED_FILE, Restore, RestoreError, begin_log};
+pub use restore::{RESTORED_FILE, Restore, RestoreError, RowsDigest, begin_log};
 pub use store_worker::{Progress, StoreWorker, StoreWorkerOptions};
 pub use wal::{Batch, Record, Recovered};
 

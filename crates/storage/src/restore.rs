@@ -66,8 +66,30 @@ pub struct Restore {
     committed_bytes: u64,
     summary: Summary,
     last: Revision,
-    /// The CRC-32C of all rows.
-    checksum: u32,
+    digest: RowsDigest,
+}
+
+/// The CRC-32C of the rows of a backup.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RowsDigest(u32);
+
+impl RowsDigest {
+    /// Adds the next row.
+    pub fn add(&mut self, key: &[u8], value: &[u8]) {
+        self.0 = crc32c::crc32c_append(crc32c::crc32c_append(self.0, key), value);
+    }
+
+    /// Whether [`Restore::finish`] of this or an earlier release returns `digest` for these rows and
+    /// this compact revision.
+    #[must_use]
+    pub fn matches(self, digest: u64, compact_revision: i64) -> bool {
+        [self, self.bumped(compact_revision)].iter().any(|own| u64::from(own.0) == digest >> 32)
+    }
+
+    fn bumped(mut self, revision: i64) -> Self {
+        self.add(&revision.to_be_bytes(), &[]);
+        self
+    }
 }
 
 impl Restore {
@@ -89,7 +111,7 @@ impl Restore {
             committed_bytes: 0,
             summary: Summary::empty(),
             last: Revision::default(),
-            checksum: 0,
+            digest: RowsDigest::default(),
         })
     }
 
@@ -109,8 +131,7 @@ impl Restore {
                 return Err(RestoreError::Invalid(format!("revision {main} is out of order")));
             }
             self.last = at;
-            self.checksum = crc32c::crc32c_append(self.checksum, &key);
-            self.checksum = crc32c::crc32c_append(self.checksum, &value);
+            self.digest.add(&key, &value);
             decoded.push((at, value));
         }
         let mut change = self.change()?;
@@ -140,12 +161,12 @@ impl Restore {
         let summary = history::summary(self.last.main, compact_revision, leases);
         // Members whose revisions were bumped by different numbers must not form a cluster.
         if summary.revision > self.last.main.max(1) {
-            self.checksum = crc32c::crc32c_append(self.checksum, &summary.revision.to_be_bytes());
+            self.digest = self.digest.bumped(summary.revision);
         }
         self.change()?.commit(Some(&Summary { bytes, applied_state, ..summary }), true)?;
         // Read the summary back, as a member will at its start.
         self.generation.base()?;
-        Ok(u64::from(self.checksum) << 32 | bytes & u64::from(u32::MAX))
+        Ok(u64::from(self.digest.0) << 32 | bytes & u64::from(u32::MAX))
     }
 
     fn change(&mut self) -> Result<Change, FileError> {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use api::Bytes;
 use api::history::HistoryRow;
 use backup::{Import, Metadata, Source};
-use ctl::{DataDir, File, Host, Target};
+use ctl::{DataDir, File, Host, RestoredMember, Target};
 use js_sys::{Array, Promise};
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
@@ -201,12 +201,17 @@ impl Host for Terminal {
         Ok(Arc::new(files::with(|files| files.read(path))?))
     }
 
-    fn create_data_dir(&self, path: &str, _: &Import) -> Result<impl DataDir, String> {
+    fn create_data_dir(
+        &self,
+        path: &str,
+        _: &Import,
+        _: &RestoredMember,
+    ) -> Result<impl DataDir, String> {
         files::with(|files| files.check_empty(path))?;
         Ok(OutputDir { io: &self.io, path: path.to_owned(), rows: Vec::new() })
     }
 
-    fn step_after_restore(&self, dir: &str) -> String {
+    fn step_after_restore(&self, dir: &str, _: &RestoredMember) -> String {
         match self.io.page().is_in_browser {
             true => format!(
                 "etcd still runs on its old data\nHint: edit its manifest with `vi {MANIFEST}`, so \

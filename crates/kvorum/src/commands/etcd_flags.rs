@@ -40,10 +40,8 @@ const UNUSED: &[&str] = &[
     "bootstrap-defrag-threshold-megabytes",
     "client-cert-file",
     "client-key-file",
-    "compact-hash-check-time",
     "compaction-batch-limit",
     "compaction-sleep-interval",
-    "corrupt-check-time",
     "discovery-dial-timeout",
     "discovery-fallback",
     "discovery-keepalive-time",
@@ -152,6 +150,7 @@ pub(crate) fn read(
     if flag_values.remove(DEBUG).is_some_and(|debug| debug == "true") {
         flag_values.entry("log-level".into()).or_insert(DEBUG.into());
     }
+    apply_compact_hash_gate(&mut flag_values);
     if is_etcd {
         let name = flag_values.get("name").map_or("default", String::as_str);
         let data = format!("{name}.etcd");
@@ -186,6 +185,29 @@ pub(crate) fn read(
         warnings.push(format!("these flags have no effect in Kvorum: {}", unused.join(", ")));
     }
     Ok(CommandLine { args: line, warnings, is_etcd })
+}
+
+/// Replaces etcd's two switches for `--compact-hash-check-time` by their effect on that flag.
+fn apply_compact_hash_gate(flag_values: &mut FlagValues) {
+    const TIME: &str = "compact-hash-check-time";
+    let mut is_enabled = flag_values.remove("experimental-compact-hash-check-enabled");
+    if let Some(gates) = flag_values.remove("feature-gates") {
+        let mut others = Vec::new();
+        for gate in gates.split(',').map(str::trim).filter(|gate| !gate.is_empty()) {
+            match gate.strip_prefix("CompactHashCheck=") {
+                Some(value) => is_enabled = Some(normalize_go_bool(true, value)),
+                None => others.push(gate),
+            }
+        }
+        if !others.is_empty() {
+            flag_values.insert("feature-gates".into(), others.join(","));
+        }
+    }
+    match is_enabled.as_deref() {
+        Some("true") => drop(flag_values.entry(TIME.into()).or_insert("1m".into())),
+        Some(_) => drop(flag_values.remove(TIME)),
+        None => {}
+    }
 }
 
 /// Inserts the command `open` if there is no command.
@@ -514,8 +536,8 @@ mod tests {
         assert!(supported.iter().all(|flag| read.args.contains(&(*flag).into())), "{read:?}");
         let warnings = [
             "--enable-v2=true has no effect: the v2 API is not served; clients must use v3",
-            "these flags have no effect in Kvorum: --corrupt-check-time, \
-             --experimental-initial-corrupt-check, --log-package-levels, --logger",
+            "these flags have no effect in Kvorum: --experimental-initial-corrupt-check, \
+             --log-package-levels, --logger",
         ];
         assert_eq!(read.warnings, warnings);
         for (flag, reason) in [
@@ -526,6 +548,20 @@ mod tests {
             let exit = line(&["etcd", flag], &[]).expect_err(flag);
             assert!(exit.code == 1 && exit.message.contains(reason), "{flag}: {exit:?}");
         }
+    }
+
+    #[test]
+    fn the_gate_of_the_compact_hash_check_switches_its_flag() {
+        let server = |args: &[&str]| {
+            line(&[&["kvorum", "server"], args].concat(), &[]).expect("valid flags")
+        };
+        let (default, time) = (["--compact-hash-check-time=1m"], "--compact-hash-check-time=5s");
+        let gate = server(&["--feature-gates=CompactHashCheck=true"]);
+        assert!(gate.args[2..] == default && gate.warnings.is_empty(), "{gate:?}");
+        assert_eq!(server(&["--experimental-compact-hash-check-enabled"]).args[2..], default);
+        assert_eq!(server(&[time]).args[2..], [time]);
+        let off = server(&[time, "--feature-gates=Other=true, CompactHashCheck=false"]);
+        assert!(off.args.len() == 2 && off.warnings[0].ends_with("--feature-gates"), "{off:?}");
     }
 
     /// The command line that results from a configuration file with this text.

@@ -35,7 +35,7 @@ use crate::transport::url::ListenUrl;
 const SIMPLE: &str = "simple";
 /// Replaces the peer URL in `--initial-cluster` for a member behind a relay.
 const BEHIND_RELAY: &str = "relay";
-const DEFAULT_NAME: &str = "default";
+pub(super) const DEFAULT_NAME: &str = "default";
 /// etcd's longest election timeout.
 const ELECTION_MAX_MS: u64 = 50_000;
 /// etcd's smallest ratio of election timeout to heartbeat.
@@ -124,6 +124,14 @@ pub(crate) struct ServerArgs {
         value_parser = parse_period
     )]
     watch_progress_notify_interval: Duration,
+    /// How often the leader has all members compare their data, and raises the alarm CORRUPT if they
+    /// differ; 0 means never
+    #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = parse_period)]
+    corrupt_check_time: Duration,
+    /// Like --corrupt-check-time, but only if there has been a compaction since the last check
+    /// [default: never; 1m with --feature-gates=CompactHashCheck=true]
+    #[arg(long, value_name = "DURATION", value_parser = parse_period)]
+    compact_hash_check_time: Option<Duration>,
     /// The most committed entries before their changes are flushed from memory to the store
     #[arg(long, value_name = "ENTRIES",
         default_value_t = StorageLimits::NATIVE.flush_entries)]
@@ -219,6 +227,10 @@ pub(crate) struct Settings {
     pub(crate) listen_peer: Vec<ListenUrl>,
     /// The peer URLs of all initial members, including this one. A member behind a relay has none.
     pub(crate) initial: PeerUrls,
+    /// Whether the flags name this member's peer URLs.
+    pub(super) advertises_peer_urls: bool,
+    /// What the data directory says of its member, once it is open.
+    pub(super) owner: DirectoryOwner,
     /// Why the flags cannot form or join a cluster. Ignored if the member is already in a cluster.
     first_start_error: Option<anyhow::Error>,
     pub(crate) relays: Vec<ListenUrl>,
@@ -295,6 +307,8 @@ impl ServerArgs {
             advertise_client: or_default(&self.advertise_client_urls, local(2379)),
             listen_peer: if is_dialed { self.listen_peer_urls.clone() } else { Vec::new() },
             initial,
+            advertises_peer_urls: !self.initial_advertise_peer_urls.is_empty(),
+            owner: DirectoryOwner::default(),
             first_start_error,
             relays: match &self.join {
                 Some(link) => vec![link.hub.clone()],
@@ -368,7 +382,14 @@ impl ServerArgs {
             Duration::ZERO => Timing::default().progress_ms,
             interval => u64::try_from(interval.max(PROGRESS_MIN).as_millis())?,
         };
-        Ok(Timing { heartbeat_ms: heartbeat_ms.min(max_heartbeat_ms), election_ms, progress_ms })
+        let millis = |time: Duration| u64::try_from(time.as_micros().div_ceil(1000));
+        Ok(Timing {
+            heartbeat_ms: heartbeat_ms.min(max_heartbeat_ms),
+            election_ms,
+            progress_ms,
+            corrupt_check_ms: millis(self.corrupt_check_time)?,
+            compact_hash_check_ms: millis(self.compact_hash_check_time.unwrap_or_default())?,
+        })
     }
 
     fn peer_urls(&self) -> Vec<ListenUrl> {
@@ -461,12 +482,18 @@ impl Settings {
         self.first_start_error.take().map_or(Ok(()), Err)
     }
 
+    /// Lets a restored directory form its cluster, even if the flags ask it to join one.
+    pub(super) fn ignore_first_start_flags(&mut self) {
+        (self.first_start_error, self.membership.joins) = (None, false);
+    }
+
     /// Adopts the name that is stored in the data directory. Once a member has formed or joined a
     /// cluster, it keeps its name and the initial members, regardless of the flags.
     pub(super) fn adopt(&mut self, owner: Option<DirectoryOwner>) -> Result<()> {
         let Some(owner) = owner.filter(|owner| owner.has_formed) else {
             return self.check_first_start();
         };
+        self.owner = owner.clone();
         if owner.name != self.name {
             tracing::info!(
                 "this is the data directory of member {:?}: its peers keep using that name, and \
@@ -554,7 +581,8 @@ fn parse_invitation(link: &str) -> Result<InvitationLink, String> {
     })
 }
 
-fn parse_members(text: &str) -> Result<BTreeMap<String, Vec<ListenUrl>>> {
+/// Parses the value of `--initial-cluster`.
+pub(crate) fn parse_members(text: &str) -> Result<BTreeMap<String, Vec<ListenUrl>>> {
     let mut members: BTreeMap<String, Vec<ListenUrl>> = BTreeMap::new();
     for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
         let Some((name, url)) = part.split_once('=').filter(|(name, _)| !name.is_empty()) else {

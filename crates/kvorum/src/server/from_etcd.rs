@@ -58,6 +58,23 @@ pub(super) fn read_log(dir: &Path, database: &Import) -> Result<Option<Log>> {
     })
 }
 
+/// The name of the member that etcdutl has restored, and its `--initial-cluster`. `None` if there is
+/// no log.
+pub(super) fn restored_members(dir: &Path) -> Result<Option<(String, String)>> {
+    let Some(log) = read_files(&dir.join(WAL_DIR), 0)? else { return Ok(None) };
+    // Only the entries have the names: the snapshot file gets them at etcd's first start.
+    let members = log.members(<_>::default(), &<_>::default());
+    let members = members.map_err(|why| log_error(&dir.join(WAL_DIR), &why))?.current;
+    let urls = members
+        .values()
+        .flat_map(|member| member.peer_urls.iter().map(|url| format!("{}={url}", member.name)));
+    let urls = urls.collect::<Vec<_>>().join(",");
+    let me = members.get(&log.member).with_context(|| {
+        format!("the log in {} does not name its own member", dir.join(WAL_DIR).display())
+    })?;
+    Ok(Some((me.name.clone(), urls)))
+}
+
 /// Reads the files of a log; `None` if there are none.
 fn read_files(dir: &Path, applied: u64) -> Result<Option<Log>> {
     if !dir.exists() {

@@ -30,7 +30,7 @@ use api::frame::CloseCode;
 use api::report::{MemberReport, Role};
 use api::session::{Answer, ClientMessage, End as SessionEnd, Hold, ServerMessage};
 use api::sidecar::{FromSidecar, ToSidecar};
-use node::{Hashing, Input, LinkId, LinkKind, Node, Output};
+use node::{Hashing, Input, LinkId, LinkKind, Node, Outcome, Output};
 use storage::{Done, FreeSpace};
 use tokio::sync::{Mutex, Semaphore, mpsc, oneshot, watch};
 use tokio::task::{JoinSet, spawn_blocking, yield_now};
@@ -155,6 +155,7 @@ impl NodeHandle {
             to_sidecar,
             written,
             durable,
+            comparison: None,
         };
         tokio::spawn(async move {
             // This fails only if the process is exiting.
@@ -237,6 +238,8 @@ struct Host {
     written: u64,
     /// The number of the last batch that is durable.
     durable: u64,
+    /// The last comparison of the members' data that was logged.
+    comparison: Option<Outcome>,
 }
 
 impl Host {
@@ -255,6 +258,7 @@ impl Host {
             let began = Instant::now();
             let has_left = self.drain()?;
             self.metrics.observe_turn((due, began), self.node.counts(), self.callers.streams());
+            self.log_comparison();
             if has_left {
                 // Drop these first: they may hold readers that keep the store's file open.
                 drop((self.node, self.callers, requests));
@@ -509,6 +513,22 @@ impl Host {
             _ => queue.refuse(code, reason),
         }
         self.handle(Input::LinkDown { link });
+    }
+
+    /// Logs and counts the result of a comparison of the members' data, if it is new.
+    fn log_comparison(&mut self) {
+        let is_new = |outcome: &&Outcome| {
+            let key = |outcome: &Outcome| (outcome.index, outcome.verdict, outcome.different.len());
+            self.comparison.as_ref().map(key) != Some(key(outcome))
+        };
+        let Some(outcome) = self.node.comparison().filter(is_new) else { return };
+        if !outcome.different.is_empty() {
+            tracing::error!("{outcome}");
+        } else if !outcome.equal.is_empty() || !outcome.not_compared.is_empty() {
+            tracing::info!("{outcome}");
+        }
+        self.metrics.count_comparison(outcome);
+        self.comparison = Some(outcome.clone());
     }
 
     /// Publishes the member's report, and logs its role when that has changed.

@@ -59,7 +59,6 @@ use self::disk::Disk;
 use self::faults::MemberFaults;
 use self::flags::{ServerArgs, Settings};
 use self::host::{NodeExit, NodeHandle, Peers};
-use self::peers::DialTarget;
 use crate::calls::task::CallOptions;
 use crate::log::USER_LOG;
 use crate::metrics::Metrics;
@@ -278,9 +277,15 @@ where
     D: Directory + Clone,
     D::File: Send + Sync + 'static,
 {
+    let is_new = disk::is_empty(&settings.data_dir) && !disk::has_etcd_files(&settings.data_dir);
     restore::restore(settings, random()?)?;
     let options = (random()?, settings.cache_bytes);
-    disk::open(&settings.data_dir, open, options, &settings.limits, &settings.initial)
+    let opened =
+        disk::open(&settings.data_dir, open, options, &settings.limits, &settings.initial)?;
+    if is_new {
+        restore::expect_marks(&settings.data_dir);
+    }
+    Ok(opened)
 }
 
 /// Opens the log and the store in a directory in memory.
@@ -363,7 +368,9 @@ fn connect_peers(
         tokio::spawn(port::accept(listener, port.clone(), stop.clone()));
     }
     let mut known = settings.urls();
-    known.remove(&settings.name);
+    // A member that has formed dials those that its directory names. The flags may be old, and name
+    // members of another history.
+    known.retain(|name, _| *name != settings.name && !settings.owner.has_formed);
     let peers = Peers {
         urls: known.into_iter().map(|(name, urls)| (name, urls.peer)).collect(),
         has_relayed: settings.is_mixed(),
@@ -371,9 +378,11 @@ fn connect_peers(
     };
     let me = peers::LocalMember { name: settings.name.clone(), joins: settings.membership.joins };
     tokio::spawn(peers::dial_members(me, peers, tls.clone(), node.clone(), stop.clone()));
-    for url in &settings.relays {
-        let urls = vec![url.clone()];
-        tokio::spawn(peers::dial(DialTarget::Relay, urls, tls.clone(), node.clone(), stop.clone()));
+    let is_forced = settings.owner.is_forced
+        || settings.owner.has_formed && settings.membership.force_new_cluster;
+    for url in settings.relays.clone() {
+        let (tls, node, stop) = (tls.clone(), node.clone(), stop.clone());
+        tokio::spawn(peers::dial_relay(url, is_forced, tls, node, stop));
     }
 }
 

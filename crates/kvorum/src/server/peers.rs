@@ -115,7 +115,7 @@ async fn accept(
 
 /// The other end of a link that this member dials.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum DialTarget {
+enum DialTarget {
     /// A peer. `dials_first` is set if this member has the smaller name. `joins` is set if this
     /// member is joining a running cluster: until it has joined it always dials, because its peers
     /// do not have its address yet.
@@ -212,8 +212,33 @@ fn links(me: &LocalMember, peers: &Peers) -> BTreeMap<DialTarget, Vec<ListenUrl>
     links
 }
 
+/// Keeps a link to a relay that the flags name. A member that `is_forced` waits until its new
+/// cluster needs a relay: the old one may still run there, and its clients would reach this member.
+pub(crate) async fn dial_relay(
+    url: ListenUrl,
+    is_forced: bool,
+    tls: Option<Arc<Tls>>,
+    node: NodeHandle,
+    mut stop: Stop,
+) {
+    if is_forced {
+        tracing::info!(
+            "this member was started with --force-new-cluster, so it connects to the relay at {url} \
+             only for members that are invited or added since"
+        );
+        let mut peers = node.peers();
+        let is_needed =
+            |peers: &Option<Peers>| peers.as_ref().is_some_and(|peers| peers.has_relayed);
+        tokio::select! {
+            needed = async { peers.wait_for(is_needed).await.is_ok() } => if !needed { return },
+            () = stop.signaled() => return,
+        }
+    }
+    dial(DialTarget::Relay, vec![url], tls, node, stop).await;
+}
+
 /// Keeps a link to one peer or relay.
-pub(crate) async fn dial(
+async fn dial(
     to: DialTarget,
     urls: Vec<ListenUrl>,
     tls: Option<Arc<Tls>>,

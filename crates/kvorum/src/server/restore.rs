@@ -12,6 +12,9 @@
 //!
 //! As in etcd, each member of a new cluster begins with the same backup.
 
+mod imported;
+mod members;
+
 use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -23,6 +26,7 @@ use progress::{Amount, Output};
 use storage::std_fs::StdDirectory;
 use storage::{Directory as _, Log, LogOptions, RESTORED_FILE, Record, Recovered, Restore};
 
+pub(super) use self::imported::expect_marks;
 use super::flags::Settings;
 use super::{config, disk, from_etcd};
 use crate::long_work::Progress;
@@ -30,7 +34,8 @@ use crate::restored::{self, Restored};
 
 const DATABASE: &str = "member/snap/db";
 
-/// Imports etcd's files, unless there are none or they were imported before.
+/// Imports what is in `member`, unless there is nothing or it was imported before. Fails if the
+/// directory holds other data, too.
 pub(super) fn restore(settings: &mut Settings, log_id: u64) -> Result<()> {
     let dir = settings.data_dir.clone();
     if disk::is_empty(&dir) {
@@ -39,32 +44,61 @@ pub(super) fn restore(settings: &mut Settings, log_id: u64) -> Result<()> {
     if !disk::has_etcd_files(&dir) {
         return Ok(());
     }
+    imported::check_not_nested(&dir)?;
     let options = LogOptions::new(log_id, settings.limits.log_reserve_bytes());
     let cache_bytes = settings.cache_bytes;
     let open = || NewMember::open(&dir, options, cache_bytes);
-    if let Some(restored) = Restored::find(&dir)? {
-        return adopt(restored, open()?, settings);
-    }
-    // Skip the import if it has completed before. Its last step writes a slot (a metadata record)
-    // to the log, so a log without slots means that a crash interrupted it.
+    // The last step of an import writes a slot (a metadata record) to the log, so a log without
+    // slots means that a crash interrupted it.
     if !disk::is_empty(&dir) {
         let has_etcd_run_since = has_etcd_run_since(&dir);
-        let (_, recovered) = open()?.log;
-        if let Some(converted) = node::from_etcd::converted_members(&recovered) {
-            if has_etcd_run_since {
-                tracing::warn!(
-                    "etcd seems to have run in {} after it was taken over, and this member does \
-                     not have its newer writes. To take it over anew, copy `member` into an empty \
-                     data directory, on all members",
-                    dir.display()
-                );
-            }
-            from_etcd::warn_of_omitted_voters(&dir, &converted);
-        }
+        let (_log, recovered) = open()?.log;
         if !recovered.slots.is_empty() {
-            return Ok(());
+            return resume(settings, &recovered, has_etcd_run_since);
         }
     }
+    match Restored::find(&dir)? {
+        Some(restored) => {
+            members::adopt(settings, None)?;
+            let member = open()?;
+            restored.move_store()?;
+            member.begin_log(node::restored::records(&config(settings)?, restored.digest))?;
+            restored.close()
+        }
+        None => import(settings, open),
+    }
+}
+
+/// Checks `member` in a directory whose log has begun.
+fn resume(settings: &mut Settings, recovered: &Recovered, has_etcd_run_since: bool) -> Result<()> {
+    let dir = settings.data_dir.clone();
+    if let Some(restored) = Restored::find(&dir)? {
+        ensure!(!restored.has_store(), imported::conflict(&dir));
+        restored.close()?;
+    }
+    // A directory of an early version is checked once it has been converted.
+    let Ok(Some(owner)) = node::owner(recovered) else { return Ok(()) };
+    imported::check(&dir, &owner)?;
+    if has_etcd_run_since {
+        tracing::warn!(
+            "etcd seems to have run in {} after it was taken over, and this member does not have \
+             its newer writes. To take it over anew, copy `member` into an empty data directory, on \
+             all members",
+            dir.display()
+        );
+    }
+    if let Some(converted) = node::from_etcd::converted_members(recovered) {
+        from_etcd::warn_of_omitted_voters(&dir, &converted);
+    }
+    match !owner.has_formed && node::restored::digest_in(&owner.token).is_some() {
+        true => members::adopt(settings, Some(owner.name)),
+        false => Ok(()),
+    }
+}
+
+/// Makes the store and the log from etcd's files.
+fn import(settings: &mut Settings, open: impl Fn() -> Result<NewMember>) -> Result<()> {
+    let dir = settings.data_dir.clone();
     let path = dir.join(DATABASE);
     let _locked = lock(&path)?;
     let database = from_etcd::read_database(&path)?;
@@ -73,36 +107,22 @@ pub(super) fn restore(settings: &mut Settings, log_id: u64) -> Result<()> {
         let (member, config) = (open()?, config(settings)?);
         return from_etcd::take_over(&dir, database, &log, member, &config).with_context(context);
     }
-    settings.check_first_start()?;
+    members::adopt(settings, None)?;
     tracing::info!("restoring {DATABASE}");
     if database.parts(false).all(|rows| rows.is_ok_and(|rows| rows.is_empty())) {
         tracing::warn!(
             "{} has no keys, so this member starts empty. If etcd ran here with --wal-dir, its \
-             log may have some: put `member` into an empty data directory, and that log into \
-             `member/wal`",
+                 log may have some: put `member` into an empty data directory, and that log into \
+                 `member/wal`",
             path.display()
         );
     }
     let (member, applied_state) = (open()?, node::restored::applied_state(database.auth()?));
     let digest = member.write_store(&database, applied_state, "restoring").with_context(context)?;
-    member.begin_log(node::restored::records(&config(settings)?, digest)).with_context(context)
-}
-
-/// Begins the log after a store that a restore has written.
-fn adopt(restored: Restored, member: NewMember, settings: &mut Settings) -> Result<()> {
-    if member.log.1.slots.is_empty() {
-        settings.check_first_start()?;
-        restored.move_store()?;
-        member.begin_log(node::restored::records(&config(settings)?, restored.digest))?;
-    }
-    ensure!(
-        !restored.has_store(),
-        "{} has both a restored backup, in `member`, and the data of a member that has run there. \
-         To start from the backup, move `member` into an empty data directory; to keep the data, \
-         remove `member`",
-        settings.data_dir.display()
-    );
-    restored.close()
+    let config = config(settings)?;
+    member.begin_log(node::restored::records(&config, digest)).with_context(context)?;
+    imported::mark(&dir, config.incarnation);
+    Ok(())
 }
 
 /// The directory of a member that may not have begun its log yet.

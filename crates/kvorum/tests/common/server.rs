@@ -167,6 +167,17 @@ impl Server {
         self
     }
 
+    /// Replaces the program, from the next start on.
+    pub(crate) fn install(&mut self, program: impl Into<PathBuf>) {
+        self.program = program.into();
+    }
+
+    /// Omits `--initial-cluster`.
+    pub(crate) fn without_initial_cluster(mut self) -> Self {
+        self.cluster.clear();
+        self
+    }
+
     /// Uses this data directory.
     pub(crate) fn at(mut self, data: PathBuf) -> Self {
         self.data = data;

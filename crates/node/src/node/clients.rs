@@ -144,6 +144,18 @@ impl Node {
         self.end_session(origin, session);
     }
 
+    /// Ends the sessions of all clients of a member that no longer serves, so that their watches
+    /// move to another member.
+    pub(super) fn break_sessions(&mut self) {
+        let Err(error) = self.check_serving() else { return };
+        for (origin, session) in self.local.sessions.all() {
+            if !matches!(origin, Origin::Member(_)) && (origin, session) != (Origin::Host, SESSION)
+            {
+                self.break_session(origin, session, error.clone());
+            }
+        }
+    }
+
     fn end_session(&mut self, origin: Origin, session: u64) {
         if let Some(number) = self.local.sessions.end(origin, session) {
             self.end_watches(number);

@@ -2,7 +2,7 @@
 //! and by which this member forms or joins its cluster.
 
 use api::frame::{CloseCode, MemberIdentity, PeerBody};
-use api::identity::{Boot, Formation, RaftId};
+use api::identity::{Boot, Formation, HistoryOrigin, RaftId};
 
 use super::Node;
 use crate::config::{LinkId, Urls};
@@ -16,7 +16,7 @@ impl Node {
     /// of the peer are closed.
     pub(super) fn identify_peer(&mut self, link: LinkId, identity: MemberIdentity) {
         let mut greeting = self.greeting();
-        if greeting.was_removed(&identity) {
+        if greeting.was_removed(&identity) && greeting.may_notify_removed(link) {
             return self.handle_present(link, identity);
         }
         if let Some(reason) = greeting.other_conversion(&identity) {
@@ -60,15 +60,18 @@ impl Node {
                 let action = self.greeting().handle_formation(&list);
                 self.run_actions(action);
             }
-            PeerBody::Admitted { member, formation } if self.local.identity.formed().is_none() => {
-                self.join(formation, RaftId(member));
+            PeerBody::Admitted { member, formation, origin }
+                if self.local.identity.formed().is_none() =>
+            {
+                // A leader of an earlier release admits a directory whatever it holds.
+                match self.greeting().mismatch_with(&formation, true) {
+                    Some(reason) => self.enter_refused(reason),
+                    None => self.join(formation, RaftId(member), origin),
+                }
             }
-            PeerBody::Refused { incarnation, boot, reason, removed }
+            PeerBody::Refused { incarnation, boot, reason, removed, by, origin }
                 if is_for(&self.local.identity, incarnation, boot)
-                    && self.local.peers.may_refuse(
-                        from,
-                        self.local.identity.formed().map(|(cluster, _)| cluster),
-                    ) =>
+                    && self.obeys((from, link, by), origin.unwrap_or_default(), removed) =>
             {
                 match removed {
                     true => self.local.halt(reason),
@@ -77,6 +80,22 @@ impl Node {
             }
             _ => {}
         }
+    }
+
+    /// Whether to obey a refusal. Only a member of the same history can stop this one, or one that
+    /// has forked from it, and so has removed this member.
+    fn obeys(
+        &self,
+        (from, link, boot): (&str, LinkId, Option<Boot>),
+        theirs: HistoryOrigin,
+        is_removal: bool,
+    ) -> bool {
+        let cluster = self.local.identity.formed().map(|(cluster, _)| cluster);
+        let ours = self.local.identity.origin();
+        self.local.peers.may_refuse(from, link, boot, cluster)
+            && (cluster.is_none()
+                || ours.matches(theirs)
+                || is_removal && theirs.forks > ours.forks)
     }
 
     pub(super) fn enter_refused(&mut self, reason: String) {
@@ -104,6 +123,7 @@ impl Node {
             shown_name: &self.local.config.shown_name,
             rules: self.state.rules(&self.local.identity),
             members: &self.state.members,
+            applied: self.state.applied,
             last_index: raft.map_or(0, RaftNode::last_index),
             level: self.local.config.level,
             identity: &mut self.local.identity,
@@ -134,6 +154,7 @@ impl Node {
                         self.accept(&name, boot);
                     }
                 }
+                Action::Close(link, reason) => self.local.close(link, CloseCode::Foreign, reason),
                 Action::Form(list) => self.form(list),
                 Action::Claim(claim) => {
                     if let Some(running) = self.stage.running() {
@@ -151,10 +172,10 @@ impl Node {
     }
 
     /// Records that a running cluster has admitted this member. raft starts once that is durable.
-    fn join(&mut self, list: Formation, id: RaftId) {
+    fn join(&mut self, list: Formation, id: RaftId, origin: Option<HistoryOrigin>) {
         self.local.config.token.clone_from(&list.token);
         self.local.peers.set_key(list.cluster_key());
-        let record = self.local.identity.join(list, id);
+        let record = self.local.identity.join(list, id, origin.filter(|origin| origin.id != 0));
         self.local.outbox.record_identity(vec![record], OnDurable::Formed);
     }
 

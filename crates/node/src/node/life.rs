@@ -32,6 +32,10 @@ impl Node {
         if self.stage.running().is_some() {
             return;
         }
+        if let Some(reason) = self.local.identity.differs() {
+            self.local.phase = Phase::Refused(reason.clone());
+            return self.register_all();
+        }
         self.local.phase = Phase::Forming;
         if self.local.identity.formation().is_some() {
             return self.start_raft();
@@ -58,6 +62,16 @@ impl Node {
         self.local.outbox.push(Output::Formed(cluster));
         self.register_all();
         self.send_member_list();
+    }
+
+    /// Stops serving, voting and applying entries, once the data is known to differ from that of a
+    /// majority.
+    pub(super) fn stop_if_different(&mut self) {
+        let is_running = matches!(self.local.phase, Phase::Running);
+        if let Some(reason) = self.local.identity.differs().filter(|_| is_running).cloned() {
+            self.enter_refused(reason);
+            self.break_sessions();
+        }
     }
 
     pub(super) fn leave(&mut self) {

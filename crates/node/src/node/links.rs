@@ -8,6 +8,7 @@ use api::identity::RaftId;
 use super::Node;
 use crate::caller::Origin;
 use crate::config::{LinkId, LinkKind};
+use crate::local::Local;
 use crate::phase::Phase;
 use crate::sessions::lost;
 
@@ -24,10 +25,23 @@ impl Node {
             // On a direct link, treat the close as the loss of the peer. A peer behind a relay
             // counts as lost only when the relay reports it.
             lost.into_iter().for_each(|id| self.handle_peer_lost(id));
+            self.resume_restore();
         }
         self.local.outbox.drop_link(link);
         for session in self.local.sessions.end_link(link) {
             self.end_watches(session);
+        }
+    }
+
+    /// Lets a restored member try again to form its cluster, once the members of the old one, which
+    /// have refused it, are gone.
+    fn resume_restore(&mut self) {
+        let Local { identity, peers, .. } = &self.local;
+        let mut handshakes = peers.by_name.values().flat_map(|peer| peer.handshakes.values());
+        let is_restored = identity.formed().is_none() && identity.backup() != 0;
+        if is_restored && self.local.is_refused() && handshakes.all(|h| h.identity.formed.is_none())
+        {
+            self.local.phase = Phase::Forming;
         }
     }
 
@@ -105,7 +119,7 @@ impl Node {
             Frame::Peer { route, body } => self.handle_peer_frame(link, &route, body),
             Frame::Sealed { route, body } => match self.local.peers.open(&route, body) {
                 Some(body) => self.handle_peer_frame(link, &route, &body),
-                None => self.handle_undecryptable(&route),
+                None => self.handle_undecryptable(link, &route),
             },
             Frame::Client { session, .. } if self.local.peers.encrypts(link) => {
                 self.local.outbox.push(lost(Origin::Link(link), session, private_cluster_error()));
@@ -139,9 +153,10 @@ impl Node {
 
     /// Handles a frame that cannot be decrypted. A member that joins a private cluster without its
     /// key is refused.
-    fn handle_undecryptable(&mut self, route: &Route) {
+    fn handle_undecryptable(&mut self, link: LinkId, route: &Route) {
         let Route::Names { from, .. } = route else { return };
-        let may_refuse = self.local.peers.may_refuse(from, None) && self.local.peers.lacks_key();
+        let may_refuse =
+            self.local.peers.may_refuse(from, link, None, None) && self.local.peers.lacks_key();
         if self.local.identity.formed().is_none() && !self.local.is_refused() && may_refuse {
             let reason = "this cluster is private, and its key is not known here: join with an \
                  invitation link";

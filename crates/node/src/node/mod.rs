@@ -41,6 +41,7 @@ use crate::peers::Peers;
 use crate::phase::Phase;
 use crate::raft_node::RaftNode;
 use crate::replicated::Replicated;
+use crate::restored::digest_of_rest;
 use crate::rng::{Rng, mix_all};
 use crate::running::{Running, Start};
 use crate::schedule::Retention;
@@ -127,12 +128,16 @@ impl Node {
         check_config(&mut config)?;
         // Only peers ask for earlier boots, and each boot writes the whole list.
         let boots_kept = if sleeps.is_some() { 1 } else { BOOTS_KEPT };
-        let (identity, records) = Identity::open(&config, &recovered.slots, boots_kept)?;
-        config.token = identity.token().to_owned();
         let applied_state =
             base.as_ref().map(|base| AppliedState::of(base.summary())).transpose()?;
         let applied_state = applied_state.unwrap_or_default();
         let flushed = applied_state.applied;
+        let state = Replicated::new(base, applied_state, config.level)?;
+        // Only a restore gives a store to a directory without a cluster.
+        let backup =
+            || state.store.base().map_or(0, |_| digest_of_rest(&state.store, &state.users));
+        let (identity, records) = Identity::open(&config, &recovered.slots, boots_kept, backup)?;
+        config.token = identity.token().to_owned();
         let raft_start = raft_start(recovered, flushed.index)?;
         let mut rng = Rng::new(mix_all(&[config.seed, config.nonce]));
         let others = config.initial.iter().filter(|name| **name != config.name);
@@ -141,7 +146,6 @@ impl Node {
         let others = others.filter(|_| identity.formation().is_none());
         let key = identity.formation().map_or(config.cluster_key, Formation::cluster_key);
         let peers = Peers::new(others, key, Rng::new(rng.next()));
-        let state = Replicated::new(base, applied_state, config.level)?;
         let mut outbox = Outbox::new(recovered.next);
         outbox.record_identity(records, OnDurable::Start);
         let local = Local {
@@ -254,11 +258,13 @@ impl Node {
     /// Runs every part once.
     fn turn(&mut self) {
         self.local.outbox.extend(self.local.sessions.release());
-        self.local.peers.record_connected(self.local.now());
+        let leads = self.stage.raft().is_some_and(RaftNode::is_leader);
+        self.local.peers.record_connected(self.local.now(), leads);
         loop {
             if let Some(running) = self.stage.running() {
                 running.serve(&mut self.local, &mut self.state);
             }
+            self.stop_if_different();
             if self.local.is_over() || !self.catch_up() {
                 break;
             }

@@ -5,6 +5,7 @@ use api::identity::RaftId;
 use api::report::{MemberReport, Role};
 
 use super::{Node, Stage};
+use crate::comparison::Outcome;
 use crate::phase::Phase;
 use crate::status::Counts;
 
@@ -20,14 +21,24 @@ impl Node {
             leases: store.leases().len(),
             compact_revision: store.compact_revision(),
             store_bytes: store.bytes(),
+            differs: self.local.identity.differs().is_some(),
             ..Counts::default()
         };
         if let Stage::Running(running) = &self.stage {
+            counts.differs |= running.comparison.is_disputed();
             counts.committed = running.raft.commit();
             counts.proposals = running.waiting.proposals.len();
             counts.watchers = running.watches.watchers.len();
         }
         counts
+    }
+
+    /// The result of the last comparison of this member's data with that of others.
+    pub fn comparison(&self) -> Option<&Outcome> {
+        match &self.stage {
+            Stage::Forming(..) => None,
+            Stage::Running(running) => running.comparison.outcome.as_ref(),
+        }
     }
 
     /// Sends a report to the host and to consoles, if one is due.

@@ -1,6 +1,12 @@
-//! Read-only views of a member's state, for tests and the page's simulation (the Lab).
+//! Views of a member's state, for tests and the page's simulation (the Lab).
+
+use api::history::{HistoryPartRequest, HistoryPartResponse};
+use api::identity::Boot;
+use api::kv::PutRequest;
+use mvcc::{Budget, HistoryCursor};
 
 use super::Node;
+use crate::committed::command_of;
 use crate::raft_node::RaftNode;
 use crate::testing::{LogView, RaftView};
 
@@ -41,6 +47,54 @@ impl Node {
     #[must_use]
     pub fn store_hash(&self, revision: i64) -> Option<mvcc::Hash> {
         self.state.store.hash(revision).ok()
+    }
+
+    /// What a backup of this member would hold. The history must fit into one part.
+    #[must_use]
+    pub fn backup(&self) -> HistoryPartResponse {
+        let store = &self.state.store;
+        let mut cursor = HistoryCursor::new(store, &HistoryPartRequest::default())
+            .expect("it is the newest revision");
+        loop {
+            if let Some(part) =
+                cursor.step(store, &mut Budget::new(usize::MAX)).expect("the store is intact")
+            {
+                assert!(part.next.is_none(), "the history has several parts");
+                return HistoryPartResponse { auth: Some(self.state.users.stored()), ..part };
+            }
+        }
+    }
+
+    /// Puts a key without a log entry, as a bug might.
+    pub fn corrupt(&mut self, put: &PutRequest) {
+        self.state.store.put(put).expect("the put is valid");
+    }
+
+    /// The boots of the peers with which this member exchanges raft's messages.
+    #[must_use]
+    pub fn accepted_boots(&self) -> Vec<Boot> {
+        let peers = self.local.peers.by_name.values().filter(|peer| peer.is_up());
+        peers.filter_map(|peer| Some(peer.active.as_ref()?.boot)).collect()
+    }
+
+    /// If this leader has just appended a change of the voters, and is not forced: for each voter
+    /// after the change, whether it is connected.
+    #[must_use]
+    pub fn voters_after(&self, index: u64) -> Option<Vec<bool>> {
+        let raft =
+            self.stage.raft().filter(|raft| raft.is_leader() && !raft.is_forcing_new_cluster())?;
+        let entry = raft.log().entry(index).filter(|entry| entry.term == raft.term())?;
+        let command = command_of(entry).ok()?.filter(|_| index > self.state.applied)?;
+        let (mut members, rules) =
+            (self.state.members.clone(), self.state.rules(&self.local.identity));
+        match command.status_change {
+            Some(change) => members.apply_status_change(change),
+            None => drop(members.apply(rules, command.id, &command.request).ok()?),
+        }
+        let (voters, up) = (members.conf().voters, self.local.peers.up());
+        let is_connected = |id: &u64| *id == raft.id().0 || up.contains(id);
+        (voters != self.state.members.conf().voters)
+            .then(|| voters.iter().map(is_connected).collect())
     }
 
     /// The state of this member's log, once its cluster has formed.

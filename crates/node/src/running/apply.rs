@@ -17,6 +17,7 @@ use api::{Error, Result};
 use mvcc::base::SharedBase;
 use mvcc::{Budget, Store, WriteTxn};
 
+use super::compare::Comparer;
 use super::members::{Changes, sync_membership};
 use crate::alarms::Alarms;
 use crate::applied_state::AppliedState;
@@ -24,6 +25,7 @@ use crate::auth::{AuthInfo, Tokens, Users};
 use crate::caller::Caller;
 use crate::command::Command;
 use crate::committed::{Applying, Committed, Work, command_of};
+use crate::comparison::Comparison;
 use crate::leases::Leases;
 use crate::level::LevelChange;
 use crate::local::Local;
@@ -70,6 +72,7 @@ pub(super) struct Applier<'a> {
     pub(super) committed: &'a mut Committed,
     pub(super) tokens: &'a mut Tokens,
     pub(super) leases: &'a mut Leases,
+    pub(super) comparison: &'a mut Comparison,
 }
 
 impl Applier<'_> {
@@ -83,11 +86,9 @@ impl Applier<'_> {
                 None => {
                     let Some(entry) = self.committed.entries.pop_front() else { break };
                     let Some(command) = command_of(&entry)? else {
-                        // An entry without a command begins a leader's term, or raises the level.
-                        self.state.raise_level(
-                            LevelChange::level_in(&entry.data),
-                            self.local.config.level,
-                        )?;
+                        // An entry without a command begins a leader's term, raises the level, or
+                        // is a checkpoint.
+                        self.apply_level(entry.index, LevelChange::read(&entry.data))?;
                         budget.spend(0);
                         self.mark_applied(LogPosition::of(&entry));
                         continue;
@@ -107,6 +108,21 @@ impl Applier<'_> {
                 // another long command would delay it further.
                 budget.exhaust();
             }
+        }
+        Ok(())
+    }
+
+    fn apply_level(&mut self, index: u64, change: LevelChange) -> Result<(), String> {
+        self.state.raise_level(change.level, self.local.config.level)?;
+        if self.state.origin == 0 {
+            self.state.origin = change.origin;
+        }
+        let adopted = self.local.identity.adopt_origin(self.state.origin);
+        self.local.outbox.record_raft(adopted.into_iter().collect());
+        if let Some(checkpoint) = change.checkpoint {
+            let Self { local, state, raft, waiting, comparison, .. } = self;
+            let proposals = &mut waiting.proposals;
+            Comparer { local, state, raft, proposals, comparison }.begin(index, checkpoint);
         }
         Ok(())
     }
@@ -137,6 +153,7 @@ impl Applier<'_> {
         self.tokens.clear();
         // Drop the committed entries that await applying: the snapshot already includes them.
         *self.committed = Committed::default();
+        self.comparison.forget_store();
         sync_membership(self.local, self.state, self.raft)?;
         for caller in self.waiting.proposals.take_sent_callers() {
             // Fail pending writes with a timeout: it is unknown whether the snapshot includes them.

@@ -106,6 +106,7 @@ impl Jobs<'_> {
         let followed = Some(self.state.followed).filter(|f| *f != Followed::default());
         let mut applied_state =
             AppliedState { applied, alarms, users, level, members, followed, ..<_>::default() };
+        applied_state.origin = self.state.origin;
         self.state.schedule.save(&mut applied_state);
         let applied_state = applied_state.encode_to_vec();
         let layer = self.state.store.freeze(Bytes::from(applied_state))?;

@@ -5,17 +5,17 @@ use api::cluster::{
     Invitation, MemberAddResponse, MemberListResponse, MemberPromoteResponse, MemberRemoveResponse,
     MemberUpdateResponse,
 };
-use api::frame::PeerBody;
 use api::identity::RaftId;
 use api::session::{Request, Response};
 use api::{Bytes, Error, Result};
 
 use crate::auth::AuthInfo;
-use crate::greeting::{removal, removed_message};
+use crate::greeting::{admission, may_notify_removed, removal, removed_message};
 use crate::io::Output;
 use crate::local::Local;
 use crate::member_list::{member_list, peer_urls};
 use crate::membership::{Claim, ClusterMember, StatusChange, is_relay_url};
+use crate::peers::Handshake;
 use crate::phase::Phase;
 use crate::raft_node::RaftNode;
 use crate::replicated::Replicated;
@@ -80,8 +80,7 @@ impl Changes<'_> {
             self.local.peers.by_name.get(&name).into_iter().flat_map(|peer| peer.handshakes.iter());
         let matching = handshakes.filter(|(_, h)| h.identity.incarnation == incarnation);
         let links: Vec<_> = matching.map(|((_, link), _)| *link).collect();
-        if let Some(formation) = self.local.identity.formation().cloned() {
-            let admitted = PeerBody::Admitted { member: id.0, formation };
+        if let Some(admitted) = admission(&self.local.identity, id) {
             links.into_iter().for_each(|link| self.local.send_by_name(link, &name, &admitted));
         }
         sync_membership(self.local, self.state, self.raft)
@@ -106,9 +105,10 @@ pub(super) fn sync_membership(
     let is_other = |member: &&ClusterMember| {
         member.id != me && member.is_started() && member.name != local.config.name
     };
-    let others = state.members.iter().filter(is_other);
+    let is_before_fork = local.identity.is_before_fork(state.applied);
+    let others = state.members.iter().filter(|_| !is_before_fork).filter(is_other);
     let mut others: Vec<_> = others.map(|m| (m.name.clone(), Some(m.id))).collect();
-    if state.members.get(me).is_none() {
+    if state.members.get(me).is_none() && !local.identity.is_forced() {
         // This member has joined, but has not applied its own admission yet. Its member list is
         // outdated, so add the peers from its configuration.
         let initial = local.config.initial.iter().filter(|name| **name != local.config.name);
@@ -120,7 +120,10 @@ pub(super) fn sync_membership(
         urls
     };
     let urls = others.iter().map(|(name, id)| (name.clone(), dialable_urls(name, *id))).collect();
-    let has_relayed = state.members.has_relayed();
+    // A forced member stays away from relays until it is asked to take members.
+    let is_alone = state.members.iter().count() == 1 && !state.members.expects_new_member();
+    let stays_away = local.identity.is_forced() && (is_before_fork || is_alone);
+    let has_relayed = state.members.has_relayed() && !stays_away;
     let votes = state.members.get(me).is_some_and(|me| me.votes);
     local.outbox.push(Output::Peers {
         urls,
@@ -129,6 +132,16 @@ pub(super) fn sync_membership(
     });
     local.peers.set_members(others);
     Ok(())
+}
+
+/// Ends `--force-new-cluster`, once this member is alone.
+pub(super) fn end_forcing(local: &mut Local, state: &Replicated, raft: &mut RaftNode) {
+    raft.set_force_new_cluster(false);
+    // Without the commit index, a restart would wait for the removed members to commit their own
+    // removal.
+    let commit = raft.take_hard_state();
+    let ended = local.identity.end_forcing(state.applied);
+    local.outbox.record_raft(commit.into_iter().chain([ended]).collect());
 }
 
 /// Disconnects removed members. If this member was removed, it halts.
@@ -143,8 +156,12 @@ pub(super) fn disconnect_removed(local: &mut Local, state: &Replicated, me: Raft
     let peers = local.peers.by_name.values().filter_map(|peer| peer.raft);
     let ids: Vec<RaftId> = peers.filter(|id| state.members.is_removed(*id)).collect();
     for id in ids {
-        for (link, identity) in local.peers.disconnect_removed(id) {
-            local.send_by_name(link, &identity.name, &removal(&local.identity, &identity));
+        for (link, Handshake { identity, answered, .. }) in local.peers.disconnect_removed(id) {
+            let members = (&state.members, state.applied);
+            // Only a member of the same history answers.
+            if answered || may_notify_removed(&local.identity, &local.peers, members, link) {
+                local.send_by_name(link, &identity.name, &removal(&local.identity, &identity));
+            }
         }
     }
     local.peers.remove_unknown_peers();

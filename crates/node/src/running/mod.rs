@@ -6,6 +6,7 @@
 
 mod apply;
 mod asked;
+mod compare;
 mod jobs;
 mod leader;
 mod logins;
@@ -35,6 +36,7 @@ use crate::auth::Tokens;
 use crate::caller::Caller;
 use crate::clock::Time;
 use crate::committed::Committed;
+use crate::comparison::Comparison;
 use crate::config::Config;
 use crate::elections::Elections;
 use crate::leases::Leases;
@@ -66,6 +68,7 @@ pub(crate) struct Running {
     pub(crate) space: Space,
     pub(crate) waiting: Waiting,
     pub(crate) watches: Watches,
+    pub(crate) comparison: Comparison,
     committed: Committed,
     leases: Leases,
     /// Not replicated: each member derives the tokens from the logins that it applies.
@@ -92,7 +95,7 @@ impl Running {
         start: Start,
     ) -> Result<Self, String> {
         let Start { raft, mut scheduler, elections, space, tokens, at } = start;
-        let Config { seed, timing, limits, level, membership, .. } = local.config;
+        let Config { seed, timing, limits, level, .. } = local.config;
         let (formation, (_, me)) = (local.identity.formation().zip(local.identity.formed()))
             .ok_or("raft cannot start before its cluster has formed")?;
         if state.members.is_empty() {
@@ -100,18 +103,19 @@ impl Running {
             state.raise_level(formation.level, level)?;
         }
         scheduler.flushed_conf = state.members.conf();
-        let conf = match membership.force_new_cluster {
+        let conf = match local.identity.is_forcing() {
             true => ConfState { voters: vec![me.0], ..ConfState::default() },
             false => state.members.conf(),
         };
         let admission = Admission::new(limits, space.free_space.unwrap_or(u64::MAX));
         let mut raft = RaftNode::new(me.0, conf, raft, seed, timing, admission)
             .map_err(|error| error.to_string())?;
-        raft.set_force_new_cluster(membership.force_new_cluster);
+        raft.set_force_new_cluster(local.identity.is_forcing());
         members::sync_membership(local, state, &mut raft)?;
         let watchers = Watchers::new(&state.store).with_step_rows(limits.watch_rows);
         let watchers = watchers.with_revision_bytes(limits.requests.read_bytes);
         Ok(Self {
+            comparison: Comparison::new(raft.last_index(), at),
             raft,
             elections,
             space,
@@ -136,7 +140,9 @@ impl Running {
         self.elections.campaign_if_due(local, &mut self.raft);
         self.propose_waiting(local, state);
         propose::raise_level(local, state, &mut self.raft, &mut self.proposed_level);
-        self.reconfigurer(local, state).remove_others();
+        if self.reconfigurer(local, state).remove_others() {
+            members::end_forcing(local, state, &mut self.raft);
+        }
         propose::revoke_expired(
             local,
             state,
@@ -152,6 +158,7 @@ impl Running {
         self.frontend(local, state).answer_reads();
         self.reader(local, state).resume_reads();
         self.watches.step(local, &state.store, self.raft.term());
+        self.comparer(local, state).hash();
     }
 
     /// The second part of a turn: hands the host a job, a batch for the log, and raft's messages.
@@ -168,6 +175,7 @@ impl Running {
         let can_resume =
             |caller: &Caller| !local.sessions.origin(caller.session).is_some_and(is_full);
         self.watches.is_due
+            || self.comparison.is_hashing()
             || self.has_more_entries
             || self.has_more_proposals
             || leader_requests.has_unsent() && leader::reachable_leader(local, &self.raft).is_some()
@@ -198,6 +206,7 @@ impl Running {
     pub(crate) fn tick_members(&mut self, local: &mut Local, state: &Replicated) {
         self.reconfigurer(local, state).reconcile_voters();
         leader::transfer_to_server(local, &mut self.raft, &self.space, &mut self.transferred_at);
+        self.comparer(local, state).tick();
         members::disconnect_removed(local, state, self.raft.id());
         self.watches.notify_progress(local, &state.store);
     }

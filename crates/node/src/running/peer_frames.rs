@@ -64,6 +64,10 @@ impl Running {
                 Ok(answer) => self.waiting.handle_response(local, state, &self.raft, from, answer),
                 Err(error) => local.close_if_invalid(link, from, Err(error.to_string())),
             },
+            PeerBody::Compare { applied } => self.comparison.request(applied),
+            PeerBody::Compared { index, fingerprint, wants_answer } => {
+                self.comparer(local, state).handle_compared(from, index, fingerprint, wants_answer);
+            }
             PeerBody::FreeSpace { bytes } => self.space.set_peer(from, bytes, local.now()),
             PeerBody::Ask { id, from: revision, anew } => {
                 self.transfers(local, state).handle_piece_request(from, id, revision, anew);

@@ -17,13 +17,14 @@ use crate::alarms::needs_space;
 use crate::auth::AuthInfo;
 use crate::command::Command;
 use crate::leases::Leases;
-use crate::level::{LEVEL, LevelChange};
+use crate::level::{Checkpoint, LEVEL, LevelChange, ORIGINS};
 use crate::local::Local;
 use crate::membership::Rules;
 use crate::proposals::Proposals;
 use crate::raft_node::RaftNode;
 use crate::replicated::Replicated;
 use crate::request_id::RequestId;
+use crate::rng::mix_all;
 use crate::space::Space;
 use crate::waiting::Waiting;
 
@@ -308,7 +309,13 @@ pub(super) fn raise_level(
     if level <= state.level || proposal == *proposed {
         return;
     }
-    let command = LevelChange { level }.encode_to_vec();
+    let mut change = LevelChange { level, ..LevelChange::default() };
+    if state.level < ORIGINS && level >= ORIGINS {
+        // The members agree on an origin, and check once that they have come to the same data.
+        change.origin = mix_all(&[local.identity.boot().nonce, raft.term()]).max(1);
+        change.checkpoint = Some(Checkpoint { is_for_all: true, raises_alarm: false });
+    }
+    let command = change.encode_to_vec();
     if raft.admits(command.len(), false) == Admit::Now && raft.propose(command, false) {
         *proposed = proposal;
     }

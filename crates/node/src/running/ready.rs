@@ -66,6 +66,8 @@ impl Running {
             // Record the switch to the snapshot's store file in the same batch as the log's reset,
             // so that a crash cannot separate them.
             records.insert(0, self.install_snapshot(local, state, position)?);
+            records.extend(local.identity.adopt_origin(state.origin));
+            records.extend(local.identity.set_unchecked(true));
             self.raft.applied(position.index);
         }
         local.outbox.record_raft(records);

@@ -14,6 +14,7 @@ use api::session::Request;
 use api::{Error, Message, Result};
 
 use crate::auth::AuthInfo;
+use crate::clock::Time;
 use crate::command::Command;
 use crate::local::Local;
 use crate::membership::{Claim, ClusterMember, Rules};
@@ -24,6 +25,9 @@ use crate::voting::{VoteChange, guest_to_demote};
 /// The time for which the leader must have been connected to a majority before a member is added or
 /// removed: etcd's `HealthInterval`.
 const HEALTH_INTERVAL_MS: u64 = 5000;
+
+/// A voter is certainly running if the leader has heard it within this many heartbeats.
+const HEARD_HEARTBEATS: u64 = 3;
 
 /// The parts that the leader's decisions on members may touch.
 pub(crate) struct Reconfigurer<'a> {
@@ -64,6 +68,7 @@ impl Reconfigurer<'_> {
                     return Err(Error::LearnerNotReady);
                 }
                 self.check_started(self.started_count(None) + 1, self.voter_count(None) + 1)?;
+                return self.check_quorum(VoteChange::Promote(member.id));
             }
             Request::MemberRemove(remove) if !self.state.members.has_invitation(remove.id) => {
                 return self.check_remove(RaftId(remove.id));
@@ -103,6 +108,38 @@ impl Reconfigurer<'_> {
         self.permanent_members().filter(|m| m.id == me || is_healthy(m.id)).count()
     }
 
+    /// Whether a majority of the voters after this change is known to run: the votes in raft count,
+    /// not those that members will get. `None` while this leader has to wait for their answers.
+    pub(super) fn keeps_quorum(&self, change: VoteChange) -> Option<bool> {
+        let voters = self.state.members.iter().filter(|member| match change {
+            VoteChange::Promote(id) => member.votes || member.id == id,
+            VoteChange::Demote(id) => member.votes && member.id != id,
+        });
+        let (now, timing) = (self.local.now(), self.local.config.timing);
+        let heard = |member: &ClusterMember| match member.id == self.raft.id() {
+            true => Some((now, now)),
+            false => self.local.peers.heard(member.id),
+        };
+        let voters: Vec<Option<(Time, Time)>> = voters.map(heard).collect();
+        let is_majority = |runs: &dyn Fn(Time, Time) -> bool| {
+            let running = voters.iter().flatten().filter(|(heard, owed)| runs(*heard, *owed));
+            running.count() > voters.len() / 2
+        };
+        if is_majority(&|heard, _| now.since(heard) <= HEARD_HEARTBEATS * timing.heartbeat_ms) {
+            return Some(true);
+        }
+        (!is_majority(&|_, owed| now.since(owed) <= timing.election_ms)).then_some(false)
+    }
+
+    /// Like [`Self::check_change`], for the quorum after a client's change.
+    fn check_quorum(&self, change: VoteChange) -> Result<bool> {
+        match self.keeps_quorum(change) {
+            _ if !self.local.config.membership.strict => Ok(true),
+            Some(false) => Err(Error::Unhealthy),
+            keeps => Ok(keeps.is_some()),
+        }
+    }
+
     fn check_started(&self, started: usize, voters: usize) -> Result<()> {
         match self.local.config.membership.strict && started < voters / 2 + 1 {
             true => Err(Error::MemberNotEnoughStarted),
@@ -139,7 +176,10 @@ impl Reconfigurer<'_> {
                 return Err(Error::Unhealthy);
             }
         }
-        if let Some(guest) = guest_to_demote(&self.state.members, self.rules(), id) {
+        // If the guest's vote is needed, it loses that vote only after the removal.
+        if let Some(guest) = guest_to_demote(&self.state.members, self.rules(), id)
+            && self.keeps_quorum(VoteChange::Demote(guest)) != Some(false)
+        {
             self.change_vote(VoteChange::Demote(guest));
             return Ok(false);
         }
@@ -148,6 +188,7 @@ impl Reconfigurer<'_> {
             (true, 0) if self.started_count(Some(id)) == 0 => Err(Error::MemberNotEnoughStarted),
             // This is the only voter. Wait until another started member is promoted.
             (true, 0) => Ok(false),
+            (true, _) if !self.check_quorum(VoteChange::Demote(id))? => Ok(false),
             _ if id != me => Ok(true),
             _ => {
                 self.raft.transfer_leadership(&self.local.peers.up());
@@ -178,16 +219,18 @@ impl Reconfigurer<'_> {
         }
     }
 
-    /// With `--force-new-cluster`, removes all other members, one at a time.
-    pub(super) fn remove_others(&mut self) {
+    /// With `--force-new-cluster`, removes all other members and all invitations, one at a time.
+    /// Returns true when it has removed the last.
+    pub(super) fn remove_others(&mut self) -> bool {
         if !self.raft.is_forcing_new_cluster() {
-            return;
+            return false;
         }
         let me = self.raft.id();
         let is_up_to_date =
             self.raft.has_committed_in_term() && self.state.applied >= self.raft.commit();
         let other = self.state.members.iter().find(|member| member.id != me);
-        match (other.map(|other| other.id.0), self.state.members.get(me)) {
+        let invitation = self.state.members.invitations().first().map(|open| open.id);
+        match (other.map(|other| other.id.0).or(invitation), self.state.members.get(me)) {
             (Some(id), _) => {
                 self.propose_change(self.own_command(MemberRemoveRequest { id }.into()));
             }
@@ -195,9 +238,9 @@ impl Reconfigurer<'_> {
                 self.propose_change(self.own_command(MemberPromoteRequest { id: me.0 }.into()));
             }
             // Do not finish yet: entries that are not applied may add more members.
-            (None, _) if !is_up_to_date => {}
-            (None, _) => self.raft.set_force_new_cluster(false),
+            (None, _) => return is_up_to_date,
         }
+        false
     }
 
     pub(super) fn rules(&self) -> Rules {

@@ -14,6 +14,7 @@ use super::writes::Writer;
 use crate::auth::{AuthInfo, Tokens, has_password};
 use crate::caller::{ASKED_SESSION, Caller, Origin};
 use crate::clock::Time;
+use crate::comparison::Comparison;
 use crate::config::StorageLimits;
 use crate::leader_requests::is_leader_request;
 use crate::leases::Leases;
@@ -47,6 +48,7 @@ pub(crate) struct Frontend<'a> {
     pub(super) leases: &'a mut Leases,
     pub(super) scheduler: &'a mut StoreScheduler,
     pub(super) space: &'a mut Space,
+    pub(super) comparison: &'a Comparison,
 }
 
 impl Frontend<'_> {
@@ -303,6 +305,7 @@ impl Frontend<'_> {
             status.errors.push(Error::NoLeader.text().into());
         }
         status.errors.extend(self.state.alarms.errors());
+        status.errors.extend(self.comparison.dispute());
         status.errors.extend(self.local.sidecar.status_lines());
         status
     }

@@ -8,6 +8,7 @@ use api::session::Request;
 
 use crate::auth::AuthInfo;
 use crate::caller::Caller;
+use crate::clock::Time;
 use crate::local::Local;
 use crate::proposals::Proposals;
 use crate::raft_node::RaftNode;
@@ -100,15 +101,8 @@ impl Disk<'_> {
             return;
         }
         self.space.alarm_proposed_at = Some(now);
-        let request = Request::Alarm(AlarmRequest {
-            action: AlarmAction::Activate.into(),
-            member_id: me.0,
-            alarm: AlarmType::NoSpace.into(),
-        });
-        let me = (me, self.local.identity.boot().nonce);
-        // Ignore a full proposal queue: the alarm is proposed again later.
-        let auth = if self.state.users.is_enabled() { AuthInfo::member() } else { <_>::default() };
-        let _ = self.proposals.add(me, NO_CALLER, (request, auth, None), now + ALARM_RETRY_MS);
+        let alarm = (me, no_space_alarm(me));
+        propose_alarm(self.local, self.state, self.proposals, alarm, now + ALARM_RETRY_MS);
     }
 
     /// Updates the leader's admission control: whether flushes lag, and how much space the fullest
@@ -121,6 +115,21 @@ impl Disk<'_> {
         self.raft.admission().set_behind(behind);
         self.raft.admission().set_peers_free_bytes(min_peer_free_bytes);
     }
+}
+
+/// Lets the member `me` propose to raise an alarm, until the deadline.
+pub(super) fn propose_alarm(
+    local: &Local,
+    state: &Replicated,
+    proposals: &mut Proposals,
+    (me, AlarmMember { member_id, alarm }): (RaftId, AlarmMember),
+    deadline: Time,
+) {
+    let request = AlarmRequest { action: AlarmAction::Activate.into(), member_id, alarm };
+    let auth = if state.users.is_enabled() { AuthInfo::member() } else { <_>::default() };
+    let me = (me, local.identity.boot().nonce);
+    // Ignore a full proposal queue: the alarm is proposed again later.
+    let _ = proposals.add(me, NO_CALLER, (Request::Alarm(request), auth, None), deadline);
 }
 
 /// The NOSPACE alarm of a member.

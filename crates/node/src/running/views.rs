@@ -2,6 +2,7 @@
 
 use super::Running;
 use super::apply::Applier;
+use super::compare::Comparer;
 use super::jobs::Jobs;
 use super::leader::LeaderCalls;
 use super::propose::Proposer;
@@ -20,8 +21,20 @@ impl Running {
         local: &'a mut Local,
         state: &'a Replicated,
     ) -> Frontend<'a> {
-        let Self { raft, waiting, watches, tokens, leases, scheduler, space, .. } = self;
-        Frontend { local, state, raft, waiting, watches, tokens, leases, scheduler, space }
+        let Self { raft, waiting, watches, tokens, leases, scheduler, space, comparison, .. } =
+            self;
+        Frontend {
+            local,
+            state,
+            raft,
+            waiting,
+            watches,
+            tokens,
+            leases,
+            scheduler,
+            space,
+            comparison,
+        }
     }
 
     pub(crate) fn writer<'a>(
@@ -70,8 +83,17 @@ impl Running {
         local: &'a mut Local,
         state: &'a mut Replicated,
     ) -> Applier<'a> {
-        let Self { raft, waiting, watches, committed, tokens, leases, .. } = self;
-        Applier { local, state, raft, waiting, watches, committed, tokens, leases }
+        let Self { raft, waiting, watches, committed, tokens, leases, comparison, .. } = self;
+        Applier { local, state, raft, waiting, watches, committed, tokens, leases, comparison }
+    }
+
+    pub(super) fn comparer<'a>(
+        &'a mut self,
+        local: &'a mut Local,
+        state: &'a Replicated,
+    ) -> Comparer<'a> {
+        let Self { raft, waiting, comparison, .. } = self;
+        Comparer { local, state, raft, proposals: &mut waiting.proposals, comparison }
     }
 
     pub(super) fn jobs<'a>(

@@ -29,7 +29,8 @@ impl Reconfigurer<'_> {
             is_caught_up: self.raft.matched(member.id.0) + MAX_PROMOTION_LAG
                 > self.raft.commit().max(MAX_PROMOTION_LAG),
         };
-        if let Some(change) = next_change(&self.state.members, rules, state_of) {
+        let is_safe = |change| self.keeps_quorum(change) != Some(false);
+        if let Some(change) = next_change(&self.state.members, rules, state_of, is_safe) {
             self.change_vote(change);
         }
     }
@@ -50,10 +51,11 @@ impl Reconfigurer<'_> {
         Some(StatusChange { id: server.id, votes: server.votes, is_permanent: true })
     }
 
-    /// Proposes a promotion or a demotion. A leader does not demote itself: it transfers leadership
-    /// first.
+    /// Proposes a promotion or a demotion, once the voters after it are known to have a quorum. A
+    /// leader does not demote itself: it transfers leadership first.
     pub(super) fn change_vote(&mut self, change: VoteChange) {
         match change {
+            _ if self.keeps_quorum(change) != Some(true) => {}
             VoteChange::Promote(RaftId(id)) => {
                 self.propose_change(self.own_command(MemberPromoteRequest { id }.into()));
             }

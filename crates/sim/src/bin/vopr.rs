@@ -5,6 +5,7 @@
 //!  vopr one SEED [of NAME]        one run with its trace, optionally with the mutant NAME
 //!  vopr minutes N from SEED       runs for N minutes
 //!  vopr runs N from SEED          N runs
+//!  vopr operator …                one of the three above, with an operator: see `sim::operator`
 //!  vopr mutants [WORD]            checks that each mutant with WORD in its name is detected
 //!  vopr notice NAME within N      in a build with the mutant NAME: checks that N runs detect it
 //! ```
@@ -18,7 +19,7 @@ use std::time::{Duration, Instant};
 use sim::host_fault::HostFault;
 use sim::trace::Kind;
 use sim::vopr::mutants::MUTANTS;
-use sim::vopr::{Failure, Outcome, Plan, Stats, simulate, simulate_with};
+use sim::vopr::{Failure, Outcome, Plan, Stats, simulate_with};
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -36,25 +37,50 @@ const KINDS: [Kind; 8] = [
     Kind::Role,
 ];
 
+/// The beginning of the names of the mutants that only an operator brings to light.
+const OPERATOR_MUTANT: &str = "operator:";
+
+/// The kind of simulation.
+#[derive(Clone, Copy)]
+enum Simulator {
+    /// Faults of machines and links, perhaps with a bug in all hosts.
+    Faults(Option<HostFault>),
+    Operator,
+}
+
+impl Simulator {
+    fn simulate(self, seed: u64, show: &[Kind]) -> Outcome {
+        match self {
+            Self::Faults(fault) => simulate_with(seed, fault, show),
+            Self::Operator => sim::operator::simulate(seed, show),
+        }
+    }
+}
+
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
     let arg_strs: Vec<&str> = args.iter().map(String::as_str).collect();
     let number = |text: &str| text.parse::<u64>().ok();
-    match arg_strs.as_slice() {
-        ["one", seed] => number(seed).map(|seed| run_one(seed, None)),
+    let (simulator, arg_strs) = match arg_strs.as_slice() {
+        ["operator", rest @ ..] => (Simulator::Operator, rest),
+        all => (Simulator::Faults(None), all),
+    };
+    match arg_strs {
+        ["one", seed] => number(seed).map(|seed| run_one(seed, simulator)),
         ["one", seed, "of", name] => {
             let mutant = MUTANTS.iter().find(|mutant| mutant.name == *name);
-            number(seed).zip(mutant).map(|(seed, mutant)| run_one(seed, Some(mutant.fault)))
+            number(seed).zip(mutant).map(|(seed, mutant)| run_one(seed, Simulator::Faults(Some(mutant.fault))))
         }
         ["minutes", minutes, "from", seed] => number(minutes).zip(number(seed)).map(|(n, seed)| {
             let end = Instant::now() + Duration::from_secs(n * 60);
-            run_many(seed, |_| Instant::now() < end)
+            run_many(seed, simulator, |_| Instant::now() < end)
         }),
         ["runs" | "lives", runs, "from", seed] => {
-            number(runs).zip(number(seed)).map(|(n, seed)| run_many(seed, |done| done < n))
+            number(runs).zip(number(seed)).map(|(n, seed)| run_many(seed, simulator, |done| done < n))
         }
         ["notice", name, "within", seeds] => {
-            number(seeds).map(|seeds| exit_code(is_detected(name, None, seeds)))
+            let simulator = if name.starts_with(OPERATOR_MUTANT) { Simulator::Operator } else { simulator };
+            number(seeds).map(|seeds| exit_code(is_detected(name, simulator, seeds)))
         }
         ["mutants"] => Some(mutants("")),
         ["mutants", word] => Some(mutants(word)),
@@ -62,7 +88,7 @@ fn main() -> ExitCode {
     }
     .unwrap_or_else(|| {
         eprintln!(
-            "vopr one SEED [of NAME] | minutes N from SEED | runs N from SEED | mutants [WORD] \
+            "vopr [operator] one SEED [of NAME] | minutes N from SEED | runs N from SEED | mutants [WORD] \
              | notice NAME within N"
         );
         ExitCode::FAILURE
@@ -70,9 +96,14 @@ fn main() -> ExitCode {
 }
 
 /// Simulates one seed and prints its result.
-fn run_one(seed: u64, fault: Option<HostFault>) -> ExitCode {
-    println!("seed {seed}: {:?}", Plan::of(seed));
-    let outcome = simulate_with(seed, fault, &KINDS);
+fn run_one(seed: u64, simulator: Simulator) -> ExitCode {
+    let (outcome, flag) = match simulator {
+        Simulator::Faults(_) => {
+            println!("seed {seed}: {:?}", Plan::of(seed));
+            (simulator.simulate(seed, &KINDS), "")
+        }
+        Simulator::Operator => (simulator.simulate(seed, &[Kind::Role]), " --operator"),
+    };
     let skip = outcome.trace.len().saturating_sub(TAIL_LINES);
     if outcome.result.is_err() {
         println!("the last {TAIL_LINES} lines of {}:", outcome.trace.len());
@@ -80,18 +111,20 @@ fn run_one(seed: u64, fault: Option<HostFault>) -> ExitCode {
     }
     print_stats(&outcome.stats);
     println!("trace hash {:016x}", outcome.hash);
-    report_outcome(seed, &outcome)
+    let Err(failure) = &outcome.result else { return ExitCode::SUCCESS };
+    println!("\nFAILED seed {seed}: {failure}\nreplay with: cargo xtask vopr {seed}{flag}");
+    ExitCode::from(failure_code(failure))
 }
 
 /// Simulates consecutive seeds from `first` on. `should_continue` gets the number of finished runs.
-fn run_many(first: u64, should_continue: impl Fn(u64) -> bool) -> ExitCode {
+fn run_many(first: u64, simulator: Simulator, should_continue: impl Fn(u64) -> bool) -> ExitCode {
     let mut stats = Stats::default();
     let mut last_report = Instant::now();
     for seed in (first..).take_while(|seed| should_continue(seed - first)) {
-        let outcome = simulate(seed);
+        let outcome = simulator.simulate(seed, &[]);
         if outcome.result.is_err() {
             // Run the failed seed again to print its trace, which is not recorded by default.
-            return run_one(seed, None);
+            return run_one(seed, simulator);
         }
         stats.add(&outcome.stats);
         if last_report.elapsed() >= PROGRESS_INTERVAL {
@@ -101,12 +134,6 @@ fn run_many(first: u64, should_continue: impl Fn(u64) -> bool) -> ExitCode {
     }
     print_stats(&stats);
     ExitCode::SUCCESS
-}
-
-fn report_outcome(seed: u64, outcome: &Outcome) -> ExitCode {
-    let Err(failure) = &outcome.result else { return ExitCode::SUCCESS };
-    println!("\nFAILED seed {seed}: {failure}\nreplay with: cargo xtask vopr {seed}");
-    ExitCode::from(failure_code(failure))
 }
 
 fn failure_code(failure: &Failure) -> u8 {
@@ -119,7 +146,9 @@ fn failure_code(failure: &Failure) -> u8 {
 
 fn mutants(word: &str) -> ExitCode {
     let mutants = MUTANTS.iter().filter(|mutant| mutant.name.contains(word));
-    let missed = mutants.filter(|m| !is_detected(m.name, Some(m.fault), m.within)).count();
+    let missed = mutants
+        .filter(|m| !is_detected(m.name, Simulator::Faults(Some(m.fault)), m.within))
+        .count();
     exit_code(missed == 0)
 }
 
@@ -129,8 +158,8 @@ fn exit_code(success: bool) -> ExitCode {
 
 /// Simulates seeds from 0 on until one violates an invariant, and prints that seed. Crashes and
 /// clusters that do not recover do not count, because each mutant is meant to violate an invariant.
-fn is_detected(name: &str, fault: Option<HostFault>, within: u64) -> bool {
-    let detected = (0..within).find_map(|seed| match simulate_with(seed, fault, &[]).result {
+fn is_detected(name: &str, simulator: Simulator, within: u64) -> bool {
+    let detected = (0..within).find_map(|seed| match simulator.simulate(seed, &[]).result {
         Err(failure @ Failure::Safety(_)) => Some((seed, failure)),
         Err(Failure::Crash(_) | Failure::Liveness(_)) | Ok(()) => None,
     });

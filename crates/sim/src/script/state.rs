@@ -1,4 +1,4 @@
-//! The script commands `state` and `timeouts`, which print a line for each machine.
+//! The script commands `state`, `comparisons` and `timeouts`, which print a line for each machine.
 
 use api::report::Role;
 
@@ -42,6 +42,15 @@ impl Runner {
             ));
         }
         lines.join("\n")
+    }
+
+    pub(super) fn comparisons(&self) -> String {
+        let machines = self.cluster.machines();
+        let line = |machine: &String| {
+            let outcome = self.cluster.node(machine)?.comparison()?;
+            Some(format!("      {machine} {:?}: {outcome}", outcome.verdict))
+        };
+        machines.iter().filter_map(line).collect::<Vec<_>>().join("\n")
     }
 
     pub(super) fn timeouts(&self) -> String {

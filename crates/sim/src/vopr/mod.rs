@@ -151,7 +151,7 @@ pub fn simulate_with(seed: u64, host_fault: Option<HostFault>, show: &[Kind]) ->
 
 /// Calls `simulate`, and turns a panic into a failure. Unwinding is safe, because only the trace
 /// and the statistics are read afterwards.
-fn catch_crash(simulate: impl FnOnce() -> Result<(), Failure>) -> Result<(), Failure> {
+pub(crate) fn catch_crash(simulate: impl FnOnce() -> Result<(), Failure>) -> Result<(), Failure> {
     catch_unwind(AssertUnwindSafe(simulate)).unwrap_or_else(|panic| {
         let literal = panic.downcast_ref::<&str>().map(ToString::to_string);
         let text = literal.or_else(|| panic.downcast_ref::<String>().cloned());

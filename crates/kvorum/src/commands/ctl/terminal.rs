@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use api::Bytes;
 use api::history::HistoryRow;
 use backup::{Import, Metadata, Source};
-use ctl::{DataDir, File, Host, ReadRange, Target};
+use ctl::{DataDir, File, Host, ReadRange, RestoredMember, Target};
 use progress::Output;
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
@@ -21,6 +21,7 @@ use crate::files::{self, OpenFile};
 use crate::grpc_client::members::Members;
 use crate::long_work;
 use crate::restored::{self, Restoring};
+use crate::server::flags::parse_members;
 use crate::server::offline;
 use crate::transport::stop;
 
@@ -142,10 +143,21 @@ impl Host for Terminal {
         Ok(Arc::new(file))
     }
 
-    fn create_data_dir(&self, path: &str, backup: &Import) -> Result<impl DataDir, String> {
+    fn create_data_dir(
+        &self,
+        path: &str,
+        backup: &Import,
+        member: &RestoredMember,
+    ) -> Result<impl DataDir, String> {
         let dir = Path::new(path);
-        let created = restored::check_space(dir, backup).and_then(|()| Restoring::create(dir));
-        created.map_err(|error| format!("{error:#}"))
+        let create = || -> anyhow::Result<_> {
+            parse_members(&member.initial_cluster)?;
+            restored::check_space(dir, backup)?;
+            let restoring = Restoring::create(dir)?;
+            restoring.set_members(&member.name, &member.initial_cluster)?;
+            Ok(restoring)
+        };
+        create().map_err(|error| format!("{error:#}"))
     }
 
     fn create(&self, path: &str) -> Result<impl File, String> {

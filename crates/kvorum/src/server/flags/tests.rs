@@ -179,7 +179,8 @@ fn a_member_with_data_needs_no_initial_cluster() {
     let flags = ["--name=new", "--initial-cluster=old=http://h:1", &data];
     assert!(refused(&flags).contains("couldn't find local name"));
     std::fs::write(dir.path().join("log-00000001"), "").expect("create a log file");
-    let owner = |has_formed| Some(DirectoryOwner { name: "old".into(), has_formed });
+    let owner =
+        |has_formed| Some(DirectoryOwner { name: "old".into(), has_formed, ..<_>::default() });
     let mut member = settings(&flags).expect("the name is checked once the directory is read");
     member.adopt(owner(true)).expect("the cluster has formed");
     assert_eq!(

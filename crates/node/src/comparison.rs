@@ -1,0 +1,225 @@
+//! Members compare their data at a *checkpoint*: a log entry after which all of them must have the
+//! same revision, compact revision, keys, leases and users.
+//!
+//! ```text
+//!  a join, a snapshot ──Compare──► leader ──► checkpoint in the log ──► each hashes its store,
+//!  an upgrade, the flags' times ─────┘                                   while writes go on
+//!                                                                           │ Compared
+//!  as a majority of the voters ──► goes on                                  ▼
+//!  unlike such a majority ───────► stops, and keeps its data   ◄── each judges only itself
+//!  no such majority ─────────────► reports a difference, and tries again later
+//! ```
+//!
+//! A member that is down, has skipped the entry by a snapshot, or has compacted before its hash was
+//! complete, is *not compared*. [`crate::running`] has the exchange, in `compare.rs`.
+
+use std::collections::VecDeque;
+
+use api::frame::Fingerprint;
+use api::identity::RaftId;
+use litemap::LiteMap;
+use mvcc::HashCursor;
+use sha2::{Digest, Sha256};
+
+use crate::clock::Time;
+use crate::level::Checkpoint;
+use crate::replicated::Replicated;
+use crate::restored::first_u64;
+
+/// The number of its own fingerprints that a member keeps for peers that hash more slowly.
+const FINGERPRINTS_KEPT: usize = 16;
+
+/// The first and the longest pause after a comparison that has not confirmed this member's data.
+const RETRY_MS: (u64, u64) = (5000, 300_000);
+
+/// What a comparison means for this member's data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// A majority of the voters has the same data.
+    Confirmed,
+    /// A majority of the voters agrees on other data.
+    Outvoted,
+    /// No majority of the voters is known to agree.
+    Undecided,
+}
+
+/// The result of a comparison. Members are listed by name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Outcome {
+    /// The index of the checkpoint.
+    pub index: u64,
+    /// This member's revision at the checkpoint.
+    pub revision: i64,
+    /// What the comparison means for this member.
+    pub verdict: Verdict,
+    /// The other members with the same data.
+    pub equal: Vec<String>,
+    /// The members with other data.
+    pub different: Vec<String>,
+    /// The voters that have not said what they have.
+    pub not_compared: Vec<String>,
+}
+
+/// One comparison, as this member takes part in it.
+pub(crate) struct Round {
+    pub(crate) index: u64,
+    pub(crate) checkpoint: Checkpoint,
+    /// The voters at the checkpoint.
+    pub(crate) voters: Vec<RaftId>,
+    /// This member's fingerprint. It lacks its hash while there is a `cursor`.
+    pub(crate) own: Fingerprint,
+    pub(crate) cursor: Option<HashCursor>,
+    pub(crate) others: LiteMap<RaftId, Fingerprint>,
+    pub(crate) began_at: Time,
+    /// The time after which voters that have not answered count as not compared.
+    pub(crate) deadline: Time,
+    /// The time at which this member last sent its fingerprint to those voters.
+    pub(crate) sent_at: Time,
+    /// The members for which this one has raised an alarm; 0 is the whole cluster.
+    pub(crate) alarms: Vec<u64>,
+}
+
+impl Round {
+    /// The fingerprint that a majority of the voters has.
+    pub(crate) fn majority(&self, me: RaftId) -> Option<Fingerprint> {
+        let of = |id: &RaftId| if *id == me { Some(&self.own) } else { self.others.get(id) };
+        let known = || self.voters.iter().filter_map(of);
+        let has_majority = |one: &&Fingerprint| {
+            known().filter(|other| other == one).count() > self.voters.len() / 2
+        };
+        known().find(has_majority).copied()
+    }
+
+    /// The other voters whose fingerprints are not known.
+    pub(crate) fn missing(&self, me: RaftId) -> impl Iterator<Item = RaftId> {
+        self.voters.iter().copied().filter(move |id| *id != me && !self.others.contains_key(id))
+    }
+
+    /// Whether this member still hashes, or waits for voters.
+    pub(crate) fn is_open(&self, me: RaftId, now: Time) -> bool {
+        self.cursor.is_some() || now < self.deadline && self.missing(me).next().is_some()
+    }
+}
+
+/// The state of this member's comparisons.
+#[derive(Default)]
+pub(crate) struct Comparison {
+    pub(crate) round: Option<Round>,
+    pub(crate) outcome: Option<Outcome>,
+    /// This member's last fingerprints, with the indexes of their checkpoints.
+    fingerprints: VecDeque<(u64, Fingerprint)>,
+    /// The last index of the log at the start. Earlier checkpoints are only replayed.
+    pub(crate) started_at_index: u64,
+    /// The time before which this member asks for no checkpoint.
+    pub(crate) ask_at: Time,
+    retries: u32,
+    /// As the leader: the highest index that a member had applied when it asked for a checkpoint.
+    pub(crate) requested: Option<u64>,
+    /// As the leader: the term and the index of the last checkpoint that it has proposed.
+    pub(crate) proposed: (u64, u64),
+    /// The times of the last periodic checks: of all data, and for a new compaction.
+    pub(crate) checked_at: (Time, Time),
+    /// The compact revision at the last check that could raise an alarm.
+    pub(crate) checked_compaction: i64,
+}
+
+impl Comparison {
+    pub(crate) fn new(last_index: u64, now: Time) -> Self {
+        Self { started_at_index: last_index, checked_at: (now, now), ..Self::default() }
+    }
+
+    pub(crate) fn is_hashing(&self) -> bool {
+        self.round.as_ref().is_some_and(|round| round.cursor.is_some())
+    }
+
+    /// Notes that a member wants a checkpoint after the entry `applied`.
+    pub(crate) fn request(&mut self, applied: u64) {
+        self.requested = self.requested.max(Some(applied));
+    }
+
+    /// Drops all that concerns a store which a snapshot has replaced.
+    pub(crate) fn forget_store(&mut self) {
+        (self.round, self.outcome) = (None, None);
+        (self.ask_at, self.retries) = (Time::default(), 0);
+    }
+
+    pub(crate) fn keep(&mut self, index: u64, fingerprint: Fingerprint) {
+        if self.fingerprints.len() >= FINGERPRINTS_KEPT {
+            self.fingerprints.pop_front();
+        }
+        self.fingerprints.push_back((index, fingerprint));
+    }
+
+    pub(crate) fn fingerprint_at(&self, index: u64) -> Option<Fingerprint> {
+        self.fingerprints.iter().find(|(at, _)| *at == index).map(|(_, fingerprint)| *fingerprint)
+    }
+
+    /// Delays this member's next request, for twice as long as the last time.
+    pub(crate) fn back_off(&mut self, now: Time) {
+        let (first, longest) = RETRY_MS;
+        self.ask_at = now + (first << self.retries.min(8)).min(longest);
+        self.retries += 1;
+    }
+
+    /// Whether another member has other data, and no majority has said whose is right.
+    pub(crate) fn is_disputed(&self) -> bool {
+        self.outcome.as_ref().is_some_and(Outcome::is_disputed)
+    }
+
+    /// The line for the member's status, if its data is disputed.
+    pub(crate) fn dispute(&self) -> Option<String> {
+        self.outcome
+            .as_ref()
+            .filter(|outcome| outcome.is_disputed())
+            .map(|o| format!("kvorum: {o}"))
+    }
+}
+
+impl Outcome {
+    fn is_disputed(&self) -> bool {
+        self.verdict == Verdict::Undecided && !self.different.is_empty()
+    }
+}
+
+/// The result for the user, with what to do.
+impl std::fmt::Display for Outcome {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "the data at revision {}", self.revision)?;
+        let parts = [
+            ("differs from that of", &self.different),
+            ("equals that of", &self.equal),
+            ("was not compared with that of", &self.not_compared),
+        ];
+        let parts = parts.iter().filter(|(_, names)| !names.is_empty());
+        for (count, (relation, names)) in parts.enumerate() {
+            let separator = if count == 0 { "" } else { "; it" };
+            write!(f, "{separator} {relation} {}", names.join(", "))?;
+        }
+        f.write_str(match self.verdict {
+            _ if self.different.is_empty() => "",
+            Verdict::Confirmed => ". A majority of the voters has this member's data",
+            Verdict::Outvoted => {
+                ". A majority of the voters agrees on other data, so this member has stopped, and \
+                 keeps its directory as it is. Remove it, add it again, and start it with an empty \
+                 directory"
+            }
+            Verdict::Undecided => {
+                ". No majority of the voters agrees, so all go on. Compare them with `kvorum ctl \
+                 diff`, and replace the members whose data is wrong"
+            }
+        })
+    }
+}
+
+/// The fingerprint of the state, without its hash. It leaves out what the members of one etcd may
+/// store differently: the hashes of passwords, the auth revision, and the TTLs of leases.
+pub(crate) fn fingerprint(state: &Replicated) -> Fingerprint {
+    let mut hash = Sha256::new();
+    state.store.leases().for_each(|(id, _)| hash.update(id.to_be_bytes()));
+    let mut auth = state.users.stored();
+    auth.revision = 0;
+    auth.users.iter_mut().for_each(|user| (user.password, user.options) = <_>::default());
+    hash.update(api::Message::encode_to_vec(&auth));
+    let (revision, compact_revision) = (state.store.revision(), state.store.compact_revision());
+    Fingerprint { revision, compact_revision, hash: 0, unversioned: first_u64(hash) }
+}

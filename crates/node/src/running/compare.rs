@@ -1,0 +1,275 @@
+//! Asks for checkpoints, hashes the store at them, exchanges the results, and acts on them.
+//! [`crate::comparison`] has the rules.
+
+use api::Message;
+use api::frame::{Fingerprint, PeerBody};
+use api::identity::RaftId;
+use api::maintenance::{AlarmMember, AlarmType};
+use mvcc::{Budget, HashCursor};
+
+use super::space::propose_alarm;
+use crate::admission::Admit;
+use crate::clock::Time;
+use crate::comparison::{Comparison, Outcome, Round, Verdict, fingerprint};
+use crate::level::{Checkpoint, LevelChange, ORIGINS};
+use crate::local::Local;
+use crate::proposals::Proposals;
+use crate::raft_node::RaftNode;
+use crate::replicated::Replicated;
+
+/// Hashing gets this fraction of a turn's read budget, so that writes hardly wait for it.
+const HASH_BUDGET_DIVISOR: usize = 8;
+
+/// A member waits for the other voters for this many election timeouts, and this many times as long
+/// as its own hash has taken.
+const PATIENCE: u64 = 3;
+
+/// The parts that a comparison may touch.
+pub(super) struct Comparer<'a> {
+    pub(super) local: &'a mut Local,
+    pub(super) state: &'a Replicated,
+    pub(super) raft: &'a mut RaftNode,
+    pub(super) proposals: &'a mut Proposals,
+    pub(super) comparison: &'a mut Comparison,
+}
+
+impl Comparer<'_> {
+    /// Begins to hash the store at the checkpoint that is being applied, if this member takes part.
+    /// A member that is still hashing skips it, or it might never finish.
+    pub(super) fn begin(&mut self, index: u64, checkpoint: Checkpoint) {
+        let Replicated { members, store, followed, .. } = self.state;
+        let Some(me) = members.get(self.raft.id()) else { return };
+        if checkpoint.raises_alarm {
+            self.comparison.checked_compaction = store.compact_revision();
+        }
+        let takes_part = me.votes || checkpoint.is_for_all || self.local.identity.is_unchecked();
+        if !takes_part
+            || members.iter().count() == 1
+            || index <= self.comparison.started_at_index
+            || self.comparison.is_hashing()
+            || followed.is_incomplete()
+        {
+            return;
+        }
+        self.comparison.round = Some(Round {
+            index,
+            checkpoint,
+            voters: members.iter().filter(|member| member.votes).map(|member| member.id).collect(),
+            own: fingerprint(self.state),
+            cursor: Some(HashCursor::new(store, 0).expect("the newest revision can be hashed")),
+            others: <_>::default(),
+            began_at: self.local.now(),
+            deadline: Time::NEVER,
+            sent_at: Time::default(),
+            alarms: Vec::new(),
+        });
+    }
+
+    /// Continues the hash, and sends the fingerprint once it is complete.
+    pub(super) fn hash(&mut self) {
+        let (store, now) = (&self.state.store, self.local.now());
+        let Some(round) = &mut self.comparison.round else { return };
+        let Some(cursor) = &mut round.cursor else { return };
+        if store.compact_revision() != round.own.compact_revision
+            || self.state.followed.is_incomplete()
+        {
+            self.comparison.round = None;
+            return self.comparison.back_off(now);
+        }
+        let keys = self.local.config.limits.read_keys.div_ceil(HASH_BUDGET_DIVISOR);
+        match cursor.step(store, &mut Budget::new(keys.max(2))) {
+            Ok(None) => return,
+            Ok(Some(hash)) => (round.own.hash, round.cursor) = (hash.hash, None),
+            Err(error) => return self.local.halt(error.to_string()),
+        }
+        let wait = self.local.config.timing.election_ms + now.since(round.began_at);
+        round.deadline = now + PATIENCE * wait;
+        let (index, own) = (round.index, round.own);
+        self.comparison.keep(index, own);
+        self.send_fingerprint(true);
+        self.judge();
+    }
+
+    /// Sends this member's fingerprint to the voters that have not sent theirs. The `first` time,
+    /// it also answers the members that have.
+    fn send_fingerprint(&mut self, first: bool) {
+        let Some(round) = &mut self.comparison.round else { return };
+        round.sent_at = self.local.now();
+        let asked = round.missing(self.raft.id()).map(|id| (id, true));
+        let answered = round.others.keys().filter(|_| first).map(|id| (*id, false));
+        for (to, wants_answer) in asked.chain(answered) {
+            let (index, fingerprint) = (round.index, round.own);
+            self.local.send_to(to, &PeerBody::Compared { index, fingerprint, wants_answer });
+        }
+    }
+
+    pub(super) fn handle_compared(
+        &mut self,
+        from: RaftId,
+        index: u64,
+        theirs: Fingerprint,
+        wants_answer: bool,
+    ) {
+        if let Some(fingerprint) = self.comparison.fingerprint_at(index).filter(|_| wants_answer) {
+            self.local
+                .send_to(from, &PeerBody::Compared { index, fingerprint, wants_answer: false });
+        }
+        if let Some(round) = self.comparison.round.as_mut().filter(|round| round.index == index) {
+            round.others.insert(from, theirs);
+            self.judge();
+        }
+    }
+
+    /// Repeats what may have been lost, ends a round at its deadline, and asks for the next one.
+    pub(super) fn tick(&mut self) {
+        if self.state.level < ORIGINS || self.local.is_refused() {
+            return;
+        }
+        let (me, now) = (self.raft.id(), self.local.now());
+        let retry_ms = self.local.config.timing.read_retry_ms();
+        match &self.comparison.round {
+            Some(round) if round.cursor.is_some() => return,
+            Some(round) if round.is_open(me, now) => {
+                if round.sent_at + retry_ms <= now {
+                    self.send_fingerprint(false);
+                }
+                return;
+            }
+            Some(round)
+                if self.comparison.outcome.as_ref().is_none_or(|o| o.index != round.index) =>
+            {
+                self.judge();
+            }
+            _ => {}
+        }
+        let leader = RaftId(self.raft.leader());
+        let is_ready = leader != RaftId(0) && self.state.members.get(me).is_some();
+        if self.local.identity.is_unchecked() && is_ready && self.comparison.ask_at <= now {
+            self.comparison.ask_at = now + retry_ms;
+            match leader == me {
+                true => self.comparison.request(self.state.applied),
+                false => {
+                    self.local.send_to(leader, &PeerBody::Compare { applied: self.state.applied })
+                }
+            }
+        }
+        self.propose();
+    }
+
+    /// Proposes a checkpoint if this member leads, and a member or a timer has asked for one.
+    fn propose(&mut self) {
+        let (now, timing) = (self.local.now(), self.local.config.timing);
+        let comparison = &mut *self.comparison;
+        if !self.raft.is_leader() {
+            comparison.requested = None;
+            return;
+        }
+        if self.state.members.iter().count() == 1 {
+            // Nobody is left with whom this member could differ.
+            (comparison.round, comparison.outcome) = (None, None);
+            let record = self.local.identity.set_unchecked(false);
+            return self.local.outbox.record_raft(record.into_iter().collect());
+        }
+        let (term, index) = comparison.proposed;
+        let last = if term == self.raft.term() { index } else { 0 };
+        if last > self.state.applied || self.state.followed.is_incomplete() {
+            return;
+        }
+        let is_due = |since: &mut Time, interval: u64| {
+            let is_due = interval > 0 && now.since(*since) >= interval;
+            *since = if is_due { now } else { *since };
+            is_due
+        };
+        let is_compacted = self.state.store.compact_revision() > comparison.checked_compaction;
+        let is_periodic = is_due(&mut comparison.checked_at.0, timing.corrupt_check_ms)
+            | (is_due(&mut comparison.checked_at.1, timing.compact_hash_check_ms) && is_compacted);
+        let is_requested = comparison.requested.take().is_some_and(|applied| applied >= last);
+        if !is_periodic && !is_requested {
+            return;
+        }
+        let checkpoint = Some(Checkpoint { is_for_all: is_periodic, raises_alarm: is_periodic });
+        let entry = LevelChange { level: ORIGINS, origin: 0, checkpoint }.encode_to_vec();
+        if self.raft.admits(entry.len(), false) == Admit::Now && self.raft.propose(entry, false) {
+            comparison.proposed = (self.raft.term(), self.raft.last_index());
+        }
+    }
+
+    /// Acts on the fingerprints that are known. A member that is outvoted stops at once; all else
+    /// waits until the round is over.
+    fn judge(&mut self) {
+        let (me, now) = (self.raft.id(), self.local.now());
+        let Some(round) = self.comparison.round.as_ref().filter(|r| r.cursor.is_none()) else {
+            return;
+        };
+        let verdict = match round.majority(me) {
+            Some(majority) if majority != round.own => Verdict::Outvoted,
+            _ if round.is_open(me, now) => return,
+            Some(_) => Verdict::Confirmed,
+            None => Verdict::Undecided,
+        };
+        let outcome = self.outcome(round, verdict);
+        let identity = &mut self.local.identity;
+        let record = match verdict {
+            Verdict::Confirmed => identity.set_unchecked(false),
+            Verdict::Outvoted => Some(identity.set_differs(outcome.to_string())),
+            Verdict::Undecided if outcome.different.is_empty() => None,
+            Verdict::Undecided => identity.set_unchecked(true),
+        };
+        self.local.outbox.record_raft(record.into_iter().collect());
+        if verdict == Verdict::Undecided {
+            self.comparison.back_off(now);
+        }
+        self.comparison.outcome = Some(outcome);
+        self.raise_alarms(verdict);
+    }
+
+    fn outcome(&self, round: &Round, verdict: Verdict) -> Outcome {
+        let names = |ids: Vec<RaftId>| {
+            let members = ids.into_iter().filter_map(|id| self.state.members.get(id));
+            let mut names: Vec<_> = members.map(|member| member.name.clone()).collect();
+            names.sort();
+            names
+        };
+        let with = |is_equal: bool| {
+            let others =
+                round.others.iter().filter(|(_, other)| (**other == round.own) == is_equal);
+            names(others.map(|(id, _)| *id).collect())
+        };
+        Outcome {
+            index: round.index,
+            revision: round.own.revision,
+            verdict,
+            equal: with(true),
+            different: with(false),
+            not_compared: names(round.missing(self.raft.id()).collect()),
+        }
+    }
+
+    /// Raises CORRUPT after a periodic check, as etcd does: for each member that differs from the
+    /// majority, or for the member 0 if there is no majority. All voters do it, because the leader
+    /// may be the member that differs. A guest must not be able to stop the cluster.
+    fn raise_alarms(&mut self, verdict: Verdict) {
+        let (me, rules) = (self.raft.id(), self.state.rules(&self.local.identity));
+        let Some(round) = &mut self.comparison.round else { return };
+        let is_permanent =
+            |id: &RaftId| self.state.members.get(*id).is_some_and(|m| !rules.is_guest(m));
+        if !round.checkpoint.raises_alarm || !round.voters.contains(&me) || !is_permanent(&me) {
+            return;
+        }
+        for (id, _) in
+            round.others.iter().filter(|(id, other)| **other != round.own && is_permanent(id))
+        {
+            let member_id = match verdict {
+                Verdict::Confirmed => id.0,
+                Verdict::Undecided => 0,
+                Verdict::Outvoted => return,
+            };
+            let alarm = AlarmMember { member_id, alarm: AlarmType::Corrupt.into() };
+            if !round.alarms.contains(&member_id) && !self.state.alarms.is_raised(alarm) {
+                round.alarms.push(member_id);
+                let deadline = self.local.request_deadline();
+                propose_alarm(self.local, self.state, self.proposals, (me, alarm), deadline);
+            }
+        }
+    }
+}
