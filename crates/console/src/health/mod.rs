@@ -164,7 +164,7 @@ fn MemberRow(
     };
     let name = cell(|_, row| Some(row.name()));
     let role = cell(|survey, row| Some(survey.role(row).into()));
-    let why = move || row()?.answer.err();
+    let why = move || row()?.problem();
     let lag = cell(|survey, row| Some(format!("{} entries", survey.lag(row)?)));
     let data = cell(|_, row| {
         let (status, asked) = row.answer.as_ref().ok()?;

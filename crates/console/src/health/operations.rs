@@ -42,7 +42,7 @@ impl Operation {
             MakeLeader => has_leader && role == "follower",
             Disarm => has_leader && survey.alarms(row).is_some_and(|alarms| !alarms.is_empty()),
             Defragment => row.answer.is_ok(),
-            Remove => has_leader && survey.can_spare(row),
+            Remove => has_leader,
         };
         [Promote, MakeLeader, Disarm, Defragment, Remove].into_iter().filter(is_possible).collect()
     }

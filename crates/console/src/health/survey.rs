@@ -21,6 +21,16 @@ impl Row {
         self.answer.as_ref().ok().map(|(status, _)| status)
     }
 
+    /// Why the member does not answer, or what it says about data that differs.
+    pub(super) fn problem(&self) -> Option<String> {
+        match &self.answer {
+            Ok((status, _)) => status.errors.iter().find_map(|line| {
+                line.strip_prefix("kvorum: the data ").map(|rest| format!("The data {rest}."))
+            }),
+            Err(why) => Some(why.clone()),
+        }
+    }
+
     fn is_silent(&self) -> bool {
         self.answer.as_ref().is_err_and(|why| why == SILENT)
     }
@@ -108,7 +118,7 @@ impl Survey {
     }
 
     /// Whether the voters that answer are still a majority without this member.
-    pub(super) fn can_spare(&self, row: &Row) -> bool {
+    fn can_spare(&self, row: &Row) -> bool {
         let (all, up) = self.voters();
         !self.votes(row) || up - usize::from(row.answer.is_ok()) > (all - 1) / 2
     }
@@ -116,6 +126,9 @@ impl Survey {
     pub(super) fn after_removal(&self, row: &Row) -> String {
         let (all, up) = self.voters();
         match self.votes(row) {
+            true if !self.can_spare(row) => {
+                "Then the voters that answer would be no majority, so the leader refuses it.".into()
+            }
             true => format!("Then {}", majority(all - 1, up - usize::from(row.answer.is_ok()))),
             false => "It has no vote, so the majority stays as it is.".into(),
         }
@@ -170,7 +183,7 @@ mod tests {
         let spared: Vec<bool> = survey.rows.iter().map(|row| survey.can_spare(row)).collect();
         assert_eq!(spared, [false, false, true, true]);
         let after = |index: usize| survey.after_removal(&survey.rows[index]);
-        assert!(after(1).starts_with("Then 1 of 2") && after(1).contains("Nothing can be written"));
+        assert!(after(1).ends_with("would be no majority, so the leader refuses it."));
         assert!(after(2).starts_with("Then 2 of 2") && after(3).contains("no vote"));
         assert!(survey.with_another_voter().starts_with("Then 3 of 4 voters answer, and a write"));
     }
