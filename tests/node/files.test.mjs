@@ -124,3 +124,19 @@ scene('only their owner can read the files, new or copied', async (stage) => {
   const modes = [...old, 'log-00000002'].map((name) => statSync(join(dir, name)).mode & 0o777);
   assert.deepEqual(modes, [0o600, 0o600, 0o600, 0o664, 0o600]);
 });
+
+scene('a restored backup that was not imported is not ignored', async (stage) => {
+  const put = (name) => {
+    mkdirSync(join(stage.dir, name, '..'), { recursive: true });
+    writeFileSync(join(stage.dir, name), '');
+  };
+  const open = (name) => new NodeFiles(join(stage.dir, name)).close();
+  for (const name of ['own/member/digest', 'etcd/member/snap/db']) put(name);
+  for (const name of ['own', 'etcd']) assert.throws(() => open(name), /only `kvorum server` imports/);
+  put('etcd/log-00000001');
+  open('etcd');
+  put('etcd/imports-marked');
+  assert.throws(() => open('etcd'), /only `kvorum server` imports/);
+  put('etcd/member/imported');
+  open('etcd');
+});

@@ -1,7 +1,7 @@
 // A member's directory on Node's file system, as the module wants it.
 
 import {
-  chmodSync, closeSync, constants, fdatasyncSync, fstatSync, fsyncSync, ftruncateSync, mkdirSync,
+  chmodSync, closeSync, constants, existsSync, fdatasyncSync, fstatSync, fsyncSync, ftruncateSync, mkdirSync,
   openSync, readSync, readdirSync, realpathSync, rmSync, statSync, statfsSync, unlinkSync, writeSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -50,6 +50,18 @@ function restrict(path) {
     if (mode & 0o077) chmodSync(path, mode & 0o700);
   } catch (error) {
     console.warn(`kvorum: other users may be able to read ${path}:`, error.message);
+  }
+}
+
+// Only `kvorum server` imports what a restore or etcd has left in `member`. Without this check, the
+// member would start without that data.
+function refuseRestored(path) {
+  const has = (name) => existsSync(join(path, name));
+  const hasLog = readdirSync(path).some((name) => name.startsWith('log-'));
+  const isUnmarked = has('imports-marked') && !has('member/imported');
+  if (has('member/digest') || (has('member/snap/db') && (!hasLog || isUnmarked))) {
+    throw new Error(`${path} has a restored backup or etcd's data in \`member\`, which only \`kvorum server\` `
+      + 'imports: start that on the directory once, or remove `member`');
   }
 }
 
@@ -161,6 +173,7 @@ export class NodeFiles {
     mkdirSync(path, { recursive: true, mode: 0o700 });
     syncDirectory(dirname(path));
     this.#path = realpathSync(path);
+    refuseRestored(this.#path);
     this.#lock();
     for (const name of this.names()) if (DATA.test(name)) restrict(join(this.#path, name));
   }
