@@ -25,8 +25,9 @@ export class Stores {
   /**
    * `main` is the source of the Worker, by default store-worker.js; `classes` has the class of each
    * binding; `files` are further modules by name. `ASSETS` serves the directory `public`.
+   * `uniqueKey` determines the ids of objects; by default it is the name of their class.
    */
-  static async start(stage, { main, vars = {}, classes = { STORES: 'Store' }, files = {} } = {}) {
+  static async start(stage, { main, vars = {}, classes = { STORES: 'Store' }, files = {}, uniqueKey } = {}) {
     const stores = stage.ends(new Stores());
     stores.project = await Project.create(stage.dir);
     const { dir } = stores.project;
@@ -51,7 +52,7 @@ export class Stores {
     await mkdir(join(dir, 'objects'));
     await cp(join(dir, PACKAGE, 'page'), join(dir, 'public/kvorum'), { recursive: true });
     await cp(new URL('../../worker/cloudflare/site.js', import.meta.url), join(dir, 'site.js'));
-    await writeFile(join(dir, 'config.capnp'), config(port, modules, classes, { SECRET, ...vars }));
+    await writeFile(join(dir, 'config.capnp'), config(port, modules, classes, { SECRET, ...vars }, uniqueKey));
     stores.kvorum = await import(pathToFileURL(join(dir, PACKAGE, 'node/index.js')));
     stores.stage = stage;
     await stores.run();
@@ -125,13 +126,13 @@ export class Stores {
   }
 }
 
-function config(port, modules, classes, vars) {
+function config(port, modules, classes, vars, uniqueKey) {
   const bindings = [
     '(name = "ASSETS", service = "site")',
     ...Object.entries(classes).map(([name, kind]) => `(name = "${name}", durableObjectNamespace = "${kind}")`),
     ...Object.entries(vars).map(([name, value]) => `(name = "${name}", json = ${JSON.stringify(JSON.stringify(value))})`),
   ];
-  const namespaces = Object.values(classes).map((kind) => `(className = "${kind}", uniqueKey = "${kind}", enableSql = true)`);
+  const namespaces = Object.values(classes).map((kind) => `(className = "${kind}", uniqueKey = "${uniqueKey ?? kind}", enableSql = true)`);
   return `using Workerd = import "/workerd/workerd.capnp";
     const config :Workerd.Config = (
       services = [

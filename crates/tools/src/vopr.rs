@@ -17,6 +17,9 @@ pub(crate) struct Options {
     /// Run one seed after the other for this long.
     #[arg(long, value_name = "MINUTES")]
     minutes: Option<u64>,
+    /// Simulate an operator, who copies, restores, forces and replaces directories.
+    #[arg(long)]
+    operator: bool,
     /// Inject known bugs (mutants), and check that the simulator detects each. With a word, inject
     /// only those whose name contains it.
     #[arg(long, value_name = "WORD", num_args = 0..=1, default_missing_value = "")]
@@ -35,7 +38,7 @@ pub(crate) fn vopr(options: &Options) -> Result<ExitCode> {
         mutants::run(word)?;
         return Ok(ExitCode::SUCCESS);
     }
-    let args = match (options.seed, options.minutes) {
+    let mut args = match (options.seed, options.minutes) {
         (Some(seed), None) => vec!["one".into(), seed.to_string()],
         (seed, minutes) => {
             let seed = seed.unwrap_or_else(random_seed).to_string();
@@ -43,6 +46,9 @@ pub(crate) fn vopr(options: &Options) -> Result<ExitCode> {
             vec!["minutes".into(), minutes, "from".into(), seed]
         }
     };
+    if options.operator {
+        args.insert(0, "operator".into());
+    }
     let mut command = command(&args);
     let status = command.status().context("cannot start cargo")?;
     let code = status.code().and_then(|code| u8::try_from(code).ok());

@@ -7,7 +7,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use std::{env, fs};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -125,47 +125,90 @@ async fn a_cluster_of_an_early_version_is_upgraded_member_by_member() {
     assert_eq!(read["count"], "1");
 }
 
-/// The fixture `2da540c0` has the directories of a cluster of three, and its encrypted archive.
+/// The releases whose fixtures have the directories of a cluster of three, and its encrypted
+/// archive. With each, the revision, compact revision and hash that it has answered.
+const RELEASES: [(&str, [u32; 3]); 2] =
+    [("2da540c0", [362, 200, 2_619_846_039]), ("3a1c10af", [360, 200, 1_977_114_246])];
+
+/// The releases run one after the other, because their members have the same peer URLs.
 #[test]
-fn the_cluster_and_the_archive_of_a_release_are_opened() {
-    let dir = tempfile::tempdir().expect("create a temp dir");
-    tar(&["-xzf"], &Path::new(FIXTURES).join("2da540c0/servers.tar.gz"), dir.path(), &[]);
-    let path = |name: &str| dir.path().join(name).display().to_string();
+fn the_clusters_and_the_archives_of_releases_are_opened() {
+    for (release, hash) in RELEASES {
+        let dir = tempfile::tempdir().expect("create a temp dir");
+        tar(&["-xzf"], &Path::new(FIXTURES).join(release).join("servers.tar.gz"), dir.path(), &[]);
+        let path = |name: &str| dir.path().join(name).display().to_string();
+        let keys = upgrade_cluster(&dir.path().join("m"), hash);
+
+        let mut restored = members(&["default"]).remove(0);
+        let mut restore = Command::new(KVORUM);
+        restore.args(["ctl", "archive", "restore", &path("archive")]);
+        restore
+            .args(["--archive-key-file", &path("archive.key"), "--data-dir"])
+            .arg(restored.data());
+        let output = restore.output().expect("run the command");
+        assert!(output.status.success(), "{output:?}");
+        restored.start();
+        check_release(&restored, hash);
+        assert_eq!(ctl(&restored, "root:secret", &ALL_KEYS), keys);
+
+        // This release has also restored a backup, and has not started the directory.
+        if release == "3a1c10af" {
+            let mut restored = members(&["default"]).remove(0).at(path("restored").into());
+            restored.start();
+            check_release(&restored, hash);
+        }
+    }
+}
+
+const ALL_KEYS: [&str; 3] = ["get", "", "--from-key"];
+
+/// Starts the cluster in `dir`, and restarts one member after the other while it takes writes.
+/// Until then they run the program in `KVORUM_RELEASE`, if that is set. Returns its keys.
+fn upgrade_cluster(dir: &Path, hash: [u32; 3]) -> String {
+    let program = env::var_os("KVORUM_RELEASE").unwrap_or(KVORUM.into());
     let at_fixture = |(mut server, peer): (Server, u16)| {
         // The members dial the peer URLs that their directories have.
         server.peer = peer;
-        let data = path(&format!("m/{}", server.name));
-        server.at(data.into())
+        server.install(&program);
+        let data = dir.join(&server.name);
+        server.at(data)
     };
     let mut servers: Vec<_> =
         members(&["a", "b", "c"]).into_iter().zip(7480..).map(at_fixture).collect();
     servers.iter_mut().for_each(Server::start);
-    for server in &servers {
-        check_release(server);
+    servers.iter().for_each(|server| check_release(server, hash));
+    let keys = ctl(&servers[0], "root:secret", &ALL_KEYS);
+    for index in 0..servers.len() {
+        assert!(servers[index].terminate().success());
+        let (name, other) = (servers[index].name.clone(), &servers[(index + 1) % 3]);
+        wait_for_login(other);
+        ctl(other, "root:secret", &["put", "new", &name]);
+        servers[index].install(KVORUM);
+        servers[index].start();
+        wait_for_login(&servers[index]);
+        assert_eq!(ctl(&servers[index], "root:secret", &["get", "new"]), format!("new\n{name}\n"));
     }
-    let all = ["get", "", "--from-key"];
-    let keys = ctl(&servers[0], "root:secret", &all);
-    ctl(&servers[0], "root:secret", &["put", "new", "x"]);
-    assert_eq!(ctl(&servers[2], "root:secret", &["get", "new"]), "new\nx\n");
-
-    let mut restored = members(&["default"]).remove(0);
-    let mut restore = Command::new(KVORUM);
-    restore.args(["ctl", "archive", "restore", &path("archive")]);
-    restore.args(["--archive-key-file", &path("archive.key"), "--data-dir"]).arg(restored.data());
-    let output = restore.output().expect("run the command");
-    assert!(output.status.success(), "{output:?}");
-    restored.start();
-    check_release(&restored);
-    assert_eq!(ctl(&restored, "root:secret", &all), keys);
+    // Once all run this version, they have compared their data.
+    let started = Instant::now();
+    while !servers.iter().any(|server| server.printed().contains("equals that of")) {
+        assert!(started.elapsed() < WAIT, "no comparison: {}", servers[0].printed());
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    assert!(servers.iter().all(|server| !server.printed().contains("differs")));
+    keys
 }
 
-/// Compares a server with what the release 2da540c0 has answered.
-fn check_release(server: &Server) {
-    // Wait by a read with a login, because authentication is enabled.
+/// Waits by a read with a login, because authentication is enabled.
+fn wait_for_login(server: &Server) {
     let (started, read) = (Instant::now(), ["--user", "root:secret", "get", "a"]);
     while run(KVORUM.as_ref(), &server.address(), &read, b"").code != Some(0) {
         assert!(started.elapsed() < WAIT, "the server is not ready: {}", server.printed());
     }
+}
+
+/// Compares a server with what its release has answered.
+fn check_release(server: &Server, expected: [u32; 3]) {
+    wait_for_login(server);
     let root = |args: &[&str]| ctl(server, "root:secret", args);
     assert_eq!(root(&["user", "list"]), "ann\nroot\n");
     assert!(ctl(server, "ann:pw", &["user", "get", "ann"]).starts_with("User: ann\n"));
@@ -173,7 +216,7 @@ fn check_release(server: &Server) {
     let hash = root(&["endpoint", "hashkv", "-w", "json"]);
     let hash = &serde_json::from_str::<Value>(&hash).expect("JSON")[0]["HashKV"];
     let found = json!([hash["header"]["revision"], hash["compact_revision"], hash["hash"]]);
-    assert_eq!(found, json!([362, 200, 2_619_846_039_u32]), "{}", server.name);
+    assert_eq!(found, json!(expected), "{}", server.name);
 }
 
 /// Runs a command of `kvorum ctl` that must succeed, and returns its output.

@@ -122,9 +122,11 @@ fn round(
             cargo.env("KVORUM_FUZZ_SECONDS", seconds.to_string()).env("KVORUM_FUZZ_KEEP", "1");
             logged(&log, &mut cargo, count::fuzzed)
         }
-        RoundKind::Vopr(count) => {
-            let args = ["runs", &count.to_string(), "from", &done.to_string()].map(String::from);
-            let (new, result) = logged(&log, &mut vopr::command(&args), VoprTotals::of_log);
+        RoundKind::Vopr(count) | RoundKind::Operator(count) => {
+            let args = ["operator", "runs", &count.to_string(), "from", &done.to_string()];
+            let args =
+                &args.map(String::from)[usize::from(matches!(long.round, RoundKind::Vopr(_)))..];
+            let (new, result) = logged(&log, &mut vopr::command(args), VoprTotals::of_log);
             runs.hours += new.hours;
             runs.faults += new.faults;
             (new.count, result)
@@ -152,6 +154,13 @@ fn round(
             let (counts, result) = etcd_versions::all(prepared);
             (counts.passed, result)
         }
+        RoundKind::Upgrade => match super::upgrade::tests() {
+            Ok(mut cargo) => {
+                let (counts, result) = logged(&log, &mut cargo, Counts::of_cargo);
+                (counts.passed, result)
+            }
+            Err(error) => (0, Err(error)),
+        },
         RoundKind::Library => (1, library::check()),
         RoundKind::Soak(test) => {
             let (counts, result) = soak::run(prepared, &log, test);

@@ -19,6 +19,7 @@ mod robustness;
 mod soak;
 mod steps;
 pub(crate) mod tools;
+mod upgrade;
 mod watchdog;
 
 use std::collections::BTreeMap;

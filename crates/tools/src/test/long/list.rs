@@ -20,7 +20,7 @@ impl LongTest {
     /// Whether a second round would only repeat the first.
     pub(super) fn has_one_round(&self) -> bool {
         use RoundKind::{
-            EtcdSuite, EtcdVersions, Kubernetes, Library, Mutants, NextBuild, Soak, Step,
+            EtcdSuite, EtcdVersions, Kubernetes, Library, Mutants, NextBuild, Soak, Step, Upgrade,
         };
         matches!(
             self.round,
@@ -32,6 +32,7 @@ impl LongTest {
                 | NextBuild
                 | Soak(_)
                 | Step(_)
+                | Upgrade
         )
     }
 
@@ -78,6 +79,10 @@ pub(super) enum RoundKind {
     FuzzProgram(u64),
     /// This number of runs of the simulator, each with the next seed.
     Vopr(u64),
+    /// Like [`Self::Vopr`], with an operator.
+    Operator(u64),
+    /// A cluster of the last release is upgraded. There is only one round.
+    Upgrade,
     /// All mutants: deliberate bugs that the simulator must detect. There is only one round.
     Mutants,
     /// A cluster in which some members run a simulated future version. There is only one round.
@@ -127,6 +132,20 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         unit: "runs",
         covers: SIMULATED,
         round: RoundKind::Vopr(1000),
+    },
+    LongTest {
+        name: "operator",
+        about: "simulated clusters whose operator copies, restores, forces and replaces",
+        unit: "runs",
+        covers: SIMULATED,
+        round: RoundKind::Operator(500),
+    },
+    LongTest {
+        name: "upgrade",
+        about: "a cluster of the last release is upgraded one member at a time",
+        unit: "tests",
+        covers: &["crates", "tests/directories"],
+        round: RoundKind::Upgrade,
     },
     LongTest {
         name: "mutants",
