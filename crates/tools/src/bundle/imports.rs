@@ -8,7 +8,8 @@ use crate::root;
 use anyhow::{Context, Result, bail};
 use wasmparser::{Parser, Payload};
 
-use super::size;
+/// The module in the site.
+const NODE_WASM: &str = "kvorum_worker_bg.wasm";
 
 /// Each line of this file has an import's name, and the reason why it is needed. Lines that start
 /// with `#` are comments.
@@ -16,7 +17,7 @@ const LIST: &str = "worker/imports.txt";
 
 /// Fails when the module's imports and the list differ.
 pub(crate) fn check(site: &Path) -> Result<()> {
-    let wasm = site.join(size::NODE_WASM);
+    let wasm = site.join(NODE_WASM);
     let module = fs::read(&wasm).with_context(|| format!("cannot read {}", wasm.display()))?;
     let list =
         fs::read_to_string(root::path(LIST)).with_context(|| format!("cannot read {LIST}"))?;
@@ -31,10 +32,9 @@ fn compare(module: &BTreeSet<String>, list: &BTreeMap<String, String>) -> Result
         return Ok(());
     }
     bail!(
-        "the imports of {} differ from {LIST}\n  \
+        "the imports of {NODE_WASM} differ from {LIST}\n  \
          imported by the module, but not in the list: {}\n  \
          in the list, no longer in the module: {}",
-        size::NODE_WASM,
         format_names(&new),
         format_names(&removed)
     )

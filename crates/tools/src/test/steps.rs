@@ -84,7 +84,7 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "size",
-        about: "the first load is within its budgets",
+        about: "the first load is within its budget",
         needs: &[Need::Site],
         run: |prepared| check(|| site::sizes(site(prepared)?)?.check()),
     },
