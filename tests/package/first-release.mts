@@ -19,14 +19,15 @@ type Shown = string | Uint8Array;
 
 /** Types that programs derive from the declared ones. */
 export function derived(operation: Operation, txn: Parameters<Client['txn']>[0], etcd: Client) {
-  is<Answer<'get'>, GetResponse<Shown>>(true);
+  const read = (answer: Answer<'get'>): GetResponse<Shown> => answer;
+  const deleted = (answer: Answer<'delete'>): DeleteResponse<Shown> => answer;
   is<Answer<'put'>, PutResponse<Shown>>(true);
-  is<Answer<'delete'>, DeleteResponse<Shown>>(true);
   is<Answer<'txn'>, TxnResponse<Shown>>(true);
   is<Answer<'watch'>, Watch<Shown>>(true);
   is<Parameters<Client['put']>[1], Data>(true);
-  is<Parameters<Client['get']>[1], GetOptions<boolean> | undefined>(true);
-  is<Parameters<Client['delete']>[1], DeleteOptions<boolean> | undefined>(true);
+  const forGet: Parameters<Client['get']>[1] = {} as GetOptions<boolean>;
+  const forDelete: Parameters<Client['delete']>[1] = {} as DeleteOptions<boolean>;
+  const passOn = (...args: Parameters<Client['get']>): Promise<GetResponse<Shown>> => etcd.get(...args);
   is<typeof txn, Txn>(true);
   is<typeof txn.then, Operation[] | undefined>(true);
   if ('put' in operation) operation.put[1] satisfies Data;
@@ -40,7 +41,7 @@ export function derived(operation: Operation, txn: Parameters<Client['txn']>[0],
   const invite: InviteOptions = { uses: 2, seconds: 60, observes: true };
   const link: Promise<string> = etcd.invite(invite);
   const guest = async () => open({ join: await link, name: 'guest' });
-  return [clients, wrong, numbers, guest];
+  return [clients, wrong, numbers, guest, read, deleted, forGet, forDelete, passOn];
 }
 
 /** A wrapper that passes its type parameter on. */

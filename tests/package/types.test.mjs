@@ -85,6 +85,22 @@ export async function typed(etcd: Client) {
   return stop;
 }
 
+export async function wrapped(etcd: Client) {
+  const retried = <A extends unknown[], R>(call: (...args: A) => Promise<R>) => (
+    (...args: A) => call(...args).catch(() => call(...args)));
+  const count: number = (await retried(etcd.get)('n', { as: number })).kvs[0].value;
+  const logged: Pick<Client, 'get' | 'delete'> = {
+    get: (key, options) => etcd.get(key, options),
+    delete: (key, options) => etcd.delete(key, options),
+  };
+  const request: Parameters<Client['get']> = ['n', { as: number }];
+  await etcd.get.call(etcd, 'n', { as: number });
+  const read = async <V,>(as: ValueType<V>): Promise<V> => (await etcd.get('n', { as })).kvs[0].value;
+  const unchecked = await etcd.get('n', { as: json as ValueType<unknown> });
+  is<typeof unchecked, GetResponse<string, unknown>>(true);
+  return [count, logged, request, read];
+}
+
 export const clients = () => [
   connect('https://a', { user: 'ann', password: 'pw', headers: { 'X-Tenant': 'one' }, ca: 'PEM' }),
   connect('https://a', { token: 'T', fetch: (...args) => fetch(...args) }),

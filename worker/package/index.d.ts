@@ -355,8 +355,15 @@ export type Shown<Bytes extends boolean> = Bytes extends true ? Uint8Array : str
 /** `V`, which is not inferred from this place. TypeScript has `NoInfer` only since 5.4. */
 type Given<V> = [V][V extends unknown ? 0 : never];
 
-// The overload without `as` is the last of each method, because `ReturnType` and `Parameters` see
-// only that one.
+/**
+ * The values of an answer. This is `V`, except for `ReturnType`, which leaves both parameters open:
+ * there programs expect text or bytes, while `call` and `apply` must allow values of any type.
+ */
+type Value<B extends boolean, V> =
+  Given<V> & (boolean extends B ? (unknown extends V ? any : unknown) : unknown);
+
+// `get` and `delete` have no overloads, because wrappers and spies would see only the last one. In
+// other methods that is the one without `as`.
 
 /** A client. It can run any number of calls at the same time. */
 export interface Client extends AsyncDisposable {
@@ -376,10 +383,7 @@ export interface Client extends AsyncDisposable {
   /** Reads one or more keys. */
   get<B extends boolean = false, V = Shown<B>>(
     key: Data, options?: GetOptions<B, V>,
-  ): Promise<GetResponse<Shown<B>, Given<V>>>;
-  get<B extends boolean = false>(
-    key: Data, options?: GetOptions<B>,
-  ): Promise<GetResponse<Shown<B>>>;
+  ): Promise<GetResponse<Shown<B>, Value<B, V>>>;
   /**
    * Reads any number of keys in pages, all at one revision. `key` is a prefix, unless `fromKey` or
    * `rangeEnd` is set; by default all keys are read.
@@ -390,10 +394,7 @@ export interface Client extends AsyncDisposable {
   /** Deletes one or more keys. */
   delete<B extends boolean = false, V = Shown<B>>(
     key: Data, options?: DeleteOptions<B, V>,
-  ): Promise<DeleteResponse<Shown<B>, Given<V>>>;
-  delete<B extends boolean = false>(
-    key: Data, options?: DeleteOptions<B>,
-  ): Promise<DeleteResponse<Shown<B>>>;
+  ): Promise<DeleteResponse<Shown<B>, Value<B, V>>>;
   /** Runs a transaction with a single revision. */
   txn<B extends boolean = false>(
     txn: Txn, options?: AnswerOptions<B>,
