@@ -13,10 +13,12 @@ use crate::table::{Field, Kind, Message};
 /// two protobuf levels, so this keeps it within prost's limit of 100 nested messages.
 const MAX_DEPTH: u32 = 150;
 
-const OPTIONAL_PADDING: GeneralPurposeConfig =
-    GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent);
-const BASE64: GeneralPurpose = GeneralPurpose::new(&STANDARD, OPTIONAL_PADDING);
-const BASE64_URL: GeneralPurpose = GeneralPurpose::new(&URL_SAFE, OPTIONAL_PADDING);
+/// Go's decoder does not look at the unused bits of the last letter.
+const LOOSE: GeneralPurposeConfig = GeneralPurposeConfig::new()
+    .with_decode_padding_mode(DecodePaddingMode::Indifferent)
+    .with_decode_allow_trailing_bits(true);
+const BASE64: GeneralPurpose = GeneralPurpose::new(&STANDARD, LOOSE);
+const BASE64_URL: GeneralPurpose = GeneralPurpose::new(&URL_SAFE, LOOSE);
 
 /// The reason why JSON is not a valid message.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -340,12 +342,24 @@ fn parse_scaled(text: &str) -> Option<i128> {
 fn decode_base64(text: &str) -> Option<Vec<u8>> {
     let is_url_safe = text.bytes().any(|b| matches!(b, b'-' | b'_'));
     let engine = if is_url_safe { BASE64_URL } else { BASE64 };
-    engine.decode(text).ok()
+    // The program `base64` breaks long lines, and Go's decoder skips the breaks.
+    let unbroken = || text.bytes().filter(|b| !matches!(b, b'\r' | b'\n')).collect::<Vec<_>>();
+    engine.decode(text).or_else(|_| engine.decode(unbroken())).ok()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn base64_is_read_as_loosely_as_in_go() {
+        for text in ["Zm8=", "Zm8", "Zm9=", "Zm\r\n8=\n"] {
+            assert_eq!(decode_base64(text).as_deref(), Some(&b"fo"[..]), "{text:?}");
+        }
+        for text in ["Z", "Zm 8=", "Zm8=Zm8="] {
+            assert_eq!(decode_base64(text), None, "{text:?}");
+        }
+    }
 
     #[test]
     fn integers_have_several_forms() {
