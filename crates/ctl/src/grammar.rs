@@ -62,7 +62,7 @@ impl Command {
 }
 
 /// A parsed command line.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Input {
     /// The commands from the root down to the selected command.
     pub(crate) path: Vec<&'static Command>,

@@ -9,7 +9,7 @@ use api::watch::{EventType, WatchCreateRequest};
 use api::{Bytes, Error, prefix_range};
 use futures_util::future::{Either, select};
 
-use crate::host::{Cluster, Host};
+use crate::host::Host;
 use crate::methods;
 use crate::shell::{Client, Failure, Shell, text};
 use crate::watches::Watches;
@@ -29,7 +29,7 @@ pub(crate) async fn make_mirror<H: Host>(shell: Shell<'_, H>) -> Result<(), Fail
         return Err(Failure::args(message));
     }
     let client = shell.connect().await?;
-    let destination = client.connect_to(&text(destination))?;
+    let destination = client.connect_to_destination(&text(destination)).await?;
     let copied = Cell::new(0u64);
     let reports = async {
         loop {
@@ -45,7 +45,7 @@ pub(crate) async fn make_mirror<H: Host>(shell: Shell<'_, H>) -> Result<(), Fail
 
 async fn copy<H: Host>(
     client: &Client<'_, H>,
-    destination: &H::Cluster,
+    destination: &Client<'_, H>,
     copied: &Cell<u64>,
 ) -> Result<(), Failure> {
     let prefix: Bytes = client.input.text("prefix").to_owned().into();
@@ -75,7 +75,7 @@ async fn copy<H: Host>(
         for pair in page.kvs {
             let put =
                 PutRequest { key: renamed(&pair.key), value: pair.value, ..PutRequest::default() };
-            destination.call::<methods::Put>(put).await?;
+            destination.call_untimed::<methods::Put>(put).await?;
             copied.set(copied.get() + 1);
         }
     }
@@ -113,7 +113,7 @@ async fn copy<H: Host>(
                 };
                 let success = changes.iter().map(change).collect();
                 let txn = TxnRequest { success, ..TxnRequest::default() };
-                destination.call::<methods::Txn>(txn).await?;
+                destination.call_untimed::<methods::Txn>(txn).await?;
                 copied.set(copied.get() + changes.len() as u64);
             }
         }

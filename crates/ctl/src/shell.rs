@@ -127,8 +127,18 @@ impl<'h, H: Host> Shell<'h, H> {
         }
         let format = Format::from_name(input.text("write-out"), input.is_on("hex"))
             .ok_or_else(|| Failure::feature("unsupported output format"))?;
-        let mut target = target(input)?;
-        let login = match login(self.host, input).await? {
+        let target = target(input)?;
+        let login = login(self.host, input).await?;
+        self.connect_as(format, target, login).await
+    }
+
+    async fn connect_as(
+        self,
+        format: Format,
+        mut target: Target,
+        login: Login,
+    ) -> Result<Client<'h, H>, Failure> {
+        let login = match login {
             Login::Anonymous => None,
             Login::User(request) => Some(request),
             Login::Token(token) => {
@@ -214,6 +224,35 @@ async fn login<H: Host>(host: &H, input: &Input) -> Result<Login, Failure> {
     };
     let name = name.to_owned();
     Ok(Login::User(AuthenticateRequest { name, password, ..AuthenticateRequest::default() }))
+}
+
+/// The global flags that `make-mirror` also has with the prefix `dest-`.
+const OF_DESTINATION: [&str; 6] =
+    ["cacert", "cert", "key", "insecure-transport", "user", "password"];
+
+impl<'h, H: Host> Client<'h, H> {
+    /// Connects to another cluster, as the flags `--dest-…` specify. Without any of them, the
+    /// settings are those of this cluster, whose token is sent only to its own endpoints.
+    pub(crate) async fn connect_to_destination(&self, endpoint: &str) -> Result<Self, Failure> {
+        let mut input = self.input.clone();
+        let mut has_settings = false;
+        for flag in OF_DESTINATION {
+            input.flag_values.remove(flag);
+            let value = self.input.flag_values.get(&*format!("dest-{flag}"));
+            input.flag_values.extend(value.map(|value| (flag, value.clone())));
+            has_settings |= value.is_some();
+        }
+        input.flag_values.remove("auth-jwt-token");
+        input.flag_values.remove("insecure-skip-tls-verify");
+        let settings = if has_settings { target(&input)? } else { self.target.clone() };
+        let endpoint = without_login(endpoint);
+        let token = settings.token.clone().filter(|_| self.endpoints().contains(&endpoint));
+        let target = Target { endpoints: vec![endpoint], token, ..settings };
+        // Only the destination limits the size of what is copied.
+        input.set_if_unset("max-request-bytes", &MAX_RESPONSE_BYTES.to_string());
+        let login = login(self.host, &input).await?;
+        Shell { host: self.host, input }.connect_as(self.format, target, login).await
+    }
 }
 
 impl<H: Host> Client<'_, H> {

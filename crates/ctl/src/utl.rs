@@ -221,3 +221,11 @@ pub(crate) fn defrag<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
         "{dir}: only a running member can be defragmented: start it, and use `etcdctl defrag`"
     )))
 }
+
+/// The answer to `etcdutl migrate`.
+pub(crate) fn refuse_migration() -> Failure {
+    Failure::error(
+        "a data directory needs no migration: a newer Kvorum opens it as it is. To go to an older \
+         version or to etcd, restore a backup there",
+    )
+}
