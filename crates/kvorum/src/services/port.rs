@@ -23,6 +23,7 @@ use tower::ServiceExt as _;
 
 use super::{ClientName, Kv};
 use crate::metrics::Metrics;
+use crate::transport::authority::AnyAuthority;
 use crate::transport::bind::Listener;
 use crate::transport::descriptors::Share;
 use crate::transport::executor::{self, Calls};
@@ -185,7 +186,7 @@ impl Connection {
             }
             port.answer(request)
         });
-        let stream = Metered::new(stream, permit, port.metrics.as_ref());
+        let stream = AnyAuthority::new(Metered::new(stream, permit, port.metrics.as_ref()));
         let connection = builder.serve_connection_with_upgrades(TokioIo::new(stream), service);
         let mut connection = std::pin::pin!(connection);
         let ended = tokio::select! {

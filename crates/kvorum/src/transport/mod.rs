@@ -4,6 +4,7 @@
 //!  bind ─► connection ─► tls ─► HTTP with `settings` ─► origin ─► upgrade ─► socket ◄► link
 //! ```
 
+pub(crate) mod authority;
 pub(crate) mod bind;
 mod bundle;
 pub(crate) mod descriptors;
