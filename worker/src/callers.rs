@@ -104,11 +104,9 @@ impl Callers {
         Dispatch::Recipe(RecipeRequest::HealthCheck(path.into()))
     }
 
-    /// Forgets a call whose caller no longer waits.
-    fn forget(&mut self, (session, id): Caller) {
-        if let Some(session) = self.0.get_mut(&session) {
-            session.calls.remove(&id);
-        }
+    /// Forgets a call whose caller no longer waits. Returns whether it was pending.
+    fn forget(&mut self, (session, id): Caller) -> bool {
+        self.0.get_mut(&session).is_some_and(|session| session.calls.remove(&id).is_some())
     }
 
     /// Sends the answer to a call, or a watch event, to the client.
@@ -234,10 +232,13 @@ impl Member {
         self.begin_call(now, caller, dispatch, token);
     }
 
-    /// Cancels a call whose caller no longer waits. A lock call gives up its place in the queue.
+    /// Cancels a call whose caller no longer waits. A write is withdrawn, and a lock call gives up
+    /// its place in the queue.
     pub fn cancel(&mut self, session: f64, id: f64) {
         let caller = (session as u64, id as u64);
-        self.callers.forget(caller);
+        if self.callers.forget(caller) {
+            self.recipes.client.cancel(caller.0, caller.1);
+        }
         self.recipes.end(caller.0, Some(caller.1));
     }
 

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 
 use api::session::{
-    Answer, Call, ClientMessage, Credentials, End, Hold, Request, Response, ServerMessage,
+    Answer, Call, Cancel, ClientMessage, Credentials, End, Hold, Request, Response, ServerMessage,
     WatchCall,
 };
 use api::watch::{WatchCreateRequest, WatchRequest, WatchResponse};
@@ -91,6 +91,11 @@ impl LocalClient {
         }
     }
 
+    /// Withdraws a call of a session, with the next messages for the node.
+    pub(crate) fn cancel(&self, session: u64, id: u64) {
+        self.state().messages.push((session, ClientMessage::Cancel(Cancel { id })));
+    }
+
     /// Takes the next recipe that needs to be polled.
     pub(crate) fn pop_woken(&self) -> Option<u64> {
         self.state().woken.pop()
@@ -172,16 +177,21 @@ impl Future for AnswerFuture {
     type Output = Result<Response>;
 
     fn poll(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Self::Output> {
-        match self.client.state().calls.get_mut(&self.id) {
-            Some(call) => call.answer.take().map_or(Poll::Pending, Poll::Ready),
-            None => Poll::Ready(Err(Error::Stopped)),
+        let calls = &mut self.client.state().calls;
+        if calls.get(&self.id).is_some_and(|call| call.answer.is_none()) {
+            return Poll::Pending;
         }
+        let answer = calls.remove(&self.id).and_then(|call| call.answer);
+        Poll::Ready(answer.unwrap_or(Err(Error::Stopped)))
     }
 }
 
 impl Drop for AnswerFuture {
     fn drop(&mut self) {
-        self.client.state().calls.remove(&self.id);
+        let call = self.client.state().calls.remove(&self.id);
+        if call.is_some_and(|call| call.answer.is_none()) {
+            self.client.cancel(CALL_SESSION, self.id);
+        }
     }
 }
 

@@ -371,10 +371,12 @@ one_of! {
         Request(Call) = 1,
         /// A request about watches.
         Watch(WatchCall) = 2,
-        /// The session is over; its watches end.
+        /// The session is over; its watches end, and nobody waits for its writes.
         End(End) = 3,
         /// Holds or releases the events of the session's watches.
         Hold(Hold) = 4,
+        /// The caller of a write no longer waits.
+        Cancel(Cancel) = 5,
     }
 }
 
@@ -384,7 +386,7 @@ impl ClientMessage {
         match self {
             Self::Request(call) => Some(&mut call.credentials),
             Self::Watch(call) => Some(&mut call.credentials),
-            Self::End(_) | Self::Hold(_) | Self::Nothing => None,
+            Self::End(_) | Self::Hold(_) | Self::Cancel(_) | Self::Nothing => None,
         }
     }
 }
@@ -513,6 +515,15 @@ pub struct Hold {
     /// Whether the session is held from now on.
     #[prost(bool, tag = "1")]
     pub is_held: bool,
+}
+
+/// Withdraws a write. The member does not send it to a leader from now on, and need not answer it.
+/// If it has reached a leader already, its outcome is unknown.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub struct Cancel {
+    /// The id of the write's [`Call`].
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
 }
 
 one_of! {

@@ -77,6 +77,11 @@ impl Calls {
         !self.unsent.is_empty()
     }
 
+    /// Whether a call is a write that the member has got, or will get.
+    pub(crate) fn is_sent_write(&self, id: CallId) -> bool {
+        self.calls.get(&id).is_some_and(|call| !call.is_read) && !self.unsent.contains(&id)
+    }
+
     /// Ends a call. Returns false if it had ended before.
     pub(crate) fn end(&mut self, id: CallId) -> bool {
         let Some(call) = self.calls.remove(&id) else { return false };
@@ -125,21 +130,12 @@ impl Calls {
         }
     }
 
-    /// Ends the calls whose deadline has passed. Returns each with its error: `cause` if the call
-    /// was still waiting for a session, and otherwise a timeout.
-    pub(crate) fn expire(&mut self, now: u64, cause: Option<&Error>) -> Vec<(CallId, Error)> {
-        let mut ended = Vec::new();
-        while let Some(&(at, id)) = self.timers.first() {
-            if at > now {
-                break;
-            }
-            let is_waiting =
-                self.calls.get(&id).is_some_and(|call| call.connect_deadline.is_some());
-            let cause = cause.filter(|_| is_waiting);
-            ended.push((id, cause.cloned().unwrap_or(Error::Timeout)));
-            self.end(id);
-        }
-        ended
+    /// A call whose deadline has passed, with its error: `cause` if the call still waits for a
+    /// session, and otherwise a timeout.
+    pub(crate) fn first_expired(&self, now: u64, cause: Option<&Error>) -> Option<(CallId, Error)> {
+        let &(_, id) = self.timers.first().filter(|(at, _)| *at <= now)?;
+        let is_waiting = self.calls.get(&id).is_some_and(|call| call.connect_deadline.is_some());
+        Some((id, cause.filter(|_| is_waiting).cloned().unwrap_or(Error::Timeout)))
     }
 
     pub(crate) fn wake_at(&self) -> Option<u64> {

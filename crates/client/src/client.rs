@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 
 use api::session::{
-    Answer, Call, ClientMessage, Credentials, End, Hold, Request, Response, ServerMessage,
+    Answer, Call, Cancel, ClientMessage, Credentials, End, Hold, Request, Response, ServerMessage,
     WatchCall,
 };
 use api::watch::{WatchCancelRequest, WatchCreateRequest, WatchRequest, WatchResponse};
@@ -139,9 +139,9 @@ impl Client {
         call
     }
 
-    /// Drops a call without an answer. If the request was sent, it may still take effect.
+    /// Drops a call without an answer. A write that has reached a leader may still take effect.
     pub fn abandon(&mut self, call: CallId) {
-        self.calls.end(call);
+        self.withdraw(call);
         self.out.retain(|out| !matches!(out, Output::Answer { call: c, .. } if *c == call));
     }
 
@@ -372,9 +372,20 @@ impl Client {
     }
 
     fn expire(&mut self, now: u64) {
-        for (call, error) in self.calls.expire(now, self.last_error.as_ref()) {
+        while let Some((call, error)) = self.calls.first_expired(now, self.last_error.as_ref()) {
+            self.withdraw(call);
             self.fail(call, error);
         }
+    }
+
+    /// Ends a call that has no answer. If it is a write, the member is told not to pass it on.
+    fn withdraw(&mut self, call: CallId) {
+        if let Some(session) = self.session.as_ref().map(|session| session.number)
+            && self.calls.is_sent_write(call)
+        {
+            self.send(session, &ClientMessage::Cancel(Cancel { id: call.0 }));
+        }
+        self.calls.end(call);
     }
 
     /// Sends queued requests, unless the link is down or the client is backing off.

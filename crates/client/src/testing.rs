@@ -317,6 +317,7 @@ fn show_message(message: &ClientMessage) -> String {
             "progress".into()
         }
         ClientMessage::End(End {}) => "End".into(),
+        ClientMessage::Cancel(cancel) => format!("cancel {}", cancel.id),
         ClientMessage::Hold(hold) => format!("{hold:?}"),
         ClientMessage::Watch(WatchCall { request: WatchRequest::Nothing, .. })
         | ClientMessage::Nothing => "nothing".into(),

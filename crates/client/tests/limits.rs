@@ -57,6 +57,7 @@ fn bytes_of_calls() {
     let call = client.call(0, &put, timeouts);
     assert_eq!(drain(&mut client), [Output::Answer { call, result: Err(Error::TooManyRequests) }]);
     client.abandon(first);
+    assert!(matches!(drain(&mut client)[..], [Output::Send { .. }]), "the write is withdrawn");
     client.call(0, &put, timeouts);
     assert!(matches!(drain(&mut client)[..], [Output::Send { .. }]));
 }

@@ -242,6 +242,10 @@ impl Greeting<'_> {
             return self.send_admission(link, name, entry);
         }
         if let Some(entry) = self.members.find_unstarted(name, &hello.peer_urls) {
+            // A member with an address must come by the peer port, which may check certificates.
+            if !self.peers.is_direct(link) && !entry.is_behind_relay() {
+                return None;
+            }
             let (name, incarnation) = (name.clone(), *incarnation);
             let claim = Claim { id: entry.id, name, incarnation, ..Claim::default() };
             return Some(Action::Claim(claim));
@@ -599,11 +603,15 @@ pub(crate) fn admission(identity: &Identity, id: RaftId) -> Option<PeerBody<'sta
     Some(PeerBody::Admitted { member: id.0, formation, origin: Some(identity.origin()) })
 }
 
+/// The beginning of the reason with which a member halts when it is removed, in all releases.
+pub const REMOVED: &str = "the member has been permanently removed";
+
+/// The reason with which a removed member halts. Charts wait for etcd's sentence in it.
 pub(crate) fn removed_message(identity: &Identity) -> String {
     let cluster = identity.formed().map_or(ClusterId(0), |(cluster, _)| cluster);
     format!(
-        "the member has been permanently removed from cluster {cluster}. To rejoin, give it an \
-         empty data directory and add it again: etcdctl member add"
+        "{REMOVED} from the cluster {cluster}. To rejoin, give it an empty data directory and add \
+         it again: etcdctl member add"
     )
 }
 

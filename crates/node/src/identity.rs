@@ -129,7 +129,8 @@ impl Identity {
     }
 
     /// Reads the identity in a directory, or creates one, and counts this boot. The directory
-    /// remembers `boots_kept` boots. `backup` computes the [digest](Formation::backup) of its store.
+    /// remembers `boots_kept` boots. `backup` computes the [digest](Formation::backup) of its
+    /// store.
     pub(crate) fn open(
         config: &Config,
         slots: &LiteMap<u8, Bytes>,

@@ -87,6 +87,7 @@ pub use config::{
     Timing, Urls,
 };
 pub use glance::{FrameSummary, glance};
+pub use greeting::REMOVED;
 pub use identity::{DirectoryOwner, generation, owner};
 pub use io::{Input, Output};
 pub use level::LEVEL;

@@ -84,6 +84,11 @@ impl ClusterMember {
         self.incarnation.is_some()
     }
 
+    /// Whether the member was declared as reachable through a relay.
+    pub(crate) fn is_behind_relay(&self) -> bool {
+        self.peer_urls.is_empty() || self.peer_urls.iter().any(|url| is_relay_url(url))
+    }
+
     /// Whether an unknown directory may start as this member.
     fn accepts_directory(&self, name: &str, peer_urls: &[String]) -> bool {
         let all = |urls: &[String], of: &[String]| urls.iter().all(|url| has_url(of, url));
@@ -233,8 +238,7 @@ impl Members {
 
     /// Whether some members are reachable only through a relay, or an invitation is open.
     pub(crate) fn has_relayed(&self) -> bool {
-        let is_relayed = |urls: &[String]| urls.is_empty() || urls.iter().any(|u| is_relay_url(u));
-        !self.invitations.is_empty() || self.list.iter().any(|member| is_relayed(&member.peer_urls))
+        !self.invitations.is_empty() || self.list.iter().any(ClusterMember::is_behind_relay)
     }
 
     pub(crate) fn invitations(&self) -> &[Invitation] {

@@ -9,6 +9,7 @@
 //!                              ▼ deadline: outcome unknown, never sent again
 //!                     etcdserver: request timed out
 //! ```
+//! A write whose caller has gone is not proposed again: it could overwrite a newer one.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -39,6 +40,8 @@ pub(crate) struct Proposal {
     sent_in: Option<u64>,
     /// Whether the write counts in `recent_bytes`.
     recent: bool,
+    /// Whether its caller has gone.
+    is_abandoned: bool,
 }
 
 impl Proposal {
@@ -105,6 +108,7 @@ impl Proposals {
             changes_members,
             sent_in: None,
             recent: false,
+            is_abandoned: false,
         };
         self.waiting.insert(self.last_sequence, proposal);
         self.unsent[usize::from(needs_space)].push_back(self.last_sequence);
@@ -176,17 +180,35 @@ impl Proposals {
         Some(proposal.caller)
     }
 
+    /// Records that the callers for which `is_gone` holds no longer wait. Their unsent writes are
+    /// dropped, unless `sends_once`. Sent writes stay, because they count towards the limits.
+    pub(crate) fn abandon(&mut self, is_gone: impl Fn(Caller) -> bool, sends_once: bool) {
+        let mut unsent = Vec::new();
+        for (&sequence, proposal) in self.waiting.iter_mut().filter(|(_, p)| is_gone(p.caller)) {
+            proposal.is_abandoned = true;
+            unsent.extend((proposal.sent_in.is_none() && !sends_once).then_some(sequence));
+        }
+        for sequence in unsent {
+            self.take_caller(sequence);
+        }
+    }
+
     /// Records that an entry of this term is applied. Writes that were sent in an earlier term and
-    /// are not applied yet are lost, and are proposed again.
+    /// are not applied yet are lost, and are proposed again if their callers still wait.
     pub(crate) fn term_applied(&mut self, term: u64) {
         if term <= self.term {
             return;
         }
         self.term = term;
-        for proposal in self.waiting.values_mut() {
+        let mut abandoned = Vec::new();
+        for (&sequence, proposal) in &mut self.waiting {
             if proposal.sent_in.take_if(|sent| *sent < term).is_some() {
                 proposal.uncount(&mut self.recent_bytes);
+                abandoned.extend(proposal.is_abandoned.then_some(sequence));
             }
+        }
+        for sequence in abandoned {
+            self.take_caller(sequence);
         }
         self.unsent = Default::default();
         let unsent = self.waiting.iter().filter(|(_, proposal)| proposal.sent_in.is_none());

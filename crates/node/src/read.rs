@@ -187,13 +187,19 @@ impl Reads {
 
     /// Drops the reads whose deadline has passed. Returns their callers.
     pub(crate) fn expire(&mut self, now: Time) -> Vec<Caller> {
-        let (mut expired, mut bytes) = (Vec::new(), 0);
+        self.remove(&|read| read.deadline <= now)
+    }
+
+    /// Drops the reads for which `is_over` holds. Returns their callers.
+    pub(crate) fn remove(&mut self, is_over: &dyn Fn(&Read) -> bool) -> Vec<Caller> {
+        let (mut removed, mut bytes) = (Vec::new(), 0);
         let mut keep = |read: &Read| {
-            if read.deadline <= now {
-                expired.push(read.caller);
+            let is_over = is_over(read);
+            if is_over {
+                removed.push(read.caller);
                 bytes += read.bytes;
             }
-            read.deadline > now
+            !is_over
         };
         self.waiting.retain(&mut keep);
         self.attempts.iter_mut().for_each(|attempt| attempt.reads.retain(&mut keep));
@@ -202,10 +208,10 @@ impl Reads {
         self.ready.retain(|_, reads| !reads.is_empty());
         // Drop emptied groups, so that an index that is never applied cannot block later reads.
         self.confirmed.retain(|(_, reads)| !reads.is_empty());
-        self.count -= expired.len();
+        self.count -= removed.len();
         self.bytes -= bytes;
         self.forget_attempts();
-        expired
+        removed
     }
 }
 

@@ -92,6 +92,14 @@ impl Waiting {
             .concat()
     }
 
+    /// Withdraws a write, wherever it waits.
+    pub(crate) fn cancel(&mut self, caller: Caller) {
+        self.proposals.abandon(|other| other == caller, false);
+        self.passwords.abandon(|other| other == caller);
+        // A write whose authorization has failed waits among the reads.
+        self.reads.remove(&|read| read.caller == caller);
+    }
+
     /// Answers a client, or a member that has asked this one as its leader.
     pub(crate) fn answer(
         &mut self,

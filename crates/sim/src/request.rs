@@ -37,7 +37,8 @@ use api::maintenance::{
     StatusRequest,
 };
 use api::session::{
-    Answer, Call, ClientMessage, End, Hold, RangePartRequest, Request, Response, ServerMessage,
+    Answer, Call, Cancel, ClientMessage, End, Hold, RangePartRequest, Request, Response,
+    ServerMessage,
 };
 use api::watch::{EventType, WatchCancelRequest, WatchCreateRequest, WatchRequest, WatchResponse};
 use goldenscript::{Argument, ArgumentConsumer};
@@ -148,6 +149,10 @@ pub(crate) fn parse(
             return Ok(ClientMessage::Watch(
                 WatchRequest::from(WatchCancelRequest { watch_id }).into(),
             ));
+        }
+        "cancel" => {
+            let id = args.next_pos().ok_or("missing request number")?.parse()?;
+            return Ok(ClientMessage::Cancel(Cancel { id }));
         }
         "end" => return Ok(ClientMessage::End(End {})),
         "pause" | "resume" => return Ok(ClientMessage::Hold(Hold { is_held: verb == "pause" })),

@@ -97,6 +97,7 @@ pub const ALL: &[(&str, &str)] = scripts![
     "copied",
     "forced-copy",
     "quorum-after-change",
+    "cancelled-write",
     "restored",
     "decider-wiped",
     "ask-member",

@@ -197,6 +197,7 @@ fn messages_of_clients_keep_their_encoding() {
         ("Watch", watch(WatchRequest::Create(create))),
         ("End", ClientMessage::End(End {}).encode_to_vec()),
         ("Hold", ClientMessage::Hold(Hold { is_held: true }).encode_to_vec()),
+        ("Cancel", ClientMessage::Cancel(api::session::Cancel { id: 7 }).encode_to_vec()),
         ("Response", answer(Ok(Response::Put(<_>::default())))),
         ("Response, an error", answer(Err(Error::NoLeader))),
         ("Watch, an event", ServerMessage::Watch(response).encode_to_vec()),

@@ -79,8 +79,8 @@ impl RowsDigest {
         self.0 = crc32c::crc32c_append(crc32c::crc32c_append(self.0, key), value);
     }
 
-    /// Whether [`Restore::finish`] of this or an earlier release returns `digest` for these rows and
-    /// this compact revision.
+    /// Whether [`Restore::finish`] of this or an earlier release returns `digest` for these rows
+    /// and this compact revision.
     #[must_use]
     pub fn matches(self, digest: u64, compact_revision: i64) -> bool {
         [self, self.bumped(compact_revision)].iter().any(|own| u64::from(own.0) == digest >> 32)

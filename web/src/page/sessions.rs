@@ -115,7 +115,8 @@ impl Page {
                 port.close();
             }
             // Ignore other messages: the client may be of another version.
-            Some(ClientMessage::Hold(_) | ClientMessage::Nothing) | None => {}
+            Some(ClientMessage::Hold(_) | ClientMessage::Cancel(_) | ClientMessage::Nothing)
+            | None => {}
         });
     }
 }

@@ -29,7 +29,9 @@ pub(crate) enum ToMember {
     Watch(u64, WatchCall),
     /// The stream, whose queue was full, can take events again.
     Release(u64),
-    /// The caller has disconnected.
+    /// The caller of a write has disconnected.
+    Cancel(u64),
+    /// The caller of a read or of a stream has disconnected.
     End(u64),
 }
 
@@ -68,8 +70,11 @@ impl Callers {
                 return self.streams.get(&id)?.usage.is_writable().then_some(ToMember::Release(id));
             }
             TaskRequest::End { id } => {
-                let was_pending =
-                    self.calls.remove(&id).is_some() | self.streams.remove(&id).is_some();
+                let call = self.calls.remove(&id);
+                if call.as_ref().is_some_and(|call| call.is_write) {
+                    return Some(ToMember::Cancel(id));
+                }
+                let was_pending = call.is_some() || self.streams.remove(&id).is_some();
                 return was_pending.then_some(ToMember::End(id));
             }
         }

@@ -11,6 +11,7 @@
 
 mod file;
 mod older;
+mod proxies;
 
 use std::any::TypeId;
 use std::collections::BTreeMap;
@@ -118,10 +119,12 @@ pub(crate) fn read(
         Some(index) if args[index] == "server" => (args[..=index].to_vec(), &args[index + 1..]),
         found => {
             let mut args = if found.is_none() { insert_open(args) } else { args };
+            let mut warnings = Vec::new();
             if let Some(command) = args.iter().find_map(|arg| command.find_subcommand(arg)) {
+                warnings.extend(proxies::remove_missing(command.get_name(), &mut args)?);
                 normalize_lists(command, &mut args);
             }
-            return Ok(CommandLine { args, warnings: Vec::new(), is_etcd });
+            return Ok(CommandLine { args, warnings, is_etcd });
         }
     };
     let flags = Flags(command.find_subcommand("server").expect("the subcommand exists"));

@@ -36,7 +36,12 @@ where
     if let Some(code) = ctl::run_if_invoked_as_etcd_tool() {
         return code;
     }
-    let argv = std::env::args_os().map(|arg| arg.to_string_lossy().into_owned()).collect();
+    let argv: Vec<_> = std::env::args_os().map(|arg| arg.to_string_lossy().into_owned()).collect();
+    let command = match argv.get(1).map(String::as_str) {
+        Some("gateway") => "gateway start",
+        Some("grpc-proxy") => "grpc-proxy start",
+        _ => "server",
+    };
     let env = std::env::vars_os().filter_map(|(name, value)| {
         Some((name.into_string().ok()?, value.to_string_lossy().into_owned()))
     });
@@ -45,9 +50,10 @@ where
         Err(EarlyExit { message, code }) => {
             match code {
                 0 => println!("{message}"),
-                _ => {
-                    eprintln!("{}\n`kvorum server --help` lists the flags", hide_secrets(&message));
-                }
+                _ => eprintln!(
+                    "{}\n`kvorum {command} --help` lists the flags",
+                    hide_secrets(&message)
+                ),
             }
             return ExitCode::from(code);
         }
@@ -95,7 +101,7 @@ where
         Command::Hub(args) => block_on(hub::run(args, |page| eprintln!("kvorum hub: {page}"))),
         Command::Server(args) => {
             let signal = block_on(server::run(*args, open))?;
-            if line.is_etcd {
+            if let Some(signal) = signal.filter(|_| line.is_etcd) {
                 // Like etcd, re-raise the signal after a graceful shutdown.
                 signal_hook::low_level::emulate_default_handler(signal)?;
             }

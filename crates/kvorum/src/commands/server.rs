@@ -7,14 +7,16 @@ use anyhow::Result;
 use storage::{Directory, FileError};
 
 use crate::server::flags::ServerArgs;
+use crate::server::host::Removed;
 use crate::server::{self, open_directory};
 use crate::transport::stop::wait_for_signal;
 
-/// Serves until a signal ends the server, and returns that signal. Fails if the member halts.
+/// Serves until a signal ends the server, and returns that signal; `None` if the member was
+/// removed. As in etcd, a removal is no failure: a supervisor would restart the member for ever.
 pub(super) async fn run<D>(
     args: ServerArgs,
     open: impl FnOnce(&Path) -> Result<D, FileError>,
-) -> Result<i32>
+) -> Result<Option<i32>>
 where
     D: Directory + Clone + Send + 'static,
     D::File: Send + Sync + 'static,
@@ -24,7 +26,15 @@ where
             tracing::warn!("cannot notify systemd that this member is ready: {error}");
         }
     };
-    server::run(args, |settings| open_directory(settings, open), ready, wait_for_signal()).await
+    let run =
+        server::run(args, |settings| open_directory(settings, open), ready, wait_for_signal());
+    match run.await {
+        Err(error) if error.is::<Removed>() => {
+            eprintln!("kvorum: {error:#}");
+            Ok(None)
+        }
+        ended => ended.map(Some),
+    }
 }
 
 /// Notifies systemd that the member is ready, if `NOTIFY_SOCKET` is set.

@@ -124,8 +124,8 @@ pub(crate) struct ServerArgs {
         value_parser = parse_period
     )]
     watch_progress_notify_interval: Duration,
-    /// How often the leader has all members compare their data, and raises the alarm CORRUPT if they
-    /// differ; 0 means never
+    /// How often the leader has all members compare their data, and raises the alarm CORRUPT if
+    /// they differ; 0 means never
     #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = parse_period)]
     corrupt_check_time: Duration,
     /// Like --corrupt-check-time, but only if there has been a compaction since the last check

@@ -58,8 +58,8 @@ pub(super) fn read_log(dir: &Path, database: &Import) -> Result<Option<Log>> {
     })
 }
 
-/// The name of the member that etcdutl has restored, and its `--initial-cluster`. `None` if there is
-/// no log.
+/// The name of the member that etcdutl has restored, and its `--initial-cluster`. `None` if there
+/// is no log.
 pub(super) fn restored_members(dir: &Path) -> Result<Option<(String, String)>> {
     let Some(log) = read_files(&dir.join(WAL_DIR), 0)? else { return Ok(None) };
     // Only the entries have the names: the snapshot file gets them at etcd's first start.

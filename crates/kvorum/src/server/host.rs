@@ -27,8 +27,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow};
 use api::Error;
 use api::frame::CloseCode;
-use api::report::{MemberReport, Role};
-use api::session::{Answer, ClientMessage, End as SessionEnd, Hold, ServerMessage};
+use api::report::{LinkState, MemberReport, Role};
+use api::session::{Answer, Cancel, ClientMessage, End as SessionEnd, Hold, ServerMessage};
 use api::sidecar::{FromSidecar, ToSidecar};
 use node::{Hashing, Input, LinkId, LinkKind, Node, Outcome, Output};
 use storage::{Done, FreeSpace};
@@ -56,6 +56,16 @@ const MAX_BURST: usize = 256;
 /// The id of the client session that all unary gRPC calls share. Each watch stream has its own
 /// session, identified by the stream's id, because the node assigns watch ids for each session.
 const CALLS_SESSION: u64 = 0;
+
+/// The error of a member that was removed from its cluster.
+#[derive(Debug)]
+pub(crate) struct Removed(String);
+
+impl std::fmt::Display for Removed {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(formatter, "the member stopped: {}", self.0)
+    }
+}
 
 const FULL_DISK_ADVICE: &str = "Writes are refused until there is space: delete keys and compact, \
     or free space on the disk, then run `etcdctl alarm disarm`";
@@ -347,6 +357,7 @@ impl Host {
             Some(ToMember::Call(call)) => (CALLS_SESSION, ClientMessage::Request(call)),
             Some(ToMember::Watch(id, call)) => (id, ClientMessage::Watch(call)),
             Some(ToMember::Release(id)) => (id, ClientMessage::Hold(Hold { is_held: false })),
+            Some(ToMember::Cancel(id)) => (CALLS_SESSION, ClientMessage::Cancel(Cancel { id })),
             Some(ToMember::End(id)) => return self.end_session(id),
             None => return,
         };
@@ -474,6 +485,9 @@ impl Host {
                 }
                 Output::Formed(cluster) => tracing::info!("this is cluster {cluster}"),
                 Output::Left => return Ok(true),
+                Output::Halt(reason) if reason.starts_with(node::REMOVED) => {
+                    return Err(anyhow::Error::msg(Removed(reason)));
+                }
                 Output::Halt(reason) => return Err(anyhow!("the member stopped: {reason}")),
             }
         }
@@ -536,6 +550,12 @@ impl Host {
         self.callers.leaders.handle_report(self.now(), &report);
         let previous = self.report_sender.send_replace(Some(report.clone()));
         self.metrics.handle_report(&report, previous.as_ref());
+        let known = previous.as_ref().map_or(&[][..], |previous| &previous.peers);
+        for peer in report.peers.iter().filter(|p| p.link == LinkState::Up && !known.contains(p)) {
+            // Charts wait for this sentence of etcd to learn that a member is still accepted.
+            let name = &peer.name;
+            tracing::info!(%name, "established TCP streaming connection with remote peer");
+        }
         if previous.is_some_and(|previous| previous.role == report.role) {
             return;
         }

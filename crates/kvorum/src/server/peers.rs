@@ -223,8 +223,8 @@ pub(crate) async fn dial_relay(
 ) {
     if is_forced {
         tracing::info!(
-            "this member was started with --force-new-cluster, so it connects to the relay at {url} \
-             only for members that are invited or added since"
+            "this member was started with --force-new-cluster, so it connects to the relay at \
+             {url} only for members that are invited or added since"
         );
         let mut peers = node.peers();
         let is_needed =

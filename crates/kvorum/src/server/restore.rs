@@ -82,8 +82,8 @@ fn resume(settings: &mut Settings, recovered: &Recovered, has_etcd_run_since: bo
     if has_etcd_run_since {
         tracing::warn!(
             "etcd seems to have run in {} after it was taken over, and this member does not have \
-             its newer writes. To take it over anew, copy `member` into an empty data directory, on \
-             all members",
+             its newer writes. To take it over anew, copy `member` into an empty data directory, \
+             on all members",
             dir.display()
         );
     }

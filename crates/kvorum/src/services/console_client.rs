@@ -98,7 +98,7 @@ impl ConsoleClient {
                     self.client.hold(*stream, false);
                 }
             }
-            Some(ToMember::End(id)) => self.end(id),
+            Some(ToMember::Cancel(id) | ToMember::End(id)) => self.end(id),
             None => {}
         }
     }

@@ -108,8 +108,8 @@ async fn one_server_grows_to_three_and_shrinks_to_one_while_it_serves() {
 
     remove(&first, id).await.expect("remove the member");
     let (status, printed) = second.wait_for_exit();
-    assert!(!status.success());
-    assert!(printed.contains("permanently removed"), "{printed}");
+    assert!(status.success(), "a supervisor must not restart a removed member");
+    assert!(printed.contains("permanently removed from the cluster"), "{printed}");
     load.wait_for_puts(100).await;
     let keys = load.stop().await;
 
@@ -149,7 +149,7 @@ async fn a_surviving_member_forms_a_new_cluster() {
         assert!(started.elapsed() < WAIT, "{}", survivor.printed());
         sleep(Duration::from_millis(20)).await;
     }
-    // A removed member that restarts exits with an error.
+    // A removed member that restarts exits again.
     lost.start();
     let (_, printed) = lost.wait_for_exit();
     assert!(printed.contains("permanently removed"), "{printed}");

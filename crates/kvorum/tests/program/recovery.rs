@@ -13,8 +13,9 @@ const PAGE: &str = include_str!("../../../../docs/failures.md");
 
 /// The beginning of each script: `stop` kills the servers of members, and `has` checks a value.
 const PRELUDE: &str = r#"set -eu
-stop() { for name; do kill -9 "$(cat "$name.pid")"; done; wait $(for name; do cat "$name.pid"; done) || :; }
-has() { until [ "$(kvorum ctl --endpoints "127.0.0.1:$1" get key --print-value-only)" = "$2" ]; do sleep 0.1; done; }
+stop() { for name; do pid=$(cat "$name.pid"); kill -9 "$pid"; wait "$pid" || :; done; }
+value() { kvorum ctl --endpoints "127.0.0.1:$1" get key --print-value-only; }
+has() { until [ "$(value "$1")" = "$2" ]; do sleep 0.1; done; }
 "#;
 
 /// The cluster before its failure.

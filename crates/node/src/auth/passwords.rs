@@ -127,6 +127,14 @@ impl Passwords {
         self.waiting.is_empty()
     }
 
+    /// Drops the changes of the callers for which `is_gone` holds. Logins stay, so that a stranger
+    /// cannot exceed the limit on hashings by cancelling them.
+    pub(crate) fn abandon(&mut self, is_gone: impl Fn(Caller) -> bool) {
+        self.waiting.retain(|_, waiting| {
+            !is_gone(waiting.caller) || matches!(waiting.request, Request::Authenticate(_))
+        });
+    }
+
     /// Begins to hash the password of a request. For a login it uses the cost and the salt of the
     /// stored hash.
     pub(crate) fn begin(

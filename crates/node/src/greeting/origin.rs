@@ -1,4 +1,5 @@
-//! Keeps histories apart: logs meet only if they have the same beginning, and have not forked since.
+//! Keeps histories apart: logs meet only if they have the same beginning, and have not forked
+//! since.
 //!
 //! ```text
 //!  empty directories ───────────┐                       ┌──► the original goes on
@@ -6,8 +7,9 @@
 //!  etcd's data ─────────────────┘   and its origin      └──► --force-new-cluster: a new origin
 //! ```
 //!
-//! A directory with another beginning is refused. Of two histories with the same cluster id, neither
-//! refuses the other, because either may be the one that the operator wants: they only do not talk.
+//! A directory with another beginning is refused. Of two histories with the same cluster id,
+//! neither refuses the other, because either may be the one that the operator wants: they only do
+//! not talk.
 
 use api::frame::Hello;
 use api::identity::Formation;
@@ -28,7 +30,8 @@ impl Greeting<'_> {
             format!(
                 "members {:?} and {:?} continue different histories of cluster {ours}: a copy of a \
                  directory was started with --force-new-cluster, or etcd's data was taken over \
-                 twice. To move a member to the other history, add it there with an empty directory",
+                 twice. To move a member to the other history, add it there with an empty \
+                 directory",
                 hello.me.name,
                 self.identity.name()
             )

@@ -1,7 +1,7 @@
 //! The sessions of clients, and of the [sidecar](crate::sidecar). Their requests are passed to the
 //! running member, or refused with the reason why it does not serve.
 
-use api::session::{Call, ClientMessage, Credentials, Hold, Request, Response, WatchCall};
+use api::session::{Call, Cancel, ClientMessage, Credentials, Hold, Request, Response, WatchCall};
 use api::sidecar::{FromSidecar, SessionAnswer, SessionMessage};
 use api::{Code, Error, Result, lists};
 
@@ -86,6 +86,11 @@ impl Node {
                     running.watches.update_hold(&self.local, number);
                 }
             }
+            ClientMessage::Cancel(Cancel { id }) => {
+                if let Some(running) = self.stage.running() {
+                    running.cancel(Caller { session: number, id });
+                }
+            }
             ClientMessage::End(_) | ClientMessage::Nothing => {}
         }
     }
@@ -158,13 +163,14 @@ impl Node {
 
     fn end_session(&mut self, origin: Origin, session: u64) {
         if let Some(number) = self.local.sessions.end(origin, session) {
-            self.end_watches(number);
+            self.end_requests(number);
         }
     }
 
-    pub(super) fn end_watches(&mut self, session: u64) {
+    /// Ends the watches and abandons the writes of a session that has ended.
+    pub(super) fn end_requests(&mut self, session: u64) {
         if let Some(running) = self.stage.running() {
-            running.watches.watchers.end(session);
+            running.end_session(&self.local, session);
         }
     }
 

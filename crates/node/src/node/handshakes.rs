@@ -6,7 +6,7 @@ use api::identity::{Boot, Formation, HistoryOrigin, RaftId};
 
 use super::Node;
 use crate::config::{LinkId, Urls};
-use crate::greeting::{Action, Greeting, is_for};
+use crate::greeting::{Action, Greeting, is_for, removed_message};
 use crate::outbox::OnDurable;
 use crate::phase::Phase;
 use crate::raft_node::RaftNode;
@@ -74,6 +74,10 @@ impl Node {
                     && self.obeys((from, link, by), origin.unwrap_or_default(), removed) =>
             {
                 match removed {
+                    // A peer of an earlier release words the reason otherwise.
+                    true if self.local.identity.formed().is_some() => {
+                        self.local.halt(removed_message(&self.local.identity));
+                    }
                     true => self.local.halt(reason),
                     false => self.enter_refused(reason),
                 }

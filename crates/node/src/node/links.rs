@@ -29,7 +29,7 @@ impl Node {
         }
         self.local.outbox.drop_link(link);
         for session in self.local.sessions.end_link(link) {
-            self.end_watches(session);
+            self.end_requests(session);
         }
     }
 

@@ -149,7 +149,7 @@ impl Comparer<'_> {
             match leader == me {
                 true => self.comparison.request(self.state.applied),
                 false => {
-                    self.local.send_to(leader, &PeerBody::Compare { applied: self.state.applied })
+                    self.local.send_to(leader, &PeerBody::Compare { applied: self.state.applied });
                 }
             }
         }

@@ -134,6 +134,23 @@ impl Running {
         })
     }
 
+    /// Withdraws a write whose caller no longer waits.
+    pub(crate) fn cancel(&mut self, caller: Caller) {
+        self.waiting.cancel(caller);
+    }
+
+    /// Ends the watches of a session, and abandons its writes. If a leader is in reach they are
+    /// still sent once, because a client may close its session right after its last write.
+    pub(crate) fn end_session(&mut self, local: &Local, session: u64) {
+        self.watches.watchers.end(session);
+        let has_leader = self.raft.is_leader() || local.peers.up().contains(&self.raft.leader());
+        let is_gone = |caller: Caller| caller.session == session;
+        self.waiting.proposals.abandon(is_gone, has_leader);
+        if !has_leader {
+            self.waiting.passwords.abandon(is_gone);
+        }
+    }
+
     /// The first part of a turn: proposes writes, applies entries, and answers reads and watches.
     pub(crate) fn serve(&mut self, local: &mut Local, state: &mut Replicated) {
         self.answer_waits(local, state);

@@ -69,17 +69,20 @@ fn main() -> ExitCode {
         ["one", seed] => number(seed).map(|seed| run_one(seed, simulator)),
         ["one", seed, "of", name] => {
             let mutant = MUTANTS.iter().find(|mutant| mutant.name == *name);
-            number(seed).zip(mutant).map(|(seed, mutant)| run_one(seed, Simulator::Faults(Some(mutant.fault))))
+            number(seed)
+                .zip(mutant)
+                .map(|(seed, mutant)| run_one(seed, Simulator::Faults(Some(mutant.fault))))
         }
         ["minutes", minutes, "from", seed] => number(minutes).zip(number(seed)).map(|(n, seed)| {
             let end = Instant::now() + Duration::from_secs(n * 60);
             run_many(seed, simulator, |_| Instant::now() < end)
         }),
-        ["runs" | "lives", runs, "from", seed] => {
-            number(runs).zip(number(seed)).map(|(n, seed)| run_many(seed, simulator, |done| done < n))
-        }
+        ["runs" | "lives", runs, "from", seed] => number(runs)
+            .zip(number(seed))
+            .map(|(n, seed)| run_many(seed, simulator, |done| done < n)),
         ["notice", name, "within", seeds] => {
-            let simulator = if name.starts_with(OPERATOR_MUTANT) { Simulator::Operator } else { simulator };
+            let simulator =
+                if name.starts_with(OPERATOR_MUTANT) { Simulator::Operator } else { simulator };
             number(seeds).map(|seeds| exit_code(is_detected(name, simulator, seeds)))
         }
         ["mutants"] => Some(mutants("")),
@@ -88,8 +91,8 @@ fn main() -> ExitCode {
     }
     .unwrap_or_else(|| {
         eprintln!(
-            "vopr [operator] one SEED [of NAME] | minutes N from SEED | runs N from SEED | mutants [WORD] \
-             | notice NAME within N"
+            "vopr [operator] one SEED [of NAME] | minutes N from SEED | runs N from SEED | mutants \
+             [WORD] | notice NAME within N"
         );
         ExitCode::FAILURE
     })

@@ -282,8 +282,8 @@ impl Operator {
         Ok(())
     }
 
-    /// Removes or promotes a member while one is down, and a new one has no vote yet. The leader may
-    /// refuse.
+    /// Removes or promotes a member while one is down, and a new one has no vote yet. The leader
+    /// may refuse.
     fn change_in_outage(&mut self) -> Result<(), Failure> {
         let at = self.any_live();
         let new = self.add_member(&at, &self.new_name(), self.members())?;

@@ -69,6 +69,12 @@ pub(crate) struct ProxyArgs {
     /// How often to add the cluster's members to the endpoints, such as 1m0s; 0s never does
     #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = parse_duration)]
     endpoints_auto_sync_interval: Duration,
+    /// The idle time after which a connection to a member is pinged
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    dial_keepalive_time: Option<Duration>,
+    /// How long such a ping may stay unanswered
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    dial_keepalive_timeout: Option<Duration>,
     /// The address at which clients reach the proxy; it then lists itself as the only member
     #[arg(long, value_name = "URL")]
     advertise_client_url: Option<String>,
@@ -127,9 +133,15 @@ pub(crate) async fn run(mut args: ProxyArgs) -> Result<()> {
              every client of the proxy could act as that user"
         );
     }
+    let usual =
+        target(args.endpoints, args.cacert.as_ref(), args.cert.as_ref().zip(args.key.as_ref()));
+    // Pings cannot be disabled, because watches leave a frozen member only through them.
+    let given = |time: Option<Duration>| time.filter(|time| !time.is_zero());
     let target = Target {
         skip_verify: args.insecure_skip_tls_verify,
-        ..target(args.endpoints, args.cacert.as_ref(), args.cert.as_ref().zip(args.key.as_ref()))
+        keepalive_time: given(args.dial_keepalive_time).unwrap_or(usual.keepalive_time),
+        keepalive_timeout: given(args.dial_keepalive_timeout).unwrap_or(usual.keepalive_timeout),
+        ..usual
     };
     let members = Members::at(target.clone()).map_err(|why| anyhow!("--endpoints: {why}"))?;
     if let Some(url) = args.advertise_client_url.as_ref().filter(|url| !url.is_empty()) {
@@ -216,7 +228,7 @@ impl Proxy {
                         self.watches.request(stream, call.request, &token, &mut self.callers);
                     }
                     Some(Some(ToMember::Release(stream))) => self.watches.release(stream),
-                    Some(Some(ToMember::End(id))) => {
+                    Some(Some(ToMember::Cancel(id) | ToMember::End(id))) => {
                         self.watches.end(id);
                         // Abort the call, so that an unsent write does not take effect after its
                         // caller has disconnected.

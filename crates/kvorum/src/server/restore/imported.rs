@@ -7,8 +7,8 @@
 //! ```
 //!
 //! Without the mark, a second restore of the same backup would look like the first. Directories of
-//! earlier releases have neither file, and are judged by the rows of the backup. The data of an etcd
-//! that was taken over is known by its cluster id, and gets no mark.
+//! earlier releases have neither file, and are judged by the rows of the backup. The data of an
+//! etcd that was taken over is known by its cluster id, and gets no mark.
 
 use std::fs;
 use std::path::Path;
@@ -83,9 +83,9 @@ pub(super) fn check_not_nested(dir: &Path) -> Result<()> {
 
 pub(super) fn conflict(dir: &Path) -> String {
     format!(
-        "{} has both a restored backup or etcd's data, in `member`, and the data of a member that has \
-         run there without it. To start from `member`, move it into an empty data directory; to keep \
-         the data, remove `member`",
+        "{} has both a restored backup or etcd's data, in `member`, and the data of a member that \
+         has run there without it. To start from `member`, move it into an empty data directory; \
+         to keep the data, remove `member`",
         dir.display()
     )
 }

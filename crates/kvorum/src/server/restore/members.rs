@@ -43,9 +43,9 @@ pub(super) fn adopt(settings: &mut Settings, name: Option<String>) -> Result<()>
             settings.membership.joins &= !flags_name_others;
             if flags_name_others {
                 tracing::warn!(
-                    "the restore of this directory has named no members, so it forms a cluster with \
-                     those of --initial-cluster, which need the same backup. To run it alone, start \
-                     it with --force-new-cluster"
+                    "the restore of this directory has named no members, so it forms a cluster \
+                     with those of --initial-cluster, which need the same backup. To run it alone, \
+                     start it with --force-new-cluster"
                 );
             }
         }
