@@ -9,6 +9,15 @@ use prost::Message;
 use crate::history::{GrantedLease, HistoryRow, StoredAuth};
 use crate::kv::ResponseHeader;
 
+/// Begins the line by which the status of a member shows that its cluster is a replica.
+pub const FOLLOWS: &str = "follows ";
+
+/// Says, in that line, that the member itself cannot feed its replica.
+pub const WITHOUT_FOLLOW: &str = "this member runs without --follow";
+
+/// Begins the refusal of a linearizable read, if the member or its leader cannot feed the replica.
+pub const UNFED: &str = "kvorum: this replica may be out of date, and refuses linearizable reads";
+
 /// Begins the note, in a replica's status, that its users could not be brought up to date.
 pub const USERS_OUTDATED: &str = "its users and roles may be older than the followed cluster's";
 

@@ -169,4 +169,7 @@ pub struct StatusLines {
     /// The age of the archive. The line begins with `archived`.
     #[prost(string, tag = "2")]
     pub archive: String,
+    /// Whether `follow` says that nobody feeds the replica, because its leader does not follow.
+    #[prost(bool, tag = "3")]
+    pub is_unfed: bool,
 }

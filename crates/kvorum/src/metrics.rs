@@ -61,6 +61,7 @@ struct Inner {
     keys: IntGauge,
     follow_connected: IntGauge,
     follow_lag: IntGauge,
+    follow_unfed: IntGauge,
     defrag_copied: IntGauge,
     defrag_total: IntGauge,
     data_differs: IntGauge,
@@ -173,6 +174,10 @@ impl Metrics {
                 "kvorum_data_comparisons_total",
                 "Comparisons of this member's data with that of another",
                 &["result"],
+            ),
+            follow_unfed: gauge(
+                "kvorum_follow_unfed",
+                "Whether this member of a replica, or its leader, runs without --follow",
             ),
             apply_timer: Mutex::default(),
             slow_applies: counter(
@@ -294,6 +299,7 @@ impl Metrics {
         inner.quota_used.set(saturating_i64(counts.store_bytes));
         inner.data_differs.set(counts.differs.into());
         inner.compact_revision.set(counts.compact_revision);
+        inner.follow_unfed.set(i64::from(counts.is_unfed));
         inner.watch_streams.set(saturating_i64(watch_streams as u64));
     }
 

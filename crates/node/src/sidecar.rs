@@ -6,9 +6,11 @@
 //!                                     └─ Pass ──► node ─► client   this member answers
 //! ```
 
+use api::follow::{FOLLOWS, UNFED, WITHOUT_FOLLOW};
 use api::session::{Call, ClientMessage, Credentials, Request, ServerMessage};
 use api::sidecar::{Archived, MemberState, SessionCall, SidecarTasks, StatusLines, restored_from};
 use api::{Code, Error, Result};
+use mvcc::check;
 
 use crate::caller::Caller;
 use crate::followed::Followed;
@@ -44,10 +46,37 @@ impl Sidecar {
         }
     }
 
-    /// The sidecar's lines for the member's status.
-    pub(crate) fn status_lines(&self) -> impl Iterator<Item = String> {
-        let StatusLines { follow, archive } = &self.lines;
-        [follow, archive].into_iter().filter(|line| !line.is_empty()).cloned()
+    /// The lines for the member's status about following and archiving.
+    pub(crate) fn status_lines(&self, followed: &Followed, leads: bool) -> Vec<String> {
+        let follow = match followed.is_following() && !self.tasks.follows {
+            true => without_follow(followed.cluster, leads),
+            false => self.lines.follow.clone(),
+        };
+        [follow, self.lines.archive.clone()].into_iter().filter(|line| !line.is_empty()).collect()
+    }
+
+    /// Whether this is a member of a replica that has no means to become current: it cannot ask the
+    /// followed cluster, or its leader does not fetch the changes.
+    pub(crate) fn is_unfed(&self, followed: &Followed) -> bool {
+        followed.is_following() && (!self.tasks.follows || self.lines.is_unfed)
+    }
+
+    /// Refuses a linearizable read of the followed cluster's data at such a member.
+    pub(crate) fn check_fed(&self, followed: &Followed, request: &Request) -> Result<()> {
+        if !self.is_unfed(followed)
+            || !request.is_read()
+            || check::is_local(request)
+            || matches!(request, Request::MemberList(_))
+        {
+            return Ok(());
+        }
+        followed.check_serving()?;
+        let member = if self.tasks.follows { "its leader" } else { "this member" };
+        Err(Error::Unavailable(format!(
+            "{UNFED}: it follows cluster {:x}, and {member} runs without --follow. Start all its \
+             members with --follow",
+            followed.cluster
+        )))
     }
 
     /// Whether a client's message is routed through the sidecar, which decides where it is served.
@@ -81,6 +110,16 @@ impl Sidecar {
         };
         Err(Error::Other(Code::FailedPrecondition, refusal.into()))
     }
+}
+
+/// The status line of a member of a replica that has no sidecar to follow with.
+fn without_follow(cluster: u64, leads: bool) -> String {
+    let state = if leads { "is fed by nobody" } else { "cannot tell whether it is current" };
+    format!(
+        "{FOLLOWS}cluster {cluster:x}: {state}, because {WITHOUT_FOLLOW}. It refuses writes and \
+         linearizable reads. Start it with --follow, also to make it a cluster of its own by \
+         `kvorum ctl follow finish`"
+    )
 }
 
 /// Routes the answers in the sidecar's own session to the sidecar. Other outputs stay unchanged.

@@ -68,4 +68,6 @@ pub struct Counts {
     pub store_bytes: u64,
     /// Whether the data differs from that of another member, and no majority has confirmed it.
     pub differs: bool,
+    /// Whether this member of a replica, or its leader, runs without following.
+    pub is_unfed: bool,
 }

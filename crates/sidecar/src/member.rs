@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use api::ask::{AskMemberRequest, AskMemberResponse};
 use api::cluster::MemberListRequest;
+use api::maintenance::{StatusRequest, StatusResponse};
 use api::session::{Answer, Call, Credentials, Request, Response};
 use api::sidecar::{MemberState, SessionAnswer, StatusLines};
 use api::{Code, Error, Result};
@@ -45,6 +47,13 @@ impl Member {
     /// Waits until the member has applied all committed entries. A new leader may lag behind.
     pub(crate) async fn catch_up(&self) -> Result<()> {
         self.call::<Response>(MemberListRequest { linearizable: true }).await.map(drop)
+    }
+
+    /// The id and the status of the leader.
+    pub(crate) async fn leader_status(&self) -> Result<(u64, StatusResponse)> {
+        let leader = self.call::<StatusResponse>(StatusRequest {}).await?.leader;
+        let ask = AskMemberRequest::new(leader, &StatusRequest {}.into());
+        Ok((leader, typed(self.call::<AskMemberResponse>(ask).await?.inner())?))
     }
 
     /// Completes a pending call with the member's answer.

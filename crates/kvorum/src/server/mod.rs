@@ -40,6 +40,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow};
 use api::Error;
+use api::follow::UNFED;
 use api::identity::Incarnation;
 use api::kv::RangeRequest;
 use api::report::MemberReport;
@@ -84,6 +85,8 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
 /// accept no new calls by then.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(250);
 const READY_POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// The same for a replica that nobody feeds, which may stay so for long.
+const UNFED_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The URLs at which a member has begun to serve.
 pub(crate) struct Ready {
@@ -253,6 +256,7 @@ async fn report_ready(node: NodeHandle, health: HealthReporter, ready: impl FnOn
         report.as_ref().is_some_and(|report| report.leader.is_some())
     };
     let read = RangeRequest { key: "health".into(), limit: 1, ..RangeRequest::default() };
+    let mut ready = Some(ready);
     loop {
         if node.report().wait_for(has_leader).await.is_err() {
             return;
@@ -260,12 +264,22 @@ async fn report_ready(node: NodeHandle, health: HealthReporter, ready: impl FnOn
         match node.task.call(Request::Range(read.clone()), CallOptions::internal()).await {
             Ok(_) => break,
             Err(Error::Stopped) => return,
+            Err(error) if error.text().starts_with(UNFED) => {
+                // The start is complete: whoever waits for it would otherwise restart the server.
+                if let Some(ready) = ready.take() {
+                    tracing::warn!("{}", error.text().trim_start_matches("kvorum: "));
+                    ready();
+                }
+                sleep(UNFED_POLL_INTERVAL).await;
+            }
             Err(_) => sleep(READY_POLL_INTERVAL).await,
         }
     }
     health.set_service_status("", ServingStatus::Serving).await;
     tracing::info!(target: USER_LOG, "ready to serve client requests");
-    ready();
+    if let Some(ready) = ready {
+        ready();
+    }
 }
 
 /// Opens the log and the store in the data directory, after it has imported etcd's files there.

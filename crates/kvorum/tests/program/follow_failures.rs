@@ -1,4 +1,5 @@
-//! Replicas of a real etcd that is restored, frozen or gone, or whose users change.
+//! Replicas of a real etcd that is restored, frozen or gone, or whose users change. And replicas
+//! that nobody feeds, or that follow a replica.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -211,4 +212,27 @@ async fn the_status_names_what_keeps_a_replica_from_following() {
     let mut anonymous = replica(&etcd, &[]);
     anonymous.start();
     until_it_says(&anonymous, "--user root:secret endpoint status", "set KVORUM_FOLLOW_USER");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_without_the_flag_is_unhealthy_and_says_why() {
+    let source = server::start_one().await;
+    source.kv().put(put("a", "1")).await.expect("put");
+    let mut fed = replica(&source, &[]);
+    fed.start();
+    until_it_says(&fed, "get a", "1");
+    assert_eq!(fed.metric("kvorum_follow_unfed").await, 0);
+    fed.kill();
+
+    let mut unfed = server::members(&["default"]).remove(0).in_directory(&fed);
+    unfed.start();
+    until_it_says(&unfed, "endpoint status", "is fed by nobody");
+    assert!(unfed.get("/health").await.contains("runs without --follow"));
+    assert_eq!(unfed.metric("kvorum_follow_unfed").await, 1);
+    assert_eq!(ctl(&unfed, "get a --consistency=s").out, "a\n1\n");
+    let started = Instant::now();
+    while !unfed.printed().contains("refuses linearizable reads") {
+        assert!(started.elapsed() < WAIT, "{}", unfed.printed());
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
 }

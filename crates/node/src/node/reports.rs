@@ -22,6 +22,7 @@ impl Node {
             compact_revision: store.compact_revision(),
             store_bytes: store.bytes(),
             differs: self.local.identity.differs().is_some(),
+            is_unfed: self.local.sidecar.is_unfed(&self.state.followed),
             ..Counts::default()
         };
         if let Stage::Running(running) = &self.stage {

@@ -100,6 +100,9 @@ impl Frontend<'_> {
 
     /// Serves an authorized request that needs no read of the store.
     fn serve(&mut self, caller: Caller, request: Request, auth: AuthInfo) -> Result<()> {
+        if is_leader_request(&request) {
+            self.check_fed(&request)?;
+        }
         match &request {
             Request::Status(_) => self.answer(caller, Ok(Response::Status(self.status()))),
             Request::Defragment(_) => self.defragment(caller),
@@ -215,9 +218,10 @@ impl Frontend<'_> {
                 .map(|()| {
                     self.watches.request(self.local, &self.state.store, session, &create.into());
                 }),
+            // A refused login counts as healthy, so that refusal must not hide this one.
             ReadRequest::Call(request) => self
-                .authorizer()
-                .authorize(session, credentials, &request)
+                .check_fed(&request)
+                .and_then(|()| self.authorizer().authorize(session, credentials, &request))
                 .and_then(|auth| self.answer_call(caller, request, auth, budget)),
         };
         if let Err(error) = result {
@@ -279,6 +283,10 @@ impl Frontend<'_> {
         }
     }
 
+    fn check_fed(&self, request: &Request) -> Result<()> {
+        self.local.sidecar.check_fed(&self.state.followed, request)
+    }
+
     fn status(&self) -> StatusResponse {
         let store = &self.state.store;
         let (size, in_use) = store.base().map_or((0, 0), |base| (base.size(), base.size_in_use()));
@@ -306,7 +314,8 @@ impl Frontend<'_> {
         }
         status.errors.extend(self.state.alarms.errors());
         status.errors.extend(self.comparison.dispute());
-        status.errors.extend(self.local.sidecar.status_lines());
+        let leads = self.raft.is_leader();
+        status.errors.extend(self.local.sidecar.status_lines(&self.state.followed, leads));
         status
     }
 

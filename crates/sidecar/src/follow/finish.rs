@@ -74,6 +74,7 @@ impl Replica {
             ))
         };
         if self.member.state().differs_at == 0 {
+            self.check_fed_now().await?;
             let newest = self.source.newest().await.map_err(hint)?;
             self.check_cluster(cluster).await?;
             self.check_no_other_fence(cluster, &self.fences().await?)?;

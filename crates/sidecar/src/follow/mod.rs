@@ -19,6 +19,7 @@ mod compare;
 mod feed;
 mod finish;
 mod import;
+mod leader;
 mod load;
 mod local;
 mod operator;
@@ -44,6 +45,8 @@ pub(crate) fn start(source: Source, member: &Arc<Member>) -> Arc<Replica> {
     let running = replica.clone();
     member.spawn(async move {
         let member = &running.member;
+        // Other members, and replicas of this one, tell by this line that this member follows.
+        running.update_status(|_| {});
         tokio::select! {
             biased;
             () = member.until(|state| state.follows == Some(false)) => tracing::info!(
@@ -52,11 +55,12 @@ pub(crate) fn start(source: Source, member: &Arc<Member>) -> Arc<Replica> {
             ),
             reason = running.until_prefix_conflicts() => member.host.halt(reason),
             never = running.probe_source() => match never {},
+            never = running.watch_leader() => match never {},
             never = running.compare_after_imports() => match never {},
             never = running.poll_users() => match never {},
             reason = running.feed() => member.host.halt(reason),
         }
-        member.update_status(|lines| lines.follow.clear());
+        member.update_status(|lines| (lines.follow, lines.is_unfed) = (String::new(), false));
         member.host.set_follow_lag(None);
     });
     replica

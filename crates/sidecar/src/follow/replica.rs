@@ -113,7 +113,7 @@ impl Replica {
     pub(super) async fn wait_for(&self, condition: impl FnMut(&MemberState) -> bool) -> Result<()> {
         let met = timeout(WAIT_TIMEOUT, self.member.until(condition)).await;
         met.ok_or_else(|| {
-            Error::Unavailable(format!("kvorum: this server {}", lock(&self.status).lag))
+            Error::Unavailable(format!("kvorum: this server {}", lock(&self.status).progress()))
         })
     }
 

@@ -139,6 +139,11 @@ impl Replica {
             };
         }
         self.check_equal()?;
+        let reads_keys =
+            matches!(request, Request::Range(_) | Request::RangePart(_) | Request::Txn(_));
+        if reads_keys && request.is_read() && !check::is_local(request) {
+            self.check_fed().await?;
+        }
         let source = &self.source;
         let has_auth = self.has_auth();
         let covers = |range: &RangeRequest| source.covers(&range.key, &range.range_end);
@@ -266,8 +271,9 @@ impl Replica {
         match self.source.send(request.clone(), token).await {
             Ok(answer) => {
                 // Wait for replication, except during an import or for a keep-alive: the delay
-                // could let leases expire.
-                if self.reached() > 0 && !matches!(request, Request::LeaseKeepAlive(_)) {
+                // could let leases expire. Nor for a change that nobody fetches.
+                let is_renewal = matches!(request, Request::LeaseKeepAlive(_));
+                if self.reached() > 0 && !is_renewal && self.check_fed().await.is_ok() {
                     // Ignore a timeout: the write has already taken effect in the followed cluster.
                     let _ = self.wait_for_revision(answer.header().revision).await;
                 }

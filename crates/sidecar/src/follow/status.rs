@@ -3,10 +3,11 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use api::follow::{ONLY_PREFIX, USERS_OUTDATED};
+use api::follow::{FOLLOWS, ONLY_PREFIX, USERS_OUTDATED};
 use api::sidecar::MemberState;
 use api::{Code, Result};
 
+use super::leader::fed_by_nobody;
 use super::replica::Replica;
 use crate::member::lock;
 use crate::runtime::{sleep, timeout};
@@ -17,8 +18,10 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The parts of the status that are not in the replicated state.
 pub(super) struct Status {
-    /// The lag as text, also for error messages.
-    pub(super) lag: String,
+    /// The lag as text.
+    lag: String,
+    /// The id of the leader, if it runs without `--follow`.
+    pub(super) idle_leader: Option<u64>,
     /// The result of the last comparison.
     pub(super) comparison: String,
     /// The error that has interrupted the feed.
@@ -35,11 +38,22 @@ impl Default for Status {
     fn default() -> Self {
         Self {
             lag: "is not connected yet".into(),
+            idle_leader: None,
             comparison: "not compared".into(),
             interruption: None,
             users: None,
             loading: None,
             alarms: Vec::new(),
+        }
+    }
+}
+
+impl Status {
+    /// Says how far behind this member is, and why if nobody feeds it. Errors use this, too.
+    pub(super) fn progress(&self) -> String {
+        match self.idle_leader {
+            Some(id) => format!("{}. It {}", fed_by_nobody(id), self.lag),
+            None => self.lag.clone(),
         }
     }
 }
@@ -99,9 +113,9 @@ impl Replica {
         if follows == Some(false) {
             return;
         }
-        let mut line = format!("follows {}: ", self.source.settings.urls);
+        let mut line = format!("{FOLLOWS}{}: ", self.source.settings.urls);
         line += &match differs_at {
-            0 => format!("{}; {}", status.lag, status.comparison),
+            0 => format!("{}; {}", status.progress(), status.comparison),
             revision => format!("differs at revision {revision}. {}", self.advice()),
         };
         if let Some(loading) = &status.loading {
@@ -128,7 +142,8 @@ impl Replica {
         if let Some(reason) = &status.users {
             line += &format!("; {USERS_OUTDATED}: {reason}");
         }
-        self.member.update_status(|lines| lines.follow = line);
+        let is_unfed = status.idle_leader.is_some();
+        self.member.update_status(|lines| (lines.follow, lines.is_unfed) = (line, is_unfed));
     }
 
     /// The choices of an operator whose replica differs from the followed cluster.

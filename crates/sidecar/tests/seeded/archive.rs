@@ -155,7 +155,9 @@ impl World {
             origin: None,
         };
         let directories = std::mem::take(&mut self.directories);
-        self.members = cluster::start(directories, &mut self.rng, settings);
+        self.members = cluster::start(directories, &mut self.rng, |_, is_frozen| {
+            (None, Some(settings(is_frozen)))
+        });
     }
 
     async fn crash(&mut self) {

@@ -1,5 +1,5 @@
-//! A cluster of several members that archive, with links between them. A member can be frozen: it
-//! then handles nothing, and what is sent to it waits.
+//! A cluster of several members with sidecars, and links between them. A member can be frozen:
+//! it then handles nothing, and what is sent to it waits.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -12,6 +12,7 @@ use api::{Error, Result};
 use node::{Config, Input, LinkKind, Logins, Node, Output, StorageLimits};
 use sidecar::Sidecar;
 use sidecar::archive::Settings;
+use sidecar::follow::Source;
 use storage::{Crash, LogOptions, MemDirectory, Opened, Progress, StoreWorkerOptions};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
@@ -54,11 +55,11 @@ pub(crate) struct Member {
     task: JoinHandle<()>,
 }
 
-/// Starts a member in each directory. `settings` gets the member's `is_frozen`.
+/// Starts a member in each directory. `tasks` gets the member's index and its `is_frozen`.
 pub(crate) fn start(
     directories: Vec<MemDirectory>,
     rng: &mut Rng,
-    settings: impl Fn(watch::Sender<bool>) -> Settings,
+    tasks: impl Fn(usize, watch::Sender<bool>) -> (Option<Source>, Option<Settings>),
 ) -> Vec<Member> {
     let (all, inboxes): (Vec<Events>, Vec<_>) =
         directories.iter().map(|_| mpsc::unbounded_channel()).unzip();
@@ -78,10 +79,14 @@ pub(crate) fn start(
         };
         let opened = Opened::open(directory.clone(), log, store, node::generation).unwrap();
         let config = config(own, all.len(), rng);
-        let node = Node::new(config, 0, &opened.recovered, opened.base.clone()).unwrap();
+        let mut node = Node::new(config, 0, &opened.recovered, opened.base.clone()).unwrap();
         let (host, is_frozen) =
             (SidecarHost(all[own].clone(), Arc::default()), watch::Sender::new(false));
-        let sidecar = Sidecar::start(host.clone(), None, Some(settings(is_frozen.clone())));
+        let (follow, archive) = tasks(own, is_frozen.clone());
+        // The node must know of the archive before its first turn, in which it could purge.
+        let tasks = SidecarTasks { follows: follow.is_some(), archives: archive.is_some() };
+        node.handle(0, Input::Sidecar(tasks.into()));
+        let sidecar = Sidecar::start(host.clone(), follow, archive);
         let links = (own as u32, all.clone());
         let task = tokio::spawn(serve(node, opened, sidecar, inbox, links, is_frozen.subscribe()));
         Member { is_frozen, directory, host, task }
@@ -150,9 +155,7 @@ async fn serve(
     let Opened { mut journal, mut store_worker, .. } = opened;
     let (started, mut id) = (Instant::now(), 0);
     let mut callers: BTreeMap<u64, oneshot::Sender<_>> = BTreeMap::new();
-    // The node must know of the archive before its first turn, in which it could purge.
-    let tasks = SidecarTasks { archives: true, ..<_>::default() };
-    let mut event = Event::Input(Input::Sidecar(tasks.into()));
+    let mut event = Event::Input(Input::Tick);
     loop {
         is_frozen.wait_for(|is_frozen| !is_frozen).await.unwrap();
         let now = started.elapsed().as_millis() as u64;

@@ -7,3 +7,4 @@ mod cluster;
 mod host;
 mod replica;
 mod source;
+mod unfed;

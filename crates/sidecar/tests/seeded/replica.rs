@@ -18,7 +18,7 @@ use crate::source::{Cluster, State, all_keys};
 const KEYS: [&str; 6] = ["p/a", "p/b", "p/c", "p/d", "q/a", "q/b"];
 const STEPS: u32 = 150;
 
-fn put(key: &'static str, value: impl ToString) -> PutRequest {
+pub(crate) fn put(key: &'static str, value: impl ToString) -> PutRequest {
     PutRequest { key: key.into(), value: value.to_string().into(), ..<_>::default() }
 }
 
@@ -181,7 +181,7 @@ fn with_keys() -> Cluster {
     cluster
 }
 
-fn assert_says<T: std::fmt::Debug>(result: Result<T>, words: &str) {
+pub(crate) fn assert_says<T: std::fmt::Debug>(result: Result<T>, words: &str) {
     assert!(result.as_ref().is_err_and(|error| error.text().contains(words)), "{result:?}");
 }
 

@@ -1,0 +1,79 @@
+//! Finds out whether anybody feeds the replica. Only the leader does, and only if it runs with
+//! `--follow`.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use api::follow::{FOLLOWS, UNFED, WITHOUT_FOLLOW};
+use api::{Error, Result};
+
+use super::replica::Replica;
+use crate::USER_LOG;
+use crate::member::lock;
+use crate::runtime::{sleep, timeout};
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+impl Replica {
+    /// Keeps the status current about the leader.
+    pub(super) async fn watch_leader(&self) -> Infallible {
+        loop {
+            sleep(CHECK_INTERVAL).await;
+            self.check_leader().await;
+        }
+    }
+
+    pub(super) fn is_unfed(&self) -> bool {
+        lock(&self.status).idle_leader.is_some()
+    }
+
+    /// Fails if the leader does not follow. It is asked again before each refusal, because there
+    /// may be a new one.
+    pub(super) async fn check_fed(&self) -> Result<()> {
+        match self.is_unfed() {
+            true => self.check_fed_now().await,
+            false => Ok(()),
+        }
+    }
+
+    /// Like [`check_fed`](Self::check_fed), but asks the leader in any case.
+    pub(super) async fn check_fed_now(&self) -> Result<()> {
+        match self.check_leader().await {
+            Some(id) => Err(Error::Unavailable(format!("{UNFED}: it {}", fed_by_nobody(id)))),
+            None => Ok(()),
+        }
+    }
+
+    async fn check_leader(&self) -> Option<u64> {
+        let leader = timeout(CHECK_INTERVAL, self.idle_leader()).await.flatten();
+        let mut before = None;
+        self.update_status(|status| before = std::mem::replace(&mut status.idle_leader, leader));
+        if let Some(id) = leader.filter(|_| leader != before) {
+            tracing::warn!(target: USER_LOG, "this replica {}", fed_by_nobody(id));
+        }
+        leader
+    }
+
+    /// The id of the leader, if it is known to run without `--follow`.
+    async fn idle_leader(&self) -> Option<u64> {
+        if self.member.state().leads {
+            return None;
+        }
+        let (id, status) = self.member.leader_status().await.ok()?;
+        // There is no such line before following has begun, nor in earlier releases.
+        let feeds = |line: &String| line.starts_with(FOLLOWS) && !line.contains(WITHOUT_FOLLOW);
+        if status.errors.iter().any(feeds) {
+            return None;
+        }
+        // Nor is there one after a cutover, which the leader applies first.
+        self.member.catch_up().await.ok()?;
+        (self.member.state().follows != Some(false)).then_some(id)
+    }
+}
+
+pub(super) fn fed_by_nobody(leader: u64) -> String {
+    format!(
+        "is fed by nobody, because its leader, member {leader:x}, runs without --follow. Restart \
+         that member with --follow, or run `kvorum ctl move-leader`"
+    )
+}
