@@ -236,3 +236,24 @@ async fn a_replica_without_the_flag_is_unhealthy_and_says_why() {
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_chain_of_replicas_finishes_from_its_beginning() {
+    let first = server::start_one().await;
+    first.kv().put(put("a", "1")).await.expect("put");
+    let mut second = replica(&first, &[]);
+    second.start();
+    until_it_says(&second, "get a", "1");
+    let mut third = replica(&second, &[]);
+    third.start();
+    until_it_says(&third, "get a", "1");
+    let refused = ctl(&third, "follow finish");
+    assert!(refused.err.contains("is a replica itself"), "{refused:?}");
+    assert_eq!(ctl(&second, "alarm list").out, "");
+
+    for (old, new) in [(&first, &second), (&second, &third)] {
+        until_it_says(new, "follow finish", "now rejects writes");
+        let refused = old.kv().put(put("late", "x")).await.expect_err("the fence holds");
+        assert_eq!(refused.message(), "etcdserver: corrupt cluster");
+    }
+}

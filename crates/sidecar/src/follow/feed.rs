@@ -156,7 +156,9 @@ impl Replica {
         loop {
             sleep(POLL_INTERVAL).await;
             let request = self.poll_unversioned(cluster).await?;
-            if (request != FollowRequest { cluster, ..<_>::default() }) {
+            // A late poll must not undo what a cutover has found behind its fence.
+            let is_finishing = self.member.state().is_finishing;
+            if !is_finishing && (request != FollowRequest { cluster, ..<_>::default() }) {
                 self.propose(request).await?;
             }
             self.notice_undone_cutover().await?;

@@ -10,24 +10,25 @@
 //! log orders the alarms, so of two replicas at least the later one sees the other's fence, and
 //! gives up. The *intent* is logged here before, so that an interrupted cutover shows in the
 //! status.
+//!
+//! The alarm of a cluster that is a replica itself fences nothing, because its writes go elsewhere.
+//! And no alarm is trusted before the cluster has refused a write.
 
 use std::collections::BTreeSet;
 
-use api::follow::{FinishRequest, FinishResponse, FollowRequest, OutOfBand};
+use api::follow::{FOLLOWS, FinishRequest, FinishResponse, FollowRequest, OutOfBand};
 use api::history::GrantedLease;
 use api::kv::ResponseHeader;
-use api::maintenance::{AlarmAction, AlarmRequest, AlarmResponse, AlarmType};
+use api::lease::{LeaseRevokeRequest, LeaseRevokeResponse};
+use api::maintenance::{AlarmAction, AlarmRequest, AlarmResponse, AlarmType, StatusResponse};
 use api::{Code, Error, Result};
 
 use super::compare::Comparison;
 use super::replica::Replica;
 use super::status::fenced_by_another;
-use super::unversioned::MAX_LEASES_PER_POLL;
+use super::unversioned::{MAX_LEASES_PER_POLL, UNKNOWN_LEASE_TTL};
 use super::users::Freshness;
 use crate::USER_LOG;
-
-/// The TTL, in seconds, of a lease that keys name, and whose own TTL was lost with its cluster.
-const UNKNOWN_LEASE_TTL: i64 = 60;
 
 impl Replica {
     /// Blocks writes in the followed cluster, replicates its last changes, and stops following.
@@ -75,41 +76,40 @@ impl Replica {
         };
         if self.member.state().differs_at == 0 {
             self.check_fed_now().await?;
+            check_source(cluster, &self.source.status().await.map_err(hint)?)?;
             let newest = self.source.newest().await.map_err(hint)?;
-            self.check_cluster(cluster).await?;
             self.check_no_other_fence(cluster, &self.fences().await?)?;
             self.wait_for_revision(newest).await?;
             let comparison = self.compare().await;
             if !matches!(comparison, Comparison::Different { .. }) {
-                self.update_users(Freshness::Certain).await?;
+                self.update_users(Freshness::Certain, None).await?;
                 return Ok(comparison);
             }
         }
         Err(refused(format!("this replica differs from cluster {cluster:x}. {}", self.advice())))
     }
 
-    async fn check_cluster(&self, cluster: u64) -> Result<()> {
-        match self.source.status().await?.header.cluster_id {
-            id if id == cluster => Ok(()),
-            id => Err(refused(format!("this cluster follows cluster {cluster:x}, not {id:x}"))),
-        }
-    }
-
     async fn cut_over(&self, cluster: u64) -> Result<ResponseHeader> {
         self.alarm(AlarmAction::Activate).await?;
-        if let Err(refusal) = self.check_no_other_fence(cluster, &self.fences().await?) {
+        let mut fenced = self.check_no_other_fence(cluster, &self.fences().await?);
+        if fenced.is_ok() && !self.refuses_writes().await? {
+            fenced = Err(no_fence(cluster));
+        }
+        if let Err(refusal) = fenced {
             // This fails, and the fence stays, if another member has completed the cutover.
             self.log_intent(false).await?;
             self.alarm(AlarmAction::Deactivate).await?;
             return Err(refusal);
         }
         self.wait_for_revision(self.source.newest().await?).await?;
-        self.update_users(Freshness::Likely).await?;
-        let mut request = self.poll_unversioned(cluster).await?;
-        while request.granted.len() == MAX_LEASES_PER_POLL {
-            self.propose_out_of_band(<_>::default(), request).await?;
-            request = self.poll_unversioned(cluster).await?;
+        let mut request = self.fenced_unversioned(cluster).await?;
+        while request.granted.len() > MAX_LEASES_PER_POLL {
+            let granted = request.granted.split_off(request.granted.len() - MAX_LEASES_PER_POLL);
+            let leases = FollowRequest { granted, ..<_>::default() };
+            self.propose_out_of_band(<_>::default(), leases).await?;
         }
+        // Users come last, because the fence does not keep them from changing.
+        self.update_users(Freshness::Certain, Some(self.member.state().cluster)).await?;
         if !self.fences().await?.contains(&self.member.state().cluster) {
             self.log_intent(false).await?;
             return Err(refused(format!(
@@ -118,6 +118,15 @@ impl Replica {
         }
         let last = FollowRequest { finished: true, ..request };
         Ok(self.propose_out_of_band(<_>::default(), last).await?.header)
+    }
+
+    /// Tries a write that can change nothing: no lease has the id 0.
+    async fn refuses_writes(&self) -> Result<bool> {
+        match self.source.call::<LeaseRevokeResponse>(LeaseRevokeRequest { id: 0 }).await {
+            Err(Error::Corrupt) => Ok(true),
+            Ok(_) | Err(Error::LeaseNotFound) => Ok(false),
+            Err(error) => Err(error),
+        }
     }
 
     /// Stops following without the followed cluster.
@@ -198,6 +207,30 @@ impl Replica {
         let request = AlarmRequest { action: action.into(), member_id, alarm };
         self.source.call::<AlarmResponse>(request).await.map(drop)
     }
+}
+
+/// Fails unless the status is that of the followed cluster, and that cluster orders its own writes.
+fn check_source(cluster: u64, status: &StatusResponse) -> Result<()> {
+    let id = status.header.cluster_id;
+    if id != cluster {
+        return Err(refused(format!("this cluster follows cluster {cluster:x}, not {id:x}")));
+    }
+    match status.errors.iter().any(|line| line.starts_with(FOLLOWS)) {
+        true => Err(refused(format!(
+            "cluster {cluster:x} is a replica itself, so a fence there would stop no write. Run \
+             `follow finish` there first, and then here"
+        ))),
+        false => Ok(()),
+    }
+}
+
+fn no_fence(cluster: u64) -> Error {
+    refused(format!(
+        "cluster {cluster:x} accepts writes although it has the alarm CORRUPT, so it cannot be \
+         fenced. If --follow names a proxy or a replica, name the members behind it. Or stop the \
+         cluster's clients, wait until this replica is current, stop the cluster, and use \
+         `follow finish --force`"
+    ))
 }
 
 fn refused(text: String) -> Error {

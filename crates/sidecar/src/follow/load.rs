@@ -49,6 +49,12 @@ pub(super) struct Pass<'a> {
 }
 
 impl Loaded {
+    /// Whether the backup has an alarm under this id. Only etcd's backups have alarms.
+    pub(super) fn has_alarm_of(&self, id: u64) -> bool {
+        let History::Backup(backup) = &self.history else { return false };
+        backup.alarms().is_ok_and(|alarms| alarms.iter().any(|alarm| alarm.member_id == id))
+    }
+
     /// Begins a pass. Its progress is shown under the name `activity`.
     pub(super) fn pass<'a>(&self, replica: &'a Replica, activity: &str) -> Pass<'a> {
         let (parts, keys) = match &self.history {

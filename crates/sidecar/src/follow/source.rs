@@ -191,6 +191,11 @@ impl Source {
         Ok(self.call::<RangeResponse>(smallest_key()).await?.header.revision)
     }
 
+    /// The id of a member that has just applied all committed changes.
+    pub(super) async fn current_member(&self) -> Result<u64> {
+        Ok(self.call::<RangeResponse>(smallest_key()).await?.header.member_id)
+    }
+
     /// Like [`newest`](Self::newest), but fails if an anonymous client may not read.
     pub(super) async fn newest_for_anybody(&self) -> Result<i64> {
         Ok(self.send(smallest_key().into(), "").await?.header().revision)

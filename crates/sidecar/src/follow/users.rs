@@ -7,7 +7,8 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use api::auth::{
-    AuthRoleListRequest, AuthRoleListResponse, AuthUserListRequest, AuthUserListResponse,
+    AuthRoleListRequest, AuthRoleListResponse, AuthStatusResponse, AuthUserListRequest,
+    AuthUserListResponse,
 };
 use api::follow::FollowRequest;
 use api::history::StoredAuth;
@@ -45,7 +46,7 @@ impl Replica {
             match self.check_users(loaded).await {
                 Ok((Freshness::Outdated, _)) if may_load => {
                     loaded_ms = Some(now_ms());
-                    self.show_users(self.update_users(Freshness::Likely).await);
+                    self.show_users(self.update_users(Freshness::Likely, None).await);
                 }
                 Ok((Freshness::Outdated, _)) => self.update_status(|status| {
                     status.users.get_or_insert_with(|| "they have changed there".into());
@@ -62,7 +63,7 @@ impl Replica {
     pub(super) async fn update_users_for_backup(&self) {
         let result = match self.member.state().differs_at {
             0 if self.is_source_down() => Err(self.source.no_answer()),
-            0 => self.update_users(Freshness::Certain).await,
+            0 => self.update_users(Freshness::Certain, None).await,
             _ => Err(Error::Unavailable("it differs from that cluster".into())),
         };
         self.show_users(result);
@@ -85,19 +86,28 @@ impl Replica {
         }
     }
 
-    /// Loads the users of the followed cluster, unless the replica's are as fresh as `wanted`.
-    pub(super) async fn update_users(&self, wanted: Freshness) -> Result<()> {
+    /// Loads the users of the followed cluster, unless the replica's are as fresh as `wanted`. They
+    /// are then not older than the alarm with the id `fence`.
+    pub(super) async fn update_users(&self, wanted: Freshness, fence: Option<u64>) -> Result<()> {
         let mut loaded = self.loaded_users.lock().await;
-        let (freshness, auth_revision) = self.check_users(*loaded).await?;
+        let (freshness, status) = self.check_users(*loaded).await?;
         if freshness >= wanted {
             return Ok(());
         }
         let newest = self.source.newest().await?;
         let backup = self.load_backup().await?;
-        let (revision, auth) = (backup.revision, backup.metadata.auth);
-        if auth_revision.map_or(revision < newest, |current| auth.revision < current) {
+        let lags = match &status {
+            Some(status) => backup.metadata.auth.revision < status.auth_revision.max(1),
+            None => backup.revision < newest || fence.is_some_and(|id| !backup.has_alarm_of(id)),
+        };
+        if lags {
             self.source.fail_over();
             return Err(Error::Unavailable("kvorum: the backup is from a member that lags".into()));
+        }
+        let mut auth = backup.metadata.auth;
+        if let Some(status) = status.filter(|status| status.auth_revision == auth.revision) {
+            // `auth enable` does not raise the revision, so a member that lags may lack only that.
+            auth.enabled = status.enabled;
         }
         let auth_revision = auth.revision;
         let request = FollowRequest { auth: Some(auth), ..<_>::default() };
@@ -106,8 +116,11 @@ impl Replica {
         Ok(())
     }
 
-    /// Also returns the auth revision of the followed cluster, which etcd 3.4 does not tell.
-    async fn check_users(&self, loaded: Option<u64>) -> Result<(Freshness, Option<u64>)> {
+    /// Also returns the auth status of the followed cluster, which etcd 3.4 does not tell.
+    async fn check_users(
+        &self,
+        loaded: Option<u64>,
+    ) -> Result<(Freshness, Option<AuthStatusResponse>)> {
         let ours = self.local().await?.auth;
         let Some(theirs) = self.source.auth_status().await? else {
             return Ok((self.check_names(ours).await?, None));
@@ -119,7 +132,7 @@ impl Replica {
             // Earlier releases raised the stored auth revision without loading the users.
             true => Freshness::Likely,
         };
-        Ok((freshness, Some(revision)))
+        Ok((freshness, Some(theirs)))
     }
 
     async fn check_names(&self, ours: StoredAuth) -> Result<Freshness> {

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use api::auth::{ROOT, User};
 use api::follow::{FinishRequest, FinishResponse, VerifyRequest, VerifyResponse};
-use api::history::{HistoryPartRequest, HistoryPartResponse};
+use api::history::{HistoryPartRequest, HistoryPartResponse, StoredAuth};
 use api::kv::{
     DeleteRangeRequest, PutRequest, PutResponse, RangeRequest, RangeResponse, RequestOp,
 };
@@ -285,4 +286,66 @@ fn each_key_with_a_lease_can_expire_after_a_cutover() {
         })
         .expect("the new cluster answers");
     }
+}
+
+#[test]
+fn a_cutover_is_withdrawn_if_its_alarm_stops_no_write() {
+    run(async {
+        let cluster = with_keys();
+        let pair = loaded(&cluster, 1).await;
+        cluster.state().ignores_alarms = true;
+        assert_says(pair.finish(false).await, "cannot be fenced");
+        assert!(cluster.state().alarms.is_empty());
+        assert!(!pair.member.status().await.contains("has begun"));
+        cluster.state().write(vec![put("p/later", 1).into()]);
+        assert_eq!(pair.read(false).await.expect("it follows on").kvs.len(), KEYS.len() + 1);
+    });
+}
+
+#[test]
+fn a_cutover_takes_over_the_leases_as_they_are_behind_the_fence() {
+    let grant = |id, ttl| {
+        move |store: &mut mvcc::Store| {
+            store.grant(&LeaseGrantRequest { id, ttl }).expect("grant");
+        }
+    };
+    let end = |id| {
+        move |store: &mut mvcc::Store| {
+            let part = api::follow::FollowRequest { ended: vec![id], ..<_>::default() };
+            store.follow(&part).expect("revoke");
+        }
+    };
+    for seed in 0..6 {
+        run(async {
+            let cluster = with_keys();
+            (1..=3).for_each(|id| cluster.state().change(grant(id, 100)));
+            let pair = loaded(&cluster, 1).await;
+            {
+                // None of this has a revision, so a member that lags does not show as such.
+                let mut state = cluster.state();
+                state.change(end(1));
+                state.change(end(2));
+                state.change(grant(2, 5000));
+                state.change(grant(4, 400));
+                (state.max_lag, state.rng) = (4, Rng(seed));
+            }
+            pair.finish(false).await.expect("finish");
+            let backup: HistoryPartResponse =
+                pair.member.call(HistoryPartRequest::default()).await.expect("a backup");
+            let leases: Vec<_> = backup.leases.iter().map(|lease| (lease.id, lease.ttl)).collect();
+            assert_eq!(leases, [(2, 5000), (3, 100), (4, 400)], "seed {seed}");
+        });
+    }
+}
+
+#[test]
+fn a_cutover_keeps_authentication_on_although_a_cache_answers_without_a_login() {
+    run(async {
+        let cluster = with_keys();
+        let pair = loaded(&cluster, 1).await;
+        let users = vec![User { name: ROOT.into(), roles: vec![ROOT.into()], ..<_>::default() }];
+        cluster.state().auth = StoredAuth { enabled: true, revision: 3, users, ..<_>::default() };
+        pair.finish(false).await.expect("finish");
+        assert_eq!(pair.read(false).await, Err(Error::UserEmpty));
+    });
 }

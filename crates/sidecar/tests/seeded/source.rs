@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use api::auth::AuthStatusResponse;
 use api::follow::FollowRequest;
-use api::history::{GrantedLease, HistoryRow};
+use api::history::{GrantedLease, HistoryRow, StoredAuth};
 use api::kv::{KeyValue, RangeRequest, RequestOp, ResponseHeader, TxnRequest};
-use api::lease::{LeaseLeasesResponse, LeaseStatus, LeaseTimeToLiveResponse};
+use api::lease::{LeaseLeasesResponse, LeaseRevokeRequest, LeaseStatus, LeaseTimeToLiveResponse};
 use api::maintenance::{
     AlarmAction, AlarmMember, AlarmResponse, AlarmType, HashKvResponse, SnapshotResponse,
     StatusResponse,
@@ -39,6 +39,10 @@ pub(crate) struct State {
     pub(crate) is_down: bool,
     /// Whether the cluster goes down as soon as an alarm is raised.
     pub(crate) fails_after_alarm: bool,
+    /// Whether writes succeed in spite of an alarm, as they do where they are passed on.
+    pub(crate) ignores_alarms: bool,
+    /// The users. Reads need no login in any case, as if a proxy had them in its cache.
+    pub(crate) auth: StoredAuth,
     /// Counts the times that all connections were cut.
     connection: u64,
     pub(crate) alarms: BTreeSet<u64>,
@@ -115,9 +119,13 @@ impl State {
                     .into()
             }
             Request::LeaseLeases(_) => {
+                let current = std::ptr::from_ref(self.store());
                 let store = self.any_store();
                 let leases = store.leases().map(|(id, _)| LeaseStatus { id }).collect();
-                LeaseLeasesResponse { header: header(store), leases }.into()
+                // The member with the id 0 answers linearizable reads.
+                let member_id = u64::from(!std::ptr::eq(store, current));
+                let header = ResponseHeader { member_id, ..header(store) };
+                LeaseLeasesResponse { header, leases }.into()
             }
             // Each lease has expired, and is not revoked yet.
             Request::LeaseTimeToLive(lease) => {
@@ -126,7 +134,8 @@ impl State {
                     .into()
             }
             Request::AuthStatus(_) => {
-                AuthStatusResponse { auth_revision: 1, ..<_>::default() }.into()
+                let StoredAuth { enabled, revision: auth_revision, .. } = self.auth;
+                AuthStatusResponse { enabled, auth_revision, ..<_>::default() }.into()
             }
             Request::Alarm(alarm) => {
                 match alarm.action() {
@@ -141,6 +150,10 @@ impl State {
                     |&member_id| AlarmMember { member_id, alarm: AlarmType::Corrupt.into() };
                 AlarmResponse { alarms: self.alarms.iter().map(raised).collect(), ..<_>::default() }
                     .into()
+            }
+            Request::LeaseRevoke(LeaseRevokeRequest { id: 0 }) => {
+                let is_fenced = !self.alarms.is_empty() && !self.ignores_alarms;
+                return Err(if is_fenced { Error::Corrupt } else { Error::LeaseNotFound });
             }
             request => panic!("the replica has sent {request:?}"),
         })
@@ -186,6 +199,8 @@ impl Cluster {
             max_lag: 0,
             is_down: false,
             fails_after_alarm: false,
+            ignores_alarms: false,
+            auth: StoredAuth { revision: 1, ..<_>::default() },
             connection: 0,
             alarms: BTreeSet::new(),
         })))
@@ -244,10 +259,10 @@ impl Upstream for Cluster {
 
     fn snapshot(&self, _: &str) -> Box<dyn Answers<SnapshotResponse>> {
         let mut state = self.state();
-        let (is_old, store) = (state.is_old, state.any_store());
+        let (is_old, auth, store) = (state.is_old, state.auth.clone(), state.any_store());
         let leases = store.leases().map(|(id, ttl)| GrantedLease { id, ttl }).collect();
         let compact_revision = store.compact_revision().max(0);
-        let metadata = backup::Metadata { compact_revision, leases, ..<_>::default() };
+        let metadata = backup::Metadata { compact_revision, leases, auth };
         let (rows, mut file) = (rows(store, is_old), Vec::new());
         let rows = || rows.iter().map(|(row, _)| Ok(row.clone()));
         let append = |bytes: &[u8]| {
