@@ -102,12 +102,17 @@ impl Sidecar {
     }
 
     /// Archives the changes so far, for a cluster of one that sleeps between its uploads. Returns
-    /// the archived revision.
+    /// the archived revision. The host keeps it with the member's data, and passes it as `archived`
+    /// the next time: what lies before is not compared again.
     ///
     /// # Errors
     /// Fails if the storage does, or if it has another history of this cluster.
-    pub async fn upload_once(&self, settings: &archive::Settings) -> anyhow::Result<i64> {
-        archive::upload_once(settings, &self.member).await
+    pub async fn upload_once(
+        &self,
+        settings: &archive::Settings,
+        archived: i64,
+    ) -> anyhow::Result<i64> {
+        archive::upload_once(settings, &self.member, archived).await
     }
 
     /// Archives the remaining changes before the member shuts down.

@@ -97,7 +97,7 @@ export class Archive {
     this.#hasChanged = false;
     /** @type {number} */
     const archived = await new Promise((resolve) => host.attach({
-      start: (member) => resolve(sidecar.upload(member)),
+      start: (member) => resolve(sidecar.upload(member, fields.archived)),
       handle: (message) => sidecar.handle(message),
       free() {},
     })).finally(() => host.attach(null));

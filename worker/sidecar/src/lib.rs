@@ -123,8 +123,9 @@ impl Sidecar {
     }
 
     /// Takes the place of [`start`](Self::start) for a member that sleeps: archives the changes so
-    /// far, and leaves no timer behind. Resolves to the archived revision.
-    pub fn upload(&mut self, host: Host) -> Promise {
+    /// far, and leaves no timer behind. Resolves to the archived revision, which is `archived` in
+    /// the next call.
+    pub fn upload(&mut self, host: Host, archived: f64) -> Promise {
         let tasks = SidecarTasks { follows: false, archives: true };
         host.send(FromSidecar::from(tasks).encode_to_vec());
         let running = Rc::new(sidecar::Sidecar::start(JsHost(SendWrapper::new(host)), None, None));
@@ -132,7 +133,7 @@ impl Sidecar {
         let settings = self.archive.take();
         future_to_promise(async move {
             let settings = settings.ok_or_else(|| JsError::new("there is no archive"))?;
-            let revision = running.upload_once(&settings).await;
+            let revision = running.upload_once(&settings, archived as i64).await;
             Ok((revision.map_err(|error| JsError::new(&format!("{error:#}")))? as f64).into())
         })
     }

@@ -11,6 +11,7 @@
 //! The history is read in the same way as for a backup, so writes never wait for the archive. The
 //! crate `archive` defines the names and contents of the objects.
 
+mod compare;
 mod history;
 mod objects;
 mod observer;

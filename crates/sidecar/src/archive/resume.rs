@@ -1,15 +1,42 @@
 //! What a new leader finds out before it continues an archive: where the archive ends, and whether
 //! it has this cluster's history.
 
-use anyhow::{Result, anyhow, ensure};
-use api::history::{HistoryPartRequest, HistoryRow};
-use archive::{Catalog, ChangesName, Name};
-use mvcc::history::decode_row_key;
+use anyhow::{Error, Result, anyhow, ensure};
+use archive::{Catalog, ChangesName, Name, Part, StateName};
+use futures_util::StreamExt as _;
 
-use super::history::{confirmed_status, read_history};
+use super::compare::{Verdict, compare_all, compare_part};
+use super::history::confirmed_status;
 use super::settings::Settings;
 use super::writer::Writer;
 use crate::member::Member;
+
+/// What a member has found out about the archive so far, so that it need not read all of it again.
+#[derive(Default)]
+pub(super) struct Known {
+    /// The archive has this member's history up to this revision.
+    own_until: i64,
+    /// A full state and a revision after it, by which the archive has another history.
+    other: Option<(StateName, i64)>,
+}
+
+impl Known {
+    /// For a member that has archived up to this revision, or has compared up to it.
+    pub(super) fn own_until(revision: i64) -> Self {
+        Self { own_until: revision, other: None }
+    }
+}
+
+/// The end of an archive that is not known to have another history.
+pub(super) struct End {
+    /// The name that follows the last object with changes; `None` if the series begins anew at the
+    /// last full state.
+    pub(super) next: Option<ChangesName>,
+    /// Whether the last full state and all changes after it were read.
+    pub(super) is_verified: bool,
+    /// The damage that has prevented a comparison. Changes must then follow a new full state.
+    pub(super) damage: Option<Error>,
+}
 
 /// Fails if the archive belongs to other clusters, from none of which this one was restored.
 pub(super) async fn check_owner(settings: &Settings, member: &Member, cluster: &str) -> Result<()> {
@@ -28,59 +55,98 @@ pub(super) async fn check_owner(settings: &Settings, member: &Member, cluster: &
     Ok(())
 }
 
-/// The name that follows the last object with changes; `None` if the series begins anew at the last
-/// full state. Fails if the archive has another history than this member.
+/// Finds the end of the archive. Fails if the archive has another history than this member, as
+/// after the cluster was started from a copy, or from a member that lacked the latest changes.
 pub(super) async fn find_end(
     writer: &Writer,
     member: &Member,
     catalog: &Catalog,
-) -> Result<Option<ChangesName>> {
-    let Writer { archive, cluster, .. } = writer;
-    let mut next = None;
-    if let Some(&last) = catalog.changes.last() {
-        next = Some(last.following(&archive.read(cluster, Name::Changes(last)).await?));
+    known: &mut Known,
+) -> Result<End> {
+    let (next, last) = last_object(writer, catalog).await?;
+    let state = catalog.states.last().map(|(state, _)| *state);
+    let revision = next.map_or(0, |next| next.after).max(state.map_or(0, |state| state.revision));
+    let differs = || {
+        anyhow!(
+            "{} differs from this cluster's history up to revision {revision}: the cluster \
+             continued from older data. Set --archive to another directory or prefix",
+            writer.archive.url
+        )
+    };
+    if known.other.is_some_and(|(other, until)| Some(other) == state && until <= revision)
+        || confirmed_status(member).await?.header.revision < revision
+    {
+        return Err(differs());
     }
-    let state = catalog.states.last();
-    let end = next.map_or(0, |next| next.after).max(state.map_or(0, |(state, _)| state.revision));
-    // A state that is ahead of the changes does not replace them: it has no earlier moments.
-    let next = next.filter(|next| {
-        !catalog
-            .states
-            .iter()
-            .any(|(state, marker)| marker.after_gap && state.revision > next.after)
-    });
-    let changes = catalog.changes.iter().rev().filter(|_| next.is_some());
-    let mut names: Vec<Name> = changes.map(|&changes| Name::Changes(changes)).collect();
-    names.extend(state.and_then(|(state, _)| catalog.pieces_of(*state).last()));
-    ensure!(
-        is_in_history(member, end, last_row(writer, names).await?).await?,
-        "{} differs from this cluster's history up to revision {end}: the cluster continued from \
-         older data. Set --archive to another directory or prefix",
-        archive.url
-    );
-    Ok(next)
-}
-
-/// The last row of the first of these objects that has rows.
-async fn last_row(writer: &Writer, names: Vec<Name>) -> Result<Option<HistoryRow>> {
-    for name in names {
-        if let Some(row) = writer.archive.read(&writer.cluster, name).await?.rows.pop() {
-            return Ok(Some(row));
+    let mut last_from = revision;
+    if let Some(last) = last {
+        last_from = compare_part(member, &last).await?.ok_or_else(differs)?;
+    }
+    let mut end = End { next, is_verified: false, damage: None };
+    // Without a full state nothing can be restored, so nothing can be mixed.
+    let Some(state) = state else { return Ok(end) };
+    let own_until = known.own_until;
+    if (1..=revision).contains(&own_until)
+        && (last_from.max(state.revision) <= own_until
+            || own_until == revision
+            || is_equal_after(writer, member, catalog, state, (own_until, revision)).await?)
+    {
+        return Ok(end);
+    }
+    match compare_all(writer, member).await? {
+        Verdict::Equal { is_whole } => end.is_verified = is_whole,
+        Verdict::Unreadable(error) => end.damage = Some(error),
+        Verdict::Different => {
+            known.other = Some((state, revision));
+            return Err(differs());
         }
     }
-    Ok(None)
+    Ok(end)
 }
 
-/// Whether this member's history reaches `revision`, and contains the row. It does not if the
-/// cluster was re-created from a member that lacked the latest changes.
-async fn is_in_history(member: &Member, revision: i64, row: Option<HistoryRow>) -> Result<bool> {
-    if confirmed_status(member).await?.header.revision < revision {
-        return Ok(false);
+/// Reads the object that the next one is to follow. Also returns the name for [`End::next`].
+async fn last_object(
+    Writer { archive, cluster, .. }: &Writer,
+    catalog: &Catalog,
+) -> Result<(Option<ChangesName>, Option<Part>)> {
+    if let Some(&last) = catalog.changes.last() {
+        let part = archive.read(cluster, Name::Changes(last)).await?;
+        let next = last.following(&part);
+        // A state that is ahead of the changes does not replace them: it has no earlier moments.
+        let mut states = catalog.states.iter();
+        if !states.any(|(state, marker)| marker.after_gap && state.revision > next.after) {
+            return Ok((Some(next), Some(part)));
+        }
     }
-    let Some(row) = row else { return Ok(true) };
-    let at = decode_row_key(&row.key).map_err(|damage| anyhow!("{}", damage.0))?;
-    let request = HistoryPartRequest { main: at.main, sub: at.sub, ..<_>::default() };
-    let is_equal = read_history(member, request).await?.rows.first() == Some(&row);
-    // Assume a match if the row may have been compacted, because it cannot be compared.
-    Ok(is_equal || at.main <= member.state().purged)
+    match catalog.states.last().and_then(|(state, _)| catalog.pieces_of(*state).last()) {
+        Some(piece) => Ok((None, Some(archive.read(cluster, piece).await?))),
+        None => Ok((None, None)),
+    }
+}
+
+/// Whether the objects that reach beyond the revision `from` show that all changes up to `end` are
+/// the member's. They do not if they differ, are damaged, or are compacted.
+async fn is_equal_after(
+    writer: &Writer,
+    member: &Member,
+    catalog: &Catalog,
+    state: StateName,
+    (mut from, end): (i64, i64),
+) -> Result<bool> {
+    let mut names: Vec<Name> = catalog.pieces_of(state).filter(|_| state.revision > from).collect();
+    let begun = names.partition_point(|name| matches!(name, Name::Piece(_, at) if *at <= from));
+    names.drain(..begun.saturating_sub(1));
+    // Of the objects that begin at one revision, the last has all changes of the others.
+    let changes = catalog.changes_after(from.max(state.revision));
+    let changes = changes.chunk_by(|one, other| one.after == other.after).filter_map(<[_]>::last);
+    names.extend(changes.copied().map(Name::Changes));
+    let mut parts = writer.archive.read_all(&writer.cluster, names);
+    while let Some((_, part)) = parts.next().await {
+        let Ok(part) = part else { return Ok(false) };
+        match compare_part(member, &part).await? {
+            Some(after) if after.min(part.revision) <= from => from = from.max(part.revision),
+            _ => return Ok(false),
+        }
+    }
+    Ok(from >= end)
 }

@@ -6,7 +6,8 @@
 //!  resume ──► upload, every few seconds ──► …
 //!    │          ├─ compacted before it was archived ─► a new state, after a gap
 //!    │          └─ objects were lost or damaged ─────► a new state
-//!    └─ no state yet ─► the first state
+//!    ├─ no state yet ─► the first state
+//!    └─ too damaged to be compared with this member's history ─► a new state, after a gap
 //! ```
 //!
 //! A majority confirms the leader before each object. So a deposed leader has at most one write on
@@ -23,7 +24,7 @@ use archive::{ChangesName, Moment, Name, Part, PartSplitter, RestorePoint, Unver
 use tracing::warn;
 
 use super::history::{confirmed_status, read_history, status};
-use super::resume::{check_owner, find_end};
+use super::resume::{End, Known, check_owner, find_end};
 use super::samples::Samples;
 use super::settings::Settings;
 use super::upkeep::Upkeep;
@@ -89,6 +90,7 @@ impl Series {
         member: &Arc<Member>,
         cluster: String,
         predecessors: Predecessors,
+        known: &mut Known,
     ) -> Result<Option<Self>> {
         let term = confirmed_status(member).await?.raft_term;
         if !member.state().leads {
@@ -100,14 +102,20 @@ impl Series {
             check_owner(settings, member, &cluster).await?;
         }
         let writer = Writer::probe(&settings.archive, cluster).await?;
-        let next = find_end(&writer, member, &catalog).await?;
-        let (state, next, unversioned) = match newest {
+        let End { next, is_verified, damage } = find_end(&writer, member, &catalog, known).await?;
+        let is_state_new = newest.is_none() || damage.is_some();
+        let (state, next, unversioned) = match (newest, damage) {
+            (_, Some(damage)) => {
+                warn!("the archive cannot be restored, and gets a new full state: {damage:#}");
+                let (state, _) = writer.write_state(member, true).await?;
+                (state, next.filter(|next| next.after >= state.name.revision), None)
+            }
             // The first object repeats leases and users, because the last ones are not known.
-            Some((name, marker)) => {
+            (Some((name, marker)), None) => {
                 (FullState { name, marker, pieces: catalog.pieces_of(name).count() }, next, None)
             }
             // There are changes without a state if the state was lost.
-            None => {
+            (None, None) => {
                 let (state, end) = writer.write_state(member, false).await?;
                 (state, next, end.unversioned.filter(|_| next.is_none()))
             }
@@ -127,7 +135,8 @@ impl Series {
             changes_found: catalog.changes_after(state.name.revision).len(),
             archived_until_ms: None,
         };
-        if newest.is_none() {
+        series.upkeep.is_verified = is_verified;
+        if is_state_new {
             series.upkeep.adopt(state);
         }
         series.begin_at(next.unwrap_or(ChangesName { after: state.name.revision, number: 0 }))?;

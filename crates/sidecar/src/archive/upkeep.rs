@@ -38,7 +38,7 @@ pub(super) struct Upkeep {
     /// The state from which the newest moment is restored.
     state: FullState,
     /// Whether this leader has written or read that state and the changes after it.
-    is_verified: bool,
+    pub(super) is_verified: bool,
     /// The time after which the state counts as old.
     renew_ms: u64,
     checked_ms: u64,

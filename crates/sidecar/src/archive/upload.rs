@@ -10,8 +10,9 @@ use archive::Moment;
 use tokio::sync::watch;
 use tracing::{info, warn};
 
-use super::observer::Observer;
+use super::observer::{ARCHIVED_UNTIL, Observer};
 use super::reader::Reader;
+use super::resume::Known;
 use super::samples::Samples;
 use super::series::{Occasion, Predecessors, Series};
 use super::settings::{Settings, format_time};
@@ -43,6 +44,7 @@ impl Archiving {
             settings,
             member: member.clone(),
             series: None,
+            known: Known::default(),
             archived: Moment::default(),
             observer: Observer::default(),
             failures: 0,
@@ -68,6 +70,7 @@ struct Archiver {
     samples: Samples,
     /// The archive's end, while this member leads.
     series: Option<Series>,
+    known: Known,
     /// The archive is known to hold all changes up to this revision and before this time.
     archived: Moment,
     observer: Observer,
@@ -117,12 +120,12 @@ impl Archiver {
 
     /// The leader's tick: continues the series, which it first resumes if there is none.
     async fn upload(&mut self, cluster: String, occasion: Occasion) -> Result<()> {
+        let Self { settings, member, known, .. } = self;
         let series = match &mut self.series {
             Some(series) => series,
             None if occasion == Occasion::Tick => return Ok(()),
             none => {
-                let series =
-                    Series::resume(&self.settings, &self.member, cluster, Predecessors::Origin);
+                let series = Series::resume(settings, member, cluster, Predecessors::Origin, known);
                 let Some(series) = series.await? else { return Ok(()) };
                 none.insert(series)
             }
@@ -130,6 +133,7 @@ impl Archiver {
         let result = series.tick(occasion, &self.samples).await;
         let time_ms = series.archived_until_ms.unwrap_or(self.archived.time_ms);
         self.archived = Moment { time_ms, revision: series.next.after };
+        self.known = Known::own_until(series.next.after);
         self.member.host.set_archived_until(time_ms / 1000);
         self.series.take_if(|series| series.is_superseded);
         result
@@ -149,7 +153,7 @@ impl Archiver {
     fn report(&mut self, result: Result<()>) {
         let mut line = match self.archived.time_ms {
             0 => "archived nothing yet".into(),
-            time_ms => format!("archived until {}", format_time(time_ms)),
+            time_ms => format!("{ARCHIVED_UNTIL}{}", format_time(time_ms)),
         };
         let failures = if result.is_err() { self.failures + 1 } else { 0 };
         match result {

@@ -353,7 +353,7 @@ impl World {
 }
 
 #[derive(Default)]
-struct Rows(Vec<api::history::HistoryRow>);
+pub(crate) struct Rows(pub(crate) Vec<api::history::HistoryRow>);
 
 impl Sink for Rows {
     fn restart(&mut self) -> Result<()> {

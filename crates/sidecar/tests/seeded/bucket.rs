@@ -45,6 +45,7 @@ pub(crate) struct State {
     /// Whether the next member that writes changes is frozen, with that write on its way.
     pub(crate) freezes_writer: bool,
     pub(crate) removed: usize,
+    pub(crate) reads: usize,
 }
 
 #[derive(Clone)]
@@ -64,6 +65,7 @@ impl Bucket {
             is_away,
             freezes_writer,
             removed,
+            reads: 0,
         };
         Self(Arc::new(Mutex::new(state)))
     }
@@ -190,6 +192,7 @@ impl Storage for Client {
     async fn read(&self, name: &str) -> Result<Bytes> {
         let name = name.to_owned();
         self.request(move |state| {
+            state.reads += 1;
             let undamaged =
                 state.undamaged.get(&name).filter(|_| state.bug == Some(Bug::BlindToDamage));
             undamaged.or(state.objects.get(&name)).cloned().context("NoSuchKey")

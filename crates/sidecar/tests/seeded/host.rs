@@ -88,6 +88,7 @@ impl sidecar::Host for SidecarHost {
 /// A running member. Dropping it kills it.
 pub(crate) struct Member {
     pub(crate) directory: MemDirectory,
+    pub(crate) sidecar: Arc<Sidecar>,
     events: mpsc::UnboundedSender<Event>,
     reported: Arc<Mutex<Reported>>,
     task: JoinHandle<()>,
@@ -97,6 +98,23 @@ impl Member {
     pub(crate) fn start(
         directory: MemDirectory,
         rng: &mut Rng,
+        follow: Option<Source>,
+        archive: Option<archive::Settings>,
+    ) -> Self {
+        let tasks = SidecarTasks { follows: follow.is_some(), archives: archive.is_some() };
+        Self::start_with(directory, rng, tasks, follow, archive)
+    }
+
+    /// Starts a member that archives only by [`Sidecar::upload_once`].
+    pub(crate) fn sleeper(directory: MemDirectory, rng: &mut Rng) -> Self {
+        let tasks = SidecarTasks { follows: false, archives: true };
+        Self::start_with(directory, rng, tasks, None, None)
+    }
+
+    fn start_with(
+        directory: MemDirectory,
+        rng: &mut Rng,
+        tasks: SidecarTasks,
         follow: Option<Source>,
         archive: Option<archive::Settings>,
     ) -> Self {
@@ -110,13 +128,13 @@ impl Member {
         };
         let opened = Opened::open(directory.clone(), log, store, node::generation).expect("open");
         let mut node = Node::new(config, 0, &opened.recovered, opened.base.clone()).expect("start");
-        let tasks = SidecarTasks { follows: follow.is_some(), archives: archive.is_some() };
         node.handle(0, Input::Sidecar(tasks.into()));
         let ((events, inbox), reported) = (mpsc::unbounded_channel(), Arc::default());
         let host = SidecarHost { events: events.clone(), reported: Arc::clone(&reported) };
-        let sidecar = Sidecar::start(host, follow, archive);
+        let sidecar = Arc::new(Sidecar::start(host, follow, archive));
         Self {
             directory,
+            sidecar: sidecar.clone(),
             events,
             reported,
             task: tokio::spawn(serve(node, opened, sidecar, inbox)),
@@ -189,7 +207,7 @@ fn config(rng: &mut Rng) -> Config {
 async fn serve(
     mut node: Node,
     opened: Opened<MemDirectory>,
-    sidecar: Sidecar,
+    sidecar: Arc<Sidecar>,
     mut inbox: mpsc::UnboundedReceiver<Event>,
 ) {
     let Opened { mut journal, mut store_worker, .. } = opened;

@@ -4,6 +4,7 @@
 mod archive;
 mod bucket;
 mod cluster;
+mod forks;
 mod host;
 mod replica;
 mod source;
