@@ -23,6 +23,7 @@ use sha2::{Digest, Sha256};
 
 use crate::clock::Time;
 use crate::level::Checkpoint;
+use crate::membership::Members;
 use crate::replicated::Replicated;
 use crate::restored::first_u64;
 
@@ -166,6 +167,12 @@ impl Comparison {
         self.outcome.as_ref().is_some_and(Outcome::is_disputed)
     }
 
+    /// Whether the data is disputed by a member that has not been removed since.
+    pub(crate) fn is_disputed_among(&self, members: &Members) -> bool {
+        let mut different = self.outcome.iter().flat_map(|outcome| &outcome.different);
+        self.is_disputed() && different.any(|name| members.iter().any(|m| m.name == *name))
+    }
+
     /// The line for the member's status, if its data is disputed.
     pub(crate) fn dispute(&self) -> Option<String> {
         self.outcome
@@ -205,7 +212,7 @@ impl std::fmt::Display for Outcome {
             }
             Verdict::Undecided => {
                 ". No majority of the voters agrees, so all go on. Compare them with `kvorum ctl \
-                 diff`, and replace the members whose data is wrong"
+                 diff`, and remove the members whose data is wrong"
             }
         })
     }

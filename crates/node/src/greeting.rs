@@ -336,7 +336,7 @@ impl Greeting<'_> {
 
     /// Handles the list of members that a formed peer has sent.
     pub(crate) fn handle_formation(&self, formation: &Formation) -> Option<Action> {
-        if self.identity.formation().is_some() || formation.token != self.token || self.joins {
+        if self.identity.formation().is_some() || !self.has_token_of(formation) || self.joins {
             return None;
         }
         if let Some(reason) = self.mismatch_with(formation, false) {

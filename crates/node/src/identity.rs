@@ -277,6 +277,7 @@ impl Identity {
     pub(crate) fn form(&mut self, formation: Formation) -> Record {
         debug_assert!(self.names.formation.is_none(), "the cluster has already formed");
         self.names.vote = None;
+        self.names.token.clone_from(&formation.token);
         self.names.formation = Some(formation);
         self.formed = self.names.formed();
         self.record()
@@ -290,7 +291,6 @@ impl Identity {
         origin: Option<HistoryOrigin>,
     ) -> Record {
         (self.names.origin, self.names.is_unchecked) = (origin, true);
-        self.names.token.clone_from(&formation.token);
         self.names.member = Some(member);
         self.form(formation)
     }

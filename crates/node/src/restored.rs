@@ -77,6 +77,13 @@ pub(crate) struct Beginning<'a> {
 }
 
 impl Beginning<'_> {
+    /// Whether the tokens are equal, or name the same backup. etcd ignores the token with which a
+    /// restored member is started, so the members of one cluster may have different ones.
+    pub(crate) fn has_token_of(self, other: Self) -> bool {
+        self.token == other.token
+            || digest_in(self.token).is_some_and(|digest| Some(digest) == digest_in(other.token))
+    }
+
     fn is_restored(self) -> bool {
         self.backup != 0 || digest_in(self.token).is_some()
     }
@@ -87,7 +94,7 @@ impl Beginning<'_> {
         let same_rest = self.backup == cluster.backup || self.backup == 0 || cluster.backup == 0;
         let same_backup = digest_in(self.token) == digest_in(cluster.token) && same_rest;
         let cause = match (self.is_restored(), cluster.is_restored()) {
-            _ if self.token == cluster.token && same_rest => return None,
+            _ if self.has_token_of(cluster) && same_rest => return None,
             (false, _) if joins => return None,
             (false, true) => {
                 let text = "its directory is empty, and the cluster begins with a backup. Restore \

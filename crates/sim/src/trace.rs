@@ -309,7 +309,7 @@ impl Trace {
             PeerBody::Compared { index, fingerprint, .. } => {
                 self.line(now, machine, Kind::Hello, |_| {
                     format!("-> {to} has revision {} at checkpoint {index}", fingerprint.revision)
-                })
+                });
             }
             PeerBody::FreeSpace { bytes } => self.line(now, machine, Kind::Raft, |_| match bytes {
                 u64::MAX => format!("-> {to} has room"),

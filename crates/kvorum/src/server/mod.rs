@@ -291,13 +291,13 @@ where
     D: Directory + Clone,
     D::File: Send + Sync + 'static,
 {
-    let is_new = disk::is_empty(&settings.data_dir) && !disk::has_etcd_files(&settings.data_dir);
+    let is_new = disk::is_empty(&settings.data_dir);
     restore::restore(settings, random()?)?;
     let options = (random()?, settings.cache_bytes);
     let opened =
         disk::open(&settings.data_dir, open, options, &settings.limits, &settings.initial)?;
-    if is_new {
-        restore::expect_marks(&settings.data_dir);
+    if !disk::has_etcd_files(&settings.data_dir) {
+        restore::expect_marks(&settings.data_dir, is_new);
     }
     Ok(opened)
 }

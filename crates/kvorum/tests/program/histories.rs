@@ -172,6 +172,18 @@ async fn only_the_member_that_was_imported_may_stay_in_a_directory() {
     move_in(&other, &server, &member);
     forget();
     assert_eq!(refusals(&mut server), 3, "another backup, in a directory of an earlier release");
+    fs::File::create(member.with_file_name("lock"))
+        .expect("create")
+        .set_modified(std::time::SystemTime::now())
+        .expect("set");
+    assert_eq!(refusals(&mut server), 4, "the same, in a copy that is newer than the restore");
+
+    move_in(&backup, &server, &member);
+    server.start_and_wait().await;
+    server.kill();
+    backup.restore(Some(&etcdutl), &server, &scratch);
+    fs::copy(scratch.join("member/snap/db"), member.join("snap/db")).expect("copy");
+    assert_eq!(refusals(&mut server), 5, "the same backup, copied over the one with the mark");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -70,6 +70,10 @@ impl Greeting<'_> {
         Some(format!("it does not fit cluster {}: {reason}", list.cluster_id()))
     }
 
+    pub(super) fn has_token_of(&self, list: &Formation) -> bool {
+        self.beginning().has_token_of(Beginning { token: &list.token, backup: list.backup })
+    }
+
     fn beginning(&self) -> Beginning<'_> {
         Beginning { token: self.token, backup: self.identity.backup() }
     }

@@ -185,6 +185,7 @@ impl Node {
 
     /// Records the list of members. raft starts once it is durable.
     pub(super) fn form(&mut self, list: Formation) {
+        self.local.config.token.clone_from(&list.token);
         self.local.peers.set_key(list.cluster_key());
         let is_first =
             list.members.first().is_some_and(|first| first.name == self.local.config.name);

@@ -42,6 +42,12 @@ impl Comparer<'_> {
         if checkpoint.raises_alarm {
             self.comparison.checked_compaction = store.compact_revision();
         }
+        if checkpoint.is_for_all && !checkpoint.raises_alarm && members.iter().count() > 1 {
+            // No timer repeats the comparison after an upgrade, so each member asks until it is
+            // confirmed: a restart or a compaction may interrupt this round.
+            let record = self.local.identity.set_unchecked(true);
+            self.local.outbox.record_raft(record.into_iter().collect());
+        }
         let takes_part = me.votes || checkpoint.is_for_all || self.local.identity.is_unchecked();
         if !takes_part
             || members.iter().count() == 1
@@ -73,7 +79,11 @@ impl Comparer<'_> {
         if store.compact_revision() != round.own.compact_revision
             || self.state.followed.is_incomplete()
         {
-            self.comparison.round = None;
+            let interrupted = self.comparison.round.take();
+            if let Some(mut round) = interrupted.filter(|_| !self.comparison.is_disputed()) {
+                round.others.clear();
+                self.comparison.outcome = Some(self.outcome(&round, Verdict::Undecided));
+            }
             return self.comparison.back_off(now);
         }
         let keys = self.local.config.limits.read_keys.div_ceil(HASH_BUDGET_DIVISOR);

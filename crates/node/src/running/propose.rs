@@ -16,6 +16,7 @@ use crate::admission::{Admit, Forwarded};
 use crate::alarms::needs_space;
 use crate::auth::AuthInfo;
 use crate::command::Command;
+use crate::comparison::Comparison;
 use crate::leases::Leases;
 use crate::level::{Checkpoint, LEVEL, LevelChange, ORIGINS};
 use crate::local::Local;
@@ -35,6 +36,7 @@ pub(super) struct Proposer<'a> {
     pub(super) raft: &'a mut RaftNode,
     pub(super) waiting: &'a mut Waiting,
     pub(super) space: &'a mut Space,
+    pub(super) comparison: &'a Comparison,
 }
 
 impl Proposer<'_> {
@@ -253,7 +255,8 @@ impl Proposer<'_> {
     }
 
     fn check_change(&mut self, command: &[u8]) -> Result<bool> {
-        Reconfigurer { local: self.local, state: self.state, raft: self.raft }.check_change(command)
+        let Self { local, state, raft, comparison, .. } = self;
+        Reconfigurer { local, state, raft, comparison }.check_change(command)
     }
 }
 

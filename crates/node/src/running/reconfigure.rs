@@ -11,11 +11,12 @@
 use api::cluster::{MemberPromoteRequest, MemberRemoveRequest};
 use api::identity::RaftId;
 use api::session::Request;
-use api::{Error, Message, Result};
+use api::{Code, Error, Message, Result};
 
 use crate::auth::AuthInfo;
 use crate::clock::Time;
 use crate::command::Command;
+use crate::comparison::Comparison;
 use crate::local::Local;
 use crate::membership::{Claim, ClusterMember, Rules};
 use crate::raft_node::RaftNode;
@@ -34,6 +35,7 @@ pub(crate) struct Reconfigurer<'a> {
     pub(super) local: &'a Local,
     pub(super) state: &'a Replicated,
     pub(super) raft: &'a mut RaftNode,
+    pub(super) comparison: &'a Comparison,
 }
 
 impl Reconfigurer<'_> {
@@ -60,6 +62,7 @@ impl Reconfigurer<'_> {
                 if !member.learner {
                     return Err(Error::MemberNotLearner);
                 }
+                self.check_undisputed()?;
                 if self.rules().is_guest(member) {
                     return Ok(true);
                 }
@@ -147,7 +150,23 @@ impl Reconfigurer<'_> {
         }
     }
 
+    /// Refuses a new voter while members differ. It has a copy of the leader's data, and so would
+    /// outvote the others whoever is right.
+    fn check_undisputed(&self) -> Result<()> {
+        let text = "kvorum: the members' data differs, and a new voter would side with the leader. \
+                    First remove the members whose data is wrong: `kvorum ctl endpoint status` \
+                    names those that differ";
+        let strict = self.local.config.membership.strict;
+        match strict && self.comparison.is_disputed_among(&self.state.members) {
+            true => Err(Error::Other(Code::FailedPrecondition, text.into())),
+            false => Ok(()),
+        }
+    }
+
     fn check_add(&self, learner: bool) -> Result<()> {
+        if !learner {
+            self.check_undisputed()?;
+        }
         let (started, voters) = (self.started_count(None), self.voter_count(None));
         let is_only_voter = (started, voters) == (1, 1);
         if !learner && !is_only_voter {

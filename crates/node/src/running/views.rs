@@ -60,8 +60,8 @@ impl Running {
         local: &'a mut Local,
         state: &'a Replicated,
     ) -> Proposer<'a> {
-        let Self { raft, waiting, space, .. } = self;
-        Proposer { local, state, raft, waiting, space }
+        let Self { raft, waiting, space, comparison, .. } = self;
+        Proposer { local, state, raft, waiting, space, comparison }
     }
 
     pub(super) fn leader_calls<'a>(&'a mut self, local: &'a mut Local) -> LeaderCalls<'a> {
@@ -74,8 +74,8 @@ impl Running {
         local: &'a Local,
         state: &'a Replicated,
     ) -> Reconfigurer<'a> {
-        let Self { raft, .. } = self;
-        Reconfigurer { local, state, raft }
+        let Self { raft, comparison, .. } = self;
+        Reconfigurer { local, state, raft, comparison }
     }
 
     pub(super) fn applier<'a>(

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!  DIR/member/imported   the directory that has imported this backup, and the state of its file
-//!  DIR/imports-marked    says that such a backup has that mark
+//!  DIR/imports-marked    says that such a backup has that mark, or is older than the first start
 //! ```
 //!
 //! Without the mark, a second restore of the same backup would look like the first. Directories of
@@ -26,6 +26,8 @@ use crate::server::from_etcd;
 
 const MARK: &str = "member/imported";
 const MARKS_EXPECTED: &str = "imports-marked";
+/// The contents of that file in a directory of an earlier release that had no `member` then.
+const UPGRADED: &str = "upgraded\n";
 
 /// Fails if etcd's database in `dir` is not the one that the directory has imported.
 pub(super) fn check(dir: &Path, owner: &DirectoryOwner) -> Result<()> {
@@ -54,17 +56,26 @@ pub(super) fn check(dir: &Path, owner: &DirectoryOwner) -> Result<()> {
         .as_ref()
         .is_none_or(|database| !database.has_hash() && database.has_served().unwrap_or(true));
     let is_imported = if found.starts_with(&format!("{:x} ", owner.incarnation.0)) {
-        is_used_or_damaged || has_same_rows()
+        // A copy of the directory changes the times of both files, a new database only its own.
+        let is_mark_original = found.ends_with(&format!(" {}\n", nanos(&dir.join(MARK))));
+        is_used_or_damaged || !is_mark_original && has_same_rows()
     } else {
-        // A directory that has joined a cluster has the token of that cluster, not of its backup.
-        let may_have_imported = digest.is_some() || owner.has_joined;
-        may_have_imported
-            && !dir.join(MARKS_EXPECTED).exists()
-            && (is_used_or_damaged && digest.is_some()
-                || precedes_first_start(dir)
-                || has_same_rows())
+        match fs::read_to_string(dir.join(MARKS_EXPECTED)).as_deref() {
+            Ok(UPGRADED) => precedes_first_start(dir) && has_same_rows(),
+            Ok(_) => false,
+            // A directory that has joined a cluster has that cluster's token, not its backup's.
+            Err(_) if owner.has_joined && precedes_first_start(dir) => true,
+            Err(_) => digest.is_some() && is_used_or_damaged || has_same_rows(),
+        }
     };
     ensure!(is_imported, conflict(dir));
+    if found.is_empty() && !precedes_first_start(dir) {
+        tracing::warn!(
+            "{} is newer than this member's first start, and is not imported again. If it was \
+             restored anew to go back to that backup, move `member` into an empty data directory",
+            dir.join(DATABASE).display()
+        );
+    }
     mark(dir, owner.incarnation);
     Ok(())
 }
@@ -92,23 +103,35 @@ pub(super) fn conflict(dir: &Path) -> String {
 
 /// Marks the backup in `member` as imported. If that cannot be written, it is judged by its rows.
 pub(super) fn mark(dir: &Path, incarnation: Incarnation) {
-    match write_synced(&dir.join(MARK), &mark_of(dir, incarnation)) {
-        Ok(()) => expect_marks(dir),
-        Err(_) => drop(fs::remove_file(dir.join(MARKS_EXPECTED))),
+    if write_synced(&dir.join(MARK), &mark_of(dir, incarnation)).is_err() {
+        return drop(fs::remove_file(dir.join(MARKS_EXPECTED)));
     }
+    // If either step fails, the check is only more lenient.
+    if let (Ok(file), Some(time)) = (fs::File::open(dir.join(MARK)), modified(&dir.join(DATABASE)))
+    {
+        let _ = file.set_modified(time);
+    }
+    let _ = fs::write(dir.join(MARKS_EXPECTED), "");
 }
 
-/// Records that no backup without a mark has been imported here.
-pub(crate) fn expect_marks(dir: &Path) {
-    // Without the file, the check is only more lenient.
-    let _ = fs::File::create(dir.join(MARKS_EXPECTED));
+/// Records that a directory without `member` imports no backup from now on.
+pub(crate) fn expect_marks(dir: &Path, is_new: bool) {
+    if !dir.join(MARKS_EXPECTED).exists() {
+        // Without the file, the check is only more lenient.
+        let _ = fs::write(dir.join(MARKS_EXPECTED), if is_new { "" } else { UPGRADED });
+    }
 }
 
 fn mark_of(dir: &Path, Incarnation(incarnation): Incarnation) -> String {
     let path = dir.join(DATABASE);
     let bytes = path.metadata().map_or(0, |file| file.len());
-    let time = modified(&path).and_then(|time| time.duration_since(SystemTime::UNIX_EPOCH).ok());
-    format!("{incarnation:x} {bytes} {}\n", time.unwrap_or_default().as_nanos())
+    format!("{incarnation:x} {bytes} {}\n", nanos(&path))
+}
+
+/// The time at which a file was modified, in nanoseconds of Unix time.
+fn nanos(path: &Path) -> u128 {
+    let time = modified(path).and_then(|time| time.duration_since(SystemTime::UNIX_EPOCH).ok());
+    time.unwrap_or_default().as_nanos()
 }
 
 fn has_rows(database: &Import, digest: u64) -> bool {

@@ -5,7 +5,6 @@
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use node::DEFAULT_TOKEN;
 
 use super::DATABASE;
 use crate::restored;
@@ -33,7 +32,7 @@ pub(super) fn adopt(settings: &mut Settings, name: Option<String>) -> Result<()>
     };
     match stored {
         Some((stored_name, members)) if !is_default(&members) => {
-            use_stored(settings, name.unwrap_or(stored_name), members)
+            use_stored(settings, name.unwrap_or(stored_name), members);
         }
         Some(_) if !flags_name_others => settings.ignore_first_start_flags(),
         _ if is_forced => settings.ignore_first_start_flags(),
@@ -61,10 +60,7 @@ fn use_stored(settings: &mut Settings, stored_name: String, mut members: PeerUrl
     // Until their first start the directories of a cluster are equal, so one may be copied to all.
     let is_listed = settings.name != DEFAULT_NAME && members.contains_key(&settings.name);
     let name = if is_listed { settings.name.clone() } else { stored_name };
-    if members.len() > 1 {
-        // The members' flags may differ in the token, too.
-        settings.token = DEFAULT_TOKEN.into();
-    } else if settings.advertises_peer_urls {
+    if members.len() == 1 && settings.advertises_peer_urls {
         // No peer knows the address yet, so the directory may have moved.
         members =
             [(name.clone(), settings.initial.remove(&settings.name).unwrap_or_default())].into();
