@@ -135,11 +135,7 @@ impl File {
     ) -> Result<(u64, Vec<u8>)> {
         let pages = &mut self.pages;
         let keys = self.keys.finish(pages);
-        let mut lease = Tree::default();
-        for granted in leases {
-            lease.add(pages, &granted.id.to_be_bytes(), &granted.encode_to_vec());
-        }
-        let lease = lease.finish(pages);
+        let lease = write_bucket(pages, leases, |lease| lease.id.to_be_bytes());
         let mut meta = Tree::default();
         // Write 0: etcd replaces this value and the term when it restores a backup.
         meta.add(pages, b"consistent_index", &[0; 8]);
@@ -159,16 +155,8 @@ impl File {
         auth.add(pages, AUTH_ENABLED, &[u8::from(stored.enabled)]);
         auth.add(pages, AUTH_REVISION, &stored.revision.max(1).to_be_bytes());
         let auth = auth.finish(pages);
-        let mut users = Tree::default();
-        for user in &stored.users {
-            users.add(pages, user.name.as_bytes(), &user.encode_to_vec());
-        }
-        let users = users.finish(pages);
-        let mut roles = Tree::default();
-        for role in &stored.roles {
-            roles.add(pages, role.name.as_bytes(), &role.encode_to_vec());
-        }
-        let roles = roles.finish(pages);
+        let users = write_bucket(pages, &stored.users, |user| user.name.as_bytes());
+        let roles = write_bucket(pages, &stored.roles, |role| role.name.as_bytes());
         let [alarm, members, removed] = [(); 3].map(|()| Tree::default().finish(pages));
 
         if let Some(root_page) = root_page {
@@ -195,5 +183,58 @@ impl File {
         }
         let root_page = root.finish(pages);
         Ok((root_page, self.pages.out))
+    }
+}
+
+/// Writes a bucket of messages, and returns the id of its root. bbolt sorts by the bytes of the
+/// keys, so a negative lease id comes after all positive ones.
+fn write_bucket<'a, M: Message, K: AsRef<[u8]>>(
+    pages: &mut Pages,
+    messages: &'a [M],
+    key: impl Fn(&'a M) -> K,
+) -> u64 {
+    let mut sorted: Vec<&M> = messages.iter().collect();
+    sorted.sort_unstable_by(|a, b| key(a).as_ref().cmp(key(b).as_ref()));
+    let mut tree = Tree::default();
+    for message in sorted {
+        tree.add(pages, key(message).as_ref(), &message.encode_to_vec());
+    }
+    tree.finish(pages)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use api::Bytes;
+    use api::auth::{Role, User};
+
+    use super::*;
+    use crate::import::Item;
+    use crate::{Import, Metadata};
+
+    #[test]
+    fn the_keys_of_all_buckets_are_in_the_order_of_their_bytes() {
+        let leases = [i64::MIN, -5, 7, i64::MAX].map(|id| GrantedLease { id, ttl: 60 }).into();
+        let names = ["é", "b", "B", "a"];
+        let users = names.map(|name| User { name: name.into(), ..<_>::default() }).into();
+        let roles = names.map(|name| Role { name: name.into(), ..<_>::default() }).into();
+        let auth = StoredAuth { users, roles, ..<_>::default() };
+        let mut file = Vec::new();
+        let append = |bytes: &[u8]| {
+            file.extend_from_slice(bytes);
+            Ok(())
+        };
+        let metadata = Metadata { compact_revision: 3, leases, auth };
+        crate::write(&metadata, std::iter::empty, append).unwrap();
+        let import = Import::open(Arc::new(Bytes::from(file))).unwrap();
+        for name in import.names() {
+            let keys = import.bucket(name).map(|item| match item.unwrap() {
+                Item::Pair(key, _) | Item::Bucket(key, _) => key,
+            });
+            assert!(keys.is_sorted_by(|a, b| a < b), "{name:?}");
+        }
+        let ids: Vec<_> = import.metadata().unwrap().leases.iter().map(|lease| lease.id).collect();
+        assert_eq!(ids, [7, i64::MAX, i64::MIN, -5]);
     }
 }

@@ -33,6 +33,13 @@ pub enum Invalid {
     /// A page is damaged.
     #[error("the backup is damaged: page {0} cannot be read")]
     Page(u64),
+    /// A page has more bytes than a restore reads at once.
+    #[error(
+        "page {0} of the backup has more than {max} MiB of keys and values, which is the limit: \
+         delete the largest values, compact, and save the backup again",
+        max = MAX_PAGE_BYTES >> 20
+    )]
+    LargePage(u64),
     /// Two pages share bytes.
     #[error("the backup is damaged: two of its pages overlap")]
     Overlap,
@@ -56,7 +63,7 @@ pub(crate) type Result<T> = std::result::Result<T, Invalid>;
 const MAX_DEPTH: usize = 32;
 /// The maximum number of buckets. etcd has about a dozen.
 const MAX_BUCKETS: usize = 256;
-/// The maximum size of a page with its overflow pages. A leaf holds a few values of at most 10 MiB.
+/// The maximum size of a page with its overflow pages. A leaf holds up to four large values.
 const MAX_PAGE_BYTES: u64 = 256 * 1024 * 1024;
 
 /// The first bytes of the formats in which backups are often kept.
@@ -356,8 +363,10 @@ impl Pairs {
         let first = self.file.read(offset, self.page_size)?.ok_or_else(damaged)?;
         let overflow = u32_at(&first, 12).ok_or_else(damaged)?;
         let length = self.page_size as u64 * (u64::from(overflow) + 1);
-        let unread = self.unread.checked_sub(length).filter(|_| length <= MAX_PAGE_BYTES);
-        self.unread = unread.ok_or_else(damaged)?;
+        self.unread = self.unread.checked_sub(length).ok_or_else(damaged)?;
+        if length > MAX_PAGE_BYTES {
+            return Err(Invalid::LargePage(id));
+        }
         let page = match overflow {
             0 => first,
             _ => self.file.read(offset, length as usize)?.ok_or_else(damaged)?,
@@ -440,6 +449,35 @@ mod tests {
         assert_eq!(count_rows(&to_one_page), Err(Invalid::Page(4)));
         let overlapping_values = (LEAF, [0, 800 << 32]);
         assert_eq!(count_rows(&[overlapping_values]), Err(Invalid::Page(2)));
+    }
+
+    /// A large file whose pages are leaves of this many bytes. They fail to be read as a whole.
+    struct LargeLeaves(u64);
+
+    impl Source for LargeLeaves {
+        fn size(&self) -> u64 {
+            2 * MAX_PAGE_BYTES
+        }
+
+        fn read(&self, _: u64, count: usize) -> std::result::Result<Bytes, String> {
+            if count as u64 >= self.0 {
+                return Err("accepted".into());
+            }
+            let (mut page, overflow) = (vec![0; count], self.0 as u32 / PAGE as u32 - 1);
+            page[12..16].copy_from_slice(&overflow.to_le_bytes());
+            Ok(page.into())
+        }
+    }
+
+    #[test]
+    fn the_size_of_a_page_is_limited() {
+        let read = |bytes| {
+            let (source, buckets) = (Arc::new(LargeLeaves(bytes)), BTreeMap::new());
+            let import = Import { source, page_size: PAGE, pages: 0, buckets };
+            import.pairs(Some(&Bucket::Root(0))).find_map(Result::err)
+        };
+        assert_eq!(read(MAX_PAGE_BYTES), Some(Invalid::Unreadable("accepted".into())));
+        assert_eq!(read(MAX_PAGE_BYTES + PAGE as u64), Some(Invalid::LargePage(0)));
     }
 
     #[test]

@@ -40,8 +40,8 @@ const NO_FREELIST: u64 = u64::MAX;
 const CHECKSUM: usize = 56;
 /// The bytes of a meta page that are used.
 pub(crate) const META_BYTES: usize = HEADER + CHECKSUM + 8;
-/// The maximum number of children of a branch. With revision keys of 17 or 18 bytes, a branch then
-/// fits into one page.
+/// The number of children of a full branch; the last one of a level may have one more. With
+/// revision keys of 17 or 18 bytes, a branch then fits into one page.
 const FANOUT: usize = 100;
 
 /// A page that is being filled.
@@ -179,8 +179,12 @@ impl Tree {
         if level == self.branches.len() {
             self.branches.push(Page::default());
         }
-        if self.branches[level].elements.len() == FANOUT {
-            let branch = std::mem::take(&mut self.branches[level]);
+        if self.branches[level].elements.len() > FANOUT {
+            let mut branch = std::mem::take(&mut self.branches[level]);
+            // The next branch begins with two children: bbolt panics when it deletes a key below a
+            // branch that has only one.
+            let last = branch.elements.pop().expect("the branch is full");
+            self.branches[level].push(0, &branch.data.split_off(last.key.start), &[], last.child);
             let id = pages.write(BRANCH, &branch);
             self.add_child(pages, level + 1, &branch.first_key(), id);
         }
@@ -256,4 +260,25 @@ fn fnv(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, &byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_branch_has_two_children_or_more() {
+        for leaves in (FANOUT - 1..FANOUT + 4).chain(FANOUT * FANOUT..FANOUT * FANOUT + 3) {
+            let (mut pages, mut tree) = (Pages { next: 0, out: Vec::new() }, Tree::default());
+            for key in 0..leaves {
+                tree.add(&mut pages, &key.to_be_bytes(), &[0; PAGE / 2]);
+            }
+            tree.finish(&mut pages);
+            let branches = pages.out.chunks(PAGE).filter(|page| u16_at(page, 8) == Some(BRANCH));
+            let children: Vec<_> = branches.map(|page| u16_at(page, 10).unwrap()).collect();
+            assert!(children.iter().all(|count| *count >= 2), "{leaves}: {children:?}");
+            let all: u64 = children.into_iter().map(u64::from).sum();
+            assert_eq!(all, pages.next - 1, "each page but the root has a parent");
+        }
+    }
 }
