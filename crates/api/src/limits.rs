@@ -51,17 +51,24 @@ pub const RAFT_BATCH_BYTES: usize = 1024 * 1024;
 /// The number of append messages in flight to one peer.
 pub const PEER_INFLIGHT_MESSAGES: usize = 64;
 
-/// The approximate size of the chunks in which a snapshot is sent. A larger key-value is not split.
+/// The approximate size of the pieces in which a snapshot is sent. A larger key-value is a piece of
+/// its own.
 pub const SNAPSHOT_PIECE_BYTES: usize = 512 * 1024;
+
+/// The size of a piece that is sent in one frame. A larger one is sent in slices.
+pub const WHOLE_PIECE_BYTES: usize = 2 * 1024 * 1024;
+
+/// The size of a piece that is sent in slices. No backup with a larger key-value is restored.
+pub const SLICED_PIECE_BYTES: usize = 1024 * 1024 * 1024;
 
 /// The TTL of a lease, as in etcd.
 pub const LEASE_SECONDS: i64 = 9_000_000_000;
 
-/// The number of leases in a cluster. A snapshot sends all leases in one frame, at up to 13 bytes
-/// each.
+/// The number of leases at which no more are granted. A snapshot for an older build has all leases
+/// in one frame, at up to 13 bytes each.
 pub const LEASES: usize = 1_000_000;
 
-/// The total size of users, roles and permissions. A snapshot sends them all in one frame.
+/// The total size to which users, roles and permissions may grow. Each flush writes them all.
 pub const USERS_BYTES: usize = 512 * 1024;
 
 /// The number of requests that wait for a member to hash their passwords, at about 100 ms each.

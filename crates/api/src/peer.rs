@@ -76,6 +76,9 @@ borrowed_one_of! {
                 from: (i64, u32) = 2,
                 /// Whether to resend from this position, because pieces were lost.
                 anew: bool = 3,
+                /// The bytes that the sender has of the piece at this position, if that comes in
+                /// slices; `None` if the sender's build knows no slices.
+                offset: Option<u64> = 4,
             } = 7,
             /// A piece of a snapshot.
             Piece {
@@ -90,6 +93,22 @@ borrowed_one_of! {
                 /// The metadata (`mvcc::base::Summary`) of the store from which the rows were read.
                 summary: &'a [u8] = 5,
             } = 8,
+            /// A part of a large `Piece`, which may not fit into a frame.
+            Slice {
+                /// The id of the `Offer`.
+                id: u64 = 1,
+                /// The position at which the piece begins.
+                from: (i64, u32) = 2,
+                /// Counts the pieces that the leader has sliced. A piece that is read again may
+                /// have other bytes, and has a higher number.
+                number: u64 = 3,
+                /// The offset of this slice in the encoded `Piece`.
+                offset: u64 = 4,
+                /// The length of the encoded `Piece`.
+                length: u64 = 5,
+                /// The bytes of this slice.
+                bytes: &'a [u8] = 6,
+            } = 25,
             /// A forwarded write was dropped, because there is no space for it. It is not in any
             /// log, and never will be.
             NoSpace {
@@ -317,7 +336,9 @@ mod tests {
         let bodies = [
             PeerBody::Raft(vec![b"one", b"", b"three"]),
             PeerBody::Forward { term: 3, commands: vec![b"a", b"b"] },
-            PeerBody::Ask { id: 1, from: (-7, 9), anew: true },
+            PeerBody::Ask { id: 1, from: (-7, 9), anew: true, offset: None },
+            PeerBody::Ask { id: 1, from: (2, 0), anew: false, offset: Some(0) },
+            PeerBody::Slice { id: 1, from: (2, 0), number: 3, offset: 4, length: 9, bytes: b"b" },
             PeerBody::Piece { id: 1, from: (1, 0), next: None, rows: b"rows", summary: b"" },
             PeerBody::Piece { id: 1, from: (1, 0), next: Some((2, 5)), rows: b"", summary: b"s" },
             PeerBody::FreeSpace { bytes: u64::MAX },

@@ -184,8 +184,10 @@ pub struct StorageLimits {
     /// log. Only large puts reach it; later writes then wait for the next sync. It also limits the
     /// bytes that a follower forwards before it waits for answers.
     pub log_bytes: usize,
-    /// The approximate size of the pieces in which a snapshot is sent. A row is never split.
+    /// The approximate size of the pieces in which a snapshot is sent, and the size of slices.
     pub piece_bytes: usize,
+    /// The size above which a piece, such as one with a large row, is sent in slices.
+    pub whole_piece_bytes: usize,
     /// The bytes of unanswered requests at which further ones are refused, for a host with little
     /// memory. Reads and writes also have limits of their own.
     pub waiting_bytes: usize,
@@ -215,6 +217,7 @@ impl StorageLimits {
         watch_rows: 10_000,
         log_bytes: LOG_BYTES,
         piece_bytes: api::limits::SNAPSHOT_PIECE_BYTES,
+        whole_piece_bytes: api::limits::WHOLE_PIECE_BYTES,
         waiting_bytes: usize::MAX,
         paged_reads: 8,
         deleted_keys: None,
@@ -236,6 +239,7 @@ impl StorageLimits {
         log_bytes: LOG_BYTES,
         // Use smaller pieces, because reading or writing them blocks the Worker's only thread.
         piece_bytes: api::limits::SNAPSHOT_PIECE_BYTES / 4,
+        whole_piece_bytes: api::limits::WHOLE_PIECE_BYTES,
         waiting_bytes: usize::MAX,
         paged_reads: 8,
         deleted_keys: None,

@@ -28,7 +28,9 @@ pub fn glance(frame: &[u8]) -> Option<FrameSummary> {
     };
     let kind = match PeerBody::decode(body).ok()? {
         PeerBody::Raft(messages) => messages.into_iter().map(kind).max()?,
-        PeerBody::Offer { .. } | PeerBody::Piece { .. } => MessageKind::Snapshot,
+        PeerBody::Offer { .. } | PeerBody::Piece { .. } | PeerBody::Slice { .. } => {
+            MessageKind::Snapshot
+        }
         _ => MessageKind::Other,
     };
     Some(FrameSummary { route, kind })

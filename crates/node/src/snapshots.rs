@@ -26,11 +26,17 @@
 //! that were not sent yet. If a tombstone is purged, the follower keeps the deleted key. So a
 //! leader postpones purges during a transfer. If a piece comes from a store that was purged
 //! differently, perhaps a new leader's, the follower starts again.
+//!
+//! A restored store may have a row, or a list of leases or users, that no frame can hold. So a
+//! large piece is sent in *slices*.
+
+mod slices;
 
 use std::collections::VecDeque;
 
 use api::Bytes;
 use api::identity::RaftId;
+use api::limits::WHOLE_PIECE_BYTES;
 use litemap::LiteMap;
 use mvcc::Revision;
 use mvcc::base::{SharedBase, Summary};
@@ -38,6 +44,8 @@ use mvcc::job::{Job, Source};
 use prost::Message as _;
 use raft::eraftpb::Message;
 
+pub(crate) use self::slices::Slice;
+use self::slices::{Joined, Sliced};
 use crate::applied_state::AppliedState;
 use crate::clock::Time;
 use crate::scheduler::{JobKind, Next};
@@ -59,6 +67,9 @@ const RETAIN_MS: u64 = 60 * 1000;
 /// This is 8 MiB, enough for 200 Mbit/s with a round trip of 300 ms.
 const WINDOW: usize = 16;
 
+/// The revision at which a piece begins, and an offset in that piece if it is sent in slices.
+type Position = (Revision, u64);
+
 /// A snapshot that this leader sends to a follower.
 struct Outgoing {
     /// The id of the transfer: the term in which it was offered.
@@ -69,8 +80,10 @@ struct Outgoing {
     contact_at: Time,
     /// The time of the follower's last request.
     requested_at: Option<Time>,
-    /// The revisions at which the pieces in flight begin, in order. Invariant: at most [`WINDOW`].
-    sent: VecDeque<Revision>,
+    /// Where the pieces and slices in flight begin, in order. Invariant: at most [`WINDOW`].
+    sent: VecDeque<Position>,
+    /// The piece that is sent in slices. The next one is not read until the follower has all of it.
+    sliced: Option<Sliced>,
     /// The revision at which the next piece begins; `None` before the first request, and after the
     /// last piece.
     next: Option<Revision>,
@@ -79,14 +92,17 @@ struct Outgoing {
 }
 
 impl Outgoing {
-    /// Handles a request of the follower, which has all rows before revision `start`.
-    fn handle_request(&mut self, now: Time, start: Revision, resend: bool) {
+    /// Handles a request of the follower, which has all that is before this position.
+    fn handle_request(&mut self, now: Time, (start, offset): Position, resend: bool) {
         (self.contact_at, self.requested_at) = (now, Some(now));
+        self.sliced.take_if(|sliced| sliced.from < start);
         if resend {
             self.sent.clear();
-            (self.next, self.last_index) = (Some(start), None);
+            if !self.sliced.as_mut().is_some_and(|sliced| sliced.rewind(start, offset)) {
+                (self.next, self.last_index, self.sliced) = (Some(start), None, None);
+            }
         }
-        while self.sent.front().is_some_and(|sent| *sent < start) {
+        while self.sent.front().is_some_and(|sent| *sent < (start, offset)) {
             self.sent.pop_front();
         }
     }
@@ -115,6 +131,8 @@ struct Incoming {
     timeout: u64,
     /// Pieces that wait to be written. Invariant: at most twice [`WINDOW`].
     pieces: VecDeque<Bytes>,
+    /// The slices of the next piece that have arrived.
+    joined: Joined,
     /// The metadata of the store from which the latest piece was read.
     summary: Option<Summary>,
     stage: Stage,
@@ -139,11 +157,28 @@ impl Incoming {
         same_purges && self.next.is_none_or(|next| next <= end)
     }
 
+    /// Whether this piece, or a slice of it, is the next one. If not, it is a duplicate, or an
+    /// earlier one was lost.
+    fn expects(&self, sender: RaftId, id: u64, from: Revision) -> bool {
+        (self.from, self.id) == (sender, id)
+            && self.next == Some(from)
+            && matches!(self.stage, Stage::Filling)
+            && self.pieces.len() < 2 * WINDOW
+    }
+
+    /// Records the arrival of the piece or slice that was expected.
+    fn received(&mut self, now: Time) {
+        // Adapt the timeout to a slow connection: allow twice the time that this one took.
+        self.timeout = (2 * now.since(self.received_at)).clamp(RETRY_MS, MAX_RETRY_MS);
+        (self.requested_at, self.received_at) = (None, now);
+    }
+
     /// Starts the transfer again, because the received pieces are useless.
     fn restart(&mut self) {
         self.next = Some(Revision::first(0));
         (self.requested_at, self.summary, self.stage) = (None, None, Stage::Pending);
         self.pieces.clear();
+        self.joined.clear();
     }
 }
 
@@ -153,6 +188,8 @@ pub(crate) struct PieceRequest {
     pub(crate) to: RaftId,
     pub(crate) id: u64,
     pub(crate) from: Revision,
+    /// The bytes of the piece at `from` that have arrived in slices.
+    pub(crate) offset: u64,
     /// Whether the leader must resend from `from`, because the pieces in flight are ignored.
     pub(crate) resend: bool,
 }
@@ -171,6 +208,8 @@ pub(crate) struct Piece<'a> {
 pub(crate) struct Snapshots {
     outgoing: LiteMap<u64, Outgoing>,
     incoming: Option<Incoming>,
+    /// The number of pieces that this member has sliced.
+    sliced_count: u64,
 }
 
 /// The snapshots that a leader sends.
@@ -183,6 +222,7 @@ impl Snapshots {
             contact_at: Time::default(),
             requested_at: None,
             sent: VecDeque::new(),
+            sliced: None,
             next: None,
             last_index: None,
         };
@@ -219,7 +259,7 @@ impl Snapshots {
         &mut self,
         from: RaftId,
         id: u64,
-        (start, resend): (Revision, bool),
+        (start, resend): (Position, bool),
         now: Time,
     ) -> bool {
         let outgoing = self.outgoing.get_mut(&from.0).filter(|outgoing| outgoing.id == id);
@@ -230,20 +270,37 @@ impl Snapshots {
     /// is one and not too many are in flight.
     pub(crate) fn next_piece(&self, to: RaftId) -> Option<(u64, Revision)> {
         let outgoing = self.outgoing.get(&to.0)?;
-        let next = outgoing.next.filter(|_| outgoing.sent.len() < WINDOW)?;
-        Some((outgoing.id, next))
+        let is_due = outgoing.sent.len() < WINDOW && outgoing.sliced.is_none();
+        Some((outgoing.id, outgoing.next.filter(|_| is_due)?))
     }
 
-    /// Records that the next piece was sent. The one after it begins at `next`. If it was the last
-    /// piece, `last_index` is the last entry in the snapshot.
+    /// A follower's next slice, if there is one and not too many are in flight. It counts as sent.
+    pub(crate) fn next_slice(&mut self, to: RaftId, bytes: usize) -> Option<Slice<'_>> {
+        let Outgoing { id, sent, sliced, .. } = self.outgoing.get_mut(&to.0)?;
+        let slice = sliced.as_mut().filter(|_| sent.len() < WINDOW)?.next(*id, bytes)?;
+        sent.push_back((slice.from, slice.offset));
+        Some(slice)
+    }
+
+    /// Records that the next piece was sent, or that its encoding `sliced` is to be sent in slices.
+    /// The one after it begins at `next`. If it was the last piece, `last_index` is the last entry
+    /// in the snapshot.
     pub(crate) fn sent_piece(
         &mut self,
         to: RaftId,
         next: Option<Revision>,
         last_index: Option<u64>,
+        sliced: Option<Vec<u8>>,
     ) {
         let Some(outgoing) = self.outgoing.get_mut(&to.0) else { return };
-        outgoing.sent.extend(outgoing.next);
+        let Some(from) = outgoing.next else { return };
+        match sliced {
+            Some(piece) => {
+                self.sliced_count += 1;
+                outgoing.sliced = Some(Sliced::new(from, self.sliced_count, piece));
+            }
+            None => outgoing.sent.push_back((from, 0)),
+        }
         (outgoing.next, outgoing.last_index) = (next, last_index);
     }
 
@@ -286,6 +343,7 @@ impl Snapshots {
                 received_at: now,
                 timeout: RETRY_MS,
                 pieces: VecDeque::new(),
+                joined: Joined::default(),
                 summary: None,
                 stage: Stage::Pending,
             });
@@ -293,8 +351,12 @@ impl Snapshots {
         };
         let same = (incoming.from, incoming.id) == (from, id);
         (incoming.from, incoming.id, incoming.message) = (from, id, message);
-        // A new leader resumes the transfer where the old one stopped.
-        if same { None } else { self.request_pieces(now, true) }
+        if same {
+            return None;
+        }
+        // A new leader resumes the transfer after the last whole piece of the old one.
+        incoming.joined = Joined::default();
+        self.request_pieces(now, true)
     }
 
     /// Drops the snapshot if it is no longer useful, or retries a request that has timed out.
@@ -311,7 +373,10 @@ impl Snapshots {
     /// Requests the next pieces, if there is space for them and they were not requested yet.
     pub(crate) fn request_more(&mut self, now: Time) -> Option<PieceRequest> {
         let incoming = self.incoming.as_ref()?;
-        let has_space = incoming.requested_at.is_none() && incoming.pieces.len() < WINDOW;
+        let bytes: usize = incoming.pieces.iter().map(Bytes::len).sum();
+        let has_space = incoming.requested_at.is_none()
+            && incoming.pieces.len() < WINDOW
+            && bytes < WINDOW * WHOLE_PIECE_BYTES;
         if has_space { self.request_pieces(now, false) } else { None }
     }
 
@@ -319,7 +384,8 @@ impl Snapshots {
         let incoming = self.incoming.as_mut()?;
         let from = incoming.next.filter(|_| matches!(incoming.stage, Stage::Filling))?;
         incoming.requested_at = Some(now);
-        Some(PieceRequest { to: incoming.from, id: incoming.id, from, resend })
+        let offset = incoming.joined.offset();
+        Some(PieceRequest { to: incoming.from, id: incoming.id, from, offset, resend })
     }
 
     /// The next job for the snapshot. `next_state` is the state of the next generation.
@@ -357,6 +423,21 @@ impl Snapshots {
         self.request_pieces(now, true)
     }
 
+    /// Handles a slice, and fails if it is invalid. Returns the encoded piece once it is complete.
+    pub(crate) fn handle_slice(
+        &mut self,
+        sender: RaftId,
+        slice: &Slice<'_>,
+        now: Time,
+    ) -> Result<Option<Vec<u8>>, String> {
+        let Some(incoming) = &mut self.incoming else { return Ok(None) };
+        if !incoming.expects(sender, slice.id, slice.from) || !incoming.joined.add(slice)? {
+            return Ok(None);
+        }
+        incoming.received(now);
+        Ok(incoming.joined.take(slice.length))
+    }
+
     /// Handles a piece, and fails if it is invalid. Returns the next request, if there is one.
     pub(crate) fn handle_piece(
         &mut self,
@@ -365,12 +446,7 @@ impl Snapshots {
         now: Time,
     ) -> Result<Option<PieceRequest>, String> {
         let Some(incoming) = &mut self.incoming else { return Ok(None) };
-        let expected = (incoming.from, incoming.id) == (sender, piece.id)
-            && incoming.next == Some(piece.from)
-            && matches!(incoming.stage, Stage::Filling)
-            && incoming.pieces.len() < 2 * WINDOW;
-        if !expected {
-            // Ignore the piece: it is a duplicate, or an earlier piece was lost.
+        if !incoming.expects(sender, piece.id, piece.from) {
             return Ok(None);
         }
         if piece.next.is_some_and(|next| next <= piece.from) {
@@ -382,11 +458,10 @@ impl Snapshots {
             incoming.restart();
             return Ok(None);
         }
-        // Adapt the timeout to a slow connection: allow twice the time that this piece took.
-        incoming.timeout = (2 * now.since(incoming.received_at)).clamp(RETRY_MS, MAX_RETRY_MS);
         incoming.pieces.push_back(Bytes::copy_from_slice(piece.rows));
         (incoming.next, incoming.summary) = (piece.next, Some(summary));
-        (incoming.requested_at, incoming.received_at) = (None, now);
+        incoming.joined.clear();
+        incoming.received(now);
         Ok(self.request_more(now))
     }
 

@@ -13,6 +13,7 @@
 //!            [check=MS] [compact-check=MS]                      etcd's periodic checks of hashes
 //!            [run=ENTRIES] [keep=ENTRIES] [quota=BYTES] [slice=KEYS]
 //!            [kept=BYTES] [reads=KEYS] [rows=ROWS] [log=BYTES] [piece=BYTES]   see `StorageLimits`
+//!            [whole=BYTES]                                      larger pieces are sliced
 //!            [deletes=KEYS] [answer=BYTES] [waiting=BYTES]      limits for little memory
 //!  machine P member=M [cluster=C] [token=T] [initial=A,B]      another machine with a directory
 //!          [key=none|K]                                        its cluster key
@@ -157,6 +158,7 @@ pub const ALL: &[(&str, &str)] = scripts![
     "strangers",
     "stuck-disk",
     "snapshot-resumed",
+    "snapshot-sliced",
     "tokens",
     "trap-1-doubled-propose",
     "trap-1-late-propose",
@@ -389,6 +391,7 @@ impl Runner {
         let rows = number(args, "rows")?.map(usize::try_from).transpose()?;
         let log = number(args, "log")?.map(usize::try_from).transpose()?;
         let piece = number(args, "piece")?.map(usize::try_from).transpose()?;
+        let whole = number(args, "whole")?.map(usize::try_from).transpose()?;
         let answer = number(args, "answer")?.map(usize::try_from).transpose()?;
         let waiting = number(args, "waiting")?.map(usize::try_from).transpose()?;
         let limits = StorageLimits {
@@ -401,6 +404,7 @@ impl Runner {
             watch_rows: rows.unwrap_or(defaults.limits.watch_rows),
             log_bytes: log.unwrap_or(defaults.limits.log_bytes),
             piece_bytes: piece.unwrap_or(defaults.limits.piece_bytes),
+            whole_piece_bytes: whole.unwrap_or(defaults.limits.whole_piece_bytes),
             waiting_bytes: waiting.unwrap_or(defaults.limits.waiting_bytes),
             deleted_keys: number(args, "deletes")?.map(u64::cast_signed),
             requests: RequestLimits {

@@ -319,10 +319,16 @@ impl Trace {
                 let name = |id| trace.name(id);
                 format!("-> {to} offer {id} {}", testing::show_message(message, &name))
             }),
-            PeerBody::Ask { id, from: (main, sub), anew } => {
+            PeerBody::Ask { id, from: (main, sub), anew, offset } => {
                 self.line(now, machine, Kind::Raft, |_| {
                     let anew = if anew { " anew" } else { "" };
-                    format!("-> {to} ask {id} from {main}.{sub}{anew}")
+                    let at = offset.filter(|at| *at > 0).map(|at| format!(" at {at}"));
+                    format!("-> {to} ask {id} from {main}.{sub}{}{anew}", at.unwrap_or_default())
+                });
+            }
+            PeerBody::Slice { id, from: (main, sub), offset, length, .. } => {
+                self.line(now, machine, Kind::Raft, |_| {
+                    format!("-> {to} slice {id} from {main}.{sub} at {offset} of {length}")
                 });
             }
             PeerBody::Piece { id, from: (main, sub), next, .. } => {
@@ -380,7 +386,7 @@ impl Trace {
             Ok(PeerBody::Compared { .. }) => vec!["compared".into()],
             Ok(PeerBody::Offer { .. }) => vec!["offer".into()],
             Ok(PeerBody::Ask { .. }) => vec!["ask".into()],
-            Ok(PeerBody::Piece { .. }) => vec!["piece".into()],
+            Ok(PeerBody::Piece { .. } | PeerBody::Slice { .. }) => vec!["piece".into()],
             Ok(PeerBody::Raft(messages)) => {
                 messages.iter().map(|m| testing::kind(m).unwrap_or("?").into()).collect()
             }

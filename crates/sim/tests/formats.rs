@@ -170,8 +170,10 @@ fn messages_between_members_keep_their_encoding() {
         ("Request", PeerBody::Request { id: 1, request: bytes }),
         ("Response", PeerBody::Response { answer: bytes }),
         ("Offer", PeerBody::Offer { id: 1, message: bytes }),
-        ("Ask", PeerBody::Ask { id: 1, from, anew: true }),
+        ("Ask", PeerBody::Ask { id: 1, from, anew: true, offset: None }),
         ("Piece", PeerBody::Piece { id: 1, from, next, rows: bytes, summary: bytes }),
+        ("AskSlice", PeerBody::Ask { id: 1, from, anew: true, offset: Some(4) }),
+        ("Slice", PeerBody::Slice { id: 1, from, number: 4, offset: 5, length: 6, bytes }),
     ];
     check("members", samples.map(|(name, body)| (name, body.encode())), 0);
 }

@@ -4,11 +4,13 @@ use api::frame::PeerBody;
 use api::identity::RaftId;
 use api::session::Answer;
 use api::{Error, Message};
+use mvcc::Revision;
 
 use super::Running;
 use crate::config::LinkId;
 use crate::local::Local;
 use crate::replicated::Replicated;
+use crate::snapshots::Slice;
 
 impl Running {
     /// Handles frames between two members whose handshake is complete.
@@ -69,8 +71,14 @@ impl Running {
                 self.comparer(local, state).handle_compared(from, index, fingerprint, wants_answer);
             }
             PeerBody::FreeSpace { bytes } => self.space.set_peer(from, bytes, local.now()),
-            PeerBody::Ask { id, from: revision, anew } => {
-                self.transfers(local, state).handle_piece_request(from, id, revision, anew);
+            PeerBody::Ask { id, from: revision, anew, offset } => {
+                self.transfers(local, state).handle_piece_request(from, id, revision, offset, anew);
+            }
+            PeerBody::Slice { id, from: (main, sub), number, offset, length, bytes } => {
+                let start = Revision { main, sub };
+                let slice = Slice { id, from: start, number, offset, length, bytes };
+                let taken = self.transfers(local, state).handle_slice(from, &slice);
+                local.close_if_invalid(link, from, taken);
             }
             PeerBody::Offer { id, message } => {
                 let offered = self.transfers(local, state).handle_offer(from, id, message);

@@ -10,7 +10,7 @@ use crate::applied_state::AppliedState;
 use crate::local::Local;
 use crate::raft_node::RaftNode;
 use crate::replicated::Replicated;
-use crate::snapshots::{Piece, PieceRequest, Snapshots};
+use crate::snapshots::{Piece, PieceRequest, Slice, Snapshots};
 
 /// The number of pieces sent per request. The follower sends a request for each piece that it
 /// receives, so the pieces in flight double with each round trip, as in TCP's slow start. A larger
@@ -19,6 +19,9 @@ const PIECES_PER_REQUEST: usize = 2;
 
 /// With more leases than this, the leases are sent in a piece of their own.
 const MANY_LEASES: usize = 10_000;
+
+/// An applied state of more bytes, which has many users, is sent only with the last piece.
+const REPEATED_STATE_BYTES: usize = 64 * 1024;
 
 /// The parts that the transfer of a snapshot may touch.
 pub(super) struct Transfers<'a> {
@@ -57,18 +60,29 @@ impl Transfers<'_> {
         from: RaftId,
         id: u64,
         (main, sub): (i64, u32),
+        offset: Option<u64>,
         resend: bool,
     ) {
-        let revision = Revision { main, sub };
-        if self.snapshots.handle_request(from, id, (revision, resend), self.local.now()) {
+        let position = (Revision { main, sub }, offset.unwrap_or(0));
+        if self.snapshots.handle_request(from, id, (position, resend), self.local.now()) {
             for _ in 0..PIECES_PER_REQUEST {
-                self.send_piece(from);
+                self.send_piece(from, offset.is_some());
+                self.send_slice(from);
             }
         }
     }
 
-    /// Sends a follower the next piece, if there is one and not too many are in flight.
-    fn send_piece(&mut self, to: RaftId) {
+    /// Sends a follower the next slice, if there is one and not too many are in flight.
+    fn send_slice(&mut self, to: RaftId) {
+        let slice = self.snapshots.next_slice(to, self.local.config.limits.piece_bytes);
+        let Some(Slice { id, from, number, offset, length, bytes }) = slice else { return };
+        let from = (from.main, from.sub);
+        self.local.send_to(to, &PeerBody::Slice { id, from, number, offset, length, bytes });
+    }
+
+    /// Sends a follower the next piece, if there is one and not too many are in flight. A large one
+    /// is only prepared for [`Self::send_slice`], if the follower's build knows slices.
+    fn send_piece(&mut self, to: RaftId, knows_slices: bool) {
         let Some(base) = self.state.store.base().cloned() else { return };
         let Some((id, start)) = self.snapshots.next_piece(to) else { return };
         let mut piece = match piece::read_piece(&*base, start, self.local.config.limits.piece_bytes)
@@ -83,17 +97,28 @@ impl Transfers<'_> {
             piece.next = piece.next.or(Some(Revision::first(summary.revision + 1)));
         }
         let (encoded_summary, last_index) = match piece.next {
-            Some(_) => (summary.without_leases().write(), None),
+            Some(_) => {
+                let mut summary = summary.without_leases();
+                if summary.applied_state.len() > REPEATED_STATE_BYTES {
+                    summary.applied_state.clear();
+                }
+                (summary.write(), None)
+            }
             None => (
                 summary.write(),
                 AppliedState::of(summary).ok().map(|applied_state| applied_state.applied.index),
             ),
         };
-        self.snapshots.sent_piece(to, piece.next, last_index);
         let as_pair = |start: Revision| (start.main, start.sub);
         let (from, next) = (as_pair(start), piece.next.map(as_pair));
         let (rows, summary) = (&piece.rows, &encoded_summary);
-        self.local.send_to(to, &PeerBody::Piece { id, from, next, rows, summary });
+        let body = PeerBody::Piece { id, from, next, rows, summary };
+        let is_large = rows.len() + summary.len() > self.local.config.limits.whole_piece_bytes;
+        let sliced = (is_large && knows_slices).then(|| body.encode());
+        if sliced.is_none() {
+            self.local.send_to(to, &body);
+        }
+        self.snapshots.sent_piece(to, piece.next, last_index, sliced);
     }
 
     pub(super) fn handle_offer(
@@ -136,11 +161,27 @@ impl Transfers<'_> {
         send_piece_request(self.local, request);
         Ok(())
     }
+
+    /// Adds a slice to the earlier ones, and handles their piece once it is complete.
+    pub(super) fn handle_slice(&mut self, sender: RaftId, slice: &Slice<'_>) -> Result<(), String> {
+        let now = self.local.now();
+        let Some(piece) = self.snapshots.handle_slice(sender, slice, now)? else {
+            send_piece_request(self.local, self.snapshots.request_more(now));
+            return Ok(());
+        };
+        match PeerBody::decode(&piece) {
+            Ok(PeerBody::Piece { id, from, next, rows, summary }) => {
+                self.handle_piece(sender, id, from, next, (rows, summary))
+            }
+            _ => Err("the slices of a snapshot do not make a piece".into()),
+        }
+    }
 }
 
 pub(super) fn send_piece_request(local: &mut Local, request: Option<PieceRequest>) {
-    let Some(PieceRequest { to, id, from: Revision { main, sub }, resend }) = request else {
+    let Some(PieceRequest { to, id, from: Revision { main, sub }, offset, resend }) = request
+    else {
         return;
     };
-    local.send_to(to, &PeerBody::Ask { id, from: (main, sub), anew: resend });
+    local.send_to(to, &PeerBody::Ask { id, from: (main, sub), anew: resend, offset: Some(offset) });
 }

@@ -146,6 +146,7 @@ fn limits(random: &mut Random) -> StorageLimits {
         watch_rows: random.between(1, max) as usize,
         log_bytes: if random.in_1000(500) { 300 } else { 20_000 },
         piece_bytes: size as usize * 100,
+        whole_piece_bytes: size as usize * 150,
         ..StorageLimits::NATIVE
     }
 }

@@ -284,7 +284,7 @@ impl<'a> Forger<'a> {
             20 => (PeerBody::Offer { id: 1, message: &messages[0] }).encode(),
             21 => {
                 let (from, anew) = ((self.input.byte().into(), 0), kind < 128);
-                (PeerBody::Ask { id: 1, from, anew }).encode()
+                (PeerBody::Ask { id: 1, from, anew, offset: Some(u64::from(kind % 3)) }).encode()
             }
             22 => {
                 let next = (self.input.byte().is_multiple_of(2)).then_some((9, 0));
