@@ -4,6 +4,7 @@
 //! beside the member) builds them from a backup of the followed cluster, and from the events of a
 //! watch on it.
 
+use bytes::Bytes;
 use prost::Message;
 
 use crate::history::{GrantedLease, HistoryRow, StoredAuth};
@@ -65,6 +66,24 @@ pub struct FollowRequest {
     /// sender does not know whether the feed is filling a gap.
     #[prost(message, optional, boxed, tag = "12")]
     pub out_of_band: Option<Box<OutOfBand>>,
+    /// A part of a row that is too large for one request. If this request has rows, the value of
+    /// the first one continues the slices.
+    #[prost(message, optional, boxed, tag = "20")]
+    pub slice: Option<Box<RowSlice>>,
+}
+
+/// A part of the value of a [`HistoryRow`].
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct RowSlice {
+    /// The key of the row.
+    #[prost(bytes = "bytes", tag = "1")]
+    pub key: Bytes,
+    /// The bytes of the value that earlier requests have sent; 0 begins the row again.
+    #[prost(uint64, tag = "2")]
+    pub offset: u64,
+    /// The next bytes.
+    #[prost(bytes = "bytes", tag = "3")]
+    pub bytes: Bytes,
 }
 
 /// Changes of a replica's own state. A field that is not set leaves the state as it is.

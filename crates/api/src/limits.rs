@@ -11,6 +11,10 @@ pub const REQUEST_BYTES_MAX: usize = 10 * 1024 * 1024;
 /// The bytes by which a gRPC message may exceed the request limit before the transport refuses it.
 pub const REQUEST_OVERHEAD_BYTES: usize = 512 * 1024;
 
+/// The size of a request by which a replica applies changes of the cluster that it follows. Larger
+/// changes are divided.
+pub const FOLLOW_BYTES: usize = REQUEST_BYTES_MAX + REQUEST_OVERHEAD_BYTES;
+
 /// The bytes of all gRPC messages that a process has received, but whose calls have not begun.
 pub const RECEIVED_BYTES: usize = 256 * 1024 * 1024;
 

@@ -41,7 +41,7 @@ pub fn request(request: &Request, allowed: &RequestLimits) -> Result<()> {
     }
     let max_bytes = match request {
         // The followed cluster may allow larger writes than this one.
-        Request::Follow(_) => limits::REQUEST_BYTES_MAX + limits::REQUEST_OVERHEAD_BYTES,
+        Request::Follow(_) => limits::FOLLOW_BYTES,
         _ => allowed.bytes,
     };
     if request_bytes(request) > max_bytes {

@@ -20,7 +20,9 @@ impl Store {
     /// Applies a part of another cluster's history. Revisions that this store has completed are
     /// skipped, so a part may be applied twice. If a row is invalid, nothing is changed.
     pub fn follow(&mut self, part: &FollowRequest) -> Result<()> {
-        let rows: Result<Vec<_>, Damage> = part.rows.iter().map(decode_row).collect();
+        let joined = self.join_slices(part)?;
+        let others = part.rows.iter().skip(usize::from(joined.is_some()));
+        let rows: Result<Vec<_>, Damage> = joined.iter().chain(others).map(decode_row).collect();
         let rows = rows.map_err(|damage| Error::Invalid(format!("kvorum: {}", damage.0)))?;
         let applied_rows = rows.partition_point(|(at, _)| at.main <= self.revision);
         let next = rows.get(applied_rows).map(|(at, _)| at.main);
@@ -50,6 +52,36 @@ impl Store {
             self.leases.remove(id);
         }
         Ok(())
+    }
+
+    /// Collects the slices of a large row. Returns the whole row if this part has its end.
+    fn join_slices(&mut self, part: &FollowRequest) -> Result<Option<HistoryRow>> {
+        let Some(slice) = &part.slice else {
+            // The sender of any slices has restarted, or has stopped following.
+            if !part.rows.is_empty() || part.revision > self.revision || part.finished {
+                self.sliced_row = None;
+            }
+            return Ok(None);
+        };
+        if slice.offset == 0 {
+            self.sliced_row = Some((slice.key.clone(), Vec::new()));
+        }
+        let earlier = self.sliced_row.take_if(|(key, value)| {
+            *key == slice.key
+                && value.len() as u64 == slice.offset
+                && part.rows.first().is_none_or(|row| row.key == *key)
+        });
+        let Some((key, mut value)) = earlier else {
+            let text = "kvorum: earlier bytes of this change are missing here";
+            return Err(Error::Unavailable(text.into()));
+        };
+        value.extend_from_slice(&slice.bytes);
+        let Some(end) = part.rows.first() else {
+            self.sliced_row = Some((key, value));
+            return Ok(None);
+        };
+        value.extend_from_slice(&end.value);
+        Ok(Some(HistoryRow { key, value: value.into() }))
     }
 
     /// Adds a change. Compacted history may lack a key's creation, so a lookup, not the version
@@ -168,6 +200,32 @@ mod tests {
             };
             assert_eq!(store.range(&all), source.range(&all));
         }
+    }
+
+    #[test]
+    fn a_row_arrives_in_slices_and_nothing_is_flushed_meanwhile() {
+        let (rows, mut store) = (rows(&source()), Store::new());
+        let slice = |row: &HistoryRow, from: usize, to| {
+            let (key, bytes) = (row.key.clone(), row.value.slice(from..to));
+            let slice = api::follow::RowSlice { key, offset: from as u64, bytes };
+            FollowRequest { slice: Some(slice.into()), ..<_>::default() }
+        };
+        // A sender that has restarted begins again.
+        for (from, to) in [(0, 2), (2, 3), (0, 2), (2, 5)] {
+            store.follow(&slice(&rows[0], from, to)).unwrap();
+        }
+        store.follow(&slice(&rows[0], 6, 7)).expect_err("a gap must be refused");
+        store.follow(&slice(&rows[1], 5, 6)).expect_err("another row must be refused");
+        assert!(store.freeze(Bytes::new()).is_none() && store.revision() == 1);
+        let mut finished = store.clone();
+        finished.follow(&FollowRequest { finished: true, ..<_>::default() }).unwrap();
+        assert!(finished.freeze(Bytes::new()).is_some());
+
+        let end = HistoryRow { key: rows[0].key.clone(), value: rows[0].value.slice(5..) };
+        let last = FollowRequest { rows: vec![end, rows[1].clone()], ..slice(&rows[0], 5, 5) };
+        store.follow(&last).unwrap();
+        assert_eq!(self::rows(&store), rows[..2]);
+        assert!(store.freeze(Bytes::new()).is_some());
     }
 
     #[test]

@@ -38,6 +38,8 @@ pub struct Store {
     /// The number of changes that the write in progress has made. They are at the end of `recent`,
     /// have the next revision, and are invisible to all readers.
     pub(crate) uncommitted: u32,
+    /// The key of a followed row that arrives in slices, and the beginning of its value.
+    pub(crate) sliced_row: Option<(Bytes, Vec<u8>)>,
     /// The size of `recent` before the write in progress.
     size_before_write: LayerSize,
     changes: ChangeCounts,
@@ -80,6 +82,7 @@ impl Store {
             leases: BTreeMap::new(),
             counts: Counts::empty(),
             uncommitted: 0,
+            sliced_row: None,
             size_before_write: LayerSize::default(),
             changes: ChangeCounts::default(),
         }
@@ -155,7 +158,7 @@ impl Store {
     /// `applied_state`. They stay readable. Returns `None` while an earlier layer is still being
     /// flushed or a write is in progress.
     pub fn freeze(&mut self, applied_state: Bytes) -> Option<FrozenLayer> {
-        if self.flushing.is_some() || self.uncommitted > 0 {
+        if self.flushing.is_some() || self.has_incomplete_revision() {
             return None;
         }
         let layer = FrozenLayer {
@@ -168,6 +171,12 @@ impl Store {
         };
         self.flushing = Some(layer.clone());
         Some(layer)
+    }
+
+    /// Whether only a part of the next revision is here. No layer is frozen meanwhile, because a
+    /// restart must get that part from the log again.
+    pub fn has_incomplete_revision(&self) -> bool {
+        self.uncommitted > 0 || self.sliced_row.is_some()
     }
 
     /// The layer that is being flushed to the base.

@@ -103,7 +103,7 @@ pub(crate) fn needs_space(request: &Request) -> bool {
     match request {
         Request::Put(_) | Request::LeaseGrant(_) => true,
         Request::Txn(txn) => has_put(txn),
-        Request::Follow(part) => !part.rows.is_empty(),
+        Request::Follow(part) => !part.rows.is_empty() || part.slice.is_some(),
         _ => false,
     }
 }

@@ -29,8 +29,8 @@ const ADDED: &[fn(&Request) -> bool] = &[
     needs_level_4,
     |request| matches!(request, Request::Follow(_)),
     |request| matches!(request, Request::Follow(part) if part.out_of_band.is_some()),
-    // Level 7 has origins and checkpoints, which are no requests.
-    |_| false,
+    // Level 7 also has origins and checkpoints, which are no requests.
+    |request| matches!(request, Request::Follow(part) if part.slice.is_some()),
 ];
 
 /// The first level at which histories have an origin, and members compare their data.

@@ -109,7 +109,10 @@ impl Disk<'_> {
     /// peer has.
     pub(super) fn update_admission(&mut self) {
         let limits = &self.local.config.limits;
-        let behind = self.state.store.recent_size().bytes >= limits.max_unflushed_bytes();
+        let store = &self.state.store;
+        // A replica cannot flush before it has the rest of a revision, so it must accept that.
+        let awaits_rest = self.state.followed.is_following() && store.has_incomplete_revision();
+        let behind = store.recent_size().bytes >= limits.max_unflushed_bytes() && !awaits_rest;
         let since = self.local.now().minus(self.local.config.timing.election_ms);
         let min_peer_free_bytes = self.space.min_peer_free_bytes(since);
         self.raft.admission().set_behind(behind);

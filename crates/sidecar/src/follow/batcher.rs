@@ -2,7 +2,10 @@
 
 use std::collections::VecDeque;
 
+use api::Message as _;
+use api::follow::{FollowRequest, RowSlice};
 use api::history::HistoryRow;
+use api::limits::FOLLOW_BYTES;
 use api::watch::Event;
 use mvcc::Revision;
 use mvcc::history::history_row;
@@ -10,6 +13,26 @@ use mvcc::history::history_row;
 /// A batch is full once it reaches this many bytes, or `BATCH_ROWS` rows.
 const BATCH_BYTES: usize = 1024 * 1024;
 const BATCH_ROWS: usize = 5000;
+
+/// The bytes by which a request in the log may exceed its `FollowRequest`.
+const WRAPPER_BYTES: usize = 16;
+
+/// Cuts the beginning off the first row of a request that is too large for the log. Returns the
+/// requests that carry it, which must be proposed first.
+pub(super) fn cut_slices(request: &mut FollowRequest) -> Vec<FollowRequest> {
+    let is_large = request.encoded_len() + WRAPPER_BYTES > FOLLOW_BYTES;
+    let FollowRequest { cluster, incomplete, .. } = *request;
+    let Some(row) = request.rows.first_mut().filter(|_| is_large) else { return Vec::new() };
+    let (mut slices, mut next) = (Vec::new(), RowSlice { key: row.key.clone(), ..<_>::default() });
+    while row.value.len() > BATCH_BYTES {
+        let slice = RowSlice { bytes: row.value.split_to(BATCH_BYTES), ..next.clone() };
+        let slice = Some(slice.into());
+        slices.push(FollowRequest { cluster, incomplete, slice, ..<_>::default() });
+        next.offset += BATCH_BYTES as u64;
+    }
+    request.slice = Some(next.into());
+    slices
+}
 
 /// A buffer of changes that are not proposed yet.
 #[derive(Default)]
@@ -80,6 +103,10 @@ impl Batcher {
         let (mut count, mut bytes, mut last_boundary) = (0, 0, None);
         while count < available.min(BATCH_ROWS) && bytes < BATCH_BYTES {
             let (at, row) = &self.rows[count];
+            // A large row is a batch of its own, as only the first row of a request is sliced.
+            if count > 0 && row.value.len() > BATCH_BYTES {
+                break;
+            }
             (count, bytes) = (count + 1, bytes + row.key.len() + row.value.len());
             if self.rows.get(count).is_none_or(|(next, _)| next.main != at.main) {
                 last_boundary = Some(count);
@@ -124,6 +151,28 @@ mod tests {
         let batches: Vec<_> = std::iter::from_fn(|| batcher.next_batch(true)).collect();
         assert_eq!(batches.iter().map(|batch| batch.rows.len()).sum::<usize>(), 298 * 127);
         assert!(batches.len() > 5 && batches.iter().all(|batch| !batch.more));
+    }
+
+    #[test]
+    fn rows_of_any_size_reach_a_store_in_requests_that_the_log_accepts() {
+        let (mut batcher, mut store) = (Batcher::default(), mvcc::Store::new());
+        let sizes = [BATCH_BYTES - 100, FOLLOW_BYTES - 100, 1, FOLLOW_BYTES - 40, 17 << 20, 1];
+        for (main, size) in (2..).zip(sizes) {
+            let mut events = events(main, 1);
+            events[0].kv.value = vec![7; size].into();
+            batcher.add_events(events);
+        }
+        let (bytes, mut sliced) = (batcher.bytes, 0);
+        while let Some(ChangeBatch { rows, more, before }) = batcher.next_batch(true) {
+            let mut last = FollowRequest { rows, more, before, ..<_>::default() };
+            let slices = cut_slices(&mut last);
+            sliced += usize::from(last.slice.is_some());
+            for request in slices.into_iter().chain([last]) {
+                store.follow(&request).unwrap();
+                mvcc::check::request(&request.into(), &api::limits::RequestLimits::MAX).unwrap();
+            }
+        }
+        assert_eq!((store.revision(), store.bytes(), sliced), (7, bytes as u64, 2));
     }
 
     #[test]

@@ -30,13 +30,16 @@ use crate::USER_LOG;
 /// The first sub-revision of synthesized tombstones. It sorts after all real changes.
 const FIRST_TOMBSTONE_SUB: u32 = 1 << 30;
 
+/// The number of new leases in one request, which then has at most 2 MB of them.
+const LEASES_PER_REQUEST: usize = 100_000;
+
 impl Replica {
     /// Brings this cluster to the state of a backup. The followed cluster has reached `newest`.
     pub(super) async fn import_backup(&self, cluster: u64, newest: i64) -> Result<()> {
         let Local { revision, leases, compact_revision: compacted, .. } = self.local().await?;
         let compacted = self.source.first_readable(compacted.max(1), newest).await?;
         let loaded = self.load().await?;
-        let Metadata { compact_revision, leases: granted, auth } = loaded.metadata.clone();
+        let Metadata { compact_revision, leases: mut granted, auth } = loaded.metadata.clone();
         let last = loaded.revision;
         // An older state of the followed cluster does not fit to what earlier imports have left.
         if revision > 1 && (last < revision || compact_revision.max(1) < compacted) {
@@ -89,6 +92,11 @@ impl Replica {
         }
         let live: BTreeSet<i64> = granted.iter().map(|lease| lease.id).collect();
         let ended = leases.iter().map(|lease| lease.id).filter(|id| !live.contains(id)).collect();
+        while granted.len() > LEASES_PER_REQUEST {
+            let granted = granted.split_off(granted.len() - LEASES_PER_REQUEST);
+            self.propose(FollowRequest { cluster, granted, incomplete: true, ..<_>::default() })
+                .await?;
+        }
         let auth_revision = auth.revision;
         self.propose(FollowRequest {
             cluster,

@@ -10,6 +10,7 @@ use api::sidecar::MemberState;
 use api::{Bytes, Error, Result};
 use tokio::sync::{Notify, Semaphore, oneshot, watch};
 
+use super::batcher::cut_slices;
 use super::operator::OperatorToken;
 use super::source::Source;
 use super::status::Status;
@@ -76,7 +77,10 @@ impl Replica {
     }
 
     /// Proposes changes of the followed cluster to this cluster's raft log.
-    pub(super) async fn propose(&self, request: FollowRequest) -> Result<FollowResponse> {
+    pub(super) async fn propose(&self, mut request: FollowRequest) -> Result<FollowResponse> {
+        for slice in cut_slices(&mut request) {
+            self.member.call::<FollowResponse>(slice).await?;
+        }
         self.member.call(request).await
     }
 
