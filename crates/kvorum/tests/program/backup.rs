@@ -49,7 +49,7 @@ fn utls() -> [PathBuf; 2] {
     [find_binary("ETCDUTL", "etcdutl"), env!("CARGO_BIN_EXE_kvorum").into()]
 }
 
-fn utl(program: &Path, args: &[&str]) -> Output {
+pub(crate) fn utl(program: &Path, args: &[&str]) -> Output {
     Command::new(program).arg0("etcdutl").args(args).output().expect("etcdutl starts")
 }
 

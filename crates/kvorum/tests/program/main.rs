@@ -7,6 +7,7 @@ mod common;
 mod archive;
 mod archive_storage;
 mod backup;
+mod backup_contents;
 mod bad_input;
 mod bench;
 mod bucket;
