@@ -124,6 +124,12 @@ pub trait Base: Debug + Send + Sync {
         self.size()
     }
 
+    /// If the file cannot grow: the bytes that it has reserved for further changes, which may be 0.
+    /// Unlike all else here, this can change with each job.
+    fn room(&self) -> Option<u64> {
+        None
+    }
+
     /// The newest version of a key at or before `at`, tombstones included.
     fn version(&self, key: &[u8], at: Revision) -> Result<Option<KeyVersion>, Damage>;
 

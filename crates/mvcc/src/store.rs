@@ -179,6 +179,11 @@ impl Store {
         self.uncommitted > 0 || self.sliced_row.is_some()
     }
 
+    /// The [room](crate::base::Base::room) of the base.
+    pub fn room(&self) -> Option<u64> {
+        self.base.as_ref()?.room()
+    }
+
     /// The layer that is being flushed to the base.
     pub fn flushing(&self) -> Option<&FrozenLayer> {
         self.flushing.as_ref()

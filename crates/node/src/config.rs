@@ -264,6 +264,33 @@ impl StorageLimits {
         ..Self::WORKER
     };
 
+    /// The limits for a disk on which the member can have `bytes`, `store_bytes` of them already in
+    /// the store's file. On a small one, the log and the reserve must leave space for the store.
+    #[must_use]
+    pub fn for_disk(self, bytes: u64, store_bytes: u64) -> Self {
+        let share = (bytes / 64).min(bytes.saturating_sub(store_bytes) / 16).max(1);
+        let least = (self.requests.bytes / 2).next_power_of_two().max(Self::WORKER.flush_bytes);
+        let flush_bytes = usize::try_from(1_u64 << share.ilog2()).unwrap_or(usize::MAX).max(least);
+        let divisor = (self.flush_bytes / flush_bytes).max(1);
+        Self {
+            keep_bytes: self.keep_bytes / divisor,
+            rewrite_bytes: self.rewrite_bytes / divisor as u64,
+            ..self.with_smaller_flushes(divisor)
+        }
+    }
+
+    /// The limits while the store has this [room](mvcc::base::Base::room), which must hold all
+    /// changes in memory. Without any room, no puts are accepted anyway.
+    pub(crate) fn for_room(self, room: Option<u64>) -> Self {
+        let Some(room) = room.filter(|room| *room > 0) else { return self };
+        self.with_smaller_flushes(self.reserve_bytes().div_ceil(room).max(1) as usize)
+    }
+
+    fn with_smaller_flushes(self, divisor: usize) -> Self {
+        let flush_rows = self.flush_rows.div_ceil(divisor);
+        Self { flush_rows, flush_bytes: self.flush_bytes.div_ceil(divisor), ..self }
+    }
+
     /// Unflushed bytes above which proposals stop.
     pub(crate) const fn max_unflushed_bytes(&self) -> usize {
         3 * self.flush_bytes
@@ -421,4 +448,24 @@ pub(crate) fn check_config(config: &mut Config) -> Result<(), StartError> {
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_reserve_is_at_most_an_eighth_of_a_disk_and_holds_the_changes_in_memory() {
+        let reserve = |mib: u64, store: u64| {
+            StorageLimits::NATIVE.for_disk(mib << 20, store << 20).reserve_bytes() >> 20
+        };
+        assert_eq!(
+            [0, 127, 128, 1023, 1024, 1 << 30].map(|mib| reserve(mib, 0)),
+            [8, 8, 16, 64, 128, 128]
+        );
+        assert_eq!(reserve(4096, 4032), 32);
+        for room in [4 << 20, 32 << 20, 128 << 20] {
+            assert_eq!(StorageLimits::NATIVE.for_room(Some(room)).reserve_bytes(), room);
+        }
+    }
 }

@@ -78,6 +78,11 @@ pub(crate) struct StoreScheduler {
     /// `copy_retry_at`.
     pub(crate) space_retry_at: Time,
     copy_retry_at: Time,
+    /// While the disk is low: the time of the next flush that only serves to find space.
+    pub(crate) recovery_at: Time,
+    /// Whether a purge has freed pages of a file that cannot grow. The next flush refills the
+    /// store's reserve from them.
+    pub(crate) has_freed: bool,
     /// The size of the last copy when it was new, or 0.
     pub(crate) copied_bytes: u64,
     /// The generation for which callers of Defragment wait. The store's file is then copied even if

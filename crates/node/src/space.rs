@@ -26,6 +26,12 @@ pub(crate) struct Space {
     pub(crate) log_low: bool,
     /// Whether the store's last disk write ran out of space.
     store_full: bool,
+    /// Whether the store's file can neither grow nor keep a reserve. What is left of it is needed
+    /// for deletions.
+    pub(crate) store_low: bool,
+    /// Whether the disk is the cause of the present alarm, even if a cut of the log has freed a
+    /// little since.
+    pub(crate) was_disk_low: bool,
     /// Whether the quota was exceeded, or a snapshot found no space. Then the alarm has to be
     /// raised, even if there is space again by then.
     alarm_wanted: bool,
@@ -61,7 +67,7 @@ impl Space {
     }
 
     pub(crate) fn is_disk_low(&self) -> bool {
-        self.log_low || self.store_full
+        self.log_low || self.store_full || self.store_low
     }
 
     /// Whether the disk is low, or the alarm is still to be raised.
@@ -86,7 +92,11 @@ impl Space {
 
     /// Whether to propose the alarm now, if it is not raised.
     pub(crate) fn is_alarm_due(&mut self, is_raised: bool, now: Time) -> bool {
+        self.was_disk_low = self.is_disk_low()
+            || self.was_disk_low && (is_raised || self.alarm_proposed_at.is_some());
         if !self.is_disk_low() && !self.alarm_wanted {
+            // The proposal may be applied only after the disk has recovered.
+            self.alarm_proposed_at.take_if(|at| is_raised || *at + ALARM_RETRY_MS <= now);
             return false;
         }
         if is_raised {

@@ -48,6 +48,10 @@ pub(crate) struct FileState {
     length: AtomicU64,
     /// Bytes of the file that are kept in reserve for a full disk.
     reserved: AtomicU64,
+    /// Whether the file is known to be unable to grow.
+    is_confined: AtomicBool,
+    /// The reserve that readers are told of while the file cannot grow.
+    room: AtomicU64,
     error: Mutex<Option<FileError>>,
 }
 
@@ -76,6 +80,16 @@ impl FileState {
 
     pub(crate) fn set_reserved(&self, bytes: u64) {
         self.reserved.store(bytes, Ordering::Relaxed);
+    }
+
+    pub(crate) fn room(&self) -> Option<u64> {
+        self.is_confined.load(Ordering::Acquire).then(|| self.room.load(Ordering::Relaxed))
+    }
+
+    /// Sets [`Self::room`] to the present reserve, or to `None`.
+    pub(crate) fn report_room(&self, is_confined: bool) {
+        self.room.store(self.reserved(), Ordering::Relaxed);
+        self.is_confined.store(is_confined, Ordering::Release);
     }
 
     pub(crate) fn error(&self) -> Option<FileError> {

@@ -105,22 +105,50 @@ impl Generation {
         self.file_state.reserved() > 0
     }
 
-    /// Allocates the reserve in the file, as a whole or not at all.
-    pub(crate) fn allocate_reserve(&self) -> Result<(), FileError> {
-        if self.has_reserve() {
+    pub(crate) fn reserved(&self) -> u64 {
+        self.file_state.reserved()
+    }
+
+    /// Tells the readers the size of the reserve, if the file cannot grow.
+    pub(crate) fn report_room(&self, is_confined: bool) {
+        self.file_state.report_room(is_confined);
+    }
+
+    /// Enlarges the reserve in the file to `bytes`, as a whole or not at all. With `leaves_as_much`
+    /// it fails unless as many bytes remain free.
+    pub(crate) fn allocate_reserve(
+        &self,
+        bytes: u64,
+        leaves_as_much: bool,
+    ) -> Result<(), FileError> {
+        if self.reserved() >= bytes {
             return Ok(());
         }
-        let bytes = self.reserve_bytes;
-        let other = |error: redb::Error| to_file_error(&self.file_state, &error.to_string());
-        let count = bytes.div_ceil(RESERVE_PAGE_BYTES).clamp(1, u64::from(u8::MAX));
-        let zeros = vec![0; (bytes / count).saturating_sub(RESERVE_PAGE_HEAD_BYTES) as usize];
+        let other = |error: redb::StorageError| to_file_error(&self.file_state, &error.to_string());
+        let rows = |bytes: u64| {
+            let count = bytes.div_ceil(RESERVE_PAGE_BYTES).clamp(1, u64::from(u8::MAX));
+            (count, vec![0; (bytes / count).saturating_sub(RESERVE_PAGE_HEAD_BYTES) as usize])
+        };
         let change = self.change()?;
         {
             let table = change.transaction.open_table(RESERVE);
-            let mut table = table.map_err(|error| other(error.into()))?;
-            for number in 0..count as u8 {
-                let insert = table.insert(&[number][..], zeros.as_slice());
-                drop(insert.map_err(|error| other(error.into()))?);
+            let mut table =
+                table.map_err(|error| to_file_error(&self.file_state, &error.to_string()))?;
+            let (first, (count, zeros)) =
+                (table.len().map_err(other)?, rows(bytes - self.reserved()));
+            for number in first..first + count {
+                drop(table.insert(&[number as u8][..], zeros.as_slice()).map_err(other)?);
+                change.check_space()?;
+            }
+            // redb does not count its free pages, so fill them for a moment.
+            let (count, zeros) = rows(bytes);
+            let probes = (0..count as u8).filter(|_| leaves_as_much).map(|number| [number, 0]);
+            for key in probes.clone() {
+                drop(table.insert(&key[..], zeros.as_slice()).map_err(other)?);
+                change.check_space()?;
+            }
+            for key in probes {
+                drop(table.remove(&key[..]).map_err(other)?);
                 change.check_space()?;
             }
         }
@@ -504,6 +532,10 @@ impl Base for View {
     fn size_in_use(&self) -> u64 {
         let share = self.summary.bytes as f64 / self.peak_bytes as f64;
         if share < 1.0 { (self.size() as f64 * share) as u64 } else { self.size() }
+    }
+
+    fn room(&self) -> Option<u64> {
+        self.file_state.room()
     }
 
     fn version(&self, key: &[u8], at: Revision) -> Result<Option<KeyVersion>, Damage> {

@@ -51,6 +51,9 @@ impl LogOptions {
     }
 }
 
+/// The unit in which file systems usually allocate space.
+const BLOCK_BYTES: u64 = 4096;
+
 /// The reason why a call to the log failed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum LogError {
@@ -239,6 +242,9 @@ impl<D: Directory> Log<D> {
         if self.tail.position() >= self.options.segment_bytes {
             self.next_segment()?;
         }
+        if self.low && self.is_emptied_by(batch) {
+            self.leave_segment(batch)?;
+        }
         self.buffer.clear();
         let tail = match self.repeats_slots() {
             false => self.tail.encode(batch, self.durable, &mut self.buffer)?,
@@ -402,12 +408,56 @@ impl<D: Directory> Log<D> {
     /// Continues in the next file, if it is open and the disk has space.
     fn next_segment(&mut self) -> Result<(), LogError> {
         let Some(file) = self.spare.take().filter(|_| !self.low) else { return Ok(()) };
+        self.begin_segment(file, None).map(drop)
+    }
+
+    /// Whether a batch cuts off all entries, and the last segment is large enough to be worth
+    /// removing then.
+    fn is_emptied_by(&self, batch: &Batch) -> bool {
+        let highest = self.segments.iter().map(|segment| segment.highest).max().unwrap_or(0);
+        let cuts_all = matches!(batch.records[..], [Record::Set { .. }, Record::Cut { index }]
+            if index > highest);
+        cuts_all && self.tail.position() >= self.options.preallocate / 2
+    }
+
+    /// Begins a segment on a full disk, for a batch that lets the log remove all earlier ones. Its
+    /// space is half of what is left in the last file: another writer may take what is freed, and
+    /// the log then continues in the other half.
+    fn leave_segment(&mut self, batch: &Batch) -> Result<(), LogError> {
+        let half = self.free_space() / 2;
+        let first: usize = self.with_slots(batch).records.iter().map(Record::encoded_bytes).sum();
+        if half < first as u64 + 2 * BLOCK_BYTES {
+            return Ok(());
+        }
+        self.file.set_len(self.reserved - half).map_err(|error| self.fail(error))?;
+        self.reserved -= half;
+        let name = name_of(KIND, self.number() + 1);
+        let file = self.spare.take().or_else(|| self.directory.open(&name).ok().flatten());
+        let begun = match file {
+            Some(file) => self.begin_segment(file, Some(half - BLOCK_BYTES))?,
+            None => false,
+        };
+        self.low = true;
+        if !begun && file::write_zeros(&self.file, self.reserved, self.reserved + half).is_ok() {
+            self.reserved += half;
+        }
+        Ok(())
+    }
+
+    /// Continues in `file`, and returns whether the disk had space for it: for `length` bytes, or
+    /// by default for the whole reserve.
+    fn begin_segment(&mut self, file: D::File, length: Option<u64>) -> Result<bool, LogError> {
         // Sync first, because the new segment's header states that all earlier batches are synced.
         self.sync_file()?;
         let (header, tail) = self.tail.next_segment();
         let (number, first) = (self.number() + 1, tail.next());
         let old = std::mem::replace(&mut self.file, file);
         let old_reserved = std::mem::replace(&mut self.reserved, 0);
+        if let Some(length) = length
+            && file::write_zeros(&self.file, 0, length).is_ok()
+        {
+            self.reserved = length;
+        }
         let begun = self.reserve(header.len() as u64).and_then(|()| {
             self.file.write_at(0, &header).map_err(|error| match error.kind {
                 FileErrorKind::NoSpace => LogError::NoSpace(error.text),
@@ -419,7 +469,7 @@ impl<D: Directory> Log<D> {
                 self.sync_file()?;
                 self.tail = tail;
                 self.segments.push_back(Segment { number, first, highest: 0 });
-                Ok(())
+                Ok(true)
             }
             Err(LogError::NoSpace(_)) => {
                 // Erase any partial header from the new file, and continue in the old file.
@@ -428,7 +478,7 @@ impl<D: Directory> Log<D> {
                 // The log is not low on space yet, because the old file still has its reserve.
                 // `reserve` sets the flag once a batch needs a part of that.
                 (self.reserved, self.low) = (old_reserved, false);
-                Ok(())
+                Ok(false)
             }
             Err(error) => Err(error),
         }

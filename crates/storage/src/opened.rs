@@ -59,4 +59,16 @@ where
         let (store_worker, base) = StoreWorker::open(directory, store_worker, generation)?;
         Ok(Self { journal: Journal::new(log), store_worker, recovered, base })
     }
+
+    /// Allocates the store's reserve for a full disk now, and not only with the first flush. If the
+    /// store's file cannot double for it, the file takes a part of the space that is free. The
+    /// directory must be able to open a file again at once.
+    ///
+    /// # Errors
+    /// Fails on an I/O error.
+    pub fn with_reserve(mut self) -> Result<Self, OpenError> {
+        drop(self.base.take());
+        self.base = self.store_worker.secure_reserve()?;
+        Ok(self)
+    }
 }

@@ -12,12 +12,15 @@
 //! A native server runs the worker in a thread of its own, with large steps. A single-threaded
 //! host, such as a browser, runs a small step whenever it is idle.
 
+mod reserve;
+
 use mvcc::Revision;
 use mvcc::base::{SharedBase, Summary};
-use mvcc::base_writer::{self, Flush, FrozenLayer};
+use mvcc::base_writer::{self, Flush};
 use mvcc::job::{Done, Job, Source};
 use mvcc::piece::{self, Rows};
 
+use self::reserve::Reserve;
 use crate::IS_NATIVE;
 use crate::backing;
 use crate::directory::{Directory, name_of, numbered};
@@ -32,10 +35,6 @@ pub(crate) const KIND: &str = "store";
 /// a whole transaction in its commit, which is a single step.
 const FLUSH_FACTOR: usize = 4;
 
-/// The estimated growth of the file for each byte of rows: redb rounds page sizes up to powers of
-/// two, and frees overwritten pages only after the next change.
-const FILE_BYTES_PER_ROW_BYTE: u64 = 3;
-
 /// A copy with at least this many bytes of rows is *trimmed*: its file, which redb has grown by
 /// doubling, is cut to the pages in use and some free space.
 const TRIMMED_BYTES_MIN: u64 = 32 * 1024 * 1024;
@@ -47,9 +46,6 @@ const TRIMMED_FIRST_LENGTH: u64 = 4096 + TRIMMED_BYTES_MIN;
 
 /// A trimmed file keeps this fraction of its length free, so that it does not double at once.
 const TRIMMED_FREE_DIVISOR: u64 = 10;
-
-/// The name of the file that reserves disk space.
-const RESERVE: &str = "reserve";
 
 /// The options of a [`StoreWorker`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,9 +83,7 @@ pub struct StoreWorker<D: Directory> {
     /// The progress of a flush that has committed some of its transactions. After a full disk, a
     /// retry of the flush resumes from here.
     partial_flush: Option<Flush>,
-    reserve: Option<D::File>,
-    /// Whether the reserve was released because a job has found the disk full.
-    reserve_released: bool,
+    reserve: Reserve<D::File>,
     /// Whether redb needs an empty commit after a full disk, to free the pages that the released
     /// reserve or a dropped reader held.
     needs_empty_commit: bool,
@@ -181,8 +175,7 @@ where
             next: None,
             work: None,
             partial_flush: None,
-            reserve: None,
-            reserve_released: false,
+            reserve: Reserve::new(),
             needs_empty_commit: false,
         };
         let mut base = None;
@@ -307,6 +300,7 @@ where
                 // Restart any partial flush: its rows were written only to the old generation.
                 self.partial_flush = None;
                 let removed = self.remove(old)?;
+                self.reserve.forget_file();
                 self.refill_reserve()?;
                 Ok(removed)
             }
@@ -400,7 +394,7 @@ where
         mut change: Change,
         to_next: bool,
     ) -> Outcome<Progress> {
-        let rows = self.options.step_rows;
+        let rows = self.step_rows();
         let done = flush.is_done();
         if !done && change.changes() < FLUSH_FACTOR * self.options.job_steps * rows {
             let written = change.writer(|writer| flush.step(writer, rows));
@@ -453,13 +447,16 @@ where
         steps: usize,
     ) -> Outcome<Progress> {
         if steps < self.options.job_steps && summary.needs_purge() {
-            let rows = self.options.step_rows;
+            let rows = self.step_rows();
             change.writer(|writer| base_writer::purge(writer, &mut summary, rows))?;
             return Ok(self.continue_with(Work::Purge { summary, change, steps: steps + 1 }));
         }
         change.commit(Some(&summary), true)?;
         self.current()?.summary = summary;
-        self.done_with_base()
+        let done = self.done_with_base();
+        // The freed pages are usable only in a later job, when the older reader is gone.
+        self.reserve.may_grow = true;
+        done
     }
 
     fn fill_some(&mut self, mut rows: Rows, mut change: Change) -> Outcome<Progress> {
@@ -541,87 +538,6 @@ where
     fn wait(&mut self, job: Job) -> Progress {
         self.work = Some(Work::Job(job));
         Progress::Waiting
-    }
-
-    /// Prepares the reserve before a layer is flushed.
-    ///
-    /// redb grows its file by doubling it. While the file is small, releasing the reserve file
-    /// frees enough space for that. A larger file needs the reserve inside it, and the move must
-    /// happen in advance: on a full disk it would fail, and then not even a deletion could be
-    /// stored.
-    fn reserve_ahead(&mut self, layer: &FrozenLayer) -> Outcome<()> {
-        if self.reserve_released {
-            return Ok(());
-        }
-        let store = self.current()?;
-        let row_bytes = layer.summary(&store.summary).bytes - store.summary.bytes;
-        let length = store.generation.length() + FILE_BYTES_PER_ROW_BYTE * row_bytes;
-        self.move_reserve_inside(length)
-    }
-
-    /// Moves the reserve into the current generation's file, if that file's `length` exceeds the
-    /// reserve's size.
-    fn move_reserve_inside(&mut self, length: u64) -> Outcome<()> {
-        let wanted = self.options.reserve_bytes;
-        let generation = &self.current()?.generation;
-        if wanted == 0 || length <= wanted || generation.has_reserve() {
-            return Ok(());
-        }
-        generation.allocate_reserve()?;
-        self.reserve_released = false;
-        self.empty_reserve()
-    }
-
-    /// Allocates the reserve again after a job, if there is space left.
-    fn refill_reserve(&mut self) -> Outcome<()> {
-        let (wanted, length) = (self.options.reserve_bytes, self.current()?.generation.length());
-        match self.move_reserve_inside(length) {
-            Err(error) if error.kind != FileErrorKind::NoSpace => return Err(error),
-            Ok(()) | Err(_) => {}
-        }
-        // Do not refill the reserve file if releasing it would not let the store's file double.
-        if length > wanted {
-            return Ok(());
-        }
-        let Some(reserve) = self.reserve()? else { return Ok(()) };
-        if reserve.len()? < wanted {
-            match reserve.set_len(wanted) {
-                Ok(()) => self.reserve_released = false,
-                Err(_) => reserve.set_len(0)?,
-            }
-        }
-        Ok(())
-    }
-
-    fn empty_reserve(&mut self) -> Outcome<()> {
-        self.reserve()?.map_or(Ok(()), |reserve| reserve.set_len(0))
-    }
-
-    /// Releases the reserve, because the disk is full. If it was in the current generation, returns
-    /// a new reader to replace the old reader, which still pins the reserve's pages.
-    fn release_reserve(&mut self) -> Outcome<Option<SharedBase>> {
-        self.empty_reserve()?;
-        (self.reserve_released, self.needs_empty_commit) = (true, true);
-        let Some(store) = &self.current else { return Ok(None) };
-        match store.generation.release_reserve() {
-            Ok(true) => store.generation.base(),
-            Ok(false) => Ok(None),
-            Err(error) if error.kind == FileErrorKind::NoSpace => Ok(None),
-            Err(error) => Err(error),
-        }
-    }
-
-    /// Opens the file [`RESERVE`]; `None` if no reserve is configured or the file is not available.
-    /// A file from an earlier run is reused, because the first job may already find the disk full.
-    fn reserve(&mut self) -> Outcome<Option<&D::File>> {
-        if self.reserve.is_none() && self.options.reserve_bytes > 0 {
-            self.reserve = match self.directory.open(RESERVE) {
-                // A disk without space for the file's name has no space for a reserve either.
-                Err(error) if error.kind == FileErrorKind::NoSpace => None,
-                opened => opened?,
-            };
-        }
-        Ok(self.reserve.as_ref())
     }
 
     fn done_with_base(&mut self) -> Outcome<Progress> {

@@ -6,8 +6,8 @@ use api::kv::{DeleteRangeRequest, PutRequest};
 use mvcc::job::{Done, Job, Source};
 use mvcc::{Revision, Store};
 use storage::{
-    Directory, Faults, FaultyDirectory, File, MemDirectory, Progress, StoreWorker,
-    StoreWorkerOptions,
+    Batch, Crash, Directory, Fault, Faults, FaultyDirectory, File, Journal, Log, LogOptions,
+    MemDirectory, Opened, Progress, Record, StoreWorker, StoreWorkerOptions,
 };
 
 const OPTIONS: StoreWorkerOptions = StoreWorkerOptions {
@@ -148,6 +148,110 @@ fn the_reserve_allows_deletions_on_a_full_disk() {
             let job = fill(&mut store, &format!("c{round}-"), 75);
             install_base(&mut store, run(&mut store_worker, job));
         }
+    }
+}
+
+/// Runs a job as a node does: again and again while the disk is full.
+fn run_until_done(store: &mut Store, store_worker: &mut TestWorker, job: &Job) {
+    for _ in 0..5 {
+        match run(store_worker, job.clone()) {
+            Done::NoSpace { base, .. } => {
+                base.into_iter().for_each(|base| store.replace_base(base));
+            }
+            done => return install_base(store, done),
+        }
+    }
+    panic!("the store stays full, with the room {:?}", store.room());
+}
+
+/// Fills the store as far as a node allows whose operator always disarms the alarm. Then deletes
+/// all keys, compacts, and writes again.
+fn fill_and_cure(store: &mut Store, store_worker: &mut TestWorker) {
+    for round in 0.. {
+        let room = store.room().unwrap_or(OPTIONS.reserve_bytes);
+        if room == 0 {
+            break;
+        }
+        let job = fill(store, &format!("a{round}-"), room as usize / 4 / 10_000);
+        run_until_done(store, store_worker, &job);
+    }
+    let delete = DeleteRangeRequest { key: "a".into(), range_end: "b".into(), prev_kv: false };
+    store.delete_range(&delete).expect("deletes");
+    store.compact(store.revision()).expect("compacts");
+    let job = freeze(store);
+    run_until_done(store, store_worker, &job);
+    while store.base().expect("a base").summary().needs_purge() {
+        run_until_done(store, store_worker, &Job::Purge);
+    }
+    let job = freeze(store);
+    run_until_done(store, store_worker, &job);
+    assert_ne!(store.room(), Some(0));
+    let job = fill(store, "b", 100);
+    install_base(store, run(store_worker, job));
+}
+
+/// The sizes lie on both sides of those at which the reserve fits, and redb doubles its file.
+#[test]
+fn deletions_cure_a_disk_of_any_size() {
+    for mib in [9, 13, 17, 25, 33] {
+        let directory = FaultyDirectory::new(MemDirectory::new(), Faults::default());
+        directory.set_capacity(Some(mib << 20));
+        let (mut store_worker, _) =
+            StoreWorker::open(directory, OPTIONS, None).expect("open an empty directory");
+        fill_and_cure(&mut Store::new(), &mut store_worker);
+    }
+}
+
+/// A restored store has no reserve, and its file may have no free pages.
+#[test]
+fn a_file_that_cannot_double_gets_a_reserve_at_the_start() {
+    let directory = FaultyDirectory::new(MemDirectory::new(), Faults::default());
+    let without_reserve = StoreWorkerOptions { reserve_bytes: 0, ..OPTIONS };
+    let (mut store_worker, _) =
+        StoreWorker::open(directory.clone(), without_reserve, None).expect("open a new directory");
+    let mut store = Store::new();
+    for round in 0..9 {
+        let job = fill(&mut store, &format!("a-{round}-"), 100);
+        install_base(&mut store, run(&mut store_worker, job));
+    }
+    drop((store, store_worker));
+    directory.set_capacity(Some(directory.used() + (10 << 20)));
+    let generation = |_: &_| Ok::<_, String>(Some(1));
+    let opened = Opened::open(directory, LogOptions::new(1, 0), OPTIONS, generation);
+    let mut opened = opened.and_then(Opened::with_reserve).expect("open");
+    let mut store = Store::with_base(opened.base.take().expect("a base"));
+    assert!(store.room().is_some_and(|room| room > 0), "{:?}", store.room());
+    fill_and_cure(&mut store, &mut opened.store_worker);
+}
+
+/// The log has one segment, and the disk has no space for another.
+#[test]
+fn a_log_on_a_full_disk_reuses_the_space_of_its_entries() {
+    for crashes_at in (0..8).map(Some).chain([None]) {
+        let directory = FaultyDirectory::new(MemDirectory::new(), Faults::default());
+        let options = LogOptions::new(1, 256 * 1024);
+        let mut journal = Journal::new(Log::open(directory.clone(), options).expect("open").0);
+        directory.set_capacity(Some(directory.used()));
+        let mut index = 0;
+        while !journal.log().is_low() {
+            index += 1;
+            let records = vec![Record::Append { index, payload: vec![7; 10_000].into() }];
+            journal.append(Batch { number: index, records }).expect("append");
+        }
+        journal.sync().expect("sync");
+        if let Some(call) = crashes_at {
+            let calls = [(directory.calls() + call, Fault::Fail)].into();
+            directory.set(Faults { calls, ..directory.faults() });
+        }
+        let set = Record::Set { slot: 5, value: "store".into() };
+        let cut = Batch { number: index + 1, records: vec![set, Record::Cut { index: index + 1 }] };
+        let synced = journal.append(cut).and_then(|()| journal.sync()).and_then(|_| journal.sync());
+        assert!(crashes_at.is_some() || synced.is_ok() && !journal.log().is_low());
+        directory.inner().crash(Crash::Lose);
+        let (_, found) = Log::open(directory.inner().clone(), options).expect("open again");
+        let expected = if found.slots.is_empty() { index as usize } else { 0 };
+        assert_eq!(found.entries.len(), expected);
+        assert!(synced != Ok(index + 1) || expected == 0);
     }
 }
 

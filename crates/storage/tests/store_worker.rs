@@ -422,10 +422,10 @@ impl World {
 fn a_flush_without_disk_space_continues_in_its_generation() {
     let (burst, mut world) = (Write::Burst(200), World::new());
     let large = Write::Put { key: 5, bytes: 3_000_000 };
-    for op in [Write::Put { key: 0, bytes: 10 }, burst.clone()] {
+    let [_, whole_burst] = [Write::Put { key: 0, bytes: 10 }, burst.clone()].map(|op| {
         world.apply(&Action::Write(op)).expect("write");
-        world.complete(4);
-    }
+        world.complete(4)
+    });
     for op in [burst, large] {
         world.apply(&Action::Write(op)).expect("write");
     }
@@ -447,7 +447,7 @@ fn a_flush_without_disk_space_continues_in_its_generation() {
     }
     world.complete(0);
     assert_eq!(world.generation, Some(2), "the copy must be current");
-    assert!(world.complete(4) > longest, "the flush must restart in the copy");
+    assert!(world.complete(4) >= whole_burst, "the flush must restart in the copy");
     assert_eq!(world.durable_writes, 4, "all writes must be durable");
     assert_same(&world.store, &world.twin).expect("the stores match");
     world.apply(&Action::Crash(Crash::Lose, true)).expect("the stores match after a crash");

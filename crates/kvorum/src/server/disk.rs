@@ -32,6 +32,7 @@ use tokio::time::timeout;
 
 use super::old_format::{self, PeerUrls};
 use crate::file_modes;
+use crate::files;
 use crate::long_work;
 use crate::metrics::Metrics;
 
@@ -79,6 +80,18 @@ where
     Ok(opened)
 }
 
+/// Fits the limits to the space that a member can have: what is free, and what its files take.
+pub(super) fn fit_limits(limits: StorageLimits, dir: &Path) -> StorageLimits {
+    let Some(free) = files::free_bytes(dir) else { return limits };
+    let bytes_of = |is_counted: fn(&str) -> bool| -> u64 {
+        let entries = fs::read_dir(dir).into_iter().flatten().flatten();
+        let counted = entries.filter(|entry| entry.file_name().to_str().is_some_and(is_counted));
+        counted.filter_map(|entry| Some(entry.metadata().ok()?.len())).sum()
+    };
+    let store_bytes = bytes_of(|name| name.starts_with("store-"));
+    limits.for_disk(free.saturating_add(bytes_of(is_own_file)), store_bytes)
+}
+
 /// Opens the log and the store in a member's directory.
 pub(crate) fn open_files<D>(
     directory: D,
@@ -90,7 +103,9 @@ where
     D: Directory + Clone,
     D::File: Send + Sync + 'static,
 {
-    let log = LogOptions::new(log_id, limits.log_reserve_bytes());
+    let mut log = LogOptions::new(log_id, limits.log_reserve_bytes());
+    // Smaller segments on a small disk, but not so small that they are mostly reserve.
+    log.segment_bytes = log.segment_bytes.min(log.reserve.max(limits.flush_bytes as u64));
     let store_worker = StoreWorkerOptions {
         cache_bytes,
         step_rows: STEP_ROWS,
@@ -98,7 +113,9 @@ where
         reserve_bytes: limits.reserve_bytes(),
     };
     // Catch panics, because redb (the store's database engine) panics on some damaged files.
-    let open = AssertUnwindSafe(|| Opened::open(directory, log, store_worker, node::generation));
+    let open = AssertUnwindSafe(|| {
+        Opened::open(directory, log, store_worker, node::generation)?.with_reserve()
+    });
     let opened = catch_unwind(open).map_err(|_| {
         anyhow!(
             "the store's file is damaged; keep a copy of this directory and replace this member"

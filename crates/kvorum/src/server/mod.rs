@@ -293,6 +293,7 @@ where
 {
     let is_new = disk::is_empty(&settings.data_dir);
     restore::restore(settings, random()?)?;
+    settings.limits = disk::fit_limits(settings.limits, &settings.data_dir);
     let options = (random()?, settings.cache_bytes);
     let opened =
         disk::open(&settings.data_dir, open, options, &settings.limits, &settings.initial)?;

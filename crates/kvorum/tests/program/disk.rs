@@ -2,15 +2,18 @@
 //! the remedy, and lose no other data.
 
 use std::fs;
+use std::iter::repeat_n;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use api::Bytes;
 use etcdpb::etcdserverpb as pb;
 use etcdpb::etcdserverpb::AlarmAction;
 use etcdpb::etcdserverpb::maintenance_client::MaintenanceClient;
 use tonic::{Code, Status};
 
+use crate::backup_contents::{backup_of, restore_to, row};
 use crate::common::WAIT;
 use crate::common::mount::Mount;
 use crate::common::server::{Load, Server, assert_has_keys, get, leader, members, put, start_all};
@@ -116,6 +119,56 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
     assert_eq!(count(&server, "first", "").await, 1);
 }
 
+/// Follows docs/maintenance.md, on disks that are smaller than the usual reserve. The restored
+/// store takes so much of its disk that its file cannot double.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_cure_of_the_manual_works_on_small_disks_and_after_a_restore() {
+    for (mib, restored_values) in [(36, 0), (56, 230)] {
+        let Some(mount) = Mount::or_skip(mib) else { return };
+        let mut server = mount.place_data_of(members(&["default"]).remove(0));
+        if restored_values > 0 {
+            let rows =
+                || repeat_n(Bytes::from(vec![7; 100_000]), restored_values).zip(2..).map(row);
+            let program = Path::new(env!("CARGO_BIN_EXE_kvorum"));
+            restore_to(program, &backup_of(&<_>::default(), rows), &server, &mount.data());
+        }
+        server.start_and_wait().await;
+        for _ in 0..2 {
+            let (acknowledged, error) = put_until_refused(&server, "k", 100_000).await;
+            assert_eq!(error.message(), NO_SPACE, "{mib} MiB");
+            assert!(acknowledged > 10, "{mib} MiB: only {acknowledged}");
+            let (key, range_end) = ("k".into(), "l".into());
+            let delete = pb::DeleteRangeRequest { key, range_end, prev_kv: false };
+            let deleted = server.kv().delete_range(delete).await.expect("delete").into_inner();
+            let compact =
+                pb::CompactionRequest { revision: deleted.header.revision, physical: true };
+            server.kv().compact(compact).await.expect("compact");
+            disarm_until_writable(&server).await;
+        }
+    }
+}
+
+/// The tombstones of all keys would not fit, and nothing could be compacted afterwards.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deletion_that_a_full_disk_cannot_hold_is_refused() {
+    let Some(mount) = Mount::or_skip(64) else { return };
+    let mut server = mount.place_data_of(members(&["default"]).remove(0));
+    let rows = || repeat_n(Bytes::new(), 35_000).zip(2..).map(row);
+    let program = Path::new(env!("CARGO_BIN_EXE_kvorum"));
+    restore_to(program, &backup_of(&<_>::default(), rows), &server, &mount.data());
+    server.start_and_wait().await;
+    mount.fill();
+    put_until_refused(&server, "large", 100_000).await;
+    let delete = |key: &'static str, end: &'static str| pb::DeleteRangeRequest {
+        key: key.into(),
+        range_end: end.into(),
+        prev_kv: false,
+    };
+    let refused = server.kv().delete_range(delete("k", "l")).await.expect_err("too many keys");
+    assert!(refused.message().contains("no space to delete more than"), "{refused}");
+    server.kv().delete_range(delete("k5", "k6")).await.expect("a smaller range");
+}
+
 /// More writes arrive at once than fit in the disk space that the log has reserved.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_disk_filled_by_many_large_puts_can_be_freed() {
@@ -178,7 +231,8 @@ async fn a_full_disk_of_one_member_does_not_affect_the_others() {
 }
 
 async fn fill_one_disk(bytes: usize) {
-    let Some(mount) = Mount::or_skip(48) else { return };
+    // The disk is large enough for the log to find it full before a flush does.
+    let Some(mount) = Mount::or_skip(288) else { return };
     let mut servers = members(&["a", "b", "c"]);
     let full = mount.place_data_of(servers.remove(0));
     servers.insert(0, full);

@@ -24,19 +24,19 @@ impl RaftNode {
     /// index that a snapshot's receiver needs. Returns the new anchor, if the log was truncated.
     ///
     /// A leader keeps the entries that its active followers lack. All members keep some entries for
-    /// members that reconnect, within the limits. A follower that needs more gets a snapshot.
+    /// members that reconnect, within the limits, unless their disk is low. A follower that needs
+    /// more gets a snapshot.
     pub(crate) fn cut(
         &mut self,
         (base, conf): (LogPosition, &ConfState),
         pinned: Option<u64>,
         limits: &StorageLimits,
+        is_disk_low: bool,
     ) -> Option<LogPosition> {
         self.raw.mut_store().set_base(base, conf.clone());
         let log = self.raw.store();
-        let wanted = match self.is_leader() {
-            true => self.min_matched().min(log.lowest_anchor(limits.keep_entries, usize::MAX)),
-            false => log.lowest_anchor(limits.keep_entries, usize::MAX),
-        };
+        let kept = log.lowest_anchor(if is_disk_low { 0 } else { limits.keep_entries }, usize::MAX);
+        let wanted = if self.is_leader() { self.min_matched().min(kept) } else { kept };
         let min_index = log.lowest_anchor(16 * limits.keep_entries, limits.keep_bytes);
         // Honour `pinned` only up to twice `keep_bytes`, so that the log's memory stays bounded.
         let pinned =
@@ -44,7 +44,7 @@ impl RaftNode {
         let index = wanted.max(min_index).min(base.index).min(pinned.unwrap_or(u64::MAX));
         // Skip small truncations, because each one costs a disk sync.
         let is_small = index < log.anchor().index + limits.keep_entries / 8 + 1;
-        if is_small && log.size().1 <= limits.keep_bytes {
+        if is_small && !is_disk_low && log.size().1 <= limits.keep_bytes {
             return None;
         }
         self.raw.mut_store().cut(index)

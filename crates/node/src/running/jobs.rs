@@ -48,6 +48,7 @@ pub(super) struct Jobs<'a> {
 impl Jobs<'_> {
     /// Gives the host a job, if there is one and none is in progress.
     pub(super) fn start_job(&mut self) {
+        self.space.store_low = self.state.store.room() == Some(0);
         if self.scheduler.in_progress.is_some() {
             return;
         }
@@ -114,12 +115,17 @@ impl Jobs<'_> {
     }
 
     fn is_flush_due(&self) -> bool {
-        let (store, limits) = (&self.state.store, &self.local.config.limits);
+        let store = &self.state.store;
+        let limits = self.local.config.limits.for_room(store.room());
         let unflushed = store.recent_size();
         let base = store.base().map(|base| base.summary());
         let base_compact_revision = base.map_or(-1, |summary| summary.compact_revision);
         let entries = self.state.applied - self.scheduler.flushed.index;
-        unflushed.rows >= limits.flush_rows
+        // After a flush the store looks for space again, and the log can be cut.
+        let may_recover = self.space.store_low || self.space.log_low && entries > 0;
+        base.is_some() && may_recover && self.local.now() >= self.scheduler.recovery_at
+            || self.scheduler.has_freed
+            || unflushed.rows >= limits.flush_rows
             || unflushed.bytes >= limits.flush_bytes
             || entries >= limits.flush_entries
             || store.compact_revision() > base_compact_revision
@@ -143,10 +149,16 @@ impl Jobs<'_> {
 
     /// Handles the result of a job, other than a complete snapshot.
     pub(super) fn handle_done(&mut self, kind: JobKind, done: Done) {
+        if kind == JobKind::Flush {
+            self.scheduler.recovery_at = self.local.now() + RETRY_MS;
+            self.scheduler.has_freed = false;
+        }
         match (kind, done) {
             (JobKind::Flush, Done::Base(base)) => self.handle_flushed(base),
             (JobKind::Purge, Done::Base(base)) => {
                 self.scheduler.purges += 1;
+                let is_short = base.room().is_some() || self.space.log_low;
+                self.scheduler.has_freed = is_short && !base.summary().needs_purge();
                 self.use_base(base);
             }
             (JobKind::Begin(from), Done::Ready) => {
@@ -197,6 +209,9 @@ impl Jobs<'_> {
             JobKind::Flush => {
                 self.scheduler.pending_flush = self.retry_flush_job();
                 self.space.set_store_full(true);
+                if self.state.store.base().is_some() {
+                    self.cut_log();
+                }
             }
             JobKind::Purge => self.space.set_store_full(true),
             JobKind::Switch | JobKind::Abandon => {}
@@ -231,6 +246,7 @@ impl Jobs<'_> {
     }
 
     fn use_base(&mut self, base: SharedBase) {
+        self.space.store_low = base.room() == Some(0);
         self.state.store.replace_base(base);
         self.space.set_store_full(false);
     }
@@ -245,7 +261,7 @@ impl Jobs<'_> {
         }
         let base = (self.scheduler.flushed, &self.scheduler.flushed_conf);
         let pinned = self.snapshots.pinned_index(self.local.now());
-        let cut = self.raft.cut(base, pinned, &self.local.config.limits);
+        let cut = self.raft.cut(base, pinned, &self.local.config.limits, self.space.is_disk_low());
         let anchor = cut.unwrap_or_else(|| self.raft.anchor());
         let stored = Stored { generation: self.scheduler.generation, anchor };
         if cut.is_some() || self.scheduler.recorded != Some(stored) {

@@ -108,8 +108,8 @@ impl Disk<'_> {
     /// Updates the leader's admission control: whether flushes lag, and how much space the fullest
     /// peer has.
     pub(super) fn update_admission(&mut self) {
-        let limits = &self.local.config.limits;
         let store = &self.state.store;
+        let limits = self.local.config.limits.for_room(store.room());
         // A replica cannot flush before it has the rest of a revision, so it must accept that.
         let awaits_rest = self.state.followed.is_following() && store.has_incomplete_revision();
         let behind = store.recent_size().bytes >= limits.max_unflushed_bytes() && !awaits_rest;

@@ -40,7 +40,7 @@ impl Running {
                     && (local.sidecar.archived.is_failing
                         || local.now() >= applied_at + ARCHIVE_WAIT_MS);
                 let header = ResponseHeader { revision: state.store.revision(), ..<_>::default() };
-                (state.is_purged(revision) || gives_up)
+                (state.is_purged(revision) && !self.scheduler.has_freed || gives_up)
                     .then(|| Ok(Response::Compact(CompactionResponse { header })))
             }
             Until::Defragmented { generation } => self.scheduler.defragment_result(generation),

@@ -24,6 +24,12 @@ use crate::waiting::{Until, Waiting};
 /// The overhead that etcd's quota check adds to each write, besides key and value.
 const WRITE_OVERHEAD_BYTES: u64 = 256;
 
+/// The bytes of the store's reserve that one deleted key needs. As much again is free in the file.
+const TOMBSTONE_BYTES: u64 = 256;
+
+/// The number of keys that one request may delete even if the store has no reserve.
+const DELETED_KEYS_MIN: i64 = 2000;
+
 /// The number of leases at which a sleeping member grants no more. It loads all of them each time
 /// that it wakes.
 const SLEEPING_LEASES: usize = 50_000;
@@ -171,7 +177,13 @@ impl Writer<'_> {
     /// Rejects a request that would delete more keys than fit in memory. Once it is in the log,
     /// every start would run out of memory again.
     fn check_deletions(&self, request: &Request) -> Result<()> {
-        let Some(max) = self.local.config.limits.deleted_keys else { return Ok(()) };
+        let in_memory = self.local.config.limits.deleted_keys;
+        // Tombstones that do not fit could never be flushed, and no compaction would free space.
+        // If the log has filled the disk, the store has its whole reserve, but perhaps no more.
+        let whole = self.space.was_disk_low.then(|| self.local.config.limits.reserve_bytes() / 2);
+        let room = self.state.store.room().or(whole).filter(|_| !self.state.alarms.is_empty());
+        let on_disk = room.map(|room| (room / TOMBSTONE_BYTES).cast_signed().max(DELETED_KEYS_MIN));
+        let Some(max) = in_memory.into_iter().chain(on_disk).min() else { return Ok(()) };
         let count = match request {
             Request::DeleteRange(delete) => keys_in(&self.state.store, delete)?,
             Request::Txn(txn) => keys_deleted_by(&self.state.store, txn)?,
@@ -179,6 +191,12 @@ impl Writer<'_> {
         };
         if count <= max {
             return Ok(());
+        }
+        if Some(max) != in_memory {
+            return Err(Error::Invalid(format!(
+                "kvorum: this member's disk has no space to delete more than {max} keys at once; \
+                 delete a smaller range, compact with --physical, and repeat"
+            )));
         }
         Err(Error::Invalid(format!(
             "kvorum: this member has no memory to delete more than {max} keys at once; delete \

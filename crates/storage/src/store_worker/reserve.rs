@@ -1,0 +1,241 @@
+//! The *reserve*: space that is allocated in advance, so that a full disk still takes the changes
+//! in memory, and the deletions and compactions that free space.
+//!
+//! ```text
+//!  a file of its own ──the store outgrows it──► whole, inside the store's file ◄───────────┐
+//!       │                                          │                                       │
+//!       └────────► a job finds no space: released ◄┘                           the file has grown
+//!                     │                      ▲                                             │
+//!                     ▼ the job succeeds     │                                             │
+//!                  confined: inside, up to half of what is free there, perhaps nothing ────┘
+//! ```
+//!
+//! redb can only double a file. While that fails, the file is *confined*: its readers learn the
+//! size of the reserve, and the node accepts no more changes than fit into it.
+
+use mvcc::base::SharedBase;
+use mvcc::base_writer::FrozenLayer;
+
+use super::{KIND, Outcome, Store, StoreWorker};
+use crate::backing;
+use crate::directory::{Directory, name_of};
+use crate::file::{File, FileError, FileErrorKind};
+use crate::generation::Generation;
+
+/// The name of the file that reserves disk space.
+const RESERVE: &str = "reserve";
+
+/// The estimated growth of the file for each byte of rows: redb rounds page sizes up to powers of
+/// two, and frees overwritten pages only after the next change.
+const FILE_BYTES_PER_ROW_BYTE: u64 = 3;
+
+/// The smallest reserve of a confined file, unless a quarter of the whole reserve is less.
+const SMALLEST_BYTES: u64 = 4 * 1024 * 1024;
+
+/// A transaction needs free pages in proportion to its rows. The first job that finds no space
+/// divides their number by the first of these, and each further one by two, up to the second.
+const ROW_DIVISORS: (usize, usize) = (8, 128);
+
+pub(super) struct Reserve<F> {
+    file: Option<F>,
+    /// Whether the reserve was released, and none was allocated since.
+    is_released: bool,
+    /// If the store's file is confined: its length when it could not grow.
+    confined_at: Option<u64>,
+    /// Whether pages were freed since the last attempt to enlarge the reserve of a confined file.
+    pub(super) may_grow: bool,
+    row_divisor: usize,
+}
+
+impl<F> Reserve<F> {
+    pub(super) fn new() -> Self {
+        Self { file: None, is_released: false, confined_at: None, may_grow: false, row_divisor: 1 }
+    }
+
+    /// Forgets that the store's file could not grow.
+    pub(super) fn forget_file(&mut self) {
+        *self = Self { file: self.file.take(), ..Self::new() };
+    }
+}
+
+impl<D> StoreWorker<D>
+where
+    D: Directory,
+    D::File: Send + Sync + 'static,
+{
+    /// Allocates the reserve of a generation that was just opened, and has no readers. A restored
+    /// one has none yet. Only without readers can a file grow by less than its length.
+    pub(crate) fn secure_reserve(&mut self) -> Outcome<Option<SharedBase>> {
+        if self.current.is_none() {
+            return Ok(None);
+        }
+        self.refill_reserve()?;
+        if self.reserve.confined_at.is_some() {
+            self.extend_current()?;
+        }
+        self.current()?.generation.base()
+    }
+
+    /// Gives the current generation up to half of the disk's free space, for its reserve.
+    fn extend_current(&mut self) -> Outcome<()> {
+        let mut sizes = self.reserve_sizes();
+        let Some(file) = self.reserve_file()? else { return Ok(()) };
+        let found = sizes.find(|bytes| file.set_len(2 * bytes).is_ok());
+        file.set_len(0)?;
+        let Some(bytes) = found else { return Ok(()) };
+        let Some(Store { number, generation, summary }) = self.current.take() else {
+            return Ok(());
+        };
+        let length = generation.length() + bytes;
+        drop(generation);
+        let file = self.directory.open(&name_of(KIND, number))?;
+        let file = file.ok_or_else(|| FileError::other("the store's file is not open"))?;
+        backing::extend(&file, length)?;
+        let generation =
+            Generation::open(file, self.options.cache_bytes, self.options.reserve_bytes)?;
+        (self.reserve.confined_at, self.reserve.may_grow) = (Some(generation.length()), true);
+        self.current = Some(Store { number, generation, summary });
+        self.move_reserve_inside()
+    }
+
+    /// The number of rows in a step of a flush or a purge.
+    pub(super) fn step_rows(&self) -> usize {
+        self.options.step_rows.div_ceil(self.reserve.row_divisor)
+    }
+
+    /// Prepares the reserve before a layer is flushed.
+    ///
+    /// While the store's file is small, releasing the reserve file frees enough space to double it.
+    /// A larger file needs the reserve inside it, and the move must happen in advance: on a full
+    /// disk it would fail, and then not even a deletion could be stored.
+    pub(super) fn reserve_ahead(&mut self, layer: &FrozenLayer) -> Outcome<()> {
+        let wanted = self.options.reserve_bytes;
+        if wanted == 0 || self.reserve.is_released {
+            return Ok(());
+        }
+        let Store { generation, summary, .. } = self.current()?;
+        let row_bytes = layer.summary(summary).bytes - summary.bytes;
+        let length = generation.length() + FILE_BYTES_PER_ROW_BYTE * row_bytes;
+        match length > wanted && !generation.has_reserve() {
+            true => self.move_reserve_inside(),
+            false => Ok(()),
+        }
+    }
+
+    /// Allocates the reserve again after a job, as far as there is space.
+    pub(super) fn refill_reserve(&mut self) -> Outcome<()> {
+        let wanted = self.options.reserve_bytes;
+        if wanted == 0 {
+            return Ok(());
+        }
+        let generation = &self.current()?.generation;
+        let (length, is_inside) = (generation.length(), generation.has_reserve());
+        if self.reserve.confined_at.is_some_and(|confined| length > confined) {
+            (self.reserve.confined_at, self.reserve.row_divisor) = (None, 1);
+        }
+        // The reserve file is useless if releasing it would not let the store's file double.
+        if is_inside || length > wanted || !self.fill_reserve_file()? {
+            return self.move_reserve_inside();
+        }
+        self.reserve.forget_file();
+        self.current()?.generation.report_room(false);
+        Ok(())
+    }
+
+    /// Returns false if the disk has no space for the reserve file.
+    fn fill_reserve_file(&mut self) -> Outcome<bool> {
+        let (wanted, is_confined) =
+            (self.options.reserve_bytes, self.reserve.confined_at.is_some());
+        let Some(file) = self.reserve_file()? else { return Ok(!is_confined) };
+        if file.len()? == wanted || file.set_len(wanted).is_ok() {
+            return Ok(true);
+        }
+        file.set_len(0).map(|()| false)
+    }
+
+    /// Allocates the reserve in the current generation's file: all of it, or else a part.
+    fn move_reserve_inside(&mut self) -> Outcome<()> {
+        let wanted = self.options.reserve_bytes;
+        let Store { generation, summary, .. } = self.current()?;
+        let (length, reserved) = (generation.length(), generation.reserved());
+        let needs_purge = summary.needs_purge();
+        if self.reserve.confined_at.is_none() && reserved < wanted {
+            if !self.try_reserve(wanted, false)? {
+                (self.reserve.confined_at, self.reserve.may_grow) = (Some(length), true);
+            }
+            self.empty_reserve_file()?;
+        }
+        // A purge needs the space that was released, and frees more.
+        let is_due =
+            (reserved == 0 || self.reserve.may_grow) && !(needs_purge && self.reserve.is_released);
+        let is_confined = self.reserve.confined_at.is_some();
+        if is_confined && is_due {
+            self.reserve.may_grow = false;
+            for bytes in self.reserve_sizes() {
+                if self.try_reserve(bytes, true)? {
+                    break;
+                }
+            }
+        }
+        self.current()?.generation.report_room(is_confined);
+        Ok(())
+    }
+
+    /// The sizes that the reserve may have, largest first.
+    fn reserve_sizes(&self) -> impl Iterator<Item = u64> + use<D> {
+        let wanted = self.options.reserve_bytes;
+        let smallest = SMALLEST_BYTES.min(wanted / 4).max(1);
+        (0..u64::BITS).map(move |halved| wanted >> halved).take_while(move |size| *size >= smallest)
+    }
+
+    /// Returns whether the current generation had space for a reserve of this size.
+    fn try_reserve(&mut self, bytes: u64, leaves_as_much: bool) -> Outcome<bool> {
+        match self.current()?.generation.allocate_reserve(bytes, leaves_as_much) {
+            Err(error) if error.kind == FileErrorKind::NoSpace => return Ok(false),
+            allocated => allocated?,
+        }
+        (self.reserve.is_released, self.reserve.row_divisor) = (false, self.first_divisor());
+        Ok(true)
+    }
+
+    /// The divisor of a step's rows while no job has failed since the reserve was allocated.
+    fn first_divisor(&self) -> usize {
+        if self.reserve.confined_at.is_some() { ROW_DIVISORS.0 } else { 1 }
+    }
+
+    /// Releases the reserve, because the disk is full. If it was in the current generation, returns
+    /// a new reader to replace the old reader, which still pins the reserve's pages.
+    pub(super) fn release_reserve(&mut self) -> Outcome<Option<SharedBase>> {
+        self.empty_reserve_file()?;
+        (self.reserve.is_released, self.needs_empty_commit) = (true, true);
+        let Some(store) = &self.current else { return Ok(None) };
+        if self.options.reserve_bytes > 0 {
+            let (first, last) = ROW_DIVISORS;
+            self.reserve.row_divisor = (2 * self.reserve.row_divisor).clamp(first, last);
+            self.reserve.confined_at = Some(store.generation.length());
+        }
+        match store.generation.release_reserve() {
+            Ok(true) => store.generation.base(),
+            Ok(false) => Ok(None),
+            Err(error) if error.kind == FileErrorKind::NoSpace => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    fn empty_reserve_file(&mut self) -> Outcome<()> {
+        self.reserve_file()?.map_or(Ok(()), |file| file.set_len(0))
+    }
+
+    /// Opens the file [`RESERVE`]; `None` if no reserve is configured or the file is not available.
+    /// A file from an earlier run is reused, because the first job may already find the disk full.
+    fn reserve_file(&mut self) -> Outcome<Option<&D::File>> {
+        if self.reserve.file.is_none() && self.options.reserve_bytes > 0 {
+            self.reserve.file = match self.directory.open(RESERVE) {
+                // A disk without space for the file's name has no space for a reserve either.
+                Err(error) if error.kind == FileErrorKind::NoSpace => None,
+                opened => opened?,
+            };
+        }
+        Ok(self.reserve.file.as_ref())
+    }
+}
