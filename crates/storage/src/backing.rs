@@ -38,6 +38,9 @@ const STRIDE: u64 = 2 * PAGE as u64;
 /// A page's offset in the file, minus the offset at which redb addresses it.
 const SHIFT: u64 = 2 * STRIDE - PAGE as u64;
 
+/// Pages with their offsets, in the order of their writes.
+type Pages = Vec<(u64, Vec<u8>)>;
+
 /// State of a generation's file that redb does not report.
 #[derive(Debug, Default)]
 pub(crate) struct FileState {
@@ -52,7 +55,32 @@ pub(crate) struct FileState {
     is_confined: AtomicBool,
     /// The reserve that readers are told of while the file cannot grow.
     room: AtomicU64,
+    /// Whether a transaction is open that can still be rolled back.
+    is_changing: AtomicBool,
+    /// The offset at which the file really ends, if it could not grow in that transaction; else 0.
+    missing_from: AtomicU64,
+    /// The pages beyond that offset that redb has evicted from its cache.
+    missing_pages: Mutex<Pages>,
     error: Mutex<Option<FileError>>,
+}
+
+/// Lives as long as a transaction can be rolled back. A single insert that finds the disk full can
+/// make redb evict a page that lies beyond the end of the file. Such pages are then kept in memory.
+pub(crate) struct Changing(Arc<FileState>);
+
+impl Changing {
+    pub(crate) fn new(file_state: Arc<FileState>) -> Self {
+        file_state.is_changing.store(true, Ordering::Relaxed);
+        Self(file_state)
+    }
+}
+
+impl Drop for Changing {
+    fn drop(&mut self) {
+        self.0.is_changing.store(false, Ordering::Relaxed);
+        self.0.missing_from.store(0, Ordering::Relaxed);
+        self.0.missing_pages.lock().unwrap_or_else(PoisonError::into_inner).clear();
+    }
 }
 
 impl FileState {
@@ -94,6 +122,23 @@ impl FileState {
 
     pub(crate) fn error(&self) -> Option<FileError> {
         self.error.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// The pages that are kept in memory, if these bytes reach into the missing part of the file.
+    fn missing(&self, offset: u64, count: usize) -> Option<MutexGuard<'_, Pages>> {
+        let from = self.missing_from.load(Ordering::Relaxed);
+        (from > 0 && offset + count as u64 > from)
+            .then(|| self.missing_pages.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Records that the file could not grow.
+    fn set_full(&self) {
+        self.full.store(true, Ordering::Relaxed);
+        if self.is_changing.load(Ordering::Relaxed)
+            && self.missing_from.load(Ordering::Relaxed) == 0
+        {
+            self.missing_from.store(self.length(), Ordering::Relaxed);
+        }
     }
 
     /// Records an I/O error, after which redb fails all calls. Even a lack of space is recorded as
@@ -243,6 +288,13 @@ impl<F: File + Send + Sync + 'static> redb::StorageBackend for Backing<F> {
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        if let Some(pages) = self.file_state.missing(offset, out.len())
+            && let Some((_, page)) = pages.iter().rfind(|(at, _)| *at == offset)
+            && let Some(page) = page.get(..out.len())
+        {
+            out.copy_from_slice(page);
+            return Ok(());
+        }
         let (head, rest) = out.split_at_mut(in_header(offset, out.len()));
         if !head.is_empty() {
             let at = offset as usize;
@@ -257,9 +309,7 @@ impl<F: File + Send + Sync + 'static> redb::StorageBackend for Backing<F> {
 
     fn set_len(&self, length: u64) -> io::Result<()> {
         match self.file.set_len(length + SHIFT) {
-            Err(error) if error.kind == FileErrorKind::NoSpace => {
-                self.file_state.full.store(true, Ordering::Relaxed);
-            }
+            Err(error) if error.kind == FileErrorKind::NoSpace => self.file_state.set_full(),
             set => set.map_err(|error| self.file_state.fail(error))?,
         }
         self.file_state.length.store(length, Ordering::Relaxed);
@@ -271,6 +321,10 @@ impl<F: File + Send + Sync + 'static> redb::StorageBackend for Backing<F> {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        if let Some(mut pages) = self.file_state.missing(offset, data.len()) {
+            pages.push((offset, data.to_vec()));
+            return Ok(());
+        }
         let (head, rest) = data.split_at(in_header(offset, data.len()));
         if !head.is_empty() {
             let written = self.write_header(offset as usize, head);

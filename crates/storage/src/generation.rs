@@ -17,7 +17,7 @@ use redb::{
     ReadableTable, ReadableTableMetadata, Table, TableError, WriteTransaction,
 };
 
-use crate::backing::{Backing, FileState};
+use crate::backing::{Backing, Changing, FileState};
 use crate::file::{File, FileError};
 use crate::row_finder::RowFinder;
 use crate::tables::{
@@ -236,6 +236,7 @@ impl Generation {
         let non_durable_commits = self.non_durable_commits.clone();
         Ok(Change {
             transaction,
+            changing: Changing::new(self.file_state.clone()),
             file_state: self.file_state.clone(),
             non_durable_commits,
             changes: 0,
@@ -261,6 +262,8 @@ fn to_file_error(file_state: &FileState, text: &str) -> FileError {
 /// it is dropped, it is rolled back.
 pub(crate) struct Change {
     transaction: WriteTransaction,
+    /// It follows the transaction, so that it is dropped after the rollback.
+    changing: Changing,
     file_state: Arc<FileState>,
     non_durable_commits: Arc<AtomicUsize>,
     /// The number of rows and versions that were inserted or removed.
@@ -343,6 +346,8 @@ impl Change {
                 set.map_err(|error| other(error.into()))?;
             }
         }
+        // From here on, a page that does not reach the file must be an error.
+        drop(self.changing);
         self.transaction.commit().map_err(|error| other(error.into()))?;
         match durable {
             true => self.non_durable_commits.store(0, Ordering::Relaxed),
