@@ -20,7 +20,7 @@ pub(crate) fn quoted(bytes: &[u8]) -> String {
                 '\r' => out.push_str("\\r"),
                 '\t' => out.push_str("\\t"),
                 '\x0b' => out.push_str("\\v"),
-                c if is_printable(c) => out.push(c),
+                c if c == '\'' || is_printable(c) => out.push(c),
                 c if c.is_ascii() => push(&mut out, format_args!("\\x{:02x}", u32::from(c))),
                 c if u32::from(c) < 0x10000 => {
                     push(&mut out, format_args!("\\u{:04x}", u32::from(c)));
