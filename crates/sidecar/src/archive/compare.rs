@@ -95,6 +95,7 @@ struct Restored {
 
 struct LastChange {
     hash: u32,
+    created: i64,
     /// Whether the member has the same; `None` if it has no change of the key to compare.
     is_equal: Option<bool>,
 }
@@ -106,12 +107,14 @@ impl Sink for Restored {
     }
 
     fn add(&mut self, rows: Vec<HistoryRow>) -> Result<()> {
-        for Change { revision, key, hash, exists } in rows.iter().map(Change::of) {
+        for Change { revision, key, hash, exists, created } in rows.iter().map(Change::of) {
             if revision > self.compacted {
                 self.changes = self.changes.wrapping_add(hash);
             }
             match exists {
-                true => self.keys.insert(key, LastChange { hash: hash as u32, is_equal: None }),
+                true => {
+                    self.keys.insert(key, LastChange { hash: hash as u32, created, is_equal: None })
+                }
                 false => self.keys.remove(&key),
             };
         }
@@ -121,7 +124,7 @@ impl Sink for Restored {
 
 impl Restored {
     /// Whether the member had this state at the revision `end`. If it has purged that revision,
-    /// only the keys that it has not changed since are compared.
+    /// the keys that it has changed since are compared only by their create revision.
     async fn is_in_history(&mut self, member: &Member, main: i64, end: i64) -> Result<bool> {
         self.keys.values_mut().for_each(|last| last.is_equal = None);
         let is_purged = member.state().purged > end;
@@ -132,10 +135,16 @@ impl Restored {
             if ours.header.revision < end {
                 return Ok(false);
             }
-            for Change { revision, key, hash, exists } in ours.rows.iter().map(Change::of) {
+            for Change { revision, key, hash, exists, created } in ours.rows.iter().map(Change::of)
+            {
                 let is_later = revision > end;
                 if is_later && !is_purged {
                     break;
+                }
+                let is_archived =
+                    || self.keys.get(&key).is_some_and(|last| last.created == created);
+                if is_later && exists && created <= end && !is_archived() {
+                    return Ok(false);
                 }
                 if revision > self.compacted {
                     changes = changes.wrapping_add(hash);
@@ -165,13 +174,16 @@ struct Change {
     hash: u64,
     /// Whether the key exists after the change.
     exists: bool,
+    /// The key's create revision.
+    created: i64,
 }
 
 impl Change {
     fn of(row: &HistoryRow) -> Self {
-        let KeyValue { key, version, .. } = KeyValue::decode(row.value.clone()).unwrap_or_default();
+        let KeyValue { key, version, create_revision: created, .. } =
+            KeyValue::decode(row.value.clone()).unwrap_or_default();
         let (key, hash) = (hash_of(&key), hash_of(&(&row.key, &row.value)));
-        Self { revision: revision_of(row), key, hash, exists: version > 0 }
+        Self { revision: revision_of(row), key, hash, exists: version > 0, created }
     }
 }
 

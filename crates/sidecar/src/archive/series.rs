@@ -107,8 +107,12 @@ impl Series {
         let (state, next, unversioned) = match (newest, damage) {
             (_, Some(damage)) => {
                 warn!("the archive cannot be restored, and gets a new full state: {damage:#}");
+                let revision = newest.map_or(0, |(state, _)| state.revision);
+                let next = next.unwrap_or(ChangesName { after: revision, number: 0 });
+                let next = writer.fence(next).await?;
+                let next = next.context("another member writes to this archive")?;
                 let (state, _) = writer.write_state(member, true).await?;
-                (state, next.filter(|next| next.after >= state.name.revision), None)
+                (state, Some(next).filter(|next| next.after >= state.name.revision), None)
             }
             // The first object repeats leases and users, because the last ones are not known.
             (Some((name, marker)), None) => {
@@ -263,6 +267,10 @@ impl Series {
 
     /// Writes a full state, and continues the series after it.
     async fn continue_after_gap(&mut self) -> Result<()> {
+        if self.writer.fence(self.next).await?.is_none() {
+            self.is_superseded = true;
+            return Ok(());
+        }
         warn!(
             "some changes after revision {} were compacted and purged to free space before they \
              could be archived: the archive continues with a new full state",

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, bail, ensure};
 use api::Bytes;
-use archive::{EndMarker, Moment, Name, Part, PartSplitter, StateName};
+use archive::{ChangesName, EndMarker, Moment, Name, Part, PartSplitter, StateName};
 use tracing::warn;
 
 use super::history::read_history;
@@ -58,6 +58,17 @@ impl Writer {
         drop(bytes);
         // The object that exists may be from an earlier attempt whose answer was lost.
         Ok(created.with_context(context)? || self.archive.read(&self.cluster, name).await? == *part)
+    }
+
+    /// Takes the name of the next changes with an empty object, before a full state leaves a gap. A
+    /// writer of another history then meets a conflict, and cannot append to that state. Returns
+    /// the name after it; `None` if another writer has taken this one.
+    pub(super) async fn fence(&self, next: ChangesName) -> Result<Option<ChangesName>> {
+        if !self.is_conditional {
+            return Ok(Some(next));
+        }
+        let empty = Part { after: next.after, revision: next.after, ..Part::default() };
+        Ok(self.write(Name::Changes(next), &empty).await?.then(|| next.following(&empty)))
     }
 
     /// Writes a full state. Also returns the content of its end marker.

@@ -14,6 +14,7 @@ use futures_util::FutureExt as _;
 use tokio::sync::watch;
 
 use super::batcher::{Batcher, ChangeBatch};
+use super::load::NO_SPOOL;
 use super::replica::Replica;
 use super::source::{Answers, Settings};
 use crate::runtime::{sleep, timeout};
@@ -21,6 +22,8 @@ use crate::runtime::{sleep, timeout};
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// The longest wait for `alarm disarm` before a retry, if this cluster ran out of space.
 const NO_SPACE_DELAY: Duration = Duration::from_secs(5 * 60);
+/// The pause before a backup that did not fit on the disk is requested again.
+const NO_SPOOL_DELAY: Duration = Duration::from_secs(60);
 /// How often a progress request is sent on a watch of a prefix.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 /// How often the feed polls for leases, compactions and whether authentication is enabled.
@@ -76,7 +79,11 @@ impl Replica {
             if !feeds(&self.member.state()) {
                 continue;
             }
-            if let Error::Other(Code::FailedPrecondition, text) = &error {
+            // A replica that has data goes on serving it until its disk has more space.
+            let waits_for_disk = error.text().starts_with(NO_SPOOL) && self.reached() > 1;
+            if let Error::Other(Code::FailedPrecondition, text) = &error
+                && !waits_for_disk
+            {
                 return text.trim_start_matches("kvorum: ").into();
             }
             let text = with_advice(&error);
@@ -86,7 +93,9 @@ impl Replica {
             }
             logged = failure;
             self.update_status(|status| status.interruption = Some(text));
-            if error == Error::NoSpace {
+            if waits_for_disk {
+                sleep(NO_SPOOL_DELAY).await;
+            } else if error == Error::NoSpace {
                 // An immediate retry would load the whole backup, and fail again.
                 timeout(NO_SPACE_DELAY, self.until_disarmed()).await;
             }

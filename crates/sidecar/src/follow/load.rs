@@ -19,6 +19,8 @@ use crate::USER_LOG;
 use crate::runtime::{now_ms, sleep, timeout};
 
 const PAGE_KEYS: i64 = 200;
+/// The beginning of the error for a backup that does not fit on the disk.
+pub(super) const NO_SPOOL: &str = "kvorum: cannot keep the backup of the followed cluster";
 /// The longest wait for the next part of a backup.
 const PART_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 /// The length of the SHA-256 at the end of a backup, which `remaining_bytes` does not count.
@@ -158,8 +160,7 @@ impl Replica {
         // The call also renews the login, which the stream cannot do.
         self.source.status().await?;
         let no_space = |reason: String| {
-            let text = format!("kvorum: cannot keep the backup of the followed cluster: {reason}");
-            Error::Other(Code::FailedPrecondition, text)
+            Error::Other(Code::FailedPrecondition, format!("{NO_SPOOL}: {reason}"))
         };
         let mut progress = None;
         let (mut stream, mut spool) = (self.source.snapshot(), None::<Box<dyn Spool>>);

@@ -159,9 +159,46 @@ fn changes_never_follow_objects_that_cannot_be_compared() {
 
         // Nor is anything mixed if the objects come back.
         bucket.state().objects.extend(objects);
-        let follows = format!("/changes/{end:019}");
-        assert!(!bucket.state().objects.keys().any(|name| name.contains(&follows)));
+        let mut rows = Rows::default();
+        let cluster = bucket.copy().choose(None).await.expect("one cluster");
+        bucket.state().objects.retain(|name, _| !name.ends_with("-after-gap"));
+        let rebuilt = bucket.copy().rebuild(&cluster, RestorePoint::Newest, &mut rows).await;
+        assert!(!rebuilt.is_ok_and(|rebuilt| rebuilt.moment.revision > end));
     });
+}
+
+#[test]
+fn a_copy_that_has_purged_is_not_mixed_with_an_original_that_still_runs() {
+    // A key that is put again shows the fork by its create revision; one that is deleted hides it.
+    for is_hidden in [false, true] {
+        run(async {
+            let (bucket, rng) = (Bucket::new(0, Conditions::Honored, None), &mut Rng(0));
+            let member = start(MemDirectory::new(), rng, Some(&bucket)).await;
+            call(&member, put("base", 1)).await;
+            let older = member.crash().await;
+            let original = start(copy(&older), rng, Some(&bucket)).await;
+            call(&original, put("original", 1)).await;
+            let fork = start(older, rng, None).await;
+            for number in 0..3 {
+                call(&fork, put("fork", number)).await;
+            }
+            if is_hidden {
+                call(&fork, DeleteRangeRequest { key: "fork".into(), ..<_>::default() }).await;
+            }
+            let revision = call(&fork, put("fork", 3)).await;
+            call(&fork, CompactionRequest { revision, physical: true }).await;
+            let fork = start(fork.crash().await, rng, Some(&bucket)).await;
+            sleep(SETTLE).await;
+            for number in 0..8 {
+                call(&original, put("later", number)).await;
+                sleep(Duration::from_secs(2)).await;
+            }
+            sleep(SETTLE).await;
+            let (archived, refused) = if is_hidden { (fork, original) } else { (original, fork) };
+            assert!(refused.status().await.contains(REFUSED), "{}", refused.status().await);
+            assert_restores(&bucket, &archived, 0).await;
+        });
+    }
 }
 
 #[test]
