@@ -42,6 +42,17 @@ pub(crate) struct Space {
     /// The number of the log batch that this leader is syncing, and the time at which it began.
     /// This reveals a stuck disk.
     pub(crate) syncing: Option<(u64, Time)>,
+    pub(crate) tombstones: Tombstones,
+}
+
+/// The deletions that this member has admitted on a full disk since the last compaction.
+#[derive(Debug, Default)]
+pub(crate) struct Tombstones {
+    pub(crate) compact_revision: i64,
+    /// The number of their keys.
+    pub(crate) count: i64,
+    /// Whether the keys of an expired lease did not fit.
+    pub(crate) delays_expiry: bool,
 }
 
 impl Space {

@@ -169,6 +169,37 @@ async fn a_deletion_that_a_full_disk_cannot_hold_is_refused() {
     server.kv().delete_range(delete("k5", "k6")).await.expect("a smaller range");
 }
 
+/// No single lease is too large, but the tombstones of all would not fit.
+#[tokio::test(flavor = "multi_thread")]
+async fn leases_that_expire_on_a_full_disk_leave_space_for_its_cure() {
+    const LEASES: i64 = 300;
+    let Some(mount) = Mount::or_skip(64) else { return };
+    let mut server = mount.place_data_of(members(&["default"]).remove(0));
+    server.start_and_wait().await;
+    let mut leases = pb::lease_client::LeaseClient::new(server.channel());
+    for id in 1..=LEASES {
+        leases.lease_grant(pb::LeaseGrantRequest { id, ttl: 600 }).await.expect("grant");
+        let leased = |n| pb::PutRequest { lease: id, ..put(&format!("k{id}/{n}"), "") }.into();
+        let txn = pb::TxnRequest { success: (0..120).map(leased).collect(), ..<_>::default() };
+        server.kv().txn(txn).await.expect("txn");
+    }
+    mount.fill();
+    put_until_refused(&server, "large", 100_000).await;
+    let mut compactions = 0;
+    for id in 1..=LEASES {
+        if let Err(refused) = leases.lease_revoke(pb::LeaseRevokeRequest { id }).await {
+            assert!(refused.message().contains("before the next compaction"), "{refused}");
+            let revision = server.status().await.expect("a status").header.revision;
+            let compact = pb::CompactionRequest { revision, physical: true };
+            server.kv().compact(compact).await.expect("compact");
+            leases.lease_revoke(pb::LeaseRevokeRequest { id }).await.expect("revoke");
+            compactions += 1;
+        }
+    }
+    assert!(compactions > 0);
+    assert_eq!(count(&server, "k", "l").await, 0);
+}
+
 /// More writes arrive at once than fit in the disk space that the log has reserved.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_disk_filled_by_many_large_puts_can_be_freed() {

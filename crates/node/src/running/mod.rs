@@ -7,6 +7,7 @@
 mod apply;
 mod asked;
 mod compare;
+mod deletions;
 mod jobs;
 mod leader;
 mod logins;
@@ -164,7 +165,7 @@ impl Running {
             local,
             state,
             &mut self.raft,
-            &mut self.leases,
+            (&mut self.leases, &mut self.space),
             &mut self.waiting.proposals,
         );
         self.leader_calls(local).send_leader_requests();

@@ -10,6 +10,7 @@ use api::session::Request;
 use api::{Error, Message, Result, limits};
 use mvcc::check;
 
+use super::deletions;
 use super::ready::split_into_frames;
 use super::reconfigure::Reconfigurer;
 use crate::admission::{Admit, Forwarded};
@@ -265,7 +266,7 @@ pub(super) fn revoke_expired(
     local: &Local,
     state: &Replicated,
     raft: &mut RaftNode,
-    leases: &mut Leases,
+    (leases, space): (&mut Leases, &mut Space),
     proposals: &mut Proposals,
 ) {
     if local.sleeps.is_some() {
@@ -280,7 +281,9 @@ pub(super) fn revoke_expired(
         // Only the followed cluster revokes leases.
         return;
     }
-    while let Some(id) = leases.next_expired(now) {
+    while let Some(id) = leases.next_expired(now)
+        && deletions::admit_expiry(local, state, space, id)
+    {
         let request = Request::LeaseRevoke(LeaseRevokeRequest { id });
         let auth = users.is_enabled().then(AuthInfo::member);
         let next_id = proposals.next_id(me);

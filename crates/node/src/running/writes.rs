@@ -2,13 +2,13 @@
 //! [`super::propose`].
 
 use api::cluster::{Invitation, MemberAddRequest, MemberRemoveRequest};
-use api::kv::{DeleteRangeRequest, RangeRequest, RequestOp, TxnRequest};
 use api::lease::LeaseGrantRequest;
 use api::limits::{self, LEARNERS};
 use api::session::Request;
 use api::{Error, Result};
-use mvcc::{Store, check};
+use mvcc::check;
 
+use super::deletions;
 use super::space::Disk;
 use crate::alarms::needs_space;
 use crate::auth::{AuthInfo, Hashing, PasswordRequest};
@@ -23,12 +23,6 @@ use crate::waiting::{Until, Waiting};
 
 /// The overhead that etcd's quota check adds to each write, besides key and value.
 const WRITE_OVERHEAD_BYTES: u64 = 256;
-
-/// The bytes of the store's reserve that one deleted key needs. As much again is free in the file.
-const TOMBSTONE_BYTES: u64 = 256;
-
-/// The number of keys that one request may delete even if the store has no reserve.
-const DELETED_KEYS_MIN: i64 = 2000;
 
 /// The number of leases at which a sleeping member grants no more. It loads all of them each time
 /// that it wakes.
@@ -69,7 +63,7 @@ impl Writer<'_> {
         }
         self.check_level(&request)?;
         self.check_sleeping(&request)?;
-        self.check_deletions(&request)?;
+        deletions::admit(self.local, self.state, self.space, &request)?;
         if let Request::LeaseGrant(grant) = &mut request {
             self.complete_grant(grant);
         }
@@ -174,36 +168,6 @@ impl Writer<'_> {
         Err(Error::Invalid(format!("kvorum: this store {refusal}")))
     }
 
-    /// Rejects a request that would delete more keys than fit in memory. Once it is in the log,
-    /// every start would run out of memory again.
-    fn check_deletions(&self, request: &Request) -> Result<()> {
-        let in_memory = self.local.config.limits.deleted_keys;
-        // Tombstones that do not fit could never be flushed, and no compaction would free space.
-        // If the log has filled the disk, the store has its whole reserve, but perhaps no more.
-        let whole = self.space.was_disk_low.then(|| self.local.config.limits.reserve_bytes() / 2);
-        let room = self.state.store.room().or(whole).filter(|_| !self.state.alarms.is_empty());
-        let on_disk = room.map(|room| (room / TOMBSTONE_BYTES).cast_signed().max(DELETED_KEYS_MIN));
-        let Some(max) = in_memory.into_iter().chain(on_disk).min() else { return Ok(()) };
-        let count = match request {
-            Request::DeleteRange(delete) => keys_in(&self.state.store, delete)?,
-            Request::Txn(txn) => keys_deleted_by(&self.state.store, txn)?,
-            _ => 0,
-        };
-        if count <= max {
-            return Ok(());
-        }
-        if Some(max) != in_memory {
-            return Err(Error::Invalid(format!(
-                "kvorum: this member's disk has no space to delete more than {max} keys at once; \
-                 delete a smaller range, compact with --physical, and repeat"
-            )));
-        }
-        Err(Error::Invalid(format!(
-            "kvorum: this member has no memory to delete more than {max} keys at once; delete \
-             smaller ranges"
-        )))
-    }
-
     /// Whether the disk and the quota allow a write to be proposed.
     fn has_space_for(&mut self, request: &Request) -> bool {
         if !needs_space(request) {
@@ -222,32 +186,6 @@ impl Writer<'_> {
         Disk { local, state, raft, proposals: &mut waiting.proposals, space }.raise_alarm();
         waiting.wait(caller, Until::NoSpaceAlarm, local.now() + local.config.timing.election_ms);
     }
-}
-
-/// The number of keys in the ranges that a transaction deletes, in its larger branch.
-fn keys_deleted_by(store: &Store, txn: &TxnRequest) -> Result<i64> {
-    let mut most = 0;
-    for ops in [&txn.success, &txn.failure] {
-        let mut count = 0;
-        for op in ops {
-            count += match op {
-                RequestOp::DeleteRange(delete) => keys_in(store, delete)?,
-                RequestOp::Txn(txn) => keys_deleted_by(store, txn)?,
-                _ => 0,
-            };
-        }
-        most = most.max(count);
-    }
-    Ok(most)
-}
-
-/// The number of keys in the range of a deletion. A single key is not looked up.
-fn keys_in(store: &Store, delete: &DeleteRangeRequest) -> Result<i64> {
-    if delete.range_end.is_empty() {
-        return Ok(1);
-    }
-    let (key, range_end) = (delete.key.clone(), delete.range_end.clone());
-    Ok(store.range(&RangeRequest { key, range_end, count_only: true, ..<_>::default() })?.count)
 }
 
 /// Refuses invalid addresses, as etcd does: they are `http://HOST:PORT` without a path.
