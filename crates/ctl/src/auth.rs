@@ -61,7 +61,7 @@ pub(crate) async fn user<H: Host>(shell: Shell<'_, H>, action: Action) -> Result
     if action == Action::UserList {
         expect_no_args(&shell, usage)?;
         let client = shell.connect().await?;
-        let answer = client.call_untimed::<methods::UserList>(AuthUserListRequest {}).await?;
+        let answer = client.call::<methods::UserList>(AuthUserListRequest {}).await?;
         return client.show(&answer, || lines(&answer.users));
     }
     if matches!(action, Action::UserGrantRole | Action::UserRevokeRole) {
@@ -146,7 +146,7 @@ async fn password<H: Host>(shell: &Shell<'_, H>, name: &str) -> Result<String, F
 async fn get<H: Host>(shell: Shell<'_, H>, name: String) -> Result<(), Failure> {
     let client = shell.connect().await?;
     let request = AuthUserGetRequest { name: name.clone() };
-    let answer = client.call_untimed::<methods::UserGet>(request).await?;
+    let answer = client.call::<methods::UserGet>(request).await?;
     if !client.input.is_on("detail") {
         return client.show(&answer, || {
             let roles: String = answer.roles.iter().map(|role| format!(" {role}")).collect();
@@ -191,7 +191,7 @@ pub(crate) async fn role<H: Host>(shell: Shell<'_, H>, action: Action) -> Result
         Action::RoleList => {
             expect_args(0, "role list command requires no arguments")?;
             let client = shell.connect().await?;
-            let answer = client.call_untimed::<methods::RoleList>(AuthRoleListRequest {}).await?;
+            let answer = client.call::<methods::RoleList>(AuthRoleListRequest {}).await?;
             client.show(&answer, || lines(&answer.roles))
         }
         Action::RoleGrantPermission => grant(shell, name, &args).await,
@@ -278,7 +278,7 @@ fn range(input: &Input, keys: &[Bytes]) -> Result<(Bytes, Bytes), Failure> {
 
 async fn show_role<H: Host>(client: &Client<'_, H>, role: String) -> Result<(), Failure> {
     let request = AuthRoleGetRequest { role: role.clone() };
-    let answer = client.call_untimed::<methods::RoleGet>(request).await?;
+    let answer = client.call::<methods::RoleGet>(request).await?;
     client.show(&answer, || {
         let mut out = format!("Role {role}\n").into_bytes();
         let open_range = "\t[, <open ended>\n";

@@ -43,8 +43,7 @@ pub(crate) async fn time_to_live<H: Host>(shell: Shell<'_, H>) -> Result<(), Fai
     let id = parse_lease_id(&shell.input.args, usage)?;
     let client = shell.connect().await?;
     let keys = client.input.is_on("keys");
-    let answer =
-        client.call_untimed::<methods::LeaseTimeToLive>(LeaseTimeToLiveRequest { id, keys }).await;
+    let answer = client.call::<methods::LeaseTimeToLive>(LeaseTimeToLiveRequest { id, keys }).await;
     let answer = answer.map_err(|error| Failure::connection(error_text(&error)))?;
     client.show(&answer, || {
         let LeaseTimeToLiveResponse { id, ttl, granted_ttl, .. } = answer;
@@ -65,7 +64,7 @@ pub(crate) async fn time_to_live<H: Host>(shell: Shell<'_, H>) -> Result<(), Fai
 
 pub(crate) async fn list<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let client = shell.connect().await?;
-    let answer = client.call_untimed::<methods::LeaseLeases>(LeaseLeasesRequest {}).await;
+    let answer = client.call::<methods::LeaseLeases>(LeaseLeasesRequest {}).await;
     let answer = answer.map_err(|error| Failure::connection(error_text(&error)))?;
     client.show(&answer, || {
         let ids = answer.leases.iter().map(|lease| format!("{:016x}\n", lease.id));
