@@ -27,6 +27,7 @@ fn part() -> Part {
             leases: vec![GrantedLease { id: 9, ttl: 100 }],
             auth: StoredAuth { enabled: true, revision: 2, ..StoredAuth::default() },
         }),
+        fence: 0,
     }
 }
 

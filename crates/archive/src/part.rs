@@ -28,6 +28,10 @@ pub struct Part {
     /// Leases, users and roles; `None` if they are unchanged since the previous part.
     #[prost(message, optional, tag = "6")]
     pub unversioned: Option<Unversioned>,
+    /// In a *fence*, a random number other than 0. A fence has no changes, and only takes a name
+    /// from other writers.
+    #[prost(fixed64, tag = "7")]
+    pub fence: u64,
 }
 
 /// A time, and the store's revision at that time.

@@ -1,15 +1,21 @@
 //! What a new leader finds out before it continues an archive: where the archive ends, and whether
 //! it has this cluster's history.
 
+use std::time::Duration;
+
 use anyhow::{Error, Result, anyhow, ensure};
-use archive::{Catalog, ChangesName, Name, Part, StateName};
+use archive::{Catalog, ChangesName, Name, Part, RestorePoint, StateName};
 use futures_util::StreamExt as _;
 
 use super::compare::{Verdict, compare_all, compare_part};
 use super::history::confirmed_status;
 use super::settings::Settings;
-use super::writer::Writer;
+use super::writer::{Superseded, Writer};
 use crate::member::Member;
+use crate::runtime::sleep;
+
+/// The time that a writer is given for the end marker of a full state, after its second fence.
+const END_MARKER_WAIT: Duration = Duration::from_secs(5);
 
 /// What a member has found out about the archive so far, so that it need not read all of it again.
 #[derive(Default)]
@@ -64,6 +70,12 @@ pub(super) async fn find_end(
     known: &mut Known,
 ) -> Result<End> {
     let (next, last) = last_object(writer, catalog).await?;
+    if last.as_ref().is_some_and(|last| last.fence != 0) {
+        // The writer of the fence may be about to complete a full state of another history.
+        sleep(END_MARKER_WAIT).await;
+        let later = writer.archive.catalog(&writer.cluster, RestorePoint::Newest).await?;
+        ensure!(later.states.last() == catalog.states.last(), Superseded);
+    }
     let state = catalog.states.last().map(|(state, _)| *state);
     let revision = next.map_or(0, |next| next.after).max(state.map_or(0, |state| state.revision));
     let differs = || {

@@ -28,7 +28,7 @@ use super::resume::{End, Known, check_owner, find_end};
 use super::samples::Samples;
 use super::settings::Settings;
 use super::upkeep::Upkeep;
-use super::writer::{FullState, Writer};
+use super::writer::{FullState, Superseded, Writer};
 use crate::member::Member;
 use crate::runtime::now_ms;
 
@@ -108,10 +108,8 @@ impl Series {
             (_, Some(damage)) => {
                 warn!("the archive cannot be restored, and gets a new full state: {damage:#}");
                 let revision = newest.map_or(0, |(state, _)| state.revision);
-                let next = next.unwrap_or(ChangesName { after: revision, number: 0 });
-                let next = writer.fence(next).await?;
-                let next = next.context("another member writes to this archive")?;
-                let (state, _) = writer.write_state(member, true).await?;
+                let mut next = next.unwrap_or(ChangesName { after: revision, number: 0 });
+                let (state, _) = writer.write_state_after_gap(member, &mut next).await?;
                 (state, Some(next).filter(|next| next.after >= state.name.revision), None)
             }
             // The first object repeats leases and users, because the last ones are not known.
@@ -120,7 +118,7 @@ impl Series {
             }
             // There are changes without a state if the state was lost.
             (None, None) => {
-                let (state, end) = writer.write_state(member, false).await?;
+                let (state, end) = writer.write_state(member).await?;
                 (state, next, end.unversioned.filter(|_| next.is_none()))
             }
         };
@@ -175,7 +173,7 @@ impl Series {
                 return Ok(());
             }
             if self.is_broken {
-                let (state, _) = self.writer.write_state(&self.member, false).await?;
+                let (state, _) = self.writer.write_state(&self.member).await?;
                 self.upkeep.adopt(state);
                 self.is_broken = false;
             }
@@ -191,7 +189,7 @@ impl Series {
     /// the archived revision.
     pub(super) async fn complete(mut self) -> Result<i64> {
         while !self.upload(Occasion::Due, &Samples::default()).await? {
-            ensure!(!self.is_superseded, "another member writes to this archive");
+            ensure!(!self.is_superseded, Superseded);
         }
         self.upkeep.renew_if_due(self.changes_found).await;
         Ok(self.next.after)
@@ -267,16 +265,17 @@ impl Series {
 
     /// Writes a full state, and continues the series after it.
     async fn continue_after_gap(&mut self) -> Result<()> {
-        if self.writer.fence(self.next).await?.is_none() {
-            self.is_superseded = true;
-            return Ok(());
-        }
         warn!(
             "some changes after revision {} were compacted and purged to free space before they \
              could be archived: the archive continues with a new full state",
             self.next.after
         );
-        let (state, end) = self.writer.write_state(&self.member, true).await?;
+        let written = self.writer.write_state_after_gap(&self.member, &mut self.next).await;
+        self.is_superseded |= written.as_ref().is_err_and(anyhow::Error::is::<Superseded>);
+        if self.is_superseded {
+            return Ok(());
+        }
+        let (state, end) = written?;
         self.upkeep.adopt(state);
         (self.unversioned, self.is_broken) = (end.unversioned, false);
         self.begin_at(ChangesName { after: end.revision, number: 0 })

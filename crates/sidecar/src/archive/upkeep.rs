@@ -151,7 +151,7 @@ async fn check(writer: &Writer, state: FullState, is_verified: bool) -> Result<O
 }
 
 async fn renew(writer: &Writer, member: &Member, keep: Option<Retention>) -> Result<FullState> {
-    let (state, _) = writer.write_state(member, false).await?;
+    let (state, _) = writer.write_state(member).await?;
     if let Some(keep) = keep
         && let Err(error) = delete_expired(writer, &keep).await
     {

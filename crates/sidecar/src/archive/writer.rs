@@ -24,6 +24,16 @@ pub(super) struct Writer {
     pub(super) is_conditional: bool,
 }
 
+/// The error of a writer whose next object another one has written.
+#[derive(Debug)]
+pub(super) struct Superseded;
+
+impl std::fmt::Display for Superseded {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("another member writes to this archive")
+    }
+}
+
 /// A complete full state in the archive.
 #[derive(Clone, Copy)]
 pub(super) struct FullState {
@@ -60,23 +70,40 @@ impl Writer {
         Ok(created.with_context(context)? || self.archive.read(&self.cluster, name).await? == *part)
     }
 
-    /// Takes the name of the next changes with an empty object, before a full state leaves a gap. A
-    /// writer of another history then meets a conflict, and cannot append to that state. Returns
-    /// the name after it; `None` if another writer has taken this one.
-    pub(super) async fn fence(&self, next: ChangesName) -> Result<Option<ChangesName>> {
-        if !self.is_conditional {
-            return Ok(Some(next));
-        }
-        let empty = Part { after: next.after, revision: next.after, ..Part::default() };
-        Ok(self.write(Name::Changes(next), &empty).await?.then(|| next.following(&empty)))
+    /// Writes a full state. Also returns the content of its end marker.
+    pub(super) async fn write_state(&self, member: &Member) -> Result<(FullState, Part)> {
+        self.write_full_state(member, None).await
     }
 
-    /// Writes a full state. Also returns the content of its end marker.
-    pub(super) async fn write_state(
+    /// Writes a full state that does not continue the changes, which end before `next`. A writer of
+    /// another history must not append to that state, so this one takes the name `next` with a
+    /// fence when it begins, and the following name just before the end marker. Fails with
+    /// [`Superseded`] if another writer has taken one of them.
+    pub(super) async fn write_state_after_gap(
         &self,
         member: &Member,
-        after_gap: bool,
+        next: &mut ChangesName,
     ) -> Result<(FullState, Part)> {
+        self.fence(next).await?;
+        self.write_full_state(member, Some(next)).await
+    }
+
+    async fn fence(&self, next: &mut ChangesName) -> Result<()> {
+        if self.is_conditional {
+            let fence = u64::from_le_bytes(random()?).max(1);
+            let part = Part { after: next.after, revision: next.after, fence, ..Part::default() };
+            ensure!(self.write(Name::Changes(*next), &part).await?, Superseded);
+            *next = next.following(&part);
+        }
+        Ok(())
+    }
+
+    async fn write_full_state(
+        &self,
+        member: &Member,
+        gap: Option<&mut ChangesName>,
+    ) -> Result<(FullState, Part)> {
+        let after_gap = gap.is_some();
         let mut splitter = PartSplitter::new(0);
         let random = u32::from_le_bytes(random()?);
         let mut state = None;
@@ -94,8 +121,11 @@ impl Writer {
             if splitter.next_request().is_none() {
                 let Part { revision, compact_revision, .. } = part;
                 let moments = vec![Moment { time_ms: state.marker.time_ms, revision }];
-                let (after, rows) = (revision, Vec::new());
-                let end = Part { after, revision, compact_revision, moments, unversioned, rows };
+                let empty = Part { after: revision, revision, ..Part::default() };
+                let end = Part { compact_revision, moments, unversioned, ..empty };
+                if let Some(next) = gap {
+                    self.fence(next).await?;
+                }
                 let name = Name::End(state.name, state.marker);
                 self.write_new(name, &end).await?;
                 // Find the state as a restore would: a storage may change names, or forbid reads.
