@@ -138,7 +138,9 @@ where
 
 /// Whether a member has a file of this name.
 fn is_own_file(name: &str) -> bool {
-    ["lock", "reserve"].contains(&name) || name.starts_with("log-") || name.starts_with("store-")
+    ["lock", "reserve", "imports-marked"].contains(&name)
+        || name.starts_with("log-")
+        || name.starts_with("store-")
 }
 
 /// Whether a directory holds no log.

@@ -11,6 +11,8 @@
 //! etcd that was taken over is known by its cluster id, and gets no mark.
 
 use std::fs;
+use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use std::time::SystemTime;
 
@@ -19,6 +21,7 @@ use api::identity::Incarnation;
 use backup::Import;
 use node::DirectoryOwner;
 use storage::RowsDigest;
+use storage::std_fs::FILE_MODE;
 
 use super::DATABASE;
 use crate::restored::write_synced;
@@ -106,20 +109,27 @@ pub(super) fn mark(dir: &Path, incarnation: Incarnation) {
     if write_synced(&dir.join(MARK), &mark_of(dir, incarnation)).is_err() {
         return drop(fs::remove_file(dir.join(MARKS_EXPECTED)));
     }
-    // If either step fails, the check is only more lenient.
+    // If this fails, the check is only more lenient.
     if let (Ok(file), Some(time)) = (fs::File::open(dir.join(MARK)), modified(&dir.join(DATABASE)))
     {
         let _ = file.set_modified(time);
     }
-    let _ = fs::write(dir.join(MARKS_EXPECTED), "");
+    write_expectation(dir, "");
 }
 
 /// Records that a directory without `member` imports no backup from now on.
 pub(crate) fn expect_marks(dir: &Path, is_new: bool) {
     if !dir.join(MARKS_EXPECTED).exists() {
-        // Without the file, the check is only more lenient.
-        let _ = fs::write(dir.join(MARKS_EXPECTED), if is_new { "" } else { UPGRADED });
+        write_expectation(dir, if is_new { "" } else { UPGRADED });
     }
+}
+
+fn write_expectation(dir: &Path, text: &str) {
+    let mut options = fs::File::options();
+    options.write(true).create(true).truncate(true).mode(FILE_MODE);
+    // Without the file, the check is only more lenient.
+    let _ =
+        options.open(dir.join(MARKS_EXPECTED)).and_then(|mut file| file.write_all(text.as_bytes()));
 }
 
 fn mark_of(dir: &Path, Incarnation(incarnation): Incarnation) -> String {
