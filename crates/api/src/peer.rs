@@ -125,6 +125,11 @@ borrowed_one_of! {
                 /// The number of bytes that the sender's log can still take for certain.
                 bytes: u64 = 1,
             } = 10,
+            /// Repeated while the sender's disk is full and an alarm is raised.
+            Deletable {
+                /// The number of keys that may be deleted between two compactions.
+                keys: u64 = 1,
+            } = 26,
             /// Requests that only the leader can answer, although they need no log entry. The
             /// sender retries unanswered requests.
             LeaderRequests {

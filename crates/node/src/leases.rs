@@ -75,6 +75,11 @@ impl Leases {
         (self.revoking.len() < MAX_REVOKING && expires_at <= now.minus(self.stalled)).then_some(id)
     }
 
+    /// Lets an expired lease live on for a while, because its keys cannot be deleted yet.
+    pub(crate) fn postpone(&mut self, id: i64, now: Time) {
+        self.set(id, now.minus(self.stalled) + RETRY_MS);
+    }
+
     /// Records that the revocation of a lease is proposed.
     pub(crate) fn revoke(&mut self, id: i64) {
         if let Some(expires_at) = self.expiry.get(&id) {

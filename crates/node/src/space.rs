@@ -43,16 +43,16 @@ pub(crate) struct Space {
     /// This reveals a stuck disk.
     pub(crate) syncing: Option<(u64, Time)>,
     pub(crate) tombstones: Tombstones,
+    /// The keys that peers with a full disk can delete, with the time of their last report.
+    pub(crate) deletable_at_peers: LiteMap<RaftId, (u64, Time)>,
 }
 
-/// The deletions that this member has admitted on a full disk since the last compaction.
+/// The deletions that this member has admitted since the last compaction, while a disk is full.
 #[derive(Debug, Default)]
 pub(crate) struct Tombstones {
     pub(crate) compact_revision: i64,
     /// The number of their keys.
     pub(crate) count: i64,
-    /// Whether the keys of an expired lease did not fit.
-    pub(crate) delays_expiry: bool,
 }
 
 impl Space {

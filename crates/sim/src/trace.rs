@@ -311,6 +311,9 @@ impl Trace {
                     format!("-> {to} has revision {} at checkpoint {index}", fingerprint.revision)
                 });
             }
+            PeerBody::Deletable { keys } => {
+                self.line(now, machine, Kind::Raft, |_| format!("-> {to} can delete {keys} keys"));
+            }
             PeerBody::FreeSpace { bytes } => self.line(now, machine, Kind::Raft, |_| match bytes {
                 u64::MAX => format!("-> {to} has room"),
                 bytes => format!("-> {to} has room for {bytes}"),
@@ -377,7 +380,7 @@ impl Trace {
             Ok(PeerBody::Forward { .. }) => vec!["forward".into()],
             Ok(PeerBody::NoSpace { .. }) => vec!["no-room".into()],
             Ok(PeerBody::Declined { .. }) => vec!["declined".into()],
-            Ok(PeerBody::FreeSpace { .. }) => vec!["room".into()],
+            Ok(PeerBody::FreeSpace { .. } | PeerBody::Deletable { .. }) => vec!["room".into()],
             Ok(PeerBody::LeaderRequests { .. }) => vec!["questions".into()],
             Ok(PeerBody::Answered { .. }) => vec!["answered".into()],
             Ok(PeerBody::Request { .. }) => vec!["request".into()],

@@ -165,6 +165,7 @@ fn messages_between_members_keep_their_encoding() {
             PeerBody::Declined { term: 1, nonce: 2, sequence: 3, error: Error::MemberNotFound },
         ),
         ("Room", PeerBody::FreeSpace { bytes: 1 }),
+        ("Deletable", PeerBody::Deletable { keys: 1 }),
         ("Questions", PeerBody::LeaderRequests { calls: vec![bytes] }),
         ("Answered", PeerBody::Answered { answer: bytes }),
         ("Request", PeerBody::Request { id: 1, request: bytes }),

@@ -169,13 +169,16 @@ async fn a_deletion_that_a_full_disk_cannot_hold_is_refused() {
     server.kv().delete_range(delete("k5", "k6")).await.expect("a smaller range");
 }
 
-/// No single lease is too large, but the tombstones of all would not fit.
+/// No single lease is too large, but the tombstones of all would not fit on another member's disk.
 #[tokio::test(flavor = "multi_thread")]
-async fn leases_that_expire_on_a_full_disk_leave_space_for_its_cure() {
+async fn leases_that_end_on_a_full_disk_leave_space_for_its_cure() {
     const LEASES: i64 = 300;
     let Some(mount) = Mount::or_skip(64) else { return };
-    let mut server = mount.place_data_of(members(&["default"]).remove(0));
-    server.start_and_wait().await;
+    let mut servers = members(&["a", "b"]);
+    let full = mount.place_data_of(servers.remove(1));
+    servers.push(full);
+    start_all(&mut servers).await;
+    let server = &servers[0];
     let mut leases = pb::lease_client::LeaseClient::new(server.channel());
     for id in 1..=LEASES {
         leases.lease_grant(pb::LeaseGrantRequest { id, ttl: 600 }).await.expect("grant");
@@ -184,7 +187,7 @@ async fn leases_that_expire_on_a_full_disk_leave_space_for_its_cure() {
         server.kv().txn(txn).await.expect("txn");
     }
     mount.fill();
-    put_until_refused(&server, "large", 100_000).await;
+    put_until_refused(server, "large", 100_000).await;
     let mut compactions = 0;
     for id in 1..=LEASES {
         if let Err(refused) = leases.lease_revoke(pb::LeaseRevokeRequest { id }).await {
@@ -197,7 +200,7 @@ async fn leases_that_expire_on_a_full_disk_leave_space_for_its_cure() {
         }
     }
     assert!(compactions > 0);
-    assert_eq!(count(&server, "k", "l").await, 0);
+    assert_eq!(count(server, "k", "l").await, 0);
 }
 
 /// More writes arrive at once than fit in the disk space that the log has reserved.

@@ -1,14 +1,18 @@
 //! Limits the keys that are deleted at once.
 //!
-//! A deletion needs memory, and space for its tombstones. On a full disk, tombstones that do not fit
-//! could never be flushed, and no compaction would free space again. So between two compactions
+//! A deletion needs memory, and space for its tombstones. On a full disk, tombstones that do not
+//! fit could never be flushed, and no compaction would free space again. So between two compactions
 //! clients and expiring leases together delete no more keys than the store's reserve holds.
 
+use api::frame::PeerBody;
+use api::identity::RaftId;
 use api::kv::{DeleteRangeRequest, RangeRequest, RequestOp, TxnRequest};
 use api::session::Request;
 use api::{Error, Result};
 use mvcc::{Budget, LeaseKeysCursor, Store};
 
+use crate::leases::Leases;
+use crate::level::ORIGINS;
 use crate::local::Local;
 use crate::replicated::Replicated;
 use crate::space::{Space, Tombstones};
@@ -18,6 +22,9 @@ const TOMBSTONE_BYTES: u64 = 256;
 
 /// The number of keys that may be deleted even if the store has no reserve.
 const DELETED_KEYS_MIN: i64 = 2000;
+
+/// A peer's report counts for this many election timeouts.
+const REPORT_ELECTION_TIMEOUTS: u64 = 5;
 
 /// Rejects a client's request if its deletions do not fit in memory or on the disk. Once it is in
 /// the log, every start would fail again.
@@ -42,7 +49,7 @@ pub(super) fn admit(
     };
     if let Some(max) = on_disk.filter(|max| count > *max) {
         return Err(Error::Invalid(format!(
-            "kvorum: this member's disk has no space to delete more than {max} keys before the \
+            "kvorum: a member's disk has no space to delete more than {max} keys before the \
              next compaction; delete a smaller range, compact with --physical, and repeat"
         )));
     }
@@ -57,36 +64,67 @@ pub(super) fn admit(
     Ok(())
 }
 
-/// Whether the keys of an expired lease may be deleted now, or only after the next compaction.
-pub(super) fn admit_expiry(local: &Local, state: &Replicated, space: &mut Space, id: i64) -> bool {
-    let Some(left) = keys_left(local, state, space) else { return true };
-    if !space.tombstones.delays_expiry {
-        // A store that cannot be read fails when the revocation is applied.
-        match keys_of(&state.store, id, left).unwrap_or(0) {
-            count if count > left => space.tombstones.delays_expiry = true,
-            count => space.tombstones.count += count,
+/// The next expired lease whose keys may be deleted now. A lease with too many is tried again
+/// later.
+pub(super) fn next_expired(
+    local: &Local,
+    state: &Replicated,
+    space: &mut Space,
+    leases: &mut Leases,
+) -> Option<i64> {
+    loop {
+        let id = leases.next_expired(local.now())?;
+        let Some(left) = keys_left(local, state, space) else { return Some(id) };
+        if left == 0 {
+            return None;
         }
+        // A store that cannot be read fails when the revocation is applied.
+        let count = keys_of(&state.store, id, left).unwrap_or(0);
+        if count <= left {
+            space.tombstones.count += count;
+            return Some(id);
+        }
+        leases.postpone(id, local.now());
     }
-    !space.tombstones.delays_expiry
 }
 
-/// The number of keys that may still be deleted before a compaction; `None` if the disk has space.
-fn keys_left(local: &Local, state: &Replicated, space: &mut Space) -> Option<i64> {
+/// Tells the peers how many keys this member can delete, if its disk is full. Any of them may admit
+/// a deletion, and this member has to apply it.
+pub(super) fn report(local: &mut Local, state: &Replicated, space: &Space) {
+    let Some(keys) = deletable(local, state, space).filter(|_| state.level >= ORIGINS) else {
+        return;
+    };
+    for peer in local.peers.up() {
+        local.send_to(RaftId(peer), &PeerBody::Deletable { keys });
+    }
+}
+
+/// The number of tombstones that this member's reserve holds; `None` if its disk has space.
+fn deletable(local: &Local, state: &Replicated, space: &Space) -> Option<u64> {
     // If the log has filled the disk, the store has its whole reserve, but perhaps no more.
     let whole = space.was_disk_low.then(|| local.config.limits.reserve_bytes() / 2);
     let room = state.store.room().or(whole).filter(|_| !state.alarms.is_empty());
+    room.map(|room| room / TOMBSTONE_BYTES)
+}
+
+/// The number of keys that may still be deleted before a compaction; `None` if no disk is full.
+fn keys_left(local: &Local, state: &Replicated, space: &mut Space) -> Option<i64> {
+    let since = local.now().minus(REPORT_ELECTION_TIMEOUTS * local.config.timing.election_ms);
+    space.deletable_at_peers.retain(|_, (_, at)| *at >= since && !state.alarms.is_empty());
+    let at_peers = space.deletable_at_peers.values().map(|(keys, _)| *keys);
+    let max = at_peers.chain(deletable(local, state, space)).min();
     let compact_revision = state.store.compact_revision();
-    if room.is_none() || space.tombstones.compact_revision != compact_revision {
-        space.tombstones = Tombstones { compact_revision, ..Tombstones::default() };
+    if max.is_none() || space.tombstones.compact_revision != compact_revision {
+        space.tombstones = Tombstones { compact_revision, count: 0 };
     }
-    let max = (room? / TOMBSTONE_BYTES).cast_signed().max(DELETED_KEYS_MIN);
+    let max = i64::from(u32::try_from(max?).unwrap_or(u32::MAX)).max(DELETED_KEYS_MIN);
     Some((max - space.tombstones.count).max(0))
 }
 
 /// The number of keys of a lease, or a larger one than `max` if it has more.
 fn keys_of(store: &Store, lease: i64, max: i64) -> Result<i64> {
     // The cursor also visits keys that have left the lease since the last flush.
-    let mut budget = Budget::new(2 * max.max(DELETED_KEYS_MIN) as usize);
+    let mut budget = Budget::new((max.max(DELETED_KEYS_MIN) as usize).saturating_mul(2));
     let keys = LeaseKeysCursor::new(lease).step(store, &mut budget)?;
     Ok(keys.map_or(max + 1, |keys| keys.len() as i64))
 }

@@ -70,6 +70,9 @@ impl Running {
             PeerBody::Compared { index, fingerprint, wants_answer } => {
                 self.comparer(local, state).handle_compared(from, index, fingerprint, wants_answer);
             }
+            PeerBody::Deletable { keys } => {
+                self.space.deletable_at_peers.insert(from, (keys, local.now()));
+            }
             PeerBody::FreeSpace { bytes } => self.space.set_peer(from, bytes, local.now()),
             PeerBody::Ask { id, from: revision, anew, offset } => {
                 self.transfers(local, state).handle_piece_request(from, id, revision, offset, anew);

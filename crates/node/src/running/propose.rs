@@ -281,9 +281,7 @@ pub(super) fn revoke_expired(
         // Only the followed cluster revokes leases.
         return;
     }
-    while let Some(id) = leases.next_expired(now)
-        && deletions::admit_expiry(local, state, space, id)
-    {
+    while let Some(id) = deletions::next_expired(local, state, space, leases) {
         let request = Request::LeaseRevoke(LeaseRevokeRequest { id });
         let auth = users.is_enabled().then(AuthInfo::member);
         let next_id = proposals.next_id(me);

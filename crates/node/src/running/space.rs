@@ -78,6 +78,7 @@ impl Disk<'_> {
         if self.is_disk_stuck() {
             self.transfer_to_healthy_disk();
         }
+        super::deletions::report(self.local, self.state, self.space);
         self.raise_alarm();
     }
 
