@@ -125,7 +125,7 @@ borrowed_one_of! {
                 /// The number of bytes that the sender's log can still take for certain.
                 bytes: u64 = 1,
             } = 10,
-            /// Repeated while the sender's disk is full and an alarm is raised.
+            /// Repeated while the sender's disk is full, or its store's file cannot grow.
             Deletable {
                 /// The number of keys that may be deleted between two compactions.
                 keys: u64 = 1,

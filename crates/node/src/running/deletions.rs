@@ -39,7 +39,7 @@ pub(super) fn admit(
         // The admitted deletions have changed nothing, so no compaction could follow them.
         space.tombstones.count = 0;
     }
-    let on_disk = keys_left(local, state, space);
+    let on_disk = keys_left(local, state, space).filter(|_| !state.alarms.is_empty());
     let count = match (request, on_disk) {
         (_, None) if in_memory.is_none() => return Ok(()),
         (Request::DeleteRange(delete), _) => keys_in(store, delete)?,
@@ -103,18 +103,18 @@ pub(super) fn report(local: &mut Local, state: &Replicated, space: &Space) {
 fn deletable(local: &Local, state: &Replicated, space: &Space) -> Option<u64> {
     // If the log has filled the disk, the store has its whole reserve, but perhaps no more.
     let whole = space.was_disk_low.then(|| local.config.limits.reserve_bytes() / 2);
-    let room = state.store.room().or(whole).filter(|_| !state.alarms.is_empty());
-    room.map(|room| room / TOMBSTONE_BYTES)
+    state.store.room().or(whole).map(|room| room / TOMBSTONE_BYTES)
 }
 
 /// The number of keys that may still be deleted before a compaction; `None` if no disk is full.
 fn keys_left(local: &Local, state: &Replicated, space: &mut Space) -> Option<i64> {
     let since = local.now().minus(REPORT_ELECTION_TIMEOUTS * local.config.timing.election_ms);
-    space.deletable_at_peers.retain(|_, (_, at)| *at >= since && !state.alarms.is_empty());
+    space.deletable_at_peers.retain(|_, (_, at)| *at >= since);
     let at_peers = space.deletable_at_peers.values().map(|(keys, _)| *keys);
     let max = at_peers.chain(deletable(local, state, space)).min();
     let compact_revision = state.store.compact_revision();
-    if max.is_none() || space.tombstones.compact_revision != compact_revision {
+    // Without an alarm each lease counts alone, because clients may need its locks.
+    if state.alarms.is_empty() || space.tombstones.compact_revision != compact_revision {
         space.tombstones = Tombstones { compact_revision, count: 0 };
     }
     let max = i64::from(u32::try_from(max?).unwrap_or(u32::MAX)).max(DELETED_KEYS_MIN);
