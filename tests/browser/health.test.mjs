@@ -45,7 +45,7 @@ scene('each server answers for itself, and one that is down is unknown', async (
   await tab.says(row('c'), /^cunknownThe member is unreachable\.unknownunknownunknownnoneRemove c$/);
   assert.equal(await tab.page.getByRole('button', { name: /^Add$/ }).count(), 0);
   await operate(tab, 'Remove b', /would be no majority, so the leader refuses it/);
-  await tab.says('.said', /unhealthy cluster/);
+  await tab.says('.action .error', /unhealthy cluster/);
   await operate(tab, 'Remove c', /Then 2 of 2 voters answer/);
   await tab.says(MAJORITY, /^2 of 2 voters/);
 
