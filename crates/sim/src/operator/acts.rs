@@ -155,7 +155,6 @@ impl Operator {
             }
             copies.push(machine);
         }
-        self.restored_copies.extend(copies.clone());
         // The copies may form a cluster of their own before they meet the original.
         let is_apart = self.cluster.settings.links == Links::Direct && self.random.in_1000(500);
         for machine in &copies {
@@ -189,9 +188,11 @@ impl Operator {
         let (name, id) = (self.member_of(&lost), self.id_of(&lost));
         self.try_wrong_directory(&lost)?;
         self.remove(&lost, id)?;
-        // An empty directory cannot tell its cluster from a copy that knows a member of its name.
-        for copy in std::mem::take(&mut self.restored_copies) {
-            self.crash(&copy);
+        // An empty directory cannot tell its cluster from a stray that knows a member of its name.
+        for stray in self.cluster.machines() {
+            if !self.live.contains(&stray) {
+                self.crash(&stray);
+            }
         }
         let at = self.any_live();
         let machine = self.add_member(&at, &name, self.members())?;

@@ -52,8 +52,6 @@ struct Operator {
     /// The machines of the cluster. None of them may be refused, or halt.
     live: Vec<String>,
     backups: Vec<HistoryPartResponse>,
-    /// The strays that were restored with the flags of the cluster, and may still run.
-    restored_copies: Vec<String>,
     invariants: Invariants,
     net_faults: Faults,
     last_id: u64,
@@ -91,7 +89,6 @@ impl Operator {
             random,
             live: Vec::new(),
             backups: Vec::new(),
-            restored_copies: Vec::new(),
             invariants: Invariants::default(),
             net_faults,
             last_id: 0,
