@@ -39,7 +39,8 @@ pub(super) fn admit(
         // The admitted deletions have changed nothing, so no compaction could follow them.
         space.tombstones.count = 0;
     }
-    let on_disk = keys_left(local, state, space).filter(|_| !state.alarms.is_empty());
+    // A Durable Object has only its own limit: programs free a full one by a single deletion.
+    let on_disk = keys_left(local, state, space).filter(|_| in_memory.is_none());
     let count = match (request, on_disk) {
         (_, None) if in_memory.is_none() => return Ok(()),
         (Request::DeleteRange(delete), _) => keys_in(store, delete)?,
@@ -53,8 +54,7 @@ pub(super) fn admit(
              next compaction; delete a smaller range, compact with --physical, and repeat"
         )));
     }
-    let is_revocation = matches!(request, Request::LeaseRevoke(_));
-    if let Some(max) = in_memory.filter(|max| count > *max && !is_revocation) {
+    if let Some(max) = in_memory.filter(|max| count > *max) {
         return Err(Error::Invalid(format!(
             "kvorum: this member has no memory to delete more than {max} keys at once; delete \
              smaller ranges"
@@ -113,7 +113,7 @@ fn keys_left(local: &Local, state: &Replicated, space: &mut Space) -> Option<i64
     let at_peers = space.deletable_at_peers.values().map(|(keys, _)| *keys);
     let max = at_peers.chain(deletable(local, state, space)).min();
     let compact_revision = state.store.compact_revision();
-    // Without an alarm each lease counts alone, because clients may need its locks.
+    // Without an alarm each deletion counts alone, so that locks go on being released.
     if state.alarms.is_empty() || space.tombstones.compact_revision != compact_revision {
         space.tombstones = Tombstones { compact_revision, count: 0 };
     }
