@@ -85,7 +85,7 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
 /// accept no new calls by then.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(250);
 const READY_POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// The same for a replica that nobody feeds, which may stay so for long.
+/// The interval for a replica that nobody feeds, which may stay so for long.
 const UNFED_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The URLs at which a member has begun to serve.

@@ -134,7 +134,7 @@ async fn add_member(first: &Server) -> Server {
     second
 }
 
-/// All that a backup holds: rows, compact revision, leases and users.
+/// The contents of a backup: rows, compact revision, leases and users.
 fn contents(file: Bytes) -> (Vec<HistoryRow>, i64, Vec<GrantedLease>, StoredAuth) {
     let import = Import::open(Arc::new(file)).expect("a backup");
     let rows = import.parts(true).flat_map(|rows| rows.expect("intact rows")).collect();

@@ -148,7 +148,7 @@ async fn is_equal_after(
     let mut names: Vec<Name> = catalog.pieces_of(state).filter(|_| state.revision > from).collect();
     let begun = names.partition_point(|name| matches!(name, Name::Piece(_, at) if *at <= from));
     names.drain(..begun.saturating_sub(1));
-    // Of the objects that begin at one revision, the last has all changes of the others.
+    // The last object that begins at a revision has all changes of the others there.
     let changes = catalog.changes_after(from.max(state.revision));
     let changes = changes.chunk_by(|one, other| one.after == other.after).filter_map(<[_]>::last);
     names.extend(changes.copied().map(Name::Changes));
