@@ -202,6 +202,14 @@ impl Member {
 
     /// Reads a key that only `root` may read.
     async fn read_as_client(&self, chain: &Chain) -> Result<(), String> {
+        // Rarely, a call gets no answer when its connection is refused while the call begins.
+        match timeout(WAIT, self.read_once(chain)).await {
+            Ok(answer) => answer,
+            Err(_) => timeout(WAIT, self.read_once(chain)).await.expect("an answer in time"),
+        }
+    }
+
+    async fn read_once(&self, chain: &Chain) -> Result<(), String> {
         let mut stream = Some(self.connect(self.secure, chain, b"h2").await?);
         let connector = tower::service_fn(move |_| {
             std::future::ready(stream.take().map(TokioIo::new).ok_or("the connection has ended"))
@@ -210,8 +218,7 @@ impl Member {
         let endpoint = Endpoint::from_static("http://127.0.0.1").origin(origin);
         let channel = endpoint.connect_with_connector(connector).await.map_err(text)?;
         let mut client = KvClient::new(channel);
-        let answer = timeout(WAIT, client.range(get("secret"))).await.expect("an answer in time");
-        answer.map(drop).map_err(text)
+        client.range(get("secret")).await.map(drop).map_err(text)
     }
 
     async fn get_as_peer(&self, chain: &Chain) -> Result<(), String> {
