@@ -1,4 +1,4 @@
-//! Runs the recipes of docs/failures.md as they are written, but for their ports.
+//! Runs the commands of docs/failures.md as they are written, but for their ports.
 
 use std::fs;
 use std::os::unix::process::CommandExt as _;
@@ -57,7 +57,7 @@ fn recipe(heading: &str) -> &'static str {
 
 fn run(failure: &str, heading: &str, check: &str) {
     let mut script =
-        [PRELUDE, recipe("Recipes"), CLUSTER, failure, "\n", recipe(heading), check, ONE_CLUSTER]
+        [PRELUDE, recipe("Recovery"), CLUSTER, failure, "\n", recipe(heading), check, ONE_CLUSTER]
             .concat();
     let ports = ["2379", "2380", "2479", "2480", "2579", "2580", "2679", "2680"];
     // A new port may contain one of the page's, so they are replaced in two steps.
