@@ -17,6 +17,7 @@ const TOP_LEVEL_NAMES: &[&str] = &[
     ".github",
     ".gitignore",
     "ARCHITECTURE.md",
+    "CHANGELOG.md",
     "CONTRIBUTING.md",
     "Cargo.lock",
     "Cargo.toml",
