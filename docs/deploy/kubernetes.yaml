@@ -84,7 +84,7 @@ spec:
           ports:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}
-          # Before the first start a backup may be restored, which takes minutes if it is large.
+          # The first start copies a database of etcd or etcdutl, which takes minutes if it is large.
           startupProbe:
             httpGet: {path: /version, port: client}
             periodSeconds: 5
