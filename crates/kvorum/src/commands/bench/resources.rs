@@ -53,7 +53,7 @@ pub(crate) struct GrowthArgs {
 
 /// Measures how long a killed server takes to answer again.
 pub(super) async fn recovery(args: &RecoveryArgs) -> Result<()> {
-    println!("| | keys | log MiB | store MiB | best ms | median ms | worst ms |");
+    println!("| | keys | log MiB | database MiB | best ms | median ms | worst ms |");
     println!("| --- | ---: | ---: | ---: | ---: | ---: | ---: |");
     let etcd = args.etcd.as_deref().map(Some);
     for keys in &args.keys {
@@ -108,7 +108,7 @@ pub(super) async fn growth(args: &GrowthArgs) -> Result<()> {
     let server = Server::start(None, &[]).await?;
     let round_bytes = GROWTH_KEYS * (VALUE_BYTES as u64 + 8);
     println!("{GROWTH_KEYS} keys, {} MiB, put again in each round", mib(round_bytes));
-    println!("| round | written MiB | log MiB | store MiB |\n| --- | ---: | ---: | ---: |");
+    println!("| round | written MiB | log MiB | database MiB |\n| --- | ---: | ---: | ---: |");
     for round in 1..=args.rounds {
         fill(&server, GROWTH_KEYS, VALUE_BYTES, round).await?;
         let is_compacted = round % 5 == 0;
