@@ -82,14 +82,14 @@ async function forBoth(measure) {
   return results;
 }
 
-async function waking(bench, name, label, cpuMark) {
+async function waking(bench, name, label) {
   const cold = await forBoth((kind) => bench.wakings(kind, name, () => bench.restart()));
   const warm = await forBoth((kind) => bench.wakings(kind, name, () => bench.act('evict', kind, name)));
-  row(`waking ${label}: rows written`, 2, ...warm.map(({ written }) => written));
-  row(`waking ${label}: rows read`, '', ...warm.map(({ read }) => read));
-  row(`waking ${label}: CPU ms`, cpuMark, ...warm.map(({ cpuMs }) => cpuMs));
-  row(`waking ${label}: CPU ms in a new process`, cpuMark, ...cold.map(({ cpuMs }) => cpuMs));
-  row(`waking ${label}: wasm MiB`, 2, cold[0].wasmBytes / MIB, '');
+  row(`waking ${label}: rows written`, ...warm.map(({ written }) => written));
+  row(`waking ${label}: rows read`, ...warm.map(({ read }) => read));
+  row(`waking ${label}: CPU ms`, ...warm.map(({ cpuMs }) => cpuMs));
+  row(`waking ${label}: CPU ms in a new process`, ...cold.map(({ cpuMs }) => cpuMs));
+  row(`waking ${label}: wasm MiB`, cold[0].wasmBytes / MIB, '');
 }
 
 /** Both objects take short turns, so that both meet the same load on the machine. */
@@ -105,8 +105,8 @@ async function puts(bench, callers) {
   const warm = turns.slice(Math.floor(turns.length / 4));
   const [ours, plain] = KINDS.map((_, kind) => 1000 * PUTS_OF_TURN * warm.length / warm.reduce((sum, ms) => sum + ms[kind], 0));
   const label = callers === 1 ? 'one caller' : `${callers} callers`;
-  row(`puts a second, ${label}`, '', Math.round(ours), Math.round(plain));
-  row('the same as a share', 0.9, ours / plain, 1);
+  row(`puts a second, ${label}`, Math.round(ours), Math.round(plain));
+  row('the same as a share', ours / plain, 1);
 }
 
 async function manyStores(bench) {
@@ -117,25 +117,25 @@ async function manyStores(bench) {
     // All at once, so that none is evicted before the last is awake.
     return bench.measure(() => Promise.all(names.map((name) => bench.act('puts', kind, name, 1))));
   });
-  row(`${SMALL_STORES} small stores awake: wasm MiB`, 96, all[0].wasmBytes / MIB, '');
-  row(`${SMALL_STORES} small stores awake: growth of the process, MiB`, '', ...all.map(({ residentBytes }) => residentBytes / MIB));
+  row(`${SMALL_STORES} small stores awake: wasm MiB`, all[0].wasmBytes / MIB, '');
+  row(`${SMALL_STORES} small stores awake: growth of the process, MiB`, ...all.map(({ residentBytes }) => residentBytes / MIB));
 }
 
 scene('a store beside a plain Durable Object', async (stage) => {
   const bench = await Bench.start(stage);
-  head('', 'mark', 'store', 'plain object');
+  head('', 'store', 'plain object');
   await forBoth((kind) => bench.act('get', kind, 'empty'));
-  await waking(bench, 'empty', 'empty', 20);
+  await waking(bench, 'empty', 'empty');
 
   await bench.restart();
   const [writing] = await forBoth((kind) => bench.measure(async () => {
     for (let mb = 0; mb < LARGE_MB; mb += 1) await bench.act('putMegabyte', kind, 'large', mb);
   }));
-  await waking(bench, 'large', `with ${LARGE_MB} MB`, 50);
+  await waking(bench, 'large', `with ${LARGE_MB} MB`);
   await bench.restart();
   const reading = await bench.measure(async () => assert.equal(await bench.act('readAll', 'large'), LARGE_MB * 1e6));
-  row(`writing ${LARGE_MB} MB: wasm MiB`, 32, writing.wasmBytes / MIB, '');
-  row(`listing and backing up ${LARGE_MB} MB: wasm MiB`, 32, reading.wasmBytes / MIB, '');
+  row(`writing ${LARGE_MB} MB: wasm MiB`, writing.wasmBytes / MIB, '');
+  row(`listing and backing up ${LARGE_MB} MB: wasm MiB`, reading.wasmBytes / MIB, '');
 
   await bench.restart();
   for (const callers of [1, 32]) await puts(bench, callers);
