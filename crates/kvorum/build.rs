@@ -22,8 +22,17 @@ const SITE_VAR: &str = "KVORUM_EMBED_SITE";
 const BROTLI_SUFFIX: &str = ".br";
 
 /// The sources of the site. It is rebuilt only if one of them changes.
-const SOURCES: [&str; 7] =
-    ["Cargo.lock", "Cargo.toml", "crates", "docs", "index.html", "web", "worker"];
+const SOURCES: [&str; 9] = [
+    "CHANGELOG.md",
+    "Cargo.lock",
+    "Cargo.toml",
+    "README.md",
+    "crates",
+    "docs",
+    "index.html",
+    "web",
+    "worker",
+];
 
 /// Variables that the outer cargo sets for this build script or its target.
 const OUTER_VARS: [&str; 8] = [

@@ -9,6 +9,7 @@ mod diff_etcd;
 mod digest;
 mod dist;
 mod edge;
+mod markdown;
 mod mutants;
 mod next_build;
 mod root;

@@ -8,7 +8,7 @@ pub(crate) mod dist;
 pub(crate) mod edge;
 mod function_order;
 pub(crate) mod imports;
-mod manual;
+pub(crate) mod manual;
 pub(crate) mod package;
 pub(crate) mod site;
 mod size;

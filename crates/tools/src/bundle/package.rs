@@ -107,6 +107,7 @@ fn files() -> Result<Files> {
     }
     commonjs::add_package(&mut files)?;
     add_page(&mut files)?;
+    super::manual::link_package_readme(&mut files)?;
     Ok(files)
 }
 

@@ -9,7 +9,7 @@
 //! *.js                       from worker/*.js, the other scripts of the Worker
 //! style.css, assets/…        web/style.css, web/assets/…
 //! lessons/…                  web/lessons/…
-//! docs/*.html                from docs/*.md, with the template web/manual.html
+//! docs/*.html                the pages that README lists, with the template web/manual.html
 //! *.br                       each of these files, compressed for servers
 //! ```
 
