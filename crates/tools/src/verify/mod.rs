@@ -8,6 +8,7 @@ mod features;
 mod layers;
 mod licences;
 mod lines;
+mod links;
 mod scripts;
 mod sources;
 
@@ -24,6 +25,7 @@ type Check = (&'static str, fn() -> Result<()>);
 const CHECKS: &[Check] = &[
     ("format", format),
     ("lines", lines::check),
+    ("links", links::check),
     ("sources", sources::check),
     ("layers", layers::check),
     ("dependencies", || edges::check(&metadata()?)),
