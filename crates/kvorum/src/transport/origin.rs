@@ -5,7 +5,7 @@
 //!   this address (DNS rebinding) sends that name. A server checks this only for browsers, which it
 //!   recognises by `Origin` or `Sec-Fetch-Site`. Other clients may use any name, because they may
 //!   reach the server through a Kubernetes Service, a mapped port or a load balancer. As in etcd,
-//!   `--host-whitelist` restricts the names.
+//!   `--host-whitelist` restricts the names. A hub takes other names only in gRPC calls.
 //! * **Origin** must be that host, or the answer is 403. Browsers send it with all requests that
 //!   could do harm, including those for WebSockets. `--cors` names other sites whose pages may use
 //!   the API.
@@ -20,7 +20,8 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
 use http::header::{
     ACCEPT, ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS,
-    ACCESS_CONTROL_ALLOW_ORIGIN, ACCESS_CONTROL_EXPOSE_HEADERS, HOST, ORIGIN, UPGRADE,
+    ACCESS_CONTROL_ALLOW_ORIGIN, ACCESS_CONTROL_EXPOSE_HEADERS, CONTENT_TYPE, HOST, ORIGIN,
+    UPGRADE,
 };
 use http::uri::Authority;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Version};
@@ -53,6 +54,15 @@ const TOOL_PATHS: [&str; 2] = ["/metrics", "/debug/"];
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 /// The value that allows all names in `--host-whitelist`, and all sites in `--cors`.
 const ANY: &str = "*";
+
+/// Whether a request is a gRPC call that no browser has made: those send `Origin` with each POST.
+fn is_grpc(method: &Method, headers: &HeaderMap) -> bool {
+    let kind = headers.get(CONTENT_TYPE).map_or(&[][..], HeaderValue::as_bytes);
+    method == Method::POST
+        && (kind == b"application/grpc" || kind.starts_with(b"application/grpc+"))
+        && !headers.contains_key(ORIGIN)
+        && !headers.contains_key(SEC_FETCH_SITE)
+}
 
 /// The port that browsers omit from a URL.
 fn default_port(url: &ListenUrl) -> u16 {
@@ -233,7 +243,7 @@ impl Addresses {
 
     fn verdict_for(&self, method: &Method, uri: &http::Uri, headers: &HeaderMap) -> Verdict {
         let is_server = !matches!(self.hosts, Hosts::Own);
-        if is_server && self.may_use_any_host(method, uri, headers) {
+        if is_server && self.may_use_any_host(method, uri, headers) || is_grpc(method, headers) {
             return Verdict::Serve;
         }
         let host = match host_of(uri, headers) {
@@ -606,5 +616,19 @@ mod tests {
         assert_eq!(addresses(&["http://localhost:1"]).page(), "http://127.0.0.1:1/");
         assert_eq!(addresses(&["http://[::1]:1"]).page(), "http://[::1]:1/");
         assert_eq!(addresses(&["http://my.host:1"]).page(), "http://my.host:1/");
+    }
+
+    #[test]
+    fn a_hub_takes_any_authority_only_in_grpc_calls_that_no_browser_made() {
+        let hub = Addresses::new(vec!["http://127.0.0.1:2379".parse().expect("a URL")]);
+        let is_served = |kind: &str, origin: Option<&str>| {
+            let mut call = http::Request::post("http://other.example/etcdserverpb.KV/Put");
+            call = call.header(CONTENT_TYPE, kind);
+            call = origin.into_iter().fold(call, |call, site| call.header(ORIGIN, site));
+            hub.reject(&call.body(()).expect("a request")).is_none()
+        };
+        assert!(is_served("application/grpc", None) && is_served("application/grpc+proto", None));
+        assert!(!is_served("application/grpc-web+proto", None));
+        assert!(!is_served("application/grpc", Some("http://other.example")));
     }
 }
