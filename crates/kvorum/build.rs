@@ -1,9 +1,10 @@
-//! Embeds the site (the built files of the web page) in the program.
+//! Embeds the site (the built files of the web page) and the commit in the program.
 //!
 //! ```text
 //! KVORUM_EMBED_SITE=DIR    the site in this directory
 //! KVORUM_EMBED_SITE=none   no page
 //! otherwise                a release of the program builds the site; other builds have no page
+//! KVORUM_COMMIT=TEXT       the commit for `--version`, for sources that are not in git
 //! ```
 //!
 //! `cargo install` does not run `cargo xtask`, so a release build has to build the site itself. It
@@ -18,6 +19,9 @@ use std::process::Command;
 
 /// The environment variable with the directory of a prebuilt site.
 const SITE_VAR: &str = "KVORUM_EMBED_SITE";
+
+/// The environment variable with the commit of the sources.
+const COMMIT_VAR: &str = "KVORUM_COMMIT";
 
 const BROTLI_SUFFIX: &str = ".br";
 
@@ -51,6 +55,9 @@ const OUTER_PREFIXES: [&str; 4] = ["CARGO_CFG_", "CARGO_FEATURE_", "CARGO_MANIFE
 fn main() {
     println!("cargo::rerun-if-env-changed={SITE_VAR}");
     println!("cargo::rerun-if-changed=build.rs");
+    println!("cargo::rerun-if-env-changed={COMMIT_VAR}");
+    let commit = env::var(COMMIT_VAR).ok().or_else(commit).unwrap_or_else(|| "unknown".into());
+    println!("cargo::rustc-env={COMMIT_VAR}={commit}");
     let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets OUT_DIR"));
     let is_release = env::var("PROFILE").is_ok_and(|profile| profile == "release");
     // Cargo sets this while it compiles the packages that a command names, not their dependencies.
@@ -65,6 +72,21 @@ fn main() {
         _ => (is_release && is_program).then(|| build_site(&out)),
     };
     fs::write(out.join("site.rs"), table(site.as_deref())).expect("write to OUT_DIR");
+}
+
+/// The commit that is checked out, if this file is in git.
+fn commit() -> Option<String> {
+    let git = |args: &[&str]| {
+        let output = Command::new("git").args(args).output().ok()?;
+        output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    };
+    // Sources that were unpacked inside another repository must not name a commit of that one.
+    git(&["ls-files", "--error-unmatch", "build.rs"])?;
+    for file in ["HEAD", "logs/HEAD"] {
+        let path = git(&["rev-parse", "--git-path", file]).filter(|path| Path::new(path).exists());
+        path.inspect(|path| println!("cargo::rerun-if-changed={path}"));
+    }
+    git(&["rev-parse", "--short=8", "HEAD"])
 }
 
 /// Builds the site with the tools of this repository.

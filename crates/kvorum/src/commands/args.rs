@@ -16,9 +16,12 @@ use crate::transport::url::ListenUrl;
 
 pub(super) const DEFAULT_LOG: &str = "warn,news=info";
 
+/// The release and its commit.
+const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (", env!("KVORUM_COMMIT"), ")");
+
 /// etcd, wherever WebAssembly runs.
 #[derive(Debug, Parser)]
-#[command(name = "kvorum", version)]
+#[command(name = "kvorum", version = VERSION)]
 pub(crate) struct Args {
     /// What to log to stderr: error, warn, info, debug, or a filter such as `kvorum=debug`
     #[arg(long, global = true, env = "KVORUM_LOG", default_value = DEFAULT_LOG)]

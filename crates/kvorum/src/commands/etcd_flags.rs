@@ -414,7 +414,11 @@ fn normalize_go_bool(is_bool: bool, value: &str) -> String {
 fn version() -> String {
     let (kvorum_version, os, arch) =
         (env!("CARGO_PKG_VERSION"), std::env::consts::OS, std::env::consts::ARCH);
-    format!("etcd Version: {ETCD_VERSION}\nKvorum Version: {kvorum_version}\nOS/Arch: {os}/{arch}")
+    let commit = env!("KVORUM_COMMIT");
+    format!(
+        "etcd Version: {ETCD_VERSION}\nKvorum Version: {kvorum_version}\nGit SHA: {commit}\n\
+         OS/Arch: {os}/{arch}"
+    )
 }
 
 impl EarlyExit {
@@ -497,6 +501,7 @@ mod tests {
             version.code == 0 && version.message.starts_with("etcd Version: 3."),
             "{version:?}"
         );
+        assert!(version.message.contains(concat!("\nGit SHA: ", env!("KVORUM_COMMIT"), "\n")));
     }
 
     #[test]
