@@ -6,7 +6,11 @@ use prost::Message;
 use sha2::{Digest, Sha256};
 
 use crate::identity::Incarnation;
+use crate::keys::{PublicKey, digest};
 use crate::kv::ResponseHeader;
+
+/// The end of the placeholder URL of a member that is only reachable through a relay.
+pub const RELAY_URL_SUFFIX: &str = ".relay:2380";
 
 /// A member of the cluster.
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -30,6 +34,9 @@ pub struct Member {
     /// may leave at any time. Not in etcd.
     #[prost(bool, tag = "100")]
     pub is_guest: bool,
+    /// Whether the member has started, but has no [key](crate::keys) yet. Not in etcd.
+    #[prost(bool, tag = "101")]
+    pub lacks_key: bool,
 }
 
 /// Lists the members.
@@ -85,6 +92,9 @@ impl Invitation {
     /// The length of a key.
     pub const KEY_BYTES: usize = 16;
 
+    /// The length of the checksum in a [marked](Self::marked) key.
+    const MARK_BYTES: usize = 3;
+
     /// Formats a key as hex, for the URL of an invitation.
     #[must_use]
     pub fn text(key: &[u8]) -> String {
@@ -105,16 +115,52 @@ impl Invitation {
         }
     }
 
-    /// The response to a challenge, which proves knowledge of the key without revealing it.
+    /// The warning that a removed member can return by the invitations with these ids.
     #[must_use]
-    pub fn proof(key: &[u8], challenge: u64, incarnation: Incarnation) -> [u8; 32] {
+    pub fn warning(ids: impl Iterator<Item = u64>) -> Option<String> {
+        let ids: Vec<String> = ids.map(|id| format!("{id:x}")).collect();
+        let (noun, pronoun) = if ids.len() == 1 { ("", "it") } else { ("s", "them") };
+        (!ids.is_empty()).then(|| {
+            format!(
+                "This member knows the open invitation{noun} {}, and can join again until you \
+                 revoke {pronoun}.",
+                ids.join(", ")
+            )
+        })
+    }
+
+    /// The response to a challenge, which proves knowledge of the key without revealing it. With
+    /// the `newcomer`'s public key it is of no use to a relay that sees it. Members of earlier
+    /// releases know it only without.
+    #[must_use]
+    pub fn proof(
+        key: &[u8],
+        challenge: u64,
+        incarnation: Incarnation,
+        newcomer: Option<PublicKey>,
+    ) -> [u8; 32] {
         let mut hash = Sha256::new();
         hash.update(b"kvorum invitation 1");
         hash.update(key);
         hash.update(challenge.to_be_bytes());
         hash.update(incarnation.0.to_be_bytes());
+        hash.update(newcomer.as_ref().map_or(&[][..], |newcomer| &newcomer.0));
         // Hashing twice prevents length extension attacks.
         Sha256::digest(hash.finalize()).into()
+    }
+
+    /// What the cluster sends with its admission, to prove that it has made the invitation.
+    #[must_use]
+    pub fn receipt(key: &[u8], newcomer: PublicKey) -> Vec<u8> {
+        digest(&[b"kvorum receipt 1", key, &newcomer.0])[..Self::KEY_BYTES].to_vec()
+    }
+
+    /// Marks a key as that of a cluster which sends a [receipt](Self::receipt), so that nobody can
+    /// pose as an earlier release of it. The last bytes become a checksum of the others.
+    #[must_use]
+    pub fn marked(key: &[u8]) -> Bytes {
+        let (random, mark) = key.split_at(key.len().saturating_sub(Self::MARK_BYTES));
+        [random, &digest(&[b"kvorum mark 1", random])[..mark.len()]].concat().into()
     }
 }
 
@@ -170,6 +216,9 @@ pub struct MemberRemoveResponse {
     /// The remaining members.
     #[prost(message, repeated, tag = "2")]
     pub members: Vec<Member>,
+    /// The open invitations whose keys the removed member may have, without the keys. Not in etcd.
+    #[prost(message, repeated, tag = "100")]
+    pub invitations: Vec<Invitation>,
 }
 
 /// Changes the URLs at which peers reach a member.

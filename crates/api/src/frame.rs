@@ -11,6 +11,9 @@
 //!  member ──Register──► relay ◄──Register── member, console
 //!         ◄─Attached───       ───Present──►                  the connected members
 //!         ◄─Present────       ───Gone─────►
+//!         ◄─Challenge──
+//!         ──Proof─────►                                      the member has its key
+//!         ──Roster────►                                      who may serve consoles
 //!         ──Peer──────────────────────────► member           routed by `Route`, body not read
 //!         ──Report────►       ───Report───► console
 //!         ◄─Client─────       ◄──Client──── console          routed by session, body not read
@@ -28,6 +31,7 @@ use prost::Message;
 
 use crate::borrowed::{Field, Value, borrowed_one_of, message_fields, pair_field};
 use crate::identity::{Boot, ClusterId, Incarnation, RaftId};
+use crate::keys::{PublicKey, Roster};
 use crate::limits;
 pub use crate::peer::{Answer, Fingerprint, Hello, PeerBody};
 use crate::report::MemberReport;
@@ -52,7 +56,21 @@ borrowed_one_of! {
         Gone(MemberIdentity) = 4,
         /// A member's status, for the consoles of its cluster.
         Report(MemberReport) = 5,
+        /// The members of the cluster, for a relay that has sent a `Challenge`.
+        Roster(Roster) = 16,
         {
+            /// The relay asks a member that has registered with a key to prove it.
+            Challenge {
+                /// The relay's key, which is new at each start.
+                key: PublicKey = 1,
+                /// A number that the relay uses only for this link.
+                challenge: u64 = 2,
+            } = 14,
+            /// The answer to `Challenge`.
+            Proof {
+                /// See [`KeyPair::relay_proof`](crate::keys::KeyPair::relay_proof).
+                proof: &'a [u8] = 1,
+            } = 15,
             /// From one member to another.
             Peer {
                 /// The sender and the receiver.
@@ -128,6 +146,9 @@ pub struct Register {
     /// The kind of client.
     #[prost(message, required, tag = "3")]
     pub who: ClientKind,
+    /// The key of a member's directory. Consoles and earlier releases have none.
+    #[prost(message, optional, tag = "4")]
+    pub key: Option<PublicKey>,
 }
 
 /// The kind of client that registers at a relay.
@@ -462,6 +483,7 @@ mod tests {
             cluster: "default".into(),
             build: String::new(),
             who: ClientKind::Console,
+            key: None,
         });
         assert_eq!(register.encode(), b"\x05\x0a\x0b\x0a\x07default\x1a\x00");
         let client = Frame::Client { session: 300, body: b"ab" };

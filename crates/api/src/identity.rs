@@ -16,6 +16,7 @@ use prost::Message;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use crate::keys::PublicKey;
 use crate::through::message_through;
 
 /// The random id of a data directory, generated when the directory is created. A member with a new
@@ -91,6 +92,10 @@ pub struct InitialMember {
     #[prost(string, repeated, tag = "3")]
     #[serde(default)]
     pub peer_urls: Vec<String>,
+    /// The key of the member's data directory, if the cluster's initial level has keys.
+    #[prost(message, optional, tag = "4")]
+    #[serde(skip)]
+    pub key: Option<PublicKey>,
 }
 
 /// The list of members with which a cluster forms. It never changes. The id of the cluster is the

@@ -8,6 +8,7 @@ use crate::bootstrap::{Proposal, Vote};
 use crate::borrowed::{borrowed_one_of, message_fields, pair_field};
 use crate::frame::{FrameError, MemberIdentity};
 use crate::identity::{Boot, Formation, HistoryOrigin, Incarnation};
+use crate::keys::{PublicKey, Roster};
 
 borrowed_one_of! {
     /// A message from member to member. Relays do not read it.
@@ -36,7 +37,28 @@ borrowed_one_of! {
         Vote(Vote) = 16,
         /// Messages of raft, each in raft's own protobuf.
         Raft(Vec<&'a [u8]>) = 4,
+        /// The answer to `AskRoster`.
+        Roster(Roster) = 29,
         {
+            /// Another body, authenticated by the secret that the [keys](crate::keys) of the two
+            /// members share. Through a relay it is encrypted as well.
+            Keyed {
+                /// The sender's key, in frames that are routed by name.
+                sender: Option<PublicKey> = 1,
+                /// The nonce of XChaCha20-Poly1305.
+                nonce: &'a [u8] = 2,
+                /// The body, if it is not encrypted.
+                plain: &'a [u8] = 3,
+                /// The body if it is encrypted, and then the tag over it, `plain` and the route.
+                sealed: &'a [u8] = 4,
+                /// The [kind](crate::report::MessageKind) of an encrypted body, for the page.
+                kind: u64 = 5,
+            } = 27,
+            /// Asks for a newer roster, because a peer is not in the sender's.
+            AskRoster {
+                /// The index up to which the sender knows the members.
+                index: u64 = 1,
+            } = 28,
             /// Rejects the receiver: its data directory is not that of the member it claims to be.
             Refused {
                 /// The id of the rejected directory.
@@ -52,6 +74,8 @@ borrowed_one_of! {
                 by: Option<Boot> = 5,
                 /// The origin of the sender's history. Earlier releases do not send it.
                 origin: Option<HistoryOrigin> = 6,
+                /// The raft id that the receiver has given. Earlier releases do not send it.
+                member: Option<u64> = 7,
             } = 3,
             /// Writes for the leader to propose, if it still leads in `term`.
             Forward {
@@ -150,6 +174,11 @@ borrowed_one_of! {
                 formation: Formation = 2,
                 /// The origin of the cluster's history. Earlier releases do not send it.
                 origin: Option<HistoryOrigin> = 3,
+                /// The current members. The receiver trusts them until it has the log.
+                roster: Option<Roster> = 4,
+                /// The [receipt](crate::cluster::Invitation::receipt) for the receiver's
+                /// invitation, if it has one.
+                receipt: Option<&'a [u8]> = 5,
             } = 13,
             /// A forwarded command was refused. It is not in any log, and never will be.
             Declined {
@@ -194,6 +223,8 @@ borrowed_one_of! {
 }
 
 message_fields!(FRAME_CONTROL_BYTES: Formation, Hello, Proposal, Vote, HistoryOrigin, Fingerprint);
+message_fields!(FRAME_CONTROL_BYTES: Roster);
+message_fields!(FRAME_HEADER_BYTES: PublicKey);
 // An error has no lists, and its text may quote a request.
 message_fields!(FRAME_BYTES: Error);
 
@@ -226,7 +257,8 @@ struct WireRevision {
 pair_field!(i64, u32, WireRevision { main, sub });
 
 /// A message of the handshake between two members. Each member answers the other's challenge, so a
-/// delayed or replayed hello has no effect.
+/// delayed or replayed hello has no effect. All hellos but the first are [`PeerBody::Keyed`], which
+/// proves the sender's key.
 ///
 /// ```text
 ///  A                                        B
@@ -304,6 +336,9 @@ pub struct Hello {
     /// The [digest](Formation::backup) of the backup with which the sender's history begins, or 0.
     #[prost(fixed64, tag = "19")]
     pub backup: u64,
+    /// The key of the sender's directory. Earlier releases have none.
+    #[prost(message, optional, tag = "20")]
+    pub key: Option<PublicKey>,
 }
 
 /// The response to a challenge. It proves that the hello is not a replay, and that the sender's

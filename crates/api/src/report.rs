@@ -105,6 +105,25 @@ pub enum MessageKind {
     Vote,
 }
 
+impl MessageKind {
+    /// The kind with this discriminant; [`Other`](Self::Other) for an unknown one.
+    #[must_use]
+    pub fn of(number: u64) -> Self {
+        use MessageKind::*;
+        let all = [
+            HeartbeatAnswer,
+            Heartbeat,
+            AppendAnswer,
+            Append,
+            Snapshot,
+            VoteRefused,
+            VoteGranted,
+            Vote,
+        ];
+        all.into_iter().find(|kind| *kind as u64 == number).unwrap_or(Other)
+    }
+}
+
 /// A report on the wire. `role` numbers the variants of [`Role`] from 1.
 #[derive(Clone, PartialEq, Message)]
 struct Wire {

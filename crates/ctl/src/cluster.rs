@@ -18,11 +18,22 @@ use crate::shell::{Failure, Shell, member_id, text};
 const GUEST_NOTICE: &str = "Note: roles do not restrict a guest. It is a member, and so is trusted \
     like root: it holds all values, password hashes and tokens.\n";
 
+/// The notice after the names of the members without a key.
+const KEYLESS_NOTICE: &str = "Each gets one when it connects, once all servers are upgraded. Until \
+    then others can pose as it; `member remove --without-key` ends that.";
+
 pub(crate) async fn list<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let linearizable = !is_serializable(&shell.input)?;
     let client = shell.connect().await?;
     let answer = client.call::<methods::MemberList>(MemberListRequest { linearizable }).await?;
     let mut rows: Vec<Vec<String>> = answer.members.iter().map(row).collect();
+    let keyless = answer.members.iter().filter(|member| member.lacks_key);
+    let keyless: Vec<&str> = keyless.map(|member| &*member.name).collect();
+    if !keyless.is_empty() {
+        let names = keyless.join(", ");
+        let notice = format!("Note: these members have no key yet: {names}. {KEYLESS_NOTICE}\n");
+        client.host.print_error(notice.as_bytes());
+    }
     rows.extend(answer.invitations.iter().map(invitation_row));
     if client.format == Format::Table {
         let headings = ["ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"];
@@ -129,11 +140,46 @@ pub(crate) async fn invite<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
 }
 
 pub(crate) async fn remove<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
-    let id = parse_member_id(&shell.input.args)?;
+    let id = match (shell.input.is_on("without-key"), &*shell.input.args) {
+        (true, []) => None,
+        (true, _) => return Err(Failure::args("--without-key takes no member ID")),
+        (false, args) => Some(parse_member_id(args)?),
+    };
     let client = shell.connect().await?;
-    let answer = client.call::<methods::MemberRemove>(MemberRemoveRequest { id }).await?;
-    let cluster = answer.header.cluster_id;
-    client.show(&answer, || format!("Member {id:16x} removed from cluster {cluster:16x}\n").into())
+    let ids = match id {
+        Some(id) => vec![id],
+        None => {
+            let list = client.call::<methods::MemberList>(MemberListRequest { linearizable: true });
+            keyless_members(&list.await?.members)?
+        }
+    };
+    if ids.is_empty() {
+        client.host.print_error(b"All members have a key.\n");
+    }
+    for id in ids {
+        let answer = client.call::<methods::MemberRemove>(MemberRemoveRequest { id }).await?;
+        let cluster = answer.header.cluster_id;
+        let text = || format!("Member {id:16x} removed from cluster {cluster:16x}\n").into();
+        client.show(&answer, text)?;
+        if let Some(warning) = Invitation::warning(answer.invitations.iter().map(|open| open.id)) {
+            let note = format!("Note: {warning} `member remove` takes their IDs, too.\n");
+            client.host.print_error(note.as_bytes());
+        }
+    }
+    Ok(())
+}
+
+/// The ids of the members without a key. Only guests are removed in this way: a server has none
+/// only while it is being upgraded, or is down.
+fn keyless_members(members: &[Member]) -> Result<Vec<u64>, Failure> {
+    let keyless = || members.iter().filter(|member| member.lacks_key);
+    match keyless().find(|member| !member.is_guest) {
+        Some(Member { name, id, .. }) => Err(Failure::error(format!(
+            "member {name} has no key yet, and is no guest. Upgrade and start all servers first, \
+             or remove that one by its ID, {id:x}"
+        ))),
+        None => Ok(keyless().map(|member| member.id).collect()),
+    }
 }
 
 pub(crate) async fn update<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
@@ -236,4 +282,17 @@ pub(crate) async fn downgrade<H: Host>(shell: Shell<'_, H>, action: Action) -> R
     client.show(&answer, || {
         format!("Downgrade {name} success, cluster version {}\n", answer.version).into()
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_guests_are_removed_for_lacking_a_key() {
+        let member = |id, is_guest, lacks_key| Member { id, is_guest, lacks_key, ..<_>::default() };
+        let upgraded = [member(1, false, false), member(2, true, true), member(3, true, false)];
+        assert_eq!(keyless_members(&upgraded).ok(), Some(vec![2]));
+        assert!(keyless_members(&[member(1, false, true), member(2, true, true)]).is_err());
+    }
 }

@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use api::Error;
-use api::cluster::{Member, MemberListRequest};
+use api::cluster::{Member, MemberListRequest, RELAY_URL_SUFFIX};
 use api::kv::RangeRequest;
 use api::maintenance::*;
 use futures_util::future::{Either, join_all, select};
@@ -20,8 +20,6 @@ use crate::methods;
 use crate::print::{Fields, Format, Json, Object, table};
 use crate::shell::{Client, Failure, Shell, error_text};
 
-/// The end of the peer URL of a member behind a relay, such as a tab. It never has a client URL.
-const RELAY_URL_SUFFIX: &str = ".relay:2380";
 /// How often a member is asked how far its defragmentation is, and the metrics that tell it.
 const DEFRAG_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const DEFRAG_METRICS: [&str; 2] = ["kvorum_defrag_copied_bytes", "kvorum_defrag_total_bytes"];

@@ -337,7 +337,16 @@ const COMMANDS: &[Command] = &[
                 &[PEER_URLS, switch("learner", "add it as a non-voting learner")],
                 MemberAdd,
             ),
-            command("remove", "MEMBER", "Remove a member, or an invitation", &[], MemberRemove),
+            command(
+                "remove",
+                "MEMBER",
+                "Remove a member, or an invitation",
+                &[switch(
+                    "without-key",
+                    "instead of MEMBER, remove all guests that have no key yet",
+                )],
+                MemberRemove,
+            ),
             command(
                 "update",
                 "MEMBER",

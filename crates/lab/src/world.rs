@@ -267,8 +267,9 @@ impl World {
 
     fn record_frame(&mut self, flight: net::Flight) {
         let net::Flight { sent, arrives, from, to, bytes } = flight;
-        let Ok(Frame::Peer { body, .. }) = Frame::decode(&bytes) else { return };
-        let Ok(body) = PeerBody::decode(body) else { return };
+        let Ok(Frame::Peer { route, body }) = Frame::decode(&bytes) else { return };
+        let body = self.cluster.trace.keyring.open(&route, body);
+        let Ok(body) = PeerBody::decode(&body) else { return };
         if let PeerBody::Raft(messages) = &body {
             for message in messages.iter().filter_map(|message| testing::read_message(message)) {
                 self.story.message(sent, (&from, &to), &message);

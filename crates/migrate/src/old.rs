@@ -95,7 +95,7 @@ impl OldLog {
         let formation = identity.formation.map(|OldFormation { token, members }| {
             let members = members.into_iter().map(|(name, incarnation)| {
                 let peer_urls = peer_urls(&name);
-                InitialMember { name, incarnation, peer_urls }
+                InitialMember { name, incarnation, peer_urls, key: None }
             });
             Formation { token, members: members.collect(), ..Formation::default() }
         });

@@ -1,5 +1,6 @@
 //! The commands in log entries.
 
+use api::keys::MemberKey;
 use api::session::Request;
 use prost::Message;
 
@@ -34,4 +35,7 @@ pub(crate) struct Command {
     /// apply to it.
     #[prost(bool, tag = "8")]
     pub(crate) is_scheduled: bool,
+    /// The keys of members that had none; set instead of a request.
+    #[prost(message, repeated, tag = "11")]
+    pub(crate) enrolled: Vec<MemberKey>,
 }

@@ -58,6 +58,7 @@ pub(crate) fn command_of(entry: &Entry) -> Result<Option<Command>, String> {
         let command = Command::decode(&*change.context).map_err(|error| error.to_string())?;
         let is_known = command.claim.is_some()
             || command.status_change.is_some()
+            || !command.enrolled.is_empty()
             || command.request.changes_members();
         return if is_known { Ok(Some(command)) } else { Err(unknown()) };
     }

@@ -164,6 +164,7 @@ impl EtcdCluster {
             name: member.name.clone(),
             incarnation: self.incarnation(member.id),
             peer_urls: member.peer_urls.clone(),
+            key: None,
         }
     }
 

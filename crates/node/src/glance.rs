@@ -1,10 +1,20 @@
-//! Summarizes frames (messages between members), so that a UI can show the traffic. The node itself
-//! does not use this module.
+//! Summarizes frames (messages between members), so that a UI can show the traffic.
 
 use api::frame::{Frame, PeerBody, Route};
 use api::report::MessageKind;
 use prost::Message as _;
-use raft::eraftpb::{Message, MessageType};
+use raft::eraftpb::MessageType;
+
+/// The fields of raft's `Message` that tell its kind. The contents of entries are skipped.
+#[derive(Clone, PartialEq, prost::Message)]
+struct Outline {
+    #[prost(enumeration = "MessageType", tag = "1")]
+    msg_type: i32,
+    #[prost(message, repeated, tag = "7")]
+    entries: Vec<()>,
+    #[prost(bool, tag = "10")]
+    reject: bool,
+}
 
 /// The summary of a frame between two members.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,8 +25,8 @@ pub struct FrameSummary {
     pub kind: MessageKind,
 }
 
-/// Summarizes a frame. Returns `None` if it is not between members. Only the route of an encrypted
-/// frame is known.
+/// Summarizes a frame. Returns `None` if it is not between members. Only the route of a private
+/// cluster's frame is known.
 #[must_use]
 pub fn glance(frame: &[u8]) -> Option<FrameSummary> {
     let (route, body) = match Frame::decode(frame) {
@@ -27,17 +37,28 @@ pub fn glance(frame: &[u8]) -> Option<FrameSummary> {
         _ => return None,
     };
     let kind = match PeerBody::decode(body).ok()? {
-        PeerBody::Raft(messages) => messages.into_iter().map(kind).max()?,
-        PeerBody::Offer { .. } | PeerBody::Piece { .. } | PeerBody::Slice { .. } => {
-            MessageKind::Snapshot
-        }
-        _ => MessageKind::Other,
+        PeerBody::Keyed { plain: [], kind, .. } => MessageKind::of(kind),
+        PeerBody::Keyed { plain, .. } => kind_of(&PeerBody::decode(plain).ok()?),
+        body => kind_of(&body),
     };
     Some(FrameSummary { route, kind })
 }
 
+/// The most important kind of message in a body.
+pub(crate) fn kind_of(body: &PeerBody<'_>) -> MessageKind {
+    match body {
+        PeerBody::Raft(messages) => {
+            messages.iter().map(|message| kind(message)).max().unwrap_or(MessageKind::Other)
+        }
+        PeerBody::Offer { .. } | PeerBody::Piece { .. } | PeerBody::Slice { .. } => {
+            MessageKind::Snapshot
+        }
+        _ => MessageKind::Other,
+    }
+}
+
 fn kind(message: &[u8]) -> MessageKind {
-    let Ok(message) = Message::decode(message) else { return MessageKind::Other };
+    let Ok(message) = Outline::decode(message) else { return MessageKind::Other };
     match message.msg_type() {
         // An append without entries only carries the leader's commit index.
         MessageType::MsgAppend if message.entries.is_empty() => MessageKind::Heartbeat,
@@ -57,8 +78,11 @@ fn kind(message: &[u8]) -> MessageKind {
 #[cfg(test)]
 mod tests {
     use api::identity::{Boot, ClusterId, RaftId};
+    use api::keys::KeyPair;
+    use raft::eraftpb::{Entry, Message};
 
     use super::*;
+    use crate::keys::Keys;
 
     #[test]
     fn a_frame_is_summarized_by_its_most_important_message() {
@@ -81,5 +105,19 @@ mod tests {
         assert_eq!(seen(std::slice::from_ref(&heartbeat)), Some(MessageKind::Heartbeat));
         assert_eq!(seen(&[vote, heartbeat]), Some(MessageKind::VoteRefused));
         assert_eq!(glance(b"no frame"), None);
+    }
+
+    #[test]
+    fn a_keyed_frame_shows_its_kind_even_if_it_is_encrypted() {
+        let mut append = Message { entries: vec![Entry::default()], ..Message::default() };
+        append.set_msg_type(MessageType::MsgAppend);
+        let (append, pair) = (append.encode_to_vec(), KeyPair::derive(1, b"a"));
+        for encrypts in [false, true] {
+            let (route, body) = (Route::default(), PeerBody::Raft(vec![&append]));
+            let keyed =
+                Keys::new(pair.clone(), [0; 32]).seal(pair.public(), &route, &body, encrypts);
+            let frame = Frame::Peer { route, body: &keyed.expect("seal the body") }.encode();
+            assert_eq!(glance(&frame).map(|seen| seen.kind), Some(MessageKind::Append));
+        }
     }
 }

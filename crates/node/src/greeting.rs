@@ -16,22 +16,24 @@
 //! leader proposes a [`Claim`] for it, and the peer is admitted once that is committed.
 
 mod admission;
+mod keys;
 mod origin;
 
 use api::cluster::Invitation;
 use api::frame::{Answer, Hello, MemberIdentity, PeerBody, Route};
 use api::identity::{Boot, ClusterId, Formation, Incarnation, InitialMember, RaftId};
+use api::keys::{PublicKey, Roster, Trust};
 use api::limits;
 use litemap::LiteMap;
 use wal::Record;
 
 pub(crate) use self::origin::may_notify_removed;
-use crate::bootstrap;
 use crate::clock::Time;
 use crate::config::{LinkId, Urls};
 use crate::identity::Identity;
 use crate::membership::{Claim, ClusterMember, Members, Rules, full_message, relay_url};
 use crate::peers::{Handshake, Path, Peer, Peers};
+use crate::{bootstrap, level};
 
 /// The delay before an unanswered hello is retried.
 const RETRY_MS: u64 = 300;
@@ -68,6 +70,8 @@ pub(crate) enum Action {
     /// Remove a disconnected guest (an invited, temporary member), because the cluster is full and
     /// another member wants to join.
     RemoveGuest(RaftId),
+    /// Ask the connected members for a newer roster, because a peer is not in this member's.
+    AskRoster,
     /// This member is refused, for this reason.
     Refused(String),
 }
@@ -84,6 +88,8 @@ pub(crate) struct Greeting<'a> {
     /// The URLs of all members, from the configuration.
     pub(crate) known_urls: &'a LiteMap<String, Urls>,
     pub(crate) leads: bool,
+    /// Whether this member leads, or is connected to its leader.
+    pub(crate) has_leader: bool,
     /// Whether this member joins a cluster, and never forms one.
     pub(crate) joins: bool,
     /// The key of the invitation by which this member joins.
@@ -112,7 +118,7 @@ impl Greeting<'_> {
         is_refused: bool,
     ) -> Option<Action> {
         if self.was_removed(&identity) && self.may_notify_removed(link) {
-            return Some(self.notify_removed(link, &identity));
+            return Some(self.notify_removed(link, &identity, None));
         }
         if is_refused || !self.may_greet(&identity) {
             return None;
@@ -132,6 +138,7 @@ impl Greeting<'_> {
         };
         let joins = self.is_joining();
         let invitation = self.invitation.filter(|_| joins);
+        let own_key = self.peers.own_key();
         let peer = self.peers.by_name.get_mut(name)?;
         let active = peer.active.as_ref().filter(|active| active.boot == boot);
         let (accepted, accepts_us) = (active.map(|p| p.boot), active.is_some_and(|p| p.accepts_us));
@@ -139,9 +146,11 @@ impl Greeting<'_> {
         handshake.greeted_at = self.now;
         let seen = self.identity.known_boot(name, handshake.identity.formed.map(|(_, id)| id)).boot;
         let (peer_challenge, incarnation) = (handshake.peer_challenge, self.identity.incarnation());
+        let peer_key = handshake.key;
         let invitation_proof = |key: u128| {
             let proof = |(challenge, _)| {
-                Invitation::proof(&key.to_be_bytes(), challenge, incarnation).to_vec()
+                let newcomer = peer_key.and(own_key);
+                Invitation::proof(&key.to_be_bytes(), challenge, incarnation, newcomer).to_vec()
             };
             // Before the peer has sent a challenge there is no proof. A zero byte only signals that
             // this member has an invitation.
@@ -168,8 +177,9 @@ impl Greeting<'_> {
             level: self.level,
             origin: self.identity.formed().map(|_| self.identity.origin()),
             backup: self.identity.backup(),
+            key: own_key,
         };
-        Some(self.send(link, name, &PeerBody::Hello(hello)))
+        Some(self.send(link, (name, peer_key), &PeerBody::Hello(hello)))
     }
 
     /// Retries the hellos whose answer is overdue.
@@ -193,11 +203,18 @@ impl Greeting<'_> {
         due.into_iter().filter_map(|(name, path)| self.greet(&name, path)).collect()
     }
 
-    pub(crate) fn handle_hello(&mut self, link: LinkId, hello: &Hello) -> Vec<Action> {
+    /// Handles a hello. `is_keyed` says whether its sender has proven the key in it.
+    pub(crate) fn handle_hello(
+        &mut self,
+        link: LinkId,
+        hello: &Hello,
+        is_keyed: bool,
+    ) -> Vec<Action> {
+        let is_introduction = hello.key.is_some() && !is_keyed;
         let other_history = self.other_history(hello);
-        if self.was_removed(&hello.me) && (other_history.is_none() || self.may_notify_removed(link))
-        {
-            return vec![self.notify_removed(link, &hello.me)];
+        let is_ours = other_history.is_none() && !is_introduction;
+        if self.was_removed(&hello.me) && (is_ours || self.may_notify_removed(link)) {
+            return vec![self.notify_removed(link, &hello.me, hello.key)];
         }
         if !self.may_greet(&hello.me) && !self.is_invited(hello) {
             return Vec::new();
@@ -206,18 +223,36 @@ impl Greeting<'_> {
             return Vec::new();
         }
         let name = hello.me.name.as_str();
-        if !self.peers.by_name.contains_key(name) {
-            return Vec::new();
-        }
+        let Some(peer) = self.peers.by_name.get(name) else { return Vec::new() };
+        let path = (hello.me.boot, link);
+        let active = peer.active.as_ref().filter(|active| active.boot == hello.me.boot);
+        let (is_active, active_key) = (active.is_some(), active.and_then(|active| active.key));
         if let Some(reason) = other_history {
-            self.peers.forget(name, (hello.me.boot, link));
+            if !is_active || is_keyed && active_key == hello.key {
+                self.peers.forget(name, path);
+            }
             return vec![Action::Close(link, reason)];
         }
+        let trust = self.trust(link, &hello.me, hello.key);
+        if trust == Trust::Impostor {
+            return self.refuse_impostor(link, hello).into_iter().collect();
+        }
+        // A boot keeps its key.
+        if is_active && active_key != hello.key {
+            return Vec::new();
+        }
+        if is_introduction {
+            return self.handle_introduction(link, hello).into_iter().collect();
+        }
+        self.peers.set_peer_key(name, path, hello.key, is_keyed);
         if let Some(actions) = self.check_beginning(link, hello) {
             return actions;
         }
+        if trust == Trust::Unknown {
+            return vec![Action::AskRoster];
+        }
         self.peers.begin_handshake(link, hello.me.clone());
-        let path = (hello.me.boot, link);
+        self.peers.set_peer_key(name, path, hello.key, is_keyed);
         self.peers.hello_received(name, path);
         match (hello.me.formed, self.identity.formation().is_some()) {
             (None, false) => self.both_unformed(link, hello),
@@ -236,28 +271,38 @@ impl Greeting<'_> {
         let MemberIdentity { name, incarnation, boot, .. } = &hello.me;
         let is_initial =
             |list: &Formation| list.members.iter().any(|member| member.incarnation == *incarnation);
-        if let Some(entry) = self.members.of_directory(*incarnation).map(|entry| entry.id)
-            && !self.identity.formation().is_some_and(is_initial)
-        {
-            return self.send_admission(link, name, entry);
-        }
-        if let Some(entry) = self.members.find_unstarted(name, &hello.peer_urls) {
-            // A member with an address must come by the peer port, which may check certificates.
-            if !self.peers.is_direct(link) && !entry.is_behind_relay() {
+        let members = self.members;
+        if let Some(entry) = members.of_directory(*incarnation) {
+            // Any peer can give a member's incarnation.
+            if entry.key.is_some() && entry.key != hello.key {
                 return None;
             }
-            let (name, incarnation) = (name.clone(), *incarnation);
-            let claim = Claim { id: entry.id, name, incarnation, ..Claim::default() };
-            return Some(Action::Claim(claim));
+            if !self.identity.formation().is_some_and(is_initial) {
+                let admission = admission(self.identity, entry, self.peers.rosters.own().clone())?;
+                return Some(self.send(link, (name, hello.key), &admission));
+            }
+        }
+        // A member with an address must come by the peer port, which may check certificates.
+        let unstarted = members.find_unstarted(name, &hello.peer_urls);
+        if unstarted.is_some_and(|entry| !self.peers.is_direct(link) && !entry.is_behind_relay()) {
+            return None;
+        }
+        let is_newcomer = unstarted.is_some() || !hello.invitation.is_empty();
+        if is_newcomer && self.rules.has_keys && hello.key.is_none() {
+            let reason = "its release is too old for this cluster: upgrade it, or reload its page";
+            return Some(self.refuse(link, hello, reason));
         }
         if !hello.invitation.is_empty() {
-            return self.handle_invited(link, hello);
+            return self.handle_invited(link, hello, unstarted.map(|entry| entry.id));
+        }
+        if let Some(entry) = unstarted {
+            return Some(Action::Claim(self.claim(entry.id, hello, None)));
         }
         let absent = self.identity.formation().map_or(&[][..], |list| &list.absent);
         let is_expected = absent.iter().any(|initial| initial.name == *name);
         if !hello.joins && !is_expected {
             self.peers.forget(name, (*boot, link));
-            return self.send_list(link, name);
+            return self.send_list(link, name, hello.key);
         }
         // Ignore the peer, which may yet be added, unless its name is taken. Only the leader
         // refuses it for that, because a follower's member list may be stale.
@@ -267,12 +312,27 @@ impl Greeting<'_> {
              first (etcdctl member remove {}), then add it again",
             taken.id
         );
-        Some(self.refuse(link, &hello.me, &reason))
+        Some(self.refuse(link, hello, &reason))
+    }
+
+    /// The claim of the member `id` by the sender of a hello, which has presented this invitation.
+    fn claim(&self, id: RaftId, hello: &Hello, invitation: Option<&Invitation>) -> Claim {
+        // Members of an earlier release would drop the key, and so differ from the others.
+        let key = hello.key.filter(|_| self.rules.has_keys);
+        let receipt = invitation.zip(key).map(|(open, key)| Invitation::receipt(&open.key, key));
+        let (name, incarnation) = (hello.me.name.clone(), hello.me.incarnation);
+        let receipt = receipt.unwrap_or_default();
+        Claim { id, name, incarnation, key, receipt, ..Claim::default() }
     }
 
     /// Handles a peer that presents an invitation. Only the leader does, because other members may
-    /// have a stale list of invitations.
-    fn handle_invited(&mut self, link: LinkId, hello: &Hello) -> Option<Action> {
+    /// have a stale list of invitations. `added` is the member that was added for it as well.
+    fn handle_invited(
+        &mut self,
+        link: LinkId,
+        hello: &Hello,
+        added: Option<RaftId>,
+    ) -> Option<Action> {
         let MemberIdentity { name, incarnation, boot, .. } = &hello.me;
         let (cluster, _) = self.identity.formed().filter(|_| self.leads)?;
         let path = (*boot, link);
@@ -281,9 +341,14 @@ impl Greeting<'_> {
             return self.greet(name, path);
         }
         let is_presented = |invitation: &&Invitation| {
-            Invitation::proof(&invitation.key, challenge, *incarnation)[..] == hello.invitation[..]
+            let proof = Invitation::proof(&invitation.key, challenge, *incarnation, hello.key);
+            proof[..] == hello.invitation[..]
         };
-        let reason = match self.members.invitations().iter().find(is_presented) {
+        let presented = self.members.invitations().iter().find(is_presented);
+        if let Some(id) = added.filter(|_| presented.is_some() || self.peers.is_direct(link)) {
+            return Some(Action::Claim(self.claim(id, hello, presented)));
+        }
+        let reason = match presented {
             None => {
                 "the invitation was revoked, is used up or has expired; ask for a new one".into()
             }
@@ -302,16 +367,14 @@ impl Greeting<'_> {
                     urls => urls.to_vec(),
                 };
                 return Some(Action::Claim(Claim {
-                    id: cluster.invited_member(*incarnation),
-                    name: name.clone(),
-                    incarnation: *incarnation,
                     invitation: invitation.id,
                     peer_urls,
                     is_permanent: hello.is_permanent,
+                    ..self.claim(cluster.invited_member(*incarnation), hello, presented)
                 }));
             }
         };
-        Some(self.refuse(link, &hello.me, &reason))
+        Some(self.refuse(link, hello, &reason))
     }
 
     /// The guest that is not connected and has acknowledged the least of the log, if there is one.
@@ -327,11 +390,6 @@ impl Greeting<'_> {
         let guests =
             self.members.iter().filter(|member| member.name != me && is_disconnected(member));
         guests.min_by_key(acknowledged).map(|guest| guest.id)
-    }
-
-    /// Notifies a peer that it was admitted as the member `id`.
-    fn send_admission(&self, link: LinkId, name: &str, id: RaftId) -> Option<Action> {
-        Some(self.send(link, name, &admission(self.identity, id)?))
     }
 
     /// Handles the list of members that a formed peer has sent.
@@ -354,7 +412,8 @@ impl Greeting<'_> {
         }
         // A member that was absent is not listed: the leader admits it later.
         let listed = formation.member(self.identity.name())?;
-        if listed.incarnation == self.identity.incarnation() {
+        let has_its_key = listed.key.is_none() || listed.key == self.peers.own_key();
+        if listed.incarnation == self.identity.incarnation() && has_its_key {
             return Some(Action::Form(formation.clone()));
         }
         Some(Action::Refused(format!(
@@ -389,27 +448,44 @@ impl Greeting<'_> {
             let peer_urls = urls.map(|urls| urls.peer.clone()).unwrap_or_default();
             let mut member = InitialMember { name: name.clone(), peer_urls, ..<_>::default() };
             let handshake = self.peers.by_name.get(name).map(Peer::unformed);
-            let incarnation = match handshake {
-                None => self.identity.incarnation(),
+            (member.incarnation, member.key) = match handshake {
+                None => (self.identity.incarnation(), self.peers.own_key()),
                 Some(Some(handshake)) => {
-                    list.level = list.level.min(handshake.level);
-                    handshake.identity.incarnation
+                    let limit = if handshake.key.is_some() { u32::MAX } else { level::KEYS - 1 };
+                    list.level = list.level.min(handshake.level).min(limit);
+                    (handshake.identity.incarnation, handshake.key)
                 }
                 Some(None) => {
                     list.absent.push(member);
                     continue;
                 }
             };
-            member.incarnation = incarnation;
             list.members.push(member);
+        }
+        if list.level < level::KEYS {
+            list.members.iter_mut().for_each(|member| member.key = None);
         }
         list
     }
 
-    /// Sends the list of members to an unformed peer.
-    pub(crate) fn send_list(&mut self, link: LinkId, name: &str) -> Option<Action> {
-        let list = self.identity.formation()?.clone();
-        Some(self.send(link, name, &PeerBody::Formation(list)))
+    /// Sends the list of members to an unformed peer that has this key. Only the listed directory
+    /// learns the key of a private cluster.
+    pub(crate) fn send_list(
+        &mut self,
+        link: LinkId,
+        name: &str,
+        key: Option<PublicKey>,
+    ) -> Option<Action> {
+        let mut list = self.identity.formation()?.clone();
+        let is_listed = list.member(name).is_some_and(|listed| {
+            let id = list.raft_id(listed);
+            let known = listed.key.or_else(|| self.members.get(id)?.key);
+            !self.members.is_removed(id) && (known.is_none() || known == key)
+        });
+        if !is_listed {
+            list.key.clear();
+        }
+        Some(self.send(link, (name, key), &PeerBody::Formation(list)))
     }
 
     fn both_unformed(&mut self, link: LinkId, hello: &Hello) -> Vec<Action> {
@@ -422,16 +498,16 @@ impl Greeting<'_> {
 
     /// Records a hello while this member is unformed, and greets back if the peer needs it.
     fn record_hello(&mut self, link: LinkId, hello: &Hello, unformed: bool) -> Option<Action> {
-        let path = (hello.me.boot, link);
+        let (path, may_form) = ((hello.me.boot, link), self.may_form_by(link, &hello.me.name));
         let peer = self.peers.by_name.get_mut(&hello.me.name)?;
         let handshake = peer.handshakes.get_mut(&path)?;
         let answered = hello.answer.is_some_and(|answer| answer.challenge == handshake.challenge);
         let is_new = handshake.peer_challenge != Some((hello.challenge, hello.seen_counter));
         handshake.peer_challenge = Some((hello.challenge, hello.seen_counter));
         handshake.answered |= answered;
-        handshake.unformed = unformed && answered && !hello.joins;
+        handshake.unformed = unformed && answered && !hello.joins && may_form;
         handshake.level = hello.level;
-        if unformed && answered {
+        if unformed && answered && may_form {
             // Drop the unformed handshakes of other directories with the same name.
             let incarnation = hello.me.incarnation;
             peer.handshakes.retain(|_, h| h.identity.incarnation == incarnation || !h.unformed);
@@ -442,7 +518,7 @@ impl Greeting<'_> {
     fn both_formed(&mut self, link: LinkId, hello: &Hello) -> Vec<Action> {
         let (name, boot) = (hello.me.name.clone(), hello.me.boot);
         if let Err(reason) = self.check(hello) {
-            return vec![self.refuse(link, &hello.me, &reason)];
+            return vec![self.refuse(link, hello, &reason)];
         }
         let Some(peer) = self.peers.by_name.get_mut(&name) else { return Vec::new() };
         if hello.client_urls.len() <= MAX_URLS {
@@ -468,7 +544,7 @@ impl Greeting<'_> {
         }
         if answered && !accepted {
             if let Err(reason) = self.verify_proof(hello) {
-                return vec![self.refuse(link, &hello.me, &reason)];
+                return vec![self.refuse(link, hello, &reason)];
             }
             let member = hello.me.formed.map(|(_, id)| id);
             return vec![self.accept_boot(&name, member, boot)];
@@ -546,33 +622,42 @@ impl Greeting<'_> {
         Ok(())
     }
 
-    fn refuse(&mut self, link: LinkId, peer: &MemberIdentity, reason: &str) -> Action {
+    fn refuse(&mut self, link: LinkId, hello: &Hello, reason: &str) -> Action {
+        let peer = &hello.me;
         self.peers.forget(&peer.name, (peer.boot, link));
         let reason = format!("member {} refuses it: {reason}", self.identity.name());
-        self.send(link, &peer.name, &refusal(self.identity, peer, reason, false))
+        self.send(link, (&peer.name, hello.key), &refusal(self.identity, peer, reason, false))
     }
 
     /// Notifies a peer that it was removed from the cluster.
-    fn notify_removed(&self, link: LinkId, peer: &MemberIdentity) -> Action {
-        self.send(link, &peer.name, &removal(self.identity, peer))
+    fn notify_removed(
+        &mut self,
+        link: LinkId,
+        peer: &MemberIdentity,
+        key: Option<PublicKey>,
+    ) -> Action {
+        self.send(link, (&peer.name, key), &removal(self.identity, peer))
     }
 
     /// The action that sends a frame to a peer by its name.
-    fn send(&self, link: LinkId, name: &str, body: &PeerBody<'_>) -> Action {
-        Action::Send(link, named_frame(self.identity, self.peers, link, name, body))
+    fn send(&mut self, link: LinkId, to: Addressee<'_>, body: &PeerBody<'_>) -> Action {
+        Action::Send(link, named_frame(self.identity, self.peers, link, to, body))
     }
 }
+
+/// The name of a peer, and its key if that is known.
+pub(crate) type Addressee<'a> = (&'a str, Option<PublicKey>);
 
 /// A frame that is addressed to a peer by its name.
 pub(crate) fn named_frame(
     identity: &Identity,
-    peers: &Peers,
+    peers: &mut Peers,
     link: LinkId,
-    name: &str,
+    (name, key): Addressee<'_>,
     body: &PeerBody<'_>,
 ) -> Vec<u8> {
     let route = Route::Names { from: identity.name().to_string(), to: name.to_string() };
-    peers.seal(link, route, body)
+    peers.seal(link, route, key, body)
 }
 
 /// The message that tells a peer that it was removed from the cluster of `identity`.
@@ -594,13 +679,23 @@ fn refusal(
         removed,
         by,
         origin,
+        member: peer.formed.map(|(_, id)| id.0),
     }
 }
 
-/// The message that tells a peer that the cluster of `identity` has admitted it as the member `id`.
-pub(crate) fn admission(identity: &Identity, id: RaftId) -> Option<PeerBody<'static>> {
-    let formation = identity.formation()?.clone();
-    Some(PeerBody::Admitted { member: id.0, formation, origin: Some(identity.origin()) })
+/// The message that tells a peer that the cluster of `identity` has admitted it as this member.
+pub(crate) fn admission<'a>(
+    identity: &Identity,
+    member: &'a ClusterMember,
+    roster: Roster,
+) -> Option<PeerBody<'a>> {
+    Some(PeerBody::Admitted {
+        member: member.id.0,
+        formation: identity.formation()?.clone(),
+        origin: Some(identity.origin()),
+        roster: Some(roster).filter(|roster| !roster.members.is_empty()),
+        receipt: Some(&*member.receipt).filter(|receipt| !receipt.is_empty()),
+    })
 }
 
 /// The beginning of the reason with which a member halts when it is removed, in all releases.
@@ -619,7 +714,14 @@ fn copied_directory() -> String {
     "its directory is a copy or an older state of one that has run since; use that one".into()
 }
 
-/// Whether a refusal is meant for this boot.
-pub(crate) fn is_for(identity: &Identity, incarnation: Incarnation, boot: Boot) -> bool {
-    identity.incarnation() == incarnation && identity.boot() == boot
+/// Whether a refusal is meant for this boot. A stranger can provoke the refusal of this boot under
+/// another `member`'s id.
+pub(crate) fn is_for(
+    identity: &Identity,
+    incarnation: Incarnation,
+    boot: Boot,
+    member: Option<u64>,
+) -> bool {
+    let is_own_id = member.is_none() || member == identity.formed().map(|(_, me)| me.0);
+    identity.incarnation() == incarnation && identity.boot() == boot && is_own_id
 }

@@ -5,6 +5,7 @@
 use api::bootstrap::{Proposal, Vote};
 use api::frame::MemberIdentity;
 use api::identity::{Boot, ClusterId, Formation, HistoryOrigin, Incarnation, RaftId};
+use api::keys::Roster;
 use bytes::Bytes;
 use litemap::LiteMap;
 use prost::Message;
@@ -383,6 +384,11 @@ impl Boots {
 /// Reads slot 5: the store's generation and the beginning of the log.
 pub(crate) fn stored(slots: &LiteMap<u8, Bytes>) -> Result<Option<Stored>, StartError> {
     read(slots, slot::STORED)
+}
+
+/// Reads slot 7: the newest roster that the directory has known.
+pub(crate) fn roster(slots: &LiteMap<u8, Bytes>) -> Result<Option<Roster>, StartError> {
+    read(slots, slot::ROSTER)
 }
 
 /// The member to which a directory belongs, according to its log.

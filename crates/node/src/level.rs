@@ -31,7 +31,12 @@ const ADDED: &[fn(&Request) -> bool] = &[
     |request| matches!(request, Request::Follow(part) if part.out_of_band.is_some()),
     // Level 7 also has origins and checkpoints, which are no requests.
     |request| matches!(request, Request::Follow(part) if part.slice.is_some()),
+    // Level 8 has the keys of members, and no new request.
+    |_| false,
 ];
+
+/// The first level at which members have [keys](api::keys).
+pub(crate) const KEYS: u32 = 8;
 
 /// The first level at which histories have an origin, and members compare their data.
 pub(crate) const ORIGINS: u32 = 7;

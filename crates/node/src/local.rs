@@ -12,7 +12,7 @@ use crate::auth::SecretRng;
 use crate::caller::Caller;
 use crate::clock::{Clock, Time};
 use crate::config::{Config, LinkId};
-use crate::greeting::named_frame;
+use crate::greeting::{Addressee, named_frame};
 use crate::header_fields::HeaderFields;
 use crate::identity::Identity;
 use crate::io::Output;
@@ -103,9 +103,14 @@ impl Local {
     }
 
     /// Sends a frame of the handshake to a peer, once this member's identity is durable.
-    pub(crate) fn send_by_name(&mut self, link: LinkId, name: &str, body: &PeerBody<'_>) {
-        let frame = named_frame(&self.identity, &self.peers, link, name, body);
+    pub(crate) fn send_by_name(&mut self, link: LinkId, to: Addressee<'_>, body: &PeerBody<'_>) {
+        let frame = named_frame(&self.identity, &mut self.peers, link, to, body);
         self.outbox.send_identity(link, frame);
+    }
+
+    /// Like [`Self::send_by_name`], for a peer that belongs to no cluster yet.
+    pub(crate) fn send_to_unformed(&mut self, link: LinkId, name: &str, body: &PeerBody<'_>) {
+        self.send_by_name(link, (name, self.peers.key_of_unformed(name)), body);
     }
 
     /// Closes a link to a peer. A link to a relay stays open, because other members use it as well.

@@ -27,6 +27,8 @@ pub(crate) fn member_list(local: &Local, state: &Replicated) -> MemberListRespon
             // Do not list a guest as a learner: unlike etcd's learners, it serves clients.
             is_learner: member.learner && !state.rules(&local.identity).is_guest(member),
             is_guest: state.rules(&local.identity).is_guest(member),
+            // A member that sleeps has no peers, and needs no key.
+            lacks_key: member.is_started() && member.key.is_none() && local.sleeps.is_none(),
         }
     });
     let open = state.members.invitations().iter();

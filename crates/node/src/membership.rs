@@ -17,12 +17,14 @@
 
 use core::net::Ipv6Addr;
 
-use api::cluster::{Invitation, MemberAddRequest};
+use api::cluster::{Invitation, MemberAddRequest, RELAY_URL_SUFFIX};
 use api::identity::{ClusterId, Formation, Incarnation, InitialMember, RaftId};
+use api::keys::{MemberKey, PublicKey, Roster};
 use api::session::Request;
 use api::{Error, Message, Result, limits};
 use raft::eraftpb::ConfState;
 
+use crate::level;
 use crate::request_id::RequestId;
 
 /// One member, started or not.
@@ -50,6 +52,13 @@ pub(crate) struct ClusterMember {
     /// members.
     #[prost(bool, tag = "7")]
     pub(crate) is_permanent: bool,
+    /// The key of the member's data directory. Once it is set, it never changes.
+    #[prost(message, optional, tag = "8")]
+    pub(crate) key: Option<PublicKey>,
+    /// The [receipt](Invitation::receipt) for the member's invitation, which may be used up before
+    /// the member has heard of its admission.
+    #[prost(bytes = "vec", tag = "9")]
+    pub(crate) receipt: Vec<u8>,
 }
 
 /// The cluster-wide parameters that determine how a membership change is applied.
@@ -58,6 +67,8 @@ pub(crate) struct Rules {
     pub(crate) cluster: ClusterId,
     /// Whether the cluster's feature level supports guests.
     pub(crate) has_guests: bool,
+    /// Whether the cluster's feature level supports the keys of members.
+    pub(crate) has_keys: bool,
 }
 
 impl Rules {
@@ -65,7 +76,7 @@ impl Rules {
     const GUESTS: u32 = 4;
 
     pub(crate) fn new(cluster: ClusterId, level: u32) -> Self {
-        Self { cluster, has_guests: level >= Self::GUESTS }
+        Self { cluster, has_guests: level >= Self::GUESTS, has_keys: level >= level::KEYS }
     }
 
     /// Whether a member is a guest, which may leave at any time: it has joined by an invitation,
@@ -103,9 +114,6 @@ impl ClusterMember {
     }
 }
 
-/// The suffix of the placeholder URL of a member that is only reachable through a relay.
-const RELAY_URL_SUFFIX: &str = ".relay:2380";
-
 /// The placeholder URL with which etcd's clients can add a member that cannot be dialed.
 pub(crate) fn relay_url(name: &str) -> String {
     format!("http://{name}{RELAY_URL_SUFFIX}")
@@ -134,6 +142,12 @@ pub(crate) struct Claim {
     /// Whether the directory uses an invitation and is not a guest.
     #[prost(bool, tag = "6")]
     pub(crate) is_permanent: bool,
+    /// The key of the directory, if the cluster's level has keys.
+    #[prost(message, optional, tag = "7")]
+    pub(crate) key: Option<PublicKey>,
+    /// See [`ClusterMember::receipt`].
+    #[prost(bytes = "vec", tag = "8")]
+    pub(crate) receipt: Vec<u8>,
 }
 
 /// A command of the leader that sets a member's vote and guest status.
@@ -189,7 +203,8 @@ impl Members {
                 peer_urls: member.peer_urls.clone(),
                 learner,
                 votes: is_present && !learner,
-                is_permanent: false,
+                key: member.key,
+                ..ClusterMember::default()
             }
         };
         let present = formation.members.iter().map(|initial| member(initial, true));
@@ -216,6 +231,28 @@ impl Members {
 
     pub(crate) fn get(&self, id: RaftId) -> Option<&ClusterMember> {
         self.list.iter().find(|member| member.id == id)
+    }
+
+    fn started(&self) -> impl Iterator<Item = &ClusterMember> {
+        self.list.iter().filter(|member| member.is_started())
+    }
+
+    /// The started members and their keys, as of the entry at `index`.
+    pub(crate) fn roster(&self, index: u64) -> Roster {
+        let key = |m: &ClusterMember| MemberKey { id: m.id, name: m.name.clone(), key: m.key };
+        Roster { index, members: self.started().map(key).collect() }
+    }
+
+    /// Whether a roster has just these members and keys.
+    pub(crate) fn are_in(&self, roster: &Roster) -> bool {
+        self.started().map(|m| (m.id, m.key)).eq(roster.members.iter().map(|m| (m.id, m.key)))
+    }
+
+    /// Gives a member of an earlier release its key. A key is never replaced.
+    pub(crate) fn enrol(&mut self, MemberKey { id, key, .. }: MemberKey) {
+        if let Some(member) = self.list.iter_mut().find(|m| m.id == id && m.is_started()) {
+            member.key = member.key.or(key);
+        }
     }
 
     pub(crate) fn is_removed(&self, id: RaftId) -> bool {
@@ -329,19 +366,25 @@ impl Members {
     /// Binds a directory to the member that it claims. Returns false if the member is bound
     /// already, or the claim is no longer valid.
     pub(crate) fn claim(&mut self, rules: Rules, claim: Claim) -> bool {
+        // The level may have been raised since the claim was proposed. The directory asks again.
+        if rules.has_keys && claim.key.is_none() {
+            return false;
+        }
         if claim.invitation != 0 {
             return self.join_by_invitation(rules, claim);
         }
-        let Claim { id, name, incarnation, .. } = claim;
+        let Claim { id, name, incarnation, key, receipt, .. } = claim;
         let mut unstarted = self.list.iter_mut().filter(|member| !member.is_started());
         let Some(member) = unstarted.find(|member| member.id == id) else { return false };
         (member.name, member.incarnation) = (name, Some(incarnation));
+        (member.key, member.receipt) = (key, receipt);
         true
     }
 
     /// Adds a directory as a member by an invitation, if that is still valid.
     fn join_by_invitation(&mut self, rules: Rules, claim: Claim) -> bool {
-        let Claim { id, name, incarnation, invitation, peer_urls, is_permanent } = claim;
+        let Claim { id, name, incarnation, invitation, peer_urls, is_permanent, key, receipt } =
+            claim;
         let is_known = self.get(id).is_some() || self.is_removed(id);
         let is_taken = self.list.iter().any(|member| member.name == name);
         let Some(index) = self.invitations.iter().position(|open| open.id == invitation) else {
@@ -353,6 +396,7 @@ impl Members {
         let incarnation = Some(incarnation);
         let mut member =
             ClusterMember { id, name, incarnation, peer_urls, is_permanent, ..<_>::default() };
+        (member.key, member.receipt) = (key, receipt);
         let is_guest = rules.is_guest(&member);
         let has_enough_voters =
             !is_guest && self.voters(rules) >= limits::INVITE_AS_LEARNER_THRESHOLD;
@@ -446,6 +490,7 @@ impl Members {
             learner: true,
             votes: true,
             is_permanent: true,
+            ..ClusterMember::default()
         };
         let (key, uses, lease) = ("key".into(), 5, 6);
         let invitation = Invitation { id: 4, key, uses, lease, is_learner: true, votes: true };
@@ -464,7 +509,7 @@ mod tests {
 
     use super::*;
 
-    const RULES: Rules = Rules { cluster: ClusterId(7), has_guests: true };
+    const RULES: Rules = Rules { cluster: ClusterId(7), has_guests: true, has_keys: false };
 
     fn add(members: &mut Members, sequence: u64, url: &str, learner: bool) -> Result<RaftId> {
         let request_id = RequestId { raft: RaftId(1), nonce: 2, sequence };
@@ -510,6 +555,7 @@ mod tests {
             invitation: invitation.0,
             peer_urls: vec![relay_url(name)],
             is_permanent,
+            ..Claim::default()
         };
         members.claim(RULES, claim)
     }
@@ -596,6 +642,19 @@ mod tests {
         assert_eq!(add(&mut members, 98, "http://h:98", true), Err(Error::TooManyLearners));
         let full = add(&mut members, 99, "http://h:99", false).expect_err("reject voter 10");
         assert!(full.text().contains("at most 9"), "{full}");
+    }
+
+    #[test]
+    fn a_claim_needs_a_key_and_an_enrolment_replaces_none() {
+        let (rules, mut members) = (Rules { has_keys: true, ..RULES }, Members::default());
+        let id = add(&mut members, 1, "http://h:1", false).expect("add a member");
+        let [own, other] = [1, 2].map(|byte| Some(PublicKey([byte; 32])));
+        assert!(!members.claim(rules, Claim { id, ..Claim::default() }));
+        assert!(members.claim(RULES, Claim { id, ..Claim::default() }));
+        for key in [own, other, None] {
+            members.enrol(MemberKey { id, key, ..MemberKey::default() });
+            assert_eq!(members.get(id).and_then(|member| member.key), own);
+        }
     }
 
     #[test]

@@ -15,15 +15,20 @@
 //! of its own. Frames use a link whose handshake is complete, preferably a direct one. When that
 //! link is lost, they use another.
 
+use std::borrow::Cow;
+
 use api::frame::{Frame, MemberIdentity, PeerBody, Route};
 use api::identity::{Boot, ClusterId, RaftId};
+use api::keys::{PublicKey, Trust};
 use api::report::{LinkState, PeerReport};
 use litemap::LiteMap;
 
 use crate::cipher::Cipher;
 use crate::clock::Time;
 use crate::config::{LinkId, LinkKind};
+use crate::keys::Keys;
 use crate::rng::Rng;
+use crate::rosters::Rosters;
 use crate::window::Window;
 
 /// The number of boots per peer for which frame counters are kept. Usually there is one boot. With
@@ -45,6 +50,10 @@ pub(crate) struct Handshake {
     /// Whether the link leads to the peer itself, and not to a relay.
     direct: bool,
     pub(crate) identity: MemberIdentity,
+    /// The key that the peer has named; `None` before its first hello, or for an earlier release.
+    pub(crate) key: Option<PublicKey>,
+    /// Whether the peer has proven that key.
+    pub(crate) is_proven: bool,
     /// The challenge that the peer's hello must answer.
     pub(crate) challenge: u64,
     /// Whether the peer has answered the challenge by this link.
@@ -63,11 +72,21 @@ pub(crate) struct Handshake {
     pub(crate) retries: u32,
 }
 
+impl Handshake {
+    /// Begins again, with this challenge.
+    fn reset(&mut self, challenge: u64) {
+        (self.challenge, self.peer_challenge) = (challenge, None);
+        (self.answered, self.accepts_us, self.unformed) = (false, false, false);
+    }
+}
+
 /// The boot of a peer with which frames are exchanged.
 #[derive(Clone, Debug)]
 pub(crate) struct ActivePeer {
     pub(crate) link: LinkId,
     pub(crate) boot: Boot,
+    /// The key that authenticates all frames; `None` for an earlier release.
+    pub(crate) key: Option<PublicKey>,
     /// Whether the peer has accepted this boot of this member, too.
     pub(crate) accepts_us: bool,
     level: u32,
@@ -162,6 +181,8 @@ struct Link {
     kind: LinkKind,
     /// Whether the relay has accepted this member.
     attached: bool,
+    /// Whether the relay checks the keys of members, and so wants their roster.
+    wants_roster: bool,
     /// On a direct link: the name and the boot that the peer has reported.
     remote: Option<(String, Boot)>,
     /// The identity that a peer has sent before this member had started.
@@ -176,6 +197,9 @@ pub(crate) struct Peers {
     links: LiteMap<LinkId, Link>,
     pub(crate) by_name: LiteMap<String, Peer>,
     names: LiteMap<RaftId, String>,
+    /// This directory's keys; `None` for a member that never has peers.
+    pub(crate) keys: Option<Keys>,
+    pub(crate) rosters: Rosters,
     /// The cipher of a private cluster.
     cipher: Option<Cipher>,
     /// The number of encrypted frames that could not be read since the last readable one.
@@ -196,7 +220,13 @@ impl Peers {
         let by_name = names.map(|name| (name.clone(), peer())).collect();
         let (links, names) = (LiteMap::new(), LiteMap::new());
         let (cipher, followed_at) = (key.map(Cipher::new), Time::default());
-        Self { links, by_name, names, cipher, decrypt_failures: 0, followed_at, rng }
+        let (keys, rosters) = (None, Rosters::default());
+        Self { links, by_name, names, keys, rosters, cipher, decrypt_failures: 0, followed_at, rng }
+    }
+
+    /// The public key of this directory.
+    pub(crate) fn own_key(&self) -> Option<PublicKey> {
+        self.keys.as_ref().map(|keys| keys.pair().public())
     }
 
     /// Sets the encryption key; `None` if the cluster is not private.
@@ -215,9 +245,20 @@ impl Peers {
         self.links.get(&link).is_some_and(|link| link.kind == LinkKind::Relay)
     }
 
-    /// The frame with this body, encrypted if the link requires it.
-    pub(crate) fn seal(&self, link: LinkId, route: Route, body: &PeerBody<'_>) -> Vec<u8> {
-        let body = body.encode();
+    /// The frame with this body for the owner of `key`, encrypted if the link requires it.
+    pub(crate) fn seal(
+        &mut self,
+        link: LinkId,
+        route: Route,
+        key: Option<PublicKey>,
+        body: &PeerBody<'_>,
+    ) -> Vec<u8> {
+        let is_relayed = !self.is_direct(link);
+        let body = match self.keys.as_mut().zip(key) {
+            // The owner of an invalid key gets an empty body.
+            Some((keys, key)) => keys.seal(key, &route, body, is_relayed).unwrap_or_default(),
+            None => body.encode(),
+        };
         match self.cipher.as_ref().filter(|_| self.encrypts(link)) {
             Some(cipher) => cipher.seal(route, &body),
             None => Frame::Peer { route, body: &body }.encode(),
@@ -230,6 +271,88 @@ impl Peers {
         self.decrypt_failures =
             if body.is_some() { 0 } else { self.decrypt_failures.saturating_add(1) };
         body
+    }
+
+    /// The key that a frame on this route must prove: that of an active boot. A frame that is
+    /// routed by name may prove any key that it names.
+    pub(crate) fn key_for(&self, route: &Route, body: &PeerBody<'_>) -> Option<PublicKey> {
+        match (route, body) {
+            (Route::Members { from, .. }, _) => self.key_of(*from),
+            (Route::Names { .. }, PeerBody::Keyed { sender, .. }) => *sender,
+            (Route::Names { .. }, _) => None,
+        }
+    }
+
+    /// The body in a [`PeerBody::Keyed`], if the owner of `key` has sealed it for this member.
+    pub(crate) fn unseal<'a>(
+        &mut self,
+        key: PublicKey,
+        route: &Route,
+        keyed: &PeerBody<'a>,
+    ) -> Option<Cow<'a, [u8]>> {
+        self.keys.as_mut()?.unseal(key, route, keyed)
+    }
+
+    /// The key that the active boot of a member has proven.
+    pub(crate) fn key_of(&self, id: RaftId) -> Option<PublicKey> {
+        self.active(id)?.key
+    }
+
+    /// The key of the unformed peer with this name.
+    pub(crate) fn key_of_unformed(&self, name: &str) -> Option<PublicKey> {
+        self.by_name.get(name)?.unformed()?.key
+    }
+
+    pub(crate) fn handshake(&mut self, name: &str, path: Path) -> Option<&mut Handshake> {
+        self.by_name.get_mut(name)?.handshakes.get_mut(&path)
+    }
+
+    /// Records the key in a peer's hello. What the owner of another key has answered is void.
+    pub(crate) fn set_peer_key(
+        &mut self,
+        name: &str,
+        path: Path,
+        key: Option<PublicKey>,
+        is_proven: bool,
+    ) {
+        let Some(handshake) = self.handshake(name, path) else { return };
+        if handshake.key != key {
+            handshake.reset(handshake.challenge);
+        }
+        (handshake.key, handshake.is_proven) = (key, is_proven);
+    }
+
+    /// Applies a new roster: ends the exchange with the peers of `cluster` that it does not trust,
+    /// and repeats the open handshakes at once. Members that `were_removed` are told so first.
+    pub(crate) fn apply_roster(
+        &mut self,
+        cluster: ClusterId,
+        were_removed: impl Fn(RaftId) -> bool,
+    ) {
+        let Self { by_name, links, rosters, rng, .. } = self;
+        for (name, peer) in by_name.iter_mut() {
+            let is_trusted = |id, key, link: LinkId| match rosters.trust(id, name, key) {
+                Trust::Member => true,
+                Trust::Impostor => false,
+                Trust::Unknown => {
+                    were_removed(id) || links.get(&link).is_some_and(|l| l.kind == LinkKind::Peer)
+                }
+            };
+            let id = peer.raft;
+            peer.active
+                .take_if(|active| id.is_some_and(|id| !is_trusted(id, active.key, active.link)));
+            for ((_, link), handshake) in peer.handshakes.iter_mut() {
+                let formed = handshake.identity.formed.filter(|(theirs, _)| *theirs == cluster);
+                let Some((_, id)) = formed else { continue };
+                if handshake.answered && !is_trusted(id, handshake.key, *link) {
+                    handshake.reset(rng.next());
+                    (handshake.key, handshake.is_proven) = (None, false);
+                }
+                if !handshake.answered && handshake.is_proven {
+                    (handshake.greeted_at, handshake.retries) = (Time::default(), 0);
+                }
+            }
+        }
     }
 
     /// Whether this member lacks the cluster's key. One unreadable frame proves nothing: a relay
@@ -333,7 +456,9 @@ impl Peers {
     }
 
     pub(crate) fn link_up(&mut self, link: LinkId, kind: LinkKind) {
-        self.links.insert(link, Link { kind, attached: false, remote: None, early_identity: None });
+        let (attached, wants_roster) = (false, false);
+        let state = Link { kind, attached, wants_roster, remote: None, early_identity: None };
+        self.links.insert(link, state);
     }
 
     /// Whether the other end is a peer itself, and not a relay.
@@ -379,6 +504,19 @@ impl Peers {
         }
     }
 
+    /// Records that the relay at the other end checks the keys of members.
+    pub(crate) fn challenged(&mut self, link: LinkId) {
+        if let Some(link) = self.links.get_mut(&link) {
+            link.wants_roster = true;
+        }
+    }
+
+    /// Whether to send the roster by this link. Members of a private cluster serve no clients
+    /// through a foreign relay, so that has no use for it.
+    pub(crate) fn wants_roster(&self, link: LinkId) -> bool {
+        self.links.get(&link).is_some_and(|link| link.wants_roster) && !self.encrypts(link)
+    }
+
     /// Whether the relay at the other end has accepted this member.
     pub(crate) fn is_attached(&self, link: LinkId) -> bool {
         self.links.get(&link).is_some_and(|link| link.attached)
@@ -407,12 +545,16 @@ impl Peers {
         if peer.handshakes.get(&path).is_some_and(|known| known.identity == identity) {
             return false;
         }
+        // A boot keeps its key when its cluster forms.
+        let key = peer.handshakes.get(&path).and_then(|known| known.key);
         while peer.handshakes.len() >= MAX_HANDSHAKES {
             remove_first(&mut peer.handshakes);
         }
         let handshake = Handshake {
             direct,
             identity,
+            key,
+            is_proven: false,
             challenge,
             answered: false,
             peer_challenge: None,
@@ -453,32 +595,36 @@ impl Peers {
         peer.remove_link((identity.boot, link))
     }
 
-    /// Whether to obey when the named peer refuses this member. The peer must have formed, and
-    /// belong to `cluster` if this member has one. Otherwise a stray browser tab with another token
-    /// could stop a whole cluster. Link and boot tell it from a member with the same name.
-    pub(crate) fn may_refuse(
+    /// The named peer, if it may refuse this member. It must have formed, and belong to `cluster`
+    /// if this member has one. Otherwise a stray browser tab with another token could stop a whole
+    /// cluster. Link and boot tell it from a member with the same name.
+    pub(crate) fn refuser(
         &self,
         name: &str,
         link: LinkId,
         boot: Option<Boot>,
         cluster: Option<ClusterId>,
-    ) -> bool {
-        let Some(peer) = self.by_name.get(name) else { return false };
+    ) -> Option<&MemberIdentity> {
+        let peer = self.by_name.get(name)?;
         let is_sender = |(by, on): &Path| *on == link && boot.is_none_or(|boot| boot == *by);
         let handshakes = peer.handshakes.iter().filter(|(path, _)| is_sender(path));
-        let mut formed = handshakes.filter_map(|(_, handshake)| handshake.identity.formed);
-        formed.any(|(theirs, _)| cluster.is_none_or(|ours| ours == theirs))
+        let is_ours = |(theirs, _)| cluster.is_none_or(|ours| ours == theirs);
+        handshakes.map(|(_, h)| &h.identity).find(|identity| identity.formed.is_some_and(is_ours))
     }
 
     /// Activates a boot that has proven its identity. Returns the link for its frames, if it is
     /// still reachable.
     pub(crate) fn accept(&mut self, name: &str, peer_boot: Boot) -> Option<LinkId> {
         let peer = self.by_name.get_mut(name)?;
-        let (link, _) = peer.best_link(peer_boot)?;
+        let (link, &Handshake { key, answered, .. }) = peer.best_link(peer_boot)?;
         if let Some(active) = peer.active.as_ref().filter(|active| active.boot == peer_boot) {
             return Some(active.link);
         }
-        let handshakes = || peer.handshakes.iter().filter(|((boot, _), _)| *boot == peer_boot);
+        if !answered {
+            return None;
+        }
+        let is_proof = |boot: Boot, h: &Handshake| boot == peer_boot && h.answered && h.key == key;
+        let handshakes = || peer.handshakes.iter().filter(|((boot, _), h)| is_proof(*boot, h));
         let accepts_us = handshakes().any(|(_, handshake)| handshake.accepts_us);
         let level = handshakes().map(|(_, handshake)| handshake.level).max().unwrap_or_default();
         if let Some((_, id)) = handshakes().find_map(|(_, handshake)| handshake.identity.formed) {
@@ -490,6 +636,7 @@ impl Peers {
         peer.active = Some(ActivePeer {
             link,
             boot: peer_boot,
+            key,
             accepts_us,
             level,
             up_since: None,
@@ -526,8 +673,8 @@ impl Peers {
             to_boot: active.boot,
             counter: counters.sent,
         };
-        let link = active.link;
-        Some((link, self.seal(link, route, body)))
+        let (link, key) = (active.link, active.key);
+        Some((link, self.seal(link, route, key, body)))
     }
 
     /// Whether to accept a frame: its sender's boot is active, and its counter is new. The frame
@@ -559,12 +706,7 @@ impl Peers {
         let Some(peer) = self.by_name.get_mut(name) else { return };
         let Some(active) = peer.active.take() else { return };
         let handshakes = peer.handshakes.iter_mut().filter(|((boot, _), _)| *boot == active.boot);
-        for (_, handshake) in handshakes {
-            handshake.challenge = challenge;
-            handshake.answered = false;
-            handshake.peer_challenge = None;
-            handshake.accepts_us = false;
-        }
+        handshakes.for_each(|(_, handshake)| handshake.reset(challenge));
     }
 
     /// The raft ids of the connected peers.
@@ -634,12 +776,12 @@ mod tests {
     fn unknown_peers_cannot_refuse_a_member() {
         let formed = peers_with_handshake(Some((ClusterId(7), RaftId(3))));
         let ours = Some(ClusterId(7));
-        assert!(formed.may_refuse("2", 1, None, ours), "same cluster");
-        assert!(formed.may_refuse("2", 1, None, None), "this member is unformed");
-        assert!(!formed.may_refuse("2", 1, None, Some(ClusterId(8))), "another cluster");
-        assert!(!formed.may_refuse("3", 1, None, ours), "unknown name");
-        assert!(!formed.may_refuse("2", 2, None, ours), "the same name on another link");
-        assert!(!formed.may_refuse("2", 1, Some(Boot::default()), ours), "another boot");
-        assert!(!peers_with_handshake(None).may_refuse("2", 1, None, None), "it is unformed");
+        assert!(formed.refuser("2", 1, None, ours).is_some(), "same cluster");
+        assert!(formed.refuser("2", 1, None, None).is_some(), "this member is unformed");
+        assert!(formed.refuser("2", 1, None, Some(ClusterId(8))).is_none(), "another cluster");
+        assert!(formed.refuser("3", 1, None, ours).is_none(), "unknown name");
+        assert!(formed.refuser("2", 2, None, ours).is_none(), "the same name on another link");
+        assert!(formed.refuser("2", 1, Some(Boot::default()), ours).is_none(), "another boot");
+        assert!(peers_with_handshake(None).refuser("2", 1, None, None).is_none(), "it is unformed");
     }
 }

@@ -8,6 +8,8 @@
 //!  slot 3  HardState    raft's hard state, in raft's own protobuf
 //!  slot 4  KnownBoots   for each peer, the highest boot seen and the index acknowledged
 //!  slot 5  Stored       the current generation of the store, and the beginning of the log
+//!  slot 6               the directory's private key, 32 bytes
+//!  slot 7  Roster       the newest list of members and their keys that was known
 //! ```
 
 use bytes::Bytes;
@@ -18,6 +20,8 @@ pub(crate) const BOOTS: u8 = 2;
 pub(crate) const HARD_STATE: u8 = 3;
 pub(crate) const KNOWN_BOOTS: u8 = 4;
 pub(crate) const STORED: u8 = 5;
+pub(crate) const PRIVATE_KEY: u8 = 6;
+pub(crate) const ROSTER: u8 = 7;
 
 pub(crate) fn record(slot: u8, value: Vec<u8>) -> Record {
     Record::Set { slot, value: Bytes::from(value) }

@@ -1,13 +1,18 @@
 //! Functions for the simulator, to read and forge raft's messages and the node's records. All other
 //! code treats them as opaque bytes.
 
+mod impostor;
+mod keyring;
 mod view;
 
 use api::frame::PeerBody;
 use api::identity::{Incarnation, RaftId};
+use api::keys::{MemberKey, PublicKey, Roster};
 use api::kv::{PutRequest, RequestOp, TxnRequest};
 use api::session::Request;
 use bytes::Bytes;
+pub use impostor::Impostor;
+pub use keyring::Keyring;
 use mvcc::base::SharedBase;
 use prost::Message as _;
 use raft::eraftpb::{ConfChange, Entry, EntryType, HardState, Message, MessageType};
@@ -19,7 +24,7 @@ use crate::command::Command;
 use crate::identity::Stored;
 use crate::level::{Checkpoint, LevelChange};
 use crate::log::LogPosition;
-use crate::membership::{Claim, StatusChange};
+use crate::membership::{Claim, ClusterMember, StatusChange};
 use crate::request_id::RequestId;
 use crate::slot;
 
@@ -184,6 +189,7 @@ pub fn show_command(bytes: &[u8]) -> String {
         request if request.changes_members() => "members".into(),
         request if request.is_change() => "users".into(),
         _ if command.claim.is_some() => "claim".into(),
+        _ if !command.enrolled.is_empty() => format!("{} keys", command.enrolled.len()),
         _ => match LevelChange::read(bytes) {
             LevelChange { level: 0, .. } => "not a change".into(),
             LevelChange { origin: 0, checkpoint: Some(_), .. } => "checkpoint".into(),
@@ -253,6 +259,7 @@ pub fn persisted_samples() -> Vec<(&'static str, Vec<u8>)> {
         invitation: 3,
         peer_urls: vec!["u".into()],
         is_permanent: true,
+        ..Claim::default()
     });
     let status_change = Some(StatusChange { id: RaftId(1), votes: true, is_permanent: true });
     let mut samples = vec![
@@ -272,6 +279,15 @@ pub fn persisted_samples() -> Vec<(&'static str, Vec<u8>)> {
     let checkpoint = Some(Checkpoint { is_for_all: true, raises_alarm: true });
     samples.push(("a checkpoint", LevelChange { level: 7, origin: 1, checkpoint }.encode_to_vec()));
     samples.push(("an origin", AppliedState { origin: 1, ..<_>::default() }.encode_to_vec()));
+    let (key, receipt) = (Some(PublicKey([1; 32])), vec![2]);
+    let claim = Claim { key, receipt: receipt.clone(), ..Claim::default() };
+    samples.push(("a claim with a key", claim.encode_to_vec()));
+    let member = ClusterMember { key, receipt, ..ClusterMember::default() };
+    samples.push(("a member with a key", member.encode_to_vec()));
+    let enrolled = vec![MemberKey { id: RaftId(3), name: "a".into(), key }];
+    let roster = Roster { index: 4, members: enrolled.clone() };
+    samples.push(("an enrolment", Command { enrolled, ..Command::default() }.encode_to_vec()));
+    samples.push(("slot 7, a roster", roster.encode_to_vec()));
     samples
 }
 
@@ -285,6 +301,8 @@ pub fn show_record(record: &Record, name: &dyn Fn(u64) -> String) -> String {
         Record::Set { slot: slot::IDENTITY, .. } => "identity".into(),
         Record::Set { slot: slot::BOOTS, .. } => "run".into(),
         Record::Set { slot: slot::KNOWN_BOOTS, .. } => "known boot".into(),
+        Record::Set { slot: slot::PRIVATE_KEY, .. } => "key".into(),
+        Record::Set { slot: slot::ROSTER, .. } => "roster".into(),
         Record::Set { slot: slot::STORED, value } => {
             match <Stored as prost::Message>::decode(value.as_ref()) {
                 Ok(Stored { generation, anchor: LogPosition { index, term } }) => {

@@ -96,7 +96,7 @@ mod tests {
     use crate::membership::{Claim, StatusChange, relay_url};
     use crate::request_id::RequestId;
 
-    const RULES: Rules = Rules { cluster: ClusterId(7), has_guests: true };
+    const RULES: Rules = Rules { cluster: ClusterId(7), has_guests: true, has_keys: false };
 
     /// A cluster with these numbers of servers and guests, each with a vote if the rules allow it.
     fn cluster(servers: u8, guests: u8) -> Members {
@@ -116,6 +116,7 @@ mod tests {
                     incarnation,
                     invitation: open.0,
                     is_permanent: number < servers,
+                    ..Claim::default()
                 }
             ));
         }

@@ -84,6 +84,15 @@ impl Room {
         }
     }
 
+    /// The cluster that owns the name, or is about to.
+    pub(crate) fn owner(&self) -> Option<ClusterId> {
+        match self.saving {
+            Some(BindingChange::Bind(cluster)) => Some(cluster),
+            Some(BindingChange::Release { .. }) => None,
+            None => self.bound,
+        }
+    }
+
     /// Refuses a member that was evicted when the room's name was released. In an unbound room,
     /// also refuses a member whose name is in use by another data directory.
     fn check_conflicts(&self, conn: u64, new: &MemberIdentity) -> Result<(), Refusal> {
@@ -183,7 +192,7 @@ impl Room {
                 self.evicted.clear();
             }
             Some(BindingChange::Release { console, hosted }) => {
-                self.bound = None;
+                (self.bound, self.roster) = (None, <_>::default());
                 self.evicted = hosted;
                 if self.consoles.contains_key(&console) {
                     out.send(console, &Frame::Rebound { reason: String::new() });
@@ -212,6 +221,7 @@ impl Room {
         match self.saving.take() {
             None => return,
             Some(BindingChange::Bind(_)) => {
+                self.roster = <_>::default();
                 // Refuse the waiting members of formed clusters: registering them would retry the
                 // save that has just failed.
                 let formed = |(_, identity): &(u64, MemberIdentity)| identity.formed.is_some();

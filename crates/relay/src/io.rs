@@ -22,6 +22,9 @@ pub struct Config {
     pub public: bool,
     /// If set, the relay serves only this cluster, whatever name clients register with.
     pub only: Option<String>,
+    /// A secret that the host draws at random for each start. With it, the relay checks the keys of
+    /// members. A relay that no stranger reaches needs none.
+    pub secret: Option<u128>,
 }
 
 /// Which clients may register over a connection, and what they may do.

@@ -26,6 +26,7 @@
 
 mod binding;
 mod io;
+mod keys;
 mod outputs;
 mod relay;
 mod room;

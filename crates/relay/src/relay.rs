@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use api::Bytes;
 use api::frame::{ClientKind, CloseCode, Frame, Register};
 use api::identity::ClusterId;
+use api::keys::{KeyPair, Roster};
 use api::limits;
 
 use crate::BINDINGS;
@@ -30,7 +31,10 @@ pub struct Relay {
     bindings: BTreeMap<String, ClusterId>,
     /// The names whose eviction is being saved. No room waits for these results.
     evicting: BTreeSet<String>,
+    key_pair: Option<KeyPair>,
     rooms: BTreeMap<String, Room>,
+    /// The rosters of the bound names that have no room now.
+    rosters: BTreeMap<String, Roster>,
     conns: BTreeMap<u64, ConnState>,
     out: Outputs,
 }
@@ -46,7 +50,7 @@ enum ConnState {
 impl Relay {
     /// A relay without connections.
     pub fn new(config: Config) -> Self {
-        let Config { build, page, bindings, public, only } = config;
+        let Config { build, page, bindings, public, only, secret } = config;
         Self {
             build,
             page,
@@ -54,7 +58,9 @@ impl Relay {
             only,
             bindings,
             evicting: BTreeSet::new(),
+            key_pair: secret.map(|secret| KeyPair::derive(secret, b"relay")),
             rooms: BTreeMap::new(),
+            rosters: BTreeMap::new(),
             conns: BTreeMap::new(),
             out: Outputs::default(),
         }
@@ -132,7 +138,7 @@ impl Relay {
         policy: AccessPolicy,
         register: Register,
     ) -> Result<(), Refusal> {
-        let Register { cluster, build, who } = register;
+        let Register { cluster, build, who, key } = register;
         check_build(&self.build, &build)?;
         check_name("cluster", &cluster, limits::NAME_CHARS)?;
         if let (AccessPolicy::Consoles, ClientKind::Member(identity)) = (policy, &who) {
@@ -147,7 +153,11 @@ impl Relay {
                 let reason = format!("the hub has reached its limit of {BINDINGS} clusters");
                 return Err(Refusal::new(CloseCode::Full, reason));
             }
-            let room = Room::new(cluster.clone(), bound, self.page.clone(), self.public);
+            let room = Room {
+                key_pair: self.key_pair.clone(),
+                roster: self.rosters.remove(&cluster).unwrap_or_default(),
+                ..Room::new(cluster.clone(), bound, self.page.clone(), self.public)
+            };
             self.rooms.insert(cluster.clone(), room);
         }
         // Record the connection first, so that `remove_conn` finds the room and cleans it up if the
@@ -159,6 +169,7 @@ impl Relay {
             ClientKind::Console => room.register_console(conn, &mut self.out),
             ClientKind::Member(identity) => {
                 check_name("member", &identity.name, limits::MEMBER_NAME_CHARS)?;
+                room.challenge(conn, key, &mut self.out);
                 room.register(conn, identity, &mut self.out)?;
             }
         }
@@ -227,8 +238,11 @@ impl Relay {
     }
 
     fn remove_if_empty(&mut self, name: &str) {
-        if self.rooms.get(name).is_some_and(Room::is_empty) {
-            self.rooms.remove(name);
+        if self.rooms.get(name).is_some_and(Room::is_empty)
+            && let Some(room) =
+                self.rooms.remove(name).filter(|room| !room.roster.members.is_empty())
+        {
+            self.rosters.insert(room.name, room.roster);
         }
     }
 }

@@ -5,19 +5,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use api::Bytes;
 use api::frame::{Attached, ClientKind, CloseCode, Frame, MemberIdentity, Register, Route};
 use api::identity::ClusterId;
+use api::keys::{KeyPair, Roster};
 use api::report::{MemberReport, Role};
 
 use crate::ROOM_MEMBERS;
 use crate::binding::{BindingChange, HostedMember};
 use crate::io::AccessPolicy;
+use crate::keys::NamedKey;
 use crate::outputs::{Outputs, Refusal};
 use crate::session::{ConsoleSessions, MemberSessions};
 
 /// The members and consoles that are connected under one cluster name. A console is a client that
 /// is not a member, such as the page.
 ///
-/// Its methods are in three files: this one handles connections, status reports, and frames between
-/// members; `binding` admits members; `session` forwards the requests of consoles to members.
+/// Its methods are in four files: this one handles connections, status reports, and frames between
+/// members; `binding` admits members; `keys` tells them from strangers; `session` forwards the
+/// requests of consoles to members.
 #[derive(Default)]
 pub(crate) struct Room {
     pub(crate) name: String,
@@ -38,6 +41,12 @@ pub(crate) struct Room {
     pub(crate) waiting: Vec<(u64, MemberIdentity)>,
     /// The members that were evicted when the name was released. They may not bind it again.
     pub(crate) evicted: BTreeSet<HostedMember>,
+    /// The relay's own key, if it checks those of members.
+    pub(crate) key_pair: Option<KeyPair>,
+    /// The keys with which members have registered, including those in `waiting`.
+    pub(crate) keys: BTreeMap<u64, NamedKey>,
+    /// The members of the cluster that owns the name; empty while they are not known.
+    pub(crate) roster: Roster,
 }
 
 /// A connected member.
@@ -105,6 +114,11 @@ impl Room {
             Frame::Peer { route, .. } | Frame::Sealed { route, .. } => {
                 self.forward_to_peer(conn, &route, bytes, out)
             }
+            Frame::Proof { proof } => self.check_proof(conn, proof, out),
+            Frame::Roster(roster) => {
+                self.take_roster(conn, roster);
+                Ok(())
+            }
             Frame::Report(report) => self.report(conn, report, bytes, out),
             Frame::Server { session, body } => {
                 self.forward_answer(conn, session, body, out);
@@ -155,7 +169,7 @@ impl Room {
         register: Register,
         out: &mut Outputs,
     ) -> Result<(), Refusal> {
-        let Register { cluster, build: _, who } = register;
+        let Register { cluster, who, .. } = register;
         let (ClientKind::Member(new), Some(old)) = (who, self.identity_of(conn)) else {
             return Err(Refusal::malformed("a member registered again as a console"));
         };
@@ -176,7 +190,7 @@ impl Room {
     }
 
     /// The identity with which a connection has registered, whether it is admitted or waits.
-    fn identity_of(&self, conn: u64) -> Option<&MemberIdentity> {
+    pub(crate) fn identity_of(&self, conn: u64) -> Option<&MemberIdentity> {
         let member = self.members.get(&conn).map(|member| &member.identity);
         let waiting = || self.waiting.iter().find(|(other, _)| *other == conn);
         member.or_else(|| waiting().map(|(_, identity)| identity))
@@ -189,12 +203,7 @@ impl Room {
         identity: MemberIdentity,
         out: &mut Outputs,
     ) -> Result<(), Refusal> {
-        let mut report = None;
-        for older in self.older_connections(conn, &identity) {
-            let reason = "a newer connection of the same member has replaced this one";
-            out.refuse(older, Refusal::new(CloseCode::Replaced, reason));
-            report = self.remove_member(older, out).and_then(|member| member.report);
-        }
+        let report = self.replace_older(conn, &identity, out);
         let count = self.members.len();
         match self.members.get_mut(&conn) {
             Some(member) => member.identity = identity.clone(),
@@ -215,9 +224,27 @@ impl Room {
         Ok(())
     }
 
-    /// The older connections of a member: those with the same boot (one run of a member), and the
+    /// Closes the connections that a member's new one replaces. Returns the last report on them.
+    pub(crate) fn replace_older(
+        &mut self,
+        conn: u64,
+        identity: &MemberIdentity,
+        out: &mut Outputs,
+    ) -> Option<(MemberReport, Bytes)> {
+        let mut report = None;
+        for older in self.same_boots(conn, identity) {
+            if self.may_replace(conn, older) {
+                let reason = "a newer connection of the same member has replaced this one";
+                out.refuse(older, Refusal::new(CloseCode::Replaced, reason));
+                report = self.remove_member(older, out).and_then(|member| member.report);
+            }
+        }
+        report
+    }
+
+    /// The other connections of a member: those with the same boot (one run of a member), and the
     /// same data directory or raft id.
-    fn older_connections(&self, conn: u64, new: &MemberIdentity) -> Vec<u64> {
+    fn same_boots(&self, conn: u64, new: &MemberIdentity) -> Vec<u64> {
         let same = |old: &MemberIdentity| {
             let directory = old.name == new.name && old.incarnation == new.incarnation;
             let raft = old.formed.is_some() && old.formed == new.formed;
@@ -251,13 +278,19 @@ impl Room {
     pub(crate) fn leave(&mut self, conn: u64, out: &mut Outputs) {
         self.waiting.retain(|(other, _)| *other != conn);
         self.remove_console(conn, out);
-        if let Some(member) = self.remove_member(conn, out) {
-            out.send_all(self.others(conn), &Frame::Gone(member.identity));
+        let Some(Member { identity, .. }) = self.remove_member(conn, out) else { return };
+        // Peers know a boot by its name alone, and a stranger may have registered the same one.
+        let is_same = |other: &Member| {
+            other.identity.name == identity.name && other.identity.boot == identity.boot
+        };
+        if !self.members.values().any(is_same) {
+            out.send_all(self.others(conn), &Frame::Gone(identity));
         }
     }
 
     fn remove_member(&mut self, conn: u64, out: &mut Outputs) -> Option<Member> {
         self.policies.remove(&conn);
+        self.keys.remove(&conn);
         let member = self.members.remove(&conn)?;
         self.fail_sessions(&member, out);
         Some(member)

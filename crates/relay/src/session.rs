@@ -100,10 +100,11 @@ impl Room {
     }
 
     /// Chooses the member for a new session by [`preference`], then by oldest connection. Members
-    /// with a full queue rank last.
+    /// with a full queue rank last, and strangers are never chosen.
     fn choose_member(&self) -> Option<u64> {
         let rank = |conn: u64, member: &Member| (member.full, preference(member), conn);
-        let best = self.members.iter().min_by_key(|(conn, member)| rank(**conn, member));
+        let trusted = self.members.iter().filter(|(conn, _)| self.is_trusted(**conn));
+        let best = trusted.min_by_key(|(conn, member)| rank(**conn, member));
         best.map(|(conn, _)| *conn)
     }
 

@@ -221,7 +221,8 @@ impl Runner {
                         formed: formed.as_deref().map(parse_formed).transpose()?,
                     }),
                 };
-                let register = Register { cluster: room(cluster), build: build.clone(), who };
+                let register =
+                    Register { cluster: room(cluster), build: build.clone(), who, key: None };
                 (conn, Frame::Register(register))
             }
             Command::Names { conn, from, to, body } => {

@@ -41,8 +41,9 @@ fn identity() -> impl Strategy<Value = MemberIdentity> {
 fn register() -> impl Strategy<Value = Frame<'static>> {
     let cluster = prop_oneof![Just("a"), Just("b"), Just("")].prop_map(str::to_owned);
     let who = prop_oneof![Just(ClientKind::Console), identity().prop_map(ClientKind::Member)];
-    (cluster, who)
-        .prop_map(|(cluster, who)| Frame::Register(Register { cluster, build: String::new(), who }))
+    (cluster, who).prop_map(|(cluster, who)| {
+        Frame::Register(Register { cluster, build: String::new(), who, key: None })
+    })
 }
 
 fn route() -> impl Strategy<Value = Route> {
@@ -100,7 +101,7 @@ fn action() -> impl Strategy<Value = Action> {
     let kinds =
         prop_oneof![Just(ClientKind::Console), Just(ClientKind::Member(stranger_identity()))];
     let join = kinds.prop_map(|who| {
-        let register = Register { cluster: "a".into(), build: String::new(), who };
+        let register = Register { cluster: "a".into(), build: String::new(), who, key: None };
         Action::Join(Frame::Register(register).encode())
     });
     let frame = any_frame().prop_map(Action::Frame);
@@ -130,7 +131,7 @@ fn member_identity(number: u64) -> MemberIdentity {
 fn well_behaved_inputs() -> Vec<Vec<Input>> {
     let frame = |conn, frame: Frame<'_>| Input::Frame { conn, bytes: frame.encode().into() };
     let register = |conn, who| {
-        let register = Register { cluster: "a".into(), build: String::new(), who };
+        let register = Register { cluster: "a".into(), build: String::new(), who, key: None };
         vec![
             Input::Opened { conn, policy: AccessPolicy::All },
             frame(conn, Frame::Register(register)),

@@ -22,7 +22,7 @@ fn frame(relay: &mut Relay, conn: u64, frame: &Frame<'_>) -> Vec<Output> {
 
 fn register(relay: &mut Relay, conn: u64, cluster: &str, who: ClientKind) -> Vec<Output> {
     relay.handle(Input::Opened { conn, policy: AccessPolicy::All });
-    let register = Register { cluster: cluster.into(), build: String::new(), who };
+    let register = Register { cluster: cluster.into(), build: String::new(), who, key: None };
     frame(relay, conn, &Frame::Register(register))
 }
 
@@ -162,7 +162,7 @@ fn a_public_hub_rebinds_a_name_for_the_page_that_runs_its_members() {
             assert!(reason.contains("public"), "{reason}");
         }
         relay.handle(Input::Opened { conn, policy: AccessPolicy::Page(5) });
-        let register = Register { cluster: "a".into(), build: String::new(), who };
+        let register = Register { cluster: "a".into(), build: String::new(), who, key: None };
         frame(&mut relay, conn, &Frame::Register(register));
     }
     let sent = frame(&mut relay, 1, &Frame::Rebind { hosted });

@@ -9,6 +9,7 @@ use api::frame::{ClientKind, CloseCode, Frame, MemberIdentity, Register, Route};
 use api::identity::{ClusterId, Incarnation};
 use api::report::{MemberReport, Role};
 use api::session::ServerMessage;
+use node::testing::Impostor;
 use node::{Input, LinkKind};
 use relay::{AccessPolicy, Relay};
 
@@ -38,6 +39,10 @@ pub(crate) struct Hub {
     pub(crate) ends: BTreeMap<u64, End>,
     /// The incomplete answers that arrive in several frames, by console and session.
     pieces: BTreeMap<(String, u64), Vec<u8>>,
+    /// The clients that pose as members, by connection id.
+    pub(crate) impostors: BTreeMap<u64, Impostor>,
+    /// The frames that the hub has sent, each with its machine; `None` disables recording.
+    pub(crate) recorded: Option<Vec<(String, Vec<u8>)>>,
     last_conn: u64,
     /// The number of calls of `send_forbidden_frame`. Each opens a connection, whose id counts down
     /// from the maximum, so that the ids of other connections are unaffected.
@@ -54,7 +59,8 @@ impl Hub {
     pub(crate) fn start(&mut self) {
         let bindings = self.bindings.clone();
         let page = "http://127.0.0.1:2379/".into();
-        self.relay = Some(Relay::new(relay::Config { page, bindings, ..Default::default() }));
+        let secret = Some(self.last_conn.into());
+        self.relay = Some(Relay::new(relay::Config { page, bindings, secret, ..<_>::default() }));
     }
 
     /// Registers a new connection, and returns its id.
@@ -111,7 +117,7 @@ impl Cluster {
         let conn = self.hub.connect(End::Console(name.into()));
         self.hub_input(relay::Input::Opened { conn, policy: AccessPolicy::All });
         let who = ClientKind::Console;
-        let register = Register { cluster: cluster.into(), build: String::new(), who };
+        let register = Register { cluster: cluster.into(), build: String::new(), who, key: None };
         let bytes = Frame::Register(register).encode();
         self.agenda.after(self.settings.latency_ms, Event::ToHub { conn, bytes });
     }
@@ -131,7 +137,8 @@ impl Cluster {
             boot: report.boot,
             formed: report.cluster.zip(report.raft),
         };
-        let register = |who| Register { cluster: cluster.into(), build: String::new(), who };
+        let register =
+            |who| Register { cluster: cluster.into(), build: String::new(), who, key: None };
         let route = Route::Names { from: report.name.clone(), to: report.name.clone() };
         let invalid = match nth % 6 {
             0 => Frame::Rebind { hosted: reports.into_iter().map(|r| (r.name, r.boot)).collect() },
@@ -244,7 +251,17 @@ impl Cluster {
     pub(crate) fn send_from_hub(&mut self, conn: u64, frame: &Bytes) {
         let latency = self.settings.latency_ms;
         let bytes = frame.to_vec();
-        match self.hub.ends.get(&conn).cloned() {
+        let end = self.hub.ends.get(&conn).cloned();
+        if let (Some(recorded), Some(End::Member(machine))) = (&mut self.hub.recorded, &end) {
+            recorded.push((machine.clone(), bytes.clone()));
+        }
+        if let Some(impostor) = self.hub.impostors.get_mut(&conn) {
+            for bytes in impostor.handle(frame) {
+                self.agenda.after(2 * latency, Event::ToHub { conn, bytes });
+            }
+            return;
+        }
+        match end {
             None => {}
             Some(End::Console(console)) => {
                 self.agenda.after(latency, Event::ToConsole { console, bytes });

@@ -23,6 +23,7 @@ mod durable;
 mod follow;
 pub mod host_fault;
 mod hub;
+pub mod impostors;
 pub mod invariants;
 mod machine;
 pub mod model;

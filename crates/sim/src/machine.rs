@@ -184,6 +184,7 @@ impl Cluster {
             None => Node::new(config, now, &recovered, base),
         };
         let node = node.map_err(|e| e.to_string())?;
+        self.trace.keyring.add(&node);
         self.last_process_id += 1;
         let process_id = self.last_process_id;
         (machine.has_waiting_sync, machine.report) = (false, None);

@@ -305,6 +305,7 @@ fn show_members(members: &[Member]) -> String {
     let show = |member: &Member| {
         let learner = if member.is_learner { " (learner)" } else { "" };
         match member.name.as_str() {
+            name if member.lacks_key => format!("{name}{learner} (no key)"),
             "" => format!("{}{learner}", member.peer_urls.join(" ")),
             name => format!("{name}{learner}"),
         }

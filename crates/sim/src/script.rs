@@ -119,6 +119,8 @@ pub const ALL: &[(&str, &str)] = scripts![
     "guests",
     "invitation",
     "hub-killed",
+    "keys",
+    "keys-enrolled",
     "in-place",
     "large-answer",
     "large-delete",

@@ -85,6 +85,8 @@ pub struct Trace {
     steps: (u64, u64),
     /// The cipher of a private cluster.
     cipher: Option<Cipher>,
+    /// The private keys of the members.
+    pub keyring: testing::Keyring,
     /// The number of frames between members.
     pub frames: u64,
     /// The number of jobs of each kind.
@@ -241,13 +243,25 @@ impl Trace {
 
     fn peer(&mut self, now: u64, machine: &str, route: &Route, body: &[u8]) {
         self.frames += 1;
+        // Decrypting takes time, and most runs show no frames.
+        if self.shown.iter().all(|kind| matches!(kind, Kind::Reply | Kind::Role)) {
+            return;
+        }
+        let body = self.keyring.open(route, body);
         let to = match route {
             Route::Names { to, .. } => to.clone(),
             Route::Members { to, .. } => self.name(to.0),
         };
-        let Ok(body) = PeerBody::decode(body) else { return };
+        let Ok(body) = PeerBody::decode(&body) else { return };
         match body {
-            PeerBody::Unknown => {}
+            PeerBody::Unknown | PeerBody::Keyed { .. } => {}
+            PeerBody::AskRoster { .. } => {
+                self.line(now, machine, Kind::Hello, |_| format!("-> {to} wants a newer roster"));
+            }
+            PeerBody::Roster(roster) => self.line(now, machine, Kind::Hello, |_| {
+                let names: Vec<_> = roster.members.iter().map(|member| &*member.name).collect();
+                format!("-> {to} roster at {}: {}", roster.index, names.join(" "))
+            }),
             PeerBody::Hello(hello) => {
                 self.line(now, machine, Kind::Hello, |_| format!("-> {to} {}", show_hello(&hello)));
             }
@@ -366,6 +380,7 @@ impl Trace {
             }
             _ => return None,
         };
+        let body = self.keyring.open(&route, &body);
         let from = match route {
             Route::Names { from, .. } => from,
             Route::Members { from, .. } => self.name(from.0),
@@ -393,7 +408,8 @@ impl Trace {
             Ok(PeerBody::Raft(messages)) => {
                 messages.iter().map(|m| testing::kind(m).unwrap_or("?").into()).collect()
             }
-            Ok(PeerBody::Unknown) | Err(_) => vec!["?".into()],
+            Ok(PeerBody::AskRoster { .. } | PeerBody::Roster(_)) => vec!["roster".into()],
+            Ok(PeerBody::Unknown | PeerBody::Keyed { .. }) | Err(_) => vec!["?".into()],
         };
         Some(Label { from, to: machine.into(), kinds })
     }

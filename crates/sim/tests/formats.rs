@@ -21,6 +21,7 @@ use api::frame::{
 use api::identity::{
     Boot, ClusterId, Formation, HistoryOrigin, Incarnation, InitialMember, RaftId,
 };
+use api::keys::{MemberKey, PublicKey, Roster};
 use api::kv::{
     Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TargetUnion, TxnRequest,
 };
@@ -51,7 +52,8 @@ fn frames_keep_their_encoding() {
         formed: Some((cluster, raft)),
     };
     let (peer, console) = (ClientKind::Member(member.clone()), ClientKind::Console);
-    let attach = |who| Frame::Register(Register { cluster: "c".into(), build: "b".into(), who });
+    let attach =
+        |who| Frame::Register(Register { cluster: "c".into(), build: "b".into(), who, key: None });
     let names = Route::Names { from: "a".into(), to: "b".into() };
     let (from, to) = (raft, RaftId(7));
     let members = Route::Members { cluster, from, from_boot: boot, to, to_boot: boot, counter: 8 };
@@ -87,6 +89,9 @@ fn frames_keep_their_encoding() {
         ("Client", Frame::Client { session: 1, body }),
         ("Server", Frame::Server { session: 1, body }),
         ("Piece", Frame::Piece { session: 1, body, last: true }),
+        ("Challenge", Frame::Challenge { key: PublicKey([1; 32]), challenge: 2 }),
+        ("Proof", Frame::Proof { proof: body }),
+        ("Roster", Frame::Roster(Roster { index: 1, members: Vec::new() })),
         ("Rebind", Frame::Rebind { hosted }),
         ("Rebound", Frame::Rebound { reason: reason.clone() }),
         ("Refused", Frame::Refused { code: CloseCode::Foreign, reason }),
@@ -102,6 +107,7 @@ fn messages_between_members_keep_their_encoding() {
         name: "a".into(),
         incarnation: Incarnation(3),
         peer_urls: vec!["u".into()],
+        key: None,
     };
     let me = MemberIdentity { name: "a".into(), incarnation: Incarnation(3), boot, formed: None };
     let hello = Hello {
@@ -139,21 +145,37 @@ fn messages_between_members_keep_their_encoding() {
     let vote = Vote { promised: ballot, accepted: Some(proposal.clone()) };
     let refused = |by, origin| {
         let (incarnation, reason) = (Incarnation(3), "why".into());
-        PeerBody::Refused { incarnation, boot, reason, removed: true, by, origin }
+        PeerBody::Refused { incarnation, boot, reason, removed: true, by, origin, member: None }
     };
+    let admitted = |formation, origin, roster, receipt| PeerBody::Admitted {
+        member: 1,
+        formation,
+        origin,
+        roster,
+        receipt,
+    };
+    let key = Some(PublicKey([1; 32]));
+    let roster =
+        Roster { index: 2, members: vec![MemberKey { id: RaftId(3), name: "a".into(), key }] };
+    let (nonce, plain, sealed) = (&b"n"[..], &b"p"[..], &b"s"[..]);
     let (from, next, bytes) = ((2, 3), Some((4, 5)), &b"\xff"[..]);
     let samples = [
         ("Hello", PeerBody::Hello(hello)),
         ("Formation", PeerBody::Formation(formation.clone())),
         ("Proposal", PeerBody::Proposal(proposal)),
         ("Vote", PeerBody::Vote(vote)),
-        ("Admitted", PeerBody::Admitted { member: 1, formation, origin: None }),
+        ("Admitted", admitted(formation, None, None, None)),
         ("Refused", refused(None, None)),
         ("Hello, with an origin", PeerBody::Hello(Hello { origin, backup: 4, ..<_>::default() })),
+        ("Admitted, with an origin", admitted(<_>::default(), origin, None, None)),
         (
-            "Admitted, with an origin",
-            PeerBody::Admitted { member: 1, formation: <_>::default(), origin },
+            "Admitted, with a roster",
+            admitted(<_>::default(), None, Some(roster.clone()), Some(&b"r"[..])),
         ),
+        ("Hello, with a key", PeerBody::Hello(Hello { key, ..<_>::default() })),
+        ("Keyed", PeerBody::Keyed { sender: key, nonce, plain, sealed, kind: 4 }),
+        ("AskRoster", PeerBody::AskRoster { index: 1 }),
+        ("Roster", PeerBody::Roster(roster)),
         ("Refused, with an origin", refused(Some(boot), origin)),
         ("Compare", PeerBody::Compare { applied: 1 }),
         ("Compared", PeerBody::Compared { index: 1, fingerprint, wants_answer: true }),

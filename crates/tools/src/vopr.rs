@@ -20,6 +20,9 @@ pub(crate) struct Options {
     /// Simulate an operator, who copies, restores, forces and replaces directories.
     #[arg(long)]
     operator: bool,
+    /// Simulate a relay that replays and forges handshakes.
+    #[arg(long, conflicts_with = "operator")]
+    impostors: bool,
     /// Inject known bugs (mutants), and check that the simulator detects each. With a word, inject
     /// only those whose name contains it.
     #[arg(long, value_name = "WORD", num_args = 0..=1, default_missing_value = "")]
@@ -48,6 +51,9 @@ pub(crate) fn vopr(options: &Options) -> Result<ExitCode> {
     };
     if options.operator {
         args.insert(0, "operator".into());
+    }
+    if options.impostors {
+        args.insert(0, "impostors".into());
     }
     let mut command = command(&args);
     let status = command.status().context("cannot start cargo")?;

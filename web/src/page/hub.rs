@@ -150,7 +150,12 @@ impl Page {
 
     fn register(self) {
         let (cluster, build) = (self.address().cluster, self.build());
-        self.relay.send(&Frame::Register(Register { cluster, build, who: ClientKind::Console }));
+        self.relay.send(&Frame::Register(Register {
+            cluster,
+            build,
+            who: ClientKind::Console,
+            key: None,
+        }));
     }
 
     fn handle_frame(self, bytes: &[u8]) {

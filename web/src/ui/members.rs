@@ -1,6 +1,7 @@
 //! The section *Cluster*. It has the drawing, and a card for each member: a box with the member's
 //! state, its buttons, and the figures from its latest status report.
 
+use api::cluster::Invitation;
 use api::report::{LinkState, MemberReport, PeerReport};
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
@@ -319,6 +320,11 @@ fn ConfirmButton(
                     ConfirmedAction::Vote => page.promote(&name).await,
                 };
                 error.try_set(done.err());
+            });
+        } else if matches!(action, ConfirmedAction::Remove) {
+            spawn_local(async move {
+                let open = page.open_invitations().await.unwrap_or_default();
+                error.try_set(Invitation::warning(open.iter().map(|open| open.id)));
             });
         }
     };

@@ -165,6 +165,10 @@ fn MemberRow(
     let name = cell(|_, row| Some(row.name()));
     let role = cell(|survey, row| Some(survey.role(row).into()));
     let why = move || row()?.problem();
+    let key = move || {
+        let text = "No key yet: others can pose as it until it has one, or is removed.";
+        row()?.member.lacks_key.then(|| view! { <small class="error keyless">{text}</small> })
+    };
     let lag = cell(|survey, row| Some(format!("{} entries", survey.lag(row)?)));
     let data = cell(|_, row| {
         let (status, asked) = row.answer.as_ref().ok()?;
@@ -197,7 +201,7 @@ fn MemberRow(
     view! {
         <tr data-health=name data-role=role>
             <th scope="row">{name}</th>
-            <td><span class="role">{role}</span> <small class="error">{why}</small></td>
+            <td><span class="role">{role}</span> {key} <small class="error">{why}</small></td>
             <td data-label="Lag">{lag}</td>
             <td data-label="Data">{data} {meter}</td>
             <td data-label="File">{file}</td>

@@ -1,7 +1,8 @@
 //! What an operator does to the members: each operation says first what it means for the majority.
 
 use api::cluster::{
-    MemberAddRequest, MemberAddResponse, MemberPromoteRequest, MemberRemoveRequest,
+    Invitation, MemberAddRequest, MemberAddResponse, MemberPromoteRequest, MemberRemoveRequest,
+    MemberRemoveResponse, RELAY_URL_SUFFIX,
 };
 use api::maintenance::{
     AlarmAction, AlarmRequest, AlarmType, DefragmentRequest, MoveLeaderRequest,
@@ -14,9 +15,6 @@ use leptos::prelude::*;
 use super::survey::{Row, Survey};
 use crate::action::Actions;
 use crate::page::PageHandle;
-
-/// The end of the peer URL of a member that has none, because it is behind a relay.
-const RELAY_URL_SUFFIX: &str = ".relay:2380";
 
 /// The attempts at a change, and their interval. etcd wants members to be connected for 5 seconds.
 const ATTEMPTS: u32 = 14;
@@ -99,7 +97,13 @@ impl Operation {
             Promote => {
                 page.call::<Response>(MemberPromoteRequest { id }).await.map(|_| "is promoted")
             }
-            Remove => page.call::<Response>(MemberRemoveRequest { id }).await.map(|_| "is removed"),
+            Remove => {
+                let removed = page.call::<MemberRemoveResponse>(MemberRemoveRequest { id }).await?;
+                match Invitation::warning(removed.invitations.iter().map(|open| open.id)) {
+                    Some(warning) => return Ok(format!("{name} is removed. {warning}")),
+                    None => Ok("is removed"),
+                }
+            }
             Defragment => page.ask(id, DefragmentRequest {}).await.map(|_| "is defragmented"),
             MakeLeader => {
                 let leader = survey.leader().map_or(0, |status| status.leader);

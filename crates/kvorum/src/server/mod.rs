@@ -144,6 +144,7 @@ where
         build: build.clone(),
         page: page.clone(),
         only: Some(CLUSTER.into()),
+        secret: Some(random_u128()?),
         ..Default::default()
     };
     let relay = RelayHandle::start(config, None);
@@ -416,7 +417,7 @@ async fn leave(node: &NodeHandle, end: NodeExit) -> Result<()> {
     }
 }
 
-fn random_u128() -> Result<u128> {
+pub(crate) fn random_u128() -> Result<u128> {
     Ok(u128::from(random()?) << 64 | u128::from(random()?))
 }
 

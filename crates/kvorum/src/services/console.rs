@@ -119,8 +119,12 @@ async fn run(
 /// Opens a link to the relay, and registers there as a console.
 async fn register(cluster: &str, relay: &RelayHandle) -> Result<RelayLink, Ended> {
     let link = relay.open(AccessPolicy::All).await?;
-    let register =
-        Register { cluster: cluster.to_owned(), build: String::new(), who: ClientKind::Console };
+    let register = Register {
+        cluster: cluster.to_owned(),
+        build: String::new(),
+        who: ClientKind::Console,
+        key: None,
+    };
     link.sender().send(Frame::Register(register).encode().into()).await?;
     Ok(link)
 }

@@ -1,12 +1,17 @@
-//! A cluster of one member at a hub, with what sets a member in a browser apart from a server: it
-//! has no address, and little memory for reads.
+//! A member at a relay, with what sets a member in a browser apart from a server: it has no
+//! address, and little memory for reads.
 
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use api::frame::MemberIdentity;
 use api::identity::Incarnation;
+use api::keys::KeyPair;
 use api::limits::RequestLimits;
 use futures_util::{SinkExt, StreamExt};
-use node::{Config, Input, LinkKind, Logins, Node, Output, StorageLimits, Timing};
+use node::{
+    Config, Input, LinkKind, Logins, MembershipConfig, Node, Output, StorageLimits, Timing,
+};
 use storage::{
     Journal, LogOptions, MemDirectory, Opened, Progress, StoreWorker, StoreWorkerOptions,
 };
@@ -27,16 +32,89 @@ const STORE_WORKER: StoreWorkerOptions = StoreWorkerOptions {
     reserve_bytes: 0,
 };
 
-/// Starts the member, and waits until it serves. It ends with the hub.
+/// Starts a cluster of one member, and waits until it serves. It ends with the hub.
 pub(crate) async fn start(hub: &Hub) {
+    start_at_level(hub, node::LEVEL).await;
+}
+
+/// Like [`start`], for a member that acts as a build of this level.
+pub(crate) async fn start_at_level(hub: &Hub, level: u32) {
+    spawn(Config { level, ..config() }, hub.socket().await);
+    eventually("the member", async || hub.get("/health", &[]).await.starts_with("HTTP/1.1 200"))
+        .await;
+}
+
+/// Starts a guest, and waits until it has joined. It ends with its socket.
+pub(crate) async fn join(socket: Socket, name: &str, invitation: u128) -> Running {
+    let (random, invitation) = (name.bytes().map(u64::from).sum::<u64>(), Some(invitation));
+    let config = Config {
+        token: node::DEFAULT_TOKEN.into(),
+        name: name.into(),
+        initial: vec![name.into()],
+        membership: MembershipConfig {
+            joins: true,
+            invitation,
+            is_permanent: false,
+            ..<_>::default()
+        },
+        incarnation: Incarnation(random.into()),
+        nonce: random,
+        build: String::new(),
+        ..config()
+    };
+    let guest = spawn(config, socket);
+    eventually("the guest joins", async || guest.identity().formed.is_some()).await;
+    guest
+}
+
+/// What a test knows of a member that it has started.
+pub(crate) struct Running {
+    pub(crate) key: KeyPair,
+    seen: Arc<Mutex<Seen>>,
+}
+
+#[derive(Default)]
+struct Seen {
+    identity: MemberIdentity,
+    revision: i64,
+    sent: Vec<Vec<u8>>,
+    received: Vec<Vec<u8>>,
+}
+
+impl Running {
+    fn seen<T>(&self, read: impl FnOnce(&Seen) -> T) -> T {
+        read(&self.seen.lock().expect("the member has not panicked"))
+    }
+
+    pub(crate) fn identity(&self) -> MemberIdentity {
+        self.seen(|seen| seen.identity.clone())
+    }
+
+    pub(crate) fn revision(&self) -> i64 {
+        self.seen(|seen| seen.revision)
+    }
+
+    /// The frames that a guest has sent.
+    pub(crate) fn sent(&self) -> Vec<Vec<u8>> {
+        self.seen(|seen| seen.sent.clone())
+    }
+
+    /// The frames that a guest has received.
+    pub(crate) fn received(&self) -> Vec<Vec<u8>> {
+        self.seen(|seen| seen.received.clone())
+    }
+}
+
+fn spawn(config: Config, socket: Socket) -> Running {
+    let (is_guest, seen) = (config.membership.joins, Arc::<Mutex<Seen>>::default());
     let log = LogOptions::new(1, 0);
     let opened = Opened::open(MemDirectory::new(), log, STORE_WORKER, node::generation);
     let Opened { journal, store_worker, recovered, base } = opened.expect("open the directory");
-    let node = Node::new(config(), 0, &recovered, base).expect("the directory is empty");
-    let tab = Tab { node, journal, store_worker, started: Instant::now() };
-    tokio::spawn(tab.run(hub.socket().await));
-    eventually("the member", async || hub.get("/health", &[]).await.starts_with("HTTP/1.1 200"))
-        .await;
+    let node = Node::new(config, 0, &recovered, base).expect("the directory is empty");
+    let key = node.credentials().1.unwrap_or_else(|| KeyPair::new([0; 32]));
+    let (started, watched) = (Instant::now(), is_guest.then(|| seen.clone()));
+    tokio::spawn(Tab { node, journal, store_worker, started, watched }.run(socket));
+    Running { key, seen }
 }
 
 fn config() -> Config {
@@ -70,6 +148,7 @@ struct Tab {
     journal: Journal<MemDirectory>,
     store_worker: StoreWorker<MemDirectory>,
     started: Instant,
+    watched: Option<Arc<Mutex<Seen>>>,
 }
 
 impl Tab {
@@ -77,17 +156,27 @@ impl Tab {
         u64::try_from(self.started.elapsed().as_millis()).expect("milliseconds fit in u64")
     }
 
-    /// Exchanges frames with the hub until the socket closes.
+    fn note(&self, note: impl FnOnce(&mut Seen)) {
+        if let Some(mut seen) = self.watched.as_ref().and_then(|seen| seen.lock().ok()) {
+            seen.identity = self.node.credentials().0;
+            seen.revision = self.node.raft_view().map_or(0, |view| view.revision);
+            note(&mut seen);
+        }
+    }
+
+    /// Exchanges frames with the relay until the socket closes.
     async fn run(mut self, mut socket: Socket) -> Option<()> {
         self.node.handle(self.now(), Input::LinkUp { link: RELAY_LINK, kind: LinkKind::Relay });
         loop {
             for frame in self.drain() {
+                self.note(|seen| seen.sent.push(frame.clone()));
                 socket.send(Message::binary(frame)).await.ok()?;
             }
             let wait = Duration::from_millis(self.node.wake_at().saturating_sub(self.now()));
             tokio::select! {
                 () = tokio::time::sleep(wait) => self.node.handle(self.now(), Input::Tick),
                 message = socket.next() => if let Message::Binary(bytes) = message?.ok()? {
+                    self.note(|seen| seen.received.push(bytes.to_vec()));
                     self.node.handle(self.now(), Input::Frame { link: RELAY_LINK, bytes: &bytes });
                 },
             }
@@ -114,6 +203,7 @@ impl Tab {
                         while !hashing.step(u64::MAX) {}
                         self.node.handle(self.now(), Input::Hashed(hashing));
                     }
+                    Output::Halt(reason) if reason.starts_with(node::REMOVED) => {}
                     Output::Halt(reason) => panic!("the member halted: {reason}"),
                     Output::Reply { .. }
                     | Output::Report(_)

@@ -385,6 +385,7 @@ async fn a_transaction_nested_too_deeply_harms_no_member() {
         cluster: "default".into(),
         build: String::new(),
         who: ClientKind::Console,
+        key: None,
     });
     send(&mut console, register.encode()).await;
     // The message is encoded by hand, from the inside out, because prost's encoder would overflow

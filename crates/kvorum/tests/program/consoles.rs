@@ -23,8 +23,13 @@ use crate::common::{Hub, Socket, closed, receive, send};
 const MIB: usize = 1024 * 1024;
 
 fn register(kind: ClientKind) -> Vec<u8> {
-    Frame::Register(Register { cluster: "default".into(), build: String::new(), who: kind })
-        .encode()
+    Frame::Register(Register {
+        cluster: "default".into(),
+        build: String::new(),
+        who: kind,
+        key: None,
+    })
+    .encode()
 }
 
 pub(crate) async fn console(address: &str) -> Socket {

@@ -121,8 +121,13 @@ async fn the_peer_port_refuses_web_sites() {
 }
 
 fn register(kind: ClientKind) -> Vec<u8> {
-    Frame::Register(Register { cluster: "default".into(), build: String::new(), who: kind })
-        .encode()
+    Frame::Register(Register {
+        cluster: "default".into(),
+        build: String::new(),
+        who: kind,
+        key: None,
+    })
+    .encode()
 }
 
 async fn relay_socket(server: &Server) -> Socket {

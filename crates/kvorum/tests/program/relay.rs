@@ -18,7 +18,13 @@ fn member(name: &str, incarnation: u128, cluster: Option<u64>) -> MemberIdentity
 
 fn register(kind: ClientKind) -> Vec<u8> {
     let build = if kind == ClientKind::Console { "" } else { "b1" };
-    Frame::Register(Register { cluster: "default".into(), build: build.into(), who: kind }).encode()
+    Frame::Register(Register {
+        cluster: "default".into(),
+        build: build.into(),
+        who: kind,
+        key: None,
+    })
+    .encode()
 }
 
 /// Registers at the relay. Returns the socket and the relay's answer.

@@ -92,7 +92,7 @@ async fn a_static_cluster_gets_the_ids_that_released_versions_gave_it() {
         let header = member.status().await.expect("a status").header;
         let incarnation = u128::from(header.cluster_id) << 64 | u128::from(header.member_id);
         let (name, incarnation) = (member.name.clone(), Incarnation(incarnation));
-        formation.members.push(InitialMember { name, incarnation, peer_urls: Vec::new() });
+        formation.members.push(InitialMember { name, incarnation, ..<_>::default() });
         formation.token = format!("etcd {:x}", header.cluster_id);
     }
     let members = assert_taken_over(members).await;

@@ -50,7 +50,7 @@ impl Greeting<'_> {
             _ => theirs.mismatch(ours, hello.joins)?,
         };
         Some(match (is_formed, peer.formed.is_some()) {
-            (true, _) => vec![self.refuse(link, peer, &reason)],
+            (true, _) => vec![self.refuse(link, hello, &reason)],
             // This member may be the misconfigured one, so it does not refuse the peer. A formed
             // peer refuses this member.
             (false, false) if reason != ANOTHER_TOKEN => {

@@ -59,7 +59,7 @@ impl Node {
             self.local.outbox.record_vote(record);
         }
         for (name, link) in self.local.peers.unformed() {
-            self.local.send_by_name(link, &name, &PeerBody::Proposal(proposal.clone()));
+            self.local.send_to_unformed(link, &name, &PeerBody::Proposal(proposal.clone()));
         }
         self.count_vote(&self.local.config.name.clone(), self.local.identity.vote());
     }
@@ -76,7 +76,7 @@ impl Node {
             self.local.outbox.record_vote(record);
         }
         let vote = PeerBody::Vote(self.local.identity.vote());
-        self.local.send_by_name(link, from, &vote);
+        self.local.send_to_unformed(link, from, &vote);
     }
 
     pub(super) fn count_vote(&mut self, from: &str, vote: Vote) {
@@ -97,7 +97,11 @@ impl Node {
                 // absent. Send it to the listed members, which then admit this one.
                 for (name, link) in self.local.peers.unformed() {
                     if list.member(&name).is_some() {
-                        self.local.send_by_name(link, &name, &PeerBody::Formation(list.clone()));
+                        self.local.send_to_unformed(
+                            link,
+                            &name,
+                            &PeerBody::Formation(list.clone()),
+                        );
                     }
                 }
             }

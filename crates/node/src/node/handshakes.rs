@@ -3,13 +3,15 @@
 
 use api::frame::{CloseCode, MemberIdentity, PeerBody};
 use api::identity::{Boot, Formation, HistoryOrigin, RaftId};
+use api::keys::{Roster, Trust};
 
 use super::Node;
 use crate::config::{LinkId, Urls};
-use crate::greeting::{Action, Greeting, is_for, removed_message};
+use crate::greeting::{Action, Addressee, Greeting, is_for, removed_message};
 use crate::outbox::OnDurable;
 use crate::phase::Phase;
 use crate::raft_node::RaftNode;
+use crate::rosters::Rosters;
 
 impl Node {
     /// Handles the identity that a peer sends on a direct link. Older links to the same boot (run)
@@ -47,31 +49,43 @@ impl Node {
     }
 
     /// Handles frames that are addressed by name: hellos, ballots, admissions and refusals.
-    pub(super) fn handle_named_frame(&mut self, link: LinkId, from: &str, body: PeerBody<'_>) {
+    /// The sender has proven `key`.
+    pub(super) fn handle_named_frame(
+        &mut self,
+        link: LinkId,
+        (from, key): Addressee<'_>,
+        body: PeerBody<'_>,
+    ) {
+        let may_vote = self.greeting().may_form_by(link, from)
+            && self.local.peers.key_of_unformed(from).is_none_or(|known| Some(known) == key);
         match body {
-            PeerBody::Hello(hello) if hello.me.name == from => {
-                let actions = self.greeting().handle_hello(link, &hello);
+            PeerBody::Hello(mut hello)
+                if hello.me.name == from && (key.is_none() || key == hello.key) =>
+            {
+                hello.key = hello.key.filter(|_| self.local.peers.keys.is_some());
+                let actions = self.greeting().handle_hello(link, &hello, key.is_some());
                 self.run_actions(actions);
                 self.bootstrap_if_due();
             }
-            PeerBody::Proposal(proposal) => self.vote_on(link, from, &proposal),
-            PeerBody::Vote(vote) => self.count_vote(from, vote),
-            PeerBody::Formation(list) => {
+            PeerBody::Proposal(proposal) if may_vote => self.vote_on(link, from, &proposal),
+            PeerBody::Vote(vote) if may_vote => self.count_vote(from, vote),
+            PeerBody::Formation(list) if self.greeting().may_join_by(link) => {
                 let action = self.greeting().handle_formation(&list);
                 self.run_actions(action);
             }
-            PeerBody::Admitted { member, formation, origin }
-                if self.local.identity.formed().is_none() =>
+            PeerBody::Admitted { member, formation, origin, roster, receipt }
+                if self.local.identity.formed().is_none()
+                    && self.greeting().is_admitted(link, receipt) =>
             {
                 // A leader of an earlier release admits a directory whatever it holds.
                 match self.greeting().mismatch_with(&formation, true) {
                     Some(reason) => self.enter_refused(reason),
-                    None => self.join(formation, RaftId(member), origin),
+                    None => self.join(formation, RaftId(member), origin, roster),
                 }
             }
-            PeerBody::Refused { incarnation, boot, reason, removed, by, origin }
-                if is_for(&self.local.identity, incarnation, boot)
-                    && self.obeys((from, link, by), origin.unwrap_or_default(), removed) =>
+            PeerBody::Refused { incarnation, boot, reason, removed, by, origin, member }
+                if is_for(&self.local.identity, incarnation, boot, member)
+                    && self.obeys((from, key), (link, by), origin.unwrap_or_default(), removed) =>
             {
                 match removed {
                     // A peer of an earlier release words the reason otherwise.
@@ -89,14 +103,16 @@ impl Node {
     /// Whether to obey a refusal. Only a member of the same history can stop this one, or one that
     /// has forked from it, and so has removed this member.
     fn obeys(
-        &self,
-        (from, link, boot): (&str, LinkId, Option<Boot>),
+        &mut self,
+        (from, key): Addressee<'_>,
+        (link, boot): (LinkId, Option<Boot>),
         theirs: HistoryOrigin,
         is_removal: bool,
     ) -> bool {
         let cluster = self.local.identity.formed().map(|(cluster, _)| cluster);
         let ours = self.local.identity.origin();
-        self.local.peers.may_refuse(from, link, boot, cluster)
+        let refuser = self.local.peers.refuser(from, link, boot, cluster).cloned();
+        refuser.is_some_and(|peer| self.greeting().trust(link, &peer, key) == Trust::Member)
             && (cluster.is_none()
                 || ours.matches(theirs)
                 || is_removal && theirs.forks > ours.forks)
@@ -121,6 +137,9 @@ impl Node {
             urls: self.local.config.urls.get(&self.local.config.name).unwrap_or(Urls::none()),
             known_urls: &self.local.config.urls,
             leads: raft.is_some_and(|raft| raft.is_leader() && raft.has_committed_in_term()),
+            has_leader: raft.is_some_and(|raft| {
+                raft.is_leader() || self.local.peers.up_since(RaftId(raft.leader())).is_some()
+            }),
             joins: self.local.config.membership.joins,
             invitation: self.local.config.membership.invitation,
             is_permanent: self.local.config.membership.is_permanent,
@@ -170,17 +189,29 @@ impl Node {
                         running.reconfigurer(&self.local, &self.state).remove_guest(guest);
                     }
                 }
+                Action::AskRoster => self.ask_for_roster(),
                 Action::Refused(reason) => self.enter_refused(reason),
             }
         }
     }
 
     /// Records that a running cluster has admitted this member. raft starts once that is durable.
-    fn join(&mut self, list: Formation, id: RaftId, origin: Option<HistoryOrigin>) {
+    fn join(
+        &mut self,
+        list: Formation,
+        id: RaftId,
+        origin: Option<HistoryOrigin>,
+        roster: Option<Roster>,
+    ) {
         self.local.config.token.clone_from(&list.token);
         self.local.peers.set_key(list.cluster_key());
         let record = self.local.identity.join(list, id, origin.filter(|origin| origin.id != 0));
-        self.local.outbox.record_identity(vec![record], OnDurable::Formed);
+        let roster = roster.map(|roster| {
+            self.local.peers.rosters = Rosters::new(roster);
+            self.local.peers.rosters.record()
+        });
+        let records = roster.into_iter().chain([record]).collect();
+        self.local.outbox.record_identity(records, OnDurable::Formed);
     }
 
     /// Records the list of members. raft starts once it is durable.
@@ -206,7 +237,8 @@ impl Node {
         let waiting: Vec<_> =
             self.local.peers.unformed().into_iter().filter(|(name, _)| is_listed(name)).collect();
         for (name, link) in waiting {
-            let action = self.greeting().send_list(link, &name);
+            let key = self.local.peers.key_of_unformed(&name);
+            let action = self.greeting().send_list(link, &name, key);
             self.run_actions(action);
         }
     }

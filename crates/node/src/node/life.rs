@@ -60,6 +60,8 @@ impl Node {
         }
         self.local.phase = Phase::Running;
         self.local.outbox.push(Output::Formed(cluster));
+        self.update_roster();
+        self.apply_roster();
         self.register_all();
         self.send_member_list();
     }

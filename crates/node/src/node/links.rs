@@ -2,8 +2,11 @@
 
 use api::Error;
 use api::error::Code;
-use api::frame::{ClientKind, CloseCode, Frame, MemberIdentity, PeerBody, Register, Route};
+use api::frame::{
+    ClientKind, CloseCode, Frame, FrameError, MemberIdentity, PeerBody, Register, Route,
+};
 use api::identity::RaftId;
+use api::keys::PublicKey;
 
 use super::Node;
 use crate::caller::Origin;
@@ -67,6 +70,7 @@ impl Node {
                 cluster: self.local.config.cluster.clone(),
                 build: self.local.config.build.clone(),
                 who: ClientKind::Member(identity),
+                key: self.local.peers.own_key(),
             }),
         };
         self.local.outbox.send_identity(link, frame.encode());
@@ -112,6 +116,7 @@ impl Node {
                 self.local.peers.attached(link);
                 self.local.reporter.force();
             }
+            Frame::Challenge { key, challenge } => self.answer_relay(link, key, challenge),
             Frame::Present(identity) => self.handle_present(link, identity),
             Frame::Gone(identity) => self.handle_gone(link, &identity),
             // A private cluster ignores plain frames: the relay could have forged them.
@@ -130,6 +135,8 @@ impl Node {
             Frame::Refused { code, reason } => self.handle_relay_refusal(code, reason),
             Frame::Register(_)
             | Frame::Report(_)
+            | Frame::Proof { .. }
+            | Frame::Roster(_)
             | Frame::Server { .. }
             | Frame::Piece { .. }
             | Frame::Rebind { .. }
@@ -155,8 +162,8 @@ impl Node {
     /// key is refused.
     fn handle_undecryptable(&mut self, link: LinkId, route: &Route) {
         let Route::Names { from, .. } = route else { return };
-        let may_refuse =
-            self.local.peers.may_refuse(from, link, None, None) && self.local.peers.lacks_key();
+        let peers = &self.local.peers;
+        let may_refuse = peers.refuser(from, link, None, None).is_some() && peers.lacks_key();
         if self.local.identity.formed().is_none() && !self.local.is_refused() && may_refuse {
             let reason = "this cluster is private, and its key is not known here: join with an \
                  invitation link";
@@ -164,11 +171,31 @@ impl Node {
         }
     }
 
-    fn handle_peer_frame(&mut self, link: LinkId, route: &Route, body: &[u8]) {
+    /// Authenticates the frame of a peer, and handles it. Once a member has proven a key, its
+    /// frames without that key are dropped before they have any effect.
+    fn handle_peer_frame(&mut self, link: LinkId, route: &Route, bytes: &[u8]) {
         if self.local.is_refused() {
             return;
         }
-        let body = match PeerBody::decode(body) {
+        let body = PeerBody::decode(bytes);
+        let outer = body.as_ref().unwrap_or(&PeerBody::Unknown);
+        let Some(key) = self.local.peers.key_for(route, outer) else {
+            return self.handle_peer_body(link, route, None, body);
+        };
+        if let Some(inner) = self.local.peers.unseal(key, route, outer) {
+            self.handle_peer_body(link, route, Some(key), PeerBody::decode(&inner));
+        }
+    }
+
+    /// Handles the body of a frame whose sender has proven this key.
+    fn handle_peer_body(
+        &mut self,
+        link: LinkId,
+        route: &Route,
+        key: Option<PublicKey>,
+        body: Result<PeerBody<'_>, FrameError>,
+    ) {
+        let body = match body {
             Ok(body) => body,
             Err(error) => {
                 self.local.close(link, error.close_code(), error.to_string());
@@ -176,23 +203,27 @@ impl Node {
             }
         };
         match (route, body) {
-            (Route::Names { from, .. }, body) => self.handle_named_frame(link, from, body),
+            // A stranger can provoke a keyed refusal that is addressed to another name.
+            (Route::Names { to, .. }, _) if to != self.local.identity.name() => {}
+            (Route::Names { from, .. }, body) => self.handle_named_frame(link, (from, key), body),
             (Route::Members { cluster, from, from_boot, to, to_boot, counter }, body) => {
                 let is_for_me = self.local.identity.formed() == Some((*cluster, *to))
                     && self.local.identity.boot() == *to_boot;
-                if is_for_me
-                    && self.local.peers.receive(link, (*from, *from_boot), *counter)
-                    && let Some(running) = self.stage.running()
-                {
-                    running.handle_member_frame(
-                        &mut self.local,
-                        &mut self.state,
-                        link,
-                        *from,
-                        body,
-                    );
+                if is_for_me && self.local.peers.receive(link, (*from, *from_boot), *counter) {
+                    self.handle_member_body(link, *from, body);
                 }
             }
+        }
+    }
+
+    fn handle_member_body(&mut self, link: LinkId, from: RaftId, body: PeerBody<'_>) {
+        match (body, self.stage.running()) {
+            (PeerBody::AskRoster { index }, _) => self.share_roster(from, index),
+            (PeerBody::Roster(roster), _) => self.handle_roster(from, roster),
+            (body, Some(running)) => {
+                running.handle_member_frame(&mut self.local, &mut self.state, link, from, body);
+            }
+            (_, None) => {}
         }
     }
 

@@ -12,6 +12,7 @@ mod links;
 mod reports;
 mod sleep;
 mod time;
+mod trust;
 #[cfg(feature = "testing")]
 mod view;
 
@@ -32,8 +33,10 @@ use crate::caller::Origin;
 use crate::clock::Clock;
 use crate::config::{Config, StartError, check_config};
 use crate::elections::Elections;
-use crate::identity::{Identity, raft_start, stored};
+use crate::identity::{Identity, raft_start, roster, stored};
 use crate::io::{Input, Output};
+use crate::keys::Keys;
+use crate::level;
 use crate::local::Local;
 use crate::membership::is_relay_url;
 use crate::outbox::{OnDurable, Outbox};
@@ -43,6 +46,7 @@ use crate::raft_node::RaftNode;
 use crate::replicated::Replicated;
 use crate::restored::digest_of_rest;
 use crate::rng::{Rng, mix_all};
+use crate::rosters::Rosters;
 use crate::running::{Running, Start};
 use crate::schedule::Retention;
 use crate::scheduler::StoreScheduler;
@@ -136,7 +140,8 @@ impl Node {
         // Only a restore gives a store to a directory without a cluster.
         let backup =
             || state.store.base().map_or(0, |_| digest_of_rest(&state.store, &state.users));
-        let (identity, records) = Identity::open(&config, &recovered.slots, boots_kept, backup)?;
+        let (identity, mut records) =
+            Identity::open(&config, &recovered.slots, boots_kept, backup)?;
         config.token = identity.token().to_owned();
         let raft_start = raft_start(recovered, flushed.index)?;
         let mut rng = Rng::new(mix_all(&[config.seed, config.nonce]));
@@ -145,7 +150,15 @@ impl Node {
         // the replicated state.
         let others = others.filter(|_| identity.formation().is_none());
         let key = identity.formation().map_or(config.cluster_key, Formation::cluster_key);
-        let peers = Peers::new(others, key, Rng::new(rng.next()));
+        let mut peers = Peers::new(others, key, Rng::new(rng.next()));
+        if sleeps.is_none() && config.level >= level::KEYS {
+            let (keys, record) = Keys::open(&config, &recovered.slots)?;
+            peers.keys = Some(keys);
+            records.extend(record);
+            // A forced member's log may never reach the roster with which it was admitted.
+            let saved = roster(&recovered.slots)?.filter(|_| !identity.is_forcing());
+            peers.rosters = Rosters::new(saved.unwrap_or_default());
+        }
         let mut outbox = Outbox::new(recovered.next);
         outbox.record_identity(records, OnDurable::Start);
         let local = Local {
@@ -269,6 +282,7 @@ impl Node {
                 break;
             }
         }
+        self.update_roster();
         let Self { local, state, stage, .. } = self;
         state.store.free_flushed(local.config.limits.apply_entries);
         count_keys(local, state);

@@ -1,7 +1,9 @@
 //! Views of a member's state, for tests and the page's simulation (the Lab).
 
+use api::frame::MemberIdentity;
 use api::history::{HistoryPartRequest, HistoryPartResponse};
 use api::identity::Boot;
+use api::keys::KeyPair;
 use api::kv::PutRequest;
 use mvcc::{Budget, HistoryCursor};
 
@@ -68,6 +70,13 @@ impl Node {
     /// Puts a key without a log entry, as a bug might.
     pub fn corrupt(&mut self, put: &PutRequest) {
         self.state.store.put(put).expect("the put is valid");
+    }
+
+    /// This member's name, its boot, and its directory's key.
+    #[must_use]
+    pub fn credentials(&self) -> (MemberIdentity, Option<KeyPair>) {
+        let keys = self.local.peers.keys.as_ref();
+        (self.local.identity.member_identity(), keys.map(|keys| keys.pair().clone()))
     }
 
     /// The boots of the peers with which this member exchanges raft's messages.

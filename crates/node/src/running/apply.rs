@@ -176,7 +176,8 @@ impl Applier<'_> {
     }
 
     fn begin(&mut self, position: LogPosition, command: Command) -> Applying {
-        let Command { id, request, auth, claim, status_change, wall_ms, is_scheduled } = command;
+        let Command { id, request, auth, claim, status_change, wall_ms, is_scheduled, enrolled } =
+            command;
         let purges = match &request {
             Request::Compact(compact) if compact.physical => Some(compact.revision),
             _ => None,
@@ -198,8 +199,15 @@ impl Applier<'_> {
             request if request.changes_members() => {
                 Work::Done(self.changes().apply_request(id, &auth.unwrap_or_default(), request))
             }
+            _ if !enrolled.is_empty() => {
+                enrolled.into_iter().for_each(|member| self.state.members.enrol(member));
+                Work::Done(
+                    self.changes().sync().map(|()| Response::Nothing).map_err(Error::Damaged),
+                )
+            }
             _ if claim.is_some() || status_change.is_some() => {
-                let claim_result = claim.map_or(Ok(()), |claim| self.changes().apply_claim(claim));
+                let claim_result =
+                    claim.map_or(Ok(()), |claim| self.changes().apply_claim(position.index, claim));
                 let status_result =
                     status_change.map_or(Ok(()), |c| self.changes().apply_status_change(c));
                 let done = claim_result.and(status_result).map(|()| Response::Nothing);

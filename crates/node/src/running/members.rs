@@ -43,9 +43,12 @@ impl Changes<'_> {
             return Err(Error::LeaseNotFound);
         }
         let rules = self.state.rules(&self.local.identity);
+        let has_copy = matches!(request, Request::MemberRemove(remove)
+            if self.state.members.get(RaftId(remove.id)).is_some_and(ClusterMember::is_started));
         let member_id = self.state.members.apply(rules, id, request)?;
         sync_membership(self.local, self.state, self.raft).map_err(Error::Damaged)?;
-        let MemberListResponse { header, members, .. } = member_list(self.local, self.state);
+        let MemberListResponse { header, members, invitations } =
+            member_list(self.local, self.state);
         Ok(match request {
             Request::MemberAdd(_) => {
                 let member = members.iter().find(|member| member.id == member_id.0).cloned();
@@ -56,7 +59,10 @@ impl Changes<'_> {
                 });
                 MemberAddResponse { header, member, members, invitation }.into()
             }
-            Request::MemberRemove(_) => MemberRemoveResponse { header, members }.into(),
+            Request::MemberRemove(_) => {
+                let invitations = if has_copy { invitations } else { Vec::new() };
+                MemberRemoveResponse { header, members, invitations }.into()
+            }
             Request::MemberUpdate(_) => MemberUpdateResponse { header, members }.into(),
             _ => MemberPromoteResponse { header, members }.into(),
         })
@@ -69,9 +75,10 @@ impl Changes<'_> {
         [&invitation.key, cluster].concat().into()
     }
 
-    /// Binds a data directory to a member, and notifies the admitted peer on all connections to it.
-    pub(super) fn apply_claim(&mut self, claim: Claim) -> Result<(), String> {
-        let Claim { id, name, incarnation, .. } = claim.clone();
+    /// Binds a data directory to a member by the entry at `index`, and notifies the admitted peer
+    /// on all connections to it.
+    pub(super) fn apply_claim(&mut self, index: u64, claim: Claim) -> Result<(), String> {
+        let Claim { id, name, incarnation, key, .. } = claim.clone();
         let rules = self.state.rules(&self.local.identity);
         if !self.state.members.claim(rules, claim) {
             return Ok(());
@@ -79,16 +86,26 @@ impl Changes<'_> {
         let handshakes =
             self.local.peers.by_name.get(&name).into_iter().flat_map(|peer| peer.handshakes.iter());
         let matching = handshakes.filter(|(_, h)| h.identity.incarnation == incarnation);
-        let links: Vec<_> = matching.map(|((_, link), _)| *link).collect();
-        if let Some(admitted) = admission(&self.local.identity, id) {
-            links.into_iter().for_each(|link| self.local.send_by_name(link, &name, &admitted));
+        let links: Vec<_> = matching.map(|((_, link), h)| (*link, key.or(h.key))).collect();
+        let members = &self.state.members;
+        let roster = if rules.has_keys { members.roster(index) } else { <_>::default() };
+        if let Some(admitted) =
+            members.get(id).and_then(|member| admission(&self.local.identity, member, roster))
+        {
+            for (link, key) in links {
+                self.local.send_by_name(link, (&name, key), &admitted);
+            }
         }
+        self.sync()
+    }
+
+    pub(super) fn sync(&mut self) -> Result<(), String> {
         sync_membership(self.local, self.state, self.raft)
     }
 
     pub(super) fn apply_status_change(&mut self, change: StatusChange) -> Result<(), String> {
         self.state.members.apply_status_change(change);
-        sync_membership(self.local, self.state, self.raft)
+        self.sync()
     }
 }
 
@@ -156,11 +173,13 @@ pub(super) fn disconnect_removed(local: &mut Local, state: &Replicated, me: Raft
     let peers = local.peers.by_name.values().filter_map(|peer| peer.raft);
     let ids: Vec<RaftId> = peers.filter(|id| state.members.is_removed(*id)).collect();
     for id in ids {
-        for (link, Handshake { identity, answered, .. }) in local.peers.disconnect_removed(id) {
+        for (link, Handshake { identity, answered, key, .. }) in local.peers.disconnect_removed(id)
+        {
             let members = (&state.members, state.applied);
             // Only a member of the same history answers.
             if answered || may_notify_removed(&local.identity, &local.peers, members, link) {
-                local.send_by_name(link, &identity.name, &removal(&local.identity, &identity));
+                let removal = removal(&local.identity, &identity);
+                local.send_by_name(link, (&identity.name, key), &removal);
             }
         }
     }

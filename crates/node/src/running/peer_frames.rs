@@ -103,6 +103,9 @@ impl Running {
             | PeerBody::Vote(_)
             | PeerBody::Admitted { .. }
             | PeerBody::Refused { .. }
+            | PeerBody::Keyed { .. }
+            | PeerBody::AskRoster { .. }
+            | PeerBody::Roster(_)
             | PeerBody::Unknown => {}
         }
     }

@@ -3,6 +3,7 @@
 
 use api::cluster::{MemberPromoteRequest, MemberRemoveRequest};
 use api::identity::RaftId;
+use api::keys::MemberKey;
 
 use super::reconfigure::Reconfigurer;
 use crate::command::Command;
@@ -23,6 +24,10 @@ impl Reconfigurer<'_> {
         if let Some(status_change) = self.server_among_guests(rules) {
             return self.propose_status_change(status_change);
         }
+        let enrolled = self.keys_to_enrol(rules);
+        if !enrolled.is_empty() {
+            return self.propose_change(Command { enrolled, ..Command::default() });
+        }
         let me = self.raft.id();
         let state_of = |member: &ClusterMember| PeerState {
             is_connected: member.id == me || self.local.peers.up_since(member.id).is_some(),
@@ -33,6 +38,18 @@ impl Reconfigurer<'_> {
         if let Some(change) = next_change(&self.state.members, rules, state_of, is_safe) {
             self.change_vote(change);
         }
+    }
+
+    /// The keys of the connected members that joined before the cluster's level had keys. Each has
+    /// passed the checks of its directory and its boots.
+    fn keys_to_enrol(&self, rules: Rules) -> Vec<MemberKey> {
+        let (me, peers) = (self.raft.id(), &self.local.peers);
+        let proven = |member: &ClusterMember| {
+            let key = if member.id == me { peers.own_key() } else { peers.key_of(member.id) };
+            Some(MemberKey { id: member.id, key: Some(key?), ..MemberKey::default() })
+        };
+        let members = self.state.members.iter().filter(|_| rules.has_keys);
+        members.filter(|m| m.is_started() && m.key.is_none()).filter_map(proven).collect()
     }
 
     /// Finds a member that counts as a guest although it reports that it is permanent: a server

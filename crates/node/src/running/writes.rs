@@ -133,6 +133,9 @@ impl Writer<'_> {
     fn complete_invitation(&mut self, invitation: &mut Invitation) {
         if invitation.key.len() != Invitation::KEY_BYTES {
             invitation.key = self.local.secret.invitation();
+            if self.state.rules(&self.local.identity).has_keys {
+                invitation.key = Invitation::marked(&invitation.key);
+            }
         }
     }
 

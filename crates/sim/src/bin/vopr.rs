@@ -6,6 +6,7 @@
 //!  vopr minutes N from SEED       runs for N minutes
 //!  vopr runs N from SEED          N runs
 //!  vopr operator …                one of the three above, with an operator: see `sim::operator`
+//!  vopr impostors …               likewise, with a hostile relay: see `sim::impostors`
 //!  vopr mutants [WORD]            checks that each mutant with WORD in its name is detected
 //!  vopr notice NAME within N      in a build with the mutant NAME: checks that N runs detect it
 //! ```
@@ -40,12 +41,16 @@ const KINDS: [Kind; 8] = [
 /// The beginning of the names of the mutants that only an operator brings to light.
 const OPERATOR_MUTANT: &str = "operator:";
 
+/// The beginning of the names of the mutants that only a hostile relay brings to light.
+const IMPOSTORS_MUTANT: &str = "impostors:";
+
 /// The kind of simulation.
 #[derive(Clone, Copy)]
 enum Simulator {
     /// Faults of machines and links, perhaps with a bug in all hosts.
     Faults(Option<HostFault>),
     Operator,
+    Impostors,
 }
 
 impl Simulator {
@@ -53,6 +58,7 @@ impl Simulator {
         match self {
             Self::Faults(fault) => simulate_with(seed, fault, show),
             Self::Operator => sim::operator::simulate(seed, show),
+            Self::Impostors => sim::impostors::simulate(seed, show),
         }
     }
 }
@@ -63,6 +69,7 @@ fn main() -> ExitCode {
     let number = |text: &str| text.parse::<u64>().ok();
     let (simulator, arg_strs) = match arg_strs.as_slice() {
         ["operator", rest @ ..] => (Simulator::Operator, rest),
+        ["impostors", rest @ ..] => (Simulator::Impostors, rest),
         all => (Simulator::Faults(None), all),
     };
     match arg_strs {
@@ -81,8 +88,11 @@ fn main() -> ExitCode {
             .zip(number(seed))
             .map(|(n, seed)| run_many(seed, simulator, |done| done < n)),
         ["notice", name, "within", seeds] => {
-            let simulator =
-                if name.starts_with(OPERATOR_MUTANT) { Simulator::Operator } else { simulator };
+            let simulator = match name {
+                name if name.starts_with(OPERATOR_MUTANT) => Simulator::Operator,
+                name if name.starts_with(IMPOSTORS_MUTANT) => Simulator::Impostors,
+                _ => simulator,
+            };
             number(seeds).map(|seeds| exit_code(is_detected(name, simulator, seeds)))
         }
         ["mutants"] => Some(mutants("")),
@@ -91,8 +101,8 @@ fn main() -> ExitCode {
     }
     .unwrap_or_else(|| {
         eprintln!(
-            "vopr [operator] one SEED [of NAME] | minutes N from SEED | runs N from SEED | mutants \
-             [WORD] | notice NAME within N"
+            "vopr [operator|impostors] one SEED [of NAME] | minutes N from SEED | runs N from SEED \
+             | mutants [WORD] | notice NAME within N"
         );
         ExitCode::FAILURE
     })
@@ -106,6 +116,7 @@ fn run_one(seed: u64, simulator: Simulator) -> ExitCode {
             (simulator.simulate(seed, &KINDS), "")
         }
         Simulator::Operator => (simulator.simulate(seed, &[Kind::Role]), " --operator"),
+        Simulator::Impostors => (simulator.simulate(seed, &KINDS), " --impostors"),
     };
     let skip = outcome.trace.len().saturating_sub(TAIL_LINES);
     if outcome.result.is_err() {

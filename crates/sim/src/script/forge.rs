@@ -61,6 +61,7 @@ impl Runner {
                 if let (Route::Members { counter, .. }, Some(other)) = (&mut route, counter) {
                     *counter = other;
                 }
+                let body = &self.cluster.trace.keyring.seal(&route, body);
                 self.cluster.deliver(to, Frame::Peer { route, body }.encode());
                 Ok(())
             }

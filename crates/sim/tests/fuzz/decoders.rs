@@ -27,7 +27,8 @@ pub(crate) fn frames() -> Vec<Vec<u8>> {
         to_boot: Boot { counter: 2, nonce: 9 },
         counter: 5,
     };
-    let attach = Register { cluster: "c".into(), build: "b".into(), who: ClientKind::Console };
+    let attach =
+        Register { cluster: "c".into(), build: "b".into(), who: ClientKind::Console, key: None };
     let put = PutRequest { key: "k".into(), value: "v".into(), ..PutRequest::default() };
     let txn = TxnRequest { success: vec![RequestOp::Put(put.clone())], ..TxnRequest::default() };
     let range = RangeRequest { key: "a".into(), range_end: "z".into(), ..RangeRequest::default() };

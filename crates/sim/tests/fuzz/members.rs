@@ -302,6 +302,7 @@ impl<'a> Forger<'a> {
         if let Route::Members { counter, .. } = &mut peer.route {
             *counter += 1;
         }
+        let body = self.cluster.trace.keyring.seal(&peer.route, &body);
         let frame = Frame::Peer { route: peer.route.clone(), body: &body }.encode();
         let machine = self.machine.clone();
         self.cluster.deliver(&machine, frame);

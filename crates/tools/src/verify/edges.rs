@@ -84,7 +84,7 @@ const TEST_EDGES: &[(&str, &[&str])] = &[
 /// The external crates that each core crate may use. The core must have no clock, OS randomness,
 /// threads, async runtime or browser APIs.
 const CORE: &[(&str, &[&str])] = &[
-    ("api", &["bytes", "postcard", "prost", "serde", "sha2", "thiserror"]),
+    ("api", &["bytes", "postcard", "prost", "serde", "sha2", "thiserror", "x25519-dalek"]),
     ("mvcc", &["bytes", "crc32c", "goldenscript", "litemap", "prost", "thiserror"]),
     ("wal", &["bytes", "crc32c", "goldenscript", "litemap", "thiserror"]),
     // redb does its I/O only through a backend that this crate provides. fs4 is used only by the

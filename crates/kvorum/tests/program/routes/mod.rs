@@ -1,6 +1,7 @@
 //! Tries every route with every kind of caller. The routes are taken from the sources, so a new one
 //! fails the test until `table.rs` says who may use it.
 
+mod relays;
 mod table;
 pub(crate) mod transport;
 

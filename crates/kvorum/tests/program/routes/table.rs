@@ -126,3 +126,33 @@ pub(super) const PATHS: &[(&str, &str, u16, &[Port])] = &[
     ("/v3beta/{*call}", "/v3beta/kv/range", 501, &[Client, Proxy, Hub, PublicHub]),
     ("/grpc.health.v1.Health/{rpc}", "/grpc.health.v1.Health/Check", 400, API),
 ];
+
+/// The relays that admit members.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Relay {
+    ClientPort,
+    PeerPort,
+    Hub,
+    PublicHub,
+}
+
+/// Who registers at `/relay` as a member without being one. None of them is accepted by a member,
+/// reads a frame or gets a client's request, at any relay.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Stranger {
+    /// Gives a member's name and ids, as an earlier release would.
+    HasNoKey,
+    /// Has a key of its own, and gives a member's name and ids, or new ones.
+    HasAnotherKey,
+    /// Has the key of a removed guest, and gives that one's name, a member's, or a new one.
+    WasRemoved,
+    /// Repeats all frames of a member, and gives its public key and its nonces.
+    HasSeenAllTraffic,
+}
+
+pub(super) const STRANGERS: [Stranger; 4] = [
+    Stranger::HasNoKey,
+    Stranger::HasAnotherKey,
+    Stranger::WasRemoved,
+    Stranger::HasSeenAllTraffic,
+];

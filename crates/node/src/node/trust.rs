@@ -1,0 +1,73 @@
+//! Keeps this member's [roster](crate::rosters) current, and shares it with peers and relays.
+
+use api::frame::{Frame, PeerBody};
+use api::identity::RaftId;
+use api::keys::{PublicKey, Roster};
+
+use super::Node;
+use crate::config::LinkId;
+
+impl Node {
+    /// Takes the roster from the replicated state, if the members have changed.
+    pub(super) fn update_roster(&mut self) {
+        let (peers, index) = (&mut self.local.peers, self.state.applied);
+        if peers.keys.is_none() || self.stage.raft().is_none() || !peers.rosters.follow(&self.state)
+        {
+            return;
+        }
+        // The initial members are in the log already.
+        if index > 0 && peers.rosters.own().index == index {
+            self.local.outbox.record_raft(vec![peers.rosters.record()]);
+        }
+        self.apply_roster();
+        for link in self.local.peers.links().collect::<Vec<_>>() {
+            self.send_roster(link);
+        }
+    }
+
+    pub(super) fn apply_roster(&mut self) {
+        if let Some((cluster, _)) = self.local.identity.formed() {
+            self.local.peers.apply_roster(cluster, |id| self.state.members.is_removed(id));
+        }
+    }
+
+    /// Tells a relay which members may serve its clients.
+    fn send_roster(&mut self, link: LinkId) {
+        let roster = self.local.peers.rosters.own();
+        if self.local.peers.wants_roster(link) && !roster.members.is_empty() {
+            self.local.outbox.send_identity(link, Frame::Roster(roster.clone()).encode());
+        }
+    }
+
+    /// Proves this directory's key to a relay.
+    pub(super) fn answer_relay(&mut self, link: LinkId, relay: PublicKey, challenge: u64) {
+        let keys = self.local.peers.keys.as_ref();
+        if let Some(proof) = keys.and_then(|keys| keys.pair().relay_proof(relay, challenge)) {
+            self.local.outbox.send_identity(link, Frame::Proof { proof: &proof }.encode());
+            self.local.peers.challenged(link);
+            self.send_roster(link);
+        }
+    }
+
+    /// Asks the connected members for a newer roster.
+    pub(super) fn ask_for_roster(&mut self) {
+        let Some(index) = self.local.peers.rosters.ask(self.local.now()) else { return };
+        for id in self.local.peers.up() {
+            self.local.send_to(RaftId(id), &PeerBody::AskRoster { index });
+        }
+    }
+
+    /// Answers a member that knows the members up to `index`, if they have changed since.
+    pub(super) fn share_roster(&mut self, with: RaftId, index: u64) {
+        let roster = self.local.peers.rosters.own();
+        if roster.index > index {
+            self.local.send_to(with, &PeerBody::Roster(roster.clone()));
+        }
+    }
+
+    pub(super) fn handle_roster(&mut self, from: RaftId, roster: Roster) {
+        if self.local.peers.rosters.take_vouched(from, roster) {
+            self.apply_roster();
+        }
+    }
+}

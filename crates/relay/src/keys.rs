@@ -1,0 +1,93 @@
+//! Tells a cluster's members from strangers. Anybody can register under a member's name and ids,
+//! but only the member can prove its [key](api::keys). A stranger replaces no member's connection,
+//! and gets no requests of consoles, which may hold passwords.
+//!
+//! ```text
+//!  member                       relay
+//!  ├──Register{key}────────────►│
+//!  │◄─Challenge─────────────────┤
+//!  ├──Proof────────────────────►│  replaces the member's older connection
+//!  ├──Roster───────────────────►│  taken from the members of the last one
+//! ```
+//!
+//! A server's relay takes the roster only from that server's member. A hub takes the first one from
+//! any member of the cluster that owns the name, and keeps it until the hub ends.
+
+use api::frame::Frame;
+use api::keys::{PublicKey, Roster, Trust};
+use api::limits;
+
+use crate::io::AccessPolicy;
+use crate::outputs::{Outputs, Refusal};
+use crate::room::Room;
+
+/// The key with which a connection has registered.
+#[derive(Clone, Copy)]
+pub(crate) struct NamedKey {
+    key: PublicKey,
+    is_proven: bool,
+}
+
+impl Room {
+    /// Asks a member that registers with a key to prove it, if this relay checks keys.
+    pub(crate) fn challenge(&mut self, conn: u64, key: Option<PublicKey>, out: &mut Outputs) {
+        if let Some((own, key)) = self.key_pair.as_ref().zip(key) {
+            self.keys.insert(conn, NamedKey { key, is_proven: false });
+            out.send(conn, &Frame::Challenge { key: own.public(), challenge: conn });
+        }
+    }
+
+    pub(crate) fn check_proof(
+        &mut self,
+        conn: u64,
+        proof: &[u8],
+        out: &mut Outputs,
+    ) -> Result<(), Refusal> {
+        let named = self.keys.get_mut(&conn).filter(|named| !named.is_proven);
+        let is_right = |named: &&mut NamedKey| {
+            let expected = self.key_pair.as_ref().and_then(|own| own.relay_proof(named.key, conn));
+            expected.is_some_and(|expected| expected == proof)
+        };
+        // The connection gets only one try, so the time of the comparison tells nothing.
+        let named = named.filter(is_right).ok_or_else(|| Refusal::malformed("a wrong proof"))?;
+        named.is_proven = true;
+        if let Some(identity) = self.members.get(&conn).map(|member| member.identity.clone()) {
+            let report = self.replace_older(conn, &identity, out);
+            if let Some(member) = self.members.get_mut(&conn) {
+                member.report = member.report.take().or(report);
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a connection may replace an older one that has registered the same boot.
+    pub(crate) fn may_replace(&self, new: u64, old: u64) -> bool {
+        self.keys.get(&old).is_none_or(|old| self.proven_key(new) == Some(old.key))
+    }
+
+    /// Whether the member on a connection is in the roster, or no roster is known.
+    pub(crate) fn is_trusted(&self, conn: u64) -> bool {
+        let Some(identity) = self.identity_of(conn) else { return false };
+        let id = identity.formed.map(|(_, id)| id).unwrap_or_default();
+        self.roster.trust(id, &identity.name, self.proven_key(conn)) == Trust::Member
+    }
+
+    /// Takes a roster, if it is the newest and comes from a member that is known to be one.
+    pub(crate) fn take_roster(&mut self, conn: u64, roster: Roster) {
+        let cluster = self.identity_of(conn).and_then(|identity| identity.formed).map(|ids| ids.0);
+        let is_source = !self.public
+            && self.policies.get(&conn) != Some(&AccessPolicy::OfServer)
+            && cluster.is_some_and(|cluster| self.owner() == Some(cluster))
+            && self.proven_key(conn).is_some()
+            && self.is_trusted(conn);
+        let is_valid = (1..=limits::MEMBERS).contains(&roster.members.len())
+            && roster.members.iter().all(|m| m.name.chars().count() <= limits::MEMBER_NAME_CHARS);
+        if is_source && is_valid && roster.index >= self.roster.index {
+            self.roster = roster;
+        }
+    }
+
+    fn proven_key(&self, conn: u64) -> Option<PublicKey> {
+        self.keys.get(&conn).filter(|named| named.is_proven).map(|named| named.key)
+    }
+}

@@ -1,0 +1,94 @@
+//! Tests that a relay tells members from strangers that register under their names.
+
+use api::frame::{ClientKind, Frame, MemberIdentity, Register};
+use api::identity::{Boot, ClusterId, Incarnation, RaftId};
+use api::keys::{KeyPair, MemberKey, Roster};
+use relay::{AccessPolicy, Config, Input, Output, Relay};
+
+const CONSOLE: u64 = 99;
+
+fn hub() -> Relay {
+    let bindings = [("c".to_owned(), ClusterId(7))].into();
+    Relay::new(Config { bindings, secret: Some(5), ..Config::default() })
+}
+
+fn pair(owner: &str) -> KeyPair {
+    KeyPair::derive(1, owner.as_bytes())
+}
+
+fn input(relay: &mut Relay, input: Input) -> Vec<Output> {
+    relay.handle(input);
+    std::iter::from_fn(|| relay.poll()).collect()
+}
+
+fn frame(relay: &mut Relay, conn: u64, frame: &Frame<'_>) -> Vec<Output> {
+    input(relay, Input::Frame { conn, bytes: frame.encode().into() })
+}
+
+/// Registers as the member `a` with the key `named`, proves the key `own`, and offers a roster with
+/// `named`. Returns the connections that the relay has closed.
+fn register(
+    relay: &mut Relay,
+    (conn, policy): (u64, AccessPolicy),
+    named: &KeyPair,
+    own: &KeyPair,
+) -> Vec<u64> {
+    let (boot, formed) = (Boot { counter: 1, nonce: 1 }, Some((ClusterId(7), RaftId(1))));
+    let identity = MemberIdentity { name: "a".into(), incarnation: Incarnation(1), boot, formed };
+    let (who, key) = (ClientKind::Member(identity), Some(named.public()));
+    input(relay, Input::Opened { conn, policy });
+    let register = Register { cluster: "c".into(), who, key, ..Register::default() };
+    let mut outputs = frame(relay, conn, &Frame::Register(register));
+    let Some(Output::Send { frame: first, .. }) = outputs.first() else { panic!("{outputs:?}") };
+    let Ok(Frame::Challenge { key: relay_key, challenge }) = Frame::decode(first) else { panic!() };
+    let proof = own.relay_proof(relay_key, challenge).expect("a valid key");
+    outputs.extend(frame(relay, conn, &Frame::Proof { proof: &proof }));
+    let members = vec![MemberKey { id: RaftId(1), name: "a".into(), key }];
+    frame(relay, conn, &Frame::Roster(Roster { index: conn, members }));
+    let closed = |output| match output {
+        Output::Close { conn, .. } => Some(conn),
+        _ => None,
+    };
+    outputs.into_iter().filter_map(closed).collect()
+}
+
+/// The connection that gets the answer to a console's request, or the request itself.
+fn served_by(relay: &mut Relay) -> u64 {
+    input(relay, Input::Opened { conn: CONSOLE, policy: AccessPolicy::All });
+    frame(relay, CONSOLE, &Frame::Register(Register { cluster: "c".into(), ..<_>::default() }));
+    let outputs = frame(relay, CONSOLE, &Frame::Client { session: 1, body: b"password" });
+    input(relay, Input::Closed { conn: CONSOLE });
+    let [Output::Send { conn, .. }] = outputs[..] else { panic!("{outputs:?}") };
+    conn
+}
+
+#[test]
+fn only_the_owner_of_a_key_replaces_its_connection() {
+    let (mut relay, member, stranger) = (hub(), pair("member"), pair("stranger"));
+    let mut register =
+        |conn, named, own| register(&mut relay, (conn, AccessPolicy::All), named, own);
+    assert_eq!(register(1, &member, &member), [0; 0]);
+    assert_eq!(register(2, &stranger, &stranger), [0; 0]);
+    assert_eq!(register(3, &member, &stranger), [3]);
+    assert_eq!(register(4, &member, &member), [1]);
+    assert_eq!(input(&mut relay, Input::Closed { conn: 2 }), [], "the member is not gone");
+}
+
+#[test]
+fn a_hub_remembers_the_keys_while_no_member_is_connected() {
+    let (mut relay, member, stranger) = (hub(), pair("member"), pair("stranger"));
+    register(&mut relay, (1, AccessPolicy::All), &member, &member);
+    input(&mut relay, Input::Closed { conn: 1 });
+    register(&mut relay, (2, AccessPolicy::All), &stranger, &stranger);
+    assert_eq!(served_by(&mut relay), CONSOLE);
+    register(&mut relay, (3, AccessPolicy::All), &member, &member);
+    assert_eq!(served_by(&mut relay), 3);
+}
+
+#[test]
+fn a_servers_relay_takes_the_keys_only_from_that_server() {
+    let (mut relay, member, stranger) = (hub(), pair("member"), pair("stranger"));
+    register(&mut relay, (1, AccessPolicy::OfServer), &stranger, &stranger);
+    register(&mut relay, (2, AccessPolicy::All), &member, &member);
+    assert_eq!(served_by(&mut relay), 2);
+}
