@@ -7,6 +7,7 @@ import { createServer as createHttp2 } from 'node:http2';
 import { createServer } from 'node:net';
 
 import { Code, EtcdError } from '../error.js';
+import { admit, isAddress } from './authority.js';
 import { HTTP1, HTTP2, QUEUE_BYTES, TCP, eventWriter, maxConnections } from './connections.js';
 import { withClientUrl } from './members.js';
 import { sendSnapshot } from './snapshot.js';
@@ -56,7 +57,8 @@ export async function listen(cluster, address, { unref = false } = {}) {
     call(path, ...args) {
       const answered = cluster.call(path, ...args);
       if (!MEMBER_LIST.test(path)) return answered;
-      return answered.then((list) => withClientUrl(list, () => (isWildcard && host ? `http://${host}` : url())));
+      const clientUrl = () => (isWildcard && isAddress(host) ? `http://${host}` : url());
+      return answered.then((list) => withClientUrl(list, clientUrl));
     },
   });
   const http = createHttp(HTTP1, (request, response) => answer(seenAt(request.headers.host), request, response));
@@ -80,7 +82,7 @@ export async function listen(cluster, address, { unref = false } = {}) {
       socket.unshift(first);
       if (first.toString('latin1', 0, PREFACE.length) === PREFACE) {
         // It reads what is there by itself.
-        http2.emit('connection', socket);
+        admit(socket, (connection) => http2.emit('connection', connection));
       } else {
         http.emit('connection', socket);
         socket.resume();
