@@ -18,6 +18,9 @@ use super::{Prepared, etcd_suite, etcd_versions, kubernetes, library, prepare, r
 use crate::digest::Digest;
 use crate::{next_build, root, run, vopr};
 
+/// The file of the long test `clients`, which builds and installs its clients itself.
+const CLIENTS_TEST: &str = "tests/clients/clients.test.mjs";
+
 /// Runs rounds for this many minutes, records them, and prints the totals.
 pub(crate) fn run(name: &str, minutes: u64) -> Result<ExitCode> {
     let long = LONG_TESTS.iter().find(|long| long.name == name).ok_or_else(|| {
@@ -157,6 +160,14 @@ fn round(
         RoundKind::Upgrade => match super::upgrade::tests() {
             Ok(mut cargo) => {
                 let (counts, result) = logged(&log, &mut cargo, Counts::of_cargo);
+                (counts.passed, result)
+            }
+            Err(error) => (0, Err(error)),
+        },
+        RoundKind::Clients => match super::tools::go() {
+            Ok(go) => {
+                let mut node = node_tests(prepared, &[root::path(CLIENTS_TEST)]);
+                let (counts, result) = logged(&log, node.env("GO", go), Counts::of_node);
                 (counts.passed, result)
             }
             Err(error) => (0, Err(error)),

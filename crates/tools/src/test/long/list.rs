@@ -20,11 +20,13 @@ impl LongTest {
     /// Whether a second round would only repeat the first.
     pub(super) fn has_one_round(&self) -> bool {
         use RoundKind::{
-            EtcdSuite, EtcdVersions, Kubernetes, Library, Mutants, NextBuild, Soak, Step, Upgrade,
+            Clients, EtcdSuite, EtcdVersions, Kubernetes, Library, Mutants, NextBuild, Soak, Step,
+            Upgrade,
         };
         matches!(
             self.round,
-            EtcdSuite
+            Clients
+                | EtcdSuite
                 | EtcdVersions
                 | Kubernetes
                 | Library
@@ -47,6 +49,7 @@ impl LongTest {
             | RoundKind::EtcdVersions
             | RoundKind::Robustness
             | RoundKind::Soak(_) => &[Need::Etcd],
+            RoundKind::Clients => &[Need::Node, Need::Etcd, Need::Site, Need::Package],
             _ => &[],
         }
     }
@@ -91,6 +94,8 @@ pub(super) enum RoundKind {
     EtcdSuite,
     /// Clusters of each supported version of etcd as the source. There is only one round.
     EtcdVersions,
+    /// Real clients in Go, Python and Node. There is only one round.
+    Clients,
     /// New histories of etcd's robustness tests.
     Robustness,
     /// The project of docs/library.md. There is only one round.
@@ -252,6 +257,13 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         unit: "tests",
         covers: &["crates", "tests/etcd-versions"],
         round: RoundKind::EtcdVersions,
+    },
+    LongTest {
+        name: "clients",
+        about: "clients in Go, Python and Node, by address, list, Unix socket and TLS",
+        unit: "tests",
+        covers: &["crates", "tests/clients", "worker"],
+        round: RoundKind::Clients,
     },
     LongTest {
         name: "robustness",
