@@ -11,6 +11,7 @@
 /// <reference types="node" />
 
 import { Duplex } from 'node:stream';
+import { URL } from 'node:url';
 
 import { Rewriter } from './frames.js';
 import { NODE_TIMERS } from './timers.js';
