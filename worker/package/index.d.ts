@@ -191,8 +191,6 @@ export interface Txn {
   else?: Operation[];
 }
 
-type PutArguments = Extract<Operation, { put: unknown }>['put'];
-
 /** Another name for `Operation`. */
 export type TypedOperation = Operation;
 
@@ -355,35 +353,53 @@ export type Shown<Bytes extends boolean> = Bytes extends true ? Uint8Array : str
 /** `V`, which is not inferred from this place. TypeScript has `NoInfer` only since 5.4. */
 type Given<V> = [V][V extends unknown ? 0 : never];
 
-/**
- * The values of an answer. This is `V`, except for `ReturnType`, which leaves both parameters open:
- * there programs expect text or bytes, while `call` and `apply` must allow values of any type.
- */
-type Value<B extends boolean, V> =
-  Given<V> & (boolean extends B ? (unknown extends V ? any : unknown) : unknown);
+// The following types keep wrappers and fakes of a client valid, also those that know no `as`.
+//
+// - `get` and `delete` have no overloads, because generic wrappers and spies see only the last one.
+//   In `put` and `watch` that is the one without `as`.
+// - All overloads of a method have type parameters with the same constraints. Otherwise TypeScript
+//   gives no types to the parameters of `put: (key, value, options) => …`.
 
-// `get` and `delete` have no overloads, because wrappers and spies would see only the last one. In
-// other methods that is the one without `as`.
+/**
+ * `never` in a call, which leaves `M` at its default. It is `T` where all type parameters are open:
+ * in `ReturnType` and `Parameters`, and when a wrapper or a fake is compared with the method.
+ */
+type IfOpen<M extends 'open', T> = { open: T }[Given<M>];
+
+/** The keys of an answer: `K` in a call. */
+type Key<K, M extends 'open'> = K | IfOpen<M, string | Uint8Array>;
+
+/** The values of an answer: `V` in a call. */
+type Value<V, M extends 'open'> = Given<V> | IfOpen<M, any>;
+
+/**
+ * The arguments of a put that are passed on, from an `Operation` or by a wrapper. The second form
+ * takes only a value of the type `any`. The third takes nothing, and gives that type to wrappers.
+ */
+type PassedOn<B extends boolean> =
+  | [key: Data, value: Data, options?: PutOptions<B>]
+  | [key: Data, value: { onlyAny: never }, options?: PutOptions<B> | PutAs, ...more: unknown[]]
+  | [key: never, value: any];
 
 /** A client. It can run any number of calls at the same time. */
 export interface Client extends AsyncDisposable {
   /** The URL at which other clients reach the members, if they listen. */
   readonly url?: string;
   /** Writes a key. */
-  put<V>(
+  put<V, M extends 'open' = never>(
     key: Data, value: V, options: PutOptions & { as: ValueType<V> },
-  ): Promise<PutResponse<string, V>>;
-  /** Writes a key, as in `put(...operation.put)`. No other arguments match this form. */
-  put<A extends PutArguments>(
-    ...put: A & ([PutArguments] extends [A] ? unknown : never)
-  ): Promise<PutResponse>;
-  put<B extends boolean = false>(
-    key: Data, value: Data, options?: PutOptions<B>,
-  ): Promise<PutResponse<Shown<B>>>;
+  ): Promise<PutResponse<Key<string, M>, V>>;
+  /** Writes a key. This form also takes `put(...operation.put)`. */
+  put<B = false, M extends 'open' = never>(
+    ...put: PassedOn<B & boolean>
+  ): Promise<PutResponse<Shown<B & boolean>>>;
+  put<B = false, M extends 'open' = never>(
+    key: Data, value: Data, options?: PutOptions<B & boolean>,
+  ): Promise<PutResponse<Shown<B & boolean>>>;
   /** Reads one or more keys. */
-  get<B extends boolean = false, V = Shown<B>>(
-    key: Data, options?: GetOptions<B, V>,
-  ): Promise<GetResponse<Shown<B>, Value<B, V>>>;
+  get<B extends boolean = false, V = Shown<B>, M extends 'open' = never>(
+    key: Data, options?: GetOptions<B, V | IfOpen<M, any>>,
+  ): Promise<GetResponse<Key<Shown<B>, M>, Value<V, M>>>;
   /**
    * Reads any number of keys in pages, all at one revision. `key` is a prefix, unless `fromKey` or
    * `rangeEnd` is set; by default all keys are read.
@@ -392,9 +408,9 @@ export interface Client extends AsyncDisposable {
     key?: Data, options?: ListOptions<B, V>,
   ): Listing<Shown<B>, Given<V>>;
   /** Deletes one or more keys. */
-  delete<B extends boolean = false, V = Shown<B>>(
-    key: Data, options?: DeleteOptions<B, V>,
-  ): Promise<DeleteResponse<Shown<B>, Value<B, V>>>;
+  delete<B extends boolean = false, V = Shown<B>, M extends 'open' = never>(
+    key: Data, options?: DeleteOptions<B, V | IfOpen<M, any>>,
+  ): Promise<DeleteResponse<Key<Shown<B>, M>, Value<V, M>>>;
   /** Runs a transaction with a single revision. */
   txn<B extends boolean = false>(
     txn: Txn, options?: AnswerOptions<B>,
@@ -408,10 +424,12 @@ export interface Client extends AsyncDisposable {
    * Watches one or more keys. The watch starts at once, even before a loop over it. With a type,
    * the value after a deletion is `undefined`.
    */
-  watch<V>(
+  watch<V, M extends 'open' = never>(
     key: Data, options: WatchOptions & { as: ValueType<V> },
-  ): Watch<string, V | undefined>;
-  watch<B extends boolean = false>(key: Data, options?: WatchOptions<B>): Watch<Shown<B>>;
+  ): Watch<Key<string, M>, V | undefined>;
+  watch<B = false, M extends 'open' = never>(
+    key: Data, options?: WatchOptions<B & boolean> | IfOpen<M, WatchOptions>,
+  ): Watch<Shown<B & boolean>>;
   /** The current value of one or more keys, which is updated with each change. */
   live<B extends boolean = false, V = Shown<B>>(
     key: Data, options?: LiveOptions<B, V>,
