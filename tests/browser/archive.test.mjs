@@ -3,9 +3,9 @@
 
 import { readdir } from 'node:fs/promises';
 
-import { archived } from './lib/archive.mjs';
-import { scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { archived } from '../lib/archive.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 const press = (tab, name) => tab.page.getByRole('button', { name, exact: true }).click();
 

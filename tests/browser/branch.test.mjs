@@ -4,11 +4,11 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 
-import { startEtcd } from '../package/etcd.mjs';
-import { archived } from './lib/archive.mjs';
-import { Etcdctl } from './lib/etcdctl.mjs';
-import { scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { startEtcd } from '../lib/etcd.mjs';
+import { archived } from '../lib/archive.mjs';
+import { Etcdctl } from '../lib/etcdctl.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 const PANEL = '#branch';
 

@@ -4,8 +4,8 @@ import assert from 'node:assert/strict';
 import { readFile, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { scene } from './lib/scene.mjs';
-import { sleep, until } from './lib/until.mjs';
+import { scene } from '../lib/scene.mjs';
+import { sleep, until } from '../lib/until.mjs';
 
 const MEMBERS = ['1', '2', '3'];
 

@@ -4,9 +4,9 @@ import assert from 'node:assert/strict';
 import { readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 
-import { EARLY, earlyKeys, keysAt, unpack } from './lib/early.mjs';
-import { scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { EARLY, earlyKeys, keysAt, unpack } from '../lib/early.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 scene('tabs upgrade the data of an early version and keep all keys', async (stage) => {
   const hub = await stage.hub();

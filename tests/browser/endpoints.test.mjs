@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict';
 
-import { ctl } from './lib/etcdctl.mjs';
+import { ctl } from '../lib/etcdctl.mjs';
 import { logIn } from './lib/login.mjs';
-import { scene } from './lib/scene.mjs';
+import { scene } from '../lib/scene.mjs';
 import { openTerminal } from './lib/terminal.mjs';
-import { until } from './lib/until.mjs';
+import { until } from '../lib/until.mjs';
 
 const REFUSED = /is not an address of this page's cluster[^]*exit code/;
 

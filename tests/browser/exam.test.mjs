@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict';
 
-import { need } from './lib/env.mjs';
-import { FileServer } from './lib/files.mjs';
+import { need } from '../lib/env.mjs';
+import { FileServer } from '../lib/files.mjs';
 import { operate } from './lib/health.mjs';
-import { scene } from './lib/scene.mjs';
+import { scene } from '../lib/scene.mjs';
 import { openTerminal } from './lib/terminal.mjs';
 
 const PKI = '/etc/kubernetes/pki/etcd';

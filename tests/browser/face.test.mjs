@@ -4,9 +4,9 @@ import assert from 'node:assert/strict';
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
-import { need } from './lib/env.mjs';
-import { IN_FIREFOX, scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { need } from '../lib/env.mjs';
+import { IN_FIREFOX, scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 /** Far more than the page has. */
 const TABS_MAX = 60;

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 
-import { scene } from './lib/scene.mjs';
+import { scene } from '../lib/scene.mjs';
 
 const STEPS = '.first-steps [role=status]';
 

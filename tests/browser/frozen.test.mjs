@@ -3,13 +3,13 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 
-import { controlWorker, gaps, held, keepTime, locksOf } from './lib/control.mjs';
+import { controlWorker, gaps, held, keepTime, locksOf } from '../lib/control.mjs';
 import {
   assertBack, firstRead, showNothing, showPrefix, watchNext, watchPage,
-} from './lib/first_read.mjs';
-import { Register } from './lib/register.mjs';
-import { HUB_GONE, LONG, scene } from './lib/scene.mjs';
-import { sleep, until } from './lib/until.mjs';
+} from '../lib/first_read.mjs';
+import { Register } from '../lib/register.mjs';
+import { HUB_GONE, LONG, scene } from '../lib/scene.mjs';
+import { sleep, until } from '../lib/until.mjs';
 
 const MEMBERS = ['1', '2', '3'];
 const RUNS = { role: /leader|follower/, place: /in this tab/ };

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 
-import { scene } from './lib/scene.mjs';
+import { scene } from '../lib/scene.mjs';
 
 const MIB = 1024 * 1024;
 const VALUES = 28;

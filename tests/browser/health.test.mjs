@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict';
 
-import { ctl } from './lib/etcdctl.mjs';
+import { ctl } from '../lib/etcdctl.mjs';
 import { operate } from './lib/health.mjs';
 import { logIn } from './lib/login.mjs';
-import { HUB_GONE, scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { HUB_GONE, scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 const MAJORITY = '[data-field=majority]';
 

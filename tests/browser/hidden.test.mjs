@@ -3,9 +3,9 @@
 
 import assert from 'node:assert/strict';
 
-import { controlWorker, gaps as gapsOf, keepTime } from './lib/control.mjs';
-import { LONG, scene } from './lib/scene.mjs';
-import { sleep, until } from './lib/until.mjs';
+import { controlWorker, gaps as gapsOf, keepTime } from '../lib/control.mjs';
+import { LONG, scene } from '../lib/scene.mjs';
+import { sleep, until } from '../lib/until.mjs';
 
 const MEMBERS = ['1', '2', '3'];
 

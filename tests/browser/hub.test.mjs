@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 
-import { HUB_GONE, scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { HUB_GONE, scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 scene('a hub that is killed and started again is found by its members', async (stage) => {
   stage.expects(...HUB_GONE);

@@ -3,9 +3,9 @@
 
 import assert from 'node:assert/strict';
 
-import { controlWorker, held, putBack, save, wipe } from './lib/control.mjs';
-import { scene } from './lib/scene.mjs';
-import { sleep } from './lib/until.mjs';
+import { controlWorker, held, putBack, save, wipe } from '../lib/control.mjs';
+import { scene } from '../lib/scene.mjs';
+import { sleep } from '../lib/until.mjs';
 
 const MEMBERS = ['1', '2', '3'];
 const RUNS = { role: /leader|follower/, place: /in this tab/ };

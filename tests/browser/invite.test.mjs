@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 
-import { ctl } from './lib/etcdctl.mjs';
-import { HUB_GONE, scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { ctl } from '../lib/etcdctl.mjs';
+import { HUB_GONE, scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 // A cluster takes nobody in before its members have been connected for five seconds.
 const HEALTHY_MS = 20_000;

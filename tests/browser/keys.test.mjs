@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 
-import { scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 /** Operations of one transaction; etcd takes 128. */
 const AT_ONCE = 100;

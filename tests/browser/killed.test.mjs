@@ -4,10 +4,10 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 
-import { Promises } from './lib/promises.mjs';
-import { Puts } from './lib/puts.mjs';
-import { scene } from './lib/scene.mjs';
-import { sleep, until } from './lib/until.mjs';
+import { Promises } from '../lib/promises.mjs';
+import { Puts } from '../lib/puts.mjs';
+import { scene } from '../lib/scene.mjs';
+import { sleep, until } from '../lib/until.mjs';
 
 const MEMBERS = ['1', '2', '3'];
 /** A long form of this test asks for more. */
@@ -50,7 +50,7 @@ scene('a flush that does nothing is noticed by the same rounds', async (stage) =
 
 /** One browser that runs all members in one page, on files that hold back what is not flushed. */
 async function open(stage) {
-  const source = await readFile(new URL('lib/held_back.js', import.meta.url), 'utf8');
+  const source = await readFile(new URL('../lib/held_back.js', import.meta.url), 'utf8');
   const opened = 'await patiently(() => file.createSyncAccessHandle())';
   const site = await stage.site({
     'opfs.js': (text) => `${text.replace(opened, `new HeldBack(${opened})`)}\n${source}`,

@@ -4,10 +4,10 @@ import assert from 'node:assert/strict';
 import { mkdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { need } from './lib/env.mjs';
-import { FileServer } from './lib/files.mjs';
-import { scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { need } from '../lib/env.mjs';
+import { FileServer } from '../lib/files.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 /** Picks a member in a drawing. */
 const pick = (page, member) => page.locator(`[data-node="${member}"]`).click();

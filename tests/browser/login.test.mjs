@@ -1,7 +1,7 @@
 // A cluster that has users: the page asks who is there.
 
-import { scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 scene('whoever logs in on the page sees and changes what he may', async (stage) => {
   const hub = await stage.hub();

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 
-import { controlWorker } from './lib/control.mjs';
-import { load } from './lib/load.mjs';
-import { scene } from './lib/scene.mjs';
+import { controlWorker } from '../lib/control.mjs';
+import { load } from '../lib/load.mjs';
+import { scene } from '../lib/scene.mjs';
 
 const MEMBERS = ['1', '2', '3'];
 

@@ -7,9 +7,9 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { createServer } from 'node:tls';
 
-import { need } from './lib/env.mjs';
-import { FileServer } from './lib/files.mjs';
-import { HUB_GONE, scene } from './lib/scene.mjs';
+import { need } from '../lib/env.mjs';
+import { FileServer } from '../lib/files.mjs';
+import { HUB_GONE, scene } from '../lib/scene.mjs';
 
 const NOTICE = '[data-notice=asks-for-hub]';
 

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 
-import { scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 scene('a page and etcdctl see the same keys', async (stage) => {
   const hub = await stage.hub();

@@ -1,6 +1,6 @@
 // Tests the Run buttons next to the commands in the HTML manual.
 
-import { scene } from './lib/scene.mjs';
+import { scene } from '../lib/scene.mjs';
 
 scene('an example of the manual runs on the cluster of this browser', async (stage) => {
   const hub = await stage.hub();

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 
-import { HUB_GONE, scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { HUB_GONE, scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 /** What only a page that hosts members has. */
 async function hostsNothing(tab) {

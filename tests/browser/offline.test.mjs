@@ -3,10 +3,10 @@
 import { cp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { need } from './lib/env.mjs';
-import { FileServer } from './lib/files.mjs';
-import { HUB_GONE, scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { need } from '../lib/env.mjs';
+import { FileServer } from '../lib/files.mjs';
+import { HUB_GONE, scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 /** Serves a copy of the site, and opens it in a tab. Returns when the browser has stored the site. */
 async function visit(stage) {

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 
-import { need } from './lib/env.mjs';
-import { FileServer } from './lib/files.mjs';
-import { scene } from './lib/scene.mjs';
+import { need } from '../lib/env.mjs';
+import { FileServer } from '../lib/files.mjs';
+import { scene } from '../lib/scene.mjs';
 
 const OPENINGS = 3;
 const PAINT_MS = 1000;

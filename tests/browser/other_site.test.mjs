@@ -4,8 +4,8 @@ import assert from 'node:assert/strict';
 import { createServer, request } from 'node:http';
 import { once } from 'node:events';
 
-import { scene } from './lib/scene.mjs';
-import { Tab } from './lib/tab.mjs';
+import { scene } from '../lib/scene.mjs';
+import { Tab } from '../lib/tab.mjs';
 
 scene('another site reaches neither the relay nor the doors', async (stage) => {
   // Every refusal is an error on the console.

@@ -3,9 +3,9 @@
 
 import assert from 'node:assert/strict';
 
-import { ctl } from './lib/etcdctl.mjs';
-import { HUB_GONE, scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { ctl } from '../lib/etcdctl.mjs';
+import { HUB_GONE, scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 /** The screen widths of a small and a typical phone, in pixels. */
 const WIDTHS = [360, 390];

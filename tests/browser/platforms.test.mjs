@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict';
 import { readdir } from 'node:fs/promises';
 
-import { need } from './lib/env.mjs';
-import { FileServer } from './lib/files.mjs';
-import { scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { need } from '../lib/env.mjs';
+import { FileServer } from '../lib/files.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 const SAFARI = 'Mozilla/5.0 (Macintosh) AppleWebKit/605.1.15 Version/26.1 Safari/605.1.15';
 const BACKUP_NOTICE = '[data-notice=backup]';

@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict';
 
-import { ctl } from './lib/etcdctl.mjs';
-import { scene } from './lib/scene.mjs';
+import { ctl } from '../lib/etcdctl.mjs';
+import { scene } from '../lib/scene.mjs';
 import { openTerminal } from './lib/terminal.mjs';
-import { until } from './lib/until.mjs';
+import { until } from '../lib/until.mjs';
 
 /** Does the lesson on compaction with its own buttons. */
 async function learnCompaction(tab) {

@@ -6,12 +6,12 @@ import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { BadProxy } from './lib/bad_proxy.mjs';
-import { need } from './lib/env.mjs';
-import { Etcdctl } from './lib/etcdctl.mjs';
-import { scene } from './lib/scene.mjs';
-import { freePorts } from './lib/server.mjs';
-import { until } from './lib/until.mjs';
+import { BadProxy } from '../lib/bad_proxy.mjs';
+import { need } from '../lib/env.mjs';
+import { Etcdctl } from '../lib/etcdctl.mjs';
+import { scene } from '../lib/scene.mjs';
+import { freePorts } from '../lib/server.mjs';
+import { until } from '../lib/until.mjs';
 
 const HEALTHY_MS = 20_000;
 const SECRET = 'nobody else reads this';

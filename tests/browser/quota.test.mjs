@@ -3,8 +3,8 @@
 
 import assert from 'node:assert/strict';
 
-import { scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 const MIB = 1024 * 1024;
 const MEMBERS = ['1', '2', '3'];

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 
-import { scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 const MIB = 1024 * 1024;
 const ALERT = '[data-deed=restore] [role=alert]';

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 
-import { controlWorker } from './lib/control.mjs';
-import { scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { controlWorker } from '../lib/control.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 const LARGE = 300 * 1024 * 1024;
 const ROOM = '[data-field=room]';

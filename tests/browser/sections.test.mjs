@@ -4,10 +4,10 @@ import assert from 'node:assert/strict';
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
-import { need } from './lib/env.mjs';
-import { scene } from './lib/scene.mjs';
+import { need } from '../lib/env.mjs';
+import { scene } from '../lib/scene.mjs';
 import { openTerminal } from './lib/terminal.mjs';
-import { until } from './lib/until.mjs';
+import { until } from '../lib/until.mjs';
 
 /** Each section, with something that it shows once it is complete. */
 const SECTIONS = { cluster: '.card', health: '.operations button', keys: '.row', space: '.tile',

@@ -1,9 +1,9 @@
 // Sockets that die without any event, as they do in Safari and when a phone changes its network.
 
-import { startLink } from './lib/link.mjs';
-import { HUB_GONE, scene } from './lib/scene.mjs';
-import { freePorts } from './lib/server.mjs';
-import { until } from './lib/until.mjs';
+import { startLink } from '../lib/link.mjs';
+import { HUB_GONE, scene } from '../lib/scene.mjs';
+import { freePorts } from '../lib/server.mjs';
+import { until } from '../lib/until.mjs';
 
 scene('a page and its members detect blackholed sockets, and reconnect', async (stage) => {
   stage.expects(...HUB_GONE);

@@ -4,12 +4,12 @@ import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { drop } from './lib/drop.mjs';
-import { need } from './lib/env.mjs';
-import { ctl } from './lib/etcdctl.mjs';
-import { FileServer } from './lib/files.mjs';
-import { scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { drop } from '../lib/drop.mjs';
+import { need } from '../lib/env.mjs';
+import { ctl } from '../lib/etcdctl.mjs';
+import { FileServer } from '../lib/files.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 const USAGE = '[data-field=usage]';
 const BANNER = '[data-notice=opened-backup]';

@@ -5,10 +5,10 @@ import { createHash } from 'node:crypto';
 import { cp, mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { need } from './lib/env.mjs';
-import { FileServer } from './lib/files.mjs';
-import { HUB_GONE, scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { need } from '../lib/env.mjs';
+import { FileServer } from '../lib/files.mjs';
+import { HUB_GONE, scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 scene('a page without a server serves below a path, offline and in several tabs', async (stage) => {
   const host = join(stage.dir, 'host');

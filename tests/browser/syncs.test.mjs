@@ -7,9 +7,9 @@ import { readFile } from 'node:fs/promises';
 import { connect } from 'node:http2';
 import { join } from 'node:path';
 
-import { put } from './lib/puts.mjs';
-import { scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { put } from '../lib/puts.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 const MEMBERS = ['1', '2', '3'];
 const MAJORITY = 2;

@@ -4,8 +4,8 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 scene('the terminal is etcdctl', async (stage) => {
   const hub = await stage.hub();

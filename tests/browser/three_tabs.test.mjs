@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 
-import { scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
-import { Writer } from './lib/writer.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
+import { Writer } from '../lib/writer.mjs';
 
 const MEMBERS = ['1', '2', '3'];
 

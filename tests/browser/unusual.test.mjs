@@ -5,9 +5,9 @@ import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 
-import { FileServer } from './lib/files.mjs';
-import { HUB_GONE, scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { FileServer } from '../lib/files.mjs';
+import { HUB_GONE, scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 const MEMBERS = ['1', '2', '3'];
 const STEPS = '.first-steps [role=status]';

@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict';
 
-import { controlWorker, held, locksOf } from './lib/control.mjs';
-import { assertBack, firstRead, showNothing, showPrefix, watchPage } from './lib/first_read.mjs';
-import { Register } from './lib/register.mjs';
-import { scene } from './lib/scene.mjs';
-import { until } from './lib/until.mjs';
+import { controlWorker, held, locksOf } from '../lib/control.mjs';
+import { assertBack, firstRead, showNothing, showPrefix, watchPage } from '../lib/first_read.mjs';
+import { Register } from '../lib/register.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 const MEMBERS = ['1', '2', '3'];
 const KEPT = 'kept in the cache';

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 
-import { controlWorker, held, wipe } from './lib/control.mjs';
-import { scene } from './lib/scene.mjs';
-import { sleep, until } from './lib/until.mjs';
+import { controlWorker, held, wipe } from '../lib/control.mjs';
+import { scene } from '../lib/scene.mjs';
+import { sleep, until } from '../lib/until.mjs';
 
 const MEMBERS = ['1', '2', '3'];
 

@@ -8,10 +8,10 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 
-import { need } from '../browser/lib/env.mjs';
-import { NodeMember } from '../browser/lib/node.mjs';
-import { freePorts } from '../browser/lib/server.mjs';
-import { PATIENCE_MS, until } from '../browser/lib/until.mjs';
+import { need } from '../lib/env.mjs';
+import { NodeMember } from '../lib/node.mjs';
+import { freePorts } from '../lib/server.mjs';
+import { PATIENCE_MS, until } from '../lib/until.mjs';
 import { project, start as startCluster } from '../package/installed.mjs';
 import { installClients } from './install.mjs';
 

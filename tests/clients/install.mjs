@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
-import { need } from '../browser/lib/env.mjs';
+import { need } from '../lib/env.mjs';
 
 const NPM_PACKAGES = ['@grpc/grpc-js@1.14.7', '@grpc/proto-loader@0.8.1'];
 /** The module file of each version of etcd's Go client. */

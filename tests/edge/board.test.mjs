@@ -6,9 +6,9 @@ import { join } from 'node:path';
 
 import { build } from 'vite';
 
-import { scene } from '../browser/lib/scene.mjs';
-import { until } from '../browser/lib/until.mjs';
-import { Stores } from './stores.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
+import { Stores } from '../lib/stores.mjs';
 
 const example = (name) => new URL(`../../worker/cloudflare/examples/board/${name}`, import.meta.url);
 

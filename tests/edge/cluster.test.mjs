@@ -5,9 +5,9 @@ import { execFile } from 'node:child_process';
 import { copyFile, rm } from 'node:fs/promises';
 import { promisify } from 'node:util';
 
-import { scene } from '../browser/lib/scene.mjs';
-import { sleep, until } from '../browser/lib/until.mjs';
-import { MEMBERS, Workerd } from './workerd.mjs';
+import { scene } from '../lib/scene.mjs';
+import { sleep, until } from '../lib/until.mjs';
+import { MEMBERS, Workerd } from '../lib/workerd.mjs';
 
 const WRITERS = 8;
 const ENOUGH_PUTS = 40;

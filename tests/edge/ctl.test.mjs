@@ -4,10 +4,10 @@ import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { promisify } from 'node:util';
 
-import { need } from '../browser/lib/env.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { until } from '../browser/lib/until.mjs';
-import { Workerd } from './workerd.mjs';
+import { need } from '../lib/env.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
+import { Workerd } from '../lib/workerd.mjs';
 
 const run = promisify(execFile);
 

@@ -5,9 +5,9 @@ import { fileURLToPath } from 'node:url';
 
 import { build } from 'vite';
 
-import { scene } from '../browser/lib/scene.mjs';
-import { until } from '../browser/lib/until.mjs';
-import { MEMBERS, Workerd } from './workerd.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
+import { MEMBERS, Workerd } from '../lib/workerd.mjs';
 
 const TOKEN = 'secret';
 const headers = { Authorization: `Bearer ${TOKEN}` };

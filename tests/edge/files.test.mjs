@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 
-import { scene } from '../browser/lib/scene.mjs';
-import { Workerd } from './workerd.mjs';
+import { scene } from '../lib/scene.mjs';
+import { Workerd } from '../lib/workerd.mjs';
 
 const SEEDS = 8;
 

@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict';
 
-import { scene } from '../browser/lib/scene.mjs';
-import { Client } from '../../worker/package/client.js';
-import { Gateway } from '../../worker/package/gateway.js';
-import { Workerd } from './workerd.mjs';
+import { scene } from '../lib/scene.mjs';
+import { Client } from '../../worker/package/client/client.js';
+import { Gateway } from '../../worker/package/client/gateway.js';
+import { Workerd } from '../lib/workerd.mjs';
 
 scene('two objects and a member in Node are one cluster', async (stage) => {
   const hub = await stage.hub();

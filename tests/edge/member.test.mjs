@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 
 import { connect } from '../../worker/package/common.js';
-import { need } from '../browser/lib/env.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { until } from '../browser/lib/until.mjs';
-import { Workerd } from './workerd.mjs';
+import { need } from '../lib/env.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
+import { Workerd } from '../lib/workerd.mjs';
 
 const ALONE = { KVORUM_MEMBERS: '1' };
 const MIB = 1024 * 1024;

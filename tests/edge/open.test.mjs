@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 
-import { scene } from '../browser/lib/scene.mjs';
-import { Stores } from './stores.mjs';
+import { scene } from '../lib/scene.mjs';
+import { Stores } from '../lib/stores.mjs';
 
 const ENTRY = 'node_modules/kvorum/workerd/index.js';
 

@@ -4,10 +4,10 @@ import assert from 'node:assert/strict';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { ctl } from '../browser/lib/etcdctl.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { until } from '../browser/lib/until.mjs';
-import { Workerd } from './workerd.mjs';
+import { ctl } from '../lib/etcdctl.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
+import { Workerd } from '../lib/workerd.mjs';
 
 scene('the Worker serves a page that shows and changes its cluster', async (stage) => {
   const workerd = stage.ends(await Workerd.start({ KVORUM_TOKEN: 'open; sesame' }));

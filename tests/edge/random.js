@@ -1,7 +1,7 @@
 // Runs inside of an object: what is done to a file at random, beside the same in memory. Of both only
 // what was flushed is there after a crash.
 
-import { SqlFiles } from './files.js';
+import { SqlFiles } from '../../worker/package/cloudflare/object/files.js';
 
 const ROOM_BYTES = 1024 ** 3;
 const MAX_BYTES = 40_000;

@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
-import { scene } from '../browser/lib/scene.mjs';
-import { Workerd } from './workerd.mjs';
+import { scene } from '../lib/scene.mjs';
+import { Workerd } from '../lib/workerd.mjs';
 
 const FIXTURE = fileURLToPath(new URL('../directories/2da540c0/objects.tar.gz', import.meta.url));
 const ALL_KEYS = { key: btoa('\0'), range_end: btoa('\0') };

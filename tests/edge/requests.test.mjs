@@ -4,8 +4,8 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { request } from 'node:http';
 
-import { scene } from '../browser/lib/scene.mjs';
-import { Workerd } from './workerd.mjs';
+import { scene } from '../lib/scene.mjs';
+import { Workerd } from '../lib/workerd.mjs';
 
 const MIB = 1024 * 1024;
 const UPGRADE = {

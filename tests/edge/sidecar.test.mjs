@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict';
 
-import { archived, startBucket } from '../browser/lib/archive.mjs';
-import { Etcdctl, ctl } from '../browser/lib/etcdctl.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { startEtcd } from '../package/etcd.mjs';
-import { MEMBERS, Workerd } from './workerd.mjs';
+import { archived, startBucket } from '../lib/archive.mjs';
+import { Etcdctl, ctl } from '../lib/etcdctl.mjs';
+import { scene } from '../lib/scene.mjs';
+import { startEtcd } from '../lib/etcd.mjs';
+import { MEMBERS, Workerd } from '../lib/workerd.mjs';
 
 const value = async (edge, member, key) => atob((await edge.serves(member, key)).kvs?.[0].value ?? '');
 

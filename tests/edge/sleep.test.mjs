@@ -1,12 +1,11 @@
 // The host of a member that sleeps: its alarm, what waking costs, and the limits of memory and disk.
 
 import assert from 'node:assert/strict';
-import { copyFile } from 'node:fs/promises';
-import { join } from 'node:path';
 
-import { scene } from '../browser/lib/scene.mjs';
-import { until } from '../browser/lib/until.mjs';
-import { Workerd } from './workerd.mjs';
+import { copyFlat } from '../lib/flat.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
+import { Workerd } from '../lib/workerd.mjs';
 
 const MIB = 1024 * 1024;
 const NOW = 1_800_000_000_000;
@@ -33,7 +32,7 @@ async function sleepers(stage) {
     'local.capnp': [MODULE, added.join('') + MODULE],
   }));
   await workerd.kill();
-  await copyFile(new URL('sleeper.js', import.meta.url), join(workerd.dir, 'sleeper.js'));
+  await copyFlat(new URL('sleeper.js', import.meta.url), workerd.dir);
   const call = async (...args) => (await workerd.post('/', args)).json();
   const restart = async (options) => {
     await workerd.kill();

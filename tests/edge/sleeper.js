@@ -1,11 +1,11 @@
 // Runs inside of an object: the host of a member that sleeps, with a clock of its own. It counts the
 // host's timers, the rows that it reads and writes, and the memory of the module's instances.
 
-import { SqlFiles } from './files.js';
-import { Host } from './host.js';
-import { sharedInstance } from './instances.js';
-import { instantiate } from './kvorum_worker.js';
-import module from './kvorum_worker_bg.wasm';
+import { SqlFiles } from '../../worker/package/cloudflare/object/files.js';
+import { Host } from '../../worker/package/host/host.js';
+import { sharedInstance } from '../../worker/package/cloudflare/object/instances.js';
+import { instantiate } from '../../worker/package/generated/kvorum_worker.js';
+import module from '../../worker/package/generated/kvorum_worker_bg.wasm';
 
 const CALLS = 1;
 const WATCHES = 2;

@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict';
 import { connect } from 'node:net';
 
-import { scene } from '../browser/lib/scene.mjs';
-import { until } from '../browser/lib/until.mjs';
-import { Workerd } from './workerd.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
+import { Workerd } from '../lib/workerd.mjs';
 
 const CREATE = JSON.stringify({ create_request: { key: btoa('k') } });
 // More data than the sockets can buffer.

@@ -7,11 +7,11 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
-import { startBucket } from '../browser/lib/archive.mjs';
-import { need } from '../browser/lib/env.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { sleep, until } from '../browser/lib/until.mjs';
-import { Stores } from './stores.mjs';
+import { startBucket } from '../lib/archive.mjs';
+import { need } from '../lib/env.mjs';
+import { scene } from '../lib/scene.mjs';
+import { sleep, until } from '../lib/until.mjs';
+import { Stores } from '../lib/stores.mjs';
 
 const all = async (etcd, options) => (await etcd.get('', { prefix: true, ...options })).kvs;
 const ctl = async (env, ...args) => (await promisify(execFile)(need('KVORUM_BIN'), ['ctl', ...args], { env })).stdout;

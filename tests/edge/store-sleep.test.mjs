@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict';
 
-import { startBucket } from '../browser/lib/archive.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { sleep, until } from '../browser/lib/until.mjs';
-import { Stores } from './stores.mjs';
+import { startBucket } from '../lib/archive.mjs';
+import { scene } from '../lib/scene.mjs';
+import { sleep, until } from '../lib/until.mjs';
+import { Stores } from '../lib/stores.mjs';
 
 /** workerd evicts an object that has had no event and no timer for 10 s. */
 const IDLE_MS = 11_000;

@@ -7,9 +7,9 @@ import { readFile } from 'node:fs/promises';
 import { once } from 'node:events';
 import { join } from 'node:path';
 
-import { scene } from '../browser/lib/scene.mjs';
-import { until } from '../browser/lib/until.mjs';
-import { SECRET, Stores, WebSocket } from './stores.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
+import { SECRET, Stores, WebSocket } from '../lib/stores.mjs';
 
 const [inside, outside] = ['a/k', 'b/k'].map((key) => btoa(key));
 

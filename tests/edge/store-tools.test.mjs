@@ -7,10 +7,10 @@ import { cp, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
-import { Project } from '../browser/lib/package.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { freePorts } from '../browser/lib/server.mjs';
-import { until } from '../browser/lib/until.mjs';
+import { Project } from '../lib/package.mjs';
+import { scene } from '../lib/scene.mjs';
+import { freePorts } from '../lib/server.mjs';
+import { until } from '../lib/until.mjs';
 
 // These need Node 22, which is installed with them.
 const TOOLS = [

@@ -4,10 +4,10 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 
-import { need } from '../browser/lib/env.mjs';
-import { LONG, scene } from '../browser/lib/scene.mjs';
-import { until } from '../browser/lib/until.mjs';
-import { Stores } from './stores.mjs';
+import { need } from '../lib/env.mjs';
+import { LONG, scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
+import { Stores } from '../lib/stores.mjs';
 
 const valueOf = async (etcd, key) => (await etcd.get(key)).kvs[0]?.value;
 

@@ -4,9 +4,9 @@
 
 import { Agent, request } from 'node:http';
 
-import { scene } from '../browser/lib/scene.mjs';
-import { sleep } from '../browser/lib/until.mjs';
-import { MEMBERS, Workerd } from '../edge/workerd.mjs';
+import { scene } from '../lib/scene.mjs';
+import { sleep } from '../lib/until.mjs';
+import { MEMBERS, Workerd } from '../lib/workerd.mjs';
 
 const CALLERS = [1, 100];
 const VALUE_BYTES = 256;

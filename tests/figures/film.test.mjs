@@ -4,8 +4,8 @@
 
 import { writeFile } from 'node:fs/promises';
 
-import { scene } from '../browser/lib/scene.mjs';
-import { sleep } from '../browser/lib/until.mjs';
+import { scene } from '../lib/scene.mjs';
+import { sleep } from '../lib/until.mjs';
 
 const [WIDTH, HEIGHT] = [1280, 720];
 const EVERY_MS = 350;

@@ -5,9 +5,9 @@
 import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { FileServer } from '../browser/lib/files.mjs';
-import { Project } from '../browser/lib/package.mjs';
-import { scene } from '../browser/lib/scene.mjs';
+import { FileServer } from '../lib/files.mjs';
+import { Project } from '../lib/package.mjs';
+import { scene } from '../lib/scene.mjs';
 
 const STORES = {
   raw: 'raw write + flush',

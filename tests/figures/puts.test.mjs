@@ -7,9 +7,9 @@ import { closeSync, fdatasyncSync, openSync, writeSync } from 'node:fs';
 import { connect } from 'node:http2';
 import { join } from 'node:path';
 
-import { controlWorker } from '../browser/lib/control.mjs';
-import { put } from '../browser/lib/puts.mjs';
-import { scene } from '../browser/lib/scene.mjs';
+import { controlWorker } from '../lib/control.mjs';
+import { put } from '../lib/puts.mjs';
+import { scene } from '../lib/scene.mjs';
 
 const MEMBERS = ['1', '2', '3'];
 const CALLERS = [1, 100];

@@ -7,9 +7,9 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
-import { need } from '../browser/lib/env.mjs';
-import { ctl } from '../browser/lib/etcdctl.mjs';
-import { scene } from '../browser/lib/scene.mjs';
+import { need } from '../lib/env.mjs';
+import { ctl } from '../lib/etcdctl.mjs';
+import { scene } from '../lib/scene.mjs';
 import { peak } from './memory.mjs';
 
 const KEYS = Number(process.env.BENCH_KEYS ?? 220_000);

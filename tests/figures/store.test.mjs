@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict';
 import { readFile, readdir } from 'node:fs/promises';
 
-import { scene } from '../browser/lib/scene.mjs';
-import { sleep, until } from '../browser/lib/until.mjs';
-import { Stores } from '../edge/stores.mjs';
+import { scene } from '../lib/scene.mjs';
+import { sleep, until } from '../lib/until.mjs';
+import { Stores } from '../lib/stores.mjs';
 
 const KINDS = ['store', 'plain'];
 const LARGE_MB = 100;

@@ -3,9 +3,9 @@
 
 import assert from 'node:assert/strict';
 
-import { FileServer } from '../browser/lib/files.mjs';
-import { Project } from '../browser/lib/package.mjs';
-import { scene } from '../browser/lib/scene.mjs';
+import { FileServer } from '../lib/files.mjs';
+import { Project } from '../lib/package.mjs';
+import { scene } from '../lib/scene.mjs';
 
 /** Runs on each platform. Returns milliseconds: the first start, and then medians. */
 async function measure({ Clock, cluster }) {

@@ -5,11 +5,11 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
-import { drop } from '../browser/lib/drop.mjs';
-import { need } from '../browser/lib/env.mjs';
-import { ctl } from '../browser/lib/etcdctl.mjs';
-import { FileServer } from '../browser/lib/files.mjs';
-import { scene } from '../browser/lib/scene.mjs';
+import { drop } from '../lib/drop.mjs';
+import { need } from '../lib/env.mjs';
+import { ctl } from '../lib/etcdctl.mjs';
+import { FileServer } from '../lib/files.mjs';
+import { scene } from '../lib/scene.mjs';
 import { peak } from './memory.mjs';
 
 const KEYS = 1_000_000;

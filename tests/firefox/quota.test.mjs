@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 
-import { scene } from '../browser/lib/scene.mjs';
-import { until } from '../browser/lib/until.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 const VALUE = 'x'.repeat(1024 * 1024);
 

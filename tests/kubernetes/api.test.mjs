@@ -9,11 +9,11 @@ import { request } from 'node:https';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 
-import { need } from '../browser/lib/env.mjs';
-import { ctl } from '../browser/lib/etcdctl.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { until } from '../browser/lib/until.mjs';
-import { startEtcd } from '../package/etcd.mjs';
+import { need } from '../lib/env.mjs';
+import { ctl } from '../lib/etcdctl.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
+import { startEtcd } from '../lib/etcd.mjs';
 
 const MINUTE = 60_000;
 const TOKEN = 'secret';

@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict';
 
-import { Promises } from '../browser/lib/promises.mjs';
-import { Puts } from '../browser/lib/puts.mjs';
-import { HUB_GONE, scene } from '../browser/lib/scene.mjs';
-import { until } from '../browser/lib/until.mjs';
-import { Workerd } from '../edge/workerd.mjs';
+import { Promises } from '../lib/promises.mjs';
+import { Puts } from '../lib/puts.mjs';
+import { HUB_GONE, scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
+import { Workerd } from '../lib/workerd.mjs';
 
 const BEHIND = ['1', '2', '3'];
 const ALL = [...BEHIND, 'a', 'b'];

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 
-import { EARLY, earlyKeys, keysAt, unpack } from '../browser/lib/early.mjs';
-import { NodeMember } from '../browser/lib/node.mjs';
-import { scene } from '../browser/lib/scene.mjs';
+import { EARLY, earlyKeys, keysAt, unpack } from '../lib/early.mjs';
+import { NodeMember } from '../lib/node.mjs';
+import { scene } from '../lib/scene.mjs';
 
 scene('members in Node upgrade the data of an early version and keep all keys', async (stage) => {
   const hub = await stage.hub();

@@ -7,10 +7,10 @@ import {
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 
-import { NodeFiles } from '../../worker/node/files.mjs';
-import { need } from '../browser/lib/env.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { until } from '../browser/lib/until.mjs';
+import { NodeFiles } from '../../worker/package/node/files.mjs';
+import { need } from '../lib/env.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 const MIB = 1024 * 1024;
 

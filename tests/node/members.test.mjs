@@ -4,10 +4,10 @@ import assert from 'node:assert/strict';
 import { open, readFile, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { Promises } from '../browser/lib/promises.mjs';
-import { Puts } from '../browser/lib/puts.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { sleep, until } from '../browser/lib/until.mjs';
+import { Promises } from '../lib/promises.mjs';
+import { Puts } from '../lib/puts.mjs';
+import { scene } from '../lib/scene.mjs';
+import { sleep, until } from '../lib/until.mjs';
 
 const MEMBERS = ['1', '2', '3'];
 const HOSTS = [{ host: 'Node', deno: false, rounds: 5 }, { host: 'Deno', deno: true, rounds: 2 }];

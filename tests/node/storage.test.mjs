@@ -10,9 +10,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 
-import { R2 } from '../../worker/cloudflare/r2.js';
+import { R2 } from '../../worker/package/cloudflare/object/r2.js';
 import { Directory } from '../../worker/package/node/directory.js';
-import { S3, unreadVariables } from '../../worker/package/s3.js';
+import { S3, unreadVariables } from '../../worker/package/host/s3.js';
 
 const BYTES = new Uint8Array([1]);
 const KEYS = { AWS_ACCESS_KEY_ID: 'dummy', AWS_SECRET_ACCESS_KEY: 'dummy' };

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 
-import { need } from '../browser/lib/env.mjs';
+import { need } from '../lib/env.mjs';
 import { kvorum, project } from './installed.mjs';
 
 const installed = (name) => import(pathToFileURL(join(project.dir, 'node_modules/kvorum', name)));

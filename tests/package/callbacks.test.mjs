@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { Host } from '../../worker/host.js';
-import { Stage } from '../../worker/stage.js';
-import { Project } from '../browser/lib/package.mjs';
-import { scene } from '../browser/lib/scene.mjs';
+import { Host } from '../../worker/package/host/host.js';
+import { Stage } from '../../web/scripts/stage.js';
+import { Project } from '../lib/package.mjs';
+import { scene } from '../lib/scene.mjs';
 
 /**
  * Runs a host on a module that uses every callback in its constructor and in `ask`. Each message to

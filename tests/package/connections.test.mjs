@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 
-import { need } from '../browser/lib/env.mjs';
-import { Project } from '../browser/lib/package.mjs';
-import { scene } from '../browser/lib/scene.mjs';
+import { need } from '../lib/env.mjs';
+import { Project } from '../lib/package.mjs';
+import { scene } from '../lib/scene.mjs';
 
 /** Runs a script that has `etcd`, which listens. The script checks with `assert`. */
 async function check(stage, script) {

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 
-import { need } from '../browser/lib/env.mjs';
-import { Project } from '../browser/lib/package.mjs';
-import { scene } from '../browser/lib/scene.mjs';
+import { need } from '../lib/env.mjs';
+import { Project } from '../lib/package.mjs';
+import { scene } from '../lib/scene.mjs';
 import { FIRST_LINES, SEEN } from './lines.mjs';
 
 scene('in Deno members run in memory, and on threads of their own in files', async (stage) => {

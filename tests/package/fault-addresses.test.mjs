@@ -7,9 +7,9 @@ import { connect } from 'node:http2';
 import { createServer } from 'node:net';
 import { test } from 'node:test';
 
-import { Etcdctl } from '../browser/lib/etcdctl.mjs';
-import { until } from '../browser/lib/until.mjs';
-import { field } from '../../worker/package/protobuf.js';
+import { Etcdctl } from '../lib/etcdctl.mjs';
+import { until } from '../lib/until.mjs';
+import { field } from '../../worker/package/client/protobuf.js';
 import { enableUsers, kvorum, start } from './installed.mjs';
 
 const post = (url, path, body, headers) => fetch(`${url}/v3/${path}`, { method: 'POST', body: JSON.stringify(body), headers });

@@ -7,12 +7,12 @@ import { dirname, join } from 'node:path';
 import { compile } from 'svelte/compiler';
 import { build } from 'vite';
 
-import { FileServer } from '../browser/lib/files.mjs';
-import { Project } from '../browser/lib/package.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { until } from '../browser/lib/until.mjs';
+import { FileServer } from '../lib/files.mjs';
+import { Project } from '../lib/package.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 import { connect } from '../../worker/package/common.js';
-import { startEtcd } from './etcd.mjs';
+import { startEtcd } from '../lib/etcd.mjs';
 
 const { resolve } = createRequire(import.meta.url);
 

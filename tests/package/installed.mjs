@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { after } from 'node:test';
 import { pathToFileURL } from 'node:url';
 
-import { Project } from '../browser/lib/package.mjs';
+import { Project } from '../lib/package.mjs';
 
 const dir = await mkdtemp(join(tmpdir(), 'kvorum-test-'));
 after(() => rm(dir, { recursive: true, force: true }));

@@ -5,13 +5,13 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 
-import { Client } from '../../worker/package/client.js';
-import { Gateway } from '../../worker/package/gateway.js';
-import { need } from '../browser/lib/env.mjs';
-import { Etcdctl, ctl } from '../browser/lib/etcdctl.mjs';
-import { Project } from '../browser/lib/package.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { freePorts } from '../browser/lib/server.mjs';
+import { Client } from '../../worker/package/client/client.js';
+import { Gateway } from '../../worker/package/client/gateway.js';
+import { need } from '../lib/env.mjs';
+import { Etcdctl, ctl } from '../lib/etcdctl.mjs';
+import { Project } from '../lib/package.mjs';
+import { scene } from '../lib/scene.mjs';
+import { freePorts } from '../lib/server.mjs';
 
 // A cluster takes nobody in before its members have been connected for five seconds.
 const HEALTHY_MS = 20_000;

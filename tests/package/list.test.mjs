@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { scene } from '../browser/lib/scene.mjs';
-import { startEtcd } from './etcd.mjs';
+import { scene } from '../lib/scene.mjs';
+import { startEtcd } from '../lib/etcd.mjs';
 import { kvorum, start } from './installed.mjs';
 
 const { Code, connect, number } = kvorum;

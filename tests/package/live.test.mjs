@@ -3,11 +3,11 @@
 import assert from 'node:assert/strict';
 import { rm } from 'node:fs/promises';
 
-import { Project } from '../browser/lib/package.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { sleep, until } from '../browser/lib/until.mjs';
+import { Project } from '../lib/package.mjs';
+import { scene } from '../lib/scene.mjs';
+import { sleep, until } from '../lib/until.mjs';
 import { connect } from '../../worker/package/common.js';
-import { startEtcd } from './etcd.mjs';
+import { startEtcd } from '../lib/etcd.mjs';
 
 const connected = ({ url }) => `
   import { connect } from 'kvorum';

@@ -4,10 +4,10 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer, request as forward } from 'node:http';
 
-import { FileServer } from '../browser/lib/files.mjs';
-import { Project } from '../browser/lib/package.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { USERS, startEtcd } from './etcd.mjs';
+import { FileServer } from '../lib/files.mjs';
+import { Project } from '../lib/package.mjs';
+import { scene } from '../lib/scene.mjs';
+import { USERS, startEtcd } from '../lib/etcd.mjs';
 
 /** Runs a script in which `etcd` is the client from `connect(...args)`. */
 const run = (project, args, lines) => project.run(`

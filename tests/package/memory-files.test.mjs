@@ -5,7 +5,7 @@ import { test } from 'node:test';
 
 import { MemoryFiles, PAGE_BYTES } from '../../worker/package/testing/files.js';
 import { decodeState, encodeState } from '../../worker/package/testing/state.js';
-import { seededRandom } from '../../worker/package/time.js';
+import { seededRandom } from '../../worker/package/client/time.js';
 
 const resized = (bytes, length) => Buffer.concat([bytes], length);
 

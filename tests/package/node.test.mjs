@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { Project } from '../browser/lib/package.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { Cluster } from '../../worker/package/cluster.js';
+import { Project } from '../lib/package.mjs';
+import { scene } from '../lib/scene.mjs';
+import { Cluster } from '../../worker/package/host/cluster.js';
 import { FIRST_LINES, SEEN } from './lines.mjs';
 
 scene('one member in memory does what the README says', async (stage) => {

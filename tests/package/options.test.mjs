@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 import { connect } from '../../worker/package/common.js';
-import { checkOptions } from '../../worker/package/options.js';
+import { checkOptions } from '../../worker/package/client/options.js';
 import { secured } from '../../worker/package/node/https.js';
 
 const URL1 = 'http://127.0.0.1:2379';

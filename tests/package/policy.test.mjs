@@ -4,10 +4,10 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 
-import { FileServer } from '../browser/lib/files.mjs';
-import { Project } from '../browser/lib/package.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { until } from '../browser/lib/until.mjs';
+import { FileServer } from '../lib/files.mjs';
+import { Project } from '../lib/package.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 import { PAGE } from './recipes.mjs';
 
 /** The policy that the manual recommends. */

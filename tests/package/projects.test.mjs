@@ -8,10 +8,10 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import * as vite8 from 'vite';
 
-import { Project } from '../browser/lib/package.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { freePorts } from '../browser/lib/server.mjs';
-import { until } from '../browser/lib/until.mjs';
+import { Project } from '../lib/package.mjs';
+import { scene } from '../lib/scene.mjs';
+import { freePorts } from '../lib/server.mjs';
+import { until } from '../lib/until.mjs';
 import { BUILD_MS, SAYS, follow, run, shellOf, withPackages } from './recipes.mjs';
 
 const LONG = { long: true, timeout: BUILD_MS };

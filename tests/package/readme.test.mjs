@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 
-import { Project } from '../browser/lib/package.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { startEtcd } from './etcd.mjs';
+import { Project } from '../lib/package.mjs';
+import { scene } from '../lib/scene.mjs';
+import { startEtcd } from '../lib/etcd.mjs';
 
 /** Sections whose examples need only a client. */
 const HEADINGS = ['Keys', 'Values and namespaces', 'Live keys'];

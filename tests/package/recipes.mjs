@@ -5,7 +5,7 @@ import { mkdir, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 
-import { need } from '../browser/lib/env.mjs';
+import { need } from '../lib/env.mjs';
 
 export const PAGE = await readFile(new URL('../../docs/recipes.md', import.meta.url), 'utf8');
 

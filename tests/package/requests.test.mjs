@@ -7,8 +7,8 @@ import { connect as connectHttp2 } from 'node:http2';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 
-import { Project } from '../browser/lib/package.mjs';
-import { scene } from '../browser/lib/scene.mjs';
+import { Project } from '../lib/package.mjs';
+import { scene } from '../lib/scene.mjs';
 
 const PROGRAM = 'node_modules/.bin/kvorum';
 const TXN = '/etcdserverpb.KV/Txn';

@@ -5,12 +5,12 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 
-import { need } from '../browser/lib/env.mjs';
-import { Etcdctl } from '../browser/lib/etcdctl.mjs';
-import { Project } from '../browser/lib/package.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { freePorts, servers } from '../browser/lib/server.mjs';
-import { until } from '../browser/lib/until.mjs';
+import { need } from '../lib/env.mjs';
+import { Etcdctl } from '../lib/etcdctl.mjs';
+import { Project } from '../lib/package.mjs';
+import { scene } from '../lib/scene.mjs';
+import { freePorts, servers } from '../lib/server.mjs';
+import { until } from '../lib/until.mjs';
 import { FIRST_LINES, SEEN } from './lines.mjs';
 
 /** Leases, locks and elections, with what they lead to. */

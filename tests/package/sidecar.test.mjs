@@ -8,14 +8,14 @@ import { connect } from 'node:http2';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
-import { archived, startBucket } from '../browser/lib/archive.mjs';
-import { need } from '../browser/lib/env.mjs';
-import { Etcdctl, ctl } from '../browser/lib/etcdctl.mjs';
-import { startLink } from '../browser/lib/link.mjs';
-import { Project } from '../browser/lib/package.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { until } from '../browser/lib/until.mjs';
-import { USERS, startEtcd } from './etcd.mjs';
+import { archived, startBucket } from '../lib/archive.mjs';
+import { need } from '../lib/env.mjs';
+import { Etcdctl, ctl } from '../lib/etcdctl.mjs';
+import { startLink } from '../lib/link.mjs';
+import { Project } from '../lib/package.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
+import { USERS, startEtcd } from '../lib/etcd.mjs';
 
 /** Starts `npx kvorum`. Fails with its stderr if it exits before it is ready. */
 async function serve(stage, { dir }, flags, env) {

@@ -6,8 +6,8 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
-import { need } from '../browser/lib/env.mjs';
-import { scene } from '../browser/lib/scene.mjs';
+import { need } from '../lib/env.mjs';
+import { scene } from '../lib/scene.mjs';
 import { enableUsers, kvorum } from './installed.mjs';
 
 const run = async (program, ...args) => (await promisify(execFile)(need(program), args)).stdout;

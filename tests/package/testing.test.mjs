@@ -9,10 +9,10 @@ import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { build } from 'vite';
 
-import { need } from '../browser/lib/env.mjs';
-import { FileServer } from '../browser/lib/files.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { until } from '../browser/lib/until.mjs';
+import { need } from '../lib/env.mjs';
+import { FileServer } from '../lib/files.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 import { kvorum, project } from './installed.mjs';
 import { story } from './story.mjs';
 

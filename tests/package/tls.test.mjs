@@ -4,9 +4,9 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 
-import { Project } from '../browser/lib/package.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { USERS, startEtcd } from './etcd.mjs';
+import { Project } from '../lib/package.mjs';
+import { scene } from '../lib/scene.mjs';
+import { USERS, startEtcd } from '../lib/etcd.mjs';
 
 scene('only a client with a certificate can connect', async (stage) => {
   const project = await Project.create(stage.dir);

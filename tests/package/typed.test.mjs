@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 
-import { Project } from '../browser/lib/package.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { startEtcd } from './etcd.mjs';
+import { Project } from '../lib/package.mjs';
+import { scene } from '../lib/scene.mjs';
+import { startEtcd } from '../lib/etcd.mjs';
 
 scene('values are read with the types with which they were written', async (stage) => {
   const project = await Project.create(stage.dir);

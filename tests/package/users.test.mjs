@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict';
 
-import { need } from '../browser/lib/env.mjs';
-import { Project } from '../browser/lib/package.mjs';
-import { scene } from '../browser/lib/scene.mjs';
-import { USERS } from './etcd.mjs';
+import { need } from '../lib/env.mjs';
+import { Project } from '../lib/package.mjs';
+import { scene } from '../lib/scene.mjs';
+import { USERS } from '../lib/etcd.mjs';
 
 scene('the client that creates users can log in as one of them, also after a restart', async (stage) => {
   const project = await Project.create(stage.dir);

@@ -3,9 +3,9 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 
-import { need } from '../browser/lib/env.mjs';
-import { freePorts } from '../browser/lib/server.mjs';
-import { until } from '../browser/lib/until.mjs';
+import { need } from '../lib/env.mjs';
+import { freePorts } from '../lib/server.mjs';
+import { until } from '../lib/until.mjs';
 
 /** WebKit renders without a GPU here, so it is slow on a busy machine. */
 const TIMEOUT_MS = 150_000;

@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict';
 
-import { scene } from '../browser/lib/scene.mjs';
+import { scene } from '../lib/scene.mjs';
 import { WebKit } from './webkit.mjs';
 
 const STEPS = '.first-steps [role=status]';

@@ -1,20 +1,18 @@
 // Loads the module console/ when the page first needs it: for the sections Health, Space and Access,
 // for a file to import, for a QR code, and in a Worker for a backup to look into.
 
+import { loadModule } from '../scripts/wasm.js';
+
 /** The size of the largest file that is imported, other than an export. It is read as a whole. */
 const IMPORT_BYTES_MAX = 64 * 1024 * 1024;
 
 /** @type {Promise<any> | undefined} */
 let loaded;
 
-async function load() {
-  const base = new URL('../console/kvorum_console', import.meta.url);
-  const wasm = fetch(`${base}_bg.wasm`);
+function load() {
   const href = new URL('console.css', import.meta.url);
   document.head.append(Object.assign(document.createElement('link'), { rel: 'stylesheet', href }));
-  const module = await import(`${base}.js`);
-  await module.default({ module_or_path: wasm });
-  return module;
+  return loadModule('console');
 }
 
 const consoleModule = () => (loaded ??= load());

@@ -1,7 +1,7 @@
 // <kvorum-manifest>: an editor for the manifest of etcd's static pod, in a lesson or the terminal.
 // If a saved manifest names a restored directory, the event `restore` has its database.
 
-import { terminalModule } from './terminal-module.js';
+import { loadModule } from '../scripts/wasm.js';
 
 const PATH = '/etc/kubernetes/manifests/etcd.yaml';
 
@@ -21,7 +21,7 @@ class Manifest extends HTMLElement {
     save.append('Save the manifest');
     this.append(label, save, status);
     try {
-      const { manifest, saveManifest } = await terminalModule();
+      const { manifest, saveManifest } = await loadModule('terminal');
       text.value = manifest();
       text.scrollTop = text.scrollHeight;
       if (this.hasAttribute('autofocus')) text.focus();

@@ -4,9 +4,9 @@
 // member would.
 
 import { define } from './manifest.js';
-import { terminalModule } from './terminal-module.js';
+import { loadModule } from '../scripts/wasm.js';
 
-const module = terminalModule();
+const module = loadModule('terminal');
 
 const href = new URL('terminal.css', import.meta.url);
 document.head.append(Object.assign(document.createElement('link'), { rel: 'stylesheet', href }));

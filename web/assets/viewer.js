@@ -1,6 +1,8 @@
 // The Worker that reads an opened backup in slices, and answers the page from it. See
 // crates/console/src/viewer.rs.
 
+import { loadModule } from '../scripts/wasm.js';
+
 const CHUNK_BYTES = 2 * 1024 * 1024;
 
 /** @type {any} */
@@ -37,9 +39,7 @@ async function* chunks(file) {
 
 /** @param {File} file */
 async function open(file) {
-  const base = new URL('../console/kvorum_console', import.meta.url);
-  const module = await import(`${base}.js`);
-  await module.default({ module_or_path: `${base}_bg.wasm` });
+  const module = await loadModule('console');
   const reader = new (/** @type {any} */ (self).FileReaderSync)();
   const opening = new module.Opening({
     size: file.size,

@@ -18,26 +18,8 @@ const config :Workerd.Config = (
 const kvorum :Workerd.Worker = (
   modules = [
     (name = "index.js", esModule = embed "index.js"),
-    (name = "backups.js", esModule = embed "backups.js"),
-    (name = "consoles.js", esModule = embed "consoles.js"),
-    (name = "files.js", esModule = embed "files.js"),
-    (name = "host.js", esModule = embed "host.js"),
-    (name = "kvorum_tabs.js", esModule = embed "kvorum_tabs.js"),
-    (name = "kvorum_tabs_bg.wasm", wasm = embed "kvorum_tabs_bg.wasm"),
-    (name = "kvorum_worker.js", esModule = embed "kvorum_worker.js"),
-    (name = "kvorum_worker_bg.wasm", wasm = embed "kvorum_worker_bg.wasm"),
-    (name = "member.js", esModule = embed "member.js"),
-    (name = "links.js", esModule = embed "links.js"),
-    (name = "padding.js", esModule = embed "padding.js"),
-    (name = "r2.js", esModule = embed "r2.js"),
-    (name = "s3.js", esModule = embed "s3.js"),
-    (name = "sidecar.js", esModule = embed "sidecar.js"),
-    (name = "snapshot.js", esModule = embed "snapshot.js"),
-    (name = "upstream.js", esModule = embed "upstream.js"),
-    (name = "variables.js", esModule = embed "variables.js"),
-    (name = "kvorum_sidecar.js", esModule = embed "kvorum_sidecar.js"),
-    (name = "kvorum_sidecar_bg.wasm", wasm = embed "kvorum_sidecar_bg.wasm"),
-    (name = "services.js", esModule = embed "services.js"),
+    # The build lists the modules that index.js imports.
+    {{modules}}
   ],
   # As in wrangler.jsonc.
   compatibilityDate = "2026-05-01",

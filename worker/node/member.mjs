@@ -7,8 +7,8 @@ import { dirname, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
-import { NodeFiles } from './files.mjs';
-import { fail, runMember } from './program.mjs';
+import { NodeFiles } from '../package/node/files.mjs';
+import { fail, runMember } from '../package/node/program.mjs';
 
 const HERE = dirname(fileURLToPath(import.meta.url));
 

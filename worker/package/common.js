@@ -1,13 +1,13 @@
 // What the package gives on every platform, beside `open`.
 
-import { accessTo } from './access.js';
-import { Client } from './client.js';
-import { Gateway } from './gateway.js';
-import { loggedIn } from './login.js';
+import { accessTo } from './client/access.js';
+import { Client } from './client/client.js';
+import { Gateway } from './client/gateway.js';
+import { loggedIn } from './client/login.js';
 
-export { Clock } from './clock.js';
-export { Code, EtcdError } from './error.js';
-export { json, number } from './values.js';
+export { Clock } from './host/clock.js';
+export { Code, EtcdError } from './client/error.js';
+export { json, number } from './client/values.js';
 
 /**
  * The client of a server, or of several servers of one cluster. `secured` is the platform's: it makes

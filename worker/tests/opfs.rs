@@ -19,7 +19,7 @@ use web_sys::{
 
 wasm_bindgen_test_configure!(run_in_dedicated_worker);
 
-#[wasm_bindgen(module = "/opfs.js")]
+#[wasm_bindgen(module = "/package/browser/opfs.js")]
 extern "C" {
     /// The class in `opfs.js`.
     #[derive(Clone)]

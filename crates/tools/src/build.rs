@@ -6,7 +6,7 @@ use std::process::Command;
 use anyhow::Result;
 use clap::Args;
 
-use crate::bundle::site;
+use crate::bundle::{generated, site};
 use crate::compile::Kind;
 use crate::{root, run};
 
@@ -43,6 +43,6 @@ pub(crate) fn program_with(site: &Path) -> Command {
 /// shipped.
 pub(crate) fn site(kind: Kind) -> Result<PathBuf> {
     let dir = root::target().join(if kind == Kind::Release { "site" } else { "site-dev" });
-    site::build(kind, &dir)?;
+    generated::save(&site::build(kind, &dir)?)?;
     Ok(dir)
 }

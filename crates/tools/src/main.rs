@@ -84,7 +84,7 @@ fn main() -> ExitCode {
 fn run_command(command: &Command) -> Result<ExitCode> {
     match command {
         Command::Build(options) => drop(build::build(*options)?),
-        Command::Site { dir } => bundle::site::build(compile::Kind::Release, dir)?,
+        Command::Site { dir } => drop(bundle::site::build(compile::Kind::Release, dir)?),
         Command::Package => drop(bundle::package::package()?),
         Command::Dist => dist::dist()?,
         Command::Up(options) => up::up(options)?,

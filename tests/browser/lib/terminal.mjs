@@ -1,6 +1,6 @@
 // The terminal of a page, driven line by line.
 
-import { until } from './until.mjs';
+import { until } from '../../lib/until.mjs';
 
 /**
  * Opens the terminal of a tab. Returns a function that enters lines, waits for the prompt after the

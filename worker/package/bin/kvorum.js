@@ -6,12 +6,12 @@ import { spawn } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { parseArgs } from 'node:util';
 
-import { NodeFiles } from '../files.mjs';
-import { Host, invited } from '../host.js';
-import { instantiate } from '../kvorum_worker.js';
+import { NodeFiles } from '../node/files.mjs';
+import { Host, invited } from '../host/host.js';
+import { instantiate } from '../generated/kvorum_worker.js';
 import { open } from '../node/index.js';
 import { openSidecar } from '../node/sidecar.js';
-import { fail, runMember } from '../program.mjs';
+import { fail, runMember } from '../node/program.mjs';
 import { SIDECAR_FLAGS, SIDECAR_USAGE, sidecarOptions } from './flags.js';
 
 const USAGE = `etcd in Node, for etcdctl and every other client.
@@ -35,7 +35,7 @@ Or one member of a cluster whose others are elsewhere, which says what happens t
   --cluster NAME            the cluster [default]
 ${SIDECAR_USAGE}`;
 
-const MODULE = new URL('../kvorum_worker_bg.wasm', import.meta.url);
+const MODULE = new URL('../generated/kvorum_worker_bg.wasm', import.meta.url);
 
 const OPTIONS = {
   'data-dir': { type: 'string', default: 'default.kvorum' },

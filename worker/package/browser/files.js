@@ -1,6 +1,6 @@
 // Directories of the origin's private file system.
 
-import { OpfsFiles } from '../opfs.js';
+import { OpfsFiles } from './opfs.js';
 
 /** The directory with this path, which is made if it is missing. */
 export async function directoryOf(path) {

@@ -1,7 +1,7 @@
 // The package in a browser: in a page, or in a Worker.
 
-import { batched, ports } from '../batch.js';
-import { opener } from '../open.js';
+import { batched, ports } from '../host/batch.js';
+import { opener } from '../host/open.js';
 import { directoryOf, openFiles } from './files.js';
 import { startThread, wasmModule } from './parts.js';
 import { Tabs } from './tabs.js';

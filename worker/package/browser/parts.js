@@ -3,7 +3,7 @@
 
 /// <reference lib="dom" />
 
-import { compiledOnce } from '../compiled.js';
+import { compiledOnce } from '../host/compiled.js';
 
 const WASM = 'kvorum_worker_bg.wasm';
 
@@ -25,7 +25,7 @@ function resolveUrl(defaultUrl, name, option) {
 }
 
 export const wasmModule = compiledOnce(async (url) => {
-  const defaultUrl = () => new URL('../kvorum_worker_bg.wasm', import.meta.url);
+  const defaultUrl = () => new URL('../generated/kvorum_worker_bg.wasm', import.meta.url);
   const response = await fetch(url ?? resolveUrl(defaultUrl, WASM, 'wasm'));
   const type = response.headers.get('Content-Type');
   // Many servers return a page instead of an error for missing files.

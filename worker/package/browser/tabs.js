@@ -9,7 +9,7 @@
 //
 // A tab holds a lock of its own, too: so others notice that it is gone.
 
-import { Code, EtcdError } from '../error.js';
+import { Code, EtcdError } from '../client/error.js';
 
 // Longer than a member takes for any answer: the other tab is frozen.
 const ANSWER_MS = 10_000;

@@ -3,6 +3,6 @@
 import { clusterOpener } from '../testing/open.js';
 import { wasmModule } from './parts.js';
 
-export { Clock } from '../clock.js';
+export { Clock } from '../host/clock.js';
 
 export const cluster = clusterOpener({ module: wasmModule });

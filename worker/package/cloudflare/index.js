@@ -4,10 +4,10 @@
 //   store()    ─ way.js ──┬─ RPC ─────────► store.js ─ scope.js ─► running.js ─► member (wasm)
 //   serveApi() ─ serve.js ┴─ WebSocket ───► sockets.js: watches.js, waiter.js
 
-export { Code, EtcdError } from '../error.js';
-export { json, number } from '../values.js';
-export { store } from './client.js';
-export { servePage } from './page.js';
-export { serveApi } from './serve.js';
-export { Store } from './store.js';
-export { signToken } from './tokens.js';
+export { Code, EtcdError } from '../client/error.js';
+export { json, number } from '../client/values.js';
+export { store } from './store/client.js';
+export { servePage } from './store/page.js';
+export { serveApi } from './store/serve.js';
+export { Store } from './store/store.js';
+export { signToken } from './store/tokens.js';

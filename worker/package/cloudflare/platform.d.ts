@@ -8,6 +8,11 @@ declare module 'cloudflare:workers' {
   }
 }
 
+declare module '*.wasm' {
+  const module: WebAssembly.Module;
+  export default module;
+}
+
 interface ObjectState {
   storage: {
     sql: { exec(query: string, ...values: unknown[]): Iterable<any> };

@@ -4,11 +4,11 @@ import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 
-import { batched, ports } from '../batch.js';
+import { batched, ports } from '../host/batch.js';
 import { connect as connectBy } from '../common.js';
-import { NodeFiles } from '../files.mjs';
-import { opener } from '../open.js';
-import { holdProcess, useTimers } from '../time.js';
+import { NodeFiles } from './files.mjs';
+import { opener } from '../host/open.js';
+import { holdProcess, useTimers } from '../client/time.js';
 import { secured } from './https.js';
 import { threadScript, wasmModule } from './parts.js';
 import { listen } from './server.js';

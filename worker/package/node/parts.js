@@ -10,7 +10,7 @@ import { Module } from 'node:module';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-import { compiledOnce } from '../compiled.js';
+import { compiledOnce } from '../host/compiled.js';
 
 /** @param {string | URL} file a path, or a `file:` URL */
 const pathOf = (file) => (
@@ -50,14 +50,14 @@ const installed = (name) => () => (
 
 export const wasmModule = compiledOnce(async (override) => {
   const name = 'kvorum_worker_bg.wasm';
-  const defaults = [() => new URL('../kvorum_worker_bg.wasm', import.meta.url), installed(name)];
+  const defaults = [() => new URL('../generated/kvorum_worker_bg.wasm', import.meta.url), installed(name)];
   const path = find(name, override, defaults, 'pass its path with open({ wasm: PATH })');
   return WebAssembly.compile(await readFile(path));
 });
 
 export const sidecarModule = compiledOnce(async () => {
   const name = 'kvorum_sidecar_bg.wasm';
-  const defaults = [() => new URL('../kvorum_sidecar_bg.wasm', import.meta.url), installed(name)];
+  const defaults = [() => new URL('../generated/kvorum_sidecar_bg.wasm', import.meta.url), installed(name)];
   const path = find(name, undefined, defaults, 'leave kvorum out of the bundle');
   return WebAssembly.compile(await readFile(path));
 });

@@ -6,10 +6,10 @@ import { createServer as createHttp } from 'node:http';
 import { createServer as createHttp2 } from 'node:http2';
 import { createServer } from 'node:net';
 
-import { Code, EtcdError } from '../error.js';
+import { Code, EtcdError } from '../client/error.js';
 import { admit, isAddress } from './authority.js';
 import { HTTP1, HTTP2, QUEUE_BYTES, TCP, eventWriter, maxConnections } from './connections.js';
-import { withClientUrl } from './members.js';
+import { withClientUrl } from '../http/members.js';
 import { sendSnapshot } from './snapshot.js';
 
 // How a connection of HTTP/2 begins.

@@ -3,11 +3,11 @@
 
 /// <reference types="node" />
 
-import { accessTo } from '../access.js';
-import { instantiate } from '../kvorum_sidecar.js';
-import { checkOptions } from '../options.js';
-import { S3, unreadVariables } from '../s3.js';
-import { Upstream } from '../upstream.js';
+import { accessTo } from '../client/access.js';
+import { instantiate } from '../generated/kvorum_sidecar.js';
+import { checkOptions } from '../client/options.js';
+import { S3, unreadVariables } from '../host/s3.js';
+import { Upstream } from '../host/upstream.js';
 import { Directory } from './directory.js';
 import { secured } from './https.js';
 import { sidecarModule } from './parts.js';

@@ -4,14 +4,14 @@
 
 import { once } from 'node:events';
 
-import { instantiate } from '../kvorum_sidecar.js';
-import { snapshot } from '../snapshot.js';
+import { instantiate } from '../generated/kvorum_sidecar.js';
+import { snapshot } from '../host/snapshot.js';
 import { sidecarModule } from './parts.js';
 
 /**
  * Calls `write` with each answer of `Snapshot`, and waits while `output` is full.
  *
- * @param {Pick<import('../cluster.js').Cluster, 'call'>} cluster
+ * @param {Pick<import('../host/cluster.js').Cluster, 'call'>} cluster
  * @param {{ format: 'protobuf' | 'json', output: import('node:stream').Writable, signal: AbortSignal, token?: string }} client
  * @param {(answer: string | Uint8Array) => void} write
  */

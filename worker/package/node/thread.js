@@ -2,9 +2,9 @@
 
 import { parentPort } from 'node:worker_threads';
 
-import { batched } from '../batch.js';
-import { NodeFiles } from '../files.mjs';
-import { member } from '../member.js';
+import { batched } from '../host/batch.js';
+import { NodeFiles } from './files.mjs';
+import { member } from '../host/member.js';
 import { openSidecar } from './sidecar.js';
 
 const tell = batched((messages) => parentPort.postMessage(messages));

@@ -1,12 +1,12 @@
 // A cluster that fails on command. testing.d.ts says what each fault does.
 
-import { checkLogin } from '../access.js';
-import { toBytes } from '../bytes.js';
-import { Client } from '../client.js';
-import { Code, EtcdError } from '../error.js';
-import { loggedIn } from '../login.js';
-import { checkOptions, shown } from '../options.js';
-import { clientTime, holdProcess } from '../time.js';
+import { checkLogin } from '../client/access.js';
+import { toBytes } from '../client/bytes.js';
+import { Client } from '../client/client.js';
+import { Code, EtcdError } from '../client/error.js';
+import { loggedIn } from '../client/login.js';
+import { checkOptions, shown } from '../client/options.js';
+import { clientTime, holdProcess } from '../client/time.js';
 import { Connection } from './connection.js';
 import { expiry } from './leases.js';
 import { encodeState } from './state.js';
@@ -59,7 +59,8 @@ export class TestCluster {
     const connection = new Connection(pick, () => this.#clients.delete(client), onStall);
     this.#clientCount += 1;
     const time = clientTime(/** @type {any} */ (clock), seed === undefined ? seed : `${seed} ${this.#clientCount}`);
-    const client = new Client(loggedIn(connection, login, options.token), undefined, time);
+    const way = loggedIn(connection, login, options.token);
+    const client = /** @type {Client & import('../index.js').Client} */ (new Client(way, undefined, time));
     this.#clients.add(client);
     return client;
   }
@@ -301,8 +302,9 @@ export class TestCluster {
     return this.#members.wait(what, ask(leader.boot.root, leader)).catch((error) => {
       if (error.code !== Code.Unavailable) throw error;
       const advice = 'it may still happen; if the links are too slow, call heal()';
-      throw new EtcdError(error.code, `waited in vain for ${what}: ${error.message} (${
-        this.#members.describe()}): ${advice}`, { cause: error });
+      const reason = `${error.message} (${this.#members.describe()})`;
+      const more = { unsent: false, cause: error };
+      throw new EtcdError(error.code, `waited in vain for ${what}: ${reason}: ${advice}`, more);
     });
   }
 }

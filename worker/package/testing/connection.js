@@ -1,11 +1,11 @@
 // The transport (the type `Way`) of one client in a test's process. Closing it leaves the members and
 // all other clients as they are.
 
-import { Code, EtcdError } from '../error.js';
-import { isRepeatable, stalled } from '../stalls.js';
-import { holdProcess } from '../time.js';
+import { Code, EtcdError } from '../client/error.js';
+import { isRepeatable, stalled } from '../client/stalls.js';
+import { holdProcess } from '../client/time.js';
 
-/** @typedef {import('../way.js').Way} Way */
+/** @typedef {import('../client/way.js').Way} Way */
 /** @typedef {import('./member.js').Member} Member */
 
 const CLOSED = 'this client is closed';
@@ -76,7 +76,7 @@ export class Connection {
     this.#open.add(close);
     const stream = member.stream(path, request, {
       hear,
-      lost: (error) => {
+      lost: (/** @type {Error} */ error) => {
         forget?.();
         this.#open.delete(close);
         lost(error);

@@ -2,12 +2,12 @@
 // that have fallen behind a compaction. Clients in this process and at the member's address pass
 // through the same filter.
 
-import { Code, EtcdError } from '../error.js';
-import { concat, field, reader } from '../protobuf.js';
+import { Code, EtcdError } from '../client/error.js';
+import { concat, field, reader } from '../client/protobuf.js';
 import { hasWritten } from './writes.js';
 
-/** @typedef {import('../cluster.js').Cluster} Cluster */
-/** @typedef {import('../cluster.js').Request} Request */
+/** @typedef {import('../host/cluster.js').Cluster} Cluster */
+/** @typedef {import('../host/messages.js').Request} Request */
 
 const AUTHENTICATE = /^\/(etcdserverpb\.Auth\/Authenticate|v3\w*\/auth\/authenticate)$/;
 const GRPC_WATCH = '/etcdserverpb.Watch/Watch';
@@ -111,7 +111,7 @@ class WatchStream {
   /**
    * @param {Cluster} sessions
    * @param {string} path
-   * @param {import('../way.js').Heard} heard
+   * @param {import('../client/way.js').Heard} heard
    * @param {string | undefined} token
    * @param {Set<WatchStream>} open contains this stream until it ends
    */
@@ -119,8 +119,8 @@ class WatchStream {
     this.#open = open.add(this);
     this.#isGrpc = path === GRPC_WATCH;
     this.#stream = sessions.stream(path, undefined, {
-      hear: (response) => hear(this.#note(response)),
-      lost: (error) => {
+      hear: (/** @type {any} */ response) => hear(this.#note(response)),
+      lost: (/** @type {Error} */ error) => {
         open.delete(this);
         lost(error);
       },

@@ -2,7 +2,7 @@
 // while their member has none. The rules are those of crates/kvorum/src/calls/leader.rs: a call fails
 // at once, and a stream after three election timeouts.
 
-import { Code, EtcdError } from '../error.js';
+import { Code, EtcdError } from '../client/error.js';
 
 const STREAMS_END_MS = 3000;
 
@@ -16,7 +16,7 @@ export class Leaderless {
   /** @type {Set<(error: Error) => void>} */
   #streams = new Set();
 
-  /** @param {import('../clock.js').MemberClock} clock */
+  /** @param {import('../client/time.js').MemberClock} clock */
   constructor(clock) {
     this.#clock = clock;
   }

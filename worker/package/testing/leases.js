@@ -1,8 +1,8 @@
 // Finds the lease that a test means, and ends it. As in crates/kvorum/src/testing/fault.rs, a text may
 // be decimal, as in JSON, or hexadecimal, as etcdctl prints it.
 
-import { Code, EtcdError } from '../error.js';
-import { shown } from '../options.js';
+import { Code, EtcdError } from '../client/error.js';
+import { shown } from '../client/options.js';
 
 /**
  * Returns the request that ends a lease. Throws if the argument cannot mean one.

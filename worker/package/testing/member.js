@@ -3,25 +3,26 @@
 //
 //   clients ──► Filter ──► Cluster (sessions) ──► Host ──► MemoryFiles
 
-import { Cluster } from '../cluster.js';
-import { Code, EtcdError } from '../error.js';
-import { Host } from '../host.js';
-import { instantiate } from '../kvorum_worker.js';
-import { passOn } from '../member.js';
-import { holdProcess, seededRandom } from '../time.js';
+import { Cluster } from '../host/cluster.js';
+import { Code, EtcdError } from '../client/error.js';
+import { Host } from '../host/host.js';
+import { endHost } from '../host/lifecycle.js';
+import { instantiate } from '../generated/kvorum_worker.js';
+import { passOn } from '../host/member.js';
+import { holdProcess, seededRandom } from '../client/time.js';
 import { MemoryFiles } from './files.js';
 import { Filter } from './filter.js';
 import { Leaderless } from './leaderless.js';
 import { RootSession } from './root.js';
 
-/** @typedef {import('../cluster.js').Message} Message */
-/** @typedef {import('../cluster.js').Request} Request */
+/** @typedef {import('../host/messages.js').Message} Message */
+/** @typedef {import('../host/messages.js').Request} Request */
 
 /**
  * @typedef {object} Settings
  * @property {import('./open.js').Platform} platform
  * @property {WebAssembly.Module} module
- * @property {import('../clock.js').MemberClock} clock
+ * @property {import('../client/time.js').MemberClock} clock
  * @property {number} [seed]
  * @property {number} [quotaBytes]
  */
@@ -104,7 +105,7 @@ export class Member {
     const options = { cluster: 'default', member: this.name, members: names, clock, seed: bootSeed, quotaBytes };
     /** @type {{ post(message: Message): void, onmessage?(message: Message): void }} */
     const port = { post: (message) => passOn(host, { ...message, token: faults.tokenFor(message.token) }) };
-    const host = new Host(wasm, options, (message) => {
+    const host = new Host(wasm, options, (/** @type {Message} */ message) => {
       if (this.boot?.host !== host) return;
       if (message.type === 'answer') port.onmessage?.(message);
       else this.#hear(message);
@@ -130,8 +131,7 @@ export class Member {
     this.isFrozen = false;
     // Take the synced files first, because freeing the member closes its store in good order.
     this.#files = new MemoryFiles(this.#files.synced());
-    boot.host.shut()?.free();
-    boot.host.close();
+    endHost(boot.host);
     boot.filter.disconnect();
     boot.root.end(this.#refusal());
     this.#changed();

@@ -1,7 +1,7 @@
 // The members of a test as a whole: which of them leads, which one a name means, and the waits for
 // elections. With a `Clock`, these waits advance it.
 
-import { Code, EtcdError } from '../error.js';
+import { Code, EtcdError } from '../client/error.js';
 import { ClientFaults } from './filter.js';
 import { Member } from './member.js';
 import { Network } from './network.js';

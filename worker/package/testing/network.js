@@ -1,6 +1,6 @@
 // The links between the members of a test, and their faults. These outlive the boots of members.
 
-import { Channel } from '../channel.js';
+import { Channel } from '../host/channel.js';
 
 /** @typedef {import('./member.js').Member} Member */
 
@@ -15,7 +15,7 @@ export class Network {
 
   /**
    * @param {Member[]} members
-   * @param {import('../clock.js').MemberClock} clock
+   * @param {import('../client/time.js').MemberClock} clock
    */
   constructor(members, clock) {
     this.#clock = clock;

@@ -1,9 +1,9 @@
 // Starts the members of a test, and gives their cluster.
 
-import { checkLogin } from '../access.js';
-import { SteadyClock } from '../clock.js';
-import { checkOptions, shown } from '../options.js';
-import { holdProcess } from '../time.js';
+import { checkLogin } from '../client/access.js';
+import { SteadyClock } from '../host/clock.js';
+import { checkOptions, shown } from '../client/options.js';
+import { holdProcess } from '../client/time.js';
 import { TestCluster } from './cluster.js';
 import { Members } from './members.js';
 import { decodeState } from './state.js';
@@ -14,7 +14,7 @@ import { decodeState } from './state.js';
  * @typedef {object} Platform
  * @property {(wasm: ClusterOptions['wasm']) => Promise<WebAssembly.Module>} module
  * @property {typeof import('../node/server.js').listen} [listen]
- * @property {typeof import('../node/members.js').withClientUrl} [withClientUrl]
+ * @property {typeof import('../http/members.js').withClientUrl} [withClientUrl]
  */
 
 const OPTIONS = ['members', 'seed', 'clock', 'state', 'user', 'password', 'quotaBytes', 'wasm'];
@@ -27,7 +27,7 @@ export function clusterOpener(platform) {
     check(options);
     const { seed, quotaBytes } = options;
     const saved = savedMembers(options);
-    const clock = /** @type {import('../clock.js').MemberClock} */ (options.clock ?? new SteadyClock());
+    const clock = /** @type {import('../client/time.js').MemberClock} */ (options.clock ?? new SteadyClock());
     const release = holdProcess();
     /** @type {Members | undefined} */
     let members;

@@ -2,8 +2,8 @@
 // they are made as root, and need no password if the cluster has users. The messages are those of
 // crates/api/src/session.rs.
 
-import { EtcdError } from '../error.js';
-import { concat, field, reader } from '../protobuf.js';
+import { EtcdError } from '../client/error.js';
+import { concat, field, reader } from '../client/protobuf.js';
 
 // The numbers of the calls in `Request` and `Response`.
 const [RANGE, PUT, DELETE_RANGE, COMPACT, ALARM, LEASE_REVOKE, LEASE_LEASES] = [1, 2, 3, 5, 8, 21, 24];
@@ -18,7 +18,7 @@ export class RootSession {
   /** @type {Map<bigint, { resolve(response: Uint8Array): void, reject(error: Error): void }>} */
   #calls = new Map();
 
-  /** @param {import('../host.js').Host} host */
+  /** @param {import('../host/host.js').Host} host */
   constructor(host) {
     this.#host = host;
   }

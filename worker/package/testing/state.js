@@ -5,8 +5,8 @@
 //   File   { 1: name, 2: size, 3: repeated Page }
 //   Page   { 1: number, 2: bytes }
 
-import { toBytes } from '../bytes.js';
-import { concat, field, reader } from '../protobuf.js';
+import { toBytes } from '../client/bytes.js';
+import { concat, field, reader } from '../client/protobuf.js';
 import { PAGE_BYTES } from './files.js';
 
 /** @typedef {{ boots: number, directory: import('./files.js').Directory }} SavedMember */

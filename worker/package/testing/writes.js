@@ -1,8 +1,8 @@
 // Finds out whether a call has written a key, from its request and its answer: in gRPC's protobuf,
 // or in the gateway's JSON.
 
-import { compare, fromBase64 } from '../bytes.js';
-import { reader } from '../protobuf.js';
+import { compare, fromBase64 } from '../client/bytes.js';
+import { reader } from '../client/protobuf.js';
 
 const WRITE = /^\/(?:etcdserverpb\.KV|v3\w*\/kv)\/(put|deleterange|txn)$/i;
 

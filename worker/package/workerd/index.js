@@ -1,9 +1,10 @@
 // The package in a Worker on Cloudflare, which has no files and no threads, and cannot compile wasm.
 
-// @ts-ignore The build adds the module, and the Worker's bundler compiles it.
-import module from '../kvorum_worker_bg.wasm';
-import { opener } from '../open.js';
-import { useTimers } from '../time.js';
+/// <reference path="../cloudflare/platform.d.ts" />
+
+import module from '../generated/kvorum_worker_bg.wasm';
+import { opener } from '../host/open.js';
+import { useTimers } from '../client/time.js';
 
 export * from '../common.js';
 

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! A frame begins with its version, which is never 0. Only a socket that has asked for bundles gets
-//! any, first an empty one, and may then send them. worker/host.js has the other end.
+//! any, first an empty one, and may then send them. worker/package/host/host.js has the other end.
 
 use api::Bytes;
 use bytes::Buf as _;

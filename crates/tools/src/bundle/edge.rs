@@ -1,51 +1,53 @@
 //! Builds the project for Cloudflare Durable Objects in `target/edge`, ready to be deployed.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use crate::compile::{self, Kind};
 use crate::{root, run};
 use anyhow::{Context, Result};
 
-use super::{bindgen, package};
+use super::site::Files;
+use super::{bindgen, generated, link};
 
-/// The directory of the project's own files.
+/// The directory of the cluster's Worker. Its imports determine the other scripts of the project.
+const CLUSTER: &str = "worker/package/cloudflare/cluster/";
+const MAIN: &str = "index.js";
+
+/// The directory of the files that only workerd needs.
 const PROJECT: &str = "worker/cloudflare";
+const CONFIG: &str = "local.capnp";
+/// The Worker that serves the page under workerd.
+const SITE_WORKER: &str = "site.js";
 
-/// The scripts that the project shares with the page and the npm package.
-const SHARED: [&str; 4] = [
-    "worker/host.js",
-    "worker/package/s3.js",
-    "worker/package/snapshot.js",
-    "worker/package/upstream.js",
-];
-
-/// Writes all files for the deployment to `target/edge`.
+/// Writes all files for the deployment to `target/edge`, without subdirectories.
 pub(crate) fn build(kind: Kind) -> Result<PathBuf> {
-    let dir = root::target().join("edge");
+    let modules = generated::modules(compile::OBJECT_MODULES, kind)?;
+    generated::save(&modules)?;
+    let sources = generated::package_with(&modules)?;
+    let files = link::link(&sources, |path| path.starts_with(CLUSTER), link::file_name)?;
+    let (project, dir) = (root::path(PROJECT), root::target().join("edge"));
     bindgen::remove_dir(&dir)?;
     fs::create_dir_all(&dir)?;
-    for (module, wasm) in compile::modules(compile::OBJECT_MODULES, kind)? {
-        copy(&bindgen::generate(module.name, &wasm, kind)?, &dir)?;
-        let glue = dir.join(format!("{}.js", module.name));
-        fs::write(&glue, package::wrap_glue(&fs::read_to_string(&glue)?)?)?;
+    for (name, bytes) in &files {
+        fs::write(dir.join(name), bytes).with_context(|| format!("cannot write {name}"))?;
     }
-    copy(&root::path(PROJECT), &dir)?;
-    for shared in SHARED.map(root::path) {
-        fs::copy(&shared, dir.join(shared.file_name().unwrap_or_default()))?;
-    }
+    let config = fs::read_to_string(project.join(CONFIG)).context(CONFIG)?;
+    fs::write(dir.join(CONFIG), config.replace("{{modules}}", &module_list(&files)))?;
+    fs::copy(project.join(SITE_WORKER), dir.join(SITE_WORKER)).context(SITE_WORKER)?;
     run::step("Built", "target/edge");
     Ok(dir)
 }
 
-/// Copies the files for the deployment: scripts, types, wasm and configuration.
-fn copy(from: &Path, to: &Path) -> Result<()> {
-    for entry in fs::read_dir(from).with_context(|| format!("cannot list {}", from.display()))? {
-        let path = entry?.path();
-        let kinds = ["js", "ts", "wasm", "capnp"];
-        if path.extension().is_some_and(|kind| kinds.iter().any(|known| kind == *known)) {
-            fs::copy(&path, to.join(path.file_name().unwrap_or_default()))?;
-        }
-    }
-    Ok(())
+/// The modules besides the main one, in the form of workerd's configuration.
+fn module_list(files: &Files) -> String {
+    let entries = files.keys().filter(|name| *name != MAIN).filter_map(|name| {
+        let kind = match name.rsplit('.').next()? {
+            "js" => "esModule",
+            "wasm" => "wasm",
+            _ => return None,
+        };
+        Some(format!("(name = \"{name}\", {kind} = embed \"{name}\"),"))
+    });
+    entries.collect::<Vec<_>>().join("\n    ")
 }

@@ -6,7 +6,7 @@
 //!                            new build, and keep the cached files whose hash is unchanged
 //! kvorum_web.js, …_bg.wasm   the page
 //! kvorum_worker.js, …        the node
-//! *.js                       from worker/*.js, the other scripts of the Worker
+//! *.js                       web/scripts/*.js, and what they import from worker/package
 //! style.css, assets/…        web/style.css, web/assets/…
 //! lessons/…                  web/lessons/…
 //! docs/*.html                the pages that README lists, with the template web/manual.html
@@ -28,7 +28,7 @@ use brotli::enc::BrotliEncoderParams;
 use sha2::{Digest as _, Sha256};
 
 use super::size::{self, Sizes};
-use super::{bindgen, manual, symbols};
+use super::{bindgen, generated, link, manual};
 
 /// The files of a site by their path in it.
 pub(crate) type Files = BTreeMap<String, Vec<u8>>;
@@ -47,9 +47,6 @@ impl File {
     }
 }
 
-/// The JavaScript and the wasm of the page, in the order of their names.
-const PAGE_MODULE: [&str; 2] = ["kvorum_web.js", "kvorum_web_bg.wasm"];
-
 /// The suffix of a compressed file's name.
 const BROTLI_SUFFIX: &str = ".br";
 
@@ -57,32 +54,11 @@ const BROTLI_SUFFIX: &str = ".br";
 /// local browser loads the files.
 const QUICK_QUALITY: i32 = 2;
 
-/// Builds the site in this directory.
-pub(crate) fn build(kind: Kind, dir: &Path) -> Result<()> {
-    let mut files = Files::new();
-    for (module, wasm) in &compile::modules(compile::MODULES, kind)? {
-        let built = bindgen::generate(module.name, wasm, kind)?;
-        collect(&built, module.dir, &mut files)?;
-    }
-    if kind == Kind::Release {
-        for (_, glue) in files.iter_mut().filter(|(name, _)| name.ends_with(".js")) {
-            *glue = without_doc_comments(&String::from_utf8_lossy(glue)).into();
-        }
-        let mut page = files.iter_mut().filter(|(name, _)| PAGE_MODULE.contains(&name.as_str()));
-        let ((_, glue), (_, wasm)) =
-            page.next().zip(page.next()).context("the page has no module")?;
-        symbols::zero_hashes(glue, wasm);
-    }
-    collect_sources(&mut files)?;
-    if kind == Kind::Release {
-        for name in scripts(&root::path("worker"))? {
-            let script = files.entry(name).or_default();
-            *script = without_line_comments(&String::from_utf8_lossy(script)).into();
-        }
-        for (_, style) in files.iter_mut().filter(|(name, _)| name.ends_with(".css")) {
-            *style = without_style_comments(&String::from_utf8_lossy(style)).into();
-        }
-    }
+/// Builds the site in this directory. Returns the files of its modules.
+pub(crate) fn build(kind: Kind, dir: &Path) -> Result<Files> {
+    let modules = generated::modules(compile::MODULES, kind)?;
+    let mut files = linked(&modules)?;
+    collect_documents(&mut files)?;
     let build = fill(&mut files)?;
     run::step("Packing", &format!("{} files", files.len()));
     let files = pack(files, dir, kind)?;
@@ -91,68 +67,40 @@ pub(crate) fn build(kind: Kind, dir: &Path) -> Result<()> {
         measure(&files).print();
     }
     run::step("Built", &format!("{} (build {build})", root::relative(dir)));
-    Ok(())
+    Ok(modules)
 }
 
-/// Removes the comments that wasm-bindgen copies from Rust into its JavaScript.
-fn without_doc_comments(glue: &str) -> String {
-    let mut is_inside = false;
-    let is_code = |line: &&str| {
-        let is_comment = is_inside || line.trim() == "/**";
-        is_inside = is_comment && !line.trim_end().ends_with("*/");
-        !is_comment
-    };
-    glue.split_inclusive('\n').filter(is_code).collect()
+/// The modules, the page's scripts and assets, and all that those import.
+fn linked(modules: &Files) -> Result<Files> {
+    let mut sources = generated::package_with(modules)?;
+    for dir in ["web/assets/", "web/scripts/"] {
+        collect(&root::path(dir), dir, &mut sources)?;
+    }
+    let is_entry = |path: &str| path.starts_with("web/") || path.starts_with(generated::SITE_DIR);
+    link::link(&sources, is_entry, place)
 }
 
-/// Empties the lines that are only a comment, so that stack traces keep their line numbers. No line
-/// of a string in the script may begin like one.
-fn without_line_comments(script: &str) -> String {
-    let code = |line| if str::trim_start(line).starts_with("// ") { "\n" } else { line };
-    script.split_inclusive('\n').map(code).collect()
+/// The name of a source in the site. Scripts must keep their names, because pages of earlier builds
+/// load them on demand, and the place of `offline.js` sets the scope of its service worker.
+fn place(path: &str) -> &str {
+    let asset = path.strip_prefix("web/").filter(|name| name.starts_with("assets/"));
+    asset.or(path.strip_prefix(generated::SITE_DIR)).unwrap_or(link::file_name(path))
 }
 
-/// Removes the comments and the indentation of a style sheet. No string in it may contain `/*`.
-fn without_style_comments(style: &str) -> String {
-    let code = style.split("/*").map(|part| part.split_once("*/").map_or(part, |(_, code)| code));
-    code.collect::<String>().lines().map(str::trim).collect::<Vec<_>>().join(" ")
-}
-
-/// Adds the files that are not compiled.
-fn collect_sources(files: &mut Files) -> Result<()> {
+/// Adds the page, its style sheet, the lessons and the manual.
+fn collect_documents(files: &mut Files) -> Result<()> {
     let index = root::path("index.html");
     let text = fs::read(&index).with_context(|| format!("cannot read {}", index.display()))?;
     insert(files, "index.html".into(), text)?;
-    for name in scripts(&root::path("worker"))? {
-        let bytes = fs::read(root::path("worker").join(&name))?;
-        insert(files, name, bytes)?;
-    }
     let style = root::path("web/style.css");
     if style.exists() {
         insert(files, "style.css".into(), fs::read(style)?)?;
-    }
-    let assets = root::path("web/assets");
-    if assets.exists() {
-        collect(&assets, "assets/", files)?;
     }
     let lessons = root::path("web/lessons");
     if lessons.exists() {
         collect(&lessons, "lessons/", files)?;
     }
     manual::add(files)
-}
-
-/// The JavaScript files directly in a directory.
-fn scripts(dir: &Path) -> Result<Vec<String>> {
-    let mut names = Vec::new();
-    for entry in fs::read_dir(dir).with_context(|| format!("cannot list {}", dir.display()))? {
-        let path = entry?.path();
-        if path.extension().is_some_and(|e| e == "js" || e == "mjs") {
-            names.extend(path.file_name().map(|name| name.to_string_lossy().into_owned()));
-        }
-    }
-    names.sort();
-    Ok(names)
 }
 
 /// Adds all files of a directory with their relative paths after the prefix.
@@ -321,28 +269,18 @@ fn measure(files: &BTreeMap<String, File>) -> Sizes {
 mod tests {
     use crate::compile::Kind;
 
-    use super::{Files, fill, insert, pack, read, write};
+    use super::{Files, fill, insert, pack, place, read, write};
 
     fn site(index: &str) -> Files {
         Files::from([("index.html".into(), index.into()), ("a.wasm".into(), b"{{build}}".to_vec())])
     }
 
     #[test]
-    fn only_doc_comments_are_removed_from_glue() {
-        let glue = "a();\n  /**\n   * Text.\n   */\n  b(); /** kept */\n";
-        assert_eq!(super::without_doc_comments(glue), "a();\n  b(); /** kept */\n");
-    }
-
-    #[test]
-    fn comments_are_removed_from_styles() {
-        let style = "/* A\n b */a,\nb {\n  top: 0; /* c */\n}\n";
-        assert_eq!(super::without_style_comments(style), "a, b { top: 0; }");
-    }
-
-    #[test]
-    fn lines_of_comments_stay_as_empty_lines() {
-        let script = "  // Text.\nb('http://a'); // kept\n";
-        assert_eq!(super::without_line_comments(script), "\nb('http://a'); // kept\n");
+    fn scripts_keep_the_addresses_that_open_pages_know() {
+        assert_eq!(place("web/scripts/offline.js"), "offline.js");
+        assert_eq!(place("web/assets/boot.js"), "assets/boot.js");
+        assert_eq!(place("worker/package/host/host.js"), "host.js");
+        assert_eq!(place("worker/package/generated/site/tabs/a.js"), "tabs/a.js");
     }
 
     #[test]

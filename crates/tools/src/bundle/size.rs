@@ -15,7 +15,7 @@ const LOAD_MAX: usize = 1_200_000;
 /// Path prefixes of the files that a first visit does not load. They serve lessons, the terminal,
 /// the console, the Lab, embedding, the manual, backups, old data formats, archives, or a page
 /// without a hub.
-const ON_DEMAND: [&str; 16] = [
+const ON_DEMAND: [&str; 17] = [
     "docs/",
     "lessons/",
     "assets/console.",
@@ -32,6 +32,7 @@ const ON_DEMAND: [&str; 16] = [
     "restore.js",
     "restorer.js",
     "tabs.js",
+    "wasm.js",
 ];
 
 /// Sizes after compression with brotli.

@@ -5,6 +5,7 @@
 mod docs;
 mod edges;
 mod features;
+mod imports;
 mod layers;
 mod licences;
 mod lines;
@@ -27,6 +28,7 @@ const CHECKS: &[Check] = &[
     ("lines", lines::check),
     ("links", links::check),
     ("sources", sources::check),
+    ("imports", imports::check),
     ("layers", layers::check),
     ("dependencies", || edges::check(&metadata()?)),
     ("features", features::check),

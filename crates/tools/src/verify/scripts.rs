@@ -3,9 +3,10 @@
 
 use std::fs;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 
-use super::lines;
+use super::{fail_if_any, lines};
+use crate::bundle::generated;
 use crate::test::tools;
 use crate::{root, run};
 
@@ -33,7 +34,29 @@ pub(super) fn check() -> Result<()> {
     let options = ["--noEmit", "--allowJs", "--checkJs", "--strict", "--skipLibCheck"];
     let target = ["--target", "es2023", "--module", "esnext", "--moduleResolution", "bundler"];
     let types = ["--typeRoots", "tests/node_modules/@types", "--types", "node"];
-    run::run(program("tsc").args(options).args(target).args(types).args(shipped))
+    let mut tsc = program("tsc");
+    tsc.args(["--pretty", "false"]).args(options).args(target).args(types).args(shipped);
+    let output = tsc.output().context("cannot start tsc")?;
+    let report = String::from_utf8_lossy(&output.stdout);
+    if !output.status.success() && (report.is_empty() || !output.stderr.is_empty()) {
+        bail!("tsc failed ({}): {}", output.status, String::from_utf8_lossy(&output.stderr));
+    }
+    fail_if_any(new_errors(&report, &older))
+}
+
+/// The lines of a report of tsc, without the errors in older and in generated scripts. tsc infers
+/// types from these when new scripts import them.
+fn new_errors(report: &str, older: &str) -> Vec<String> {
+    let mut is_exempt = false;
+    let is_kept = |line: &&str| {
+        // An error begins with `PATH(LINE,COLUMN)`, and its further lines are indented.
+        if !line.starts_with(' ') {
+            let path = line.split('(').next().unwrap_or_default();
+            is_exempt = older.lines().any(|older| older == path) || generated::is_module(path);
+        }
+        !is_exempt
+    };
+    report.lines().filter(is_kept).map(str::to_owned).collect()
 }
 
 fn new_scripts(files: Vec<String>, older: &str) -> Vec<String> {
@@ -44,7 +67,13 @@ fn new_scripts(files: Vec<String>, older: &str) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::new_scripts;
+    use super::{new_errors, new_scripts};
+
+    #[test]
+    fn errors_in_older_scripts_are_not_reported() {
+        let report = "a.js(1,2): error\n  more\nb.js(3,4): error\n  why\nerror TS1: flag\n";
+        assert_eq!(new_errors(report, "a.js\n"), ["b.js(3,4): error", "  why", "error TS1: flag"]);
+    }
 
     #[test]
     fn older_scripts_and_other_files_are_left_alone() {

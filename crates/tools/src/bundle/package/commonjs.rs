@@ -5,6 +5,7 @@
 
 use anyhow::{Context, Result, bail};
 
+use crate::bundle::link::resolve;
 use crate::bundle::site::Files;
 
 /// The CommonJS replacement for `import.meta.url`.
@@ -63,20 +64,6 @@ fn add(files: &mut Files, entry: &str) -> Result<()> {
 /// The name of a copy: `files.cjs` for `files.mjs`.
 fn cjs_name(path: &str) -> String {
     format!("{}.cjs", path.trim_end_matches(".js").trim_end_matches(".mjs"))
-}
-
-/// Resolves an import `./NAME` or `../NAME` in the module at `path`.
-fn resolve(path: &str, import: &str) -> String {
-    let mut parts: Vec<&str> = path.split('/').collect();
-    parts.pop();
-    for part in import.split('/') {
-        match part {
-            "." => {}
-            ".." => drop(parts.pop()),
-            name => parts.push(name),
-        }
-    }
-    parts.join("/")
 }
 
 /// Converts a module to CommonJS. Returns it with the files that it imports.

@@ -1,0 +1,110 @@
+//! The files that the build makes for scripts to import, in `worker/package/generated`.
+//!
+//! ```text
+//! NAME.js, NAME_bg.wasm   a module of the npm package and of Durable Objects, with its glue code
+//!                         as a function
+//! site/…                  all modules as the site has them, with wasm-bindgen's own glue code
+//! ```
+
+use std::fs;
+
+use anyhow::{Context, Result, bail};
+
+use super::bindgen;
+use super::site::{Files, collect};
+use crate::compile::{self, Kind, Module};
+use crate::root;
+
+pub(crate) const DIR: &str = "worker/package/generated/";
+pub(super) const SITE_DIR: &str = "worker/package/generated/site/";
+
+/// Compiles the modules. Returns their files by their paths in the repository.
+pub(crate) fn modules(modules: &'static [Module], kind: Kind) -> Result<Files> {
+    let mut files = Files::new();
+    for (module, wasm) in compile::modules(modules, kind)? {
+        let built = bindgen::generate(module.name, &wasm, kind)?;
+        collect(&built, &format!("{SITE_DIR}{}", module.dir), &mut files)?;
+        if compile::OBJECT_MODULES.iter().any(|object| object.name == module.name) {
+            collect(&built, DIR, &mut files)?;
+            let glue = format!("{DIR}{}.js", module.name);
+            let text = files.get_mut(&glue).with_context(|| format!("there is no {glue}"))?;
+            *text = wrap_glue(str::from_utf8(text)?)?.into_bytes();
+        }
+    }
+    Ok(files)
+}
+
+/// Whether a path in the repository is that of a module or of its glue code.
+pub(crate) fn is_module(path: &str) -> bool {
+    let site =
+        compile::MODULES.iter().map(|module| format!("{SITE_DIR}{}{}", module.dir, module.name));
+    let objects = compile::OBJECT_MODULES.iter().map(|module| format!("{DIR}{}", module.name));
+    site.chain(objects).any(|stem| matches!(path.strip_prefix(&stem), Some(".js" | "_bg.wasm")))
+}
+
+/// Writes the files of modules into the checkout, for editors and for scripts that run from there.
+pub(crate) fn save(modules: &Files) -> Result<()> {
+    for (path, bytes) in modules {
+        let file = root::path(path);
+        // An unchanged file keeps its time, or the program's build script would run again.
+        if !fs::read(&file).is_ok_and(|saved| saved == *bytes) {
+            fs::create_dir_all(file.parent().unwrap_or(&file))?;
+            fs::write(&file, bytes).with_context(|| format!("cannot write {path}"))?;
+        }
+    }
+    Ok(())
+}
+
+/// The files of `worker/package`, with these modules in place of those that a build has saved.
+pub(super) fn package_with(modules: &Files) -> Result<Files> {
+    let mut files = Files::new();
+    collect(&root::path("worker/package"), "worker/package/", &mut files)?;
+    files.retain(|path, _| !path.starts_with(SITE_DIR) && !is_module(path));
+    files.extend(modules.clone());
+    Ok(files)
+}
+
+/// Puts wasm-bindgen's glue code into a function. Unwrapped, the glue code allows only one instance
+/// of its wasm module. Each call of the function creates another, so a panic in one instance does
+/// not affect the others.
+fn wrap_glue(glue: &str) -> Result<String> {
+    let mut names = Vec::new();
+    let mut body = String::new();
+    for line in glue.lines() {
+        let Some(rest) = line.strip_prefix("export ") else {
+            body += &format!("{line}\n");
+            continue;
+        };
+        // Skip the last line, `export { … }`, which exports the functions that initialize the
+        // module.
+        let Some((_, named)) = rest.split_once(' ').filter(|_| !rest.starts_with('{')) else {
+            continue;
+        };
+        let end = named.find(|c: char| !c.is_ascii_alphanumeric()).unwrap_or(named.len());
+        names.push(&named[..end]);
+        body += &format!("{rest}\n");
+    }
+    if names.is_empty() || !glue.contains("async function __wbg_init(") {
+        bail!("generated.rs does not support this form of wasm-bindgen's glue code");
+    }
+    Ok(format!(
+        "export async function instantiate(module) {{\n{body}\
+         await __wbg_init({{ module_or_path: module }});\nreturn {{ {} }};\n}}\n",
+        names.join(", ")
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::wrap_glue;
+
+    #[test]
+    fn the_glue_code_becomes_a_function() {
+        let glue = "export class Member {\n}\nexport function lastPanic() {}\n\
+            async function __wbg_init(a) {}\nexport { initSync, __wbg_init as default };\n";
+        let text = wrap_glue(glue).unwrap();
+        assert!(text.starts_with("export async function instantiate(module) {\nclass Member {\n"));
+        assert!(text.ends_with("return { Member, lastPanic };\n}\n"), "{text}");
+        assert!(wrap_glue("export class Other {}").is_err());
+    }
+}

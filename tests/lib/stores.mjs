@@ -1,0 +1,157 @@
+// A Worker with stores under workerd, from the packed tarball in an empty directory.
+
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { cp, mkdir, readFile, readdir, writeFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+
+import { need } from './env.mjs';
+import { Project } from './package.mjs';
+import { freePorts } from './server.mjs';
+import { until } from './until.mjs';
+
+// Node 20 has no WebSocket without a flag.
+export const { ws: WebSocket } = createRequire(import.meta.url)('playwright-core/lib/utilsBundle');
+
+export const SECRET = 'a secret of at least 32 characters';
+const PACKAGE = 'node_modules/kvorum';
+
+export class Stores {
+  log = '';
+  #process;
+
+  /**
+   * `main` is the source of the Worker, by default store-worker.js; `classes` has the class of each
+   * binding; `files` are further modules by name. `ASSETS` serves the directory `public`.
+   * `uniqueKey` determines the ids of objects; by default it is the name of their class.
+   */
+  static async start(stage, { main, vars = {}, classes = { STORES: 'Store' }, files = {}, uniqueKey } = {}) {
+    const stores = stage.ends(new Stores());
+    stores.project = await Project.create(stage.dir);
+    const { dir } = stores.project;
+    const [port] = await freePorts(1);
+    stores.url = `http://127.0.0.1:${port}`;
+    const { exports } = JSON.parse(await readFile(join(dir, PACKAGE, 'package.json'), 'utf8'));
+    // workerd has no bundler, so a module stands for each name that the package exports.
+    const sources = {
+      'main.js': main ?? await readFile(new URL('../edge/store-worker.js', import.meta.url), 'utf8'),
+      'kvorum/cloudflare': `export * from '${join('..', PACKAGE, exports['./cloudflare'].default)}';`,
+      ...files,
+    };
+    const modules = [];
+    for (const [name, source] of Object.entries(sources)) {
+      await stores.project.write(`module-${modules.length}`, source);
+      modules.push(`(name = "${name}", esModule = embed "module-${modules.length}")`);
+    }
+    for (const name of await readdir(join(dir, PACKAGE), { recursive: true })) {
+      const kind = { js: 'esModule', wasm: 'wasm' }[name.split('.').pop()];
+      if (kind && !name.startsWith('page/')) modules.push(`(name = "${PACKAGE}/${name}", ${kind} = embed "${PACKAGE}/${name}")`);
+    }
+    await mkdir(join(dir, 'objects'));
+    await cp(join(dir, PACKAGE, 'page'), join(dir, 'public/kvorum'), { recursive: true });
+    await cp(new URL('../../worker/cloudflare/site.js', import.meta.url), join(dir, 'site.js'));
+    await writeFile(join(dir, 'config.capnp'), config(port, modules, classes, { SECRET, ...vars }, uniqueKey));
+    stores.kvorum = await import(pathToFileURL(join(dir, PACKAGE, 'node/index.js')));
+    stores.stage = stage;
+    await stores.run();
+    return stores;
+  }
+
+  get pid() {
+    return this.#process.pid;
+  }
+
+  async run() {
+    this.#process = spawn(need('WORKERD'), ['serve', 'config.capnp', '--verbose'], { cwd: this.project.dir });
+    for (const output of [this.#process.stdout, this.#process.stderr]) output.on('data', (text) => { this.log += text; });
+    await until('workerd to listen', async () => {
+      if (this.#process.exitCode !== null) throw new Error(this.log);
+      return (await fetch(`${this.url}/up`)).text().then(() => true);
+    });
+  }
+
+  /** Kills the process: nothing is saved on the way. */
+  async kill() {
+    if (!this.#process || this.#process.exitCode !== null || this.#process.signalCode) return;
+    this.#process.kill('SIGKILL');
+    await once(this.#process, 'exit');
+  }
+
+  async end() {
+    await this.kill();
+    if (process.env.KVORUM_VERBOSE) console.log(this.log);
+  }
+
+  /** Runs an action of store-worker.js for a store. Returns its result, or throws its error. */
+  async act(action, store, ...args) {
+    const response = await fetch(`${this.url}/act/${action}`, { method: 'POST', body: JSON.stringify([store, ...args]) });
+    const { result, error } = await response.json();
+    if (error) throw Object.assign(new Error(error.message), error);
+    return result;
+  }
+
+  /** The Worker's client of a store, as far as its methods take and return JSON. */
+  client(store) {
+    return new Proxy({}, { get: (_, method) => (...args) => this.act('call', store, method, ...args) });
+  }
+
+  token(store, access = 'admin', more = {}) {
+    return this.act('token', store, { access, ttl: 600, ...more });
+  }
+
+  /** A client in this process that uses the JSON API. */
+  async connect(...scope) {
+    const etcd = this.kvorum.connect(`${this.url}/kv`, { token: await this.token(...scope) });
+    this.stage.others.unshift({ end: () => etcd.close() });
+    return etcd;
+  }
+
+  post(token, path, body, init) {
+    const text = typeof body === 'string' ? body : JSON.stringify(body);
+    return fetch(`${this.url}/kv/v3/${path}`, { method: 'POST', body: text, headers: { Authorization: `Bearer ${token}` }, ...init });
+  }
+
+  /** Opens a WebSocket as a page does, and sends the requests. `heard` collects its messages. */
+  async socket(token, path, ...requests) {
+    const socket = new WebSocket(`${this.url.replace('http', 'ws')}/kv/v3/${path}`, ['Bearer', token]);
+    socket.heard = [];
+    socket.on('message', (data) => socket.heard.push(JSON.parse(data)));
+    socket.on('error', () => {});
+    this.stage.ends({ end: () => socket.terminate() });
+    await once(socket, 'open');
+    for (const request of requests) socket.send(JSON.stringify(request));
+    return socket;
+  }
+}
+
+function config(port, modules, classes, vars, uniqueKey) {
+  const bindings = [
+    '(name = "ASSETS", service = "site")',
+    ...Object.entries(classes).map(([name, kind]) => `(name = "${name}", durableObjectNamespace = "${kind}")`),
+    ...Object.entries(vars).map(([name, value]) => `(name = "${name}", json = ${JSON.stringify(JSON.stringify(value))})`),
+  ];
+  const namespaces = Object.values(classes).map((kind) => `(className = "${kind}", uniqueKey = "${uniqueKey ?? kind}", enableSql = true)`);
+  return `using Workerd = import "/workerd/workerd.capnp";
+    const config :Workerd.Config = (
+      services = [
+        (name = "main", worker = (
+          modules = [${modules.join(',\n')}],
+          compatibilityDate = "2026-05-01",
+          bindings = [${bindings}],
+          durableObjectNamespaces = [${namespaces}],
+          durableObjectStorage = (localDisk = "objects"),
+        )),
+        (name = "site", worker = (
+          modules = [(name = "site.js", esModule = embed "site.js")],
+          compatibilityDate = "2026-05-01",
+          bindings = [(name = "FILES", service = "files")],
+        )),
+        (name = "internet", network = (allow = ["local"])),
+        (name = "objects", disk = (path = "objects", writable = true)),
+        (name = "files", disk = (path = "public")),
+      ],
+      sockets = [(name = "http", address = "127.0.0.1:${port}", http = (), service = "main")],
+    );`;
+}

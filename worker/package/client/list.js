@@ -1,0 +1,149 @@
+// Reads a range of any size in pages, all at one revision.
+
+import { endOfPrefix, toBytes } from './bytes.js';
+import { Code, EtcdError } from './error.js';
+import { checkOptions, shown } from './options.js';
+import { typed } from './values.js';
+
+/** @typedef {import('../index.js').Client} Client */
+/** @typedef {import('../index.js').Data} Data */
+/** @typedef {import('../index.js').KeyValue<Uint8Array>} Raw */
+/** @typedef {import('../index.js').GetOptions<true>} GetOptions */
+/** @typedef {(key: Data, options: GetOptions) => Promise<import('../index.js').GetResponse<Uint8Array>>} Get */
+
+const OPTIONS = ['prefix', 'fromKey', 'rangeEnd', 'revision', 'keysOnly', 'pageSize', 'bytes', 'as', 'signal'];
+const PAGE_BYTES = 1024 * 1024;
+// The size of a pair in an answer, without its key and value.
+const PAIR_BYTES = 100;
+const FIRST_PAGE_KEYS = 64;
+// The factor by which a page grows at most, and by which it shrinks after a refusal.
+const STEP = 8;
+// The byte 0: the first of all keys, and as the end of a range none.
+const ZERO = new Uint8Array(1);
+
+const decoder = new TextDecoder();
+
+/**
+ * Whether a member, or a proxy with gRPC's limit, has refused an answer for its size.
+ *
+ * @param {unknown} error
+ */
+const isTooLarge = (error) => (
+  error instanceof EtcdError && /read in parts|larger than max/.test(error.message));
+
+export class Listing {
+  #get;
+  #first;
+  #end;
+  #options;
+  #revision;
+
+  /**
+   * @param {Get} get
+   * @param {Data} key
+   * @param {import('../index.js').ListOptions<boolean, any>} options
+   */
+  constructor(get, key, options) {
+    checkOptions('list', options, OPTIONS);
+    const { fromKey, rangeEnd, prefix = !fromKey && rangeEnd === undefined, pageSize } = options;
+    if (pageSize !== undefined && !(Number.isSafeInteger(pageSize) && pageSize >= 1)) {
+      throw new RangeError(`pageSize is a whole number of keys, at least 1, and not ${shown(pageSize)}`);
+    }
+    const first = toBytes(key);
+    this.#get = get;
+    this.#first = first.length > 0 ? first.slice() : ZERO;
+    this.#end = prefix ? endOfPrefix(first) : (fromKey ? ZERO : rangeEnd);
+    this.#options = options;
+    this.#revision = options.revision !== undefined && options.revision > 0 ? options.revision : undefined;
+  }
+
+  get revision() {
+    return this.#revision;
+  }
+
+  async* [Symbol.asyncIterator]() {
+    const { bytes, keysOnly, as, signal } = this.#options;
+    for await (const page of this.#pages()) {
+      for (const raw of page) {
+        signal?.throwIfAborted();
+        const kv = bytes ? raw : { ...raw, key: decoder.decode(raw.key), value: decoder.decode(raw.value) };
+        yield typed(kv, keysOnly ? undefined : as);
+      }
+    }
+  }
+
+  // Keys are read as bytes, because text would lose those that are not UTF-8.
+  async* #pages() {
+    const { keysOnly, signal, pageSize = Infinity } = this.#options;
+    const options = { rangeEnd: this.#end, keysOnly, signal, bytes: /** @type {const} */ (true) };
+    let key = this.#first;
+    let limit = Math.min(FIRST_PAGE_KEYS, pageSize);
+    for (;;) {
+      let page;
+      try {
+        page = await this.#get(key, { ...options, limit, revision: this.#revision });
+      } catch (error) {
+        if (limit === 1 || !isTooLarge(error)) throw error;
+        limit = Math.ceil(limit / STEP);
+        continue;
+      }
+      this.#revision ??= page.revision;
+      const { kvs, more } = page;
+      if (!more) {
+        yield kvs;
+        return;
+      }
+      key = successor(kvs[kvs.length - 1].key);
+      limit = Math.min(keysPerPage(kvs), STEP * limit, pageSize);
+      yield kvs;
+    }
+  }
+}
+
+/**
+ * Reads a range in one answer, or in pages if that is refused for its size.
+ *
+ * @param {Client} etcd
+ * @param {Data} key
+ * @param {import('../index.js').KeysOptions & import('../index.js').AnswerOptions<true>} options
+ * @returns {Promise<{ revision: number, kvs: Raw[] }>}
+ */
+export async function readWhole(etcd, key, options) {
+  for (;;) {
+    try {
+      return await etcd.get(key, options);
+    } catch (error) {
+      if (!isTooLarge(error)) throw error;
+    }
+    const listing = etcd.list(key, { ...options, prefix: Boolean(options.prefix) });
+    const kvs = [];
+    try {
+      for await (const kv of listing) kvs.push(kv);
+      return { revision: Number(listing.revision), kvs };
+    } catch (error) {
+      // After a compaction, start over at the newest revision.
+      if (!(error instanceof EtcdError) || error.code !== Code.OutOfRange) throw error;
+    }
+  }
+}
+
+/**
+ * The first key after this one.
+ *
+ * @param {Uint8Array} key
+ */
+function successor(key) {
+  const next = new Uint8Array(key.length + 1);
+  next.set(key);
+  return next;
+}
+
+/**
+ * How many pairs of this size fill a page.
+ *
+ * @param {Raw[]} kvs
+ */
+function keysPerPage(kvs) {
+  const bytes = kvs.reduce((sum, { key, value }) => sum + PAIR_BYTES + key.length + value.length, 0);
+  return Math.ceil(PAGE_BYTES * kvs.length / bytes);
+}

@@ -1,0 +1,125 @@
+// Software transactional memory, as in etcd's own clients. A function reads and writes keys. If
+// another client has changed a key that it has read, the function is called again.
+//
+//   run, reading at one revision ──► txn: if no read key has changed, write ──► done
+//       ▲                                            │ another client has changed a key
+//       └────────────────────────────────────────────┘
+
+import { toBytes } from './bytes.js';
+import { Code } from './error.js';
+import { pauses, sleep } from './pauses.js';
+import { typed } from './values.js';
+
+/** @typedef {import('../index.js').Client} Client */
+/** @typedef {import('../index.js').Operation} Operation */
+/** @typedef {import('../index.js').KeyValue} KeyValue */
+
+const decoder = new TextDecoder();
+
+/** One call of the function, with its reads and writes. */
+class Attempt {
+  #etcd;
+  #signal;
+  /** @type {Promise<number> | undefined} The revision of all reads, set by the first read. */
+  #revision;
+  /** @type {Map<string, Promise<KeyValue | undefined>>} */
+  #read = new Map();
+  /** @type {Map<string, { operation: Operation, value?: import('../index.js').Data }>} */
+  #written = new Map();
+  /** Whether the revision of the first read was compacted before the other reads. */
+  isCompacted = false;
+
+  /**
+   * @param {Client} etcd
+   * @param {AbortSignal | undefined} signal
+   */
+  constructor(etcd, signal) {
+    this.#etcd = etcd;
+    this.#signal = signal;
+  }
+
+  /**
+   * @param {string} key
+   * @param {{ as?: import('../index.js').ValueType<any> }} [options]
+   */
+  async get(key, { as } = {}) {
+    const written = this.#written.get(key);
+    if (written?.value !== undefined) {
+      // Return this attempt's own write, decoded as other clients will read it.
+      const value = decoder.decode(toBytes(written.value));
+      return as ? as.decode(value) : value;
+    }
+    if (written) return undefined;
+    if (!this.#read.has(key)) this.#read.set(key, this.#fetch(key));
+    const kv = await this.#read.get(key);
+    return kv && typed(kv, as).value;
+  }
+
+  /**
+   * @param {string} key
+   * @param {any} value
+   * @param {import('../index.js').StmPutOptions<any>} [options]
+   */
+  put(key, value, { as, ...options } = {}) {
+    const text = as ? as.encode(value) : value;
+    this.#written.set(key, { operation: { put: [key, text, options] }, value: text });
+  }
+
+  /** @param {string} key */
+  delete(key) {
+    this.#written.set(key, { operation: { delete: key } });
+  }
+
+  /** Writes all changes if the keys that were read are unchanged. Returns whether they were. */
+  async commit() {
+    if (this.#written.size === 0) return true;
+    const read = await Promise.all([...this.#read].map(async ([key, kv]) => (
+      { key, modRevision: (await kv)?.modRevision ?? 0 })));
+    const { succeeded } = await this.#etcd.txn({
+      if: read, then: [...this.#written.values()].map(({ operation }) => operation),
+    }, { signal: this.#signal });
+    return succeeded;
+  }
+
+  /** @param {string} key */
+  async #fetch(key) {
+    const signal = this.#signal;
+    if (this.#revision) {
+      const revision = await this.#revision;
+      const { kvs } = await this.#etcd.get(key, { revision, signal }).catch((error) => {
+        this.isCompacted = error.code === Code.OutOfRange;
+        throw error;
+      });
+      return kvs[0];
+    }
+    const first = this.#etcd.get(key, { signal });
+    this.#revision = first.then(({ revision }) => revision);
+    // Avoid an unhandled rejection: the `await` below already reports the error.
+    this.#revision.catch(() => {});
+    return (await first).kvs[0];
+  }
+}
+
+/**
+ * @template T
+ * @param {Client} etcd
+ * @param {(tx: any) => T | Promise<T>} work
+ * @param {import('../index.js').CallOptions} options
+ * @param {import('./time.js').Time} time
+ * @returns {Promise<T>}
+ */
+export async function stm(etcd, work, { signal }, time) {
+  const pause = pauses(time);
+  for (;;) {
+    const attempt = new Attempt(etcd, signal);
+    try {
+      const result = await work(attempt);
+      if (await attempt.commit()) return result;
+    } catch (error) {
+      if (!attempt.isCompacted) throw error;
+    }
+    // A conflict shows that another client has made progress, so no test has to advance its clock.
+    await sleep(time.isManual ? 0 : pause.next(), time);
+    signal?.throwIfAborted();
+  }
+}

@@ -1,0 +1,96 @@
+// The option `ttl` of a put. etcd has no such field, so the request gets a lease before it is sent.
+//
+//   grant ──► put with the lease ──► refused, or its branch was not taken ──► revoke
+
+import { Code, EtcdError } from './error.js';
+import { shown } from './options.js';
+
+/**
+ * A put or a transaction in etcd's JSON. A put has the field `ttl` until it gets its lease.
+ *
+ * @typedef {{ ttl?: number, lease?: string, success?: Operation[], failure?: Operation[] }} Request
+ * @typedef {{ request_put?: Request, request_txn?: Request }} Operation
+ */
+
+/** @type {number[]} The codes of requests that had no effect. */
+const REFUSALS = [
+  Code.InvalidArgument, Code.NotFound, Code.PermissionDenied, Code.ResourceExhausted,
+  Code.FailedPrecondition, Code.OutOfRange, Code.Unauthenticated,
+];
+// A member says this, with one of these codes, if only its answer was too large.
+const APPLIED = 'the write was applied';
+
+/**
+ * Checks the option, and returns it as a field of the request.
+ *
+ * @param {import('../index.js').PutOptions} options
+ */
+export function ttlField({ ttl, lease, ignoreLease }) {
+  if (ttl === undefined) return {};
+  if (!Number.isSafeInteger(ttl) || ttl < 1) {
+    throw new RangeError(`ttl is a whole number of seconds, at least 1, and not ${shown(ttl)}`);
+  }
+  if (lease || ignoreLease) {
+    throw new TypeError(`ttl gives a key a new lease, so it excludes ${lease ? 'lease' : 'ignoreLease'}`);
+  }
+  return { ttl };
+}
+
+/** @param {Request} request */
+export const hasTtl = (request) => puts(request).some(({ ttl }) => ttl !== undefined);
+
+/**
+ * Grants a lease for each distinct `ttl` in the request, puts it in its place, and calls `send`.
+ *
+ * @param {Pick<import('../index.js').Client, 'call'>} etcd
+ * @param {Request} request
+ * @param {() => Promise<any>} send
+ * @param {import('../index.js').CallOptions} options
+ */
+export async function withLeases(etcd, request, send, { signal }) {
+  /** @type {Map<number, string>} */
+  const leases = new Map();
+  // A lease that cannot be revoked has no keys, and expires by itself.
+  const revoke = (/** @type {string[]} */ ids) => Promise.allSettled(
+    ids.map((ID) => etcd.call('lease/revoke', { ID }, { signal })));
+  let isSent = false;
+  try {
+    for (const put of puts(request)) {
+      const { ttl } = put;
+      if (ttl === undefined) continue;
+      if (!leases.has(ttl)) leases.set(ttl, (await etcd.call('lease/grant', { TTL: ttl }, { signal })).ID);
+      put.lease = leases.get(ttl);
+      delete put.ttl;
+    }
+    isSent = true;
+    const response = await send();
+    const used = puts(request, response).map(({ lease }) => lease);
+    await revoke([...leases.values()].filter((id) => !used.includes(id)));
+    return response;
+  } catch (error) {
+    // After a timeout the write may have happened, and a revocation would delete its key.
+    if (!isSent || isRefusal(error)) await revoke([...leases.values()]);
+    throw error;
+  }
+}
+
+/** @param {unknown} error */
+const isRefusal = (error) => (
+  error instanceof EtcdError && REFUSALS.includes(error.code) && !error.message.includes(APPLIED));
+
+/**
+ * The puts in a request. With its response, only those that were run.
+ *
+ * @param {Request} request
+ * @param {any} [response]
+ * @returns {Request[]}
+ */
+function puts(request, response) {
+  if ('key' in request) return [request];
+  const { success = [], failure = [] } = request;
+  const taken = response?.succeeded ? success : failure;
+  return (response ? taken : [...success, ...failure]).flatMap((operation, index) => {
+    const inner = operation.request_put ?? operation.request_txn;
+    return inner ? puts(inner, response && (response.responses?.[index]?.response_txn ?? {})) : [];
+  });
+}

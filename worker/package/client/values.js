@@ -1,0 +1,86 @@
+// Converts typed values, because etcd stores only bytes.
+
+/** @typedef {import('../index.js').KeyValue<any, any>} Pair */
+/** @typedef {import('../index.js').ValueType<any>} ValueType */
+
+/** @type {ValueType} */
+export const json = {
+  encode(value) {
+    const text = JSON.stringify(value);
+    if (text === undefined) throw new TypeError(`JSON cannot encode the type ${typeof value}`);
+    return text;
+  },
+  decode: (text) => JSON.parse(text),
+};
+
+/** @type {import('../index.js').ValueType<number>} */
+export const number = {
+  encode(value) {
+    if (!Number.isFinite(value)) throw new TypeError(`${JSON.stringify(value)} is not a number`);
+    return String(value);
+  },
+  decode(text) {
+    const value = Number(text);
+    if (text.trim() === '' || Number.isNaN(value)) {
+      throw new TypeError(`${JSON.stringify(text)} is not a number`);
+    }
+    return value;
+  },
+};
+
+/**
+ * Converts the value in a pair to this type.
+ *
+ * @param {Pair} kv
+ * @param {ValueType | undefined} as
+ */
+export function typed(kv, as) {
+  if (!as) return kv;
+  try {
+    return { ...kv, value: as.decode(kv.value) };
+  } catch (error) {
+    const reason = error instanceof Error ? error.message : error;
+    throw new TypeError(`the value of ${kv.key} is of another type: ${reason}`, { cause: error });
+  }
+}
+
+/**
+ * Converts the values in an answer to this type.
+ *
+ * @template {{ kvs?: Pair[], prevKv?: Pair, prevKvs?: Pair[] }} Answer
+ * @param {Answer} answer
+ * @param {ValueType | undefined} as
+ * @returns {Answer}
+ */
+export function typedAnswer(answer, as) {
+  if (!as) return answer;
+  const { kvs, prevKv, prevKvs } = answer;
+  return {
+    ...answer,
+    ...kvs && { kvs: kvs.map((kv) => typed(kv, as)) },
+    ...prevKv && { prevKv: typed(prevKv, as) },
+    ...prevKvs && { prevKvs: prevKvs.map((kv) => typed(kv, as)) },
+  };
+}
+
+/**
+ * Converts the values in the events of a watch to this type. Delete events have no value.
+ *
+ * @param {import('../index.js').Watch<any>} watch
+ * @param {ValueType | undefined} as
+ */
+export function typedWatch(watch, as) {
+  if (!as) return watch;
+  return {
+    ready: watch.ready,
+    close: () => watch.close(),
+    async* [Symbol.asyncIterator]() {
+      for await (const event of watch) {
+        const { type } = event;
+        const prevKv = event.prevKv && typed(event.prevKv, as);
+        const { value } = type === 'put' ? typed(event, as) : { value: undefined };
+        yield { ...event, value, ...prevKv && { prevKv } };
+      }
+    },
+  };
+}

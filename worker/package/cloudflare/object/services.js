@@ -1,0 +1,290 @@
+// etcd's JSON gateway over a member of this very object: by HTTP, where a watch is a line for each
+// answer, and by WebSocket, where each line is a message. What calls there are the module knows.
+
+import { Backups } from './backups.js';
+import { padded } from './padding.js';
+
+// Calls share a session, and each stream has one of its own.
+const CALLS = 1;
+const JSON_TYPE = { 'Content-Type': 'application/json' };
+const STREAMS = /^\/v3(beta)?\/(watch|lease\/keepalive)$/;
+const LASTS = /\/(watch|observe)$/;
+const WAITS = /\/(lock\/lock|election\/campaign)$/;
+const SNAPSHOT = /^\/v3(beta)?\/maintenance\/snapshot$/;
+const PROBES = ['/health', '/version'];
+const MEMBER_LIST = /\/cluster\/member\/list$/;
+// A watcher for whom more bytes wait is held until it has read half of them: all objects here share
+// 128 MB. A socket does not tell when it has room, so it is looked at.
+const WAITING_BYTES = 1024 * 1024;
+const ROOM_EVERY_MS = 10;
+// The size of one request in JSON, which has room for the largest one that a member takes, and that
+// of all requests without an answer. Small ones are taken in any case.
+const REQUEST_BYTES = 4 * 1024 * 1024;
+const HELD_BYTES = 32 * 1024 * 1024;
+const SMALL_BYTES = 64 * 1024;
+// The requests in the body of one watch: WATCHES_PER_SESSION in crates/api/src/limits.rs.
+const BODY_REQUESTS = 10_000;
+const TOO_MANY = { code: 8, text: 'etcdserver: too many requests' };
+const CANCELED = { code: 1, text: 'context canceled' };
+
+export class Services {
+  #host;
+  #wasm;
+  #snapshot;
+  #backups = new Backups();
+  #last = CALLS;
+  #held = 0; // bytes of the requests that are being read or answered
+  #calls = new Map(); // who waits for an answer, by its number
+  #streams = new Map(); // who hears of watches, by session
+
+  // `snapshot(call)` yields the answers of a backup in JSON: see worker/package/host/snapshot.js.
+  constructor(host, wasm, snapshot) {
+    this.#snapshot = snapshot;
+    this.#host = host;
+    this.#wasm = wasm;
+  }
+
+  // The member has answered.
+  hear({ session, id, code, text, bytes }) {
+    if (session === CALLS) {
+      // Without a number it is for all: their session is over.
+      for (const call of id === 0 ? [...this.#calls.keys()] : [id]) {
+        this.#calls.get(call)?.({ code, text, bytes });
+        this.#calls.delete(call);
+      }
+    } else {
+      this.#streams.get(session)?.({ code, text });
+    }
+  }
+
+  async fetch(request) {
+    const { pathname, search } = new URL(request.url);
+    if (PROBES.includes(pathname)) return this.#probe(pathname + search);
+    if (request.headers.get('Upgrade') === 'websocket') return this.#converse(pathname, request);
+    if (request.method !== 'POST') return this.#refuse({ code: 12, text: 'Method Not Allowed' });
+    const pieces = [];
+    let [held, refusal] = [0, undefined];
+    try {
+      // A body that is refused is still read to its end, so that its sender gets the answer.
+      for await (const piece of request.body ?? []) {
+        refusal ??= this.#refusalOf(held + piece.length);
+        if (refusal) continue;
+        pieces.push(piece);
+        held += piece.length;
+        this.#held += piece.length;
+      }
+      if (refusal) return this.#refuse(refusal);
+      return await this.#post(pathname, await new Blob(pieces.splice(0)).text(), request);
+    } finally {
+      this.#held -= held;
+    }
+  }
+
+  // The error for a request of this size, if it is not taken.
+  #refusalOf(bytes) {
+    if (bytes > REQUEST_BYTES) {
+      return { code: 8, text: `a request of more than ${REQUEST_BYTES} bytes of JSON` };
+    }
+    return bytes > SMALL_BYTES && this.#held > HELD_BYTES ? TOO_MANY : undefined;
+  }
+
+  async #post(pathname, body, request) {
+    const token = tokenOf(request);
+    if (LASTS.test(pathname)) return this.#watch(pathname, body, token);
+    if (SNAPSHOT.test(pathname)) return this.#backUp(token);
+    const answer = (signal) => this.#answer(pathname, body, request, signal);
+    return WAITS.test(pathname) ? padded(answer, request.signal) : answer(request.signal);
+  }
+
+  async #answer(pathname, body, request, signal) {
+    const { code, text } = await this.ask(pathname, body, tokenOf(request), signal);
+    if (code !== 0) return this.#refuse({ code, text });
+    const answer = STREAMS.test(pathname) ? line({ code, text }) : withClientUrl(text, request);
+    return new Response(answer, { headers: JSON_TYPE });
+  }
+
+  async #backUp(token) {
+    const call = async (method, message) => {
+      const { code, text, bytes } = await this.ask(method, message, token);
+      if (code !== 0) throw Object.assign(new Error(text), { code });
+      return bytes;
+    };
+    try {
+      return new Response(await this.#backups.start(this.#snapshot(call)), { headers: JSON_TYPE });
+    } catch ({ code = 2, message }) {
+      return this.#refuse({ code, text: message });
+    }
+  }
+
+  // What comes of a call: JSON, or the code of an error and its words. A call that `signal` aborts
+  // gives up its place in the queue of a lock.
+  ask(path, body, token, signal) {
+    if (signal?.aborted) return Promise.resolve(CANCELED);
+    return new Promise((resolve) => {
+      this.#last += 1;
+      const id = this.#last;
+      this.#calls.set(id, resolve);
+      signal?.addEventListener('abort', () => {
+        if (this.#calls.delete(id)) this.#host.cancel(CALLS, id);
+        resolve(CANCELED);
+      });
+      this.#host.ask(CALLS, id, path, body, token);
+    });
+  }
+
+  #refuse({ code, text }) {
+    const status = this.#wasm.httpStatus(code);
+    return Response.json({ code, message: text }, { status });
+  }
+
+  // A stream of watches. Gives what says something on it, and what ends it.
+  open(path, hear, token) {
+    this.#last += 1;
+    const session = this.#last;
+    this.#streams.set(session, hear);
+    return {
+      say: (text) => this.#host.ask(session, 0, path, text, token),
+      hold: (isHeld) => this.#streams.has(session) && this.#host.hold(session, isHeld),
+      end: () => this.#streams.delete(session) && this.#host.end(session),
+    };
+  }
+
+  #watch(path, body, token) {
+    // Requests may follow each other without anything between them, as in etcd.
+    const requests = [];
+    for (const request of values(body)) {
+      if (requests.push(request) > BODY_REQUESTS) return this.#refuse(TOO_MANY);
+    }
+    const { readable, writable } = new TransformStream();
+    const writer = writable.getWriter();
+    const encoder = new TextEncoder();
+    let [waiting, isHeld] = [0, false];
+    const stream = this.open(path, (answer) => {
+      const bytes = encoder.encode(line(answer));
+      waiting += bytes.length;
+      writer.write(bytes).then(() => {
+        waiting -= bytes.length;
+        if (!isHeld || waiting > WAITING_BYTES / 2) return;
+        isHeld = false;
+        stream.hold(false);
+      }, () => stream.end());
+      isHeld ||= waiting > WAITING_BYTES;
+      if (isHeld) stream.hold(true);
+      if (answer.code !== 0) writer.close().catch(() => {});
+    }, token);
+    writer.closed.catch(() => stream.end());
+    for (const request of requests) stream.say(request);
+    // Compression would hold the lines back.
+    return new Response(readable, { headers: { ...JSON_TYPE, 'Content-Encoding': 'identity' } });
+  }
+
+  #converse(path, request) {
+    const [theirs, ours] = Object.values(new WebSocketPair());
+    const closed = new AbortController();
+    let looking = 0; // the timer, while the stream is held
+    const look = () => {
+      if (ours.bufferedAmount > WAITING_BYTES / 2) return;
+      clearInterval(looking);
+      looking = 0;
+      stream.hold(false);
+    };
+    const tell = (answer) => {
+      ours.send(line(answer).trimEnd());
+      if (ours.bufferedAmount > WAITING_BYTES) looking ||= setInterval(look, ROOM_EVERY_MS);
+      if (looking) stream.hold(true);
+    };
+    const token = tokenOf(request) ?? socketTokenOf(request);
+    const stream = LASTS.test(path) ? this.open(path, tell, token) : undefined;
+    const end = () => {
+      closed.abort();
+      clearInterval(looking);
+      stream?.end();
+    };
+    let last; // the answer before this one: they leave in order
+    ours.binaryType = 'arraybuffer';
+    ours.addEventListener('message', ({ data: given }) => {
+      const refusal = this.#refusalOf(given.length ?? given.byteLength);
+      if (refusal) {
+        end();
+        ours.send(line(refusal).trimEnd());
+        ours.close(1000);
+        return;
+      }
+      const data = typeof given === 'string' ? given : new TextDecoder().decode(given);
+      if (stream) {
+        stream.say(data);
+        return;
+      }
+      this.#held += data.length;
+      const asked = this.ask(path, data, token, STREAMS.test(path) ? undefined : closed.signal);
+      last = Promise.all([asked, last]).then(([answer]) => {
+        this.#held -= data.length;
+        if (closed.signal.aborted) return;
+        const isLine = STREAMS.test(path) || answer.code !== 0;
+        ours.send(isLine ? line(answer).trimEnd() : withClientUrl(answer.text, request));
+        if (STREAMS.test(path)) return;
+        end();
+        ours.close(1000);
+      });
+    });
+    ours.addEventListener('close', end);
+    ours.addEventListener('error', end);
+    ours.accept();
+    const protocol = request.headers.get('Sec-WebSocket-Protocol');
+    const headers = protocol?.startsWith('Bearer') ? { 'Sec-WebSocket-Protocol': 'Bearer' } : {};
+    return new Response(null, { status: 101, webSocket: theirs, headers });
+  }
+
+  // `/health` or `/version`, as the member says.
+  async #probe(path) {
+    const { code, text } = await this.ask(path, '');
+    if (code === 0) return new Response(text, { headers: JSON_TYPE });
+    return Response.json({ health: 'false', reason: text }, { status: 503 });
+  }
+}
+
+// What a user of etcd's got when it logged in.
+const tokenOf = ({ headers }) => headers.get('Grpc-Metadata-Token')
+  || headers.get('Authorization')?.replace(/^Bearer /i, '')
+  || undefined;
+
+// A page can give a socket its token as a protocol, or in a cookie. That of another site does not count.
+function socketTokenOf({ headers, url }) {
+  const isOwn = [null, new URL(url).origin].includes(headers.get('Origin'));
+  return headers.get('Sec-WebSocket-Protocol')?.match(/^Bearer, *([^, ]+)/)?.[1]
+    ?? (isOwn ? headers.get('Cookie')?.match(/(?:^|; *)token="?([^;"]+)/)?.[1] : undefined);
+}
+
+// The answer to a request. In a member list, members without a client URL get that of this Worker:
+// some clients, such as Patroni, connect only to those.
+function withClientUrl(text, { url }) {
+  const { pathname, origin } = new URL(url);
+  if (!MEMBER_LIST.test(pathname)) return text;
+  const list = JSON.parse(text);
+  for (const member of list.members ?? []) if (member.name) member.clientURLs ??= [origin];
+  return JSON.stringify(list);
+}
+
+export function line({ code, text }) {
+  if (code === 0) return `{"result":${text}}\n`;
+  return `${JSON.stringify({ error: { code, message: text } })}\n`;
+}
+
+// JSON values one after the other: objects, as all requests are.
+export function* values(text) {
+  let [depth, start, quoted] = [0, 0, false];
+  for (let at = 0; at < text.length; at += 1) {
+    const sign = text[at];
+    if (quoted && sign === '\\') at += 1;
+    else if (sign === '"') quoted = !quoted;
+    else if (!quoted && sign === '{') depth += 1;
+    else if (!quoted && sign === '}') {
+      depth -= 1;
+      if (depth === 0) {
+        yield text.slice(start, at + 1);
+        start = at + 1;
+      }
+    }
+  }
+  if (text.slice(start).trim()) yield text.slice(start);
+}

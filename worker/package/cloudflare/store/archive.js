@@ -1,0 +1,118 @@
+// A store's archive. A change sets an alarm, and a sidecar exists only during the upload: between
+// uploads the store has no timer.
+
+import { Code, EtcdError } from '../../client/error.js';
+import { field } from '../../client/protobuf.js';
+import { writeFields } from './record.js';
+import { openSidecar } from '../object/sidecar.js';
+
+/** @typedef {NonNullable<import('./options.js').Settings['archive']>} Settings */
+
+/** The least time after which an upload that has failed, or was cut off, is repeated. */
+const RETRY_MS = 60_000;
+/** The numbers of `FromSidecar::Archived` and of its revision, in crates/api/src/sidecar.rs. */
+const [ARCHIVED, REVISION] = [5, 1];
+
+/** @param {string} name */
+export const noArchive = (name) => (
+  new EtcdError(Code.FailedPrecondition, `store ${JSON.stringify(name)} has no archive: set STORE_ARCHIVE, or the option archive`));
+
+/**
+ * A sidecar for the archive of the store with this name.
+ *
+ * @param {Record<string, any>} env
+ * @param {Settings} settings
+ * @param {string} name
+ * @param {string} [moment] what it restores
+ */
+export function sidecarFor(env, { url, keep, key }, name, moment) {
+  const [, binding] = url.match(/^r2:\/\/([^/]+)/) ?? [];
+  if (binding && !env[binding]?.put) throw new TypeError(`a store's archive names ${binding}, and r2_buckets has no such binding`);
+  // The name is one part of the path, so that no store's archive lies within another's.
+  const part = encodeURIComponent(name).replaceAll('.', '%2E');
+  const variables = { ARCHIVE: `${url.replace(/\/+$/, '')}/${part}`, ARCHIVE_KEEP: keep, ARCHIVE_KEY: key, ARCHIVE_RESTORE: moment };
+  return openSidecar({ ...env, FOLLOW: '', ARCHIVE_INTERVAL: '', ...variables });
+}
+
+export class Archive {
+  #running;
+  #settings;
+  /** Whether the store may have changed since the last upload began. */
+  #hasChanged = false;
+  /** @type {Promise<unknown> | undefined} The last of the uploads that run or wait. */
+  #uploading;
+
+  /**
+   * @param {import('./running.js').Running} running
+   * @param {Settings} settings
+   */
+  constructor(running, settings) {
+    this.#running = running;
+    this.#settings = settings;
+    // The member deletes compacted history only if it knows that the archive has it.
+    const archived = field(ARCHIVED, [field(REVISION, running.fields.archived)]);
+    running.host.attach({ start: (/** @type {any} */ { send }) => send(archived), handle() {}, free() {} });
+  }
+
+  /** Plans an upload, unless one is planned. */
+  noteChange() {
+    this.#hasChanged = true;
+    if (this.#running.fields.uploadAt === null) this.#save({ uploadAt: Date.now() + this.#settings.intervalMs });
+  }
+
+  /** @param {number} revision the store's current one */
+  noteRevision(revision) {
+    if (revision > this.#running.fields.archived) this.noteChange();
+  }
+
+  /** Begins an upload if it is due. The alarm does not wait for it, because leases need the next one. */
+  uploadIfDue() {
+    if ((this.#running.fields.uploadAt ?? Infinity) > Date.now()) return;
+    if (this.#uploading) this.#planRetry();
+    else this.uploadChanges();
+  }
+
+  /** Uploads the changes that wait, if there are any, and logs a failure. */
+  async uploadChanges() {
+    const { uploadAt, name } = this.#running.fields;
+    if (uploadAt === null) return;
+    await this.upload().catch((error) => console.error(`kvorum: store ${JSON.stringify(name)} is not archived:`, error.message));
+  }
+
+  /** Uploads all changes so far, and returns the archived revision. */
+  upload() {
+    this.#planRetry();
+    const upload = Promise.resolve(this.#uploading).then(() => this.#running.unlessStopped(this.#upload()));
+    const uploading = upload.catch(() => {}).then(() => {
+      if (this.#uploading === uploading) this.#uploading = undefined;
+    });
+    this.#uploading = uploading;
+    return upload;
+  }
+
+  async #upload() {
+    const { host, env, fields } = this.#running;
+    const sidecar = await sidecarFor(env, this.#settings, fields.name);
+    this.#hasChanged = false;
+    /** @type {number} */
+    const archived = await new Promise((resolve) => host.attach({
+      start: (/** @type {object} */ member) => resolve(sidecar.upload(member, fields.archived)),
+      handle: (/** @type {Uint8Array} */ message) => sidecar.handle(message),
+      free() {},
+    })).finally(() => host.attach(null));
+    this.#save({ archived, uploadAt: this.#hasChanged ? Date.now() + this.#settings.intervalMs : null });
+    return archived;
+  }
+
+  #planRetry() {
+    this.#save({ uploadAt: Date.now() + Math.max(RETRY_MS, this.#settings.intervalMs) });
+  }
+
+  /** @param {Partial<import('./record.js').Fields>} changes */
+  #save(changes) {
+    const running = this.#running;
+    if (!running.host.runs) return;
+    writeFields(running.ctx, Object.assign(running.fields, changes));
+    running.setAlarm();
+  }
+}

@@ -1,0 +1,135 @@
+// What a Worker and a store's object say to each other: callers, paths, answers and their limits.
+
+import { Code, EtcdError } from '../../client/error.js';
+import { shown } from '../../client/options.js';
+
+/**
+ * @typedef {{ code: number, text: string }} Answer etcd's JSON, or the code and the text of an error
+ *
+ * @typedef {object} Caller
+ * @property {string} store the name, which an object does not know by itself
+ * @property {import('../index.js').Access} access
+ * @property {string} [prefix]
+ * @property {number} [expires] the end of the caller's token, as by `Date.now`
+ * @property {string} [user] the token of a user of etcd's
+ */
+
+export const CALLER_HEADER = 'Kvorum-Caller';
+/** Begins a message that the reader of a socket sends back, to show that it has read all before it. */
+export const MARKER = '{"acknowledge":';
+
+export const WATCH = '/v3/watch';
+export const OBSERVE = '/v3/election/observe';
+export const KEEP_ALIVE = '/v3/lease/keepalive';
+export const CAMPAIGN = '/v3/election/campaign';
+export const SNAPSHOT = '/v3/maintenance/snapshot';
+export const RELAY = '/relay';
+
+/** The size of a request in JSON, which has room for the largest one that a member takes. */
+export const REQUEST_BYTES = 4 * 1024 * 1024;
+const NAME_BYTES = 256;
+
+/** Whether a call waits in the queue of a lock or an election. @param {string} path */
+export const waits = (path) => path === '/v3/lock/lock' || path === CAMPAIGN;
+
+export const tooLarge = () => new EtcdError(Code.ResourceExhausted, `a request of more than ${REQUEST_BYTES} bytes of JSON`);
+
+/** @param {string} reason */
+export const invalidToken = (reason) => new EtcdError(Code.Unauthenticated, `etcdserver: invalid auth token: ${reason}`);
+
+/** @param {Caller} caller */
+export function checkExpiry({ expires = Infinity }) {
+  if (Date.now() >= expires) throw invalidToken('it has expired');
+}
+
+/** @param {unknown} name @returns {asserts name is string} */
+export function checkName(name) {
+  const isText = typeof name === 'string' && !/\p{Surrogate}/u.test(name);
+  if (!isText || name === '' || new TextEncoder().encode(name).length > NAME_BYTES) {
+    const given = isText && name ? 'a longer one' : shown(name);
+    throw new TypeError(`the name of a store is a text of 1 to ${NAME_BYTES} bytes, and not ${given}`);
+  }
+}
+
+/**
+ * An error as an answer, since RPC drops the code of an error that is thrown.
+ *
+ * @param {any} error
+ * @returns {Answer}
+ */
+export function refusal(error) {
+  const text = String(error?.message ?? error);
+  if (error instanceof EtcdError) return { code: error.code, text };
+  // A watch that is refused for a wrong option must end, and not try again for ever.
+  return { code: error instanceof TypeError || error instanceof RangeError ? Code.InvalidArgument : Code.FailedPrecondition, text };
+}
+
+/** Returns the message in an answer, or throws its error. @param {Answer} answer */
+export function resultOf({ code, text }) {
+  if (code !== 0) throw new EtcdError(code, text);
+  return JSON.parse(text);
+}
+
+/**
+ * Parses a client's request. Numbers of more than 53 bits, such as IDs of leases, become texts.
+ *
+ * @param {string} text
+ * @returns {Record<string, any>}
+ */
+export function parseRequest(text) {
+  /** @type {(name: string, value: unknown, context?: { source?: string }) => unknown} */
+  const exactly = (_, value, context) => (
+    typeof value === 'number' && !Number.isSafeInteger(value) ? context?.source : value);
+  try {
+    const request = JSON.parse(text.trim() || '{}', /\d{16}/.test(text) ? exactly : undefined);
+    if (request?.constructor === Object) return request;
+  } catch {
+    // The error below serves for all requests that cannot be read.
+  }
+  throw new EtcdError(Code.InvalidArgument, 'the request is not an object in JSON');
+}
+
+/**
+ * A field of a request, by etcd's name for it or by that name in camel case.
+ *
+ * @param {any} message
+ * @param {string} name
+ */
+export const fieldOf = (message, name) => (
+  message[name] ?? message[name.replace(/_(.)/g, (_, letter) => letter.toUpperCase())] ?? undefined);
+
+/** The bytes of a field in base64, in either alphabet. @param {unknown} field */
+export function bytesOf(field = '') {
+  try {
+    if (typeof field === 'string') {
+      return Uint8Array.from(atob(field.replaceAll('-', '+').replaceAll('_', '/')), (char) => char.charCodeAt(0));
+    }
+  } catch {
+    // The error below serves for all fields that cannot be read.
+  }
+  throw new EtcdError(Code.InvalidArgument, 'a key or a name in the request is not in base64');
+}
+
+/** The ID of a lease in a request. @param {unknown} field */
+export function leaseId(field = 0) {
+  if (typeof field !== 'object' && /^-?\d{1,19}$/.test(String(field))) return BigInt(String(field));
+  throw new EtcdError(Code.InvalidArgument, 'the ID of a lease in the request is not an integer');
+}
+
+/**
+ * Reads a whole stream; undefined if it has more than `limit` bytes.
+ *
+ * @param {any} stream
+ * @param {number} limit
+ */
+export async function readAll(stream, limit) {
+  const pieces = [];
+  let length = 0;
+  for await (const piece of stream ?? []) {
+    length += piece.length;
+    // The rest is still read, so that its sender gets the answer.
+    if (length > limit) pieces.length = 0;
+    else pieces.push(piece);
+  }
+  return length > limit ? undefined : new Blob(pieces);
+}

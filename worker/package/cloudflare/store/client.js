@@ -1,0 +1,149 @@
+// The client of a store in a Worker: the package's client, with the calls for a store as a whole.
+
+import { checkLogin } from '../../client/access.js';
+import { fromBase64, toBase64, toBytes } from '../../client/bytes.js';
+import { Client } from '../../client/client.js';
+import { Code, EtcdError } from '../../client/error.js';
+import { loggedIn } from '../../client/login.js';
+import { checkOptions, shown } from '../../client/options.js';
+import { REAL_TIME } from '../../client/time.js';
+import { SNAPSHOT, checkName, resultOf } from './calls.js';
+import { Remote, errorOf } from './remote.js';
+import { StoreWay } from './way.js';
+
+/** @type {typeof import('../index.js').store} */
+export function store(stores, name, options = {}) {
+  checkOptions('store', options, ['locationHint', 'user', 'password']);
+  const remote = new Remote(stores, { store: name, access: 'admin' }, options);
+  const client = new StoreClient(remote, name, checkLogin(options));
+  return /** @type {StoreClient & import('../index.js').StoreClient} */ (client);
+}
+
+class StoreClient extends Client {
+  #remote;
+  #name;
+  #login;
+
+  /**
+   * @param {Remote} remote
+   * @param {string} name
+   * @param {{ user: string, password: string }} [login]
+   */
+  constructor(remote, name, login) {
+    super(loggedIn(new StoreWay(remote), login), undefined, REAL_TIME);
+    this.#remote = remote;
+    this.#name = name;
+    this.#login = login;
+  }
+
+  async backup() {
+    const login = this.#login && { name: this.#login.user, password: this.#login.password };
+    const user = login && (await this.call('auth/authenticate', login)).token;
+    const response = await this.#remote.fetch(SNAPSHOT, {}, { user });
+    if (!response.ok) throw await errorOf(response);
+    return streamOf(blobs(response.body));
+  }
+
+  /** @param {any} file */
+  async restore(file) {
+    const isFile = [ReadableStream, Blob, ArrayBuffer].some((kind) => file instanceof kind) || ArrayBuffer.isView(file);
+    if (!isFile) throw new TypeError(`a backup is a stream, a Blob or bytes, and not ${shown(file)}`);
+    // RPC carries only streams of bytes.
+    const pieces = new Response(file).body;
+    return resultOf(await this.#remote.call('kvorumRestore', [streamOf(/** @type {any} */ (pieces).values())]));
+  }
+
+  async export() {
+    const { header } = await this.call('kv/range', { key: 'AA==', count_only: true });
+    const pairs = this.list('', { revision: Number(header.revision), bytes: true });
+    return streamOf(exported(this.#name, header, pairs));
+  }
+
+  async archive() {
+    return resultOf(await this.#remote.call('kvorumArchive', []));
+  }
+
+  /** @param {{ at?: number | Date, from?: string }} options */
+  async restoreArchive(options = {}) {
+    checkOptions('restoreArchive', options, ['at', 'from']);
+    const { at, from = this.#name } = options;
+    checkName(from);
+    if (at !== undefined && !(at instanceof Date) && !(Number.isSafeInteger(at) && at > 0)) {
+      throw new TypeError(`at is a revision or a Date, and not ${shown(at)}`);
+    }
+    const moment = at instanceof Date ? at.toISOString() : String(at ?? true);
+    return resultOf(await this.#remote.call('kvorumRestoreArchive', [from, moment]));
+  }
+
+  async destroy() {
+    resultOf(await this.#remote.call('kvorumDestroy', []));
+  }
+}
+
+/**
+ * A stream that takes a piece only when it is read.
+ *
+ * @param {AsyncGenerator<Uint8Array>} pieces
+ * @returns {ReadableStream<Uint8Array>}
+ */
+function streamOf(pieces) {
+  return new ReadableStream({
+    type: 'bytes',
+    async pull(stream) {
+      let next = await pieces.next();
+      while (!next.done && next.value.length === 0) next = await pieces.next();
+      if (!next.done) return stream.enqueue(new Uint8Array(next.value));
+      stream.close();
+      return stream.byobRequest?.respond(0);
+    },
+    cancel: async () => void await pieces.return(undefined),
+  });
+}
+
+/** The pieces of a backup file in the lines of etcd's call `Snapshot`. @param {any} body */
+async function* blobs(body) {
+  let [rest, remaining] = ['', 1];
+  for await (const text of body.pipeThrough(new TextDecoderStream())) {
+    const lines = (rest + text).split('\n');
+    rest = lines.pop() ?? '';
+    for (const line of lines) {
+      const { result, error } = JSON.parse(line);
+      if (error) throw new EtcdError(error.code, error.message);
+      remaining = Number(result.remaining_bytes ?? 0);
+      yield fromBase64(result.blob ?? '');
+    }
+  }
+  if (rest || remaining > 0) throw new EtcdError(Code.Unavailable, 'the backup was cut off');
+}
+
+/**
+ * The lines of an export, in the format of web/src/rules/export.rs.
+ *
+ * @param {string} cluster
+ * @param {{ cluster_id: string, revision: string }} header
+ * @param {AsyncIterable<import('../../index.js').KeyValue<Uint8Array>>} pairs
+ */
+async function* exported(cluster, { cluster_id: id, revision }, pairs) {
+  const hash = new (/** @type {any} */ (crypto).DigestStream)('SHA-256');
+  const writer = hash.getWriter();
+  const hashed = async (/** @type {object} */ record) => {
+    const bytes = toBytes(`${JSON.stringify(record)}\n`);
+    await writer.write(bytes);
+    return bytes;
+  };
+  yield hashed({ kvorum: 'export', version: 1, cluster, cluster_id: BigInt(id).toString(16), revision });
+  let keys = 0;
+  for await (const { key, value, createRevision, modRevision, version } of pairs) {
+    keys += 1;
+    yield hashed({
+      key: toBase64(key),
+      value: toBase64(value),
+      create_revision: `${createRevision}`,
+      mod_revision: `${modRevision}`,
+      version: `${version}`,
+    });
+  }
+  await writer.close();
+  const sha256 = Array.from(new Uint8Array(await hash.digest), (byte) => byte.toString(16).padStart(2, '0')).join('');
+  yield toBytes(`${JSON.stringify({ keys: `${keys}`, sha256 })}\n`);
+}

@@ -1,0 +1,55 @@
+// A socket that observes an election. After waking it asks again, and skips the leader that it has told.
+
+import { Code, EtcdError } from '../../client/error.js';
+import { OBSERVE, parseRequest } from './calls.js';
+import { checkQueueName } from './waiter.js';
+
+export class Observer {
+  #connection;
+  #state;
+  /** @type {ReturnType<import('../object/services.js').Services['open']> | undefined} */
+  #stream;
+
+  /**
+   * @param {import('./sockets.js').Connection} connection
+   * @param {{ name: string, told?: string }} [state] `told` has the revisions of the last leader's key
+   */
+  constructor(connection, state) {
+    this.#connection = connection;
+    this.#state = state;
+  }
+
+  /** @param {string} text */
+  say(text) {
+    if (this.#state) throw new EtcdError(Code.InvalidArgument, 'a socket observes one election');
+    this.#state = { name: checkQueueName(parseRequest(text).name) };
+    this.#connection.save(this.#state);
+    this.resume();
+  }
+
+  resume() {
+    const [connection, state] = [this.#connection, this.#state];
+    if (!state) return;
+    this.#stream = connection.running.services.open(OBSERVE, (/** @type {import('./calls.js').Answer} */ answer) => {
+      if (answer.code !== 0) {
+        connection.close(answer);
+        return;
+      }
+      const { kv } = JSON.parse(answer.text);
+      const told = `${kv.create_revision} ${kv.mod_revision}`;
+      if (told === state.told) return;
+      connection.save(Object.assign(state, { told }));
+      connection.sendResult(answer.text);
+    }, connection.caller.user);
+    this.#stream.say(JSON.stringify({ name: state.name }));
+  }
+
+  /** @param {boolean} isHeld */
+  hold(isHeld) {
+    this.#stream?.hold(isHeld);
+  }
+
+  end() {
+    this.#stream?.end();
+  }
+}

@@ -1,0 +1,220 @@
+// Confines a caller to its access and its prefix.
+//
+// The member gets a request that is built anew from the fields listed here, never the caller's text.
+// So no other spelling of a field, and no field of a later etcd, passes unchecked.
+//
+// A lease belongs to the prefix for which it was granted. Its ID proves that, so nothing is stored:
+// the lower half is a hash of the upper half, the prefix, and a secret of the store.
+
+import { compare, endOfPrefix, toBase64, toBytes } from '../../client/bytes.js';
+import { Code, EtcdError } from '../../client/error.js';
+import { concat } from '../../client/protobuf.js';
+import { bytesOf, checkExpiry, fieldOf, leaseId, parseRequest } from './calls.js';
+
+/** One more than the nesting that a member takes, so that the refusal is the member's. */
+const DEPTH_MAX = 34;
+/** The distinct leases in one request. */
+const LEASES_MAX = 128;
+const OPEN_TO_ALL = ['/health', '/version'];
+const TIME_TO_LIVE = /\/lease\/timetolive$/;
+
+const RANGE = [
+  'limit', 'revision', 'sort_order', 'sort_target', 'serializable', 'keys_only', 'count_only',
+  'min_mod_revision', 'max_mod_revision', 'min_create_revision', 'max_create_revision',
+];
+const PUT = ['value', 'prev_kv', 'ignore_value', 'ignore_lease'];
+const COMPARE = ['result', 'target', 'version', 'create_revision', 'mod_revision', 'value', 'lease'];
+const WATCH = ['start_revision', 'progress_notify', 'filters', 'prev_kv', 'watch_id', 'fragment'];
+
+/** @param {string} reason */
+const denied = (reason) => new EtcdError(Code.PermissionDenied, `etcdserver: permission denied: ${reason}`);
+
+/** @param {any} message @param {string[]} names */
+const pick = (message, names) => Object.fromEntries(names.map((name) => [name, fieldOf(message, name)]));
+
+/** @param {any} message @param {string} name @param {(part: any) => object} rebuild */
+function part(message, name, rebuild) {
+  const value = fieldOf(message, name);
+  return value === undefined ? {} : { [name]: rebuild(value) };
+}
+
+/** @param {any} message @param {string} name @param {(part: any) => object} rebuild */
+const list = (message, name, rebuild) => part(message, name, (items) => {
+  if (!Array.isArray(items)) throw new EtcdError(Code.InvalidArgument, `${name} is not a list`);
+  return items.map((item) => rebuild(item ?? {}));
+});
+
+/** Builds one request anew, and notes its leases. */
+class Rebuilder {
+  /** @type {Set<bigint>} */
+  leases = new Set();
+  #prefix;
+  #mayWrite;
+
+  /** @param {Uint8Array} prefix @param {boolean} mayWrite */
+  constructor(prefix, mayWrite) {
+    this.#prefix = prefix;
+    this.#mayWrite = mayWrite;
+  }
+
+  /** @param {string} path @param {any} message @returns {Record<string, unknown>} */
+  request(path, message) {
+    switch (path.replace('/kv/lease/', '/lease/')) {
+      case '/v3/kv/range': return this.#range(message);
+      case '/v3/kv/put': return this.#put(message);
+      case '/v3/kv/deleterange': return this.#delete(message);
+      case '/v3/kv/txn': return this.#txn(message, 0);
+      case '/v3/watch': return {
+        ...part(message, 'create_request', (create) => ({ ...this.#keys(create), ...pick(create, WATCH) })),
+        ...part(message, 'cancel_request', (cancel) => pick(cancel, ['watch_id'])),
+        ...part(message, 'progress_request', () => ({})),
+      };
+      case '/v3/lease/grant':
+        if (leaseId(fieldOf(message, 'ID')) !== 0n) throw denied('a token cannot choose the ID of a lease');
+        return this.#written(pick(message, ['TTL']));
+      case '/v3/lease/revoke':
+      case '/v3/lease/keepalive':
+      case '/v3/lease/timetolive':
+        return this.#written({ ID: this.#lease(message, 'ID'), ...pick(message, ['keys']) });
+      case '/v3/lock/lock':
+      case '/v3/election/campaign':
+        return this.#written({ name: this.#name(message), lease: this.#lease(message), ...pick(message, ['value']) });
+      case '/v3/lock/unlock': return this.#written({ key: this.#key(message) });
+      case '/v3/election/proclaim':
+      case '/v3/election/resign':
+        return this.#written({
+          ...part(message, 'leader', (leader) => (
+            { key: this.#key(leader), lease: this.#lease(leader), ...pick(leader, ['name', 'rev']) })),
+          ...pick(message, ['value']),
+        });
+      case '/v3/election/leader':
+      case '/v3/election/observe':
+        return { name: this.#name(message) };
+      default: throw denied("this call needs the access 'admin'");
+    }
+  }
+
+  /** @param {any} message */
+  #range(message) {
+    return { ...this.#keys(message), ...pick(message, RANGE) };
+  }
+
+  /** @param {any} message */
+  #put(message) {
+    return this.#written({ key: this.#key(message), lease: this.#lease(message), ...pick(message, PUT) });
+  }
+
+  /** @param {any} message */
+  #delete(message) {
+    return this.#written({ ...this.#keys(message), ...pick(message, ['prev_kv']) });
+  }
+
+  /** @param {any} message @param {number} depth @returns {Record<string, unknown>} */
+  #txn(message, depth) {
+    if (depth > DEPTH_MAX) throw new EtcdError(Code.InvalidArgument, 'the transactions are nested too deeply');
+    const operation = (/** @type {any} */ one) => ({
+      ...part(one, 'request_range', (range) => this.#range(range)),
+      ...part(one, 'request_put', (put) => this.#put(put)),
+      ...part(one, 'request_delete_range', (range) => this.#delete(range)),
+      ...part(one, 'request_txn', (txn) => this.#txn(txn, depth + 1)),
+    });
+    return {
+      ...list(message, 'compare', (one) => ({ ...this.#keys(one), ...pick(one, COMPARE) })),
+      ...list(message, 'success', operation),
+      ...list(message, 'failure', operation),
+    };
+  }
+
+  /** @param {Record<string, unknown>} request */
+  #written(request) {
+    if (!this.#mayWrite) throw denied('the token is for reading');
+    return request;
+  }
+
+  /** @param {any} message */
+  #keys(message) {
+    const [end, limit] = [bytesOf(fieldOf(message, 'range_end')), endOfPrefix(this.#prefix)];
+    const isEndless = (/** @type {Uint8Array} */ key) => key.length === 1 && key[0] === 0;
+    if (!isEndless(limit) && (isEndless(end) || compare(end, limit) > 0)) throw this.#outside();
+    return { key: this.#key(message), range_end: toBase64(end) };
+  }
+
+  /** @param {any} message */
+  #key(message) {
+    const key = bytesOf(fieldOf(message, 'key'));
+    if (!startsWith(key, this.#prefix)) throw this.#outside();
+    return toBase64(key);
+  }
+
+  /** The keys of a lock or an election are below its name and a slash. @param {any} message */
+  #name(message) {
+    const name = bytesOf(fieldOf(message, 'name'));
+    if (!startsWith(concat([name, toBytes('/')]), this.#prefix)) throw this.#outside();
+    return toBase64(name);
+  }
+
+  /** @param {any} message */
+  #lease(message, name = 'lease') {
+    const id = leaseId(fieldOf(message, name));
+    if (id !== 0n && this.leases.add(id).size > LEASES_MAX) throw denied(`a request has at most ${LEASES_MAX} leases`);
+    return `${id}`;
+  }
+
+  #outside() {
+    return denied(`the token is for the keys that begin with ${JSON.stringify(new TextDecoder().decode(this.#prefix))}`);
+  }
+}
+
+/** @param {Uint8Array} key @param {Uint8Array} prefix */
+const startsWith = (key, prefix) => compare(key.subarray(0, prefix.length), prefix) === 0;
+
+/**
+ * The ID of a lease of this prefix.
+ *
+ * @param {bigint} upper 31 bits
+ * @param {string} prefix
+ * @param {string} secret
+ */
+async function ownedLease(upper, prefix, secret) {
+  const hash = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(`${secret} ${upper} ${prefix}`));
+  return (upper << 32n) | BigInt(new DataView(hash).getUint32(0));
+}
+
+/**
+ * Returns the request that the member gets, or throws if the caller may not make it.
+ *
+ * @param {import('./calls.js').Caller} caller
+ * @param {string} path
+ * @param {string} body
+ * @param {string} secret
+ */
+export async function confineRequest(caller, path, body, secret) {
+  checkExpiry(caller);
+  if (caller.access === 'admin') return body;
+  if (OPEN_TO_ALL.includes(path)) return '';
+  const { prefix = '' } = caller;
+  const rebuilder = new Rebuilder(toBytes(prefix), caller.access === 'write');
+  const request = rebuilder.request(path, parseRequest(body));
+  for (const id of rebuilder.leases) {
+    if (id !== await ownedLease(id >> 32n, prefix, secret)) throw denied('the lease was not granted for this prefix');
+  }
+  if (path === '/v3/lease/grant') {
+    const [random] = crypto.getRandomValues(new Uint32Array(1));
+    request.ID = `${await ownedLease(BigInt(random >>> 1), prefix, secret)}`;
+  }
+  return JSON.stringify(request);
+}
+
+/**
+ * Removes the keys outside the prefix from an answer: the Worker may attach any key to a lease.
+ *
+ * @param {import('./calls.js').Caller} caller
+ * @param {string} path
+ * @param {import('./calls.js').Answer} answer
+ */
+export function confineAnswer({ prefix }, path, { code, text }) {
+  if (!prefix || code !== 0 || !TIME_TO_LIVE.test(path)) return { code, text };
+  const lease = JSON.parse(text);
+  lease.keys &&= lease.keys.filter((/** @type {string} */ key) => startsWith(bytesOf(key), toBytes(prefix)));
+  return { code, text: JSON.stringify(lease) };
+}

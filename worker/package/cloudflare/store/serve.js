@@ -1,0 +1,208 @@
+// etcd's JSON API for a store. The Worker holds the HTTP connections that wait, and connects each to
+// a WebSocket of the object, so that the object can hibernate.
+
+/* global WebSocketPair */
+
+import { toBytes } from '../../client/bytes.js';
+import { Code, EtcdError } from '../../client/error.js';
+import { checkOptions } from '../../client/options.js';
+import { KEEP_ALIVE, OBSERVE, REQUEST_BYTES, SNAPSHOT, WATCH, readAll, refusal, tooLarge, waits } from './calls.js';
+import { Remote, checkBinding, errorOf } from './remote.js';
+import { padded } from '../object/padding.js';
+import { line, values } from '../object/services.js';
+import { admission } from './tokens.js';
+
+const API_PATH = /^.*\/v3(?:beta)?(\/.+)$|\/(health|version)$/;
+const LASTING = /\/(watch|observe|lock|campaign)$/;
+const JSON_TYPE = { 'Content-Type': 'application/json' };
+const CORS = {
+  'Access-Control-Allow-Origin': '*',
+  'Access-Control-Allow-Methods': 'POST, GET, OPTIONS',
+  'Access-Control-Allow-Headers': 'accept, authorization, content-type, grpc-metadata-token',
+  'Access-Control-Max-Age': '86400',
+};
+/** The HTTP status for each code of gRPC, as `http_status` in crates/gateway. */
+const STATUS = [200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401];
+/** The renewals in the body of one request. Each is a call to the object. */
+const RENEWALS_MAX = 32;
+/** The answer of `version` in crates/recipes, for callers that name no store. */
+const VERSION = { etcdserver: '3.7.3', etcdcluster: '3.7.0', storage: '3.7.0' };
+/** A socket for which more waits in the Worker is full. It does not tell when it has room, so it is looked at. */
+const [WAITING_BYTES, ROOM_EVERY_MS] = [256 * 1024, 50];
+
+/** @type {typeof import('../index.js').serveApi} */
+export async function serveApi(request, stores, options) {
+  checkBinding(stores);
+  checkOptions('serveApi', options, ['secret', 'store', 'access', 'prefix', 'locationHint']);
+  const admit = admission(options);
+  const hasTokens = 'secret' in options;
+  const { headers } = request;
+  const isSocket = headers.get('Upgrade')?.toLowerCase() === 'websocket';
+  // A page cannot give headers to a socket, but it can name the protocols `Bearer, TOKEN`.
+  const protocolToken = headers.get('Sec-WebSocket-Protocol')?.match(/^Bearer, *([^, ]+)/)?.[1];
+  const token = protocolToken ?? headers.get('Authorization')?.replace(/^Bearer /i, '');
+  /** @type {Response} */
+  let response;
+  try {
+    if (request.method === 'OPTIONS') return new Response(null, { status: 204, headers: hasTokens ? CORS : {} });
+    // Clients ask for the version before they log in.
+    if (!token && hasTokens && pathOf(request) === '/version') return Response.json(VERSION, { headers: CORS });
+    const user = headers.get('Grpc-Metadata-Token') ?? (hasTokens ? undefined : token);
+    const remote = new Remote(stores, { ...await admit(request, token), user }, options);
+    const path = pathOf(request);
+    response = await (isSocket ? connectSocket : answer)(request, remote, path);
+  } catch (error) {
+    if (!(error instanceof EtcdError)) throw error;
+    if (!request.bodyUsed) await readAll(request.body, 0);
+    response = isSocket ? refusingSocket(error) : refuse(error);
+  }
+  const { body, status, webSocket } = response;
+  if (webSocket) {
+    return new Response(null, { status, webSocket, headers: protocolToken ? { 'Sec-WebSocket-Protocol': 'Bearer' } : {} });
+  }
+  // Compression would hold back the lines of a stream, and the spaces of a wait.
+  const encoding = LASTING.test(new URL(request.url).pathname) && { 'Content-Encoding': 'identity' };
+  return new Response(body, { status, headers: { ...JSON_TYPE, 'Cache-Control': 'no-store', ...encoding, ...hasTokens && CORS } });
+}
+
+/** The path as etcd would get it. @param {Request} request */
+function pathOf({ url }) {
+  const [, call, probe] = new URL(url).pathname.match(API_PATH) ?? [];
+  if (!call && !probe) throw new EtcdError(Code.NotFound, 'Not Found');
+  return call ? `/v3${call}` : `/${probe}`;
+}
+
+/** @param {unknown} error */
+export function refuse(error) {
+  const { code, text } = refusal(error);
+  return Response.json({ code, message: text }, { status: STATUS[code] ?? 500 });
+}
+
+/** A page cannot read why a socket was refused, so it gets one that says it. @param {EtcdError} error */
+function refusingSocket(error) {
+  const { 0: theirs, 1: ours } = new WebSocketPair();
+  ours.accept();
+  ours.send(line(refusal(error)).trimEnd());
+  ours.close(1000);
+  return new Response(null, { status: 101, webSocket: theirs });
+}
+
+/**
+ * Connects a client's socket to the object: directly if the client sends the object's markers back, as
+ * gateway.js does. For other clients the Worker passes the messages on, and sends back the markers.
+ *
+ * @param {Request} request
+ * @param {Remote} remote
+ * @param {string} path
+ */
+async function connectSocket(request, remote, path) {
+  if (new URL(request.url).searchParams.has('acknowledges')) {
+    const response = await remote.fetch(path, { Upgrade: 'websocket' });
+    if (!response.webSocket) throw await errorOf(response);
+    return response;
+  }
+  const { 0: theirs, 1: ours } = new WebSocketPair();
+  ours.binaryType = 'arraybuffer';
+  ours.accept();
+  const isOpen = () => ours.readyState === WebSocket.OPEN;
+  const end = () => {
+    socket.end();
+    if (isOpen()) ours.close(1000);
+  };
+  /** @type {Promise<void> | undefined} */
+  let draining;
+  const drain = async () => {
+    do await new Promise((resume) => { setTimeout(resume, ROOM_EVERY_MS); });
+    while (isOpen() && ours.bufferedAmount > WAITING_BYTES);
+    draining = undefined;
+  };
+  let hasAnswered = false;
+  const hear = (/** @type {string} */ text) => {
+    if (isOpen()) ours.send(text);
+    // After an error, or the answer to a call, the object closes its socket.
+    hasAnswered = !text.startsWith('{"result"');
+    if (ours.bufferedAmount > WAITING_BYTES) draining ??= drain();
+    return draining;
+  };
+  const lost = (/** @type {EtcdError} */ error) => {
+    if (!hasAnswered && isOpen()) ours.send(line(refusal(error)).trimEnd());
+    end();
+  };
+  const socket = remote.listen(path, '', { hear, lost });
+  ours.addEventListener('message', ({ data }) => socket.say(typeof data === 'string' ? data : new TextDecoder().decode(data)));
+  ours.addEventListener('close', end);
+  ours.addEventListener('error', end);
+  return new Response(null, { status: 101, webSocket: theirs });
+}
+
+/** @param {Request} request @param {Remote} remote @param {string} path */
+async function answer(request, remote, path) {
+  if (path.startsWith('/v3') && request.method !== 'POST') throw new EtcdError(Code.Unimplemented, 'Method Not Allowed');
+  const body = await (await readAll(request.body, REQUEST_BYTES))?.text();
+  if (body === undefined) throw tooLarge();
+  if (path === SNAPSHOT) return remote.fetch(path);
+  if (path === WATCH || path === OBSERVE) return stream(remote, path, body, request.signal);
+  if (waits(path)) return padded((signal) => wait(remote, path, body, signal), request.signal);
+  const call = async (/** @type {string} */ message) => {
+    const answered = await remote.call('kvorumCall', [path, message]);
+    if (answered.code !== 0) throw new EtcdError(answered.code, answered.text);
+    return answered;
+  };
+  if (path !== KEEP_ALIVE) return new Response((await call(body)).text);
+  const renewals = [...values(body)];
+  if (renewals.length > RENEWALS_MAX) throw new EtcdError(Code.ResourceExhausted, `a body has at most ${RENEWALS_MAX} renewals`);
+  return new Response((await Promise.all(renewals.map(call))).map(line).join(''));
+}
+
+/**
+ * Answers with a line for each message of the socket.
+ *
+ * @param {Remote} remote
+ * @param {string} path
+ * @param {string} body
+ * @param {AbortSignal} signal
+ */
+function stream(remote, path, body, signal) {
+  const { readable, writable } = new TransformStream();
+  const writer = writable.getWriter();
+  const write = (/** @type {string} */ text) => writer.write(toBytes(text)).catch(() => socket.end());
+  const finish = (/** @type {string} */ text) => {
+    socket.end();
+    write(text);
+    writer.close().catch(() => {});
+  };
+  const socket = remote.listen(path, body.trim() || '{}', {
+    hear: (text) => (text.startsWith('{"error"') ? finish(`${text}\n`) : write(`${text}\n`)),
+    lost: (error) => finish(line(refusal(error))),
+  });
+  writer.closed.catch(socket.end);
+  signal.addEventListener('abort', socket.end);
+  return new Response(readable);
+}
+
+/**
+ * Waits for a lock or an election, until the signal is aborted.
+ *
+ * @param {Remote} remote
+ * @param {string} path
+ * @param {string} body
+ * @param {AbortSignal} signal
+ * @returns {Promise<Response>}
+ */
+function wait(remote, path, body, signal) {
+  return new Promise((respond) => {
+    const finish = (/** @type {Response} */ response) => {
+      socket.end();
+      respond(response);
+    };
+    const lost = (/** @type {EtcdError} */ error) => finish(refuse(error));
+    const hear = (/** @type {string} */ text) => {
+      const { error } = JSON.parse(text);
+      finish(error ? refuse(new EtcdError(error.code, error.message)) : new Response(text));
+    };
+    const socket = remote.listen(path, body.trim() || '{}', { hear, lost });
+    const leave = () => lost(new EtcdError(Code.Canceled, 'context canceled'));
+    if (signal.aborted) leave();
+    signal.addEventListener('abort', leave);
+  });
+}

@@ -1,0 +1,333 @@
+// A store's hibernatable WebSockets, in the protocol of etcd's gateway: one path for each socket,
+// and a request or an answer in each message.
+//
+// The object forgets all when it hibernates, so each socket's attachment says what it waits for. On
+// waking, that is asked again before anything can change the store.
+//
+// A hibernatable socket does not tell how much waits in it. So the object sends a marker now and then,
+// which the reader sends back, and cannot guess.
+
+/* global WebSocketPair */
+
+import { Code, EtcdError } from '../../client/error.js';
+import { KEEP_ALIVE, MARKER, OBSERVE, REQUEST_BYTES, WATCH, checkExpiry, refusal, tooLarge, waits } from './calls.js';
+import { Observer } from './observer.js';
+import { confineRequest } from './scope.js';
+import { line, values } from '../object/services.js';
+import { Waiter } from './waiter.js';
+import { Watches } from './watches.js';
+
+/**
+ * @typedef {import('./calls.js').Answer} Answer
+ * @typedef {import('./running.js').Running} Running
+ *
+ * @typedef {object} Attachment
+ * @property {import('./calls.js').Caller} caller
+ * @property {string} path
+ * @property {number} unread the characters that are sent, and not known to be read
+ * @property {{ text: string, unread: number, sentAt: number }} [marker] the one that has not come back yet
+ * @property {any} [state] belongs to the socket's task
+ *
+ * @typedef {object} Task what a socket waits for
+ * @property {(request: string) => unknown} say
+ * @property {() => void} resume
+ * @property {(isHeld: boolean) => void} hold
+ * @property {() => unknown} end
+ */
+
+/** A socket for which more waits gets no events until it has read half of that. */
+const WAITING_BYTES = 1024 * 1024;
+/** The unread characters after which a marker is sent. */
+const MARKER_BYTES = 32 * 1024;
+/** While more waits for all sockets together, one that would add to it is closed, and its client resumes. */
+const ALL_WAITING_BYTES = 16 * 1024 * 1024;
+/** The sockets of a store, and the size of the requests of all their watches. */
+const [SOCKETS_MAX, ALL_WATCHES_BYTES] = [5000, 2 * 1024 * 1024];
+/** After this time a socket that does not read gives way to others. */
+const STALLED_MS = 30_000;
+const TOO_SLOW = { code: Code.Unavailable, text: 'kvorum: the client reads too slowly' };
+/** The requests of one socket that wait for their turn, and their size. */
+const [QUEUED_REQUESTS, QUEUED_BYTES] = [1000, 2 * REQUEST_BYTES];
+/** The time from a change to the progress requests for it, and the least time between two rounds of them. */
+const [PROGRESS_AFTER_MS, PROGRESS_EVERY_MS] = [10, 1000];
+
+/** @param {ObjectState} ctx @param {import('./calls.js').Caller} caller @param {string} path */
+export function acceptSocket(ctx, caller, path) {
+  const sockets = ctx.getWebSockets();
+  if (sockets.length >= SOCKETS_MAX && sockets.filter(keepUnlessExpired).length >= SOCKETS_MAX) {
+    throw new EtcdError(Code.ResourceExhausted, `kvorum: a store has at most ${SOCKETS_MAX} open watch streams and waiters`);
+  }
+  const { 0: theirs, 1: ours } = new WebSocketPair();
+  ctx.acceptWebSocket(ours);
+  ours.serializeAttachment({ caller, path, unread: 0 });
+  return new Response(null, { status: 101, webSocket: theirs });
+}
+
+/** Closes a socket whose token has ended, unless it must leave a queue first. @param {WebSocket} socket */
+function keepUnlessExpired(socket) {
+  try {
+    if (!isWaiting(socket)) checkExpiry(socket.deserializeAttachment().caller);
+  } catch (error) {
+    closeSocket(socket, refusal(error));
+  }
+  return socket.readyState === WebSocket.OPEN;
+}
+
+/** @param {WebSocket} socket @param {Answer} [error] its last message */
+export function closeSocket(socket, error) {
+  try {
+    if (error) {
+      socket.serializeAttachment({ ...socket.deserializeAttachment(), state: undefined });
+      socket.send(line(error).trimEnd());
+    }
+    socket.close(1000);
+  } catch {
+    // The socket is closed already.
+  }
+}
+
+/** Whether a socket has a place in the queue of a lock or an election. @param {WebSocket} socket */
+export function isWaiting(socket) {
+  const { path, state } = socket.deserializeAttachment();
+  return waits(path) && Boolean(state);
+}
+
+export class Sockets {
+  #running;
+  /** @type {Map<WebSocket, Connection>} */
+  #connections = new Map();
+  /** @type {any} */
+  #timer;
+  #lastRound = 0;
+  /** No less than the bytes that wait for all sockets, and the time at which they were last counted. */
+  #waiting = { bytes: 0, countedAt: 0 };
+
+  /** @param {Running} running */
+  constructor(running) {
+    this.#running = running;
+  }
+
+  resume() {
+    for (const socket of this.#running.ctx.getWebSockets()) {
+      if (socket.readyState === WebSocket.OPEN) this.#connection(socket).resume();
+    }
+  }
+
+  /** @param {WebSocket} socket @param {string | ArrayBuffer} message */
+  async hear(socket, message) {
+    if (socket.readyState === WebSocket.OPEN) await this.#connection(socket).hear(message);
+  }
+
+  /** @param {WebSocket} socket */
+  async end(socket) {
+    await this.#connection(socket).close();
+  }
+
+  /** Lets quiet watches learn the new revision soon. Without that, they would resume in compacted history. */
+  noteChange() {
+    if (this.#timer || this.#connections.size === 0 || !this.#running.host.runs) return;
+    const delay = Math.max(PROGRESS_AFTER_MS, this.#lastRound + PROGRESS_EVERY_MS - Date.now());
+    this.#timer = setTimeout(() => this.#requestProgress().catch(() => {}), Math.min(delay, PROGRESS_EVERY_MS));
+  }
+
+  /** Throws if the store has no room for another watch. */
+  checkRoomForWatch() {
+    let bytes = 0;
+    for (const { task } of this.#connections.values()) bytes += task instanceof Watches ? task.bytes : 0;
+    if (bytes > ALL_WATCHES_BYTES) {
+      throw new EtcdError(Code.ResourceExhausted, `kvorum: the requests of a store's watches have more than ${ALL_WATCHES_BYTES} bytes`);
+    }
+  }
+
+  /** Counts a message that is about to wait in a socket, or throws if too much waits already. @param {number} bytes */
+  reserve(bytes) {
+    const waiting = this.#waiting;
+    if (waiting.bytes > ALL_WAITING_BYTES && waiting.countedAt !== Date.now()) {
+      for (const connection of this.#connections.values()) connection.closeIfStalled();
+      waiting.bytes = [...this.#connections.values()].reduce((sum, connection) => sum + connection.waiting, 0);
+      waiting.countedAt = Date.now();
+    }
+    if (waiting.bytes > ALL_WAITING_BYTES) throw new EtcdError(Code.Unavailable, 'kvorum: too many events wait for slow clients');
+    waiting.bytes += bytes;
+  }
+
+  stop() {
+    clearTimeout(this.#timer);
+    for (const connection of this.#connections.values()) connection.forget();
+  }
+
+  async #requestProgress() {
+    this.#timer = undefined;
+    const revision = await this.#running.revision();
+    const lagging = () => [...this.#connections.values()].filter(({ isHeld }) => !isHeld)
+      .flatMap(({ task }) => (task instanceof Watches && task.lags(revision) ? [task] : []));
+    const asked = lagging();
+    if (asked.length === 0) return;
+    this.#lastRound = Date.now();
+    for (const watches of asked) watches.requestProgress();
+    // The member does not answer for watches that still read the history.
+    await this.#running.revision();
+    if (lagging().length > 0) this.noteChange();
+  }
+
+  /** @param {WebSocket} socket */
+  #connection(socket) {
+    const connection = this.#connections.get(socket) ?? new Connection(this.#running, socket, () => this.#connections.delete(socket));
+    this.#connections.set(socket, connection);
+    return connection;
+  }
+}
+
+/** One socket while the object is awake. */
+export class Connection {
+  /** @type {Task | undefined} None for a path of plain calls. */
+  task;
+  isHeld = false;
+  isClosed = false;
+  #socket;
+  #whenClosed;
+  /** @type {Attachment} */
+  #attachment;
+  /** @type {Promise<unknown>} The last request: each waits for the one before it. */
+  #last = Promise.resolve();
+  #queued = { requests: 0, bytes: 0 };
+
+  /** @param {Running} running @param {WebSocket} socket @param {() => void} whenClosed */
+  constructor(running, socket, whenClosed) {
+    this.running = running;
+    this.#socket = socket;
+    this.#whenClosed = whenClosed;
+    this.#attachment = socket.deserializeAttachment();
+    const { caller, path, state } = this.#attachment;
+    this.caller = caller;
+    this.path = path;
+    if (path === WATCH) this.task = new Watches(this, state);
+    else if (path === OBSERVE) this.task = new Observer(this, state);
+    else if (waits(path)) this.task = new Waiter(this, state);
+  }
+
+  /** The characters that may wait in the socket, beyond the few that need no marker. */
+  get waiting() {
+    return this.#attachment.marker ? this.#attachment.unread : 0;
+  }
+
+  resume() {
+    if (!this.#attachment.state) return;
+    this.task?.resume();
+    this.#holdIfFull();
+  }
+
+  /** @param {string | ArrayBuffer} message */
+  async hear(message) {
+    const bytes = typeof message === 'string' ? message.length : message.byteLength;
+    if (bytes > REQUEST_BYTES) return this.close(refusal(tooLarge()));
+    const text = typeof message === 'string' ? message : new TextDecoder().decode(message);
+    if (text.startsWith(MARKER)) return this.#acknowledge(text);
+    const queued = this.#queued;
+    if (queued.requests >= QUEUED_REQUESTS || queued.bytes + bytes > QUEUED_BYTES) {
+      return this.close({ code: Code.ResourceExhausted, text: 'etcdserver: too many requests' });
+    }
+    queued.requests += 1;
+    queued.bytes += bytes;
+    this.#last = this.#last.then(() => this.#serve(text)).catch((error) => this.close(refusal(error)));
+    await this.#last;
+    queued.requests -= 1;
+    queued.bytes -= bytes;
+    return undefined;
+  }
+
+  /** Keeps a task's state for the next waking. @param {unknown} state */
+  save(state) {
+    this.#attachment.state = state;
+    if (!this.isClosed) this.#socket.serializeAttachment(this.#attachment);
+  }
+
+  /** Sends an answer of a stream. @param {string} text */
+  sendResult(text) {
+    this.send(line({ code: 0, text }).trimEnd());
+  }
+
+  /** Sends a message, or closes the socket if its token has ended. Returns whether it has sent it. @param {string} text */
+  send(text) {
+    if (this.isClosed) return false;
+    try {
+      checkExpiry(this.caller);
+      if (this.#socket.readyState !== WebSocket.OPEN) throw new EtcdError(Code.Canceled, 'context canceled');
+      // Only the events of a stream can be paused.
+      if (!this.task && this.waiting > WAITING_BYTES) throw new EtcdError(TOO_SLOW.code, TOO_SLOW.text);
+      if (this.waiting + text.length > MARKER_BYTES) this.running.sockets.reserve(text.length);
+      this.#socket.send(text);
+      this.#attachment.unread += text.length;
+      this.#mark();
+    } catch (error) {
+      this.close(refusal(error));
+      return false;
+    }
+    this.#holdIfFull();
+    return true;
+  }
+
+  /** @param {Answer} [error] */
+  async close(error) {
+    if (this.isClosed) return;
+    this.forget();
+    closeSocket(this.#socket, error);
+    await this.task?.end();
+  }
+
+  closeIfStalled() {
+    if (Date.now() - (this.#attachment.marker?.sentAt ?? Infinity) > STALLED_MS) this.close(TOO_SLOW);
+  }
+
+  /** Ends all work for the socket, and leaves the socket as it is. */
+  forget() {
+    this.isClosed = true;
+    this.#whenClosed();
+  }
+
+  /** @param {string} text */
+  async #serve(text) {
+    const { running, caller, path, task } = this;
+    for (const request of values(text)) {
+      if (this.isClosed) return;
+      if (task) {
+        const confined = await confineRequest(caller, path, request, running.fields.secret);
+        if (!this.isClosed) await task.say(confined);
+        continue;
+      }
+      const answer = await running.call(caller, path, request);
+      if (answer.code !== 0) throw new EtcdError(answer.code, answer.text);
+      if (path === KEEP_ALIVE) this.sendResult(answer.text);
+      else if (this.send(answer.text)) await this.close();
+    }
+  }
+
+  /** Sends a marker if one is due. */
+  #mark() {
+    const attachment = this.#attachment;
+    if (!attachment.marker && attachment.unread > MARKER_BYTES) {
+      attachment.marker = { text: `${MARKER}"${crypto.randomUUID()}"}`, unread: attachment.unread, sentAt: Date.now() };
+      this.#socket.send(attachment.marker.text);
+    }
+    this.save(attachment.state);
+  }
+
+  #holdIfFull() {
+    if (this.isHeld || this.waiting <= WAITING_BYTES) return;
+    this.isHeld = true;
+    this.task?.hold(true);
+  }
+
+  /** @param {string} text */
+  #acknowledge(text) {
+    const attachment = this.#attachment;
+    if (text !== attachment.marker?.text) return;
+    attachment.unread -= attachment.marker.unread;
+    attachment.marker = undefined;
+    this.#mark();
+    if (!this.isHeld || this.waiting > WAITING_BYTES / 2) return;
+    this.isHeld = false;
+    this.task?.hold(false);
+    this.running.sockets.noteChange();
+  }
+}

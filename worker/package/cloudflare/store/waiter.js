@@ -1,0 +1,131 @@
+// A socket that waits for a lock or an election, in the queue that crates/recipes/src/queue.rs
+// describes. The member's own recipe cannot resume: it would put the key again at each waking.
+
+import { endOfPrefix, toBase64, toBytes } from '../../client/bytes.js';
+import { Code, EtcdError } from '../../client/error.js';
+import { concat } from '../../client/protobuf.js';
+import { CAMPAIGN, WATCH, bytesOf, leaseId, parseRequest, refusal, resultOf } from './calls.js';
+
+/**
+ * @typedef {object} Place a key in the queue
+ * @property {string} name
+ * @property {string} lease
+ * @property {string} created the revision of the key's creation, which is its rank
+ * @property {string} written the revision of this waiter's put
+ */
+
+/** The TTL of the lease if the caller has none, as in etcd. */
+const LEASE_SECONDS = 60;
+/** A name must fit into the socket's attachment. */
+const NAME_BYTES = 4096;
+
+/** Returns the name of a lock or an election in base64. @param {unknown} field */
+export function checkQueueName(field) {
+  const name = bytesOf(field ?? '');
+  if (name.length > NAME_BYTES) {
+    throw new EtcdError(Code.InvalidArgument, `kvorum: the name of a lock or an election has at most ${NAME_BYTES} bytes`);
+  }
+  return toBase64(name);
+}
+
+/** @param {string} name @param {string} [rest] */
+const below = (name, rest = '') => concat([bytesOf(name), toBytes(`/${rest}`)]);
+
+/** @param {{ name: string, lease: string }} place */
+const keyOf = ({ name, lease }) => toBase64(below(name, BigInt.asUintN(64, BigInt(lease)).toString(16)));
+
+export class Waiter {
+  #connection;
+  #place;
+  #hasAsked;
+  /** Ends the present wait for a deletion. */
+  #interrupt = () => {};
+
+  /** @param {import('./sockets.js').Connection} connection @param {Place} [place] */
+  constructor(connection, place) {
+    this.#connection = connection;
+    this.#place = place;
+    this.#hasAsked = Boolean(place);
+  }
+
+  /** @param {string} text */
+  async say(text) {
+    if (this.#hasAsked) throw new EtcdError(Code.InvalidArgument, 'a socket waits for one lock or election');
+    this.#hasAsked = true;
+    const { running, caller, path } = this.#connection;
+    const request = parseRequest(text);
+    const name = checkQueueName(request.name);
+    /** @type {string} */
+    const lease = `${leaseId(request.lease ?? 0) || resultOf(await running.call(caller, '/v3/lease/grant', `{"TTL":${LEASE_SECONDS}}`)).ID}`;
+    const value = path === CAMPAIGN ? request.value : undefined;
+    const { header, prev_kv: before } = await this.#call('kv/put', { key: keyOf({ name, lease }), value, lease, prev_kv: true });
+    this.#place = { name, lease, created: before?.create_revision ?? header.revision, written: header.revision };
+    this.#connection.save(this.#place);
+    if (this.#connection.isClosed) await this.end();
+    else this.resume();
+  }
+
+  resume() {
+    if (this.#place) this.#wait(this.#place).catch((error) => this.#connection.close(refusal(error)));
+  }
+
+  hold() {}
+
+  /** Leaves the queue, unless a later call with the same lease has taken the key over. */
+  async end() {
+    const place = this.#place;
+    this.#place = undefined;
+    this.#interrupt();
+    if (!place) return;
+    const key = keyOf(place);
+    const txn = { compare: [{ key, target: 'MOD', mod_revision: place.written }], success: [{ request_delete_range: { key } }] };
+    // A key that cannot be deleted goes with its lease.
+    await this.#call('kv/txn', txn).catch(() => {});
+  }
+
+  /** @param {Place} place */
+  async #wait(place) {
+    const { name, lease, created } = place;
+    const key = keyOf(place);
+    const queue = { key: toBase64(below(name)), range_end: toBase64(endOfPrefix(below(name))), keys_only: true };
+    const predecessor = { ...queue, max_create_revision: Number(created) - 1, sort_target: 'CREATE', sort_order: 'DESCEND', limit: 1 };
+    const read = { compare: [{ key, target: 'CREATE', create_revision: created }], success: [{ request_range: predecessor }] };
+    while (this.#place) {
+      const { header, succeeded, responses } = await this.#call('kv/txn', read);
+      if (!succeeded) throw new EtcdError(Code.Unknown, 'mutex: session is expired');
+      const [older] = responses[0].response_range.kvs ?? [];
+      if (older) {
+        await this.#deletion([older.key, key], Number(header.revision) + 1);
+        continue;
+      }
+      const answer = this.#connection.path === CAMPAIGN ? { header, leader: { name, key, rev: created, lease } } : { header, key };
+      if (!this.#connection.send(JSON.stringify(answer))) return;
+      this.#place = undefined;
+      this.#connection.save(undefined);
+      await this.#connection.close();
+    }
+  }
+
+  /** Waits until one of the keys is deleted, or their history compacted. @param {string[]} keys @param {number} revision */
+  async #deletion(keys, revision) {
+    if (!this.#place) return;
+    const { running, caller } = this.#connection;
+    /** @type {ReturnType<import('../object/services.js').Services['open']> | undefined} */
+    let stream;
+    await new Promise((resolve, reject) => {
+      this.#interrupt = () => resolve(undefined);
+      stream = running.services.open(WATCH, (/** @type {import('./calls.js').Answer} */ { code, text }) => {
+        const response = code === 0 ? JSON.parse(text) : {};
+        if (response.events || response.compact_revision) resolve(undefined);
+        else if (code !== 0 || response.canceled) reject(new EtcdError(code || Code.Unknown, response.cancel_reason ?? text));
+      }, caller.user);
+      for (const key of keys) stream.say(JSON.stringify({ create_request: { key, start_revision: revision, filters: ['NOPUT'] } }));
+    }).finally(() => stream?.end());
+  }
+
+  /** @param {string} path @param {object} request */
+  async #call(path, request) {
+    const { running, caller } = this.#connection;
+    return resultOf(await running.ask(`/v3/${path}`, JSON.stringify(request), caller.user));
+  }
+}

@@ -1,0 +1,86 @@
+// The transport of a client in a Worker. Calls go by RPC. Whatever waits goes by a WebSocket, since
+// an open call would keep the object awake.
+
+import { Code, EtcdError } from '../../client/error.js';
+import { REQUEST_BYTES, resultOf, tooLarge, waits } from './calls.js';
+
+/** @typedef {import('../../client/way.js').Way} Way */
+
+/** @implements {Way} */
+export class StoreWay {
+  #remote;
+  /** @type {Set<(error: Error) => void>} Each of these ends an open stream. */
+  #streams = new Set();
+  #isClosed = false;
+
+  /** @param {import('./remote.js').Remote} remote */
+  constructor(remote) {
+    this.#remote = remote;
+  }
+
+  /** @type {Way['call']} */
+  async call(path, request, signal, user) {
+    if (waits(path)) return this.#wait(path, request, signal, user);
+    const body = JSON.stringify(request);
+    if (body.length > REQUEST_BYTES) throw tooLarge();
+    const answer = this.#remote.call('kvorumCall', [path, body], user).then(resultOf);
+    return signal ? abortable(answer, signal) : answer;
+  }
+
+  /** @type {Way['stream']} */
+  stream(path, request, { hear, lost }, user) {
+    if (this.#isClosed) {
+      queueMicrotask(() => lost(closed()));
+      return { end() {} };
+    }
+    const end = () => {
+      this.#streams.delete(fail);
+      socket.end();
+    };
+    const fail = (/** @type {Error} */ error) => {
+      end();
+      lost(error);
+    };
+    const read = (/** @type {string} */ text) => {
+      const { result, error } = JSON.parse(text);
+      if (error) fail(new EtcdError(error.code, error.message));
+      else hear(result ?? JSON.parse(text));
+    };
+    const socket = this.#remote.listen(path, JSON.stringify(request), { hear: read, lost: fail }, user);
+    this.#streams.add(fail);
+    return { end };
+  }
+
+  // A Worker lives for as long as its request.
+  hold() {}
+
+  async close() {
+    this.#isClosed = true;
+    for (const fail of this.#streams) fail(closed());
+  }
+
+  /** A waiter that closes its socket leaves the queue. @type {Way['call']} */
+  #wait(path, request, signal, user) {
+    /** @type {{ end(): unknown }} */
+    let stream;
+    const answer = new Promise((hear, lost) => {
+      stream = this.stream(path, request, { hear, lost }, user);
+    });
+    return (signal ? abortable(answer, signal) : answer).finally(() => stream.end());
+  }
+}
+
+// A watch ends for good with this code.
+const closed = () => new EtcdError(Code.Aborted, 'this client is closed');
+
+/**
+ * @param {Promise<unknown>} answer
+ * @param {AbortSignal} signal
+ */
+function abortable(answer, signal) {
+  return new Promise((resolve, reject) => {
+    const abort = () => reject(signal.reason);
+    signal.addEventListener('abort', abort);
+    answer.then(resolve, reject).finally(() => signal.removeEventListener('abort', abort));
+  });
+}

@@ -1,1 +1,0 @@
-export { Clock, Code, EtcdError, connect, json, number } from './index.js';

@@ -1,0 +1,14 @@
+// The part of the module in worker/src that checked scripts use. The build generates its script.
+
+/** Writes a store's file from the parts of a history: see worker/src/restore.rs. */
+export interface Restore {
+  add(part: Uint8Array): void;
+  finish(): bigint;
+}
+
+/** Makes an instance of the module. */
+export function instantiate(module: WebAssembly.Module): Promise<{
+  Disk: { onFiles(files: object): { free(): void } };
+  Restore: new (options: object, disk: object) => Restore;
+  beginLog(options: object, disk: object, digest: bigint): void;
+}>;

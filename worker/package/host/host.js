@@ -1,0 +1,673 @@
+// What every host of a member in JavaScript does: it calls the module when something happens and
+// does what the module wants done. It only moves bytes; what they mean is the module's.
+//
+//   links, timers, user ──► Host ──► Member (wasm)
+//   links, user         ◄── Host ◄── Member
+//
+// Its links are WebSockets to relays, as far as its options name any, and ports: straight to peers,
+// and to a relay in the same browser.
+//
+// Nothing may call the module while the module is calling the host. So what it has to tell waits
+// until its call has returned (`#afterCall`), and the user of a host may call it back at any time.
+
+const RECONNECT_MIN_MS = 50;
+const RECONNECT_MAX_MS = 2500;
+const ASK_MS = 2000;
+// A relay that was asked by `?keepalive` sends a text every 2 s. Safari may lose a socket without an
+// event, so one that is silent for this many checks counts as closed. web/src/browser/socket.rs has the
+// same rule.
+const CHECK_EVERY_MS = 1000;
+const SILENT_CHECKS = 10;
+// LINK_QUEUE_BYTES in crates/api/src/limits.rs. A socket that takes no more is a relay that hangs:
+// raft says again what is lost with it.
+const SOCKET_BUFFER_BYTES = 128 * 1024 * 1024;
+// Some way before that the socket is full: its clients get nothing large until half of it is
+// written. A socket does not tell, so it is looked at.
+const SOCKET_FULL_BYTES = 4 * 1024 * 1024;
+const ROOM_EVERY_MS = 5;
+// What found no room in a file is tried again after this long, as is a file that is not open yet.
+const NO_ROOM_MS = 200;
+const NOT_OPEN_MS = 20;
+// CloseCode in crates/api/src/frame.rs: after these the same socket would be closed again.
+const CLOSED_FOR_GOOD = new Set([4003, 4004, 4005, 4007]);
+
+// Several frames in one message, which a relay offers if it is asked by `?bundles`: see
+// crates/kvorum/src/transport/bundle.rs.
+const BUNDLE_MARK = 0;
+const BUNDLE_BYTES = 64 * 1024;
+const LENGTH_BYTES = 4;
+
+function* framesOf(bundle) {
+  const view = new DataView(bundle.buffer);
+  for (let at = 1; at + LENGTH_BYTES <= bundle.length;) {
+    const begin = at + LENGTH_BYTES;
+    at = begin + view.getUint32(at);
+    yield bundle.slice(begin, at);
+  }
+}
+
+function bundleOf(frames, bytes) {
+  const bundle = new Uint8Array(bytes);
+  const view = new DataView(bundle.buffer);
+  let at = 1;
+  for (const frame of frames) {
+    view.setUint32(at, frame.length);
+    bundle.set(frame, at + LENGTH_BYTES);
+    at += LENGTH_BYTES + frame.length;
+  }
+  return bundle;
+}
+
+// What the link of an invitation says: where the cluster is, and by what key it is joined.
+export function invited(link) {
+  let url;
+  try {
+    url = new URL(link);
+  } catch {
+    // The error of `URL` has the link in it.
+    throw new TypeError('this invitation is not a link');
+  }
+  const said = new URLSearchParams(`${url.search.slice(1)}&${url.hash.slice(1)}`);
+  const invitation = said.get('join');
+  // With that of the cluster behind it, if it is private.
+  if (!/^([0-9a-f]{32}){1,2}$/.test(invitation)) throw new Error('this invitation is not whole');
+  // A page may come from elsewhere than its hub.
+  const relay = new URL('relay', said.get('hub') ? `${said.get('hub')}/` : url);
+  relay.protocol = relay.protocol.replace('http', 'ws');
+  relay.search = 'keepalive';
+  relay.hash = '';
+  return { relay: [relay.href], cluster: said.get('cluster') ?? 'default', invitation };
+}
+
+// Time as the platform has it. An option `clock` of the same form stands for another. With a
+// function `soon`, it also runs the host's own events.
+const SYSTEM = {
+  now: () => performance.now(),
+  setTimeout: (then, ms) => setTimeout(then, ms),
+  clearTimeout: (timer) => clearTimeout(timer),
+};
+// The clock of a member that sleeps.
+const WALL = { ...SYSTEM, now: () => Date.now() };
+// `Node::alarm_at` where there is nothing to do.
+const NEVER = 2 ** 64;
+
+// Looks how much of what was sent by a link is not written yet: a link does not say so by itself.
+class Room {
+  #timer = 0;
+  #tell;
+
+  constructor(tell) {
+    this.#tell = tell;
+  }
+
+  // True if it is full now; `linkRoom` follows.
+  isFull(link) {
+    if (this.#timer || !(link.bufferedAmount > SOCKET_FULL_BYTES)) return false;
+    this.#look(link);
+    return true;
+  }
+
+  #look(link) {
+    this.#timer = setTimeout(() => {
+      this.#timer = 0;
+      if (link.bufferedAmount > SOCKET_FULL_BYTES / 2) this.#look(link);
+      else this.#tell('linkRoom');
+    }, ROOM_EVERY_MS);
+  }
+
+  close() {
+    clearTimeout(this.#timer);
+    this.#timer = 0;
+  }
+}
+
+// A socket to a relay, found again whenever it is lost. `tell` is for the member: what happened,
+// and with what.
+class Relay {
+  #url;
+  #tell;
+  #socket = null;
+  #pause = RECONNECT_MIN_MS;
+  #reconnect = 0;
+  #checking = 0;
+  #room;
+  #bundle = null; // the frames that wait to be sent together, once the relay has offered that
+  #bundleBytes = 1;
+
+  constructor(url, tell) {
+    this.#url = url;
+    this.#tell = tell;
+    this.#room = new Room(tell);
+  }
+
+  open() {
+    const mine = new WebSocket(`${this.#url}${/\?/.test(this.#url) ? '&' : '?'}bundles`);
+    mine.binaryType = 'arraybuffer';
+    this.#socket = mine;
+    mine.onopen = () => {
+      this.#pause = RECONNECT_MIN_MS;
+      this.#tell('linkUp', false, false);
+    };
+    let silentChecks = 0;
+    const check = () => {
+      silentChecks += 1;
+      if (silentChecks >= SILENT_CHECKS) mine.onclose({ code: 1006 });
+    };
+    mine.onmessage = ({ data }) => {
+      if (mine !== this.#socket) return;
+      silentChecks = 0;
+      if (data instanceof ArrayBuffer) this.#receive(mine, new Uint8Array(data));
+      else this.#checking ||= setInterval(check, CHECK_EVERY_MS);
+    };
+    mine.onclose = ({ code }) => {
+      if (mine !== this.#socket) return;
+      mine.onerror = null;
+      this.close();
+      if (!CLOSED_FOR_GOOD.has(code)) this.#openLater();
+      // It may end the host, and this link with it.
+      this.#tell('linkDown');
+    };
+    // Node 20 never closes a socket that has found nobody: it stays as it was.
+    mine.onerror = () => {
+      if (mine.readyState === WebSocket.CONNECTING) mine.onclose({ code: 1006 });
+    };
+  }
+
+  #receive(socket, message) {
+    if (message[0] !== BUNDLE_MARK) {
+      this.#tell('frame', message);
+      return;
+    }
+    this.#bundle ??= [];
+    for (const frame of framesOf(message)) {
+      if (socket === this.#socket) this.#tell('frame', frame);
+    }
+  }
+
+  #sendBundle() {
+    if (!this.#bundle?.length) return;
+    const [frames, bytes] = [this.#bundle, this.#bundleBytes];
+    [this.#bundle, this.#bundleBytes] = [[], 1];
+    if (this.#socket.readyState !== WebSocket.OPEN) return;
+    this.#socket.send(frames.length === 1 ? frames[0] : bundleOf(frames, bytes));
+  }
+
+  #openLater() {
+    const wait = this.#pause * (0.5 + Math.random());
+    this.#reconnect = setTimeout(() => this.#reopen(), wait);
+    this.#pause = Math.min(2 * this.#pause, RECONNECT_MAX_MS);
+  }
+
+  // After each socket that has failed, Firefox delays the next ones more, by up to a minute. So it gets
+  // no new one while the server is down. A page's policy may forbid asking other hosts. A timeout proves
+  // nothing: the browser may have reused a connection that is dead.
+  async #reopen() {
+    const attempt = this.#reconnect;
+    const asks = /Firefox/.test(globalThis.navigator?.userAgent) && new URL(this.#url).host === location.host;
+    const isBack = !asks || await fetch('/version', { cache: 'no-store', signal: AbortSignal.timeout(ASK_MS) })
+      .then(({ status }) => status < 500, ({ name }) => name === 'TimeoutError');
+    if (attempt !== this.#reconnect) return;
+    if (isBack) this.open();
+    else this.#openLater();
+  }
+
+  close() {
+    clearTimeout(this.#reconnect);
+    this.#reconnect = 0;
+    clearInterval(this.#checking);
+    this.#checking = 0;
+    this.#room.close();
+    this.#sendBundle();
+    this.#bundle = null;
+    this.#socket?.close(1000);
+    this.#socket = null;
+  }
+
+  // True if it is full now; `linkRoom` follows.
+  send(frame) {
+    const socket = this.#socket;
+    if (socket?.readyState !== WebSocket.OPEN) return false;
+    if (socket.bufferedAmount > SOCKET_BUFFER_BYTES) {
+      socket.close(1000);
+      return false;
+    }
+    const bytes = LENGTH_BYTES + frame.length;
+    if (this.#bundleBytes + bytes > BUNDLE_BYTES) this.#sendBundle();
+    if (this.#bundle && bytes < BUNDLE_BYTES) {
+      this.#bundleBytes += bytes;
+      if (this.#bundle.push(frame) === 1) queueMicrotask(() => this.#sendBundle());
+    } else {
+      socket.send(frame);
+    }
+    return this.#room.isFull(socket);
+  }
+}
+
+// A port to the host of a peer, or to a relay. It ends once.
+class Port {
+  #port;
+  #tell;
+  #toPeer;
+  #room;
+
+  constructor(port, tell, toPeer) {
+    this.#port = port;
+    this.#tell = tell;
+    this.#toPeer = toPeer;
+    this.#room = new Room(tell);
+  }
+
+  open() {
+    if (!this.#port) return;
+    this.#port.onmessage = ({ data }) => (
+      data instanceof Uint8Array ? this.#tell('frame', data) : this.gone());
+    // Its thread is gone without a word.
+    this.#port.addEventListener('close', () => this.gone());
+    this.#port.unref?.();
+    this.#tell('linkUp', this.#toPeer, !this.#toPeer);
+  }
+
+  gone() {
+    if (!this.#port) return;
+    this.close();
+    this.#tell('linkDown');
+  }
+
+  close() {
+    this.#room.close();
+    this.#port?.postMessage(null);
+    this.#port?.close();
+    this.#port = null;
+  }
+
+  // Posted after the answers of the same turn, so that callers wake up before peers.
+  send(frame) {
+    queueMicrotask(() => this.#port?.postMessage(frame, [frame.buffer]));
+    // Between objects of Cloudflare's it is a socket.
+    return this.#port ? this.#room.isFull(this.#port) : false;
+  }
+}
+
+export class Host {
+  #module; // what kvorum_worker.js exports
+  #options; // of the member; `relay` is an address, or a list of them
+  #clock;
+  #tell; // tell(message, transfer): to whoever uses the member
+  #tellFirst; // likewise, ahead of what waits
+  #member = null; // null before the start and after the end
+  #sidecar = null; // follows another cluster, or writes an archive: see worker/sidecar
+  #links = []; // by the numbers that the member knows them by
+  #peers = new Map(); // the newest link to each peer, by the name that it was added with
+  #timers = { tick: 0, sync: 0, work: 0 };
+  #events = new MessageChannel();
+  #due = { sync: false, tick: false, turn: false, work: false };
+  #wakesAt = 0; // when the timer of the next tick is due
+  // Between the links and the member, while somebody plays with it: see stage.js.
+  stage = null;
+  #held = null; // what waits while the member is frozen
+  #isInCall = false; // whether the module is running
+  #afterwards = []; // what waits for the module's return, in order
+  #isFlushing = false;
+  #awaitingRest = []; // the callers of `wake`
+  // When a member that sleeps has to run next, by the wall clock: null for never, and undefined until
+  // it has started. The host sets no timer for that, but tells each change as `alarm`.
+  alarmAt;
+  // The longest call into the module since the start was done, and which it was.
+  longest = { ms: 0, call: '' };
+
+  constructor(module, options, tell) {
+    this.#module = module;
+    this.#options = options;
+    this.#tell = (message, transfer) => this.#afterCall(() => tell(message, transfer));
+    this.#tellFirst = (message) => {
+      this.#afterwards[this.#isFlushing ? 'push' : 'unshift'](() => tell(message));
+    };
+    this.#clock = options.clock ?? (options.sleeps ? WALL : SYSTEM);
+    for (const url of [options.relay || []].flat()) this.#add(Relay, url);
+    this.#events.port1.onmessage = ({ data }) => this.#take(data);
+    // In Node ports keep a process alive. What is awaited does so anyhow.
+    this.#events.port1.unref?.();
+  }
+
+  get runs() {
+    return this.#member !== null;
+  }
+
+  // Starts the member on its disk. Throws if that cannot be.
+  run(disk) {
+    const { Member } = this.#module;
+    const { files } = this.#options;
+    const open = () => new Member(this.#options, disk, this.#calls(), this.#now());
+    this.#member = this.#call(files ? () => files.whileOpening(open) : open);
+    const { torn } = this.#member;
+    if (torn) this.#tell({ type: 'torn', words: torn });
+    this.#schedule();
+    for (const link of this.#links) link.open();
+    this.#flush();
+  }
+
+  // As `run`, with a sidecar if there is one. A member of a new cluster may begin with its archive.
+  async runWith(disk, sidecar) {
+    const { joins, invitation, members } = this.#options;
+    if (sidecar && !joins && !invitation && this.#module.isNew(this.#options, disk)) {
+      const store = new this.#module.Restore(this.#options, disk);
+      try {
+        const token = await sidecar.restore(members.length === 1, store);
+        if (token) this.#module.beginLog({ ...this.#options, token }, disk, store.finish());
+      } finally {
+        store.free();
+      }
+    }
+    sidecar?.spoolIn(disk.files());
+    // The member's first turn comes before the sidecar starts, and must not purge what is not archived.
+    if (sidecar) this.#options = { ...this.#options, archives: true };
+    this.run(disk);
+    if (sidecar) this.attach(sidecar);
+  }
+
+  // Starts a sidecar for the running member, and ends the one that it had.
+  attach(sidecar) {
+    const old = this.#sidecar;
+    // The old one may be in the middle of a call.
+    if (old) queueMicrotask(() => old.free());
+    this.#sidecar = sidecar;
+    sidecar?.start({
+      send: (message) => {
+        if (this.#sidecar === sidecar) this.#enter('sidecar', (m) => m.sidecar(this.#now(), message));
+      },
+      halt: (reason) => queueMicrotask(() => this.#tell({ type: 'halted', reason })),
+    });
+  }
+
+  // Calls `then` once the last changes are archived, or that has taken too long.
+  finishArchive(then) {
+    if (this.#sidecar) this.#sidecar.finish().then(then);
+    else then();
+  }
+
+  // Takes a port to the host of a peer. What comes by it waits there until the member runs. A peer
+  // that has a name and was started anew is not behind its old port any more, and not every browser
+  // tells that this one is closed.
+  addPeer(port, name) {
+    this.#peers.get(name)?.gone();
+    const link = this.#add(Port, port, true);
+    if (name !== undefined) this.#peers.set(name, link);
+    if (this.#member) link.open();
+  }
+
+  // Likewise a port to a relay.
+  addRelay(port) {
+    const link = this.#add(Port, port, false);
+    if (this.#member) link.open();
+  }
+
+  #add(Kind, to, ...more) {
+    const number = this.#links.length;
+    const enter = (what, ...told) =>
+      this.#enter(what, (m) => m[what](this.#now(), number, ...told));
+    const tell = (what, ...told) => {
+      if (what === 'frame' && this.stage) this.stage.in(told[0], () => enter(what, ...told));
+      else enter(what, ...told);
+    };
+    this.#links.push(new Kind(to, tell, ...more));
+    return this.#links[number];
+  }
+
+  client(session, body) {
+    this.#enter('client', (m) => m.client(this.#now(), session, body));
+  }
+
+  // A client asks by etcd's name for a call: in JSON, or in protobuf.
+  ask(session, id, path, request, token) {
+    const ask = typeof request === 'string' ? 'ask' : 'askBytes';
+    this.#enter(ask, (m) => m[ask](this.#now(), session, id, path, request, token));
+  }
+
+  // Nobody waits for an answer any more.
+  cancel(session, id) {
+    this.#enter('cancel', (m) => m.cancel(session, id));
+  }
+
+  // Holds or releases the events of a client that reads too slowly.
+  hold(session, isHeld) {
+    this.#enter('hold', (m) => m.hold(this.#now(), session, isHeld));
+  }
+
+  // Such a client ends its session.
+  end(session) {
+    this.#enter('end', (m) => m.end(this.#now(), session));
+  }
+
+  // Gives the member the time, and resolves when it has nothing more to do now.
+  wake() {
+    return new Promise((resolve) => {
+      this.#awaitingRest.push(resolve);
+      this.#tick();
+      this.#noteRest();
+    });
+  }
+
+  #noteRest() {
+    if (this.#awaitingRest.length === 0) return;
+    if (this.#member && Object.values(this.#due).includes(true)) return;
+    for (const resolve of this.#awaitingRest.splice(0)) resolve();
+  }
+
+  // Asks it to hand over and leave; `left` is told when it has.
+  leave() {
+    if (this.#member) this.finishArchive(() => this.#enter('leave', (m) => m.leave(this.#now())));
+    else this.#tell({ type: 'left' });
+  }
+
+  // Holds the member up, as a system does that stops a process: all that comes meanwhile waits.
+  freeze() {
+    this.#held ??= [];
+  }
+
+  thaw() {
+    const held = this.#held ?? [];
+    this.#held = null;
+    for (const go of held) go();
+  }
+
+  // Ends the member at once. Nothing is saved on the way: what counts is synced. Gives the member,
+  // for who can still free it.
+  shut() {
+    const member = this.#member;
+    this.#member = null;
+    this.attach(null);
+    this.#clock.clearTimeout(this.#timers.tick);
+    this.#timers.tick = 0;
+    for (const timer of Object.values(this.#timers)) clearTimeout(timer);
+    for (const link of this.#links) link.close();
+    this.#noteRest();
+    return member;
+  }
+
+  // Ends the port that would keep a process alive.
+  close() {
+    this.#events.port1.close();
+  }
+
+  #now() {
+    return this.#clock.now();
+  }
+
+  // Runs one entry into the module. A panic leaves it in pieces, so nothing is called after one.
+  #enter(name, call) {
+    if (!this.#member) return undefined;
+    if (this.#held) {
+      this.#held.push(() => this.#enter(name, call));
+      return undefined;
+    }
+    if (this.#isInCall) {
+      this.#afterCall(() => this.#enter(name, call));
+      return undefined;
+    }
+    const begun = performance.now();
+    let result;
+    try {
+      if (this.#module.hasCrashed) throw new Error('another store has crashed its module');
+      result = this.#call(() => call(this.#member));
+    } catch (error) {
+      this.shut();
+      const why = this.#module.lastPanic() ?? error?.message ?? error;
+      this.#tell({ type: 'failed', reason: `the member crashed: ${why}`, restart: true });
+      return undefined;
+    }
+    const ms = performance.now() - begun;
+    if (ms > this.longest.ms) this.longest = { ms, call: name };
+    if (name === 'turn') this.#schedule();
+    else this.#turnSoon();
+    this.#flush();
+    return result;
+  }
+
+  #call(call) {
+    this.#isInCall = true;
+    try {
+      return call();
+    } catch (error) {
+      // Members that sleep share instances of the module: see cloudflare/object/instances.js.
+      if (this.#options.sleeps && error instanceof WebAssembly.RuntimeError) {
+        this.#module.hasCrashed = true;
+      }
+      throw error;
+    } finally {
+      this.#isInCall = false;
+    }
+  }
+
+  // Runs `then` as soon as the module is not running, after all that waits already.
+  #afterCall(then) {
+    this.#afterwards.push(then);
+    if (!this.#isInCall) this.#flush();
+  }
+
+  #flush() {
+    if (this.#isFlushing) return;
+    this.#isFlushing = true;
+    // The loop also visits what is added meanwhile.
+    for (const then of this.#afterwards) {
+      try {
+        then();
+      } catch (error) {
+        // An error of the user is no crash of the member, and holds up no other answer.
+        queueMicrotask(() => { throw error; });
+      }
+    }
+    this.#afterwards = [];
+    this.#isFlushing = false;
+  }
+
+  // The member handles all inputs of one event in one turn.
+  #turnSoon() {
+    if (this.#due.turn) return;
+    this.#due.turn = true;
+    queueMicrotask(() => {
+      this.#due.turn = false;
+      this.#enter('turn', (m) => m.turn(this.#now()));
+      this.#noteRest();
+    });
+  }
+
+  // The next tick. One timer, set anew only when the member wants to wake earlier.
+  #schedule() {
+    if (!this.#member) return;
+    const at = this.#member.wakeAt();
+    if (this.#options.sleeps && this.#needsNoTimer(at)) return;
+    const wait = at - this.#now();
+    if (wait <= 0) {
+      this.#want('tick');
+      return;
+    }
+    if (this.#timers.tick && this.#wakesAt <= at) return;
+    this.#clock.clearTimeout(this.#timers.tick);
+    this.#wakesAt = at;
+    this.#timers.tick = this.#clock.setTimeout(() => {
+      this.#timers.tick = 0;
+      this.#tick();
+    }, wait);
+  }
+
+  // Whether a member that sleeps is at rest, or gets a turn after its sync anyway. Tells its alarm
+  // before the answers that depend on it.
+  #needsNoTimer(wakeAt) {
+    const alarm = this.#member.alarmAt();
+    const at = alarm === NEVER ? null : alarm;
+    if (at !== undefined && at !== this.alarmAt) {
+      this.alarmAt = at;
+      this.#tellFirst({ type: 'alarm', at });
+    }
+    if (wakeAt !== alarm) return this.#due.sync && wakeAt > this.#now();
+    this.#clock.clearTimeout(this.#timers.tick);
+    this.#timers.tick = 0;
+    return true;
+  }
+
+  #tick() {
+    this.#enter('tick', (m) => m.tick(this.#now()));
+  }
+
+  // Syncs, steps of jobs, and what a call has left to do run as events of their own behind those
+  // that wait already: so one flush serves a whole burst, and no request waits for all of them.
+  #want(what) {
+    if (this.#due[what]) return;
+    this.#due[what] = true;
+    // Node takes many messages of a port before it looks at its sockets.
+    // The platform of a member that sleeps joins syncs by itself.
+    const isAtOnce = what === 'sync' && this.#options.sleeps;
+    const soon = this.#clock.soon ?? (isAtOnce ? queueMicrotask : globalThis.setImmediate);
+    if (soon) soon(() => this.#take(what));
+    else this.#events.port2.postMessage(what);
+  }
+
+  #take(what) {
+    if (this.#held) {
+      this.#held.push(() => this.#take(what));
+      return;
+    }
+    this.#due[what] = false;
+    if (what === 'sync') this.#sync();
+    else if (what === 'work') this.#work();
+    else this.#tick();
+  }
+
+  #sync() {
+    const waits = this.#enter('sync', (m) => m.sync(this.#now()));
+    clearTimeout(this.#timers.sync);
+    if (waits) this.#timers.sync = setTimeout(() => this.#want('sync'), NO_ROOM_MS);
+  }
+
+  #work() {
+    const { Work } = this.#module;
+    const done = this.#enter('work', (m) => m.work(this.#now()));
+    if (done === Work.More) this.#want('work');
+    if (done === Work.Waiting) {
+      clearTimeout(this.#timers.work);
+      this.#timers.work = setTimeout(() => this.#want('work'), NOT_OPEN_MS);
+    }
+  }
+
+  // What the module calls. It is busy then, and cannot be called back.
+  #calls() {
+    return {
+      send: (link, frame) => {
+        const send = () => this.#links[link].send(frame);
+        return this.stage ? this.stage.out(frame, send, (then) => this.#afterCall(then)) : send();
+      },
+      closeLink: (link) => queueMicrotask(() => this.#links[link].gone()),
+      reply: (session, body) => this.#tell({ type: 'server', session, body }, [body.buffer]),
+      answer: (session, id, code, text) => this.#tell({ type: 'answer', session, id, code, text }),
+      answerBytes: (session, id, bytes) => (
+        this.#tell({ type: 'answer', session, id, code: 0, bytes })),
+      toSidecar: (message) => queueMicrotask(() => this.#sidecar?.handle(message)),
+      report: (report) => this.#tell({ type: 'report', report }),
+      formed: (cluster) => this.#tell({ type: 'formed', cluster }),
+      wantSync: () => this.#want('sync'),
+      wantWork: () => this.#want('work'),
+      left: () => queueMicrotask(() => this.#tell({ type: 'left' })),
+      halted: (reason) => queueMicrotask(() => this.#tell({ type: 'halted', reason })),
+    };
+  }
+}

@@ -1,0 +1,82 @@
+// One member, on this very thread. What is said to it and what it says are messages, so that it can
+// as well be on another one: see thread.js of each platform.
+//
+//   start, ask, cancel, hold, end, stop ──► member ──► started, leads, answer, stopped, failed
+
+import { Host } from './host.js';
+import { instantiate } from '../generated/kvorum_worker.js';
+
+/**
+ * A member that is told by the function that this returns, and that tells `tell`. `openFiles`
+ * opens a directory of the platform's.
+ */
+export function member(openFiles, tell, openSidecar) {
+  let host;
+  let files;
+  let leads = false;
+
+  // Clients ask the leader: a follower would only forward their requests.
+  function tellIfElected({ role }) {
+    const before = leads;
+    leads = role === 'Leader';
+    if (leads && !before) tell({ type: 'leads' });
+  }
+
+  // Nothing is to be saved: what was promised is synced.
+  function end(message) {
+    host?.shut()?.free();
+    host?.close();
+    files?.close();
+    tell(message);
+  }
+
+  async function start({ module, options, dir, ports }) {
+    try {
+      const wasm = await instantiate(module);
+      host = new Host(wasm, options, (message) => {
+        if (message.type === 'answer') tell(message);
+        else if (message.type === 'report') tellIfElected(message.report);
+        else if (message.reason) end({ ...message, type: 'failed' });
+      });
+      ports.forEach((port) => host.addPeer(port));
+      files = dir && await openFiles(dir);
+      const disk = files ? wasm.Disk.onFiles(files) : wasm.Disk.inMemory();
+      await host.runWith(disk, await openSidecar?.(options));
+    } catch (error) {
+      end({ type: 'failed', reason: `${error?.message ?? error}` });
+      return;
+    }
+    tell({ type: 'started' });
+  }
+
+  return (message) => {
+    switch (message.type) {
+      case 'start':
+        start(message);
+        break;
+      case 'stop':
+        host.finishArchive(() => end({ type: 'stopped' }));
+        break;
+      default:
+        passOn(host, message);
+    }
+  };
+}
+
+/** Gives a host a message about the session of a client. */
+export function passOn(host, message) {
+  switch (message.type) {
+    case 'ask':
+      host.ask(message.session, message.id, message.path, message.request, message.token);
+      break;
+    case 'cancel':
+      host.cancel(message.session, message.id);
+      break;
+    case 'hold':
+      host.hold(message.session, message.isHeld);
+      break;
+    case 'end':
+      host.end(message.session);
+      break;
+  }
+}

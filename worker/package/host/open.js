@@ -1,0 +1,219 @@
+// Starts members in this process and gives the client of their cluster.
+
+import { checkLogin } from '../client/access.js';
+import { toBase64 } from '../client/bytes.js';
+import { Channel } from './channel.js';
+import { Client } from '../client/client.js';
+import { SteadyClock } from './clock.js';
+import { Cluster } from './cluster.js';
+import { Code } from '../client/error.js';
+import { invited } from './host.js';
+import { loggedIn } from '../client/login.js';
+import { member } from './member.js';
+import { shown, warnOfOptions } from '../client/options.js';
+import { sleep } from '../client/pauses.js';
+import { REAL_TIME, clientTime } from '../client/time.js';
+
+const MEMBERS_MAX = 9;
+// A cluster that has not begun to serve by then will not. On a busy machine it takes seconds.
+const START_MS = 60_000;
+const ASK_AGAIN_MS = 10;
+// Clusters in files are told from all others by their members' directories; their name is the same.
+const NAME = 'default';
+const NO_USER = 'etcdserver: user name is empty';
+const OPTIONS = [
+  'members', 'dir', 'join', 'name', 'threads', 'quotaBytes', 'listen', 'seed', 'clock', 'user',
+  'password', 'token', 'wasm', 'thread', 'follow', 'archive',
+];
+
+/**
+ * The function `open` of a platform, which offers
+ *
+ *   module(wasm)         the compiled wasm module, which may be elsewhere than usual
+ *   thread(script)       a member on a thread of its own: post, onmessage, end; if it has threads
+ *   openFiles(dir)       a member's directory
+ *   names(dir)           what is in a directory, which is made if it is missing
+ *   mark(dir, name)      an empty file
+ *   share(dir, run)      where others may have a directory: the way to the members that run there
+ *   listen(way, url)     a server for clients in other processes
+ *   openSidecar(options) what follows another cluster or writes an archive for a member
+ *   limits               options of members where memory is short
+ *   hold()               keeps the process alive until the function that it returns is called
+ */
+export const opener = (platform) => async function open(options = {}) {
+  const { dir, listen, token, clock, seed } = options;
+  check(options);
+  if ((options.follow || options.archive) && !platform.openSidecar) {
+    throw new TypeError('follow and archive are for Node and Deno, and not for browsers');
+  }
+  const login = checkLogin(options);
+  const release = platform.hold();
+  try {
+    const names = await members(platform, options);
+    const run = () => start(platform, options, names);
+    const way = dir !== undefined && platform.share ? await platform.share(dir, run) : await run();
+    // Others say by themselves who they are.
+    const server = listen && await platform.listen(way, listen);
+    return new Client(loggedIn(way, login, token), server, clientTime(clock, seed));
+  } finally {
+    release();
+  }
+};
+
+/** Starts these members, and gives the way to them once they serve. */
+async function start(platform, options, names) {
+  const { dir, join, seed, clock, quotaBytes, threads, wasm, thread, follow, archive } = options;
+  // What one caller alone uses in memory need not wait for a thread.
+  const isSmall = names.length === 1 && dir === undefined && !join && !follow && !archive;
+  const apart = threads ?? (seed === undefined && !clock && !isSmall);
+  const time = apart ? undefined : clock ?? new SteadyClock();
+  const ports = wire(names, platform.thread ? clock : time);
+  const module = await platform.module(wasm);
+  const members = names.map(() => (apart ? platform.thread(thread) : here(platform)));
+  try {
+    await beginAll(members, clock, (place) => ({
+      module,
+      options: {
+        cluster: NAME,
+        member: names[place],
+        members: names,
+        clock: time,
+        seed: seed === undefined ? undefined : seed + place / MEMBERS_MAX,
+        ...platform.limits,
+        quotaBytes: quotaBytes ?? platform.limits?.quotaBytes,
+        follow,
+        archive,
+        ...join && { ...invited(join), givesUpPlace: dir === undefined },
+      },
+      dir: dir === undefined ? undefined : `${dir}/${names[place]}`,
+      ports: ports[place],
+    }));
+    const cluster = new Cluster(platform, members);
+    await served(cluster, follow, clock);
+    return cluster;
+  } catch (error) {
+    for (const one of members) one.end();
+    throw error;
+  }
+}
+
+function check(options) {
+  warnOfOptions('open', options, OPTIONS);
+  const { members, dir, join, threads, seed, clock } = options;
+  if (join && (members !== undefined || seed !== undefined || clock)) {
+    throw new TypeError('who joins a cluster is one member of it, in its time');
+  }
+  const possible = Number.isInteger(members) && members >= 1 && members <= MEMBERS_MAX;
+  if (members !== undefined && !possible) {
+    throw new RangeError(`a cluster has 1 to ${MEMBERS_MAX} members, and not ${shown(members)}`);
+  }
+  if ((seed !== undefined || clock) && (threads || dir !== undefined)) {
+    throw new TypeError('what has a seed or a clock of its own runs in memory, on this thread');
+  }
+}
+
+/**
+ * Waits for an answer that the whole cluster vouches for: from then on it takes writes. This one is for
+ * everybody, also in a cluster that has users.
+ */
+async function served(cluster, follow, clock) {
+  const until = REAL_TIME.now() + START_MS;
+  for (;;) {
+    try {
+      // A replica serves once it has its data, also while the followed cluster is away.
+      if (follow) await cluster.call('/v3/kv/range', replicaProbe(follow));
+      else await cluster.call('/v3/auth/status', {});
+      return;
+    } catch (error) {
+      if (follow && (error.message === NO_USER || error.message.includes('replica differs'))) return;
+      if (error.code !== Code.Unavailable || REAL_TIME.now() > until) throw error;
+    }
+    await (clock ? clock.settled() : sleep(ASK_AGAIN_MS, REAL_TIME));
+  }
+}
+
+const replicaProbe = ({ prefix }) => ({ key: toBase64(prefix || '\0'), serializable: true });
+
+/** The names of the members that run here. */
+async function members(platform, { dir, join, name, members: wanted }) {
+  if (join) return [await joined(platform, dir, name)];
+  const count = dir === undefined ? wanted ?? 1 : await formation(platform, dir, wanted);
+  return Array.from({ length: count }, (_, place) => `${place + 1}`);
+}
+
+/** The name of a member that follows an invitation: a directory keeps its first one. */
+async function joined(platform, dir, wanted) {
+  const drawn = crypto.getRandomValues(new Uint32Array(1))[0].toString(16);
+  const name = wanted ?? `guest-${drawn}`;
+  if (dir === undefined) return name;
+  const names = await platform.names(dir);
+  const [known] = names.flatMap((file) => /^joined-(.+)$/.exec(file)?.[1] ?? []);
+  if (known === undefined) {
+    if (names.length > 0) throw new Error(`${dir} holds a cluster of its own: choose another one`);
+    await platform.mark(dir, `joined-${name}`);
+  }
+  if (known !== undefined && wanted !== undefined && wanted !== known) {
+    throw new Error(`${dir} is that of member ${known}, and not of ${wanted}`);
+  }
+  return known ?? name;
+}
+
+/** How many members a cluster's directory has: it is written down when they are first chosen. */
+async function formation(platform, dir, wanted) {
+  const names = await platform.names(dir);
+  if (names.some((name) => name.startsWith('joined-'))) {
+    throw new Error(`${dir} is that of a member of another cluster: open it with its link again`);
+  }
+  const [known] = names.flatMap((name) => /^members-(\d+)$/.exec(name)?.[1] ?? []).map(Number);
+  if (known === undefined) {
+    await platform.mark(dir, `members-${wanted ?? 1}`);
+    return wanted ?? 1;
+  }
+  if (wanted !== undefined && wanted !== known) {
+    throw new Error(`${dir} holds a cluster of ${known}, and not of ${wanted}: open it without a `
+      + 'number, or choose another directory');
+  }
+  return known;
+}
+
+/** For each member the ports to all others. */
+function wire(names, clock) {
+  const ports = names.map(() => []);
+  for (let one = 0; one < names.length; one += 1) {
+    for (let other = one + 1; other < names.length; other += 1) {
+      const { port1, port2 } = clock ? new Channel(clock) : new MessageChannel();
+      ports[one].push(port1);
+      ports[other].push(port2);
+    }
+  }
+  return ports;
+}
+
+/** A member on the caller's own thread. */
+function here(platform) {
+  const one = { onmessage: null, end() {} };
+  one.post = member(platform.openFiles, (message) => one.onmessage?.(message), platform.openSidecar);
+  return one;
+}
+
+/** With a clock the members start one after the other, so that each run has the same order. */
+async function beginAll(members, clock, messageAt) {
+  if (!clock) {
+    await Promise.all(members.map((one, place) => begin(one, messageAt(place))));
+    return;
+  }
+  for (const [place, one] of members.entries()) {
+    await begin(one, messageAt(place));
+    await clock.settled();
+  }
+}
+
+const begin = (one, message) => new Promise((resolve, reject) => {
+  one.onmessage = ({ type, reason }) => {
+    if (type === 'started') resolve();
+    // The others may still be starting.
+    else if (type === 'leads') one.leads = true;
+    else if (reason) reject(new Error(reason));
+  };
+  one.post({ type: 'start', ...message });
+});

@@ -1,0 +1,27 @@
+// etcd's call `Snapshot`: a backup file in pieces. The sidecar's module makes them from parts of the
+// member's history, and a part is read only when the pieces of the previous one are taken.
+
+const HISTORY_PART = '/kvorumpb.History/HistoryPart';
+const UNAVAILABLE = 14;
+
+/**
+ * Yields the answers of the call.
+ *
+ * @template {'protobuf' | 'json'} Format
+ * @param {() => ReturnType<typeof import('../generated/kvorum_sidecar.js').instantiate>} loadSidecar
+ * @param {(method: string, request: Uint8Array) => Promise<Uint8Array>} call throws errors with a `code`
+ * @param {Format} format
+ */
+export async function* snapshot(loadSidecar, call, format) {
+  const backup = new (await loadSidecar()).Snapshot();
+  for (let request = backup.request(); request; request = backup.request()) {
+    try {
+      backup.take(await call(HISTORY_PART, request));
+    } catch (error) {
+      if (/** @type {{ code?: number }} */ (error).code !== UNAVAILABLE || !backup.restart()) throw error;
+    }
+    for (let answer = backup[format](); answer; answer = backup[format]()) {
+      yield /** @type {Format extends 'json' ? string : Uint8Array} */ (answer);
+    }
+  }
+}
