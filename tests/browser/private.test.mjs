@@ -9,8 +9,8 @@ import { join } from 'node:path';
 import { BadProxy } from '../lib/bad_proxy.mjs';
 import { need } from '../lib/env.mjs';
 import { Etcdctl } from '../lib/etcdctl.mjs';
+import { freePorts } from '../lib/ports.mjs';
 import { scene } from '../lib/scene.mjs';
-import { freePorts } from '../lib/server.mjs';
 import { until } from '../lib/until.mjs';
 
 const HEALTHY_MS = 20_000;

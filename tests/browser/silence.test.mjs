@@ -1,8 +1,8 @@
 // Sockets that die without any event, as they do in Safari and when a phone changes its network.
 
 import { startLink } from '../lib/link.mjs';
+import { freePorts } from '../lib/ports.mjs';
 import { HUB_GONE, scene } from '../lib/scene.mjs';
-import { freePorts } from '../lib/server.mjs';
 import { until } from '../lib/until.mjs';
 
 scene('a page and its members detect blackholed sockets, and reconnect', async (stage) => {

@@ -10,7 +10,7 @@ import { promisify } from 'node:util';
 
 import { need } from '../lib/env.mjs';
 import { NodeMember } from '../lib/node.mjs';
-import { freePorts } from '../lib/server.mjs';
+import { freePorts } from '../lib/ports.mjs';
 import { PATIENCE_MS, until } from '../lib/until.mjs';
 import { project, start as startCluster } from '../package/installed.mjs';
 import { installClients } from './install.mjs';

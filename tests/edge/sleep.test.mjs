@@ -10,6 +10,7 @@ import { Workerd } from '../lib/workerd.mjs';
 const MIB = 1024 * 1024;
 const NOW = 1_800_000_000_000;
 const ALL = { key: btoa('k'), range_end: btoa('l') };
+const INSTANCES = new URL('../../worker/package/cloudflare/object/instances.js', import.meta.url);
 const MODULE = '(name = "links.js"';
 const OBJECTS = `
   import { Sleeper } from './sleeper.js';
@@ -33,6 +34,7 @@ async function sleepers(stage) {
   }));
   await workerd.kill();
   await copyFlat(new URL('sleeper.js', import.meta.url), workerd.dir);
+  await copyFlat(INSTANCES, workerd.dir);
   const call = async (...args) => (await workerd.post('/', args)).json();
   const restart = async (options) => {
     await workerd.kill();

@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 
 import { Project } from '../lib/package.mjs';
+import { freePorts } from '../lib/ports.mjs';
 import { scene } from '../lib/scene.mjs';
-import { freePorts } from '../lib/server.mjs';
 import { until } from '../lib/until.mjs';
 
 // These need Node 22, which is installed with them.

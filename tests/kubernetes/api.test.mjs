@@ -6,11 +6,11 @@ import { generateKeyPairSync } from 'node:crypto';
 import { spawn } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { request } from 'node:https';
-import { createServer } from 'node:net';
 import { join } from 'node:path';
 
 import { need } from '../lib/env.mjs';
 import { ctl } from '../lib/etcdctl.mjs';
+import { freePorts } from '../lib/ports.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { startEtcd } from '../lib/etcd.mjs';
@@ -35,7 +35,7 @@ class ApiServer {
     await writeFile(path('accounts.pub'), publicKey);
     await writeFile(path('accounts.key'), privateKey);
     await writeFile(path('tokens'), `${TOKEN},admin,1,system:masters\n`);
-    server.port = await freePort();
+    [server.port] = await freePorts(1);
     server.#args = [
       `--etcd-servers=${etcd}`, '--bind-address=127.0.0.1', `--secure-port=${server.port}`,
       `--cert-dir=${path('certificates')}`, `--token-auth-file=${path('tokens')}`,
@@ -112,14 +112,6 @@ class ApiServer {
     const options = { host: '127.0.0.1', port: this.port, method, path, headers };
     return request({ ...options, rejectUnauthorized: false }, then);
   }
-}
-
-async function freePort() {
-  const server = createServer();
-  await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const { port } = server.address();
-  await new Promise((resolve) => server.close(resolve));
-  return port;
 }
 
 const configMap = (name, data) => ({ metadata: { name, labels: { app: 'test' } }, data });

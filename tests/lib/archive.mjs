@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 
 import { need } from './env.mjs';
-import { freePorts } from './server.mjs';
+import { freePorts } from './ports.mjs';
 import { until } from './until.mjs';
 
 /** Serves the bucket `bucket` until the test ends. Returns environment variables for clients. */

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 
 import { need } from './env.mjs';
-import { freePorts } from './server.mjs';
+import { freePorts } from './ports.mjs';
 import { until } from './until.mjs';
 
 /** Starts etcd with these extra flags. `protocol` is the scheme of its client URL. */

@@ -2,11 +2,11 @@
 
 import { once } from 'node:events';
 import { spawn } from 'node:child_process';
-import { createServer } from 'node:net';
 import { join } from 'node:path';
 
 import { need } from './env.mjs';
 import { Etcdctl } from './etcdctl.mjs';
+import { freePorts } from './ports.mjs';
 import { until } from './until.mjs';
 
 /**
@@ -65,13 +65,4 @@ export class Server {
     child.kill('SIGKILL');
     await once(child, 'exit');
   }
-}
-
-/** Ports that were free a moment ago. */
-export async function freePorts(count) {
-  const listeners = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'));
-  await Promise.all(listeners.map((listener) => once(listener, 'listening')));
-  const ports = listeners.map((listener) => listener.address().port);
-  await Promise.all(listeners.map((listener) => once(listener.close(), 'close')));
-  return ports;
 }

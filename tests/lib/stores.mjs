@@ -9,7 +9,7 @@ import { pathToFileURL } from 'node:url';
 
 import { need } from './env.mjs';
 import { Project } from './package.mjs';
-import { freePorts } from './server.mjs';
+import { freePorts } from './ports.mjs';
 import { until } from './until.mjs';
 
 // Node 20 has no WebSocket without a flag.

@@ -2,12 +2,12 @@
 
 import { spawn } from 'node:child_process';
 import { cp, mkdir, mkdtemp, readFile, readdir, rm, writeFile } from 'node:fs/promises';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 import { need } from './env.mjs';
 import { copyFlat } from './flat.mjs';
+import { freePorts } from './ports.mjs';
 import { until } from './until.mjs';
 
 export const MEMBERS = ['1', '2', '3'];
@@ -53,14 +53,6 @@ ${SOCKETS}
     (name = "beside", http = (), service = "beside"),
     `;
 
-async function freePort() {
-  const server = createServer();
-  await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const { port } = server.address();
-  await new Promise((resolve) => server.close(resolve));
-  return port;
-}
-
 export class Workerd {
   #env;
   #process;
@@ -89,9 +81,10 @@ export class Workerd {
       await writeFile(file, before.replace(from, to));
     }
     await mkdir(made.objects);
-    made.port = await freePort();
+    const [port, besidePort] = await freePorts(2);
+    made.port = port;
     made.url = `http://127.0.0.1:${made.port}`;
-    if (code) made.beside = `http://127.0.0.1:${await freePort()}`;
+    if (code) made.beside = `http://127.0.0.1:${besidePort}`;
     made.run();
     return made;
   }

@@ -10,8 +10,8 @@ import { Gateway } from '../../worker/package/client/gateway.js';
 import { need } from '../lib/env.mjs';
 import { Etcdctl, ctl } from '../lib/etcdctl.mjs';
 import { Project } from '../lib/package.mjs';
+import { freePorts } from '../lib/ports.mjs';
 import { scene } from '../lib/scene.mjs';
-import { freePorts } from '../lib/server.mjs';
 
 // A cluster takes nobody in before its members have been connected for five seconds.
 const HEALTHY_MS = 20_000;

@@ -9,8 +9,8 @@ import { pathToFileURL } from 'node:url';
 import * as vite8 from 'vite';
 
 import { Project } from '../lib/package.mjs';
+import { freePorts } from '../lib/ports.mjs';
 import { scene } from '../lib/scene.mjs';
-import { freePorts } from '../lib/server.mjs';
 import { until } from '../lib/until.mjs';
 import { BUILD_MS, SAYS, follow, run, shellOf, withPackages } from './recipes.mjs';
 

@@ -8,8 +8,9 @@ import { join } from 'node:path';
 import { need } from '../lib/env.mjs';
 import { Etcdctl } from '../lib/etcdctl.mjs';
 import { Project } from '../lib/package.mjs';
+import { freePorts } from '../lib/ports.mjs';
 import { scene } from '../lib/scene.mjs';
-import { freePorts, servers } from '../lib/server.mjs';
+import { servers } from '../lib/server.mjs';
 import { until } from '../lib/until.mjs';
 import { FIRST_LINES, SEEN } from './lines.mjs';
 

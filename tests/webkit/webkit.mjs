@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 
 import { need } from '../lib/env.mjs';
-import { freePorts } from '../lib/server.mjs';
+import { freePorts } from '../lib/ports.mjs';
 import { until } from '../lib/until.mjs';
 
 /** WebKit renders without a GPU here, so it is slow on a busy machine. */

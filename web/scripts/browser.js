@@ -8,9 +8,11 @@
 //
 // Ticks come from this Worker's own timer: the page's is slowed when its tab is hidden.
 
+import { MEMBERS_DIR } from '../../worker/package/generated/constants.js';
 import * as wasm from '../../worker/package/generated/site/kvorum_worker.js';
 import { Host } from '../../worker/package/host/host.js';
 import { OpfsFiles, holdsData, isRefusal } from '../../worker/package/browser/opfs.js';
+import { startConverting } from '../../worker/package/host/lifecycle.js';
 import { Stage } from './stage.js';
 
 // The module loads while the page finds out whether the member may start.
@@ -80,7 +82,7 @@ async function open({ cluster, member, backup, inMemory }) {
   }
   try {
     const root = await navigator.storage.getDirectory();
-    const top = await root.getDirectoryHandle('kvorum', { create: true });
+    const top = await root.getDirectoryHandle(MEMBERS_DIR, { create: true });
     const home = await top.getDirectoryHandle(cluster, { create: true });
     directory = await home.getDirectoryHandle(member, { create: true });
   } catch (error) {
@@ -134,16 +136,7 @@ async function start(options) {
     post({ type: 'failed', reason, restart: !(error instanceof DataRefused) });
     return;
   }
-  try {
-    run();
-  } catch (error) {
-    try {
-      if (!await isConverted(options)) throw error;
-      run();
-    } catch (why) {
-      fail(why);
-    }
-  }
+  await startConverting(run, () => isConverted(options)).catch(fail);
 }
 
 // `backup` is the history of a branch, or a `Backup` of restore.js.

@@ -9,13 +9,9 @@
 /// <reference lib="dom" />
 /// <reference lib="dom.asynciterable" />
 
+import { MEMBERS_DIR, RESTORED_FILE, RESTORES_DIR } from '../../worker/package/generated/constants.js';
 import { pick } from './folder.js';
 
-/** The directories of members and of restores: see web/src/browser/storage.rs. */
-const MEMBERS = 'kvorum';
-const RESTORES = 'kvorum-restore';
-/** `RESTORED_FILE` in crates/storage/src/restore.rs. */
-const STORE = 'store-00000001';
 /** Empty files. The first says that all old files are set aside, the second that they can go. */
 const SWAPPED = 'swapped';
 const COMMITTED = 'committed';
@@ -54,7 +50,7 @@ export async function prepare({ cluster, members, source, show }) {
   current = restore;
   try {
     await exclusively(cluster, () => settle(cluster));
-    const staging = await directory([RESTORES, cluster, 'new'], CREATE);
+    const staging = await directory([RESTORES_DIR, cluster, 'new'], CREATE);
     const { summary, backup } = await inWorker({ ...from, members: members.length, staging }, show);
     restore.backup = backup;
     return summary;
@@ -69,15 +65,15 @@ export async function swap() {
   const { cluster, members, backup } = current ?? {};
   if (!cluster || !members || !backup) throw new Error('choose the backup again');
   await exclusively(cluster, async () => {
-    const work = await directory([RESTORES, cluster]);
+    const work = await directory([RESTORES_DIR, cluster]);
     if (!work) return;
-    const home = /** @type {FileSystemDirectoryHandle} */ (await directory([MEMBERS, cluster], CREATE));
+    const home = /** @type {FileSystemDirectoryHandle} */ (await directory([MEMBERS_DIR, cluster], CREATE));
     await moveAll(home, await work.getDirectoryHandle('old', CREATE));
     await work.getFileHandle(SWAPPED, CREATE);
     const staging = await work.getDirectoryHandle('new');
     for (const [number, member] of (backup.parts ? [] : members).entries()) {
       const store = await staging.getFileHandle(`${number}`);
-      await move(store, await home.getDirectoryHandle(member, CREATE), STORE);
+      await move(store, await home.getDirectoryHandle(member, CREATE), RESTORED_FILE);
     }
   });
   return backup;
@@ -119,10 +115,10 @@ function end(isCommitted) {
  * @param {boolean} [isCommitted] by default, whether a new member has seen its cluster form
  */
 async function settle(cluster, isCommitted) {
-  const work = await directory([RESTORES, cluster]);
+  const work = await directory([RESTORES_DIR, cluster]);
   if (!work) return;
   const marks = await namesIn(work);
-  const home = /** @type {FileSystemDirectoryHandle} */ (await directory([MEMBERS, cluster], CREATE));
+  const home = /** @type {FileSystemDirectoryHandle} */ (await directory([MEMBERS_DIR, cluster], CREATE));
   const isSwapped = marks.includes(SWAPPED);
   if (marks.includes(COMMITTED) || (isCommitted ?? (isSwapped && await hasFormed(home)))) {
     await work.getFileHandle(COMMITTED, CREATE);
@@ -135,10 +131,10 @@ async function settle(cluster, isCommitted) {
   }
   // Remove the old files before the marks, which say that they are not wanted.
   await remove(work, 'old');
-  const restores = /** @type {FileSystemDirectoryHandle} */ (await directory([RESTORES]));
+  const restores = /** @type {FileSystemDirectoryHandle} */ (await directory([RESTORES_DIR]));
   await remove(restores, cluster);
   // This fails while another cluster is being restored.
-  await (await directory([]))?.removeEntry(RESTORES).catch(() => {});
+  await (await directory([]))?.removeEntry(RESTORES_DIR).catch(() => {});
 }
 
 /** @param {FileSystemDirectoryHandle} home */
@@ -177,12 +173,12 @@ function inWorker(job, show) {
  * @param {() => Promise<T>} work
  */
 async function exclusively(cluster, work) {
-  const unlock = await lock(`${RESTORES}-moves/${cluster}`, {});
+  const unlock = await lock(`${RESTORES_DIR}-moves/${cluster}`, {});
   return work().finally(unlock);
 }
 
 /** Takes the lock that a restore holds until its end, if it is free. @param {string} cluster */
-const own = (cluster) => lock(`${RESTORES}/${cluster}`, { ifAvailable: true });
+const own = (cluster) => lock(`${RESTORES_DIR}/${cluster}`, { ifAvailable: true });
 
 /**
  * Takes a Web Lock. A page that gets none has no files either, and needs none.

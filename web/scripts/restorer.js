@@ -7,11 +7,10 @@
 
 /// <reference lib="dom" />
 
+import { RESTORED_FILE } from '../../worker/package/generated/constants.js';
 import { createSidecar } from './folder.js';
 import { loadModule } from './wasm.js';
 
-/** `RESTORED_FILE` in crates/storage/src/restore.rs. */
-const STORE = 'store-00000001';
 const COPY_BYTES = 4 * 1024 * 1024;
 /** The limit on the history that members in memory restore. Each of them holds all of it. */
 const IN_MEMORY_BYTES = 256_000_000;
@@ -94,7 +93,7 @@ async function inFiles(staging, members) {
   // The module closes the file when it restarts, and OPFS could not open it again at once.
   const methods = ['read', 'write', 'truncate', 'getSize', 'flush'];
   const kept = { ...Object.fromEntries(methods.map((name) => [name, first[name].bind(first)])), close() {} };
-  const restore = new node.Restore({}, node.Disk.onFiles({ names: () => [STORE], open: () => kept }));
+  const restore = new node.Restore({}, node.Disk.onFiles({ names: () => [RESTORED_FILE], open: () => kept }));
   const finish = async () => {
     const digest = restore.finish();
     const [size, block] = [first.getSize(), new Uint8Array(COPY_BYTES)];

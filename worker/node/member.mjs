@@ -7,7 +7,6 @@ import { dirname, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
-import { NodeFiles } from '../package/node/files.mjs';
 import { fail, runMember } from '../package/node/program.mjs';
 
 const HERE = dirname(fileURLToPath(import.meta.url));
@@ -71,4 +70,4 @@ async function converted(files) {
   return (await load('convert.js')).converted(files, module);
 }
 
-await runMember({ wasm, Host, invited, NodeFiles, converted }, given);
+await runMember({ wasm, Host, invited, converted }, given);

@@ -3,13 +3,12 @@
 
 import { once } from 'node:events';
 import { spawn } from 'node:child_process';
-import { readFile } from 'node:fs/promises';
 import { parseArgs } from 'node:util';
 
-import { NodeFiles } from '../node/files.mjs';
 import { Host, invited } from '../host/host.js';
 import { instantiate } from '../generated/kvorum_worker.js';
 import { open } from '../node/index.js';
+import { wasmModule } from '../node/parts.js';
 import { openSidecar } from '../node/sidecar.js';
 import { fail, runMember } from '../node/program.mjs';
 import { SIDECAR_FLAGS, SIDECAR_USAGE, sidecarOptions } from './flags.js';
@@ -34,8 +33,6 @@ Or one member of a cluster whose others are elsewhere, which says what happens t
   --members NAMES           the names of all initial members, with commas between them [1,2,3]
   --cluster NAME            the cluster [default]
 ${SIDECAR_USAGE}`;
-
-const MODULE = new URL('../generated/kvorum_worker_bg.wasm', import.meta.url);
 
 const OPTIONS = {
   'data-dir': { type: 'string', default: 'default.kvorum' },
@@ -78,10 +75,10 @@ if (values.relay) {
     process.exit(code ?? 1);
   }
   process.once('disconnect', () => process.kill(process.pid, 'SIGTERM'));
-  const wasm = await instantiate(await readFile(MODULE));
+  const wasm = await instantiate(await wasmModule());
   const args = { members: '1,2,3', ...values, dir: values['data-dir'] };
   const sidecar = await openSidecar(values).catch((error) => fail(error.message));
-  await runMember({ wasm, Host, invited, NodeFiles, sidecar }, args);
+  await runMember({ wasm, Host, invited, sidecar }, args);
 } else {
   await serve();
 }

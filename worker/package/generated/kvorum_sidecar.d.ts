@@ -1,4 +1,5 @@
-// The part of the module in worker/sidecar that checked scripts use. The build generates its script.
+// The part of the module in worker/sidecar that checked scripts use. The build generates its
+// script.
 
 /** Makes an instance of the module. */
 export function instantiate(module: WebAssembly.Module): Promise<{

@@ -6,9 +6,11 @@ export interface Restore {
   finish(): bigint;
 }
 
-/** Makes an instance of the module. */
-export function instantiate(module: WebAssembly.Module): Promise<{
-  Disk: { onFiles(files: object): { free(): void } };
+export interface Exports {
+  Disk: { onFiles(files: object): { free(): void }; inMemory(): { free(): void } };
   Restore: new (options: object, disk: object) => Restore;
   beginLog(options: object, disk: object, digest: bigint): void;
-}>;
+}
+
+/** Makes an instance of the module. */
+export function instantiate(module: WebAssembly.Module): Promise<Exports>;

@@ -10,37 +10,36 @@
 // Nothing may call the module while the module is calling the host. So what it has to tell waits
 // until its call has returned (`#afterCall`), and the user of a host may call it back at any time.
 
+import {
+  BUNDLE_BYTES, BUNDLE_LENGTH_BYTES, BUNDLE_MARK, CloseCode, LINK_QUEUE_BYTES, SILENT_CHECKS,
+} from '../generated/constants.js';
+
 const RECONNECT_MIN_MS = 50;
 const RECONNECT_MAX_MS = 2500;
 const ASK_MS = 2000;
 // A relay that was asked by `?keepalive` sends a text every 2 s. Safari may lose a socket without an
-// event, so one that is silent for this many checks counts as closed. web/src/browser/socket.rs has the
-// same rule.
+// event, so one that is silent for SILENT_CHECKS checks counts as closed. web/src/browser/socket.rs
+// has the same rule.
 const CHECK_EVERY_MS = 1000;
-const SILENT_CHECKS = 10;
-// LINK_QUEUE_BYTES in crates/api/src/limits.rs. A socket that takes no more is a relay that hangs:
-// raft says again what is lost with it.
-const SOCKET_BUFFER_BYTES = 128 * 1024 * 1024;
-// Some way before that the socket is full: its clients get nothing large until half of it is
+// A socket with LINK_QUEUE_BYTES unsent is a relay that hangs: raft says again what is lost with
+// it. Some way before that the socket is full: its clients get nothing large until half of it is
 // written. A socket does not tell, so it is looked at.
 const SOCKET_FULL_BYTES = 4 * 1024 * 1024;
 const ROOM_EVERY_MS = 5;
 // What found no room in a file is tried again after this long, as is a file that is not open yet.
 const NO_ROOM_MS = 200;
 const NOT_OPEN_MS = 20;
-// CloseCode in crates/api/src/frame.rs: after these the same socket would be closed again.
-const CLOSED_FOR_GOOD = new Set([4003, 4004, 4005, 4007]);
+// After these the same socket would be closed again.
+const CLOSED_FOR_GOOD = new Set([
+  CloseCode.Foreign, CloseCode.NameTaken, CloseCode.Reload, CloseCode.Rebound,
+]);
 
 // Several frames in one message, which a relay offers if it is asked by `?bundles`: see
 // crates/kvorum/src/transport/bundle.rs.
-const BUNDLE_MARK = 0;
-const BUNDLE_BYTES = 64 * 1024;
-const LENGTH_BYTES = 4;
-
 function* framesOf(bundle) {
   const view = new DataView(bundle.buffer);
-  for (let at = 1; at + LENGTH_BYTES <= bundle.length;) {
-    const begin = at + LENGTH_BYTES;
+  for (let at = 1; at + BUNDLE_LENGTH_BYTES <= bundle.length;) {
+    const begin = at + BUNDLE_LENGTH_BYTES;
     at = begin + view.getUint32(at);
     yield bundle.slice(begin, at);
   }
@@ -52,8 +51,8 @@ function bundleOf(frames, bytes) {
   let at = 1;
   for (const frame of frames) {
     view.setUint32(at, frame.length);
-    bundle.set(frame, at + LENGTH_BYTES);
-    at += LENGTH_BYTES + frame.length;
+    bundle.set(frame, at + BUNDLE_LENGTH_BYTES);
+    at += BUNDLE_LENGTH_BYTES + frame.length;
   }
   return bundle;
 }
@@ -227,11 +226,11 @@ class Relay {
   send(frame) {
     const socket = this.#socket;
     if (socket?.readyState !== WebSocket.OPEN) return false;
-    if (socket.bufferedAmount > SOCKET_BUFFER_BYTES) {
+    if (socket.bufferedAmount > LINK_QUEUE_BYTES) {
       socket.close(1000);
       return false;
     }
-    const bytes = LENGTH_BYTES + frame.length;
+    const bytes = BUNDLE_LENGTH_BYTES + frame.length;
     if (this.#bundleBytes + bytes > BUNDLE_BYTES) this.#sendBundle();
     if (this.#bundle && bytes < BUNDLE_BYTES) {
       this.#bundleBytes += bytes;

@@ -5,6 +5,7 @@
 
 import { Host } from './host.js';
 import { instantiate } from '../generated/kvorum_worker.js';
+import { endHost, startHost } from './lifecycle.js';
 
 /**
  * A member that is told by the function that this returns, and that tells `tell`. `openFiles`
@@ -24,8 +25,7 @@ export function member(openFiles, tell, openSidecar) {
 
   // Nothing is to be saved: what was promised is synced.
   function end(message) {
-    host?.shut()?.free();
-    host?.close();
+    if (host) endHost(host);
     files?.close();
     tell(message);
   }
@@ -40,8 +40,7 @@ export function member(openFiles, tell, openSidecar) {
       });
       ports.forEach((port) => host.addPeer(port));
       files = dir && await openFiles(dir);
-      const disk = files ? wasm.Disk.onFiles(files) : wasm.Disk.inMemory();
-      await host.runWith(disk, await openSidecar?.(options));
+      await startHost(host, wasm, files, await openSidecar?.(options));
     } catch (error) {
       end({ type: 'failed', reason: `${error?.message ?? error}` });
       return;

@@ -2,6 +2,7 @@
 
 import { checkLogin } from '../client/access.js';
 import { toBase64 } from '../client/bytes.js';
+import { VOTERS } from '../generated/constants.js';
 import { Channel } from './channel.js';
 import { Client } from '../client/client.js';
 import { SteadyClock } from './clock.js';
@@ -14,7 +15,6 @@ import { shown, warnOfOptions } from '../client/options.js';
 import { sleep } from '../client/pauses.js';
 import { REAL_TIME, clientTime } from '../client/time.js';
 
-const MEMBERS_MAX = 9;
 // A cluster that has not begun to serve by then will not. On a busy machine it takes seconds.
 const START_MS = 60_000;
 const ASK_AGAIN_MS = 10;
@@ -78,7 +78,7 @@ async function start(platform, options, names) {
         member: names[place],
         members: names,
         clock: time,
-        seed: seed === undefined ? undefined : seed + place / MEMBERS_MAX,
+        seed: seed === undefined ? undefined : seed + place / VOTERS,
         ...platform.limits,
         quotaBytes: quotaBytes ?? platform.limits?.quotaBytes,
         follow,
@@ -103,9 +103,9 @@ function check(options) {
   if (join && (members !== undefined || seed !== undefined || clock)) {
     throw new TypeError('who joins a cluster is one member of it, in its time');
   }
-  const possible = Number.isInteger(members) && members >= 1 && members <= MEMBERS_MAX;
+  const possible = Number.isInteger(members) && members >= 1 && members <= VOTERS;
   if (members !== undefined && !possible) {
-    throw new RangeError(`a cluster has 1 to ${MEMBERS_MAX} members, and not ${shown(members)}`);
+    throw new RangeError(`a cluster has 1 to ${VOTERS} members, and not ${shown(members)}`);
   }
   if ((seed !== undefined || clock) && (threads || dir !== undefined)) {
     throw new TypeError('what has a seed or a clock of its own runs in memory, on this thread');

@@ -1,8 +1,9 @@
 // etcd's call `Snapshot`: a backup file in pieces. The sidecar's module makes them from parts of the
 // member's history, and a part is read only when the pieces of the previous one are taken.
 
+import { Code } from '../client/error.js';
+
 const HISTORY_PART = '/kvorumpb.History/HistoryPart';
-const UNAVAILABLE = 14;
 
 /**
  * Yields the answers of the call.
@@ -18,7 +19,7 @@ export async function* snapshot(loadSidecar, call, format) {
     try {
       backup.take(await call(HISTORY_PART, request));
     } catch (error) {
-      if (/** @type {{ code?: number }} */ (error).code !== UNAVAILABLE || !backup.restart()) throw error;
+      if (/** @type {{ code?: number }} */ (error).code !== Code.Unavailable || !backup.restart()) throw error;
     }
     for (let answer = backup[format](); answer; answer = backup[format]()) {
       yield /** @type {Format extends 'json' ? string : Uint8Array} */ (answer);

@@ -1,9 +1,7 @@
 // The transport of a replica to the cluster that it follows: etcd's JSON gateway, by `fetch`.
 
-/** gRPC's code for a server that cannot be reached. */
-const UNAVAILABLE = 14;
-/** gRPC's code for a call that the server does not have. */
-const UNIMPLEMENTED = 12;
+import { Code } from '../client/error.js';
+
 /** Reading pauses while more than this many characters are buffered. */
 const BUFFER_CHARS = 2 * 1024 * 1024;
 
@@ -79,10 +77,10 @@ class Exchange {
     this.#read(send).catch((error) => {
       const reason = error.cause?.message || error.cause?.code || error.message;
       const message = `kvorum: the followed cluster at ${url} does not answer: ${reason}`;
-      this.#failure = error instanceof Failure ? error : new Failure(UNAVAILABLE, message);
+      this.#failure = error instanceof Failure ? error : new Failure(Code.Unavailable, message);
       const isDone = this.#abort.signal.aborted && this.#isAnswered;
       const isLearner = this.#failure.message.endsWith('not supported for learner');
-      if (this.#failure.code === UNAVAILABLE && !isDone || isLearner) onUnavailable();
+      if (this.#failure.code === Code.Unavailable && !isDone || isLearner) onUnavailable();
     }).finally(() => {
       this.#hasEnded = true;
       this.#wake();
@@ -130,13 +128,13 @@ class Exchange {
     if (!line.startsWith('{')) {
       const message = `HTTP ${status}: ${line.slice(0, 200)}`;
       // The gateways of etcd 3.4 and 3.5 answer in plain text if they lack a call.
-      throw status === 404 ? new Failure(UNIMPLEMENTED, message) : new Error(message);
+      throw status === 404 ? new Failure(Code.Unimplemented, message) : new Error(message);
     }
     const answer = JSON.parse(line);
     if (!ok || answer.error) {
       // The form of errors differs between calls, and between versions of etcd.
       const { code, grpc_code: grpcCode, message } = answer.error?.message ? answer.error : answer;
-      throw new Failure(code ?? grpcCode ?? UNAVAILABLE, String(message ?? `HTTP ${status}`));
+      throw new Failure(code ?? grpcCode ?? Code.Unavailable, String(message ?? `HTTP ${status}`));
     }
     this.#answers.push(answer.result ? JSON.stringify(answer.result) : line);
     this.#bufferedChars += line.length;

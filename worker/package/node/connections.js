@@ -5,8 +5,7 @@
 
 import { readFileSync } from 'node:fs';
 
-/** WATCH_QUEUE_BYTES in crates/api/src/limits.rs. */
-export const QUEUE_BYTES = 4 * 1024 * 1024;
+import { WATCH_QUEUE_BYTES } from '../generated/constants.js';
 
 /** TCP's keepalive detects a client that has disappeared, and is answered for one that is paused. */
 export const TCP = { keepAlive: true, keepAliveInitialDelay: 30_000, noDelay: true };
@@ -49,7 +48,7 @@ export function eventWriter(output, pause) {
   });
   return (/** @type {string | Uint8Array} */ event) => {
     output.write(event);
-    if (output.writableLength <= QUEUE_BYTES) return;
+    if (output.writableLength <= WATCH_QUEUE_BYTES) return;
     isPaused = true;
     pause(true);
   };

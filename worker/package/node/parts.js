@@ -10,6 +10,7 @@ import { Module } from 'node:module';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
+import { instantiate } from '../generated/kvorum_sidecar.js';
 import { compiledOnce } from '../host/compiled.js';
 
 /** @param {string | URL} file a path, or a `file:` URL */
@@ -48,19 +49,32 @@ function find(name, override, defaults, advice) {
 const installed = (name) => () => (
   Module.createRequire(join(process.cwd(), 'package.json')).resolve(`kvorum/${name}`));
 
-export const wasmModule = compiledOnce(async (override) => {
-  const name = 'kvorum_worker_bg.wasm';
-  const defaults = [() => new URL('../generated/kvorum_worker_bg.wasm', import.meta.url), installed(name)];
-  const path = find(name, override, defaults, 'pass its path with open({ wasm: PATH })');
+/**
+ * Returns a function that finds a wasm module, and compiles it once.
+ *
+ * @param {string} name
+ * @param {() => URL} beside the file's place beside this script, in the form that bundlers know
+ * @param {string} advice
+ */
+const compiler = (name, beside, advice) => compiledOnce(async (override) => {
+  const path = find(name, override, [beside, installed(name)], advice);
   return WebAssembly.compile(await readFile(path));
 });
 
-export const sidecarModule = compiledOnce(async () => {
-  const name = 'kvorum_sidecar_bg.wasm';
-  const defaults = [() => new URL('../generated/kvorum_sidecar_bg.wasm', import.meta.url), installed(name)];
-  const path = find(name, undefined, defaults, 'leave kvorum out of the bundle');
-  return WebAssembly.compile(await readFile(path));
-});
+export const wasmModule = compiler(
+  'kvorum_worker_bg.wasm',
+  () => new URL('../generated/kvorum_worker_bg.wasm', import.meta.url),
+  'pass its path with open({ wasm: PATH })',
+);
+
+const sidecarModule = compiler(
+  'kvorum_sidecar_bg.wasm',
+  () => new URL('../generated/kvorum_sidecar_bg.wasm', import.meta.url),
+  'leave kvorum out of the bundle',
+);
+
+/** Makes an instance of the sidecar's module. */
+export const loadSidecar = async () => instantiate(await sidecarModule());
 
 /** @param {string | URL | undefined} override */
 export function threadScript(override) {

@@ -3,6 +3,9 @@
 
 import { resolve } from 'node:path';
 
+import { startConverting, startHost } from '../host/lifecycle.js';
+import { NodeFiles } from './files.mjs';
+
 /**
  * The modules that a member needs. The caller imports them, because their paths differ between
  * the site and the package.
@@ -10,7 +13,6 @@ import { resolve } from 'node:path';
  * @property {any} wasm the exports of the module
  * @property {any} Host the class in `host.js`
  * @property {(link: string) => object} invited turns an invitation link into options (`host.js`)
- * @property {any} NodeFiles the class in `files.mjs`
  * @property {object} [sidecar] follows another cluster, or writes an archive
  * @property {(files: any) => Promise<boolean>} [converted] converts a data directory of an early
  *   version, and returns whether it did
@@ -71,9 +73,9 @@ const bigIntToString = (_, value) => (typeof value === 'bigint' ? value.toString
  * @param {Args} args
  */
 export async function runMember(parts, args) {
-  const { wasm, Host, NodeFiles, sidecar, converted } = parts;
+  const { wasm, Host, sidecar, converted } = parts;
   const options = optionsOf(parts, args);
-  const files = open(NodeFiles, args.dir);
+  const files = open(args.dir);
 
   /** @param {number} code */
   function end(code) {
@@ -90,25 +92,16 @@ export async function runMember(parts, args) {
   });
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => host.leave());
 
-  const run = () => host.runWith(wasm.Disk.onFiles(files), sidecar);
   try {
-    await run();
+    await startConverting(() => startHost(host, wasm, files, sidecar), () => converted?.(files));
   } catch (error) {
-    try {
-      if (!await converted?.(files)) throw error;
-      await run();
-    } catch (finalError) {
-      files.close();
-      fail(reason(finalError));
-    }
+    files.close();
+    fail(reason(error));
   }
 }
 
-/**
- * @param {any} NodeFiles
- * @param {string} dir
- */
-function open(NodeFiles, dir) {
+/** @param {string} dir */
+function open(dir) {
   try {
     return new NodeFiles(resolve(dir));
   } catch (error) {

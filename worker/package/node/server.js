@@ -7,8 +7,11 @@ import { createServer as createHttp2 } from 'node:http2';
 import { createServer } from 'node:net';
 
 import { Code, EtcdError } from '../client/error.js';
+import { BATCHED_RENEWALS, WATCH_QUEUE_BYTES, httpStatus } from '../generated/constants.js';
+import { JSON_TYPE, errorLine, resultLine } from '../http/json.js';
+import { MEMBER_LIST, PROBES, REQUEST_BYTES, SNAPSHOT, bearerToken } from '../http/routes.js';
 import { admit, isAddress } from './authority.js';
-import { HTTP1, HTTP2, QUEUE_BYTES, TCP, eventWriter, maxConnections } from './connections.js';
+import { HTTP1, HTTP2, TCP, eventWriter, maxConnections } from './connections.js';
 import { withClientUrl } from '../http/members.js';
 import { sendSnapshot } from './snapshot.js';
 
@@ -18,23 +21,12 @@ const WATCH = '/etcdserverpb.Watch/Watch';
 const OBSERVE = '/v3electionpb.Election/Observe';
 // Of the JSON gateway.
 const STREAMS = ['/v3/watch', '/v3/election/observe'];
-const PROBES = ['/health', '/version'];
 const KEEP_ALIVE = '/etcdserverpb.Lease/LeaseKeepAlive';
-const SNAPSHOT = /^\/(etcdserverpb\.Maintenance\/Snapshot|v3(beta)?\/maintenance\/snapshot)$/;
-const MEMBER_LIST = /^\/(etcdserverpb\.Cluster\/MemberList|v3(beta)?\/cluster\/member\/list)$/;
+const GRPC_SNAPSHOT = '/etcdserverpb.Maintenance/Snapshot';
 const WILDCARDS = ['0.0.0.0', '[::]'];
 const BACKLOG = 65_535;
-// The renewals of one stream without an answer: BATCHED_RENEWALS in crates/api/src/limits.rs.
-const RENEWALS_MAX = 2048;
-const JSON_TYPE = { 'Content-Type': 'application/json' };
-// HTTP's codes for gRPC's, as the gateway has them; 500 for all others.
-const STATUS = {
-  1: 499, 3: 400, 4: 504, 5: 404, 6: 409, 7: 403, 8: 429, 9: 400, 10: 409, 11: 400, 12: 501, 14: 503,
-  16: 401,
-};
 // A request with all around it; members take no more of what is in one. In JSON it is longer.
 const MESSAGE_BYTES = 2 * 1024 * 1024;
-const BODY_BYTES = 2 * MESSAGE_BYTES;
 
 const tooLarge = (bytes, max) => new EtcdError(
   Code.ResourceExhausted,
@@ -112,7 +104,7 @@ export async function listen(cluster, address, { unref = false } = {}) {
 
 /** What a user got when it logged in. */
 const tokenOf = ({ token, authorization, 'grpc-metadata-token': byGateway }) => (
-  token ?? byGateway ?? authorization?.replace(/^Bearer /i, ''));
+  token ?? byGateway ?? bearerToken(authorization));
 
 function framed(message) {
   const head = Buffer.alloc(5);
@@ -194,7 +186,7 @@ class Call {
       this.#watch.say(message);
       return;
     }
-    if (SNAPSHOT.test(this.#method)) {
+    if (this.#method === GRPC_SNAPSHOT) {
       const client = { format: 'protobuf', output: this.#stream, signal: this.#over.signal, token: this.#token };
       this.#last = sendSnapshot(this.#cluster, client, (answer) => this.#stream.write(framed(answer)))
         .then(() => this.#stream.end(), (error) => this.#fail(error));
@@ -220,7 +212,7 @@ class Call {
   // Takes no more renewals while too many wait for their answers, or answers for the client.
   #regulate() {
     if (this.#method !== KEEP_ALIVE) return;
-    if (this.#unanswered > RENEWALS_MAX || this.#stream.writableLength > QUEUE_BYTES) this.#stream.pause();
+    if (this.#unanswered > BATCHED_RENEWALS || this.#stream.writableLength > WATCH_QUEUE_BYTES) this.#stream.pause();
     else this.#stream.resume();
   }
 
@@ -248,8 +240,8 @@ async function answer(cluster, request, response) {
   response.on('close', () => over.abort());
   const fail = ({ code = Code.Unknown, message }) => {
     if (response.writableEnded) return;
-    if (response.headersSent) response.end(`${JSON.stringify({ error: { code, message } })}\n`);
-    else response.writeHead(STATUS[code] ?? 500, JSON_TYPE).end(JSON.stringify({ code, message }));
+    if (response.headersSent) response.end(errorLine({ code, message }));
+    else response.writeHead(httpStatus(code), JSON_TYPE).end(JSON.stringify({ code, message }));
   };
   response.on('error', () => {});
   try {
@@ -267,10 +259,8 @@ async function answer(cluster, request, response) {
       response.writeHead(200, JSON_TYPE).flushHeaders();
       const write = eventWriter(response, (isPaused) => watch.pause(isPaused));
       const watch = cluster.stream(path, body, {
-        hear: (result) => write(`${JSON.stringify({ result })}\n`),
-        lost: ({ code, message }) => {
-          response.end(`${JSON.stringify({ error: { code, message } })}\n`);
-        },
+        hear: (result) => write(resultLine(JSON.stringify(result))),
+        lost: (error) => response.end(errorLine(error)),
       }, token);
       response.on('close', () => watch.end());
       return;
@@ -278,7 +268,7 @@ async function answer(cluster, request, response) {
     if (SNAPSHOT.test(path)) {
       await sendSnapshot(cluster, { format: 'json', output: response, signal: over.signal, token }, (result) => {
         if (!response.headersSent) response.writeHead(200, JSON_TYPE);
-        response.write(`{"result":${result}}\n`);
+        response.write(resultLine(result));
       });
       response.end();
       return;
@@ -315,7 +305,7 @@ async function bodyOf(request) {
   let bytes = 0;
   for await (const piece of request) {
     bytes += piece.length;
-    if (bytes > BODY_BYTES) throw tooLarge(bytes, BODY_BYTES);
+    if (bytes > REQUEST_BYTES) throw tooLarge(bytes, REQUEST_BYTES);
     pieces.push(piece);
   }
   return Buffer.concat(pieces);

@@ -4,13 +4,12 @@
 /// <reference types="node" />
 
 import { accessTo } from '../client/access.js';
-import { instantiate } from '../generated/kvorum_sidecar.js';
 import { checkOptions } from '../client/options.js';
 import { S3, unreadVariables } from '../host/s3.js';
 import { Upstream } from '../host/upstream.js';
 import { Directory } from './directory.js';
 import { secured } from './https.js';
-import { sidecarModule } from './parts.js';
+import { loadSidecar } from './parts.js';
 
 /** The memory for the keys of a prefix that is followed. A wasm module has at most 4 GiB of memory. */
 const MEMORY_BYTES = 1024 ** 3;
@@ -22,7 +21,7 @@ const MEMORY_BYTES = 1024 ** 3;
  */
 export async function openSidecar({ follow, archive }) {
   if (!follow && !archive) return undefined;
-  const { Sidecar } = await instantiate(await sidecarModule());
+  const { Sidecar } = await loadSidecar();
   return new Sidecar(
     follow ? followOptions(typeof follow === 'string' ? { url: follow } : follow) : undefined,
     archive ? archiveOptions(typeof archive === 'string' ? { url: archive } : archive) : undefined,

@@ -4,9 +4,8 @@
 
 import { once } from 'node:events';
 
-import { instantiate } from '../generated/kvorum_sidecar.js';
 import { snapshot } from '../host/snapshot.js';
-import { sidecarModule } from './parts.js';
+import { loadSidecar } from './parts.js';
 
 /**
  * Calls `write` with each answer of `Snapshot`, and waits while `output` is full.
@@ -16,8 +15,7 @@ import { sidecarModule } from './parts.js';
  * @param {(answer: string | Uint8Array) => void} write
  */
 export async function sendSnapshot(cluster, { format, output, signal, token }, write) {
-  const load = async () => instantiate(await sidecarModule());
-  const answers = snapshot(load, (method, request) => cluster.call(method, request, signal, token), format);
+  const answers = snapshot(loadSidecar, (method, request) => cluster.call(method, request, signal, token), format);
   for await (const answer of answers) {
     signal.throwIfAborted();
     write(answer);

@@ -6,10 +6,11 @@
 import { Cluster } from '../host/cluster.js';
 import { Code, EtcdError } from '../client/error.js';
 import { Host } from '../host/host.js';
-import { endHost } from '../host/lifecycle.js';
+import { endHost, startHost } from '../host/lifecycle.js';
 import { instantiate } from '../generated/kvorum_worker.js';
 import { passOn } from '../host/member.js';
 import { holdProcess, seededRandom } from '../client/time.js';
+import { MEMBER_LIST } from '../http/routes.js';
 import { MemoryFiles } from './files.js';
 import { Filter } from './filter.js';
 import { Leaderless } from './leaderless.js';
@@ -37,7 +38,6 @@ import { RootSession } from './root.js';
  * @property {() => void} changed is called when a member's report has changed, or it has ended
  */
 
-const MEMBER_LIST = /^\/(etcdserverpb\.Cluster\/MemberList|v3\w*\/cluster\/member\/list)$/;
 const REMOVED = 'the member has been permanently removed';
 
 export class Member {
@@ -113,7 +113,7 @@ export class Member {
     const filter = new Filter(new Cluster({ hold: holdProcess }, [port]), faults);
     this.boot = { host, filter, root: new RootSession(host) };
     try {
-      host.run(wasm.Disk.onFiles(this.#files));
+      startHost(host, wasm, this.#files);
     } catch (cause) {
       this.crash();
       throw new Error(`${this.name} cannot start: ${cause instanceof Error ? cause.message : cause}`, { cause });

@@ -1,6 +1,7 @@
 // Starts the members of a test, and gives their cluster.
 
 import { checkLogin } from '../client/access.js';
+import { VOTERS } from '../generated/constants.js';
 import { SteadyClock } from '../host/clock.js';
 import { checkOptions, shown } from '../client/options.js';
 import { holdProcess } from '../client/time.js';
@@ -19,7 +20,6 @@ import { decodeState } from './state.js';
 
 const OPTIONS = ['members', 'seed', 'clock', 'state', 'user', 'password', 'quotaBytes', 'wasm'];
 const MEMBERS = 3;
-const MEMBERS_MAX = 9;
 
 /** @param {Platform} platform */
 export function clusterOpener(platform) {
@@ -51,8 +51,8 @@ function check(options) {
   checkOptions('cluster', options, OPTIONS);
   checkLogin(options);
   const { members = MEMBERS, seed, clock } = options;
-  if (!Number.isInteger(members) || members < 1 || members > MEMBERS_MAX) {
-    throw new RangeError(`a cluster has 1 to ${MEMBERS_MAX} members, and not ${shown(members)}`);
+  if (!Number.isInteger(members) || members < 1 || members > VOTERS) {
+    throw new RangeError(`a cluster has 1 to ${VOTERS} members, and not ${shown(members)}`);
   }
   if (seed !== undefined && !Number.isFinite(seed)) throw new TypeError(`a seed is a number, and not ${shown(seed)}`);
   if (clock !== undefined && typeof clock?.advanceUntil !== 'function') {

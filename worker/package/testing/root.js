@@ -4,11 +4,8 @@
 
 import { EtcdError } from '../client/error.js';
 import { concat, field, reader } from '../client/protobuf.js';
+import { AlarmAction, AlarmType, CallNumber } from '../generated/constants.js';
 
-// The numbers of the calls in `Request` and `Response`.
-const [RANGE, PUT, DELETE_RANGE, COMPACT, ALARM, LEASE_REVOKE, LEASE_LEASES] = [1, 2, 3, 5, 8, 21, 24];
-const [GET, ACTIVATE, DEACTIVATE] = [0, 1, 2];
-const NOSPACE = 1;
 // The sessions of clients are counted from 1, and those of the member's recipes from 2^53.
 const SESSION = 2 ** 52;
 
@@ -26,7 +23,7 @@ export class RootSession {
   /** Resolves with the revision, once this member has applied all that the leader has committed. */
   async catchUp() {
     const countOnly = field(9, 1);
-    const response = await this.#call(RANGE, [field(1, '\0'), countOnly]);
+    const response = await this.#call(CallNumber.Range, [field(1, '\0'), countOnly]);
     return reader(response.bytes(1)).integer(3);
   }
 
@@ -36,34 +33,34 @@ export class RootSession {
    * @param {string} key
    */
   async touch(key) {
-    await this.#call(PUT, [field(1, key)]);
-    await this.#call(DELETE_RANGE, [field(1, key)]);
+    await this.#call(CallNumber.Put, [field(1, key)]);
+    await this.#call(CallNumber.DeleteRange, [field(1, key)]);
   }
 
   /** @param {bigint} revision */
   async compact(revision) {
-    await this.#call(COMPACT, [field(1, revision)]);
+    await this.#call(CallNumber.Compact, [field(1, revision)]);
   }
 
   async leaseIds() {
-    const response = await this.#call(LEASE_LEASES, []);
+    const response = await this.#call(CallNumber.LeaseLeases, []);
     return response.list(2).map((lease) => BigInt.asIntN(64, reader(lease).integer(1)));
   }
 
   /** @param {bigint} id */
   async revokeLease(id) {
-    await this.#call(LEASE_REVOKE, [field(1, id)]);
+    await this.#call(CallNumber.LeaseRevoke, [field(1, id)]);
   }
 
   /** @param {bigint} memberId */
   async raiseNoSpace(memberId) {
-    await this.#call(ALARM, [field(1, ACTIVATE), field(2, memberId), field(3, NOSPACE)]);
+    await this.#call(CallNumber.Alarm, [field(1, AlarmAction.Activate), field(2, memberId), field(3, AlarmType.NoSpace)]);
   }
 
   async disarmNoSpace() {
-    const response = await this.#call(ALARM, [field(1, GET), field(3, NOSPACE)]);
+    const response = await this.#call(CallNumber.Alarm, [field(1, AlarmAction.Get), field(3, AlarmType.NoSpace)]);
     for (const alarm of response.list(2).map(reader)) {
-      await this.#call(ALARM, [field(1, DEACTIVATE), field(2, alarm.integer(1)), field(3, NOSPACE)]);
+      await this.#call(CallNumber.Alarm, [field(1, AlarmAction.Deactivate), field(2, alarm.integer(1)), field(3, AlarmType.NoSpace)]);
     }
   }
 

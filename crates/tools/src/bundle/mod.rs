@@ -3,6 +3,7 @@
 
 mod archive;
 mod bindgen;
+pub(crate) mod constants;
 mod deb;
 pub(crate) mod dist;
 pub(crate) mod edge;

@@ -18,6 +18,7 @@ use std::process::ExitCode;
 use anyhow::{Context, Result, bail};
 use cargo_metadata::{CargoOpt, Metadata, MetadataCommand};
 
+use crate::bundle::constants;
 use crate::{compile, mutants, root, run};
 
 type Check = (&'static str, fn() -> Result<()>);
@@ -29,6 +30,7 @@ const CHECKS: &[Check] = &[
     ("links", links::check),
     ("sources", sources::check),
     ("imports", imports::check),
+    ("constants", constants::check),
     ("layers", layers::check),
     ("dependencies", || edges::check(&metadata()?)),
     ("features", features::check),
@@ -64,8 +66,10 @@ pub(crate) fn verify() -> Result<ExitCode> {
     Ok(ExitCode::FAILURE)
 }
 
-/// `cargo xtask fix`: formats the code, and applies clippy's suggestions.
+/// `cargo xtask fix`: writes the constants for JavaScript, formats the code, and applies clippy's
+/// suggestions.
 pub(crate) fn fix() -> Result<ExitCode> {
+    constants::write()?;
     run::run(run::cargo().args(["fmt", "--all"]))?;
     let clippy = ["clippy", "--fix", "--allow-dirty", "--allow-staged", "--all-targets"];
     run::run(run::cargo().args(clippy))?;

@@ -4,6 +4,7 @@
 //   curl ─► this Worker ─► one member ◄─► the others
 //   page ─►             ─► its files, and a socket to one member
 
+import { PROBES, bearerToken } from '../../http/routes.js';
 import * as links from './links.js';
 import * as variables from './variables.js';
 
@@ -15,7 +16,6 @@ const CORS = {
   'Access-Control-Allow-Headers': 'accept, content-type, authorization, grpc-metadata-token, kvorum-member',
   'Access-Control-Expose-Headers': 'kvorum-leader',
 };
-const OPEN_TO_ALL = ['/health', '/version'];
 const IS_OF_ETCD = /^\/(v3|v3beta)\/|^\/(health|version|relay)$/;
 const COOKIE = 'kvorum-token';
 
@@ -29,9 +29,9 @@ function refuse(status, code, message) {
 // A page cannot give headers to a WebSocket, but it can name a protocol: `Bearer, TOKEN`. That of
 // this cluster has a cookie.
 function isAllowed(request, pathname, token) {
-  if (!token || OPEN_TO_ALL.includes(pathname) || request.method === 'OPTIONS') return true;
+  if (!token || PROBES.includes(pathname) || request.method === 'OPTIONS') return true;
   const given = [
-    request.headers.get('Authorization')?.replace(/^Bearer /i, ''),
+    bearerToken(request.headers.get('Authorization')),
     protocolTokenOf(request),
     cookieOf(request),
   ];

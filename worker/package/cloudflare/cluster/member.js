@@ -6,14 +6,14 @@
 
 import { DurableObject } from 'cloudflare:workers';
 
+import { startHost } from '../../host/lifecycle.js';
 import { Consoles } from '../object/consoles.js';
 import { SqlFiles } from '../object/files.js';
-import { Host, invited } from '../../host/host.js';
-import { loadMember, loadSidecar } from '../object/modules.js';
+import { invited } from '../../host/host.js';
+import { hostWithServices } from '../object/hosting.js';
+import { loadMember } from '../object/modules.js';
 import { Links, PEER_PATH } from './links.js';
-import { Services } from '../object/services.js';
 import { openSidecar } from '../object/sidecar.js';
-import { snapshot } from '../../host/snapshot.js';
 import { bytesOf, listOf, members, objects } from './variables.js';
 
 // The platform ends an object that nobody has asked anything for 70 s, whatever it does.
@@ -97,10 +97,10 @@ export class Member extends DurableObject {
     const wasm = await loadMember();
     try {
       const files = new SqlFiles(ctx.storage.sql, bytesOf(env, 'DATABASE_BYTES') ?? DATABASE_BYTES);
-      this.#host = new Host(wasm, { ...optionsOf(env, name), files }, (message) => this.#tell(message));
-      this.#services = new Services(this.#host, wasm, (call) => snapshot(loadSidecar, call, 'json'));
-      const sidecar = await openSidecar(env);
-      await this.#host.runWith(wasm.Disk.onFiles(files), sidecar);
+      const options = { ...optionsOf(env, name), files };
+      const { host, services } = hostWithServices(wasm, options, (message) => this.#tell(message));
+      [this.#host, this.#services] = [host, services];
+      await startHost(host, wasm, files, await openSidecar(env));
     } catch (error) {
       this.#halt(error.message);
       // The archive may be back soon.
@@ -112,9 +112,6 @@ export class Member extends DurableObject {
 
   #tell(message) {
     switch (message.type) {
-      case 'answer':
-        this.#services.hear(message);
-        break;
       case 'report':
         this.#leader = message.report.leader ?? '';
         break;

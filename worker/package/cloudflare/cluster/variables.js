@@ -1,6 +1,7 @@
 // Reads the variables of a cluster. wrangler.jsonc allows numbers and lists as well as text.
 
-const MEMBERS_MAX = 9;
+import { VOTERS } from '../../generated/constants.js';
+
 
 /**
  * The items of a variable; none if it is not set.
@@ -16,8 +17,8 @@ export const listOf = (value) => (String(value ?? '') ? String(value).split(',')
  */
 export function members({ MEMBERS }) {
   if (typeof MEMBERS !== 'number') return listOf(MEMBERS || '1,2,3');
-  if (!Number.isInteger(MEMBERS) || MEMBERS < 1 || MEMBERS > MEMBERS_MAX) {
-    throw new RangeError(`MEMBERS is a list of names, or a count from 1 to ${MEMBERS_MAX}, and not ${MEMBERS}`);
+  if (!Number.isInteger(MEMBERS) || MEMBERS < 1 || MEMBERS > VOTERS) {
+    throw new RangeError(`MEMBERS is a list of names, or a count from 1 to ${VOTERS}, and not ${MEMBERS}`);
   }
   return Array.from({ length: MEMBERS }, (_, index) => `${index + 1}`);
 }

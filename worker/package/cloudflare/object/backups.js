@@ -1,9 +1,11 @@
 // `/v3/maintenance/snapshot` in a Durable Object: the lines of a backup, made as the client reads them.
 
+import { Code } from '../../client/error.js';
+import { errorLine, resultLine } from '../../http/json.js';
+
 // Each backup holds a few megabytes. A further one ends the oldest, whose client may be gone.
 const BACKUPS_MAX = 2;
 const TOO_MANY = `kvorum: an object makes at most ${BACKUPS_MAX} backups at a time`;
-const [UNKNOWN, RESOURCE_EXHAUSTED] = [2, 8];
 
 const encoder = new TextEncoder();
 
@@ -19,7 +21,7 @@ export class Backups {
    * @param {AsyncGenerator<string, void>} source the answers in JSON
    */
   async start(source) {
-    if (this.#starting >= BACKUPS_MAX) throw Object.assign(new Error(TOO_MANY), { code: RESOURCE_EXHAUSTED });
+    if (this.#starting >= BACKUPS_MAX) throw Object.assign(new Error(TOO_MANY), { code: Code.ResourceExhausted });
     this.#starting += 1;
     const first = await source.next().finally(() => {
       this.#starting -= 1;
@@ -36,11 +38,12 @@ export class Backups {
    * @param {string} first
    */
   #lines(backup, first) {
-    const line = (/** @type {string} */ answer) => encoder.encode(`{"result":${answer}}\n`);
+    const line = (/** @type {string} */ answer) => encoder.encode(resultLine(answer));
     return new ReadableStream({
       start: (lines) => lines.enqueue(line(first)),
       pull: async (lines) => {
-        let error = { code: RESOURCE_EXHAUSTED, message: TOO_MANY };
+        /** @type {{ code: number, message: string }} */
+        let error = { code: Code.ResourceExhausted, message: TOO_MANY };
         try {
           const next = await backup.answers?.next();
           if (next && !next.done) return lines.enqueue(line(next.value));
@@ -49,11 +52,11 @@ export class Backups {
             return lines.close();
           }
         } catch (failure) {
-          const { code = UNKNOWN, message } = /** @type {Error & { code?: number }} */ (failure);
+          const { code = Code.Unknown, message } = /** @type {Error & { code?: number }} */ (failure);
           error = { code, message };
         }
         this.#end(backup);
-        lines.enqueue(encoder.encode(`${JSON.stringify({ error })}\n`));
+        lines.enqueue(encoder.encode(errorLine(error)));
         return lines.close();
       },
       cancel: () => this.#end(backup),

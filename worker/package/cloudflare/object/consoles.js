@@ -3,6 +3,7 @@
 //
 //   page ═ socket ═ Relay (wasm) ═ MemberPort ═ Host ═ Member (wasm)
 
+import { CloseCode } from '../../generated/constants.js';
 import { instantiate } from '../../generated/kvorum_tabs.js';
 import module from '../../generated/kvorum_tabs_bg.wasm';
 
@@ -10,10 +11,8 @@ import module from '../../generated/kvorum_tabs_bg.wasm';
 const MEMBER = 1;
 // The most bytes that may wait for a page: more than its largest answer, which comes in pieces.
 const WAITING_BYTES = 40 * 1024 * 1024;
-const READS_TOO_SLOWLY = 4008;
 // A larger frame is not copied into the modules: a member takes no request of half this size.
 const FRAME_BYTES = 4 * 1024 * 1024;
-const TOO_LARGE = 4002;
 const GOING_AWAY = 1001;
 // By these empty texts a page tells a quiet socket from a dead one.
 const KEEPALIVE_MS = 2000;
@@ -70,7 +69,7 @@ export class Consoles {
   }
 
   // The relay is busy while it sends.
-  #drop(conn, socket, code = READS_TOO_SLOWLY, reason = 'the page reads too slowly') {
+  #drop(conn, socket, code = CloseCode.Slow, reason = 'the page reads too slowly') {
     socket.close(code, reason);
     this.#sockets.delete(conn);
     queueMicrotask(() => this.#relay.closed(conn));
@@ -96,7 +95,7 @@ export class Consoles {
     ours.addEventListener('message', ({ data }) => {
       if (!(data instanceof ArrayBuffer) || this.#dropIfExpired(conn) || !this.#sockets.has(conn)) return;
       if (data.byteLength <= FRAME_BYTES) this.#relay.frame(conn, new Uint8Array(data));
-      else this.#drop(conn, ours, TOO_LARGE, `a frame of more than ${FRAME_BYTES} bytes`);
+      else this.#drop(conn, ours, CloseCode.TooLarge, `a frame of more than ${FRAME_BYTES} bytes`);
     });
     const end = () => this.#sockets.delete(conn) && this.#relay.closed(conn);
     if (expires < Infinity) this.#expiries.set(ours, expires);

@@ -1,35 +1,32 @@
 // etcd's JSON gateway over a member of this very object: by HTTP, where a watch is a line for each
 // answer, and by WebSocket, where each line is a message. What calls there are the module knows.
 
+import { WATCHES_PER_SESSION } from '../../generated/constants.js';
+import { JSON_TYPE, errorResponse, line, values } from '../../http/json.js';
+import { withClientUrl } from '../../http/members.js';
+import {
+  MEMBER_LIST, PROBES, REQUEST_BYTES, SNAPSHOT, bearerToken, protocolToken,
+} from '../../http/routes.js';
 import { Backups } from './backups.js';
 import { padded } from './padding.js';
 
 // Calls share a session, and each stream has one of its own.
 const CALLS = 1;
-const JSON_TYPE = { 'Content-Type': 'application/json' };
 const STREAMS = /^\/v3(beta)?\/(watch|lease\/keepalive)$/;
 const LASTS = /\/(watch|observe)$/;
 const WAITS = /\/(lock\/lock|election\/campaign)$/;
-const SNAPSHOT = /^\/v3(beta)?\/maintenance\/snapshot$/;
-const PROBES = ['/health', '/version'];
-const MEMBER_LIST = /\/cluster\/member\/list$/;
 // A watcher for whom more bytes wait is held until it has read half of them: all objects here share
 // 128 MB. A socket does not tell when it has room, so it is looked at.
 const WAITING_BYTES = 1024 * 1024;
 const ROOM_EVERY_MS = 10;
-// The size of one request in JSON, which has room for the largest one that a member takes, and that
-// of all requests without an answer. Small ones are taken in any case.
-const REQUEST_BYTES = 4 * 1024 * 1024;
+// The size of all requests without an answer. Small ones are taken in any case.
 const HELD_BYTES = 32 * 1024 * 1024;
 const SMALL_BYTES = 64 * 1024;
-// The requests in the body of one watch: WATCHES_PER_SESSION in crates/api/src/limits.rs.
-const BODY_REQUESTS = 10_000;
 const TOO_MANY = { code: 8, text: 'etcdserver: too many requests' };
 const CANCELED = { code: 1, text: 'context canceled' };
 
 export class Services {
   #host;
-  #wasm;
   #snapshot;
   #backups = new Backups();
   #last = CALLS;
@@ -38,10 +35,9 @@ export class Services {
   #streams = new Map(); // who hears of watches, by session
 
   // `snapshot(call)` yields the answers of a backup in JSON: see worker/package/host/snapshot.js.
-  constructor(host, wasm, snapshot) {
+  constructor(host, snapshot) {
     this.#snapshot = snapshot;
     this.#host = host;
-    this.#wasm = wasm;
   }
 
   // The member has answered.
@@ -61,7 +57,7 @@ export class Services {
     const { pathname, search } = new URL(request.url);
     if (PROBES.includes(pathname)) return this.#probe(pathname + search);
     if (request.headers.get('Upgrade') === 'websocket') return this.#converse(pathname, request);
-    if (request.method !== 'POST') return this.#refuse({ code: 12, text: 'Method Not Allowed' });
+    if (request.method !== 'POST') return errorResponse({ code: 12, text: 'Method Not Allowed' });
     const pieces = [];
     let [held, refusal] = [0, undefined];
     try {
@@ -73,7 +69,7 @@ export class Services {
         held += piece.length;
         this.#held += piece.length;
       }
-      if (refusal) return this.#refuse(refusal);
+      if (refusal) return errorResponse(refusal);
       return await this.#post(pathname, await new Blob(pieces.splice(0)).text(), request);
     } finally {
       this.#held -= held;
@@ -98,8 +94,8 @@ export class Services {
 
   async #answer(pathname, body, request, signal) {
     const { code, text } = await this.ask(pathname, body, tokenOf(request), signal);
-    if (code !== 0) return this.#refuse({ code, text });
-    const answer = STREAMS.test(pathname) ? line({ code, text }) : withClientUrl(text, request);
+    if (code !== 0) return errorResponse({ code, text });
+    const answer = STREAMS.test(pathname) ? line({ code, text }) : withOwnUrl(text, request);
     return new Response(answer, { headers: JSON_TYPE });
   }
 
@@ -112,7 +108,7 @@ export class Services {
     try {
       return new Response(await this.#backups.start(this.#snapshot(call)), { headers: JSON_TYPE });
     } catch ({ code = 2, message }) {
-      return this.#refuse({ code, text: message });
+      return errorResponse({ code, text: message });
     }
   }
 
@@ -132,11 +128,6 @@ export class Services {
     });
   }
 
-  #refuse({ code, text }) {
-    const status = this.#wasm.httpStatus(code);
-    return Response.json({ code, message: text }, { status });
-  }
-
   // A stream of watches. Gives what says something on it, and what ends it.
   open(path, hear, token) {
     this.#last += 1;
@@ -153,7 +144,7 @@ export class Services {
     // Requests may follow each other without anything between them, as in etcd.
     const requests = [];
     for (const request of values(body)) {
-      if (requests.push(request) > BODY_REQUESTS) return this.#refuse(TOO_MANY);
+      if (requests.push(request) > WATCHES_PER_SESSION) return errorResponse(TOO_MANY);
     }
     const { readable, writable } = new TransformStream();
     const writer = writable.getWriter();
@@ -221,7 +212,7 @@ export class Services {
         this.#held -= data.length;
         if (closed.signal.aborted) return;
         const isLine = STREAMS.test(path) || answer.code !== 0;
-        ours.send(isLine ? line(answer).trimEnd() : withClientUrl(answer.text, request));
+        ours.send(isLine ? line(answer).trimEnd() : withOwnUrl(answer.text, request));
         if (STREAMS.test(path)) return;
         end();
         ours.close(1000);
@@ -245,46 +236,20 @@ export class Services {
 
 // What a user of etcd's got when it logged in.
 const tokenOf = ({ headers }) => headers.get('Grpc-Metadata-Token')
-  || headers.get('Authorization')?.replace(/^Bearer /i, '')
+  || bearerToken(headers.get('Authorization'))
   || undefined;
 
 // A page can give a socket its token as a protocol, or in a cookie. That of another site does not count.
 function socketTokenOf({ headers, url }) {
   const isOwn = [null, new URL(url).origin].includes(headers.get('Origin'));
-  return headers.get('Sec-WebSocket-Protocol')?.match(/^Bearer, *([^, ]+)/)?.[1]
+  return protocolToken(headers)
     ?? (isOwn ? headers.get('Cookie')?.match(/(?:^|; *)token="?([^;"]+)/)?.[1] : undefined);
 }
 
 // The answer to a request. In a member list, members without a client URL get that of this Worker:
 // some clients, such as Patroni, connect only to those.
-function withClientUrl(text, { url }) {
+function withOwnUrl(text, { url }) {
   const { pathname, origin } = new URL(url);
   if (!MEMBER_LIST.test(pathname)) return text;
-  const list = JSON.parse(text);
-  for (const member of list.members ?? []) if (member.name) member.clientURLs ??= [origin];
-  return JSON.stringify(list);
-}
-
-export function line({ code, text }) {
-  if (code === 0) return `{"result":${text}}\n`;
-  return `${JSON.stringify({ error: { code, message: text } })}\n`;
-}
-
-// JSON values one after the other: objects, as all requests are.
-export function* values(text) {
-  let [depth, start, quoted] = [0, 0, false];
-  for (let at = 0; at < text.length; at += 1) {
-    const sign = text[at];
-    if (quoted && sign === '\\') at += 1;
-    else if (sign === '"') quoted = !quoted;
-    else if (!quoted && sign === '{') depth += 1;
-    else if (!quoted && sign === '}') {
-      depth -= 1;
-      if (depth === 0) {
-        yield text.slice(start, at + 1);
-        start = at + 1;
-      }
-    }
-  }
-  if (text.slice(start).trim()) yield text.slice(start);
+  return JSON.stringify(withClientUrl(JSON.parse(text), () => origin));
 }

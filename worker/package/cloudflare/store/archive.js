@@ -3,6 +3,7 @@
 
 import { Code, EtcdError } from '../../client/error.js';
 import { field } from '../../client/protobuf.js';
+import { FromSidecar } from '../../generated/constants.js';
 import { writeFields } from './record.js';
 import { openSidecar } from '../object/sidecar.js';
 
@@ -10,8 +11,8 @@ import { openSidecar } from '../object/sidecar.js';
 
 /** The least time after which an upload that has failed, or was cut off, is repeated. */
 const RETRY_MS = 60_000;
-/** The numbers of `FromSidecar::Archived` and of its revision, in crates/api/src/sidecar.rs. */
-const [ARCHIVED, REVISION] = [5, 1];
+/** The field `Archived.revision` in crates/api/src/sidecar.rs. */
+const REVISION = 1;
 
 /** @param {string} name */
 export const noArchive = (name) => (
@@ -50,7 +51,7 @@ export class Archive {
     this.#running = running;
     this.#settings = settings;
     // The member deletes compacted history only if it knows that the archive has it.
-    const archived = field(ARCHIVED, [field(REVISION, running.fields.archived)]);
+    const archived = field(FromSidecar.Archived, [field(REVISION, running.fields.archived)]);
     running.host.attach({ start: (/** @type {any} */ { send }) => send(archived), handle() {}, free() {} });
   }
 

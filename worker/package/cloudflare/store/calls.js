@@ -2,9 +2,10 @@
 
 import { Code, EtcdError } from '../../client/error.js';
 import { shown } from '../../client/options.js';
+import { REQUEST_BYTES } from '../../http/routes.js';
 
 /**
- * @typedef {{ code: number, text: string }} Answer etcd's JSON, or the code and the text of an error
+ * @typedef {import('../../http/json.js').Answer} Answer
  *
  * @typedef {object} Caller
  * @property {string} store the name, which an object does not know by itself
@@ -25,8 +26,6 @@ export const CAMPAIGN = '/v3/election/campaign';
 export const SNAPSHOT = '/v3/maintenance/snapshot';
 export const RELAY = '/relay';
 
-/** The size of a request in JSON, which has room for the largest one that a member takes. */
-export const REQUEST_BYTES = 4 * 1024 * 1024;
 const NAME_BYTES = 256;
 
 /** Whether a call waits in the queue of a lock or an election. @param {string} path */

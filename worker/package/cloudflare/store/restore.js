@@ -4,6 +4,7 @@
 /// <reference path="../platform.d.ts" />
 
 import { Code, EtcdError } from '../../client/error.js';
+import { RESTORED_FILE } from '../../generated/constants.js';
 import { sidecarFor } from './archive.js';
 import { newFields, readFields, writeFields } from './record.js';
 import { memberOptions, openFiles } from './running.js';
@@ -12,8 +13,6 @@ import { loadMember, loadSidecar } from '../object/modules.js';
 /** The files of a restore under way. */
 const BACKUP = 'incoming-backup';
 const STORE = 'incoming-store';
-/** `RESTORED_FILE` in crates/storage/src/restore.rs. */
-const RESTORED = 'store-00000001';
 
 /** @typedef {import('../../generated/kvorum_worker.js').Restore} Restore */
 /** @typedef {(store: Restore, files: import('../object/files.js').SqlFiles) => Promise<void>} Source */
@@ -100,7 +99,7 @@ export async function replacement(ctx, name, settings, source) {
   return () => ctx.storage.transactionSync(() => {
     const files = openFiles(ctx);
     for (const file of files.names()) if (file !== STORE) files.remove(file);
-    files.rename(STORE, RESTORED);
+    files.rename(STORE, RESTORED_FILE);
     writeFields(ctx, fields);
     wasm.beginLog(options, wasm.Disk.onFiles(files), digest);
   });

@@ -1,17 +1,15 @@
 // A store while it is awake: its member, and the alarm that wakes it again.
 
 import { Code, EtcdError } from '../../client/error.js';
-import { snapshot } from '../../host/snapshot.js';
+import { hostWithServices } from '../object/hosting.js';
 import { Archive } from './archive.js';
 import { resultOf } from './calls.js';
 import { confineAnswer, confineRequest } from './scope.js';
-import { Host } from '../../host/host.js';
-import { endHost } from '../../host/lifecycle.js';
+import { endHost, startHost } from '../../host/lifecycle.js';
 import { Consoles } from '../object/consoles.js';
 import { SqlFiles } from '../object/files.js';
 import { sharedInstance } from '../object/instances.js';
-import { loadMember, loadSidecar } from '../object/modules.js';
-import { Services } from '../object/services.js';
+import { loadMember } from '../object/modules.js';
 import { Sockets } from './sockets.js';
 
 /** @typedef {import('./calls.js').Caller} Caller */
@@ -68,11 +66,13 @@ export class Running {
     this.fields = fields;
     this.#alarmAt = alarmAt;
     const files = openFiles(ctx);
-    this.host = new Host(wasm, { ...memberOptions(fields, settings), files }, (/** @type {any} */ message) => this.#tell(message));
-    this.services = new Services(this.host, wasm, (/** @type {any} */ call) => snapshot(loadSidecar, call, 'json'));
+    const options = { ...memberOptions(fields, settings), files };
+    const { host, services } = hostWithServices(wasm, options, (message) => this.#tell(message));
+    this.host = host;
+    this.services = services;
     /** @type {Sockets} */
     this.sockets = new Sockets(this);
-    this.host.run(wasm.Disk.onFiles(files));
+    startHost(host, wasm, files);
     if (settings.archive) this.archive = new Archive(this, settings.archive);
     this.sockets.resume();
   }
@@ -165,9 +165,6 @@ export class Running {
   /** @param {any} message */
   #tell(message) {
     switch (message.type) {
-      case 'answer':
-        this.services.hear(message);
-        break;
       case 'alarm':
         this.setAlarm();
         this.#noteChange();

@@ -9,13 +9,13 @@
 import { compare, endOfPrefix, toBase64, toBytes } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { concat } from '../../client/protobuf.js';
+import { PROBES } from '../../http/routes.js';
 import { bytesOf, checkExpiry, fieldOf, leaseId, parseRequest } from './calls.js';
 
 /** One more than the nesting that a member takes, so that the refusal is the member's. */
 const DEPTH_MAX = 34;
 /** The distinct leases in one request. */
 const LEASES_MAX = 128;
-const OPEN_TO_ALL = ['/health', '/version'];
 const TIME_TO_LIVE = /\/lease\/timetolive$/;
 
 const RANGE = [
@@ -191,7 +191,7 @@ async function ownedLease(upper, prefix, secret) {
 export async function confineRequest(caller, path, body, secret) {
   checkExpiry(caller);
   if (caller.access === 'admin') return body;
-  if (OPEN_TO_ALL.includes(path)) return '';
+  if (PROBES.includes(path)) return '';
   const { prefix = '' } = caller;
   const rebuilder = new Rebuilder(toBytes(prefix), caller.access === 'write');
   const request = rebuilder.request(path, parseRequest(body));

@@ -6,27 +6,26 @@
 import { toBytes } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { checkOptions } from '../../client/options.js';
-import { KEEP_ALIVE, OBSERVE, REQUEST_BYTES, SNAPSHOT, WATCH, readAll, refusal, tooLarge, waits } from './calls.js';
+import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../generated/constants.js';
+import { JSON_TYPE, errorResponse, line, values } from '../../http/json.js';
+import { REQUEST_BYTES, bearerToken, protocolToken } from '../../http/routes.js';
+import { KEEP_ALIVE, OBSERVE, SNAPSHOT, WATCH, readAll, refusal, tooLarge, waits } from './calls.js';
 import { Remote, checkBinding, errorOf } from './remote.js';
 import { padded } from '../object/padding.js';
-import { line, values } from '../object/services.js';
 import { admission } from './tokens.js';
 
 const API_PATH = /^.*\/v3(?:beta)?(\/.+)$|\/(health|version)$/;
 const LASTING = /\/(watch|observe|lock|campaign)$/;
-const JSON_TYPE = { 'Content-Type': 'application/json' };
 const CORS = {
   'Access-Control-Allow-Origin': '*',
   'Access-Control-Allow-Methods': 'POST, GET, OPTIONS',
   'Access-Control-Allow-Headers': 'accept, authorization, content-type, grpc-metadata-token',
   'Access-Control-Max-Age': '86400',
 };
-/** The HTTP status for each code of gRPC, as `http_status` in crates/gateway. */
-const STATUS = [200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401];
 /** The renewals in the body of one request. Each is a call to the object. */
 const RENEWALS_MAX = 32;
 /** The answer of `version` in crates/recipes, for callers that name no store. */
-const VERSION = { etcdserver: '3.7.3', etcdcluster: '3.7.0', storage: '3.7.0' };
+const VERSION = { etcdserver: ETCD_VERSION, etcdcluster: ETCD_CLUSTER_VERSION, storage: ETCD_CLUSTER_VERSION };
 /** A socket for which more waits in the Worker is full. It does not tell when it has room, so it is looked at. */
 const [WAITING_BYTES, ROOM_EVERY_MS] = [256 * 1024, 50];
 
@@ -38,9 +37,8 @@ export async function serveApi(request, stores, options) {
   const hasTokens = 'secret' in options;
   const { headers } = request;
   const isSocket = headers.get('Upgrade')?.toLowerCase() === 'websocket';
-  // A page cannot give headers to a socket, but it can name the protocols `Bearer, TOKEN`.
-  const protocolToken = headers.get('Sec-WebSocket-Protocol')?.match(/^Bearer, *([^, ]+)/)?.[1];
-  const token = protocolToken ?? headers.get('Authorization')?.replace(/^Bearer /i, '');
+  const socketToken = protocolToken(headers);
+  const token = socketToken ?? bearerToken(headers.get('Authorization'));
   /** @type {Response} */
   let response;
   try {
@@ -58,7 +56,7 @@ export async function serveApi(request, stores, options) {
   }
   const { body, status, webSocket } = response;
   if (webSocket) {
-    return new Response(null, { status, webSocket, headers: protocolToken ? { 'Sec-WebSocket-Protocol': 'Bearer' } : {} });
+    return new Response(null, { status, webSocket, headers: socketToken ? { 'Sec-WebSocket-Protocol': 'Bearer' } : {} });
   }
   // Compression would hold back the lines of a stream, and the spaces of a wait.
   const encoding = LASTING.test(new URL(request.url).pathname) && { 'Content-Encoding': 'identity' };
@@ -74,8 +72,7 @@ function pathOf({ url }) {
 
 /** @param {unknown} error */
 export function refuse(error) {
-  const { code, text } = refusal(error);
-  return Response.json({ code, message: text }, { status: STATUS[code] ?? 500 });
+  return errorResponse(refusal(error));
 }
 
 /** A page cannot read why a socket was refused, so it gets one that says it. @param {EtcdError} error */

@@ -10,10 +10,11 @@
 /* global WebSocketPair */
 
 import { Code, EtcdError } from '../../client/error.js';
-import { KEEP_ALIVE, MARKER, OBSERVE, REQUEST_BYTES, WATCH, checkExpiry, refusal, tooLarge, waits } from './calls.js';
+import { line, values } from '../../http/json.js';
+import { REQUEST_BYTES } from '../../http/routes.js';
+import { KEEP_ALIVE, MARKER, OBSERVE, WATCH, checkExpiry, refusal, tooLarge, waits } from './calls.js';
 import { Observer } from './observer.js';
 import { confineRequest } from './scope.js';
-import { line, values } from '../object/services.js';
 import { Waiter } from './waiter.js';
 import { Watches } from './watches.js';
 

@@ -2,7 +2,8 @@
 // an open call would keep the object awake.
 
 import { Code, EtcdError } from '../../client/error.js';
-import { REQUEST_BYTES, resultOf, tooLarge, waits } from './calls.js';
+import { REQUEST_BYTES } from '../../http/routes.js';
+import { resultOf, tooLarge, waits } from './calls.js';
 
 /** @typedef {import('../../client/way.js').Way} Way */
 

@@ -1,0 +1,29 @@
+// The paths, tokens and limits that all servers of etcd's API in JavaScript have in common.
+
+/** The paths that answer `GET`, and need no token. */
+export const PROBES = ['/health', '/version'];
+
+/** The path of a backup in the JSON API. */
+export const SNAPSHOT = /^\/v3(beta)?\/maintenance\/snapshot$/;
+
+/** The paths of the member list, in gRPC and in the JSON API. */
+export const MEMBER_LIST = /^\/(etcdserverpb\.Cluster\/MemberList|v3\w*\/cluster\/member\/list)$/;
+
+/** The size of a request in JSON, which has room for the largest one that a member takes. */
+export const REQUEST_BYTES = 4 * 1024 * 1024;
+
+/**
+ * The token in the header `Authorization`.
+ *
+ * @param {string | null | undefined} header
+ */
+export const bearerToken = (header) => header?.replace(/^Bearer /i, '');
+
+/**
+ * The token of a page's WebSocket, which cannot have headers, but names the protocols
+ * `Bearer, TOKEN`.
+ *
+ * @param {Headers} headers
+ */
+export const protocolToken = (headers) =>
+  headers.get('Sec-WebSocket-Protocol')?.match(/^Bearer, *([^, ]+)/)?.[1];
