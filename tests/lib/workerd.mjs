@@ -16,7 +16,7 @@ const MAIN = '(name = "index.js", esModule = embed "index.js"),';
 // Objects end as the platform ends them, from within. What an insert alone takes is for figures.
 const OBJECTS = `
 import project, { Member as Inner } from './index.js';
-import { play } from '../edge/random.js';
+import { play } from './random.js';
 export class Member extends Inner {
   async fetch(request) {
     if (request.headers.has('Test-Abort')) this.ctx.abort('a test ends it');

@@ -10,7 +10,6 @@ import { Etcdctl } from '../lib/etcdctl.mjs';
 import { Project } from '../lib/package.mjs';
 import { freePorts } from '../lib/ports.mjs';
 import { scene } from '../lib/scene.mjs';
-import { servers } from '../lib/server.mjs';
 import { until } from '../lib/until.mjs';
 import { FIRST_LINES, SEEN } from './lines.mjs';
 
