@@ -29,7 +29,7 @@ scene('tabs upgrade the data of an early version and keep all keys', async (stag
   assert.deepEqual(keys, earlyKeys());
   await hub.etcdctl.run('put', 'new', 'v');
   for (const tab of tabs) await tab.page.reload();
-  await until('the new key', async () => await hub.etcdctl.value('new') === 'v');
+  await until('the new key', async () => (await hub.etcdctl.value('new')) === 'v');
 });
 
 /** Writes a file into the origin's private file system. */

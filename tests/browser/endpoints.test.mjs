@@ -13,10 +13,14 @@ const REFUSED = /is not an address of this page's cluster[^]*exit code/;
 const count = (text, pattern) => text.split('\n').filter((line) => pattern.test(line)).length;
 
 /** Waits until the diagram has these labels for the parts whose labels begin with `prefix`. */
-const drawn = ({ page }, prefix, pattern) => until(`${prefix} to be drawn as ${pattern}`, async () => {
-  const label = await page.locator(`[aria-label^="${prefix}"]`).first().getAttribute('aria-label');
-  return pattern.test(label);
-});
+const drawn = ({ page }, prefix, pattern) =>
+  until(`${prefix} to be drawn as ${pattern}`, async () => {
+    const label = await page
+      .locator(`[aria-label^="${prefix}"]`)
+      .first()
+      .getAttribute('aria-label');
+    return pattern.test(label);
+  });
 
 scene('the page of a server refuses other clusters, and guesses no state', async (stage) => {
   const [a, b, c] = await stage.servers(['a', 'b', 'c']);
@@ -38,8 +42,10 @@ scene('the page of a server refuses other clusters, and guesses no state', async
     ['export ETCDCTL_ENDPOINTS=staging.test:2379', 'del key', 'unset ETCDCTL_ENDPOINTS'],
     ['endpoint health --endpoints=staging.test:2379'],
     ['diff --to staging.test:2379'],
-  ]) assert.match(await run(...lines), REFUSED, lines[0]);
-  for (const { url } of [a, b]) assert.equal(await run(`get key --endpoints=${url}`), 'key\nkept\n');
+  ])
+    assert.match(await run(...lines), REFUSED, lines[0]);
+  for (const { url } of [a, b])
+    assert.equal(await run(`get key --endpoints=${url}`), 'key\nkept\n');
 
   await a.kill();
   await drawn(tab, 'Member a ', / unreachable$/);
@@ -74,8 +80,10 @@ scene('the terminal asks each member of its tab', async (stage) => {
   const tab = await (await stage.browser(hub)).open();
   await tab.leader();
   const run = await openTerminal(tab);
-  const exam = '--cacert=PKI/ca.crt --cert=PKI/server.crt --key=PKI/server.key'
-    .replaceAll('PKI', '/etc/kubernetes/pki/etcd');
+  const exam = '--cacert=PKI/ca.crt --cert=PKI/server.crt --key=PKI/server.key'.replaceAll(
+    'PKI',
+    '/etc/kubernetes/pki/etcd',
+  );
   for (const own of [hub.url, `https://127.0.0.1:2379 ${exam}`, 'localhost:2379']) {
     assert.equal(await run(`put key value --endpoints=${own}`), 'OK\n');
   }

@@ -20,24 +20,31 @@ async function openLesson(stage, query) {
   return { tab, press, done };
 }
 
-scene('the exam\'s task is done to its end, after the usual mistakes', async (stage) => {
+scene("the exam's task is done to its end, after the usual mistakes", async (stage) => {
   const { tab, press, done } = await openLesson(stage, 'lesson=backup');
   await tab.leader();
   const run = await openTerminal(tab);
   await run('export ETCDCTL_API=3', 'etcdctl put exam passed');
   await done('Have something to lose');
-  const save = (flags) => run(`sudo etcdctl --endpoints=https://127.0.0.1:2379 ${flags} snapshot save /opt/a.db`);
+  const save = (flags) =>
+    run(`sudo etcdctl --endpoints=https://127.0.0.1:2379 ${flags} snapshot save /opt/a.db`);
   const client = `--cert=${PKI}/server.crt --key=${PKI}/server.key`;
   assert.match(await save(''), /context deadline exceeded[^]*Hint: --cacert/);
   assert.match(await save(`--cacert=ca.crt ${client}`), /open ca\.crt: no such file or directory/);
-  assert.match(await run('cat /etc/kubernetes/manifests/etcd.yaml'), /trusted-ca-file=.*etcd\/ca\.crt/);
+  assert.match(
+    await run('cat /etc/kubernetes/manifests/etcd.yaml'),
+    /trusted-ca-file=.*etcd\/ca\.crt/,
+  );
   assert.match(await save(`--cacert=${PKI}/ca.crt ${client}`), /Snapshot saved at \/opt\/a\.db/);
   await done('Save it');
   await run('del exam');
   await press('No');
   const inPlace = await run('etcdctl snapshot restore /opt/a.db --data-dir /var/lib/etcd');
   assert.match(inPlace, /only etcdutl has this command[^]*not empty/);
-  assert.match(await run('etcdutl --data-dir /var/lib/new/ snapshot restore /opt/a.db'), /Hint: edit its manifest/);
+  assert.match(
+    await run('etcdutl --data-dir /var/lib/new/ snapshot restore /opt/a.db'),
+    /Hint: edit its manifest/,
+  );
   await done('Restore the file');
   assert.equal(await run('get exam'), '');
 
@@ -45,7 +52,9 @@ scene('the exam\'s task is done to its end, after the usual mistakes', async (st
   await tab.says('.lessons kvorum-manifest', /etcd\.yaml/);
   const manifest = await run('cat /etc/kubernetes/manifests/etcd.yaml');
   const edit = async (within, old) => {
-    await within.getByRole('textbox').fill(manifest.replace(`${old}/var/lib/etcd\n`, `${old}/var/lib/new\n`));
+    await within
+      .getByRole('textbox')
+      .fill(manifest.replace(`${old}/var/lib/etcd\n`, `${old}/var/lib/new\n`));
     await within.getByRole('button').click();
   };
   await edit(editor, '--data-dir=');
@@ -97,8 +106,10 @@ scene('four members of the Lab survive no more failures than three, and five do'
     await tab.page.locator(`[data-node][data-role=${role}]`).first().click();
     await press('Crash');
   };
-  for (const [size, answer, first, second] of [['4', 'No', 'Take four', 'Lose two'],
-    ['5', 'Yes', 'Take five', 'Lose two again']]) {
+  for (const [size, answer, first, second] of [
+    ['4', 'No', 'Take four', 'Lose two'],
+    ['5', 'Yes', 'Take five', 'Lose two again'],
+  ]) {
     await tab.page.locator('#size').selectOption(size);
     await done(first);
     await press(answer);

@@ -20,19 +20,27 @@ scene('each server answers for itself, and one that is down is unknown', async (
   for (const { name } of servers) await tab.says(row(name), /0 entries.* of 2\.1 GB.*none/);
   await until('requests in the plot', async () => {
     await ctl(servers[2], 'put', 'key', 'value');
-    return (await tab.page.locator('.plot small').allTextContents()).every((peak) => peak !== 'peak 0.0');
+    return (await tab.page.locator('.plot small').allTextContents()).every(
+      (peak) => peak !== 'peak 0.0',
+    );
   });
 
   // The page's own server need not lead, nor be the one that is meant.
   for (let moves = 0; moves < 2; moves += 1) {
-    const next = await tab.page.locator('[data-health][data-role=follower]').last().getAttribute('data-health');
+    const next = await tab.page
+      .locator('[data-health][data-role=follower]')
+      .last()
+      .getAttribute('data-health');
     await operate(tab, `Make leader ${next}`, /the majority stays as it is/);
     await tab.says(`${row(next)} .role`, /^leader$/);
   }
   await operate(tab, 'Defragment b', /keeps serving/);
   await tab.says('.said', /^b is defragmented/);
 
-  const status = await fetch(`${servers[1].url}/v3/maintenance/status`, { method: 'POST', body: '{}' });
+  const status = await fetch(`${servers[1].url}/v3/maintenance/status`, {
+    method: 'POST',
+    body: '{}',
+  });
   const memberID = (await status.json()).header.member_id;
   const body = JSON.stringify({ action: 'ACTIVATE', alarm: 'NOSPACE', memberID });
   await fetch(`${servers[1].url}/v3/maintenance/alarm`, { method: 'POST', body });
@@ -42,7 +50,10 @@ scene('each server answers for itself, and one that is down is unknown', async (
 
   await servers[2].kill();
   await tab.says(MAJORITY, /^2 of 3 voters answer.* If one of them fails, nothing can be written/);
-  await tab.says(row('c'), /^cunknownThe member is unreachable\.unknownunknownunknownnoneRemove c$/);
+  await tab.says(
+    row('c'),
+    /^cunknownThe member is unreachable\.unknownunknownunknownnoneRemove c$/,
+  );
   assert.equal(await tab.page.getByRole('button', { name: /^Add$/ }).count(), 0);
   await operate(tab, 'Remove b', /would be no majority, so the leader refuses it/);
   await tab.says('.action .error', /unhealthy cluster/);
@@ -55,7 +66,10 @@ scene('each server answers for itself, and one that is down is unknown', async (
   await press(tab, 'Add c');
   await tab.says('.said', /^c is added[^]*kvorum server --name c .* existing/);
   await tab.says('[data-health]', /has not started yet/);
-  Object.assign(servers[2], { dir: `${servers[2].dir}-new`, flags: ['--initial-cluster-state', 'existing'] });
+  Object.assign(servers[2], {
+    dir: `${servers[2].dir}-new`,
+    flags: ['--initial-cluster-state', 'existing'],
+  });
   await servers[2].start();
   await tab.says(row('c'), /learner0 entries/);
   await operate(tab, 'Promote c', /Then 3 of 3 voters answer/);
@@ -95,7 +109,10 @@ scene('users, roles and permissions are managed on the page', async (stage) => {
   await press(tab, 'Turn logins on');
   await press(tab, 'Require logins');
   await tab.says('[data-field=logins]', /Log in to see this/);
-  await assert.rejects(ctl(server, 'put', 'team/key', 'x', '--user=<i>ann:secret'), /permission denied/);
+  await assert.rejects(
+    ctl(server, 'put', 'team/key', 'x', '--user=<i>ann:secret'),
+    /permission denied/,
+  );
 
   // A user sees its own roles, which lead to its keys, and is offered nothing of root's.
   await logIn(tab, '<i>ann', 'secret');

@@ -16,31 +16,42 @@ async function visit(stage) {
   const server = stage.ends(await FileServer.start(dir));
   const tab = await (await stage.browser(server)).open('/');
   await tab.leader();
-  await until('the service worker', () => tab.page.evaluate(() => navigator.serviceWorker.controller !== null));
+  await until('the service worker', () =>
+    tab.page.evaluate(() => navigator.serviceWorker.controller !== null),
+  );
   return { dir, server, tab };
 }
 
-scene('an update that was not downloaded completely leaves the old build for offline use', async (stage) => {
-  const { dir, server, tab } = await visit(stage);
-  const loadedBuild = () => tab.page.getAttribute('meta[name=kvorum-build]', 'content');
-  const old = await loadedBuild();
-  await tab.put('a', '1');
-  await tab.row('a', '1');
+scene(
+  'an update that was not downloaded completely leaves the old build for offline use',
+  async (stage) => {
+    const { dir, server, tab } = await visit(stage);
+    const loadedBuild = () => tab.page.getAttribute('meta[name=kvorum-build]', 'content');
+    const old = await loadedBuild();
+    await tab.put('a', '1');
+    await tab.row('a', '1');
 
-  // Publish a new build that lists a missing file, so that its download cannot complete.
-  const page = await readFile(join(dir, 'index.html'), 'utf8');
-  await writeFile(join(dir, 'index.html'), page.replaceAll(old, 'next'));
-  const { files } = JSON.parse(await readFile(join(dir, 'build.json'), 'utf8'));
-  await writeFile(join(dir, 'build.json'), JSON.stringify({ build: 'next', files: { ...files, 'missing.js': '' } }));
-  await tab.page.reload();
-  await until('the next build', async () => (await loadedBuild()) === 'next' && server.asked.includes('/missing.js'));
-  await tab.leader();
+    // Publish a new build that lists a missing file, so that its download cannot complete.
+    const page = await readFile(join(dir, 'index.html'), 'utf8');
+    await writeFile(join(dir, 'index.html'), page.replaceAll(old, 'next'));
+    const { files } = JSON.parse(await readFile(join(dir, 'build.json'), 'utf8'));
+    await writeFile(
+      join(dir, 'build.json'),
+      JSON.stringify({ build: 'next', files: { ...files, 'missing.js': '' } }),
+    );
+    await tab.page.reload();
+    await until(
+      'the next build',
+      async () => (await loadedBuild()) === 'next' && server.asked.includes('/missing.js'),
+    );
+    await tab.leader();
 
-  server.end();
-  await tab.page.reload();
-  await until('the old build', async () => (await loadedBuild()) === old);
-  await tab.row('a', '1');
-});
+    server.end();
+    await tab.page.reload();
+    await until('the old build', async () => (await loadedBuild()) === old);
+    await tab.row('a', '1');
+  },
+);
 
 scene('the manual opens without a network', async (stage) => {
   const { server, tab } = await visit(stage);

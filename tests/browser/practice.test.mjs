@@ -47,19 +47,23 @@ scene('lessons leave the data of a server alone', async (stage) => {
   assert.equal(await guest.page.locator('.lessons .steps').count(), 0);
 });
 
-scene('lessons get a cluster at an address that is not secure', async (stage) => {
-  const [server] = await stage.servers(['default'], { start: [] });
-  server.flags = ['--host-whitelist', 'etcd.test,127.0.0.1'];
-  await server.start();
-  // A header that only secure pages heed.
-  stage.expects(/Cross-Origin-Opener-Policy/);
-  const browser = await stage.browser(server, ['--host-resolver-rules=MAP etcd.test 127.0.0.1']);
-  const url = server.url.replace('127.0.0.1', 'etcd.test');
-  await learnCompaction(await browser.open(`${url}/?lesson=compaction`));
+scene(
+  'lessons get a cluster at an address that is not secure',
+  async (stage) => {
+    const [server] = await stage.servers(['default'], { start: [] });
+    server.flags = ['--host-whitelist', 'etcd.test,127.0.0.1'];
+    await server.start();
+    // A header that only secure pages heed.
+    stage.expects(/Cross-Origin-Opener-Policy/);
+    const browser = await stage.browser(server, ['--host-resolver-rules=MAP etcd.test 127.0.0.1']);
+    const url = server.url.replace('127.0.0.1', 'etcd.test');
+    await learnCompaction(await browser.open(`${url}/?lesson=compaction`));
 
-  // Other devices may reach such an address, so its invitations have a QR code.
-  const { page } = await browser.open(url);
-  await page.getByRole('button', { name: 'Invite', exact: true }).click();
-  await page.getByRole('button', { name: 'Make a link' }).click();
-  await page.getByRole('img', { name: 'The link as a QR code' }).waitFor();
-}, { chromium: 'a switch of Chromium resolves the name' });
+    // Other devices may reach such an address, so its invitations have a QR code.
+    const { page } = await browser.open(url);
+    await page.getByRole('button', { name: 'Invite', exact: true }).click();
+    await page.getByRole('button', { name: 'Make a link' }).click();
+    await page.getByRole('img', { name: 'The link as a QR code' }).waitFor();
+  },
+  { chromium: 'a switch of Chromium resolves the name' },
+);

@@ -12,8 +12,14 @@ const ALERT = '[data-deed=restore] [role=alert]';
 const press = (tab, name) => tab.page.getByRole('button', { name, exact: true }).click();
 
 /** Waits until the origin has no files but those of members. */
-const tidied = ({ page }) => until('the files of the restore to go', () => page.evaluate(async () => (
-  (await Array.fromAsync((await navigator.storage.getDirectory()).keys())).join() === 'kvorum')));
+const tidied = ({ page }) =>
+  until('the files of the restore to go', () =>
+    page.evaluate(
+      async () =>
+        (await Array.fromAsync((await navigator.storage.getDirectory()).keys())).join() ===
+        'kvorum',
+    ),
+  );
 
 /** A cluster in a page with `state: new`, and a backup of it with `state: saved` and 3 MB more. */
 async function withBackup(stage, hub) {
@@ -27,70 +33,81 @@ async function withBackup(stage, hub) {
   const choose = async () => tab.page.getByLabel('File to restore').setInputFiles(file);
   const prepare = async () => {
     await choose();
-    await tab.says('[data-field=prepared]', /^It has 2 keys at revision 5, and 3\.1 MB of history\.$/);
+    await tab.says(
+      '[data-field=prepared]',
+      /^It has 2 keys at revision 5, and 3\.1 MB of history\.$/,
+    );
   };
   return { tab, choose, prepare };
 }
 
-scene('the old cluster outlives a lack of space, a closed tab and a member that fails', async (stage) => {
-  const hub = await stage.hub();
-  const { tab, choose, prepare } = await withBackup(stage, hub);
-  const isOldBack = async () => {
-    await tab.leader();
-    await tab.row('state', 'new');
-    await tidied(tab);
-  };
-
-  const [cdp, origin] = [await tab.page.context().newCDPSession(tab.page), hub.url];
-  const { usage } = await cdp.send('Storage.getUsageAndQuota', { origin });
-  await cdp.send('Storage.overrideQuotaForOrigin', { origin, quotaSize: usage + 5 * MIB });
-  await choose();
-  await tab.says(ALERT, /space.*old cluster is unchanged/);
-  await cdp.send('Storage.overrideQuotaForOrigin', { origin });
-  await isOldBack();
-
-  // The tab is closed when the first new store is to take the place of the old files.
-  await prepare();
-  await tab.page.evaluate(() => {
-    const { move } = FileSystemFileHandle.prototype;
-    FileSystemFileHandle.prototype.move = function stopsAtSecondStore(...to) {
-      if (this.name !== '1') return move.apply(this, to);
-      document.title = 'stopped';
-      return new Promise(() => {});
+scene(
+  'the old cluster outlives a lack of space, a closed tab and a member that fails',
+  async (stage) => {
+    const hub = await stage.hub();
+    const { tab, choose, prepare } = await withBackup(stage, hub);
+    const isOldBack = async () => {
+      await tab.leader();
+      await tab.row('state', 'new');
+      await tidied(tab);
     };
-  });
-  await press(tab, 'Restore it');
-  await until('the swap', async () => await tab.page.title() === 'stopped');
-  await tab.page.reload();
-  await isOldBack();
 
-  // The new stores are damaged after they were written.
-  await prepare();
-  await tab.page.evaluate(async () => {
-    let staging = await navigator.storage.getDirectory();
-    for (const name of ['kvorum-restore', 'default', 'new']) staging = await staging.getDirectoryHandle(name);
-    for await (const file of staging.values()) {
-      const writer = await file.createWritable();
-      await writer.write('no store');
-      await writer.close();
-    }
-  });
-  await press(tab, 'Restore it');
-  await tab.says('dialog [role=alert]', /the old cluster is back: .*no valid header/);
-  await press(tab, 'Cancel');
-  await isOldBack();
+    const [cdp, origin] = [await tab.page.context().newCDPSession(tab.page), hub.url];
+    const { usage } = await cdp.send('Storage.getUsageAndQuota', { origin });
+    await cdp.send('Storage.overrideQuotaForOrigin', { origin, quotaSize: usage + 5 * MIB });
+    await choose();
+    await tab.says(ALERT, /space.*old cluster is unchanged/);
+    await cdp.send('Storage.overrideQuotaForOrigin', { origin });
+    await isOldBack();
 
-  await prepare();
-  await press(tab, 'Restore it');
-  await tab.row('state', 'saved');
-  await tidied(tab);
-  await tab.page.reload();
-  await tab.row('state', 'saved');
-}, { chromium: 'sets the quota through the protocol of Chromium' });
+    // The tab is closed when the first new store is to take the place of the old files.
+    await prepare();
+    await tab.page.evaluate(() => {
+      const { move } = FileSystemFileHandle.prototype;
+      FileSystemFileHandle.prototype.move = function stopsAtSecondStore(...to) {
+        if (this.name !== '1') return move.apply(this, to);
+        document.title = 'stopped';
+        return new Promise(() => {});
+      };
+    });
+    await press(tab, 'Restore it');
+    await until('the swap', async () => (await tab.page.title()) === 'stopped');
+    await tab.page.reload();
+    await isOldBack();
+
+    // The new stores are damaged after they were written.
+    await prepare();
+    await tab.page.evaluate(async () => {
+      let staging = await navigator.storage.getDirectory();
+      for (const name of ['kvorum-restore', 'default', 'new'])
+        staging = await staging.getDirectoryHandle(name);
+      for await (const file of staging.values()) {
+        const writer = await file.createWritable();
+        await writer.write('no store');
+        await writer.close();
+      }
+    });
+    await press(tab, 'Restore it');
+    await tab.says('dialog [role=alert]', /the old cluster is back: .*no valid header/);
+    await press(tab, 'Cancel');
+    await isOldBack();
+
+    await prepare();
+    await press(tab, 'Restore it');
+    await tab.row('state', 'saved');
+    await tidied(tab);
+    await tab.page.reload();
+    await tab.row('state', 'saved');
+  },
+  { chromium: 'sets the quota through the protocol of Chromium' },
+);
 
 scene('members in memory are restored, too', async (stage) => {
-  const refusing = (script) => `delete FileSystemFileHandle.prototype.createSyncAccessHandle;${script}`;
-  const hub = await stage.hub({ site: await stage.site({ 'browser.js': refusing, 'restorer.js': refusing }) });
+  const refusing = (script) =>
+    `delete FileSystemFileHandle.prototype.createSyncAccessHandle;${script}`;
+  const hub = await stage.hub({
+    site: await stage.site({ 'browser.js': refusing, 'restorer.js': refusing }),
+  });
   const { tab, prepare } = await withBackup(stage, hub);
   await tab.noticeSays(/in memory/i);
   await prepare();

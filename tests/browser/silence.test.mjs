@@ -16,6 +16,9 @@ scene('a page and its members detect blackholed sockets, and reconnect', async (
   const viewer = await open();
   await viewer.leader();
   link.silence();
-  await until('a put through the hub', async () => (await hub.etcdctl.try(['put', 'a', '1'])).code === 0);
+  await until(
+    'a put through the hub',
+    async () => (await hub.etcdctl.try(['put', 'a', '1'])).code === 0,
+  );
   await viewer.row('a', '1');
 });

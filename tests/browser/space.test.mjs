@@ -22,8 +22,13 @@ const press = ({ page }, name) => page.getByRole('button', { name, exact: true }
 async function filled(stage) {
   const [server] = await stage.servers(['a']);
   await until('a put', () => ctl(server, 'put', '/registry/secrets/db/<b>key', 's'.repeat(1000)));
-  for (const value of ['a'.repeat(2980), 'b'.repeat(2980), 'newest']) await ctl(server, 'put', POD, value);
-  await server.etcdctl.feed('k8s\0\n\n\n\x02v1\x12\x04Node\x12\x06\n\x04\n\x02n1', 'put', '/registry/minions/n1');
+  for (const value of ['a'.repeat(2980), 'b'.repeat(2980), 'newest'])
+    await ctl(server, 'put', POD, value);
+  await server.etcdctl.feed(
+    'k8s\0\n\n\n\x02v1\x12\x04Node\x12\x06\n\x04\n\x02n1',
+    'put',
+    '/registry/minions/n1',
+  );
   return server;
 }
 
@@ -63,7 +68,11 @@ scene('a backup that is dropped on a static page is read where it is', async (st
   tab.page.on('request', (request) => assert.equal(request.method(), 'GET'));
 
   const damaged = join(stage.dir, 'damaged.db');
-  await writeFile(damaged, (await readFile(file)).toString('latin1').replace('newest', 'Newest'), 'latin1');
+  await writeFile(
+    damaged,
+    (await readFile(file)).toString('latin1').replace('newest', 'Newest'),
+    'latin1',
+  );
   await drop(tab, damaged);
   await tab.says(`${BANNER} [role=alert]`, /checksum does not match/);
   await tab.row('own', undefined);
@@ -99,7 +108,10 @@ scene('files that people have are imported after a preview', async (stage) => {
   };
   const dump = await server.etcdctl.run('get', '--prefix', '/registry/pods', '-w', 'json');
   await drop(tab, await save('keys.txt', Buffer.from(`\ufeff${dump}\r\n`, 'utf16le')));
-  await tab.says('[data-field=preview]', /read as the output of etcdctl, has 1 key[^]*front = newest/);
+  await tab.says(
+    '[data-field=preview]',
+    /read as the output of etcdctl, has 1 key[^]*front = newest/,
+  );
   assert.equal(await hub.etcdctl.value(POD), undefined);
   await press(tab, 'Put these keys');
   await tab.says('[data-deed=import] [role=status]', /1 key imported/);

@@ -10,7 +10,8 @@ import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { Stores } from '../lib/stores.mjs';
 
-const example = (name) => new URL(`../../worker/cloudflare/examples/board/${name}`, import.meta.url);
+const example = (name) =>
+  new URL(`../../worker/cloudflare/examples/board/${name}`, import.meta.url);
 
 // The platform serves the assets before it asks the Worker.
 const MAIN = `
@@ -45,10 +46,17 @@ async function startBoard(stage) {
 
 scene('two pages share the board of their room, and no other', async (stage) => {
   const browser = await stage.browser(await startBoard(stage));
-  const [ann, bob, other] = [await browser.open('/?room=one'), await browser.open('/?room=one'), await browser.open('/?room=two')];
+  const [ann, bob, other] = [
+    await browser.open('/?room=one'),
+    await browser.open('/?room=one'),
+    await browser.open('/?room=two'),
+  ];
   const texts = ({ page }, selector) => page.locator(selector).allTextContents();
-  const shows = (tab, selector, ...expected) => until(`${selector} to show ${expected}`, async () => (
-    `${await texts(tab, selector)}` === `${expected}`));
+  const shows = (tab, selector, ...expected) =>
+    until(
+      `${selector} to show ${expected}`,
+      async () => `${await texts(tab, selector)}` === `${expected}`,
+    );
   const click = async (tab, selector) => (await tab.show()).page.click(selector);
   await shows(ann, '#people', '2 people here');
 

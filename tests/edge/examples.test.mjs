@@ -56,5 +56,8 @@ scene('a Worker gives pages their configuration', async (stage) => {
   assert.equal(response.headers.get('Access-Control-Allow-Origin'), '*');
   assert.deepEqual(await response.json(), { color: 'blue' });
   await put('config/color', 'red');
-  await until('the change', async () => (await (await fetch(workerd.beside)).json()).color === 'red');
+  await until(
+    'the change',
+    async () => (await (await fetch(workerd.beside)).json()).color === 'red',
+  );
 });

@@ -17,36 +17,55 @@ const MIB = 1024 * 1024;
 const run = async (program, ...args) => (await promisify(execFile)(need(program), args)).stdout;
 
 /** The edit that gives a variable of local.capnp a value in JSON, as wrangler does with numbers. */
-const asJson = (name, value) => (
-  { 'local.capnp': [`fromEnvironment = "KVORUM_${name}"`, `json = "${value}"`] });
+const asJson = (name, value) => ({
+  'local.capnp': [`fromEnvironment = "KVORUM_${name}"`, `json = "${value}"`],
+});
 
 scene('a member dials again after a peer has answered 503', async (stage) => {
-  const workerd = stage.ends(await Workerd.start({ KVORUM_MEMBERS: '1,2' }, {
-    'test.js': ['async fetch(request) {', `async fetch(request) {
+  const workerd = stage.ends(
+    await Workerd.start(
+      { KVORUM_MEMBERS: '1,2' },
+      {
+        'test.js': [
+          'async fetch(request) {',
+          `async fetch(request) {
       if (request.headers.has('Upgrade') && (globalThis.dials = (globalThis.dials ?? 0) + 1) < 3) {
         return Response.json({ code: 14, message: 'halted' }, { status: 503 });
-      }`],
-  }));
+      }`,
+        ],
+      },
+    ),
+  );
   await workerd.serves('1');
 });
 
-scene('a stub needs a member\'s name, and a request without one does no harm', async (stage) => {
-  const workerd = stage.ends(await Workerd.start(ALONE, {
-    'test.js': ['export default project;', `
+scene("a stub needs a member's name, and a request without one does no harm", async (stage) => {
+  const workerd = stage.ends(
+    await Workerd.start(ALONE, {
+      'test.js': [
+        'export default project;',
+        `
       const { fetch } = Member.prototype;
       Member.prototype.fetch = function (request) {
         // The row that earlier versions stored for a request without a name.
         if (request.headers.has('Test-Null')) this.ctx.storage.sql.exec('INSERT INTO self VALUES (NULL)');
         return fetch.call(this, request);
       };
-      export default { fetch: (request, env) => env.MEMBER.getByName(request.headers.get('Test-Stub')).fetch(request) };`],
-  }));
-  const put = (stub, headers) => until('an answer', () => (
-    workerd.post('/v3/kv/put', { key: btoa('k') }, { 'Test-Stub': stub, ...headers })));
+      export default { fetch: (request, env) => env.MEMBER.getByName(request.headers.get('Test-Stub')).fetch(request) };`,
+      ],
+    }),
+  );
+  const put = (stub, headers) =>
+    until('an answer', () =>
+      workerd.post('/v3/kv/put', { key: btoa('k') }, { 'Test-Stub': stub, ...headers }),
+    );
   assert.equal((await put('1')).status, 200);
   for (const headers of [{ 'Kvorum-Member': 'nobody' }, { 'Test-Null': '1' }]) {
     const refused = await put('tenant', headers);
-    assert.match(`${refused.status} ${await refused.text()}`, /^400 .*Kvorum-Member; the members are 1/);
+    assert.match(
+      `${refused.status} ${await refused.text()}`,
+      /^400 .*Kvorum-Member; the members are 1/,
+    );
   }
   await workerd.kill();
   workerd.run();
@@ -58,10 +77,14 @@ scene('MEMBERS as a number is their count, and pages can name each of them', asy
   const workerd = stage.ends(await Workerd.start({}, asJson('MEMBERS', 2)));
   await workerd.serves('2');
   const { members } = await workerd.ask('/v3/cluster/member/list', {});
-  assert.deepEqual(members.map(({ name, clientURLs }) => [name, ...clientURLs]).sort(), [['1', workerd.url], ['2', workerd.url]]);
+  assert.deepEqual(members.map(({ name, clientURLs }) => [name, ...clientURLs]).sort(), [
+    ['1', workerd.url],
+    ['2', workerd.url],
+  ]);
   const preflight = await fetch(`${workerd.url}/v3/kv/range`, { method: 'OPTIONS' });
   const allowed = preflight.headers.get('Access-Control-Allow-Headers').split(', ');
-  for (const header of ['authorization', 'grpc-metadata-token', 'kvorum-member']) assert.ok(allowed.includes(header), header);
+  for (const header of ['authorization', 'grpc-metadata-token', 'kvorum-member'])
+    assert.ok(allowed.includes(header), header);
   const { headers } = await workerd.post('/v3/kv/range', { key: btoa('k') });
   assert.equal(headers.get('Access-Control-Expose-Headers'), 'kvorum-leader');
 });
@@ -81,7 +104,10 @@ scene('QUOTA_BYTES sets the quota, and wrong variables are named', async (stage)
     [{}, asJson('MEMBERS', 1.5), /MEMBERS is a list of names, or a count/],
   ]) {
     const wrong = stage.ends(await Workerd.start(env, edits));
-    assert.match(await (await until('an answer', () => wrong.post('/v3/kv/range'))).text(), expected);
+    assert.match(
+      await (await until('an answer', () => wrong.post('/v3/kv/range'))).text(),
+      expected,
+    );
   }
 });
 
@@ -93,8 +119,11 @@ scene('a caller that gives up waiting for a lock does not get it', async (stage)
     const { ID: lease } = await etcd.call('lease/grant', { TTL: 600 });
     return etcd.call('lock/lock', { name: btoa('l'), lease }, { signal });
   };
-  const queued = (count) => until(`${count} in the queue`, async () => (
-    (await etcd.get('l/', { prefix: true })).count === count));
+  const queued = (count) =>
+    until(
+      `${count} in the queue`,
+      async () => (await etcd.get('l/', { prefix: true })).count === count,
+    );
   const { key } = await lock();
   const patience = new AbortController();
   const second = assert.rejects(lock(patience.signal), { name: 'AbortError' });
@@ -111,7 +140,10 @@ scene('a caller that gives up waiting for a lock does not get it', async (stage)
   const [revoked, patient] = await Promise.all([wait(), wait()]);
   await etcd.call('lease/revoke', { ID: revoked.lease });
   await etcd.call('lock/unlock', { key });
-  assert.equal(atob((await patient.response.json()).key), `l/${BigInt(patient.lease).toString(16)}`);
+  assert.equal(
+    atob((await patient.response.json()).key),
+    `l/${BigInt(patient.lease).toString(16)}`,
+  );
   await etcd.call('lease/revoke', { ID: patient.lease });
   await assert.rejects(revoked.response.json());
 });
@@ -122,17 +154,24 @@ scene('data that is too large for one answer is listed, and saved as a backup', 
   const etcd = connect(workerd.url);
   // Small pairs come first, so that the pages have grown when the large ones begin.
   const sizes = [...Array(70).fill(1), ...Array(12).fill(MIB / 2)];
-  for (const [index, size] of sizes.entries()) await etcd.put(`k${100 + index}`, new Uint8Array(size));
+  for (const [index, size] of sizes.entries())
+    await etcd.put(`k${100 + index}`, new Uint8Array(size));
   await assert.rejects(etcd.get('k', { prefix: true }), /read in parts/);
   const listed = [];
   for await (const { value } of etcd.list('k')) listed.push(value.length);
   assert.deepEqual(listed, sizes);
   const { value: live } = await etcd.live('k', { prefix: true })[Symbol.asyncIterator]().next();
-  assert.deepEqual(live.map(({ value }) => value.length), sizes);
+  assert.deepEqual(
+    live.map(({ value }) => value.length),
+    sizes,
+  );
   await etcd.close();
 
   // Clients that have stopped reading hold up no later backup.
-  const stalled = [await workerd.post('/v3/maintenance/snapshot'), await workerd.post('/v3/maintenance/snapshot')];
+  const stalled = [
+    await workerd.post('/v3/maintenance/snapshot'),
+    await workerd.post('/v3/maintenance/snapshot'),
+  ];
   const file = join(stage.dir, 'backup.db');
   await run('KVORUM_BIN', 'ctl', '--endpoints', workerd.url, 'snapshot', 'save', file);
   await Promise.all(stalled.map(({ body }) => body.cancel()));
@@ -142,20 +181,30 @@ scene('data that is too large for one answer is listed, and saved as a backup', 
 });
 
 scene('three members with 20 MB of data fit into one isolate', async (stage) => {
-  const workerd = stage.ends(await Workerd.start({}, {
-    'test.js': ['export default project;', `export default project;
+  const workerd = stage.ends(
+    await Workerd.start(
+      {},
+      {
+        'test.js': [
+          'export default project;',
+          `export default project;
       const [memories, { instantiate }] = [[], WebAssembly];
       WebAssembly.instantiate = async (...args) => {
         const instance = await instantiate(...args);
         memories.push(instance.exports.memory);
         return instance;
       };
-      globalThis.count = { toJSON: () => memories.map(({ buffer }) => buffer.byteLength) };`],
-  }));
+      globalThis.count = { toJSON: () => memories.map(({ buffer }) => buffer.byteLength) };`,
+        ],
+      },
+    ),
+  );
   await workerd.serves('1');
   const value = Buffer.alloc(10_000, 'v').toString('base64');
   for (let mb = 0; mb < 20; mb += 1) {
-    const success = Array.from({ length: 100 }, (_, key) => ({ request_put: { key: btoa(`${mb}/${key}`), value } }));
+    const success = Array.from({ length: 100 }, (_, key) => ({
+      request_put: { key: btoa(`${mb}/${key}`), value },
+    }));
     await until('a transaction', () => workerd.ask('/v3/kv/txn', { success }));
   }
   const sizes = await (await workerd.post('/v3/kv/range', {}, { 'Test-Count': '1' })).json();

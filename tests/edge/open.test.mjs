@@ -26,12 +26,19 @@ const WORKER = `
     fetch: (request) => request.json().then(use).catch(String).then((text) => new Response(text)),
   };`;
 
-scene('open runs members in the memory of a Worker, in one request after another', async (stage) => {
-  const { project, url } = await Stores.start(stage, { main: WORKER, classes: {} });
-  const resolved = await project.run('console.log(import.meta.resolve("kvorum"))', [process.execPath, '--conditions=workerd']);
-  assert.ok(resolved.trimEnd().endsWith(ENTRY), resolved);
-  const use = async (options) => (await fetch(url, { method: 'POST', body: JSON.stringify(options) })).text();
-  assert.equal(await use({}), 'b,2,1,8388608');
-  assert.equal(await use({ members: 3, quotaBytes: 1_000_000 }), 'b,2,3,1000000');
-  assert.match(await use({ dir: 'data' }), /open has no option dir in a Worker/);
-});
+scene(
+  'open runs members in the memory of a Worker, in one request after another',
+  async (stage) => {
+    const { project, url } = await Stores.start(stage, { main: WORKER, classes: {} });
+    const resolved = await project.run('console.log(import.meta.resolve("kvorum"))', [
+      process.execPath,
+      '--conditions=workerd',
+    ]);
+    assert.ok(resolved.trimEnd().endsWith(ENTRY), resolved);
+    const use = async (options) =>
+      (await fetch(url, { method: 'POST', body: JSON.stringify(options) })).text();
+    assert.equal(await use({}), 'b,2,1,8388608');
+    assert.equal(await use({ members: 3, quotaBytes: 1_000_000 }), 'b,2,3,1000000');
+    assert.match(await use({ dir: 'data' }), /open has no option dir in a Worker/);
+  },
+);

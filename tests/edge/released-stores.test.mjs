@@ -22,11 +22,16 @@ scene('the released stores open with all their keys', async (stage) => {
   await promisify(execFile)('tar', ['-xzf', FIXTURE, '-C', dir]);
   await stores.run();
 
-  for (const [name, expected] of Object.entries(JSON.parse(await readFile(join(dir, 'range.json'), 'utf8')))) {
+  for (const [name, expected] of Object.entries(
+    JSON.parse(await readFile(join(dir, 'range.json'), 'utf8')),
+  )) {
     const token = await stores.token(name);
     const ask = async (path, body) => (await stores.post(token, path, body)).json();
     // A key with a lease may have expired since, so read at the revision of the release.
-    const { header, kvs } = await ask('kv/range', { ...ALL_KEYS, revision: expected.header.revision });
+    const { header, kvs } = await ask('kv/range', {
+      ...ALL_KEYS,
+      revision: expected.header.revision,
+    });
     assert.deepEqual([header.cluster_id, kvs], [expected.header.cluster_id, expected.kvs]);
     const put = await ask('kv/put', { key: btoa('new') });
     assert.ok(Number(put.header.revision) > Number(expected.header.revision));

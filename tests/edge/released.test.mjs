@@ -16,7 +16,10 @@ const ALL_KEYS = { key: btoa('\0'), range_end: btoa('\0') };
 // The ids of objects derive from the key of their namespace.
 const EDITS = { 'local.capnp': ['uniqueKey = "kvorum-member"', 'uniqueKey = "Member"'] };
 
-for (const [name, members] of [['one', ['1']], ['three', ['1', '2', '3']]]) {
+for (const [name, members] of [
+  ['one', ['1']],
+  ['three', ['1', '2', '3']],
+]) {
   scene(`the released objects "${name}" open with all their keys`, async (stage) => {
     const env = { KVORUM_MEMBERS: members.join(',') };
     const workerd = stage.ends(await Workerd.start(env, EDITS));

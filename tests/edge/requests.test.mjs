@@ -38,7 +38,9 @@ async function readUntil(stream, expected) {
 
 /** A transaction with `width` nested ones on each of three levels. */
 function nested(width, depth = 3) {
-  return depth === 0 ? {} : { failure: Array(width).fill({ request_txn: nested(width, depth - 1) }) };
+  return depth === 0
+    ? {}
+    : { failure: Array(width).fill({ request_txn: nested(width, depth - 1) }) };
 }
 
 scene('an object refuses what it has no memory for, without a restart', async (stage) => {
@@ -50,16 +52,25 @@ scene('an object refuses what it has no memory for, without a restart', async (s
     const response = await fetch(workerd.url + path, { method: 'POST', body });
     return `${response.status} ${await response.text()}`;
   };
-  const put = (bytes) => JSON.stringify({ key: 'YQ==', value: Buffer.alloc(bytes).toString('base64') });
+  const put = (bytes) =>
+    JSON.stringify({ key: 'YQ==', value: Buffer.alloc(bytes).toString('base64') });
   assert.match(await post('/v3/kv/put', put(1.4 * MIB)), /^200/);
   const reads = JSON.stringify({ success: Array(128).fill({ request_range: { key: 'YQ==' } }) });
   assert.match(await post('/v3/kv/txn', reads), /^400 .*read in parts/);
-  const writes = JSON.stringify({ success: [...Array(127).fill({ request_range: { key: 'YQ==' } }), { request_put: { key: 'Yg==' } }] });
+  const writes = JSON.stringify({
+    success: [
+      ...Array(127).fill({ request_range: { key: 'YQ==' } }),
+      { request_put: { key: 'Yg==' } },
+    ],
+  });
   assert.match(await post('/v3/kv/txn', writes), /^429 .*the write was applied/);
   assert.match(await post('/v3/kv/put', put(2 * MIB)), /^400 .*request is too large/);
   assert.match(await post('/v3/kv/put', put(8 * MIB)), /^429 .*more than 4194304 bytes/);
   assert.match(await post('/v3/watch', '{}'.repeat(10_001)), /^429 .*too many requests/);
-  assert.match(await post('/v3/kv/txn', `{"success":[${'{},'.repeat(500_000)}{}]}`), /^400 .*too many operations/);
+  assert.match(
+    await post('/v3/kv/txn', `{"success":[${'{},'.repeat(500_000)}{}]}`),
+    /^400 .*too many operations/,
+  );
 
   const large = Buffer.alloc(4 * MIB + 1, ' ');
   await sendMessage(`${workerd.url}/v3/watch`, TEXT, large, /a request of more than/);

@@ -27,11 +27,18 @@ const OBJECTS = `
 
 /** `call` runs a method of the `Sleeper` with a name; `restart` kills the process of all. */
 async function sleepers(stage) {
-  const added = ['sleeper.js', 'instances.js'].map((name) => `(name = "${name}", esModule = embed "${name}"),`);
-  const workerd = stage.ends(await Workerd.start({}, {
-    'test.js': ['export default project;', OBJECTS],
-    'local.capnp': [MODULE, added.join('') + MODULE],
-  }));
+  const added = ['sleeper.js', 'instances.js'].map(
+    (name) => `(name = "${name}", esModule = embed "${name}"),`,
+  );
+  const workerd = stage.ends(
+    await Workerd.start(
+      {},
+      {
+        'test.js': ['export default project;', OBJECTS],
+        'local.capnp': [MODULE, added.join('') + MODULE],
+      },
+    ),
+  );
   await workerd.kill();
   await copyFlat(new URL('sleeper.js', import.meta.url), workerd.dir);
   await copyFlat(INSTANCES, workerd.dir);
@@ -41,13 +48,19 @@ async function sleepers(stage) {
     workerd.run();
     await until('a start', () => call('a', 'start', { now: NOW, ...options }));
   };
-  return { call, restart, ask: (...args) => call('a', 'ask', ...args), rest: (...args) => call('a', 'rest', ...args) };
+  return {
+    call,
+    restart,
+    ask: (...args) => call('a', 'ask', ...args),
+    rest: (...args) => call('a', 'rest', ...args),
+  };
 }
 
 /** A transaction of 100 puts. */
 const puts = (round, bytes) => ({
-  success: Array.from({ length: 100 }, (_, key) => (
-    { request_put: { key: btoa(`k${round}/${key}`), value: btoa('v'.repeat(bytes)) } })),
+  success: Array.from({ length: 100 }, (_, key) => ({
+    request_put: { key: btoa(`k${round}/${key}`), value: btoa('v'.repeat(bytes)) },
+  })),
 });
 
 scene('a member that sleeps has no timer, and tells its alarm before the answer', async (stage) => {
@@ -81,14 +94,19 @@ scene('waking takes two rows and 2 MiB, and work at most 32', async (stage) => {
     await restart();
     assert.equal((await ask('kv/range', { key: btoa('k0/0') })).count, '1');
     const { written, read, memories } = await rest();
-    assert.ok(written <= 2 && read <= 100 && memories[0] <= 2 * MIB, `${[written, read, memories]}`);
+    assert.ok(
+      written <= 2 && read <= 100 && memories[0] <= 2 * MIB,
+      `${[written, read, memories]}`,
+    );
   }
   assert.match((await ask('kv/range', ALL)).error, /read in parts/);
   await call('a', 'watch', { ...ALL, start_revision: 1 });
   assert.ok((await rest()).watchedBytes > rounds * 1e6);
   await call('a', 'watch', { ...ALL, prev_kv: true });
   assert.equal((await ask('kv/deleterange', ALL)).deleted, `${rounds * 100}`);
-  const { memories: [bytes] } = await rest();
+  const {
+    memories: [bytes],
+  } = await rest();
   assert.ok(bytes <= 32 * MIB, `${bytes}`);
 });
 
@@ -100,7 +118,8 @@ scene('small members share instances, and keep their own data', async (stage) =>
     await call(name, 'start', { now: NOW });
     await call(name, 'ask', 'kv/put', { key: ALL.key, value: btoa(name) });
   }
-  for (const name of names) assert.equal((await call(name, 'ask', 'kv/range', ALL)).kvs[0].value, btoa(name));
+  for (const name of names)
+    assert.equal((await call(name, 'ask', 'kv/range', ALL)).kvs[0].value, btoa(name));
   assert.equal((await rest()).memories.length, 2);
 });
 
@@ -109,7 +128,10 @@ scene('files stay within the size of their database, and not in memory', async (
   await restart();
   const { name, unflushed, flushed } = await call('b', 'fill', 20 * MIB);
   assert.equal(name, 'QuotaExceededError');
-  assert.ok(flushed > 18 * MIB && flushed <= 20 * MIB && flushed - unflushed < 5 * MIB, `${[unflushed, flushed]}`);
+  assert.ok(
+    flushed > 18 * MIB && flushed <= 20 * MIB && flushed - unflushed < 5 * MIB,
+    `${[unflushed, flushed]}`,
+  );
 });
 
 scene('a deletion frees a full database', async (stage) => {
@@ -121,7 +143,11 @@ scene('a deletion frees a full database', async (stage) => {
   const { header } = await ask('kv/deleterange', ALL);
   await ask('kv/compaction', { revision: header.revision });
   await until('a put', async () => {
-    await ask('maintenance/alarm', { action: 'DEACTIVATE', alarm: 'NOSPACE', memberID: header.member_id });
+    await ask('maintenance/alarm', {
+      action: 'DEACTIVATE',
+      alarm: 'NOSPACE',
+      memberID: header.member_id,
+    });
     const { error } = await ask('kv/put', { key: ALL.key });
     if (error) throw new Error(error);
     return true;

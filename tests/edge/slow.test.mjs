@@ -14,14 +14,15 @@ const VALUE = Buffer.alloc(1024 * 1024, 'x').toString('base64');
 
 const PROTOCOLS = ['HTTP', 'WebSocket'];
 const UPGRADE = [
-  'Connection: Upgrade', 'Upgrade: websocket', 'Sec-WebSocket-Version: 13',
+  'Connection: Upgrade',
+  'Upgrade: websocket',
+  'Sec-WebSocket-Version: 13',
   'Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==',
 ];
 
 /** Encodes a short binary WebSocket frame. Clients must mask frames; this mask is all zeros. */
-const message = (text) => Buffer.concat([
-  Buffer.from([0x82, 0x80 + text.length, 0, 0, 0, 0]), Buffer.from(text),
-]);
+const message = (text) =>
+  Buffer.concat([Buffer.from([0x82, 0x80 + text.length, 0, 0, 0, 0]), Buffer.from(text)]);
 
 /** Sends a request on a connection of its own. `received` has the answers, without their values. */
 async function call(stage, port, protocol, path, body, headers = []) {
@@ -29,7 +30,11 @@ async function call(stage, port, protocol, path, body, headers = []) {
   stage.ends({ end: () => socket.destroy() });
   const isHttp = protocol === 'HTTP';
   const rest = isHttp ? [`Content-Length: ${body.length}`, '', body] : [...UPGRADE, '', ''];
-  socket.write([`${isHttp ? 'POST' : 'GET'} ${path} HTTP/1.1`, 'Host: localhost', ...headers, ...rest].join('\r\n'));
+  socket.write(
+    [`${isHttp ? 'POST' : 'GET'} ${path} HTTP/1.1`, 'Host: localhost', ...headers, ...rest].join(
+      '\r\n',
+    ),
+  );
   const client = { socket, received: '' };
   socket.on('data', (bytes) => {
     client.received += bytes.toString('latin1').replace(/[eHh4]{100,}/g, '');
@@ -44,12 +49,15 @@ async function call(stage, port, protocol, path, body, headers = []) {
 scene('a slow watcher goes on from the history, or hears that it is compacted', async (stage) => {
   const workerd = stage.ends(await Workerd.start({ KVORUM_MEMBERS: '1' }));
   await workerd.serves('1');
-  const watches = () => Promise.all(PROTOCOLS.map(async (protocol) => {
-    const client = await call(stage, workerd.port, protocol, '/v3/watch', CREATE);
-    await until('the watch', () => client.received.includes('"created":true'));
-    client.socket.pause();
-    return client;
-  }));
+  const watches = () =>
+    Promise.all(
+      PROTOCOLS.map(async (protocol) => {
+        const client = await call(stage, workerd.port, protocol, '/v3/watch', CREATE);
+        await until('the watch', () => client.received.includes('"created":true'));
+        client.socket.pause();
+        return client;
+      }),
+    );
   const [slow, tooSlow] = [await watches(), await watches()];
   for (let put = 0; put < PUTS; put += 1) {
     await workerd.ask('/v3/kv/put', { key: btoa('k'), value: VALUE });
@@ -57,13 +65,20 @@ scene('a slow watcher goes on from the history, or hears that it is compacted', 
   for (const client of slow) {
     client.socket.resume();
     await until('the last event', () => client.received.includes(`"version":"${PUTS}"`));
-    const versions = [...client.received.matchAll(/"version":"(\d+)"/g)].map(([, version]) => Number(version));
-    assert.deepEqual(versions, Array.from({ length: PUTS }, (_, index) => index + 1));
+    const versions = [...client.received.matchAll(/"version":"(\d+)"/g)].map(([, version]) =>
+      Number(version),
+    );
+    assert.deepEqual(
+      versions,
+      Array.from({ length: PUTS }, (_, index) => index + 1),
+    );
   }
   await workerd.ask('/v3/kv/compaction', { revision: PUTS + 1 });
   for (const client of tooSlow) {
     client.socket.resume();
-    await until('the compaction', () => client.received.includes(`"compact_revision":"${PUTS + 1}"`));
+    await until('the compaction', () =>
+      client.received.includes(`"compact_revision":"${PUTS + 1}"`),
+    );
   }
 });
 
@@ -71,7 +86,10 @@ scene('a waiter that goes away leaves no key, and members have a client URL', as
   const workerd = stage.ends(await Workerd.start({ KVORUM_MEMBERS: '1' }));
   await workerd.serves('1');
   const { members } = await workerd.ask('/v3/cluster/member/list', {});
-  assert.deepEqual(members.map((member) => member.clientURLs), [[workerd.url]]);
+  assert.deepEqual(
+    members.map((member) => member.clientURLs),
+    [[workerd.url]],
+  );
 
   for (const ID of [1, 2]) await workerd.ask('/v3/lease/grant', { ID, TTL: 600 });
   await workerd.ask('/v3/lock/lock', { name: btoa('l'), lease: 1 });
@@ -80,7 +98,11 @@ scene('a waiter that goes away leaves no key, and members have a client URL', as
   await workerd.ask('/v3/auth/enable', {});
   const { token } = await workerd.ask('/v3/auth/authenticate', { name: 'root', password: 'pw' });
   const waits = async () => {
-    const response = await workerd.post('/v3/kv/range', { key: btoa('l/2') }, { Authorization: token });
+    const response = await workerd.post(
+      '/v3/kv/range',
+      { key: btoa('l/2') },
+      { Authorization: token },
+    );
     return (await response.json()).count === '1';
   };
   for (const [protocol, header] of [
@@ -89,11 +111,13 @@ scene('a waiter that goes away leaves no key, and members have a client URL', as
     ['HTTP', `Authorization: ${token}`],
   ]) {
     const request = JSON.stringify({ name: btoa('l'), lease: 2 });
-    const { socket } = await call(stage, workerd.port, protocol, '/v3/lock/lock', request, [header]);
+    const { socket } = await call(stage, workerd.port, protocol, '/v3/lock/lock', request, [
+      header,
+    ]);
     await until(`the key of the waiter with ${header}`, waits);
     // While it owes an answer by HTTP, workerd notices only a reset.
     if (protocol === 'HTTP') socket.resetAndDestroy();
     else socket.destroy();
-    await until(`the end of the waiter with ${header}`, async () => !await waits());
+    await until(`the end of the waiter with ${header}`, async () => !(await waits()));
   }
 });

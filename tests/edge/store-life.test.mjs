@@ -14,7 +14,8 @@ import { sleep, until } from '../lib/until.mjs';
 import { Stores } from '../lib/stores.mjs';
 
 const all = async (etcd, options) => (await etcd.get('', { prefix: true, ...options })).kvs;
-const ctl = async (env, ...args) => (await promisify(execFile)(need('KVORUM_BIN'), ['ctl', ...args], { env })).stdout;
+const ctl = async (env, ...args) =>
+  (await promisify(execFile)(need('KVORUM_BIN'), ['ctl', ...args], { env })).stdout;
 
 scene('a store is saved, restored, exported and deleted', async (stage) => {
   const stores = await Stores.start(stage);
@@ -25,18 +26,34 @@ scene('a store is saved, restored, exported and deleted', async (stage) => {
   for (const key of ['large/1', 'large/2']) await a.put(key, key.repeat(150_000));
   const file = Buffer.from(await (await fetch(`${stores.url}/backup/a`)).arrayBuffer());
   await writeFile(join(stage.dir, 'a.db'), file);
-  assert.equal(JSON.parse(await ctl({}, 'snapshot', 'status', join(stage.dir, 'a.db'), '-w', 'json')).revision, 6);
+  assert.equal(
+    JSON.parse(await ctl({}, 'snapshot', 'status', join(stage.dir, 'a.db'), '-w', 'json')).revision,
+    6,
+  );
 
   await b.put('before', 'the restore');
   const remote = await stores.connect('b');
   const live = remote.live('', { prefix: true });
   let failure;
-  live.subscribe(() => {}, (error) => { failure = error; });
+  live.subscribe(
+    () => {},
+    (error) => {
+      failure = error;
+    },
+  );
   const watch = remote.watch('never');
   await Promise.all([watch.ready, until('the live keys', () => live.value?.length === 1)]);
-  const restore = async (body) => (await fetch(`${stores.url}/restore/b`, { method: 'POST', body })).json();
+  const restore = async (body) =>
+    (await fetch(`${stores.url}/restore/b`, { method: 'POST', body })).json();
   const damaged = Buffer.from(file).fill(1, 20_000, 20_010);
-  for (const body of ['no backup', damaged, damaged.subarray(0, -1), damaged.subarray(0, -32), file.subarray(0, file.length / 2), new Uint8Array(0)]) {
+  for (const body of [
+    'no backup',
+    damaged,
+    damaged.subarray(0, -1),
+    damaged.subarray(0, -32),
+    file.subarray(0, file.length / 2),
+    new Uint8Array(0),
+  ]) {
     assert.match((await restore(body)).error.message, /the backup is refused/);
   }
   assert.equal((await all(b)).length, 1);
@@ -52,18 +69,36 @@ scene('a store is saved, restored, exported and deleted', async (stage) => {
 
   const lines = (await (await fetch(`${stores.url}/export/b`)).text()).split(/(?<=\n)/);
   const end = JSON.parse(lines.pop());
-  assert.deepEqual(end, { keys: '4', sha256: createHash('sha256').update(lines.join('')).digest('hex') });
+  assert.deepEqual(end, {
+    keys: '4',
+    sha256: createHash('sha256').update(lines.join('')).digest('hex'),
+  });
   assert.equal(JSON.parse(lines[0]).revision, '6');
-  assert.deepEqual(JSON.parse(lines[1]), { key: btoa('k'), value: btoa('new'), create_revision: '2', mod_revision: '3', version: '2' });
+  assert.deepEqual(JSON.parse(lines[1]), {
+    key: btoa('k'),
+    value: btoa('new'),
+    create_revision: '2',
+    mod_revision: '3',
+    version: '2',
+  });
 
   await b.put('again', '');
   await until('the watch after the restart', () => live.value.length === 5);
   await stores.client('c').put('k', '');
-  await (await stores.connect('c')).lock('l', async ({ signal }) => {
-    await until('the watch of the lock', async () => (await stores.act('inspect', 'c')).sockets === 1);
-    await stores.client('c').destroy();
-    await until('the loss of the lock', () => signal.aborted);
-  }, { ttl: 600 });
+  await (
+    await stores.connect('c')
+  ).lock(
+    'l',
+    async ({ signal }) => {
+      await until(
+        'the watch of the lock',
+        async () => (await stores.act('inspect', 'c')).sockets === 1,
+      );
+      await stores.client('c').destroy();
+      await until('the loss of the lock', () => signal.aborted);
+    },
+    { ttl: 600 },
+  );
   await b.destroy();
   await until('the end of the live keys', () => /the store was deleted/.test(failure.message));
   const { tables, alarm } = await stores.act('inspect', 'b');
@@ -74,7 +109,12 @@ scene('a store is saved, restored, exported and deleted', async (stage) => {
 
 scene('a store is restored from its archive', async (stage) => {
   const bucket = await startBucket(stage);
-  const vars = { ...bucket, STORE_ARCHIVE: 's3://bucket/stores', STORE_ARCHIVE_INTERVAL: '1h', STORE_HISTORY: 'all' };
+  const vars = {
+    ...bucket,
+    STORE_ARCHIVE: 's3://bucket/stores',
+    STORE_ARCHIVE_INTERVAL: '1h',
+    STORE_HISTORY: 'all',
+  };
   const stores = await Stores.start(stage, { vars });
   const [a, below] = ['a', 'a/../b'].map((name) => stores.client(name));
   const value = async (etcd) => (await all(etcd))[0]?.value;
@@ -95,7 +135,9 @@ scene('a store is restored from its archive', async (stage) => {
   await a.delete('k');
   assert.match(await ctl(bucket, 'archive', 'verify', 's3://bucket/stores/a'), /./);
 
-  assert.deepEqual(await stores.client('copy').restoreArchive({ from: 'a', at: 3 }), { revision: 3 });
+  assert.deepEqual(await stores.client('copy').restoreArchive({ from: 'a', at: 3 }), {
+    revision: 3,
+  });
   assert.equal(await value(stores.client('copy')), '2');
   await assert.rejects(a.restoreArchive({ from: 'nobody' }), /has nothing of store "nobody"/);
   await assert.rejects(stores.act('rewind', 'a', 0), /does not reach back/);

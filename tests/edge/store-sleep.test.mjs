@@ -10,8 +10,12 @@ import { Stores } from '../lib/stores.mjs';
 /** workerd evicts an object that has had no event and no timer for 10 s. */
 const IDLE_MS = 11_000;
 
-const events = (socket) => socket.heard.flatMap(({ result }) => (
-  (result.events ?? []).map(({ type = 'PUT', kv }) => `${result.watch_id ?? 0} ${type} ${atob(kv.key)}`)));
+const events = (socket) =>
+  socket.heard.flatMap(({ result }) =>
+    (result.events ?? []).map(
+      ({ type = 'PUT', kv }) => `${result.watch_id ?? 0} ${type} ${atob(kv.key)}`,
+    ),
+  );
 
 /** Leaves stores alone until all of them have been evicted. */
 async function evicted(stores, names) {
@@ -23,7 +27,10 @@ async function evicted(stores, names) {
     idle += 3000;
     await Promise.all(names.map((name) => stores.act('inspect', name)));
     const after = await starts();
-    assert.deepEqual(names.filter((_, index) => after[index] === before[index]), []);
+    assert.deepEqual(
+      names.filter((_, index) => after[index] === before[index]),
+      [],
+    );
     return true;
   });
 }
@@ -38,8 +45,14 @@ const cases = {
     const etcd = stores.client(name);
     const token = await stores.token(name);
     const create = (key, more) => ({ create_request: { key: btoa(key), ...more } });
-    const socket = await stores.socket(token, 'watch',
-      create('quiet', { watchId: 7 }), create('k'), create('gone'), { cancel_request: { watch_id: 1 } });
+    const socket = await stores.socket(
+      token,
+      'watch',
+      create('quiet', { watchId: 7 }),
+      create('k'),
+      create('gone'),
+      { cancel_request: { watch_id: 1 } },
+    );
     await until('the answers', () => socket.heard.length === 4);
     const overHttp = (await stores.connect(name)).watch('k');
     await overHttp.ready;
@@ -65,7 +78,9 @@ const cases = {
 
   async leases(stores, name) {
     const etcd = stores.client(name);
-    const socket = await stores.socket(await stores.token(name), 'watch', { create_request: { key: btoa('short'), start_revision: 1 } });
+    const socket = await stores.socket(await stores.token(name), 'watch', {
+      create_request: { key: btoa('short'), start_revision: 1 },
+    });
     const granted = Date.now();
     await etcd.put('short', '', { ttl: 15 });
     await etcd.put('long', '', { ttl: 600 });
@@ -74,8 +89,13 @@ const cases = {
       await until('the expiry', () => events(socket).length === 2);
       assert.ok(Date.now() - granted >= 15_000, 'a lease never ends early');
       assert.deepEqual(events(socket), ['0 PUT short', '0 DELETE short']);
-      const { kvs: [{ lease }] } = await etcd.get('long');
-      assert.ok((await etcd.call('lease/timetolive', { ID: lease })).TTL <= 586, 'the sleep counts');
+      const {
+        kvs: [{ lease }],
+      } = await etcd.get('long');
+      assert.ok(
+        (await etcd.call('lease/timetolive', { ID: lease })).TTL <= 586,
+        'the sleep counts',
+      );
     };
   },
 
@@ -83,16 +103,22 @@ const cases = {
     const etcd = stores.client(name);
     const token = await stores.token(name);
     const request = async () => ({ name: btoa('l'), lease: await stores.act('grant', name, 600) });
-    const queued = (length) => until('the queue', async () => await queueLength(stores, name, 'l/') === length);
+    const queued = (length) =>
+      until('the queue', async () => (await queueLength(stores, name, 'l/')) === length);
     const holder = await etcd.call('lock/lock', await request());
     await assert.rejects(stores.act('lock', name, await request(), 100), { name: 'TimeoutError' });
     await queued(1);
     const quitter = await stores.socket(token, 'lock/lock', await request());
     await queued(2);
     const leaving = new AbortController();
-    stores.post(token, 'lock/lock', await request(), { signal: leaving.signal }).then((answer) => answer.text()).catch(() => {});
+    stores
+      .post(token, 'lock/lock', await request(), { signal: leaving.signal })
+      .then((answer) => answer.text())
+      .catch(() => {});
     await queued(3);
-    const patient = stores.post(token, 'lock/lock', await request()).then((answer) => answer.json());
+    const patient = stores
+      .post(token, 'lock/lock', await request())
+      .then((answer) => answer.json());
     patient.catch(() => {});
     await queued(4);
     const doomed = await request();
@@ -109,24 +135,40 @@ const cases = {
       await until('the refusal', () => /session is expired/.test(expiring.heard[0]?.error.message));
       await etcd.call('lock/unlock', holder);
       const { key } = await patient;
-      assert.deepEqual((await etcd.get('l/', { prefix: true })).kvs.map((kv) => kv.key), [atob(key)]);
+      assert.deepEqual(
+        (await etcd.get('l/', { prefix: true })).kvs.map((kv) => kv.key),
+        [atob(key)],
+      );
     };
   },
 
   async elections(stores, name) {
     const etcd = stores.client(name);
     const token = await stores.token(name);
-    const request = async (value) => ({ name: btoa('e'), value: btoa(value), lease: await stores.act('grant', name, 600) });
+    const request = async (value) => ({
+      name: btoa('e'),
+      value: btoa(value),
+      lease: await stores.act('grant', name, 600),
+    });
     const first = await etcd.call('election/campaign', await request('first'));
     const observer = await stores.socket(token, 'election/observe', { name: btoa('e') });
     const second = await stores.socket(token, 'election/campaign', await request('second'));
-    await until('the candidate', async () => await queueLength(stores, name, 'e/') === 2 && observer.heard.length === 1);
+    await until(
+      'the candidate',
+      async () => (await queueLength(stores, name, 'e/')) === 2 && observer.heard.length === 1,
+    );
     return async () => {
       await etcd.call('election/resign', first);
       await until('the election', () => second.heard.length === 1);
-      await etcd.call('election/proclaim', { leader: second.heard[0].leader, value: btoa('third') });
+      await etcd.call('election/proclaim', {
+        leader: second.heard[0].leader,
+        value: btoa('third'),
+      });
       await until('the news', () => observer.heard.length >= 3);
-      assert.deepEqual(observer.heard.map(({ result }) => atob(result.kv.value)), ['first', 'second', 'third']);
+      assert.deepEqual(
+        observer.heard.map(({ result }) => atob(result.kv.value)),
+        ['first', 'second', 'third'],
+      );
     };
   },
 
@@ -135,7 +177,10 @@ const cases = {
     await until('the upload', async () => (await stores.act('inspect', name)).alarm === null);
     return async () => {
       await stores.client(name).put('k', '2');
-      await until('the next upload', async () => (await stores.act('inspect', name)).alarm === null);
+      await until(
+        'the next upload',
+        async () => (await stores.act('inspect', name)).alarm === null,
+      );
       assert.deepEqual(await stores.client('copy').restoreArchive({ from: name }), { revision: 3 });
     };
   },
@@ -143,7 +188,9 @@ const cases = {
 
 scene('objects are evicted while their watchers, waiters and leases live on', async (stage) => {
   const stores = await Stores.start(stage, { vars: await startBucket(stage) });
-  const checks = await Promise.all(Object.entries(cases).map(([name, prepare]) => prepare(stores, name)));
+  const checks = await Promise.all(
+    Object.entries(cases).map(([name, prepare]) => prepare(stores, name)),
+  );
   await evicted(stores, Object.keys(cases));
   await Promise.all(checks.map((check) => check()));
 });

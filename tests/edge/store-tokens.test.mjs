@@ -15,7 +15,9 @@ const [inside, outside] = ['a/k', 'b/k'].map((key) => btoa(key));
 
 /** A token as another server would sign it. */
 function signed(claims, secret = SECRET, alg = 'HS256') {
-  const text = [{ alg }, claims].map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.');
+  const text = [{ alg }, claims]
+    .map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'))
+    .join('.');
   return `${text}.${createHmac('sha256', secret).update(text).digest('base64url')}`;
 }
 
@@ -24,7 +26,9 @@ scene('a token reaches nothing beyond its store, prefix and access', async (stag
   const owner = stores.client('s');
   const foreign = await stores.act('grant', 's', 600);
   await owner.put('b/k', 'private', { lease: foreign });
-  const neighbours = (await (await stores.connect('s', 'write', { prefix: 'b/' })).lease(600, { keepAlive: false })).id;
+  const neighbours = (
+    await (await stores.connect('s', 'write', { prefix: 'b/' })).lease(600, { keepAlive: false })
+  ).id;
   const page = await stores.connect('s', 'write', { prefix: 'a/' });
   const lease = await page.lease(600);
   await page.put('a/k', '1', { lease });
@@ -33,70 +37,146 @@ scene('a token reaches nothing beyond its store, prefix and access', async (stag
   await (await page.campaign('a/vote', 'me')).resign();
   assert.equal((await page.get('a/', { prefix: true })).count, 3);
   await owner.put('b/attached', '', { lease: lease.id });
-  assert.deepEqual((await page.call('lease/timetolive', { ID: lease.id, keys: true })).keys, [inside]);
+  assert.deepEqual((await page.call('lease/timetolive', { ID: lease.id, keys: true })).keys, [
+    inside,
+  ]);
 
-  const [writer, reader] = await Promise.all(['write', 'read'].map((access) => stores.token('s', access, { prefix: 'a/' })));
+  const [writer, reader] = await Promise.all(
+    ['write', 'read'].map((access) => stores.token('s', access, { prefix: 'a/' })),
+  );
   const asNumber = await stores.post(writer, 'lease/keepalive', `{"ID":${lease.id}}`.repeat(2));
-  assert.deepEqual((await asNumber.text()).trim().split('\n').map((line) => JSON.parse(line).result.ID), [lease.id, lease.id]);
+  assert.deepEqual(
+    (await asNumber.text())
+      .trim()
+      .split('\n')
+      .map((line) => JSON.parse(line).result.ID),
+    [lease.id, lease.id],
+  );
   const { revision } = await owner.status();
   const ranges = [
-    { key: outside }, { key: btoa('a') }, {}, { key: inside, range_end: 'AA==' }, { key: inside, range_end: 'AA' },
-    { key: inside, rangeEnd: btoa('c') }, { key: inside, range_end: btoa('a0\0') }, { key: 'AA==', range_end: btoa('a0') },
+    { key: outside },
+    { key: btoa('a') },
+    {},
+    { key: inside, range_end: 'AA==' },
+    { key: inside, range_end: 'AA' },
+    { key: inside, rangeEnd: btoa('c') },
+    { key: inside, range_end: btoa('a0\0') },
+    { key: 'AA==', range_end: btoa('a0') },
     { key: inside, range_end: '_w' },
   ];
   const nested = (operation) => ({ failure: [{ requestTxn: { success: [operation] } }] });
   const beyond = [
     ...ranges.flatMap((range) => [
-      ['kv/range', range], ['kv/deleterange', { ...range, prev_kv: true }], ['watch', { createRequest: range }],
-      ['kv/txn', { compare: [range] }], ['kv/txn', nested({ request_range: range })],
-      ['kv/txn', nested({ requestDeleteRange: range })], ['kv/txn', nested({ request_txn: { compare: [range] } })],
+      ['kv/range', range],
+      ['kv/deleterange', { ...range, prev_kv: true }],
+      ['watch', { createRequest: range }],
+      ['kv/txn', { compare: [range] }],
+      ['kv/txn', nested({ request_range: range })],
+      ['kv/txn', nested({ requestDeleteRange: range })],
+      ['kv/txn', nested({ request_txn: { compare: [range] } })],
     ]),
-    ['kv/put', { key: outside, prev_kv: true }], ['kv/txn', nested({ request_put: { key: outside } })],
+    ['kv/put', { key: outside, prev_kv: true }],
+    ['kv/txn', nested({ request_put: { key: outside } })],
     ['kv/range', `{"key":"${inside}","k\\u0065y":"${outside}"}`],
     ...[foreign, neighbours].flatMap((ID) => [
-      ...['lease/revoke', 'kv/lease/revoke', 'lease/keepalive', 'lease/timetolive', 'kv/lease/timetolive', 'lease/grant']
-        .map((path) => [path, { ID, TTL: 5, keys: true }]),
-      ['kv/put', { key: inside, lease: ID }], ['kv/txn', nested({ request_put: { key: inside, lease: ID } })],
-      ['lock/lock', { name: inside, lease: ID }], ['election/campaign', { name: inside, lease: ID }],
+      ...[
+        'lease/revoke',
+        'kv/lease/revoke',
+        'lease/keepalive',
+        'lease/timetolive',
+        'kv/lease/timetolive',
+        'lease/grant',
+      ].map((path) => [path, { ID, TTL: 5, keys: true }]),
+      ['kv/put', { key: inside, lease: ID }],
+      ['kv/txn', nested({ request_put: { key: inside, lease: ID } })],
+      ['lock/lock', { name: inside, lease: ID }],
+      ['election/campaign', { name: inside, lease: ID }],
       ['election/proclaim', { leader: { key: inside, lease: ID } }],
     ]),
-    ...['lock/lock', 'election/campaign', 'election/leader', 'election/observe'].map((path) => [path, { name: btoa('b') }]),
+    ...['lock/lock', 'election/campaign', 'election/leader', 'election/observe'].map((path) => [
+      path,
+      { name: btoa('b') },
+    ]),
     ['lock/unlock', { key: outside }],
-    ...['election/resign', 'election/proclaim'].map((path) => [path, { leader: { name: inside, key: outside, rev: 2 } }]),
+    ...['election/resign', 'election/proclaim'].map((path) => [
+      path,
+      { leader: { name: inside, key: outside, rev: 2 } },
+    ]),
     ...[
-      'lease/leases', 'kv/lease/leases', 'kv/compaction', 'cluster/member/list', 'auth/enable', 'auth/user/add', 'auth/authenticate',
-      ...['status', 'alarm', 'defragment', 'hash', 'hashkv', 'snapshot'].map((name) => `maintenance/${name}`),
+      'lease/leases',
+      'kv/lease/leases',
+      'kv/compaction',
+      'cluster/member/list',
+      'auth/enable',
+      'auth/user/add',
+      'auth/authenticate',
+      ...['status', 'alarm', 'defragment', 'hash', 'hashkv', 'snapshot'].map(
+        (name) => `maintenance/${name}`,
+      ),
     ].map((path) => [path, {}]),
   ];
   const writes = [
-    ['kv/put', { key: inside }], ['kv/deleterange', { key: inside }], ['kv/txn', nested({ request_put: { key: inside } })],
-    ['lease/grant', { TTL: 5 }], ['lease/revoke', { ID: lease.id }], ['lease/keepalive', { ID: lease.id }],
-    ['lock/lock', { name: inside }], ['lock/unlock', { key: inside }], ['election/resign', { leader: { key: inside } }],
+    ['kv/put', { key: inside }],
+    ['kv/deleterange', { key: inside }],
+    ['kv/txn', nested({ request_put: { key: inside } })],
+    ['lease/grant', { TTL: 5 }],
+    ['lease/revoke', { ID: lease.id }],
+    ['lease/keepalive', { ID: lease.id }],
+    ['lock/lock', { name: inside }],
+    ['lock/unlock', { key: inside }],
+    ['election/resign', { leader: { key: inside } }],
   ];
-  for (const [token, requests] of [[writer, beyond], [reader, writes]]) {
+  for (const [token, requests] of [
+    [writer, beyond],
+    [reader, writes],
+  ]) {
     for (const [path, request] of requests) {
       const answer = await (await stores.post(token, path, request)).json();
-      assert.equal((answer.error ?? answer).code, 7, `${path} ${JSON.stringify(request)}: ${JSON.stringify(answer)}`);
+      assert.equal(
+        (answer.error ?? answer).code,
+        7,
+        `${path} ${JSON.stringify(request)}: ${JSON.stringify(answer)}`,
+      );
     }
   }
-  for (const [path, request] of [['kv/put', { key: outside }], ['watch', { create_request: { key: outside } }], ['maintenance/snapshot', {}]]) {
+  for (const [path, request] of [
+    ['kv/put', { key: outside }],
+    ['watch', { create_request: { key: outside } }],
+    ['maintenance/snapshot', {}],
+  ]) {
     const socket = await stores.socket(writer, path, request);
     await until('the refusal', () => socket.heard[0]?.error.code === 7);
   }
-  const both = await stores.post(reader, 'kv/range', { key: btoa('a/'), range_end: btoa('a/l'), rangeEnd: 'AA==' });
+  const both = await stores.post(reader, 'kv/range', {
+    key: btoa('a/'),
+    range_end: btoa('a/l'),
+    rangeEnd: 'AA==',
+  });
   assert.equal((await both.json()).count, '2');
-  for (const body of ['[', '7', '{"key":7}', '{"key":"!"}']) assert.equal((await stores.post(reader, 'kv/range', body)).status, 400);
+  for (const body of ['[', '7', '{"key":7}', '{"key":"!"}'])
+    assert.equal((await stores.post(reader, 'kv/range', body)).status, 400);
   assert.equal((await owner.status()).revision, revision);
 
-  const read = (base, headers) => fetch(`${stores.url}/${base}/v3/kv/range`, { method: 'POST', body: `{"key":"${inside}"}`, headers });
-  const statusWith = async (token, base = 'kv') => (await read(base, { Authorization: token })).status;
+  const read = (base, headers) =>
+    fetch(`${stores.url}/${base}/v3/kv/range`, {
+      method: 'POST',
+      body: `{"key":"${inside}"}`,
+      headers,
+    });
+  const statusWith = async (token, base = 'kv') =>
+    (await read(base, { Authorization: token })).status;
   const claims = { aud: 'kvorum', sub: 's', access: 'read', exp: Date.now() / 1000 + 600 };
   assert.equal(await statusWith(signed(claims)), 200);
   const [head, , signature] = reader.split('.');
   const invalid = [
-    '', 'x', signed(claims, `${SECRET}!`), signed(claims, SECRET, 'none').replace(/[^.]+$/, ''),
+    '',
+    'x',
+    signed(claims, `${SECRET}!`),
+    signed(claims, SECRET, 'none').replace(/[^.]+$/, ''),
     [head, signed(claims).split('.')[1], signature].join('.'),
-    ...[{ exp: 1 }, { exp: undefined }, { exp: null }, { aud: 'app' }, { access: 'all' }].map((more) => signed({ ...claims, ...more })),
+    ...[{ exp: 1 }, { exp: undefined }, { exp: null }, { aud: 'app' }, { access: 'all' }].map(
+      (more) => signed({ ...claims, ...more }),
+    ),
   ];
   for (const token of invalid) assert.equal(await statusWith(token), 401, token);
   assert.equal(await statusWith(reader, 'only/s'), 200);
@@ -112,7 +192,10 @@ scene('a token reaches nothing beyond its store, prefix and access', async (stag
 scene('sockets do not outlive their token', async (stage) => {
   const stores = await Stores.start(stage);
   const owner = stores.client('s');
-  const holder = await owner.call('lock/lock', { name: btoa('a/l'), lease: await stores.act('grant', 's', 600) });
+  const holder = await owner.call('lock/lock', {
+    name: btoa('a/l'),
+    lease: await stores.act('grant', 's', 600),
+  });
   const headers = { Cookie: `kvorum-page=${await stores.token('s', 'admin', { ttl: 4 })}` };
   const token = await stores.token('s', 'write', { prefix: 'a/', ttl: 4 });
   const page = new WebSocket(`${stores.url.replace('http', 'ws')}/page/s/relay`, { headers });
@@ -124,42 +207,62 @@ scene('sockets do not outlive their token', async (stage) => {
     stores.socket(token, 'lease/keepalive'),
   ]);
   const queue = async () => (await owner.get('a/l/', { prefix: true })).count;
-  await until('the watch and the waiter', async () => watcher.heard[0]?.result.created && await queue() === 2);
-  await until('the end of the token', async () => (await stores.post(token, 'kv/range', { key: inside })).status === 401);
+  await until(
+    'the watch and the waiter',
+    async () => watcher.heard[0]?.result.created && (await queue()) === 2,
+  );
+  await until(
+    'the end of the token',
+    async () => (await stores.post(token, 'kv/range', { key: inside })).status === 401,
+  );
   await owner.put('a/k', 'later');
   await owner.call('lock/unlock', holder);
   renewer.send('{}');
   page.send(new Uint8Array(1));
   assert.match(String((await pageClosed)[1]), /the token has expired/);
   for (const socket of [watcher, waiter, renewer, await stores.socket(token, 'watch')]) {
-    await until('the refusal', () => socket.heard.at(-1)?.error?.code === 16 && socket.readyState === socket.CLOSED);
+    await until(
+      'the refusal',
+      () => socket.heard.at(-1)?.error?.code === 16 && socket.readyState === socket.CLOSED,
+    );
     assert.doesNotMatch(JSON.stringify(socket.heard), /events|"key"/);
   }
-  await until('the waiter to leave', async () => await queue() === 0);
+  await until('the waiter to leave', async () => (await queue()) === 0);
 });
 
 scene('a page of another origin reads, writes and follows its prefix', async (stage) => {
   const stores = await Stores.start(stage);
   const site = createServer(async ({ url }, response) => {
-    if (!url.endsWith('.js')) return response.setHeader('Content-Type', 'text/html').end('<title>a page</title>');
-    return response.setHeader('Content-Type', 'text/javascript').end(await readFile(join(stores.project.dir, 'node_modules', url)));
+    if (!url.endsWith('.js'))
+      return response.setHeader('Content-Type', 'text/html').end('<title>a page</title>');
+    return response
+      .setHeader('Content-Type', 'text/javascript')
+      .end(await readFile(join(stores.project.dir, 'node_modules', url)));
   }).listen(0, '127.0.0.1');
   stage.ends({ end: () => site.close().closeAllConnections() });
   await once(site, 'listening');
   const url = `http://127.0.0.1:${site.address().port}`;
   const page = await (await stage.browser({ url })).context.newPage();
   await page.goto(url);
-  await page.evaluate(async ([api, token]) => {
-    const etcd = (await import('/kvorum/common.js')).connect(api, { token });
-    etcd.live('a/', { prefix: true }).subscribe((kvs) => { document.title = kvs.map(({ value }) => value.trim()).join(); });
-    await etcd.put('a/1', 'page');
-    await etcd.watch('b/').ready.catch(({ code }) => { window.refusal = code; });
-  }, [`${stores.url}/kv`, await stores.token('s', 'write', { prefix: 'a/' })]);
+  await page.evaluate(
+    async ([api, token]) => {
+      const etcd = (await import('/kvorum/common.js')).connect(api, { token });
+      etcd.live('a/', { prefix: true }).subscribe((kvs) => {
+        document.title = kvs.map(({ value }) => value.trim()).join();
+      });
+      await etcd.put('a/1', 'page');
+      await etcd.watch('b/').ready.catch(({ code }) => {
+        window.refusal = code;
+      });
+    },
+    [`${stores.url}/kv`, await stores.token('s', 'write', { prefix: 'a/' })],
+  );
   assert.equal(await page.evaluate('refusal'), 7);
   await stores.act('crash', 's');
   // More than a socket gets without acknowledging it.
-  for (const value of ['one', 'two', 'three', 'Worker']) await stores.client('s').put('a/2', value.padEnd(600_000));
-  await until('both values', async () => await page.title() === 'page,Worker');
+  for (const value of ['one', 'two', 'three', 'Worker'])
+    await stores.client('s').put('a/2', value.padEnd(600_000));
+  await until('both values', async () => (await page.title()) === 'page,Worker');
 });
 
 scene("the Worker serves Kvorum's page for each store", async (stage) => {
@@ -174,7 +277,10 @@ scene("the Worker serves Kvorum's page for each store", async (stage) => {
   for (const [name, tab] of Object.entries(tabs)) {
     await tab.row('name', name);
     await tab.put('from', `page ${name}`);
-    await until('the put', async () => (await stores.client(name).get('from')).kvs[0].value === `page ${name}`);
+    await until(
+      'the put',
+      async () => (await stores.client(name).get('from')).kvs[0].value === `page ${name}`,
+    );
   }
   await tabs.two.page.close();
   await stores.client('two').destroy();

@@ -14,14 +14,19 @@ import { until } from '../lib/until.mjs';
 
 // These need Node 22, which is installed with them.
 const TOOLS = [
-  `node-${process.platform}-${process.arch}@22.24.0`, 'wrangler@4.124.0', 'vitest@4.1', '@cloudflare/vitest-pool-workers@0.23.0',
+  `node-${process.platform}-${process.arch}@22.24.0`,
+  'wrangler@4.124.0',
+  'vitest@4.1',
+  '@cloudflare/vitest-pool-workers@0.23.0',
 ];
 const TSC = new URL('../node_modules/.bin/tsc', import.meta.url).pathname;
 
 /** The first block of code in this language in a page of the manual. */
 async function block(page, language, containing = '') {
   const text = await readFile(new URL(`../../docs/${page}`, import.meta.url), 'utf8');
-  return [...text.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, 'gms'))].find(([, code]) => code.includes(containing))[1];
+  return [...text.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, 'gms'))].find(
+    ([, code]) => code.includes(containing),
+  )[1];
 }
 
 const TYPED = `
@@ -55,59 +60,94 @@ test('a store is restored from R2', async () => {
   for await (const { value } of etcd.watch('k', { revision: 1 })) return expect(value).toBe('v');
 }, 60_000);`;
 
-scene('the manual works with wrangler, Vitest and TypeScript', async (stage) => {
-  const project = await Project.create(stage.dir);
-  const { dir } = project;
-  await project.install(TOOLS);
-  const bin = join(dir, 'node_modules/.bin');
-  const env = {
-    ...process.env,
-    PATH: [join(dir, 'node_modules', TOOLS[0].split('@')[0], 'bin'), process.env.PATH].join(':'),
-    NODE_TEST_CONTEXT: undefined,
-    XDG_CONFIG_HOME: dir,
-    // No tool may ask Cloudflare for anything.
-    WRANGLER_SEND_METRICS: 'false',
-    WRANGLER_SEND_ERROR_REPORTS: 'false',
-    WRANGLER_HIDE_BANNER: 'true',
-    CLOUDFLARE_CF_FETCH_ENABLED: 'false',
-  };
-  const run = (program, ...args) => promisify(execFile)(program, args, { cwd: dir, env })
-    .catch(({ stdout, stderr }) => assert.fail(`${program}: ${stdout}${stderr}`));
-  const config = await block('edge.md', 'jsonc');
-  await project.write('index.js', await block('edge.md', 'js'));
-  await project.write('wrangler.jsonc', config);
-  await run(join(bin, 'wrangler'), 'deploy', '--dry-run');
+scene(
+  'the manual works with wrangler, Vitest and TypeScript',
+  async (stage) => {
+    const project = await Project.create(stage.dir);
+    const { dir } = project;
+    await project.install(TOOLS);
+    const bin = join(dir, 'node_modules/.bin');
+    const env = {
+      ...process.env,
+      PATH: [join(dir, 'node_modules', TOOLS[0].split('@')[0], 'bin'), process.env.PATH].join(':'),
+      NODE_TEST_CONTEXT: undefined,
+      XDG_CONFIG_HOME: dir,
+      // No tool may ask Cloudflare for anything.
+      WRANGLER_SEND_METRICS: 'false',
+      WRANGLER_SEND_ERROR_REPORTS: 'false',
+      WRANGLER_HIDE_BANNER: 'true',
+      CLOUDFLARE_CF_FETCH_ENABLED: 'false',
+    };
+    const run = (program, ...args) =>
+      promisify(execFile)(program, args, { cwd: dir, env }).catch(({ stdout, stderr }) =>
+        assert.fail(`${program}: ${stdout}${stderr}`),
+      );
+    const config = await block('edge.md', 'jsonc');
+    await project.write('index.js', await block('edge.md', 'js'));
+    await project.write('wrangler.jsonc', config);
+    await run(join(bin, 'wrangler'), 'deploy', '--dry-run');
 
-  await run(join(bin, 'wrangler'), 'types');
-  await project.write('typed.ts', TYPED);
-  await run(TSC, '--noEmit', '--strict', '--skipLibCheck', '--allowJs', '--lib', 'esnext', '--target', 'esnext', '--module', 'esnext',
-    '--moduleResolution', 'bundler', 'worker-configuration.d.ts', 'typed.ts');
+    await run(join(bin, 'wrangler'), 'types');
+    await project.write('typed.ts', TYPED);
+    await run(
+      TSC,
+      '--noEmit',
+      '--strict',
+      '--skipLibCheck',
+      '--allowJs',
+      '--lib',
+      'esnext',
+      '--target',
+      'esnext',
+      '--module',
+      'esnext',
+      '--moduleResolution',
+      'bundler',
+      'worker-configuration.d.ts',
+      'typed.ts',
+    );
 
-  const [port, inspector] = await freePorts(2);
-  async function dev(check) {
-    const child = spawn(join(bin, 'wrangler'), ['dev', '--ip', '127.0.0.1', '--port', port, '--inspector-port', inspector],
-      { cwd: dir, env, stdio: 'ignore', detached: true });
-    try {
-      await until('the Worker', () => check(`http://127.0.0.1:${port}`), 120_000);
-    } finally {
-      process.kill(-child.pid, 'SIGKILL');
-      await once(child, 'exit');
+    const [port, inspector] = await freePorts(2);
+    async function dev(check) {
+      const child = spawn(
+        join(bin, 'wrangler'),
+        ['dev', '--ip', '127.0.0.1', '--port', port, '--inspector-port', inspector],
+        { cwd: dir, env, stdio: 'ignore', detached: true },
+      );
+      try {
+        await until('the Worker', () => check(`http://127.0.0.1:${port}`), 120_000);
+      } finally {
+        process.kill(-child.pid, 'SIGKILL');
+        await once(child, 'exit');
+      }
     }
-  }
-  await dev(async (url) => (await (await fetch(url)).json()).kvs[0].value === 'here');
+    await dev(async (url) => (await (await fetch(url)).json()).kvs[0].value === 'here');
 
-  const extended = (more) => project.write('wrangler.jsonc', config.replace('{', `{ ${more},`));
-  await extended('"r2_buckets": [{ "binding": "BUCKET", "bucket_name": "bucket" }], "vars": { "STORE_ARCHIVE": "r2://BUCKET/stores" }');
-  await project.write('vitest.config.js', await block('edge.md', 'js', 'defineConfig'));
-  await project.write('manual.test.js', await block('edge.md', 'js', 'expect('));
-  await project.write('archive.test.js', ARCHIVED);
-  assert.match((await run(join(bin, 'vitest'), 'run', '--no-color')).stdout, /Tests +2 passed/);
+    const extended = (more) => project.write('wrangler.jsonc', config.replace('{', `{ ${more},`));
+    await extended(
+      '"r2_buckets": [{ "binding": "BUCKET", "bucket_name": "bucket" }], "vars": { "STORE_ARCHIVE": "r2://BUCKET/stores" }',
+    );
+    await project.write('vitest.config.js', await block('edge.md', 'js', 'defineConfig'));
+    await project.write('manual.test.js', await block('edge.md', 'js', 'expect('));
+    await project.write('archive.test.js', ARCHIVED);
+    assert.match((await run(join(bin, 'vitest'), 'run', '--no-color')).stdout, /Tests +2 passed/);
 
-  await cp(join(dir, 'node_modules/kvorum/page'), join(dir, 'public/kvorum'), { recursive: true });
-  await extended('"assets": { "directory": "public", "binding": "ASSETS" }');
-  await project.write('index.js', `
+    await cp(join(dir, 'node_modules/kvorum/page'), join(dir, 'public/kvorum'), {
+      recursive: true,
+    });
+    await extended('"assets": { "directory": "public", "binding": "ASSETS" }');
+    await project.write(
+      'index.js',
+      `
     import { servePage } from 'kvorum/cloudflare';
     export { Store } from 'kvorum/cloudflare';
-    export default { fetch: (request, env) => servePage(request, env.STORES, { store: 'a', access: 'admin', base: '/a/', assets: env.ASSETS }) };`);
-  await dev(async (url) => /kvorum-base/.test(await (await fetch(`${url}/a/`)).text()) && (await fetch(`${url}/a/assets/boot.js`)).ok);
-}, { long: true, timeout: 900_000 });
+    export default { fetch: (request, env) => servePage(request, env.STORES, { store: 'a', access: 'admin', base: '/a/', assets: env.ASSETS }) };`,
+    );
+    await dev(
+      async (url) =>
+        /kvorum-base/.test(await (await fetch(`${url}/a/`)).text()) &&
+        (await fetch(`${url}/a/assets/boot.js`)).ok,
+    );
+  },
+  { long: true, timeout: 900_000 },
+);

@@ -28,39 +28,40 @@ function countCursors() {
   }
 }
 
-const counted = (Base) => class extends Base {
-  constructor(ctx, env) {
-    super(ctx, env);
-    const { storage } = ctx;
-    const exec = storage.sql.exec.bind(storage.sql);
-    storage.sql.exec = (...args) => {
-      const cursor = exec(...args);
-      if (cursors.push(cursor) === 1) queueMicrotask(countCursors);
-      return cursor;
-    };
-    for (const name of ['setAlarm', 'deleteAlarm']) {
-      const method = storage[name].bind(storage);
-      storage[name] = (...args) => {
-        counts.written += 1;
-        return method(...args);
+const counted = (Base) =>
+  class extends Base {
+    constructor(ctx, env) {
+      super(ctx, env);
+      const { storage } = ctx;
+      const exec = storage.sql.exec.bind(storage.sql);
+      storage.sql.exec = (...args) => {
+        const cursor = exec(...args);
+        if (cursors.push(cursor) === 1) queueMicrotask(countCursors);
+        return cursor;
       };
+      for (const name of ['setAlarm', 'deleteAlarm']) {
+        const method = storage[name].bind(storage);
+        storage[name] = (...args) => {
+          counts.written += 1;
+          return method(...args);
+        };
+      }
     }
-  }
 
-  alarm() {
-    counts.requests += 1;
-    return super.alarm();
-  }
+    alarm() {
+      counts.requests += 1;
+      return super.alarm();
+    }
 
-  /** Ends the object without notice, as an eviction does. */
-  evict() {
-    this.ctx.abort('evicted');
-  }
+    /** Ends the object without notice, as an eviction does. */
+    evict() {
+      this.ctx.abort('evicted');
+    }
 
-  databaseBytes() {
-    return this.ctx.storage.sql.databaseSize;
-  }
-};
+    databaseBytes() {
+      return this.ctx.storage.sql.databaseSize;
+    }
+  };
 
 export class Store extends counted(Uncounted) {
   options(name) {
@@ -69,24 +70,27 @@ export class Store extends counted(Uncounted) {
 }
 
 /** The object that one would write by hand. Without a rowid, an insert is one row. */
-export const Plain = counted(class extends DurableObject {
-  #hasTable = false;
+export const Plain = counted(
+  class extends DurableObject {
+    #hasTable = false;
 
-  #exec(...query) {
-    const { sql } = this.ctx.storage;
-    if (!this.#hasTable) sql.exec('CREATE TABLE IF NOT EXISTS kv (key TEXT PRIMARY KEY, value TEXT) WITHOUT ROWID');
-    this.#hasTable = true;
-    return sql.exec(...query).toArray();
-  }
+    #exec(...query) {
+      const { sql } = this.ctx.storage;
+      if (!this.#hasTable)
+        sql.exec('CREATE TABLE IF NOT EXISTS kv (key TEXT PRIMARY KEY, value TEXT) WITHOUT ROWID');
+      this.#hasTable = true;
+      return sql.exec(...query).toArray();
+    }
 
-  put(pairs) {
-    for (const pair of pairs) this.#exec('INSERT OR REPLACE INTO kv VALUES (?, ?)', ...pair);
-  }
+    put(pairs) {
+      for (const pair of pairs) this.#exec('INSERT OR REPLACE INTO kv VALUES (?, ?)', ...pair);
+    }
 
-  get(key) {
-    return this.#exec('SELECT value FROM kv WHERE key = ?', key);
-  }
-});
+    get(key) {
+      return this.#exec('SELECT value FROM kv WHERE key = ?', key);
+    }
+  },
+);
 
 const stubOf = (env, kind, name) => (kind === 'store' ? env.STORES : env.PLAIN).getByName(name);
 
@@ -102,26 +106,43 @@ function clientOf({ STORES }, name) {
 function put(env, kind, name, pairs) {
   if (kind === 'plain') return stubOf(env, kind, name).put(pairs);
   const etcd = clientOf(env, name);
-  return pairs.length === 1 ? etcd.put(...pairs[0]) : etcd.txn({ then: pairs.map((pair) => ({ put: pair })) });
+  return pairs.length === 1
+    ? etcd.put(...pairs[0])
+    : etcd.txn({ then: pairs.map((pair) => ({ put: pair })) });
 }
 
 let lastKey = 0;
 
 const ACTIONS = {
-  counts: () => ({ ...counts, wasmBytes: memories.reduce((sum, { buffer }) => sum + buffer.byteLength, 0) }),
-  evict: (env, kind, name) => stubOf(env, kind, name).evict().catch(() => {}),
+  counts: () => ({
+    ...counts,
+    wasmBytes: memories.reduce((sum, { buffer }) => sum + buffer.byteLength, 0),
+  }),
+  evict: (env, kind, name) =>
+    stubOf(env, kind, name)
+      .evict()
+      .catch(() => {}),
   databaseBytes: (env, kind, name) => stubOf(env, kind, name).databaseBytes(),
-  get: (env, kind, name) => (kind === 'store' ? clientOf(env, name) : stubOf(env, kind, name)).get('key1'),
+  get: (env, kind, name) =>
+    (kind === 'store' ? clientOf(env, name) : stubOf(env, kind, name)).get('key1'),
 
   /** Each caller makes this many puts of new keys, one after the other. */
   async puts(env, kind, name, count, callers = 1) {
-    await Promise.all(Array.from({ length: callers }, async () => {
-      for (let done = 0; done < count; done += 1) await put(env, kind, name, [[`key${lastKey += 1}`, VALUE]]);
-    }));
+    await Promise.all(
+      Array.from({ length: callers }, async () => {
+        for (let done = 0; done < count; done += 1)
+          await put(env, kind, name, [[`key${(lastKey += 1)}`, VALUE]]);
+      }),
+    );
   },
 
-  putMegabyte: (env, kind, name, number) => (
-    put(env, kind, name, Array.from({ length: BULK_KEYS }, (_, key) => [`bulk/${number}/${key}`, BULK_VALUE]))),
+  putMegabyte: (env, kind, name, number) =>
+    put(
+      env,
+      kind,
+      name,
+      Array.from({ length: BULK_KEYS }, (_, key) => [`bulk/${number}/${key}`, BULK_VALUE]),
+    ),
 
   /** Reads all keys, and then the backup. */
   async readAll(env, name) {
@@ -133,13 +154,13 @@ const ACTIONS = {
   },
 
   overwrite: (env, name) => clientOf(env, name).put(`key${(lastKey += 1) % 100}`, VALUE),
-  putWithTtl: (env, name, ttl) => clientOf(env, name).put(`key${lastKey += 1}`, VALUE, { ttl }),
+  putWithTtl: (env, name, ttl) => clientOf(env, name).put(`key${(lastKey += 1)}`, VALUE, { ttl }),
   call: (env, name, path, request) => clientOf(env, name).call(path, request),
 };
 
 export default {
   async fetch(request, env) {
     const action = ACTIONS[new URL(request.url).pathname.slice(1)];
-    return Response.json(action ? await action(env, ...await request.json()) ?? null : null);
+    return Response.json(action ? ((await action(env, ...(await request.json()))) ?? null) : null);
   },
 };

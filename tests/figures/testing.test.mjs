@@ -36,13 +36,20 @@ async function measure({ Clock, cluster }) {
 
 scene('clusters for tests', async (stage) => {
   const project = await Project.create(stage.dir);
-  const inNode = JSON.parse(await project.run(`
+  const inNode = JSON.parse(
+    await project.run(`
     console.log(JSON.stringify(await (${measure})(await import('kvorum/testing'))));
-  `));
-  await project.write('index.html', '<!doctype html><title>kvorum</title><link rel="icon" href="data:,">');
+  `),
+  );
+  await project.write(
+    'index.html',
+    '<!doctype html><title>kvorum</title><link rel="icon" href="data:,">',
+  );
   const browser = await stage.browser(stage.ends(await FileServer.start(project.dir)));
   const { page } = await browser.open('/');
-  const inChromium = await page.evaluate(`import('/node_modules/kvorum/browser/testing.js').then(${measure})`);
+  const inChromium = await page.evaluate(
+    `import('/node_modules/kvorum/browser/testing.js').then(${measure})`,
+  );
   assert.equal(inChromium.length, inNode.length);
   console.log('| | first start ms | later starts ms | from a state ms | a simulated minute ms |');
   console.log('| --- | ---: | ---: | ---: | ---: |');

@@ -27,8 +27,12 @@ scene('a full quota raises NOSPACE, and writes succeed again after a compaction'
   await etcdctl.run('del', '--prefix', 'large/');
   const { header } = JSON.parse(await etcdctl.run('get', 'large', '-w', 'json'));
   await etcdctl.run('compact', String(header.revision));
-  await until('a put to succeed', async () => {
-    await etcdctl.try(['alarm', 'disarm']);
-    return (await etcdctl.try(['put', 'small', 'x'])).code === 0;
-  }, 60_000);
+  await until(
+    'a put to succeed',
+    async () => {
+      await etcdctl.try(['alarm', 'disarm']);
+      return (await etcdctl.try(['put', 'small', 'x'])).code === 0;
+    },
+    60_000,
+  );
 });

@@ -20,7 +20,9 @@ export async function startBucket(stage) {
 export function archived({ url }) {
   const now = Date.now();
   return until('the archive to be current', async () => {
-    const status = await (await fetch(`${url}/v3/maintenance/status`, { method: 'POST', body: '{}' })).text();
+    const status = await (
+      await fetch(`${url}/v3/maintenance/status`, { method: 'POST', body: '{}' })
+    ).text();
     if (Date.parse(/archived until ([^";]+)/.exec(status)?.[1]) > now) return true;
     throw new Error(status);
   });

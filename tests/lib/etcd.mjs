@@ -26,9 +26,21 @@ class Etcd {
     this.url = `${protocol}://127.0.0.1:${client}`;
     const peers = `http://127.0.0.1:${peer}`;
     this.#args = [
-      '--data-dir', dir, '--log-level', 'error', '--initial-cluster', `default=${peers}`,
-      '--listen-client-urls', this.url, '--advertise-client-urls', this.url,
-      '--listen-peer-urls', peers, '--initial-advertise-peer-urls', peers, ...flags,
+      '--data-dir',
+      dir,
+      '--log-level',
+      'error',
+      '--initial-cluster',
+      `default=${peers}`,
+      '--listen-client-urls',
+      this.url,
+      '--advertise-client-urls',
+      this.url,
+      '--listen-peer-urls',
+      peers,
+      '--initial-advertise-peer-urls',
+      peers,
+      ...flags,
     ];
   }
 

@@ -35,25 +35,33 @@ export async function siteForFirefox(dir, from = need('KVORUM_SITE')) {
 async function evaluate({ page }, site, name, work, arg) {
   const script = `/test-${crypto.randomUUID()}.js`;
   await writeFile(join(site, script), `export default ${work};`);
-  return page.evaluate(([worker, request]) => new Promise((resolve, reject) => {
-    const channel = new BroadcastChannel(`test ${worker === 'control' ? window.controlName : worker}`);
-    // Ping until the Worker answers, because a new Worker may not be listening yet.
-    let pinging = setInterval(() => channel.postMessage({}), 50);
-    channel.onmessage = ({ data }) => {
-      if (pinging) channel.postMessage(request);
-      pinging = clearInterval(pinging);
-      if (data.script !== request.script) return;
-      channel.close();
-      if (data.error) reject(new Error(data.error));
-      else resolve(data.value);
-    };
-  }), [name, { script, arg }]);
+  return page.evaluate(
+    ([worker, request]) =>
+      new Promise((resolve, reject) => {
+        const channel = new BroadcastChannel(
+          `test ${worker === 'control' ? window.controlName : worker}`,
+        );
+        // Ping until the Worker answers, because a new Worker may not be listening yet.
+        let pinging = setInterval(() => channel.postMessage({}), 50);
+        channel.onmessage = ({ data }) => {
+          if (pinging) channel.postMessage(request);
+          pinging = clearInterval(pinging);
+          if (data.script !== request.script) return;
+          channel.close();
+          if (data.error) reject(new Error(data.error));
+          else resolve(data.value);
+        };
+      }),
+    [name, { script, arg }],
+  );
 }
 
 export class Firefox extends Browser {
   /** Starts Firefox. A switch `--pref=NAME=NUMBER` sets one of its preferences. */
   async start() {
-    const prefs = this.switches.filter((text) => text.startsWith('--pref=')).map((text) => text.split('='));
+    const prefs = this.switches
+      .filter((text) => text.startsWith('--pref='))
+      .map((text) => text.split('='));
     this.context = await firefox.launchPersistentContext(this.profile, {
       channel: 'moz-firefox',
       executablePath: need('FIREFOX'),
@@ -85,7 +93,9 @@ export class Firefox extends Browser {
 
   #withWorkers(tab) {
     const site = join(dirname(this.profile), SITE);
-    tab.worker = async (name) => ({ evaluate: (work, arg) => evaluate(tab, site, name, work, arg) });
+    tab.worker = async (name) => ({
+      evaluate: (work, arg) => evaluate(tab, site, name, work, arg),
+    });
     return tab;
   }
 
@@ -93,7 +103,11 @@ export class Firefox extends Browser {
   openInWindow(path) {
     const [first] = this.tabs;
     if (!first) return this.open(path);
-    return this.opens(() => first.page.evaluate((url) => { window.open(url, '_blank', 'noopener'); }, path));
+    return this.opens(() =>
+      first.page.evaluate((url) => {
+        window.open(url, '_blank', 'noopener');
+      }, path),
+    );
   }
 
   async kill() {

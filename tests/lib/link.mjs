@@ -19,7 +19,10 @@ export async function startLink(stage, url) {
     url: `http://127.0.0.1:${server.address().port}`,
     cut: () => open.forEach((socket) => socket.destroy()),
     /** The open connections drop all bytes from now on. New ones work. */
-    silence: () => open.forEach((socket) => { socket.unpipe().resume().isSilenced = true; }),
+    silence: () =>
+      open.forEach((socket) => {
+        socket.unpipe().resume().isSilenced = true;
+      }),
     end() {
       server.close();
       this.cut();

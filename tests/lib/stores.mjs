@@ -27,7 +27,10 @@ export class Stores {
    * binding; `files` are further modules by name. `ASSETS` serves the directory `public`.
    * `uniqueKey` determines the ids of objects; by default it is the name of their class.
    */
-  static async start(stage, { main, vars = {}, classes = { STORES: 'Store' }, files = {}, uniqueKey } = {}) {
+  static async start(
+    stage,
+    { main, vars = {}, classes = { STORES: 'Store' }, files = {}, uniqueKey } = {},
+  ) {
     const stores = stage.ends(new Stores());
     stores.project = await Project.create(stage.dir);
     const { dir } = stores.project;
@@ -36,7 +39,8 @@ export class Stores {
     const { exports } = JSON.parse(await readFile(join(dir, PACKAGE, 'package.json'), 'utf8'));
     // workerd has no bundler, so a module stands for each name that the package exports.
     const sources = {
-      'main.js': main ?? await readFile(new URL('../edge/store-worker.js', import.meta.url), 'utf8'),
+      'main.js':
+        main ?? (await readFile(new URL('../edge/store-worker.js', import.meta.url), 'utf8')),
       'kvorum/cloudflare': `export * from '${join('..', PACKAGE, exports['./cloudflare'].default)}';`,
       ...files,
     };
@@ -47,12 +51,16 @@ export class Stores {
     }
     for (const name of await readdir(join(dir, PACKAGE), { recursive: true })) {
       const kind = { js: 'esModule', wasm: 'wasm' }[name.split('.').pop()];
-      if (kind && !name.startsWith('page/')) modules.push(`(name = "${PACKAGE}/${name}", ${kind} = embed "${PACKAGE}/${name}")`);
+      if (kind && !name.startsWith('page/'))
+        modules.push(`(name = "${PACKAGE}/${name}", ${kind} = embed "${PACKAGE}/${name}")`);
     }
     await mkdir(join(dir, 'objects'));
     await cp(join(dir, PACKAGE, 'page'), join(dir, 'public/kvorum'), { recursive: true });
     await cp(new URL('../../worker/cloudflare/site.js', import.meta.url), join(dir, 'site.js'));
-    await writeFile(join(dir, 'config.capnp'), config(port, modules, classes, { SECRET, ...vars }, uniqueKey));
+    await writeFile(
+      join(dir, 'config.capnp'),
+      config(port, modules, classes, { SECRET, ...vars }, uniqueKey),
+    );
     stores.kvorum = await import(pathToFileURL(join(dir, PACKAGE, 'node/index.js')));
     stores.stage = stage;
     await stores.run();
@@ -64,8 +72,13 @@ export class Stores {
   }
 
   async run() {
-    this.#process = spawn(need('WORKERD'), ['serve', 'config.capnp', '--verbose'], { cwd: this.project.dir });
-    for (const output of [this.#process.stdout, this.#process.stderr]) output.on('data', (text) => { this.log += text; });
+    this.#process = spawn(need('WORKERD'), ['serve', 'config.capnp', '--verbose'], {
+      cwd: this.project.dir,
+    });
+    for (const output of [this.#process.stdout, this.#process.stderr])
+      output.on('data', (text) => {
+        this.log += text;
+      });
     await until('workerd to listen', async () => {
       if (this.#process.exitCode !== null) throw new Error(this.log);
       return (await fetch(`${this.url}/up`)).text().then(() => true);
@@ -86,7 +99,10 @@ export class Stores {
 
   /** Runs an action of store-worker.js for a store. Returns its result, or throws its error. */
   async act(action, store, ...args) {
-    const response = await fetch(`${this.url}/act/${action}`, { method: 'POST', body: JSON.stringify([store, ...args]) });
+    const response = await fetch(`${this.url}/act/${action}`, {
+      method: 'POST',
+      body: JSON.stringify([store, ...args]),
+    });
     const { result, error } = await response.json();
     if (error) throw Object.assign(new Error(error.message), error);
     return result;
@@ -94,7 +110,15 @@ export class Stores {
 
   /** The Worker's client of a store, as far as its methods take and return JSON. */
   client(store) {
-    return new Proxy({}, { get: (_, method) => (...args) => this.act('call', store, method, ...args) });
+    return new Proxy(
+      {},
+      {
+        get:
+          (_, method) =>
+          (...args) =>
+            this.act('call', store, method, ...args),
+      },
+    );
   }
 
   token(store, access = 'admin', more = {}) {
@@ -110,12 +134,20 @@ export class Stores {
 
   post(token, path, body, init) {
     const text = typeof body === 'string' ? body : JSON.stringify(body);
-    return fetch(`${this.url}/kv/v3/${path}`, { method: 'POST', body: text, headers: { Authorization: `Bearer ${token}` }, ...init });
+    return fetch(`${this.url}/kv/v3/${path}`, {
+      method: 'POST',
+      body: text,
+      headers: { Authorization: `Bearer ${token}` },
+      ...init,
+    });
   }
 
   /** Opens a WebSocket as a page does, and sends the requests. `heard` collects its messages. */
   async socket(token, path, ...requests) {
-    const socket = new WebSocket(`${this.url.replace('http', 'ws')}/kv/v3/${path}`, ['Bearer', token]);
+    const socket = new WebSocket(`${this.url.replace('http', 'ws')}/kv/v3/${path}`, [
+      'Bearer',
+      token,
+    ]);
     socket.heard = [];
     socket.on('message', (data) => socket.heard.push(JSON.parse(data)));
     socket.on('error', () => {});
@@ -129,10 +161,16 @@ export class Stores {
 function config(port, modules, classes, vars, uniqueKey) {
   const bindings = [
     '(name = "ASSETS", service = "site")',
-    ...Object.entries(classes).map(([name, kind]) => `(name = "${name}", durableObjectNamespace = "${kind}")`),
-    ...Object.entries(vars).map(([name, value]) => `(name = "${name}", json = ${JSON.stringify(JSON.stringify(value))})`),
+    ...Object.entries(classes).map(
+      ([name, kind]) => `(name = "${name}", durableObjectNamespace = "${kind}")`,
+    ),
+    ...Object.entries(vars).map(
+      ([name, value]) => `(name = "${name}", json = ${JSON.stringify(JSON.stringify(value))})`,
+    ),
   ];
-  const namespaces = Object.values(classes).map((kind) => `(className = "${kind}", uniqueKey = "${uniqueKey ?? kind}", enableSql = true)`);
+  const namespaces = Object.values(classes).map(
+    (kind) => `(className = "${kind}", uniqueKey = "${uniqueKey ?? kind}", enableSql = true)`,
+  );
   return `using Workerd = import "/workerd/workerd.capnp";
     const config :Workerd.Config = (
       services = [

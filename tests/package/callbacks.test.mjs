@@ -41,7 +41,10 @@ function hostWith(t, hear) {
     wakeAt = () => performance.now() + 60_000;
   }
   const host = new Host({ Member }, {}, (message) => hear(host, message));
-  host.stage = new Stage(() => enter('glance'), () => {});
+  host.stage = new Stage(
+    () => enter('glance'),
+    () => {},
+  );
   host.stage.watch(true);
   host.addPeer(new MessageChannel().port1);
   t.after(() => {

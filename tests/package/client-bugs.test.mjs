@@ -14,7 +14,9 @@ const blocksOf = (text) => [...text.matchAll(/^```js\n(.*?)^```/gms)].map(([, co
 /** Runs a file of tests, and returns its report. */
 async function report(...blocks) {
   await project.write('example.js', blocks.join('\n'));
-  return run(project, 'exec node --test-reporter=tap example.js').catch(({ stdout, stderr }) => stdout + stderr);
+  return run(project, 'exec node --test-reporter=tap example.js').catch(
+    ({ stdout, stderr }) => stdout + stderr,
+  );
 }
 
 const [introduction, ...sections] = (await read('docs/client-bugs.md')).split('\n## ');
@@ -26,12 +28,17 @@ test('the page has four bugs', () => assert.equal(bugs.length, 4));
 for (const section of bugs) {
   test(section.split('\n')[0], { timeout: 60_000 }, async () => {
     const [wrong, check, right] = blocksOf(section);
-    assert.match(await report(imports, wrong, check), /^not ok 1 .*code: 'ERR_ASSERTION'.*^# fail 1$/ms);
+    assert.match(
+      await report(imports, wrong, check),
+      /^not ok 1 .*code: 'ERR_ASSERTION'.*^# fail 1$/ms,
+    );
     assert.match(await report(imports, right, check), /^# pass 1\n# fail 0$/m);
   });
 }
 
 test('the tests in the README pass', { timeout: 60_000 }, async () => {
-  const [section] = (await read('worker/package/README.md')).split('\n## In tests\n')[1].split('\n## ');
+  const [section] = (await read('worker/package/README.md'))
+    .split('\n## In tests\n')[1]
+    .split('\n## ');
   assert.match(await report(...blocksOf(section)), /^# pass 3\n# fail 0$/m);
 });

@@ -29,7 +29,10 @@ test('conflicts and logins need no advance', async (t) => {
   const { clock, etcd } = await start(t, { user: 'root', password: 'secret' });
   await enableUsers(etcd);
   await etcd.watch('count').ready;
-  const add = () => etcd.stm(async (tx) => tx.put('count', (await tx.get('count', { as: number }) ?? 0) + 1, { as: number }));
+  const add = () =>
+    etcd.stm(async (tx) =>
+      tx.put('count', ((await tx.get('count', { as: number })) ?? 0) + 1, { as: number }),
+    );
   await Promise.all([add(), add(), add(), add()]);
   assert.equal((await etcd.get('count')).kvs[0].value, '4');
   assert.equal(clock.now(), 0);
@@ -56,7 +59,10 @@ test('advanceUntil stops when the promise is settled, or says that it is not', a
   assert.equal((await clock.advanceUntil(next)).value.type, 'delete');
   assert.equal(clock.now(), 5000);
   await assert.rejects(clock.advanceUntil(etcd.get('key', { revision: 99 })), /future revision/);
-  await assert.rejects(clock.advanceUntil(() => {}), /needs a promise/);
+  await assert.rejects(
+    clock.advanceUntil(() => {}),
+    /needs a promise/,
+  );
   await assert.rejects(clock.advance(), /0 or more milliseconds/);
 });
 
@@ -75,6 +81,10 @@ test('fake timers do not stop members or clients, whenever they begin', async ()
     await Promise.all([one.close(), three.close(), test.close()]);`,
   ];
   for (const at of steps.keys()) {
-    assert.equal(await project.run(steps.toSpliced(at, 0, fake).join('\n')), '2\n2\n2\n', `before step ${at}`);
+    assert.equal(
+      await project.run(steps.toSpliced(at, 0, fake).join('\n')),
+      '2\n2\n2\n',
+      `before step ${at}`,
+    );
   }
 });

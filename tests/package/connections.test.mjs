@@ -9,7 +9,8 @@ import { scene } from '../lib/scene.mjs';
 /** Runs a script that has `etcd`, which listens. The script checks with `assert`. */
 async function check(stage, script) {
   const project = await Project.create(stage.dir);
-  assert.equal(await project.run(`
+  assert.equal(
+    await project.run(`
     import assert from 'node:assert/strict';
     import { execFile } from 'node:child_process';
     import { once } from 'node:events';
@@ -24,10 +25,15 @@ async function check(stage, script) {
     ${script}
     await etcd.close();
     console.log('done');
-  `), 'done\n');
+  `),
+    'done\n',
+  );
 }
 
-scene('a slow watcher goes on from the history, or hears that it is compacted', (stage) => check(stage, `
+scene('a slow watcher goes on from the history, or hears that it is compacted', (stage) =>
+  check(
+    stage,
+    `
   const PUTS = 40;
   const watch = async () => {
     const request = http.request(etcd.url + '/v3/watch', { method: 'POST' });
@@ -54,9 +60,14 @@ scene('a slow watcher goes on from the history, or hears that it is compacted', 
   await etcd.compact(PUTS + 1);
   assert.equal(await read(tooSlow), PUTS + 1);
   await assert.rejects(async () => { for await (const event of own) assert.ok(event); }, /compacted/);
-`));
+`,
+  ),
+);
 
-scene('a port keeps idle connections, takes many renewals, and is in the member list', (stage) => check(stage, `
+scene('a port keeps idle connections, takes many renewals, and is in the member list', (stage) =>
+  check(
+    stage,
+    `
   const idle = net.connect(new URL(etcd.url).port, '127.0.0.1');
   const ask = () => idle.write('GET /version HTTP/1.1\\r\\nHost: a\\r\\n\\r\\n') && once(idle, 'data');
   await ask();
@@ -83,9 +94,14 @@ scene('a port keeps idle connections, takes many renewals, and is in the member 
   assert.equal(idle.readyState, 'open');
   await ask();
   idle.destroy();
-`));
+`,
+  ),
+);
 
-scene('a lock that is lost says so, and a waiter without its key gets none', (stage) => check(stage, `
+scene('a lock that is lost says so, and a waiter without its key gets none', (stage) =>
+  check(
+    stage,
+    `
   const keys = async () => (await etcd.get('l/', { prefix: true, sortBy: 'create', order: 'ascend' })).kvs;
   let waiter;
   await etcd.lock('l', async ({ key, signal }) => {
@@ -103,4 +119,6 @@ scene('a lock that is lost says so, and a waiter without its key gets none', (st
     ? once(init.signal, 'abort').then(() => init.signal.throwIfAborted()) : fetch(url, init));
   const lease = await connect(etcd.url, { fetch: hangs }).lease(2);
   await once(lease.signal, 'abort');
-`));
+`,
+  ),
+);

@@ -12,28 +12,39 @@ import { until } from '../lib/until.mjs';
 import { field } from '../../worker/package/client/protobuf.js';
 import { enableUsers, kvorum, start } from './installed.mjs';
 
-const post = (url, path, body, headers) => fetch(`${url}/v3/${path}`, { method: 'POST', body: JSON.stringify(body), headers });
+const post = (url, path, body, headers) =>
+  fetch(`${url}/v3/${path}`, { method: 'POST', body: JSON.stringify(body), headers });
 
 /** Starts `etcdctl watch key`, and waits until it hears. */
 async function watching(t, etcd, url) {
   const watch = new Etcdctl(url).start('watch', 'key');
   t.after(() => watch.end());
-  await until('the watch to begin', async () => await etcd.client.put('key', 'begun') && watch.lines.includes('begun'));
+  await until(
+    'the watch to begin',
+    async () => (await etcd.client.put('key', 'begun')) && watch.lines.includes('begun'),
+  );
   return watch;
 }
 
 test('each member has its own address, which refuses while it is down', async (t) => {
   const etcd = await start(t);
-  const { members } = JSON.parse(await new Etcdctl(etcd.endpoints[1]).run('member', 'list', '-w', 'json'));
+  const { members } = JSON.parse(
+    await new Etcdctl(etcd.endpoints[1]).run('member', 'list', '-w', 'json'),
+  );
   const expected = Object.fromEntries(etcd.members.map(({ name, url }) => [name, [url]]));
   for (const list of [members, await etcd.client.members()]) {
-    assert.deepEqual(Object.fromEntries(list.map(({ name, clientURLs }) => [name, clientURLs])), expected);
+    assert.deepEqual(
+      Object.fromEntries(list.map(({ name, clientURLs }) => [name, clientURLs])),
+      expected,
+    );
   }
   const { name, url } = await etcd.member('leader');
   await etcd.crash(name);
   await assert.rejects(fetch(`${url}/version`), ({ cause }) => cause.code === 'ECONNREFUSED');
   await new Etcdctl(etcd.endpoints.join()).run('put', 'key', 'new');
-  const other = createServer().listen(Number(new URL(url).port), '127.0.0.1').unref();
+  const other = createServer()
+    .listen(Number(new URL(url).port), '127.0.0.1')
+    .unref();
   await once(other, 'listening');
   await assert.rejects(etcd.restart(name), /cannot open its port.*end the program that has taken/);
   other.close();
@@ -58,37 +69,53 @@ test('etcdctl resumes its watch after dropped connections, and hears a compactio
   await events.ready;
   const compactRevision = await etcd.compact();
   await assert.rejects(events[Symbol.asyncIterator]().next(), { compactRevision });
-  await until('etcdctl to hear it', () => watch.err.includes('required revision has been compacted'));
+  await until('etcdctl to hear it', () =>
+    watch.err.includes('required revision has been compacted'),
+  );
 });
 
-test('without a leader, calls and then streams that require one are refused', { timeout: 60_000 }, async (t) => {
-  const clock = new kvorum.Clock();
-  const etcd = await start(t, { clock });
-  const { name, url } = await etcd.member('follower');
-  const session = connect(url).on('error', () => {});
-  t.after(() => session.destroy());
-  const ask = (method, message) => {
-    const stream = session.request({ ':method': 'POST', ':path': `/etcdserverpb.${method}`, hasleader: 'true' });
-    stream.resume().write(Buffer.from([0, 0, 0, 0, message.length, ...message]));
-    const status = once(stream, 'trailers').then(([trailers]) => decodeURIComponent(trailers['grpc-message'] ?? 'ok'));
-    return { stream, status };
-  };
-  const key = field(1, 'key');
-  const watch = ask('Watch/Watch', field(1, key));
-  await once(watch.stream, 'data');
-  await etcd.isolate(name);
-  assert.equal(await ask('KV/Range', key).status, 'etcdserver: no leader');
-  await clock.advance(3000);
-  assert.equal(await watch.status, 'etcdserver: no leader');
-  await etcd.heal();
-  assert.equal(await ask('KV/Range', key).status, 'ok');
-});
+test(
+  'without a leader, calls and then streams that require one are refused',
+  { timeout: 60_000 },
+  async (t) => {
+    const clock = new kvorum.Clock();
+    const etcd = await start(t, { clock });
+    const { name, url } = await etcd.member('follower');
+    const session = connect(url).on('error', () => {});
+    t.after(() => session.destroy());
+    const ask = (method, message) => {
+      const stream = session.request({
+        ':method': 'POST',
+        ':path': `/etcdserverpb.${method}`,
+        hasleader: 'true',
+      });
+      stream.resume().write(Buffer.from([0, 0, 0, 0, message.length, ...message]));
+      const status = once(stream, 'trailers').then(([trailers]) =>
+        decodeURIComponent(trailers['grpc-message'] ?? 'ok'),
+      );
+      return { stream, status };
+    };
+    const key = field(1, 'key');
+    const watch = ask('Watch/Watch', field(1, key));
+    await once(watch.stream, 'data');
+    await etcd.isolate(name);
+    assert.equal(await ask('KV/Range', key).status, 'etcdserver: no leader');
+    await clock.advance(3000);
+    assert.equal(await watch.status, 'etcdserver: no leader');
+    await etcd.heal();
+    assert.equal(await ask('KV/Range', key).status, 'ok');
+  },
+);
 
 test('writes by gRPC and JSON lose their answers, and are applied once', async (t) => {
   const etcd = await start(t);
   const [, url] = etcd.endpoints;
   const etcdctl = new Etcdctl(url);
-  const writes = [[['put', 'key', 'a']], [['txn'], 'value("key") = "no"\n\nput other a\n\nput key b\n\n'], [['del', '--prefix', 'k']]];
+  const writes = [
+    [['put', 'key', 'a']],
+    [['txn'], 'value("key") = "no"\n\nput other a\n\nput key b\n\n'],
+    [['del', '--prefix', 'k']],
+  ];
   for (const [args, input] of writes) {
     await etcd.loseAnswer('key');
     await etcdctl.feed('value("key") = "no"\n\nput key no\n\nget key\n\n', 'txn');
@@ -97,7 +124,10 @@ test('writes by gRPC and JSON lose their answers, and are applied once', async (
     assert.equal((await etcd.client.get('key')).revision, revision + 1);
   }
   await etcd.loseAnswer('key');
-  assert.equal((await post(url, 'kv/txn', { success: [{ requestPut: { key: btoa('key') } }] })).status, 503);
+  assert.equal(
+    (await post(url, 'kv/txn', { success: [{ requestPut: { key: btoa('key') } }] })).status,
+    503,
+  );
   assert.equal((await etcd.client.get('key')).count, 1);
 });
 
@@ -111,8 +141,11 @@ test('etcdctl sees NOSPACE, and logs in after the tokens have ended', async (t) 
   await etcd.recover();
 
   await enableUsers(etcd.client);
-  const { token } = await (await post(url, 'auth/authenticate', { name: 'root', password: 'secret' })).json();
-  const read = async () => (await post(url, 'kv/range', { key: btoa('key') }, { Authorization: token })).status;
+  const { token } = await (
+    await post(url, 'auth/authenticate', { name: 'root', password: 'secret' })
+  ).json();
+  const read = async () =>
+    (await post(url, 'kv/range', { key: btoa('key') }, { Authorization: token })).status;
   assert.equal(await read(), 200);
   await etcd.endTokens();
   assert.equal(await read(), 401);

@@ -19,8 +19,9 @@ scene('a program that uses the whole first release compiles and runs', async (st
   const node = (...args) => promisify(execFile)(process.execPath, args, { cwd: project.dir });
   const options = ['--strict', '--module', 'nodenext', '--target', 'es2022'];
   const types = ['--typeRoots', dirname(packageOf('@types/node')), '--types', 'node'];
-  await node(join(packageOf('typescript'), 'bin/tsc'), ...options, ...types, 'program.mts')
-    .catch((error) => assert.fail(error.stdout));
+  await node(join(packageOf('typescript'), 'bin/tsc'), ...options, ...types, 'program.mts').catch(
+    (error) => assert.fail(error.stdout),
+  );
   const { stderr } = await node('program.mjs');
   assert.match(stderr, /^kvorum: open has no option label; the nearest one is \w+\n$/);
 });

@@ -108,16 +108,22 @@ const FRAMEWORKS = {
 async function projectWith(stage, packages) {
   const project = await Project.create(stage.dir);
   for (const name of packages) {
-    await symlink(dirname(resolve(`${name}/package.json`)), join(project.dir, 'node_modules', name));
+    await symlink(
+      dirname(resolve(`${name}/package.json`)),
+      join(project.dir, 'node_modules', name),
+    );
   }
   return project;
 }
 
 /** Builds a page with this script, and opens it. */
 async function openPage(stage, project, html, script) {
-  await project.write('index.html', `<!doctype html><title>live</title>
+  await project.write(
+    'index.html',
+    `<!doctype html><title>live</title>
     <link rel="icon" href="data:,"><div id="app">${html}</div>
-    <script type="module" src="./main.js"></script>`);
+    <script type="module" src="./main.js"></script>`,
+  );
   await project.write('main.js', script);
   await build({ root: project.dir, logLevel: 'error' });
   const site = stage.ends(await FileServer.start(join(project.dir, 'dist')));
@@ -133,24 +139,34 @@ for (const [name, { packages, files, server, page }] of Object.entries(FRAMEWORK
     for (const [file, text] of Object.entries(files())) await project.write(file, text);
 
     // Render on the server. That process exits only if rendering has opened no watch.
-    const rendered = JSON.parse(await project.run(`
+    const rendered = JSON.parse(
+      await project.run(`
       import { connect } from 'kvorum';
       const { kvs: initial } = await connect('${url}').get('users/', { prefix: true });
       ${server}
       console.log(JSON.stringify({ html, initial }));
-    `));
+    `),
+    );
     assert.match(rendered.html, /<li>(<!---->)?ann/);
 
-    const tab = await openPage(stage, project, rendered.html, `
+    const tab = await openPage(
+      stage,
+      project,
+      rendered.html,
+      `
       import { connect } from 'kvorum';
       const etcd = connect('${url}');
       const initial = ${JSON.stringify(rendered.initial)};
       const target = document.getElementById('app');
       ${page}
       Object.assign(globalThis, { unmount });
-    `);
-    const shows = (text) => until(`the page to show ${text}`, async () => (
-      (await tab.page.locator('li').allInnerTexts()).join() === text));
+    `,
+    );
+    const shows = (text) =>
+      until(
+        `the page to show ${text}`,
+        async () => (await tab.page.locator('li').allInnerTexts()).join() === text,
+      );
     await shows('ann');
     await etcd.put('users/2', 'bob');
     await shows('ann,bob');
@@ -158,8 +174,10 @@ for (const [name, { packages, files, server, page }] of Object.entries(FRAMEWORK
     await shows('Bob');
 
     // Unmounting the component must end its watch.
-    const watchers = async () => /^etcd_debugging_mvcc_watcher_total (\d+)/m.exec(
-      await (await fetch(`${url}/metrics`)).text())[1];
+    const watchers = async () =>
+      /^etcd_debugging_mvcc_watcher_total (\d+)/m.exec(
+        await (await fetch(`${url}/metrics`)).text(),
+      )[1];
     assert.equal(await watchers(), '1');
     await tab.page.evaluate(() => globalThis.unmount());
     await until('the watch to end', async () => (await watchers()) === '0');
@@ -167,13 +185,19 @@ for (const [name, { packages, files, server, page }] of Object.entries(FRAMEWORK
   });
 }
 
-scene('React switches to another key, and reports errors to the next error boundary', async (stage) => {
-  const { url } = await startEtcd(stage);
-  const etcd = connect(url);
-  await etcd.txn({ then: [{ put: ['a', '1'] }, { put: ['b', '2'] }, { put: ['c', 'many'] }] });
-  await etcd.close();
-  const project = await projectWith(stage, ['react', 'react-dom']);
-  const tab = await openPage(stage, project, '', `
+scene(
+  'React switches to another key, and reports errors to the next error boundary',
+  async (stage) => {
+    const { url } = await startEtcd(stage);
+    const etcd = connect(url);
+    await etcd.txn({ then: [{ put: ['a', '1'] }, { put: ['b', '2'] }, { put: ['c', 'many'] }] });
+    await etcd.close();
+    const project = await projectWith(stage, ['react', 'react-dom']);
+    const tab = await openPage(
+      stage,
+      project,
+      '',
+      `
     import { Component, createElement } from 'react';
     import { createRoot } from 'react-dom/client';
     import { connect, number } from 'kvorum';
@@ -189,19 +213,22 @@ scene('React switches to another key, and reports errors to the next error bound
     globalThis.show = (name) => (
       root.render(createElement(Boundary, null, createElement(Value, { name }))));
     show('a');
-  `);
-  await tab.says('#app', /^1$/);
-  await tab.page.evaluate(() => globalThis.show('b'));
-  await tab.says('#app', /^2$/);
-  await tab.page.evaluate(() => globalThis.show('c'));
-  await tab.says('#app', /the value of c is of another type/);
-});
+  `,
+    );
+    await tab.says('#app', /^1$/);
+    await tab.page.evaluate(() => globalThis.show('b'));
+    await tab.says('#app', /^2$/);
+    await tab.page.evaluate(() => globalThis.show('c'));
+    await tab.says('#app', /the value of c is of another type/);
+  },
+);
 
 scene('Vue follows changed refs, and stops with the scope', async (stage) => {
   const { url } = await startEtcd(stage);
   const project = await projectWith(stage, ['vue']);
   // The script exits only if stopping the scope has ended the watch.
-  assert.equal(await project.run(`
+  assert.equal(
+    await project.run(`
     import { effectScope, reactive, ref, watch } from 'vue';
     import { connect } from 'kvorum';
     import { useLive } from 'kvorum/vue';
@@ -216,5 +243,7 @@ scene('Vue follows changed refs, and stops with the scope', async (stage) => {
     key.value = 'b';
     console.log(await next());
     scope.stop();
-  `), '1\n2\n');
+  `),
+    '1\n2\n',
+  );
 });

@@ -33,7 +33,10 @@ async function readsOneRevision(etcd) {
   const interrupted = etcd.list('n/', { revision, pageSize: 1 })[Symbol.asyncIterator]();
   await interrupted.next();
   await etcd.compact(revision + 1);
-  await assert.rejects(interrupted.next(), { code: Code.OutOfRange, message: /has been compacted/ });
+  await assert.rejects(interrupted.next(), {
+    code: Code.OutOfRange,
+    message: /has been compacted/,
+  });
 }
 
 test('a listing shows one revision, or fails once that is compacted', async (t) => {
@@ -50,13 +53,27 @@ scene('list and ttl work with etcd itself', async (stage) => {
 
 test('pages end at keys with any bytes', async (t) => {
   const { client } = await start(t, { members: 1 });
-  const keys = [[0], [0, 0], [97], [97, 0], [97, 0, 0], [97, 255], [98], [0xc3], [255], [255, 255], [255, 255, 0]];
+  const keys = [
+    [0],
+    [0, 0],
+    [97],
+    [97, 0],
+    [97, 0, 0],
+    [97, 255],
+    [98],
+    [0xc3],
+    [255],
+    [255, 255],
+    [255, 255, 0],
+  ];
   const bytes = (...key) => new Uint8Array(key);
   for (const etcd of [client, client.namespace('z/'), client.namespace(bytes(255))]) {
     await client.delete('', { prefix: true });
-    if (etcd !== client) await client.txn({ then: ['z', 'z0'].map((key) => ({ put: [key, 'outside'] })) });
+    if (etcd !== client)
+      await client.txn({ then: ['z', 'z0'].map((key) => ({ put: [key, 'outside'] })) });
     await etcd.txn({ then: keys.map((key) => ({ put: [bytes(...key), ''] })) });
-    const list = (key, options) => collect(etcd.list(key, { bytes: true, pageSize: 1, ...options }), (kv) => [...kv.key]);
+    const list = (key, options) =>
+      collect(etcd.list(key, { bytes: true, pageSize: 1, ...options }), (kv) => [...kv.key]);
     assert.deepEqual(await list(''), keys);
     assert.deepEqual(await list(bytes()), keys);
     assert.deepEqual(await list('a'), keys.slice(2, 6));
@@ -76,5 +93,8 @@ test('a listing refuses wrong options, and ends with its signal', async (t) => {
   assert.throws(() => etcd.list({ prefix: 'a' }), /a key or a value is a text/);
   for (const key of ['a', 'b']) await etcd.put(key, '');
   const abort = new AbortController();
-  await assert.rejects(collect(etcd.list('', { signal: abort.signal }), () => abort.abort()), { name: 'AbortError' });
+  await assert.rejects(
+    collect(etcd.list('', { signal: abort.signal }), () => abort.abort()),
+    { name: 'AbortError' },
+  );
 });

@@ -15,10 +15,13 @@ const connected = ({ url }) => `
   const format = (kvs) => kvs.map(({ key, value }) => key + '=' + value).join(' ') || 'none';
 `;
 
-scene('each value is complete, sorted by key, and the same object until a key changes', async (stage) => {
-  const project = await Project.create(stage.dir);
-  const server = await startEtcd(stage);
-  assert.equal(await project.run(`
+scene(
+  'each value is complete, sorted by key, and the same object until a key changes',
+  async (stage) => {
+    const project = await Project.create(stage.dir);
+    const server = await startEtcd(stage);
+    assert.equal(
+      await project.run(`
     ${connected(server)}
     await etcd.put('config/b', '1');
     const live = etcd.live('config/', { prefix: true });
@@ -39,20 +42,24 @@ scene('each value is complete, sorted by key, and the same object until a key ch
       console.log(format(kvs), kvs === seen[3]);
       stop();
     });
-  `), `undefined
+  `),
+      `undefined
 config/b=1 true
 config/a=1 config/b=1 true
 config/a=1 config/b=1 config/c=1 true
 config/b=1 config/c=1 true
 true
 config/b=1 config/c=1 true
-`);
-});
+`,
+    );
+  },
+);
 
 scene('a live value never contains only a part of a transaction', async (stage) => {
   const project = await Project.create(stage.dir);
   const server = await startEtcd(stage);
-  assert.equal(await project.run(`
+  assert.equal(
+    await project.run(`
     ${connected(server)}
     const names = Array.from({ length: 50 }, (_, n) => 'pair/' + n);
     const write = (value) => etcd.txn({ then: names.map((name) => ({ put: [name, value] })) });
@@ -67,13 +74,16 @@ scene('a live value never contains only a part of a transaction', async (stage) 
     });
     for (let n = 1; n <= 100; n += 1) await write(String(n));
     console.log([...sizes].join(), values > 1);
-  `), '1 of 50 true\n');
+  `),
+    '1 of 50 true\n',
+  );
 });
 
 scene('a live value survives a lost connection and a compaction meanwhile', async (stage) => {
   const project = await Project.create(stage.dir);
   const { url } = await startEtcd(stage);
-  assert.equal(await project.run(`
+  assert.equal(
+    await project.run(`
     import { connect } from 'kvorum';
     import { once } from 'node:events';
     import { connect as dial, createServer } from 'node:net';
@@ -116,11 +126,13 @@ scene('a live value survives a lost connection and a compaction meanwhile', asyn
     await etcd.close();
     await direct.close();
     proxy.close();
-  `), `config/old=1 config/same=1
+  `),
+    `config/old=1 config/same=1
 config/new=1 config/same=1
 config/new=2 config/same=1
 1
-`);
+`,
+  );
 });
 
 scene('a live value is read again after the cluster was replaced', async (stage) => {
@@ -168,10 +180,13 @@ scene('a pending watch keeps the process alive until the server returns', async 
   assert.equal(await running, 'value1\n');
 });
 
-scene('a live value ends without an error when its client closes, and otherwise with a clear error', async (stage) => {
-  const project = await Project.create(stage.dir);
-  const server = await startEtcd(stage);
-  assert.equal(await project.run(`
+scene(
+  'a live value ends without an error when its client closes, and otherwise with a clear error',
+  async (stage) => {
+    const project = await Project.create(stage.dir);
+    const server = await startEtcd(stage);
+    assert.equal(
+      await project.run(`
     ${connected(server)}
     import { number } from 'kvorum';
     await etcd.put('count', 'many');
@@ -193,10 +208,13 @@ scene('a live value ends without an error when its client closes, and otherwise 
       setTimeout(() => etcd.close(), 100);
     }
     console.log('closed');
-  `), `the value of count is of another type: "many" is not a number
+  `),
+      `the value of count is of another type: "many" is not a number
 count=many
 AbortError
 count=many
 closed
-`);
-});
+`,
+    );
+  },
+);

@@ -29,7 +29,9 @@ test('a file has all writes, and after a crash exactly those that were synced', 
       files.open('a').flush();
       synced = model;
     } else {
-      files = new MemoryFiles(decodeState(encodeState([{ boots: 1, directory: files.synced() }]))[0].directory);
+      files = new MemoryFiles(
+        decodeState(encodeState([{ boots: 1, directory: files.synced() }]))[0].directory,
+      );
       model = synced;
     }
     const into = Buffer.alloc(10 * PAGE_BYTES, 9);

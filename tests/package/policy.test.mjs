@@ -35,7 +35,10 @@ async function serve(stage, dir, policy) {
   const files = stage.ends(await FileServer.start(dir));
   const server = createServer(async ({ url }, response) => {
     const answer = await fetch(files.url + url);
-    const headers = { 'Content-Security-Policy': policy, 'Content-Type': answer.headers.get('Content-Type') };
+    const headers = {
+      'Content-Security-Policy': policy,
+      'Content-Type': answer.headers.get('Content-Type'),
+    };
     response.writeHead(answer.status, headers).end(Buffer.from(await answer.arrayBuffer()));
   }).listen(0, '127.0.0.1');
   stage.ends({
@@ -55,15 +58,24 @@ async function read(stage, dir, policy) {
   return page.innerText('pre');
 }
 
-scene('members run in memory and on threads under a strict content security policy', async (stage) => {
-  const project = await Project.create(stage.dir);
-  await project.write('favicon.ico', '');
-  await project.write('index.html', '<!doctype html><title>kvorum</title><pre></pre>'
-    + '<script type="module" src="./main.js"></script>');
-  await project.write('main.js', SCRIPT);
-  assert.equal(await read(stage, project.dir, POLICY), 'value1 value1 closed.');
-  // The error names what the policy lacks.
-  stage.expects(/Content Security Policy/);
-  assert.match(await read(stage, project.dir, "default-src 'self'"), /Content Security Policy/);
-  assert.match(await read(stage, project.dir, POLICY.replace("worker-src 'self'", "worker-src 'none'")), /^value1 .*worker-src/);
-});
+scene(
+  'members run in memory and on threads under a strict content security policy',
+  async (stage) => {
+    const project = await Project.create(stage.dir);
+    await project.write('favicon.ico', '');
+    await project.write(
+      'index.html',
+      '<!doctype html><title>kvorum</title><pre></pre>' +
+        '<script type="module" src="./main.js"></script>',
+    );
+    await project.write('main.js', SCRIPT);
+    assert.equal(await read(stage, project.dir, POLICY), 'value1 value1 closed.');
+    // The error names what the policy lacks.
+    stage.expects(/Content Security Policy/);
+    assert.match(await read(stage, project.dir, "default-src 'self'"), /Content Security Policy/);
+    assert.match(
+      await read(stage, project.dir, POLICY.replace("worker-src 'self'", "worker-src 'none'")),
+      /^value1 .*worker-src/,
+    );
+  },
+);

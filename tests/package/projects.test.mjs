@@ -20,7 +20,9 @@ const LONG = { long: true, timeout: BUILD_MS };
 async function develop(stage, project, vite) {
   await follow(project, 'Vite');
   const server = await vite.createServer({
-    root: project.dir, logLevel: 'error', server: { host: '127.0.0.1', port: 0 },
+    root: project.dir,
+    logLevel: 'error',
+    server: { host: '127.0.0.1', port: 0 },
   });
   stage.ends({ end: () => server.close() });
   await server.listen();
@@ -32,17 +34,21 @@ async function develop(stage, project, vite) {
   await until('the page to show the value', async () => (await page.innerText('pre')) === SAYS);
 }
 
-scene('Vite\'s development server', async (stage) => {
+scene("Vite's development server", async (stage) => {
   await develop(stage, await Project.create(stage.dir), vite8);
 });
 
 for (const version of [5, 6, 7]) {
-  scene(`the development server of Vite ${version}`, async (stage) => {
-    const project = await Project.create(stage.dir);
-    await withPackages(project, [`vite@${version}`]);
-    const module = join(project.dir, 'node_modules/vite/dist/node/index.js');
-    await develop(stage, project, await import(pathToFileURL(module)));
-  }, LONG);
+  scene(
+    `the development server of Vite ${version}`,
+    async (stage) => {
+      const project = await Project.create(stage.dir);
+      await withPackages(project, [`vite@${version}`]);
+      const module = join(project.dir, 'node_modules/vite/dist/node/index.js');
+      await develop(stage, project, await import(pathToFileURL(module)));
+    },
+    LONG,
+  );
 }
 
 scene('CommonJS', async (stage) => {
@@ -52,55 +58,75 @@ scene('CommonJS', async (stage) => {
   assert.equal(await run(project, 'node app.js'), `${SAYS}\n`);
 });
 
-scene('Jest, also with jsdom and with fake timers', async (stage) => {
-  const project = await Project.create(stage.dir);
-  await withPackages(project, ['jest', 'jest-environment-jsdom']);
-  await project.write('package.json', '{}');
-  await follow(project, 'Jest');
-  // This fails if the test fails, or if something prevents the process from ending.
-  await run(project, 'jest && jest --env=jsdom');
-  await project.write('jest.config.js', 'module.exports = { fakeTimers: { enableGlobally: true } };');
-  await run(project, 'jest');
-}, LONG);
+scene(
+  'Jest, also with jsdom and with fake timers',
+  async (stage) => {
+    const project = await Project.create(stage.dir);
+    await withPackages(project, ['jest', 'jest-environment-jsdom']);
+    await project.write('package.json', '{}');
+    await follow(project, 'Jest');
+    // This fails if the test fails, or if something prevents the process from ending.
+    await run(project, 'jest && jest --env=jsdom');
+    await project.write(
+      'jest.config.js',
+      'module.exports = { fakeTimers: { enableGlobally: true } };',
+    );
+    await run(project, 'jest');
+  },
+  LONG,
+);
 
-scene('esbuild', async (stage) => {
-  const project = await Project.create(stage.dir);
-  await withPackages(project, ['esbuild']);
-  await run(project, await follow(project, 'esbuild'));
-  assert.equal(await run(project, 'cd dist; node app.js; node single.js'), `${SAYS}\n${SAYS}\n`);
-}, LONG);
+scene(
+  'esbuild',
+  async (stage) => {
+    const project = await Project.create(stage.dir);
+    await withPackages(project, ['esbuild']);
+    await run(project, await follow(project, 'esbuild'));
+    assert.equal(await run(project, 'cd dist; node app.js; node single.js'), `${SAYS}\n${SAYS}\n`);
+  },
+  LONG,
+);
 
-scene('Next.js, built and in development', async (stage) => {
-  const project = await Project.create(stage.dir);
-  await withPackages(project, ['next', 'react', 'react-dom']);
-  await follow(project, 'Next.js');
-  await run(project, 'next build');
-  for (const [index, command] of ['start', 'dev'].entries()) {
-    const [port] = await freePorts(1);
-    const args = ['node_modules/next/dist/bin/next', command, '-H', '127.0.0.1', '-p', port];
-    const options = { ...shellOf(project), detached: true, stdio: 'ignore' };
-    const server = spawn(process.execPath, args, options);
-    const isRunning = () => server.exitCode === null && server.signalCode === null;
-    const end = () => isRunning() && process.kill(-server.pid, 'SIGKILL');
-    stage.ends({ end });
-    const answer = await until('Next.js to answer', async () => {
-      assert.ok(isRunning(), 'Next.js has exited');
-      return (await fetch(`http://127.0.0.1:${port}/visits`)).json();
-    });
-    // The count continues in the second run, which opens the same data directory.
-    assert.deepEqual(answer, { visits: index + 1 });
-    end();
-    await once(server, 'exit');
-  }
-}, LONG);
+scene(
+  'Next.js, built and in development',
+  async (stage) => {
+    const project = await Project.create(stage.dir);
+    await withPackages(project, ['next', 'react', 'react-dom']);
+    await follow(project, 'Next.js');
+    await run(project, 'next build');
+    for (const [index, command] of ['start', 'dev'].entries()) {
+      const [port] = await freePorts(1);
+      const args = ['node_modules/next/dist/bin/next', command, '-H', '127.0.0.1', '-p', port];
+      const options = { ...shellOf(project), detached: true, stdio: 'ignore' };
+      const server = spawn(process.execPath, args, options);
+      const isRunning = () => server.exitCode === null && server.signalCode === null;
+      const end = () => isRunning() && process.kill(-server.pid, 'SIGKILL');
+      stage.ends({ end });
+      const answer = await until('Next.js to answer', async () => {
+        assert.ok(isRunning(), 'Next.js has exited');
+        return (await fetch(`http://127.0.0.1:${port}/visits`)).json();
+      });
+      // The count continues in the second run, which opens the same data directory.
+      assert.deepEqual(answer, { visits: index + 1 });
+      end();
+      await once(server, 'exit');
+    }
+  },
+  LONG,
+);
 
 for (const version of ['20.0', '22', '24']) {
-  scene(`Node ${version}, with import and with require`, async (stage) => {
-    const project = await Project.create(stage.dir);
-    const { platform, arch } = process;
-    await withPackages(project, [`node-${platform}-${arch}@${version}`]);
-    const node = [join(project.dir, `node_modules/node-${platform}-${arch}/bin/node`), '--no-warnings'];
-    const lines = `
+  scene(
+    `Node ${version}, with import and with require`,
+    async (stage) => {
+      const project = await Project.create(stage.dir);
+      const { platform, arch } = process;
+      await withPackages(project, [`node-${platform}-${arch}@${version}`]);
+      const node = [
+        join(project.dir, `node_modules/node-${platform}-${arch}/bin/node`),
+        '--no-warnings',
+      ];
+      const lines = `
       for (const options of [{}, { dir: 'data', members: 3 }]) {
         const etcd = await open(options);
         await etcd.put('key1', 'value1');
@@ -108,9 +134,11 @@ for (const version of ['20.0', '22', '24']) {
       }
       console.log('closed');
     `;
-    assert.equal(await project.run(`import { open } from 'kvorum'; ${lines}`, node), 'closed\n');
-    await project.write('package.json', '{}');
-    const script = `const { open } = require('kvorum'); (async () => { ${lines} })();`;
-    assert.equal(await project.run(script, node), 'closed\n');
-  }, LONG);
+      assert.equal(await project.run(`import { open } from 'kvorum'; ${lines}`, node), 'closed\n');
+      await project.write('package.json', '{}');
+      const script = `const { open } = require('kvorum'); (async () => { ${lines} })();`;
+      assert.equal(await project.run(script, node), 'closed\n');
+    },
+    LONG,
+  );
 }

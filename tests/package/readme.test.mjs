@@ -17,8 +17,9 @@ scene('examples print the output in their comments', async (stage) => {
     const { url } = await startEtcd(stage);
     const [section] = readme.split(`\n## ${heading}\n`)[1].split('\n## ');
     const lines = [...section.matchAll(/^```js\n(.*?)^```/gms)].map(([, code]) => code).join('');
-    const expected = [...lines.matchAll(/console\.log\(.*\); +\/\/ (.*)/g)]
-      .flatMap(([, text]) => text.split(', then '));
+    const expected = [...lines.matchAll(/console\.log\(.*\); +\/\/ (.*)/g)].flatMap(([, text]) =>
+      text.split(', then '),
+    );
     const printed = await project.run(`
       import { connect } from 'kvorum';
       const etcd = connect('${url}');

@@ -18,7 +18,9 @@ export const BUILD_MS = 900_000;
 /** Writes each code block whose first line names a file. Returns the recipe's shell commands. */
 export async function follow(project, heading) {
   const [recipe] = PAGE.split(`\n## ${heading}\n`)[1].split('\n## ');
-  for (const [text, name] of recipe.matchAll(/(?<=^```\w+\n)(?:\/\/|<!--) (\S+)(?: -->)?\n.*?(?=^```)/gms)) {
+  for (const [text, name] of recipe.matchAll(
+    /(?<=^```\w+\n)(?:\/\/|<!--) (\S+)(?: -->)?\n.*?(?=^```)/gms,
+  )) {
     await mkdir(dirname(join(project.dir, name)), { recursive: true });
     await project.write(name, text);
   }

@@ -13,9 +13,27 @@ import { scene } from '../lib/scene.mjs';
 const PROGRAM = 'node_modules/.bin/kvorum';
 const TXN = '/etcdserverpb.KV/Txn';
 const PATHS = [
-  '/', '//', '///', '//[', '//a:b', '/%', '/\\', '*', 'http://', 'http://a:99999/', '/health?%', '/v3',
-  '/v3/watch', '/v3beta/watch', '/v3/election/observe', '/v3/kv/txn', TXN, '/etcdserverpb.Watch/Watch',
-  '/etcdserverpb.Lease/LeaseKeepAlive', '/v3lockpb.Lock/', '/Follow',
+  '/',
+  '//',
+  '///',
+  '//[',
+  '//a:b',
+  '/%',
+  '/\\',
+  '*',
+  'http://',
+  'http://a:99999/',
+  '/health?%',
+  '/v3',
+  '/v3/watch',
+  '/v3beta/watch',
+  '/v3/election/observe',
+  '/v3/kv/txn',
+  TXN,
+  '/etcdserverpb.Watch/Watch',
+  '/etcdserverpb.Lease/LeaseKeepAlive',
+  '/v3lockpb.Lock/',
+  '/Follow',
 ];
 const METHODS = ['GET', 'POST', 'HEAD', 'OPTIONS', 'CONNECT'];
 
@@ -27,12 +45,17 @@ function framed(message) {
 }
 
 const BODIES = [
-  Buffer.alloc(0), Buffer.from('{"a":[[[\xff'), Buffer.alloc(40), framed(Buffer.alloc(9, 0xff)),
+  Buffer.alloc(0),
+  Buffer.from('{"a":[[[\xff'),
+  Buffer.alloc(40),
+  framed(Buffer.alloc(9, 0xff)),
 ];
 
 /** Sends a request in HTTP/1 and hangs up. */
 async function sendHttp1(port, method, path, body) {
-  const socket = connect(port, '127.0.0.1').on('error', () => {}).resume();
+  const socket = connect(port, '127.0.0.1')
+    .on('error', () => {})
+    .resume();
   socket.write(`${method} ${path} HTTP/1.1\r\nHost: a\r\nContent-Length: ${body.length}\r\n\r\n`);
   socket.end(body);
   await new Promise((resolve) => socket.on('close', resolve));
@@ -40,11 +63,17 @@ async function sendHttp1(port, method, path, body) {
 
 scene('no request ends npx kvorum', async (stage) => {
   const { dir } = await Project.create(stage.dir);
-  const child = spawn(join(dir, PROGRAM), ['--in-memory', '--listen-client-urls', 'http://127.0.0.1:0']);
+  const child = spawn(join(dir, PROGRAM), [
+    '--in-memory',
+    '--listen-client-urls',
+    'http://127.0.0.1:0',
+  ]);
   const ended = once(child, 'close');
   const server = { name: 'npx kvorum', log: '', kill: () => child.kill('SIGKILL') && ended };
   stage.members.push(server);
-  child.stderr.on('data', (text) => { server.log += text; });
+  child.stderr.on('data', (text) => {
+    server.log += text;
+  });
   const url = new URL(/ready: (\S+)/.exec(await once(child.stdout, 'data'))[1]);
   const session = connectHttp2(url).on('error', () => {});
   stage.ends({ end: () => session.destroy() });
@@ -53,12 +82,17 @@ scene('no request ends npx kvorum', async (stage) => {
     for (const method of METHODS) {
       await Promise.all(BODIES.map((body) => sendHttp1(url.port, method, path, body)));
       const target = method === 'CONNECT' ? { ':authority': 'a:1' } : { ':path': path };
-      const streams = BODIES.flatMap((body) => [true, false].map((resetsAtOnce) => {
-        const stream = session.request({ ':method': method, ...target }, { endStream: false });
-        stream.on('error', () => {}).resume().end(body);
-        if (resetsAtOnce) stream.close(8);
-        return stream;
-      }));
+      const streams = BODIES.flatMap((body) =>
+        [true, false].map((resetsAtOnce) => {
+          const stream = session.request({ ':method': method, ...target }, { endStream: false });
+          stream
+            .on('error', () => {})
+            .resume()
+            .end(body);
+          if (resetsAtOnce) stream.close(8);
+          return stream;
+        }),
+      );
       await new Promise((resolve) => session.ping(resolve));
       for (const stream of streams) stream.destroy();
     }
@@ -77,7 +111,11 @@ scene('the errors of npx kvorum show no password and no invitation', async (stag
   const { dir } = await Project.create(stage.dir);
   const secret = '5ec2e75ec2e75ec2e75ec2e75ec2e7aa';
   const login = `ann:${secret}@127.0.0.1:1`;
-  const aws = { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: secret, AWS_ENDPOINT_URL: `http://${login}` };
+  const aws = {
+    AWS_ACCESS_KEY_ID: 'a',
+    AWS_SECRET_ACCESS_KEY: secret,
+    AWS_ENDPOINT_URL: `http://${login}`,
+  };
   for (const args of [
     [`http://127.0.0.1:1/#join=${secret}`],
     ['--join', `#join=${secret}`],
@@ -86,7 +124,12 @@ scene('the errors of npx kvorum show no password and no invitation', async (stag
     ['--archive', `s3://${login}`],
     ['--archive', 's3://bucket'],
   ]) {
-    const options = { cwd: dir, env: { ...process.env, ...aws }, encoding: 'utf8', timeout: 60_000 };
+    const options = {
+      cwd: dir,
+      env: { ...process.env, ...aws },
+      encoding: 'utf8',
+      timeout: 60_000,
+    };
     const all = ['--in-memory', '--listen-client-urls', 'http://127.0.0.1:0', ...args];
     const { status, stdout, stderr } = spawnSync(join(dir, PROGRAM), all, options);
     assert.equal(status, 1, `${args}: ${stderr}`);

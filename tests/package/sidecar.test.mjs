@@ -20,11 +20,16 @@ import { USERS, startEtcd } from '../lib/etcd.mjs';
 /** Starts `npx kvorum`. Fails with its stderr if it exits before it is ready. */
 async function serve(stage, { dir }, flags, env) {
   const args = ['--listen-client-urls', 'http://127.0.0.1:0', ...flags];
-  const child = spawn(join(dir, 'node_modules/.bin/kvorum'), args, { cwd: dir, env: { ...process.env, ...env } });
+  const child = spawn(join(dir, 'node_modules/.bin/kvorum'), args, {
+    cwd: dir,
+    env: { ...process.env, ...env },
+  });
   const ended = once(child, 'close');
   const server = { name: flags.join(' '), log: '', kill: () => child.kill('SIGKILL') && ended };
   stage.members.push(server);
-  child.stderr.on('data', (text) => { server.log += text; });
+  child.stderr.on('data', (text) => {
+    server.log += text;
+  });
   const [line] = await Promise.race([once(child.stdout, 'data'), ended]);
   const url = /ready: (\S+)/.exec(line)?.[1] ?? assert.fail(server.log);
   return Object.assign(server, { url, ended, etcdctl: new Etcdctl(url) });
@@ -42,8 +47,8 @@ scene('a replica in Node copies the history of etcd, and can replace it', async 
     await upstream.run(...line.split(' '));
   }
   let replica = await serve(stage, project, ['--follow', link.url]);
-  const untilHashesMatch = () => (
-    until('equal hashes', async () => await hash(replica) === await hash(etcd), 60_000));
+  const untilHashesMatch = () =>
+    until('equal hashes', async () => (await hash(replica)) === (await hash(etcd)), 60_000);
   assert.equal(await replica.etcdctl.value('a', '--rev=3'), '2');
   await replica.etcdctl.run('put', 'from', 'the replica');
   assert.equal(await upstream.value('from'), 'the replica');
@@ -52,7 +57,15 @@ scene('a replica in Node copies the history of etcd, and can replace it', async 
 
   // The replica must catch up after its connections are cut under load, and then blackholed.
   const cutting = setInterval(link.cut, 700);
-  const load = ['bench', 'put', '--endpoints', etcd.url, '--total=1500', '--rate=500', '--clients=8'];
+  const load = [
+    'bench',
+    'put',
+    '--endpoints',
+    etcd.url,
+    '--total=1500',
+    '--rate=500',
+    '--clients=8',
+  ];
   await promisify(execFile)(need('KVORUM_BIN'), load).finally(() => clearInterval(cutting));
   await untilHashesMatch();
   link.silence();
@@ -121,12 +134,22 @@ scene('a cluster in Node is restored from a bucket', async (stage) => {
   const second = await serve(stage, project, [...flags, '--members', '3'], env);
   assert.equal(await second.etcdctl.value('a'), '1');
   await archived(second);
-  const { stdout } = await promisify(execFile)(need('KVORUM_BIN'), ['ctl', 'archive', 'list', url, ...key], { env });
-  assert.deepEqual(stdout.match(/\d+ to \d+/g), ['1 to 2', '2 to 2'], 'ctl must list both clusters');
+  const { stdout } = await promisify(execFile)(
+    need('KVORUM_BIN'),
+    ['ctl', 'archive', 'list', url, ...key],
+    { env },
+  );
+  assert.deepEqual(
+    stdout.match(/\d+ to \d+/g),
+    ['1 to 2', '2 to 2'],
+    'ctl must list both clusters',
+  );
 });
 
 scene('open restores any revision from an encrypted directory', async (stage) => {
-  const printed = await (await Project.create(stage.dir)).run(`
+  const printed = await (
+    await Project.create(stage.dir)
+  ).run(`
     import { open } from 'kvorum';
     const archive = { url: 'archive', interval: '1h', key: 'k'.repeat(32) };
     const first = await open({ dir: 'first', archive });
@@ -142,5 +165,8 @@ scene('open restores any revision from an encrypted directory', async (stage) =>
       await open({ archive: { ...archive, ...wrong } }).catch(({ message }) => console.log(message));
     }
   `);
-  assert.match(printed, /^wrong\nwrong\nright\n.*is encrypted.*\n.*is not a duration.*\n.*nearest one is interval\n$/);
+  assert.match(
+    printed,
+    /^wrong\nwrong\nright\n.*is encrypted.*\n.*is not a duration.*\n.*nearest one is interval\n$/,
+  );
 });

@@ -13,10 +13,15 @@ import { enableUsers, kvorum } from './installed.mjs';
 const run = async (program, ...args) => (await promisify(execFile)(need(program), args)).stdout;
 
 scene('etcdctl, kvorum ctl and the JSON gateway save the same backup', async (stage) => {
-  const etcd = await kvorum.open({ listen: 'http://127.0.0.1:0', user: 'root', password: 'secret' });
+  const etcd = await kvorum.open({
+    listen: 'http://127.0.0.1:0',
+    user: 'root',
+    password: 'secret',
+  });
   stage.ends({ end: () => etcd.close() });
   // The history has several parts.
-  for (let key = 0; key < 10; key += 1) await etcd.put(`k${key}`, new Uint8Array(300_000).fill(key));
+  for (let key = 0; key < 10; key += 1)
+    await etcd.put(`k${key}`, new Uint8Array(300_000).fill(key));
   const [ours, theirs] = ['ours.db', 'theirs.db'].map((name) => join(stage.dir, name));
   const save = ['--endpoints', etcd.url, 'snapshot', 'save'];
   await run('KVORUM_BIN', 'ctl', ...save, ours);
@@ -24,7 +29,8 @@ scene('etcdctl, kvorum ctl and the JSON gateway save the same backup', async (st
   const post = () => fetch(`${etcd.url}/v3/maintenance/snapshot`, { method: 'POST', body: '{}' });
   const lines = (await (await post()).text()).trimEnd().split('\n');
   const blobs = lines.map((line) => Buffer.from(JSON.parse(line).result.blob, 'base64'));
-  for (const copy of [Buffer.concat(blobs), await readFile(theirs)]) assert.ok(copy.equals(await readFile(ours)));
+  for (const copy of [Buffer.concat(blobs), await readFile(theirs)])
+    assert.ok(copy.equals(await readFile(ours)));
 
   const status = JSON.parse(await run('ETCDUTL', 'snapshot', 'status', ours, '-w', 'json'));
   assert.deepEqual([status.revision, status.totalKey], [11, 10]);

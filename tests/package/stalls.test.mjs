@@ -20,7 +20,9 @@ function connectFirst(t, etcd, { url }, options) {
 async function listen(client) {
   const watch = client.watch('key');
   await watch.ready;
-  const [events, lists] = [watch, client.live('key')].map((source) => source[Symbol.asyncIterator]());
+  const [events, lists] = [watch, client.live('key')].map((source) =>
+    source[Symbol.asyncIterator](),
+  );
   await lists.next();
   return async (writer) => {
     await writer.put('key', 'one');
@@ -70,14 +72,16 @@ describe('a client of several addresses', { concurrency: true, timeout: 60_000 }
   test('leaves a frozen member although each call gives up early', async (t) => {
     const etcd = await start(t);
     const client = connectFirst(t, etcd, await etcd.member(await etcd.freeze('follower')));
-    const attempt = () => client.get('key', { signal: AbortSignal.timeout(500) }).catch((error) => {
-      if (error.name !== 'TimeoutError') throw error;
-    });
-    while (!await attempt());
+    const attempt = () =>
+      client.get('key', { signal: AbortSignal.timeout(500) }).catch((error) => {
+        if (error.name !== 'TimeoutError') throw error;
+      });
+    while (!(await attempt()));
   });
 
   test('lets the process end', async () => {
-    assert.equal(await project.run(`
+    assert.equal(
+      await project.run(`
       import { connect } from 'kvorum';
       import { cluster } from 'kvorum/testing';
       const client = connect((await cluster()).endpoints);
@@ -85,13 +89,17 @@ describe('a client of several addresses', { concurrency: true, timeout: 60_000 }
       await watch.ready;
       watch.close();
       console.log((await client.get('key')).count);
-    `), '0\n');
+    `),
+      '0\n',
+    );
   });
 
   test('probes, and a client of one address does not', async (t) => {
     const etcd = await start(t);
     const paths = [];
-    const single = connect(etcd.endpoints[0], { fetch: (url, init) => paths.push(new URL(url).pathname) && fetch(url, init) });
+    const single = connect(etcd.endpoints[0], {
+      fetch: (url, init) => paths.push(new URL(url).pathname) && fetch(url, init),
+    });
     t.after(() => single.close());
     await single.watch('key').ready;
     await new Promise((resolve) => {

@@ -21,7 +21,8 @@ const IMPORTS = "import * as testing from 'kvorum/testing'; import { story } fro
 const expected = await story(kvorum, 7);
 
 test('a seed and a clock repeat a test exactly, also beside other clusters', async () => {
-  for (const part of [/lease lost/, /connection lost/, /request timed out/, /has been compacted/]) assert.match(expected, part);
+  for (const part of [/lease lost/, /connection lost/, /request timed out/, /has been compacted/])
+    assert.match(expected, part);
   const [same, other] = await Promise.all([story(kvorum, 7), story(kvorum, 8)]);
   assert.equal(same, expected);
   const times = (text) => text.match(/^\S+/gm);
@@ -29,34 +30,53 @@ test('a seed and a clock repeat a test exactly, also beside other clusters', asy
 });
 
 test('CommonJS and Deno give the same run', async () => {
-  await project.write('common.cjs', `
+  await project.write(
+    'common.cjs',
+    `
     import('./story.mjs').then(({ story }) => story(require('kvorum/testing'), 7)).then(console.log);
-  `);
+  `,
+  );
   const node = [process.execPath, '--no-experimental-require-module', '--no-warnings'];
   assert.equal(await project.run("import './common.cjs';", node), `${expected}\n`);
   const deno = [need('DENO'), 'run', '--quiet', '--node-modules-dir=manual', '--allow-all'];
-  assert.equal(await project.run(`${IMPORTS} console.log(await story(testing, 7));`, deno), `${expected}\n`);
+  assert.equal(
+    await project.run(`${IMPORTS} console.log(await story(testing, 7));`, deno),
+    `${expected}\n`,
+  );
 });
 
 scene('a browser gives the same run, and has faults in real time', async (stage) => {
-  await project.write('index.html', `<!doctype html><title>kvorum</title><link rel="icon" href="data:,">
-    <script type="module" src="./main.js"></script>`);
-  await project.write('main.js', `${IMPORTS}
+  await project.write(
+    'index.html',
+    `<!doctype html><title>kvorum</title><link rel="icon" href="data:,">
+    <script type="module" src="./main.js"></script>`,
+  );
+  await project.write(
+    'main.js',
+    `${IMPORTS}
     const etcd = await testing.cluster();
     await etcd.crash('leader');
     const { revision } = await etcd.client.put('key', 'value');
     await etcd.close();
     globalThis.result = [await story(testing, 7), revision, etcd.endpoints];
-  `);
+  `,
+  );
   await build({ root: project.dir, logLevel: 'warn' });
-  const browser = await stage.browser(stage.ends(await FileServer.start(join(project.dir, 'dist'))));
+  const browser = await stage.browser(
+    stage.ends(await FileServer.start(join(project.dir, 'dist'))),
+  );
   const { page } = await browser.open('/');
-  assert.deepEqual(await until('the script to end', () => page.evaluate(() => globalThis.result)), [expected, 2, []]);
+  assert.deepEqual(await until('the script to end', () => page.evaluate(() => globalThis.result)), [
+    expected,
+    2,
+    [],
+  ]);
 });
 
 test('the process ends by itself, with and without close', async () => {
   for (const end of ['', 'await etcd.close();']) {
-    assert.equal(await project.run(`
+    assert.equal(
+      await project.run(`
       import { connect } from 'kvorum';
       import { cluster } from 'kvorum/testing';
       const etcd = await cluster();
@@ -67,7 +87,9 @@ test('the process ends by itself, with and without close', async () => {
       await etcd.slow(100);
       console.log((await connect((await etcd.member('leader')).url).put('key', 'value')).revision);
       ${end}
-    `), '2\n');
+    `),
+      '2\n',
+    );
   }
 });
 
@@ -89,7 +111,21 @@ test('a strict program has types, as a module and in CommonJS', async () => {
   `;
   const files = ['program.mts', 'program.cts'];
   for (const file of files) await project.write(file, program);
-  const compiler = join(dirname(createRequire(import.meta.url).resolve('typescript/package.json')), 'bin/tsc');
-  const args = [compiler, '--noEmit', '--strict', '--module', 'node16', '--target', 'es2023', ...files];
-  await promisify(execFile)(process.execPath, args, { cwd: project.dir }).catch((error) => assert.fail(error.stdout));
+  const compiler = join(
+    dirname(createRequire(import.meta.url).resolve('typescript/package.json')),
+    'bin/tsc',
+  );
+  const args = [
+    compiler,
+    '--noEmit',
+    '--strict',
+    '--module',
+    'node16',
+    '--target',
+    'es2023',
+    ...files,
+  ];
+  await promisify(execFile)(process.execPath, args, { cwd: project.dir }).catch((error) =>
+    assert.fail(error.stdout),
+  );
 });

@@ -12,16 +12,45 @@ scene('only a client with a certificate can connect', async (stage) => {
   const project = await Project.create(stage.dir);
   // A self-signed certificate for the authority, the server and the client.
   const [cert, key] = ['tls.crt', 'tls.key'].map((name) => join(project.dir, name));
-  execFileSync('openssl', [
-    'req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-days', '2',
-    '-subj', '/O=test', '-addext', 'subjectAltName=IP:127.0.0.1',
-    '-addext', 'extendedKeyUsage=serverAuth,clientAuth', '-keyout', key, '-out', cert,
-  ], { stdio: 'ignore' });
+  execFileSync(
+    'openssl',
+    [
+      'req',
+      '-x509',
+      '-newkey',
+      'ec',
+      '-pkeyopt',
+      'ec_paramgen_curve:P-256',
+      '-nodes',
+      '-days',
+      '2',
+      '-subj',
+      '/O=test',
+      '-addext',
+      'subjectAltName=IP:127.0.0.1',
+      '-addext',
+      'extendedKeyUsage=serverAuth,clientAuth',
+      '-keyout',
+      key,
+      '-out',
+      cert,
+    ],
+    { stdio: 'ignore' },
+  );
   const { url } = await startEtcd(stage, {
     protocol: 'https',
-    flags: ['--cert-file', cert, '--key-file', key, '--trusted-ca-file', cert, '--client-cert-auth'],
+    flags: [
+      '--cert-file',
+      cert,
+      '--key-file',
+      key,
+      '--trusted-ca-file',
+      cert,
+      '--client-cert-auth',
+    ],
   });
-  assert.equal(await project.run(`
+  assert.equal(
+    await project.run(`
     import { readFileSync } from 'node:fs';
     import { connect } from 'kvorum';
     const [cert, key] = ['tls.crt', 'tls.key'].map((name) => readFileSync(name));
@@ -48,12 +77,14 @@ scene('only a client with a certificate can connect', async (stage) => {
     await refused({ ca: cert, cert, key });
     const root = connect('${url}', { ca: cert, cert, key, user: 'root', password: 'secret' });
     console.log((await root.get('key1')).kvs[0].value);
-  `), `value1
+  `),
+    `value1
 etcdserver: mvcc: required revision is a future revision
 AbortError
 alert
 self-signed certificate
 etcdserver: user name is empty
 value1
-`);
+`,
+  );
 });

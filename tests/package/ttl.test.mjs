@@ -57,13 +57,18 @@ test('a put whose answer is lost keeps its key until the ttl ends', async (t) =>
 test('a transaction keeps only the leases of the puts that it has run', async (t) => {
   const { clock, etcd, keys, leases } = await startWithClock(t);
   const put = (key, ttl) => ({ put: [key, 'x', { ttl }] });
-  const claim = () => etcd.txn({
-    if: [{ key: 'a', version: 0 }],
-    then: [put('a', 5), put('b', 5), {
-      txn: { if: [{ key: 'none', version: 1 }], then: [put('never', 7)], else: [put('c', 10)] },
-    }],
-    else: [{ get: 'a' }],
-  });
+  const claim = () =>
+    etcd.txn({
+      if: [{ key: 'a', version: 0 }],
+      then: [
+        put('a', 5),
+        put('b', 5),
+        {
+          txn: { if: [{ key: 'none', version: 1 }], then: [put('never', 7)], else: [put('c', 10)] },
+        },
+      ],
+      else: [{ get: 'a' }],
+    });
   assert.deepEqual([(await claim()).succeeded, await leases()], [true, 2]);
   assert.deepEqual([(await claim()).succeeded, await leases()], [false, 2]);
   await etcd.stm((tx) => tx.put('d', 'x', { ttl: 5 }));

@@ -9,7 +9,8 @@ import { startEtcd } from '../lib/etcd.mjs';
 scene('values are read with the types with which they were written', async (stage) => {
   const project = await Project.create(stage.dir);
   const { url } = await startEtcd(stage);
-  assert.equal(await project.run(`
+  assert.equal(
+    await project.run(`
     import { connect, json, number } from 'kvorum';
     const etcd = connect('${url}');
     const watch = etcd.watch('', { prefix: true, as: json });
@@ -36,7 +37,8 @@ scene('values are read with the types with which they were written', async (stag
     await etcd.put('nothing', undefined, { as: json }).catch(fail);
     await etcd.put('text', 'no json');
     await etcd.get('text', { as: number }).catch(fail);
-  `), `{ x: 1 }
+  `),
+    `{ x: 1 }
 { x: 2 }
 point
 { x: 2 }
@@ -46,13 +48,15 @@ point
 TypeError "x" is not a number
 TypeError JSON cannot encode the type undefined
 TypeError the value of text is of another type: "no json" is not a number
-`);
+`,
+  );
 });
 
 scene('a namespace hides its prefix and all other keys', async (stage) => {
   const project = await Project.create(stage.dir);
   const { url } = await startEtcd(stage);
-  assert.equal(await project.run(`
+  assert.equal(
+    await project.run(`
     import { connect } from 'kvorum';
     const etcd = connect('${url}');
     const app = etcd.namespace('app/');
@@ -90,7 +94,8 @@ scene('a namespace hides its prefix and all other keys', async (stage) => {
     await keys(etcd, 'a');
     await app.get('a').catch(({ message }) => console.log(message));
     await etcd.close();
-  `), `true
+  `),
+    `true
 color,size
 size
 color
@@ -103,13 +108,15 @@ a,app.,app0,z
 etcdserver: key is not provided
 a
 this client is closed
-`);
+`,
+  );
 });
 
 scene('stm repeats a transaction until no other client has changed its keys', async (stage) => {
   const project = await Project.create(stage.dir);
   const { url } = await startEtcd(stage);
-  assert.equal(await project.run(`
+  assert.equal(
+    await project.run(`
     import { connect, number } from 'kvorum';
     const etcd = connect('${url}');
     const as = number;
@@ -141,9 +148,11 @@ scene('stm repeats a transaction until no other client has changed its keys', as
       throw new Error('changed my mind');
     }).catch(({ message }) => console.log(message));
     console.log(await value('b'));
-  `), `90 110 true
+  `),
+    `90 110 true
 [ false, true ] undefined
 changed my mind
 110
-`);
+`,
+  );
 });

@@ -139,7 +139,10 @@ scene('a strict TypeScript program compiles only with the right types', async (s
   const options = ['--noEmit', '--strict', '--module', 'nodenext', '--target', 'es2023'];
   const types = ['--typeRoots', dirname(packageOf('@types/node')), '--types', 'node'];
   // Compile twice: with the DOM types, and with only Node's types.
-  for (const program of [['program.ts', 'hooks.ts'], ['program.ts', '--lib', 'es2023', ...types]]) {
+  for (const program of [
+    ['program.ts', 'hooks.ts'],
+    ['program.ts', '--lib', 'es2023', ...types],
+  ]) {
     const args = [compiler, ...options, ...program];
     await promisify(execFile)(process.execPath, args, { cwd: project.dir }).catch((error) => {
       throw new Error(error.stdout);

@@ -46,18 +46,23 @@ export class WebKit {
   /** Waits until the text of an element matches. */
   waitForText(selector, pattern) {
     const script = 'return document.querySelector(arguments[0])?.textContent ?? ""';
-    return until(`${selector} to match ${pattern}`, async () => {
-      const text = await this.#request('POST', '/execute/sync', { script, args: [selector] });
-      if (!pattern.test(text)) throw new Error(text.slice(0, 2000));
-      return true;
-    }, TIMEOUT_MS);
+    return until(
+      `${selector} to match ${pattern}`,
+      async () => {
+        const text = await this.#request('POST', '/execute/sync', { script, args: [selector] });
+        if (!pattern.test(text)) throw new Error(text.slice(0, 2000));
+        return true;
+      },
+      TIMEOUT_MS,
+    );
   }
 
   /** Clicks a button once it exists. */
   async press(label) {
     const value = `//button[normalize-space()="${label}"]`;
     const button = await until(`the button ${label}`, () =>
-      this.#request('POST', '/element', { using: 'xpath', value }));
+      this.#request('POST', '/element', { using: 'xpath', value }),
+    );
     await this.#request('POST', `/element/${Object.values(button)[0]}/click`, {});
   }
 }

@@ -32,7 +32,8 @@ export async function show({ element, section, serve, cluster, user, isBackup })
     serve(port2);
     return port1;
   };
-  if (!views.has(element)) views.set(element, new View(section, element, { connect, usageOfBackup }));
+  if (!views.has(element))
+    views.set(element, new View(section, element, { connect, usageOfBackup }));
   views.get(element).show(cluster, user, isBackup);
 }
 
@@ -43,8 +44,10 @@ export async function show({ element, section, serve, cluster, user, isBackup })
 export async function readImport({ file, prefix }) {
   const { convertImport } = await consoleModule();
   if (file.size > IMPORT_BYTES_MAX) {
-    throw new Error(`${file.name} is larger than 64 MiB. Split it; or, if it is a backup, use Look `
-      + 'inside or Restore. An export of any size is taken by the button Import.');
+    throw new Error(
+      `${file.name} is larger than 64 MiB. Split it; or, if it is a backup, use Look ` +
+        'inside or Restore. An export of any size is taken by the button Import.',
+    );
   }
   const converted = convertImport(file.name, new Uint8Array(await file.arrayBuffer()), prefix);
   const { lines, summary, sample } = converted;

@@ -28,8 +28,20 @@ function restore() {
   /** @type {HTMLElement} */ (control ?? around).focus();
 }
 
-addEventListener('keydown', () => { usesKeyboard = true; }, true);
-addEventListener('pointerdown', () => { usesKeyboard = false; }, true);
+addEventListener(
+  'keydown',
+  () => {
+    usesKeyboard = true;
+  },
+  true,
+);
+addEventListener(
+  'pointerdown',
+  () => {
+    usesKeyboard = false;
+  },
+  true,
+);
 // All sections scroll in the same element.
 addEventListener('hashchange', () => document.querySelector('.workspace > main')?.scrollTo(0, 0));
 addEventListener('focusin', (event) => {
@@ -39,4 +51,8 @@ new MutationObserver(() => {
   if (!usesKeyboard || isScheduled || path.length === 0) return;
   isScheduled = true;
   setTimeout(restore, DELAY_MS);
-}).observe(document.body, { subtree: true, childList: true, attributeFilter: ['hidden', 'data-front'] });
+}).observe(document.body, {
+  subtree: true,
+  childList: true,
+  attributeFilter: ['hidden', 'data-front'],
+});

@@ -12,11 +12,17 @@ class Manifest extends HTMLElement {
     if (this.#isDrawn) return;
     this.#isDrawn = true;
     const text = Object.assign(document.createElement('textarea'), {
-      rows: 12, wrap: 'off', spellcheck: false, autocapitalize: 'off',
+      rows: 12,
+      wrap: 'off',
+      spellcheck: false,
+      autocapitalize: 'off',
     });
     const label = document.createElement('label');
     const save = Object.assign(document.createElement('button'), { type: 'button' });
-    const status = Object.assign(document.createElement('p'), { className: 'error', role: 'alert' });
+    const status = Object.assign(document.createElement('p'), {
+      className: 'error',
+      role: 'alert',
+    });
     label.append(`${PATH}: edit it as plain text, and press the button`, text);
     save.append('Save the manifest');
     this.append(label, save, status);

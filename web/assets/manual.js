@@ -44,8 +44,10 @@ function runButton(command) {
 
 for (const code of document.querySelectorAll('pre code')) {
   const lines = (code.textContent ?? '').split(/(?<=\n)/);
-  code.replaceChildren(...lines.flatMap((line) => {
-    const command = line.trimEnd().replace(COMMENT, '');
-    return COMMAND.test(command) ? [runButton(command), line] : [line];
-  }));
+  code.replaceChildren(
+    ...lines.flatMap((line) => {
+      const command = line.trimEnd().replace(COMMENT, '');
+      return COMMAND.test(command) ? [runButton(command), line] : [line];
+    }),
+  );
 }

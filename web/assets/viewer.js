@@ -40,11 +40,11 @@ async function* chunks(file) {
 /** @param {File} file */
 async function open(file) {
   const module = await loadModule('console');
-  const reader = new (/** @type {any} */ (self).FileReaderSync)();
+  const reader = new /** @type {any} */ (self).FileReaderSync();
   const opening = new module.Opening({
     size: file.size,
-    read: (/** @type {number} */ offset, /** @type {number} */ count) => (
-      new Uint8Array(reader.readAsArrayBuffer(file.slice(offset, offset + count)))),
+    read: (/** @type {number} */ offset, /** @type {number} */ count) =>
+      new Uint8Array(reader.readAsArrayBuffer(file.slice(offset, offset + count))),
   });
   for await (const chunk of chunks(file)) {
     const line = opening.add(chunk);
@@ -57,7 +57,9 @@ async function open(file) {
 /** @param {Error} error */
 function explain(error) {
   const isOutOfMemory = error instanceof WebAssembly.RuntimeError;
-  return { why: isOutOfMemory ? 'the browser lacks the memory for the keys of this backup' : error.message };
+  return {
+    why: isOutOfMemory ? 'the browser lacks the memory for the keys of this backup' : error.message,
+  };
 }
 
 self.onmessage = async ({ data, ports }) => {

@@ -23,7 +23,7 @@ export async function choose(cluster) {
 /** Requests write permission, which may expire between visits. @param {string} cluster */
 export async function allow(cluster) {
   const handle = await withFolders((folders) => folders.get(cluster));
-  return await handle?.requestPermission(WRITE) === 'granted' ? handle.name : undefined;
+  return (await handle?.requestPermission(WRITE)) === 'granted' ? handle.name : undefined;
 }
 
 /** @param {string} cluster */
@@ -40,7 +40,11 @@ export async function openSidecar(cluster) {
 /** @param {FileSystemDirectoryHandle | undefined} handle @param {string} [restore] */
 export async function createSidecar(handle, restore) {
   const wasm = await loadModule('sidecar');
-  const archive = handle && { storage: new Folder(handle), url: `the folder “${handle.name}”`, restore };
+  const archive = handle && {
+    storage: new Folder(handle),
+    url: `the folder “${handle.name}”`,
+    restore,
+  };
   return new wasm.Sidecar(undefined, archive, MEMORY_BYTES);
 }
 
@@ -118,11 +122,11 @@ class Folder {
 
   /** @param {string} path @param {string} after @returns {Promise<string[]>} */
   async list(path, after) {
-    const [directory] = await this.#parent(`${path}/`).catch(ignoring('NotFoundError')) ?? [];
+    const [directory] = (await this.#parent(`${path}/`).catch(ignoring('NotFoundError'))) ?? [];
     const names = [];
     for await (const entry of directory?.values() ?? []) {
       const name = `${path}/${entry.name}`;
-      if (!(entry instanceof FileSystemFileHandle)) names.push(...await this.list(name, after));
+      if (!(entry instanceof FileSystemFileHandle)) names.push(...(await this.list(name, after)));
       else if (name > after && (await entry.getFile().catch(ignoring('NotFoundError')))?.size) {
         names.push(name);
       }
@@ -132,7 +136,8 @@ class Folder {
 
   async directories() {
     const names = [];
-    for await (const { kind, name } of this.#root.values()) if (kind === 'directory') names.push(name);
+    for await (const { kind, name } of this.#root.values())
+      if (kind === 'directory') names.push(name);
     return names;
   }
 
@@ -144,11 +149,12 @@ class Folder {
    */
   async #parent(name, create = false) {
     let directory = this.#root;
-    if (await /** @type {any} */ (directory).queryPermission(create ? WRITE : {}) !== 'granted') {
+    if ((await /** @type {any} */ (directory).queryPermission(create ? WRITE : {})) !== 'granted') {
       throw new Error('the browser needs your permission for it again');
     }
     const parts = name.split('/');
-    for (const part of parts.slice(0, -1)) directory = await directory.getDirectoryHandle(part, { create });
+    for (const part of parts.slice(0, -1))
+      directory = await directory.getDirectoryHandle(part, { create });
     return [directory, parts[parts.length - 1]];
   }
 }

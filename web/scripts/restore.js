@@ -9,7 +9,11 @@
 /// <reference lib="dom" />
 /// <reference lib="dom.asynciterable" />
 
-import { MEMBERS_DIR, RESTORED_FILE, RESTORES_DIR } from '../../worker/package/generated/constants.js';
+import {
+  MEMBERS_DIR,
+  RESTORED_FILE,
+  RESTORES_DIR,
+} from '../../worker/package/generated/constants.js';
 import { pick } from './folder.js';
 
 /** Empty files. The first says that all old files are set aside, the second that they can go. */
@@ -67,7 +71,9 @@ export async function swap() {
   await exclusively(cluster, async () => {
     const work = await directory([RESTORES_DIR, cluster]);
     if (!work) return;
-    const home = /** @type {FileSystemDirectoryHandle} */ (await directory([MEMBERS_DIR, cluster], CREATE));
+    const home = /** @type {FileSystemDirectoryHandle} */ (
+      await directory([MEMBERS_DIR, cluster], CREATE)
+    );
     await moveAll(home, await work.getDirectoryHandle('old', CREATE));
     await work.getFileHandle(SWAPPED, CREATE);
     const staging = await work.getDirectoryHandle('new');
@@ -118,9 +124,11 @@ async function settle(cluster, isCommitted) {
   const work = await directory([RESTORES_DIR, cluster]);
   if (!work) return;
   const marks = await namesIn(work);
-  const home = /** @type {FileSystemDirectoryHandle} */ (await directory([MEMBERS_DIR, cluster], CREATE));
+  const home = /** @type {FileSystemDirectoryHandle} */ (
+    await directory([MEMBERS_DIR, cluster], CREATE)
+  );
   const isSwapped = marks.includes(SWAPPED);
-  if (marks.includes(COMMITTED) || (isCommitted ?? (isSwapped && await hasFormed(home)))) {
+  if (marks.includes(COMMITTED) || (isCommitted ?? (isSwapped && (await hasFormed(home))))) {
     await work.getFileHandle(COMMITTED, CREATE);
   } else {
     if (isSwapped) {
@@ -155,7 +163,8 @@ function inWorker(job, show) {
   const worker = new Worker(new URL('restorer.js', import.meta.url), { type: 'module' });
   /** @type {Promise<{ summary: string, backup: Backup }>} */
   const done = new Promise((resolve, reject) => {
-    worker.onerror = ({ message }) => reject(new Error(message ?? 'the script for restores did not load'));
+    worker.onerror = ({ message }) =>
+      reject(new Error(message ?? 'the script for restores did not load'));
     worker.onmessage = ({ data }) => {
       if (data.progress) show(data.progress);
       else if (data.backup) resolve(data);
@@ -191,9 +200,13 @@ function lock(name, options) {
     const withoutLock = () => resolve(() => {});
     if (!navigator.locks) return withoutLock();
     /** @type {Promise<unknown>} */
-    const released = navigator.locks.request(name, options, (held) => (
-      held ? new Promise((release) => resolve(() => (release(null), released))) : resolve(undefined)
-    )).catch(withoutLock);
+    const released = navigator.locks
+      .request(name, options, (held) =>
+        held
+          ? new Promise((release) => resolve(() => (release(null), released)))
+          : resolve(undefined),
+      )
+      .catch(withoutLock);
     return undefined;
   });
 }
@@ -231,8 +244,12 @@ async function namesIn(parent) {
  */
 async function moveAll(from, to) {
   for (const member of await namesIn(from)) {
-    const [source, target] = [await from.getDirectoryHandle(member), await to.getDirectoryHandle(member, CREATE)];
-    for (const name of await namesIn(source)) await move(await source.getFileHandle(name), target, name);
+    const [source, target] = [
+      await from.getDirectoryHandle(member),
+      await to.getDirectoryHandle(member, CREATE),
+    ];
+    for (const name of await namesIn(source))
+      await move(await source.getFileHandle(name), target, name);
     await remove(from, member);
   }
 }
@@ -241,7 +258,8 @@ async function moveAll(from, to) {
 const move = (file, to, name) => patiently(() => /** @type {any} */ (file).move(to, name));
 
 /** @param {FileSystemDirectoryHandle} parent @param {string} name */
-const remove = (parent, name) => patiently(() => parent.removeEntry(name, { recursive: true }).catch(ignoreMissing));
+const remove = (parent, name) =>
+  patiently(() => parent.removeEntry(name, { recursive: true }).catch(ignoreMissing));
 
 /** @param {() => Promise<unknown>} attempt */
 async function patiently(attempt) {
@@ -250,7 +268,9 @@ async function patiently(attempt) {
       return await attempt();
     } catch (error) {
       if (left === 0) throw error;
-      await new Promise((resume) => { setTimeout(resume, RETRY_MS); });
+      await new Promise((resume) => {
+        setTimeout(resume, RETRY_MS);
+      });
     }
   }
 }

@@ -47,7 +47,7 @@ const show = (progress) => progress && self.postMessage({ progress });
  * @param {Store['add']} add
  */
 function readBackup(file, activity, verify, add) {
-  const slices = new (/** @type {any} */ (globalThis).FileReaderSync)();
+  const slices = new /** @type {any} */ (globalThis).FileReaderSync();
   /** @param {number} at @param {number} count */
   const read = (at, count) => new Uint8Array(slices.readAsArrayBuffer(file.slice(at, at + count)));
   const reader = new reading.BackupReader({ size: file.size, read }, verify);
@@ -70,13 +70,17 @@ async function openStore(directory, number) {
 /** @param {number} bytes @param {number} free */
 function noSpace(bytes, free) {
   const [needed, left] = [bytes, Math.max(0, free)].map(reading.formatSize);
-  return new Error(`the new members need at least ${needed}, and this browser has ${left} free for `
-    + 'the page. Private windows get little space. The old cluster is unchanged');
+  return new Error(
+    `the new members need at least ${needed}, and this browser has ${left} free for ` +
+      'the page. Private windows get little space. The old cluster is unchanged',
+  );
 }
 
 /** @param {number} bytes */
 async function checkSpace(bytes) {
-  const { quota = Infinity, usage = 0 } = await navigator.storage.estimate().catch(() => ({ quota: Infinity, usage: 0 }));
+  const { quota = Infinity, usage = 0 } = await navigator.storage
+    .estimate()
+    .catch(() => ({ quota: Infinity, usage: 0 }));
   if (bytes > quota - usage) throw noSpace(bytes, quota - usage);
 }
 
@@ -92,8 +96,14 @@ async function inFiles(staging, members) {
   const node = await loadModule('member');
   // The module closes the file when it restarts, and OPFS could not open it again at once.
   const methods = ['read', 'write', 'truncate', 'getSize', 'flush'];
-  const kept = { ...Object.fromEntries(methods.map((name) => [name, first[name].bind(first)])), close() {} };
-  const restore = new node.Restore({}, node.Disk.onFiles({ names: () => [RESTORED_FILE], open: () => kept }));
+  const kept = {
+    ...Object.fromEntries(methods.map((name) => [name, first[name].bind(first)])),
+    close() {},
+  };
+  const restore = new node.Restore(
+    {},
+    node.Disk.onFiles({ names: () => [RESTORED_FILE], open: () => kept }),
+  );
   const finish = async () => {
     const digest = restore.finish();
     const [size, block] = [first.getSize(), new Uint8Array(COPY_BYTES)];
@@ -103,7 +113,8 @@ async function inFiles(staging, members) {
       const copy = await openStore(staging, number);
       for (let at = 0; at < size; at += COPY_BYTES) {
         const bytes = block.subarray(0, first.read(block, { at }));
-        if (bytes.length < Math.min(COPY_BYTES, size - at)) throw new Error('the store cannot be read');
+        if (bytes.length < Math.min(COPY_BYTES, size - at))
+          throw new Error('the store cannot be read');
         if (copy.write(bytes, { at }) < bytes.length) throw new Error('the disk is full');
         show(meter.update((number - 1) * size + at, (members - 1) * size));
       }
@@ -124,15 +135,17 @@ function inMemory() {
   let total = 0;
   const check = (/** @type {number} */ bytes) => {
     if (bytes <= IN_MEMORY_BYTES) return;
-    throw new Error('this browser gives the page no files, and members in memory restore at most '
-      + `${reading.formatSize(IN_MEMORY_BYTES)}. Use a window that is not private, or \`kvorum server\``);
+    throw new Error(
+      'this browser gives the page no files, and members in memory restore at most ' +
+        `${reading.formatSize(IN_MEMORY_BYTES)}. Use a window that is not private, or \`kvorum server\``,
+    );
   };
   return {
     restart() {
       [parts, total] = [[], 0];
     },
     add(part) {
-      check(total += part.length);
+      check((total += part.length));
       parts.push(new Blob([part]));
     },
     finish: async () => ({ parts }),
@@ -143,7 +156,7 @@ function inMemory() {
 /** @param {Job} job */
 async function prepare({ file, folder, at, members, staging }) {
   reading = await loadModule('sidecar');
-  const store = (staging && await inFiles(staging, members)) ?? inMemory();
+  const store = (staging && (await inFiles(staging, members))) ?? inMemory();
   let tally = new reading.Tally();
   let token;
   let warning = '';
@@ -169,7 +182,7 @@ async function prepare({ file, folder, at, members, staging }) {
     });
     if (token === undefined) throw new Error(`the folder “${folder?.name}” has no archive`);
   }
-  return { summary: tally.describe() + warning, backup: { ...await store.finish(), token } };
+  return { summary: tally.describe() + warning, backup: { ...(await store.finish()), token } };
 }
 
 self.onmessage = async ({ data }) => {
@@ -178,8 +191,9 @@ self.onmessage = async ({ data }) => {
   } catch (error) {
     const { name, message } = /** @type {Error} */ (error);
     const isFull = name === 'QuotaExceededError' || /disk is full|no space/.test(message);
-    const full = 'this browser has too little space for the new members beside the old ones. '
-      + 'Private windows get little space. The old cluster is unchanged';
+    const full =
+      'this browser has too little space for the new members beside the old ones. ' +
+      'Private windows get little space. The old cluster is unchanged';
     self.postMessage({ why: isFull ? full : message });
   }
 };

@@ -18,9 +18,17 @@ export function useLive(etcd, key, options = {}) {
     () => etcd?.live(key, options),
     [etcd, key, prefix, fromKey, rangeEnd, bytes, as],
   );
-  const subscribe = useCallback((/** @type {() => void} */ changed) => (
-    live?.subscribe(changed, (/** @type {unknown} */ error) => setFailure({ error })) ?? (() => {})), [live]);
-  const kvs = useSyncExternalStore(subscribe, () => live?.value ?? initial, () => initial);
+  const subscribe = useCallback(
+    (/** @type {() => void} */ changed) =>
+      live?.subscribe(changed, (/** @type {unknown} */ error) => setFailure({ error })) ??
+      (() => {}),
+    [live],
+  );
+  const kvs = useSyncExternalStore(
+    subscribe,
+    () => live?.value ?? initial,
+    () => initial,
+  );
   // Throw during rendering, so that the nearest error boundary handles the error.
   if (failure) throw failure.error;
   return kvs;

@@ -17,7 +17,12 @@ export function useLive(etcd, key, options = {}) {
   watchPostEffect((/** @type {(end: () => void) => void} */ onCleanup) => {
     // Unwrap Vue's reactive proxy, through which the client could not access its private fields.
     const live = toRaw(toValue(etcd))?.live(toValue(key), options);
-    if (live) onCleanup(live.subscribe((/** @type {any} */ latest) => { kvs.value = latest; }));
+    if (live)
+      onCleanup(
+        live.subscribe((/** @type {any} */ latest) => {
+          kvs.value = latest;
+        }),
+      );
   });
   return kvs;
 }

@@ -10,8 +10,10 @@ export async function openTerminal({ page }) {
   await page.getByRole('button', { name: 'Terminal' }).click();
   const terminal = page.locator('kvorum-terminal');
   const input = page.getByRole('textbox', { name: 'Command' });
-  const idle = () => until('the prompt', () => terminal.evaluate((element) => (
-    element.reader?.prompt === '$ ' && element.typed.length === 0)));
+  const idle = () =>
+    until('the prompt', () =>
+      terminal.evaluate((element) => element.reader?.prompt === '$ ' && element.typed.length === 0),
+    );
   await idle();
   return async (...lines) => {
     await terminal.evaluate((element) => element.clear());

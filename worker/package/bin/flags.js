@@ -20,8 +20,17 @@ Both can follow another cluster, and archive their changes:
 `;
 
 const WITH_VALUE = [
-  'follow', 'follow-prefix', 'follow-user', 'follow-cacert', 'follow-cert', 'follow-key',
-  'archive', 'archive-interval', 'archive-keep', 'archive-key-file', 'archive-restore-at',
+  'follow',
+  'follow-prefix',
+  'follow-user',
+  'follow-cacert',
+  'follow-cert',
+  'follow-key',
+  'archive',
+  'archive-interval',
+  'archive-keep',
+  'archive-key-file',
+  'archive-restore-at',
 ];
 
 export const SIDECAR_FLAGS = {
@@ -36,7 +45,8 @@ export const SIDECAR_FLAGS = {
  */
 export function sidecarOptions(values) {
   /** @param {string} name */
-  const flag = (name) => values[name] ?? process.env[`KVORUM_${name.toUpperCase().replaceAll('-', '_')}`];
+  const flag = (name) =>
+    values[name] ?? process.env[`KVORUM_${name.toUpperCase().replaceAll('-', '_')}`];
   /** @param {string} name */
   const file = (name) => {
     const path = flag(name);

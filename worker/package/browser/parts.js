@@ -47,7 +47,11 @@ export function startThread(url, failed) {
   // Bundlers recognise only this exact expression.
   const start = () => new Worker(new URL('./thread.js', import.meta.url), { type: 'module' });
   const worker = url ? new Worker(url, { type: 'module' }) : start();
-  worker.onerror = ({ message }) => failed(message || 'the script kvorum/thread could not be '
-    + `loaded: ${advice('thread')}, and allow it in the page's worker-src policy`);
+  worker.onerror = ({ message }) =>
+    failed(
+      message ||
+        'the script kvorum/thread could not be ' +
+          `loaded: ${advice('thread')}, and allow it in the page's worker-src policy`,
+    );
   return worker;
 }

@@ -54,10 +54,16 @@ function withoutLogin(address) {
  * @param {ConnectOptions} options
  */
 function loginOf(addresses, { user, password }) {
-  const fromUrls = addresses.filter((url) => url.username || url.password).map((url) => (
-    { user: percentDecode(url.username) || undefined, password: percentDecode(url.password) }));
-  const logins = [...fromUrls, ...(user === undefined && password === undefined
-    ? [] : [{ user, password }])];
+  const fromUrls = addresses
+    .filter((url) => url.username || url.password)
+    .map((url) => ({
+      user: percentDecode(url.username) || undefined,
+      password: percentDecode(url.password),
+    }));
+  const logins = [
+    ...fromUrls,
+    ...(user === undefined && password === undefined ? [] : [{ user, password }]),
+  ];
   const [login, ...others] = logins;
   if (others.some((other) => other.user !== login.user || other.password !== login.password)) {
     throw new TypeError('the addresses and options contain conflicting credentials');
@@ -83,7 +89,8 @@ function percentDecode(part) {
 export function checkLogin({ user, password }) {
   if (user === undefined && password === undefined) return undefined;
   if (typeof user !== 'string') throw new TypeError('a password was given without a user');
-  if (typeof password !== 'string' || password === '') throw new TypeError(`the password of user ${user} is missing`);
+  if (typeof password !== 'string' || password === '')
+    throw new TypeError(`the password of user ${user} is missing`);
   return { user, password };
 }
 
@@ -107,8 +114,9 @@ function fetchOf(addresses, { fetch, ca, cert, key }, secured) {
   }
   for (const [name, pem] of Object.entries({ ca, cert, key })) {
     if (typeof pem === 'string' && !pem.includes('-----BEGIN')) {
-      throw new TypeError(`${name} must be PEM data, not a path: use readFileSync(${
-        JSON.stringify(pem)})`);
+      throw new TypeError(
+        `${name} must be PEM data, not a path: use readFileSync(${JSON.stringify(pem)})`,
+      );
     }
   }
   return secured({ ca, cert, key });

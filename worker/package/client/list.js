@@ -11,7 +11,17 @@ import { typed } from './values.js';
 /** @typedef {import('../index.js').GetOptions<true>} GetOptions */
 /** @typedef {(key: Data, options: GetOptions) => Promise<import('../index.js').GetResponse<Uint8Array>>} Get */
 
-const OPTIONS = ['prefix', 'fromKey', 'rangeEnd', 'revision', 'keysOnly', 'pageSize', 'bytes', 'as', 'signal'];
+const OPTIONS = [
+  'prefix',
+  'fromKey',
+  'rangeEnd',
+  'revision',
+  'keysOnly',
+  'pageSize',
+  'bytes',
+  'as',
+  'signal',
+];
 const PAGE_BYTES = 1024 * 1024;
 // The size of a pair in an answer, without its key and value.
 const PAIR_BYTES = 100;
@@ -28,8 +38,8 @@ const decoder = new TextDecoder();
  *
  * @param {unknown} error
  */
-const isTooLarge = (error) => (
-  error instanceof EtcdError && /read in parts|larger than max/.test(error.message));
+const isTooLarge = (error) =>
+  error instanceof EtcdError && /read in parts|larger than max/.test(error.message);
 
 export class Listing {
   #get;
@@ -47,33 +57,38 @@ export class Listing {
     checkOptions('list', options, OPTIONS);
     const { fromKey, rangeEnd, prefix = !fromKey && rangeEnd === undefined, pageSize } = options;
     if (pageSize !== undefined && !(Number.isSafeInteger(pageSize) && pageSize >= 1)) {
-      throw new RangeError(`pageSize is a whole number of keys, at least 1, and not ${shown(pageSize)}`);
+      throw new RangeError(
+        `pageSize is a whole number of keys, at least 1, and not ${shown(pageSize)}`,
+      );
     }
     const first = toBytes(key);
     this.#get = get;
     this.#first = first.length > 0 ? first.slice() : ZERO;
-    this.#end = prefix ? endOfPrefix(first) : (fromKey ? ZERO : rangeEnd);
+    this.#end = prefix ? endOfPrefix(first) : fromKey ? ZERO : rangeEnd;
     this.#options = options;
-    this.#revision = options.revision !== undefined && options.revision > 0 ? options.revision : undefined;
+    this.#revision =
+      options.revision !== undefined && options.revision > 0 ? options.revision : undefined;
   }
 
   get revision() {
     return this.#revision;
   }
 
-  async* [Symbol.asyncIterator]() {
+  async *[Symbol.asyncIterator]() {
     const { bytes, keysOnly, as, signal } = this.#options;
     for await (const page of this.#pages()) {
       for (const raw of page) {
         signal?.throwIfAborted();
-        const kv = bytes ? raw : { ...raw, key: decoder.decode(raw.key), value: decoder.decode(raw.value) };
+        const kv = bytes
+          ? raw
+          : { ...raw, key: decoder.decode(raw.key), value: decoder.decode(raw.value) };
         yield typed(kv, keysOnly ? undefined : as);
       }
     }
   }
 
   // Keys are read as bytes, because text would lose those that are not UTF-8.
-  async* #pages() {
+  async *#pages() {
     const { keysOnly, signal, pageSize = Infinity } = this.#options;
     const options = { rangeEnd: this.#end, keysOnly, signal, bytes: /** @type {const} */ (true) };
     let key = this.#first;
@@ -144,6 +159,9 @@ function successor(key) {
  * @param {Raw[]} kvs
  */
 function keysPerPage(kvs) {
-  const bytes = kvs.reduce((sum, { key, value }) => sum + PAIR_BYTES + key.length + value.length, 0);
-  return Math.ceil(PAGE_BYTES * kvs.length / bytes);
+  const bytes = kvs.reduce(
+    (sum, { key, value }) => sum + PAIR_BYTES + key.length + value.length,
+    0,
+  );
+  return Math.ceil((PAGE_BYTES * kvs.length) / bytes);
 }

@@ -36,7 +36,11 @@ import { typed } from './values.js';
 // Temporary errors, after which the keys are read again.
 /** @type {Set<unknown>} */
 const RETRYABLE = new Set([
-  Code.Canceled, Code.DeadlineExceeded, Code.ResourceExhausted, Code.OutOfRange, Code.Unavailable,
+  Code.Canceled,
+  Code.DeadlineExceeded,
+  Code.ResourceExhausted,
+  Code.OutOfRange,
+  Code.Unavailable,
 ]);
 
 const decoder = new TextDecoder();
@@ -72,21 +76,35 @@ export class Live {
    * @param {(kvs: readonly Pair[]) => void} onValue
    * @param {(error: unknown) => void} [fail]
    */
-  subscribe(onValue, fail = (error) => { throw error; }) {
+  subscribe(
+    onValue,
+    fail = (error) => {
+      throw error;
+    },
+  ) {
     return this.#listen({ onValue, fail, end() {} });
   }
 
   /** Returns each value. If several arrive during one iteration, only the newest is returned. */
-  async* [Symbol.asyncIterator]() {
+  async *[Symbol.asyncIterator]() {
     /** @type {readonly Pair[] | undefined} */
     let latest;
     /** @type {{ error?: unknown } | undefined} */
     let outcome;
     let wake = () => {};
     const stop = this.#listen({
-      onValue: (kvs) => { latest = kvs; wake(); },
-      fail: (error) => { outcome = { error }; wake(); },
-      end: () => { outcome = {}; wake(); },
+      onValue: (kvs) => {
+        latest = kvs;
+        wake();
+      },
+      fail: (error) => {
+        outcome = { error };
+        wake();
+      },
+      end: () => {
+        outcome = {};
+        wake();
+      },
     });
     try {
       for (;;) {
@@ -98,7 +116,9 @@ export class Live {
           if ('error' in outcome) throw outcome.error;
           return;
         } else {
-          await new Promise((resolve) => { wake = () => resolve(undefined); });
+          await new Promise((resolve) => {
+            wake = () => resolve(undefined);
+          });
         }
       }
     } finally {
@@ -136,7 +156,11 @@ export class Live {
   async #follow(controller) {
     const { closed, time } = this.#source;
     const { signal: userSignal } = this.#options;
-    const signal = AbortSignal.any([controller.signal, closed, ...userSignal ? [userSignal] : []]);
+    const signal = AbortSignal.any([
+      controller.signal,
+      closed,
+      ...(userSignal ? [userSignal] : []),
+    ]);
     const pause = pauses(time);
     for (;;) {
       try {
@@ -196,8 +220,9 @@ export class Live {
 
   #publish() {
     const before = this.#value;
-    const isSame = before?.length === this.#entries.length
-      && this.#entries.every(({ kv }, index) => kv === before[index]);
+    const isSame =
+      before?.length === this.#entries.length &&
+      this.#entries.every(({ kv }, index) => kv === before[index]);
     if (!isSame) this.#value = Object.freeze(this.#entries.map(({ kv }) => kv));
     this.#isCurrent = true;
     for (const listener of this.#listeners) this.#notify(listener);
@@ -237,8 +262,8 @@ export class Live {
  * @param {Pair} kv
  * @param {import('../index.js').ValueType<any> | undefined} as
  */
-const fingerprint = ({ key, value, modRevision, version }, as) => (
-  `${modRevision} ${version} ${key} ${as ? as.encode(value) : value}`);
+const fingerprint = ({ key, value, modRevision, version }, as) =>
+  `${modRevision} ${version} ${key} ${as ? as.encode(value) : value}`;
 
 /**
  * The index of a key in the list, or the one at which to insert it.

@@ -27,8 +27,8 @@ const isRefused = (message) => REFUSED.some((refused) => message?.includes(refus
  * @param {string} [token]
  * @returns {Way}
  */
-export const loggedIn = (transport, user, token) => (
-  user || token !== undefined ? new Login(transport, user, token) : transport);
+export const loggedIn = (transport, user, token) =>
+  user || token !== undefined ? new Login(transport, user, token) : transport;
 
 /** @implements {Way} */
 class Login {
@@ -70,20 +70,26 @@ class Login {
   stream(path, request, { hear, lost }) {
     const token = this.#token;
     // Reporting the stream as lost makes the watch reopen it, with the new token.
-    const refused = () => this.#logIn(token).then(
-      () => lost(new EtcdError(Code.Unavailable, 'the user had to log in')),
-      lost,
+    const refused = () =>
+      this.#logIn(token).then(
+        () => lost(new EtcdError(Code.Unavailable, 'the user had to log in')),
+        lost,
+      );
+    return this.#transport.stream(
+      path,
+      request,
+      {
+        hear: (response) => {
+          if (this.#user && response.canceled && isRefused(response.cancel_reason)) refused();
+          else hear(response);
+        },
+        lost: (error) => {
+          if (this.#user && isRefused(error.message)) refused();
+          else lost(error);
+        },
+      },
+      token,
     );
-    return this.#transport.stream(path, request, {
-      hear: (response) => {
-        if (this.#user && response.canceled && isRefused(response.cancel_reason)) refused();
-        else hear(response);
-      },
-      lost: (error) => {
-        if (this.#user && isRefused(error.message)) refused();
-        else lost(error);
-      },
-    }, token);
   }
 
   /** @param {number} delta */

@@ -74,8 +74,9 @@ export class Namespace {
    * @returns {any}
    */
   #stripPrefixes(part) {
-    return mapStrings(part, (name, text) => (
-      name === 'key' ? toBase64(fromBase64(text).subarray(this.#prefix.length)) : text));
+    return mapStrings(part, (name, text) =>
+      name === 'key' ? toBase64(fromBase64(text).subarray(this.#prefix.length)) : text,
+    );
   }
 
   /** @param {string} key */
@@ -100,6 +101,10 @@ export class Namespace {
 function mapStrings(part, change) {
   if (Array.isArray(part)) return part.map((item) => mapStrings(item, change));
   if (part === null || typeof part !== 'object') return part;
-  return Object.fromEntries(Object.entries(part).map(([name, value]) => (
-    [name, typeof value === 'string' ? change(name, value) : mapStrings(value, change)])));
+  return Object.fromEntries(
+    Object.entries(part).map(([name, value]) => [
+      name,
+      typeof value === 'string' ? change(name, value) : mapStrings(value, change),
+    ]),
+  );
 }

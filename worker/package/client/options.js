@@ -45,11 +45,14 @@ function problems(caller, options, known) {
   if (options === null || typeof options !== 'object') {
     return [`the options of ${caller} must be an object, not ${JSON.stringify(options)}`];
   }
-  return Object.keys(options).filter((name) => !known.includes(name)).map((unknown) => {
-    const nearest = known.reduce((best, name) => (
-      distance(unknown, name) < distance(unknown, best) ? name : best));
-    return `${caller} has no option ${unknown}; the nearest one is ${nearest}`;
-  });
+  return Object.keys(options)
+    .filter((name) => !known.includes(name))
+    .map((unknown) => {
+      const nearest = known.reduce((best, name) =>
+        distance(unknown, name) < distance(unknown, best) ? name : best,
+      );
+      return `${caller} has no option ${unknown}; the nearest one is ${nearest}`;
+    });
 }
 
 /**

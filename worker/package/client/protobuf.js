@@ -64,7 +64,8 @@ export function reader(message) {
     has: (/** @type {number} */ number) => named(number).length > 0,
     integer: (/** @type {number} */ number) => named(number).at(-1)?.integer ?? 0n,
     bytes: (/** @type {number} */ number) => named(number).at(-1)?.value ?? EMPTY,
-    text: (/** @type {number} */ number) => new TextDecoder().decode(named(number).at(-1)?.value ?? EMPTY),
+    text: (/** @type {number} */ number) =>
+      new TextDecoder().decode(named(number).at(-1)?.value ?? EMPTY),
     list: (/** @type {number} */ number) => named(number).map(({ value }) => value),
   };
 }

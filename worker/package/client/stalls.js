@@ -24,8 +24,11 @@ const REPEATABLE = ['/v3/watch', '/v3/kv/range', '/v3/lease/keepalive'];
 export const isRepeatable = (path) => REPEATABLE.includes(path);
 
 /** @param {string} server */
-export const stalled = (server) => (
-  new EtcdError(Code.Unavailable, `${server} is frozen or has no leader: try again, to ask another member`));
+export const stalled = (server) =>
+  new EtcdError(
+    Code.Unavailable,
+    `${server} is frozen or has no leader: try again, to ask another member`,
+  );
 
 export class Watchdog {
   #servers;
@@ -118,7 +121,7 @@ export class Watchdog {
     /** @type {string | undefined} */
     let first;
     const ask = async (/** @type {string} */ server) => {
-      if (!await this.#probe(server, waiter, round.signal)) return;
+      if (!(await this.#probe(server, waiter, round.signal))) return;
       first ??= server;
       end();
     };
@@ -142,14 +145,15 @@ export class Watchdog {
  * @param {AbortSignal} signal
  * @returns {Promise<boolean>}
  */
-const pause = (ms, signal) => new Promise((resolve) => {
-  const wake = () => {
-    REAL_TIME.clearTimeout(timer);
-    signal.removeEventListener('abort', wake);
-    resolve(!signal.aborted);
-  };
-  const timer = REAL_TIME.setTimeout(wake, ms);
-  timer.unref?.();
-  signal.addEventListener('abort', wake);
-  if (signal.aborted) wake();
-});
+const pause = (ms, signal) =>
+  new Promise((resolve) => {
+    const wake = () => {
+      REAL_TIME.clearTimeout(timer);
+      signal.removeEventListener('abort', wake);
+      resolve(!signal.aborted);
+    };
+    const timer = REAL_TIME.setTimeout(wake, ms);
+    timer.unref?.();
+    signal.addEventListener('abort', wake);
+    if (signal.aborted) wake();
+  });

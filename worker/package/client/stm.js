@@ -73,11 +73,19 @@ class Attempt {
   /** Writes all changes if the keys that were read are unchanged. Returns whether they were. */
   async commit() {
     if (this.#written.size === 0) return true;
-    const read = await Promise.all([...this.#read].map(async ([key, kv]) => (
-      { key, modRevision: (await kv)?.modRevision ?? 0 })));
-    const { succeeded } = await this.#etcd.txn({
-      if: read, then: [...this.#written.values()].map(({ operation }) => operation),
-    }, { signal: this.#signal });
+    const read = await Promise.all(
+      [...this.#read].map(async ([key, kv]) => ({
+        key,
+        modRevision: (await kv)?.modRevision ?? 0,
+      })),
+    );
+    const { succeeded } = await this.#etcd.txn(
+      {
+        if: read,
+        then: [...this.#written.values()].map(({ operation }) => operation),
+      },
+      { signal: this.#signal },
+    );
     return succeeded;
   }
 

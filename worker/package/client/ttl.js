@@ -14,8 +14,13 @@ import { shown } from './options.js';
 
 /** @type {number[]} The codes of requests that had no effect. */
 const REFUSALS = [
-  Code.InvalidArgument, Code.NotFound, Code.PermissionDenied, Code.ResourceExhausted,
-  Code.FailedPrecondition, Code.OutOfRange, Code.Unauthenticated,
+  Code.InvalidArgument,
+  Code.NotFound,
+  Code.PermissionDenied,
+  Code.ResourceExhausted,
+  Code.FailedPrecondition,
+  Code.OutOfRange,
+  Code.Unauthenticated,
 ];
 // A member says this, with one of these codes, if only its answer was too large.
 const APPLIED = 'the write was applied';
@@ -31,7 +36,9 @@ export function ttlField({ ttl, lease, ignoreLease }) {
     throw new RangeError(`ttl is a whole number of seconds, at least 1, and not ${shown(ttl)}`);
   }
   if (lease || ignoreLease) {
-    throw new TypeError(`ttl gives a key a new lease, so it excludes ${lease ? 'lease' : 'ignoreLease'}`);
+    throw new TypeError(
+      `ttl gives a key a new lease, so it excludes ${lease ? 'lease' : 'ignoreLease'}`,
+    );
   }
   return { ttl };
 }
@@ -51,14 +58,15 @@ export async function withLeases(etcd, request, send, { signal }) {
   /** @type {Map<number, string>} */
   const leases = new Map();
   // A lease that cannot be revoked has no keys, and expires by itself.
-  const revoke = (/** @type {string[]} */ ids) => Promise.allSettled(
-    ids.map((ID) => etcd.call('lease/revoke', { ID }, { signal })));
+  const revoke = (/** @type {string[]} */ ids) =>
+    Promise.allSettled(ids.map((ID) => etcd.call('lease/revoke', { ID }, { signal })));
   let isSent = false;
   try {
     for (const put of puts(request)) {
       const { ttl } = put;
       if (ttl === undefined) continue;
-      if (!leases.has(ttl)) leases.set(ttl, (await etcd.call('lease/grant', { TTL: ttl }, { signal })).ID);
+      if (!leases.has(ttl))
+        leases.set(ttl, (await etcd.call('lease/grant', { TTL: ttl }, { signal })).ID);
       put.lease = leases.get(ttl);
       delete put.ttl;
     }
@@ -75,8 +83,8 @@ export async function withLeases(etcd, request, send, { signal }) {
 }
 
 /** @param {unknown} error */
-const isRefusal = (error) => (
-  error instanceof EtcdError && REFUSALS.includes(error.code) && !error.message.includes(APPLIED));
+const isRefusal = (error) =>
+  error instanceof EtcdError && REFUSALS.includes(error.code) && !error.message.includes(APPLIED);
 
 /**
  * The puts in a request. With its response, only those that were run.

@@ -57,9 +57,9 @@ export function typedAnswer(answer, as) {
   const { kvs, prevKv, prevKvs } = answer;
   return {
     ...answer,
-    ...kvs && { kvs: kvs.map((kv) => typed(kv, as)) },
-    ...prevKv && { prevKv: typed(prevKv, as) },
-    ...prevKvs && { prevKvs: prevKvs.map((kv) => typed(kv, as)) },
+    ...(kvs && { kvs: kvs.map((kv) => typed(kv, as)) }),
+    ...(prevKv && { prevKv: typed(prevKv, as) }),
+    ...(prevKvs && { prevKvs: prevKvs.map((kv) => typed(kv, as)) }),
   };
 }
 
@@ -74,12 +74,12 @@ export function typedWatch(watch, as) {
   return {
     ready: watch.ready,
     close: () => watch.close(),
-    async* [Symbol.asyncIterator]() {
+    async *[Symbol.asyncIterator]() {
       for await (const event of watch) {
         const { type } = event;
         const prevKv = event.prevKv && typed(event.prevKv, as);
         const { value } = type === 'put' ? typed(event, as) : { value: undefined };
-        yield { ...event, value, ...prevKv && { prevKv } };
+        yield { ...event, value, ...(prevKv && { prevKv }) };
       }
     },
   };

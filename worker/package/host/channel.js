@@ -86,6 +86,7 @@ class Port {
 
   #deliver() {
     if (this.#channel.delayMs === Infinity) return;
-    while (this.#onmessage && this.#inbox[0]?.isDue) this.#onmessage({ data: this.#inbox.shift()?.data });
+    while (this.#onmessage && this.#inbox[0]?.isDue)
+      this.#onmessage({ data: this.#inbox.shift()?.data });
   }
 }

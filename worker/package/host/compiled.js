@@ -12,8 +12,10 @@ export function compiledOnce(load) {
   return (wasm) => {
     const source = typeof wasm === 'object' && 'href' in wasm ? wasm.href : wasm;
     if (latest && latest.source === source) return latest.module;
-    const module = typeof source === 'object'
-      ? WebAssembly.compile(/** @type {BufferSource} */ (source)) : load(source);
+    const module =
+      typeof source === 'object'
+        ? WebAssembly.compile(/** @type {BufferSource} */ (source))
+        : load(source);
     const entry = { source, module };
     latest = entry;
     // Do not cache a failure, so that the next call tries again.

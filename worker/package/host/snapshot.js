@@ -5,11 +5,13 @@ import { Code } from '../client/error.js';
 
 const HISTORY_PART = '/kvorumpb.History/HistoryPart';
 
+/** @typedef {typeof import('../generated/kvorum_sidecar.js').instantiate} Instantiate */
+
 /**
  * Yields the answers of the call.
  *
  * @template {'protobuf' | 'json'} Format
- * @param {() => ReturnType<typeof import('../generated/kvorum_sidecar.js').instantiate>} loadSidecar
+ * @param {() => ReturnType<Instantiate>} loadSidecar
  * @param {(method: string, request: Uint8Array) => Promise<Uint8Array>} call throws errors with a `code`
  * @param {Format} format
  */
@@ -19,7 +21,8 @@ export async function* snapshot(loadSidecar, call, format) {
     try {
       backup.take(await call(HISTORY_PART, request));
     } catch (error) {
-      if (/** @type {{ code?: number }} */ (error).code !== Code.Unavailable || !backup.restart()) throw error;
+      if (/** @type {{ code?: number }} */ (error).code !== Code.Unavailable || !backup.restart())
+        throw error;
     }
     for (let answer = backup[format](); answer; answer = backup[format]()) {
       yield /** @type {Format extends 'json' ? string : Uint8Array} */ (answer);

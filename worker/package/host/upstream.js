@@ -46,11 +46,13 @@ export class Upstream {
     const index = this.#current;
     const url = this.urls[index];
     // Require a leader: otherwise a member without one would keep a watch open but silent.
-    const headers = { 'Grpc-Metadata-Hasleader': 'true', ...token && { Authorization: token } };
+    const headers = { 'Grpc-Metadata-Hasleader': 'true', ...(token && { Authorization: token }) };
     return new Exchange(
       url,
       (signal) => this.#fetch(url + path, { method: 'POST', body, headers, signal }),
-      () => { this.#current = (index + 1) % this.urls.length; },
+      () => {
+        this.#current = (index + 1) % this.urls.length;
+      },
     );
   }
 }
@@ -74,17 +76,19 @@ class Exchange {
    * @param {() => void} onUnavailable
    */
   constructor(url, send, onUnavailable) {
-    this.#read(send).catch((error) => {
-      const reason = error.cause?.message || error.cause?.code || error.message;
-      const message = `kvorum: the followed cluster at ${url} does not answer: ${reason}`;
-      this.#failure = error instanceof Failure ? error : new Failure(Code.Unavailable, message);
-      const isDone = this.#abort.signal.aborted && this.#isAnswered;
-      const isLearner = this.#failure.message.endsWith('not supported for learner');
-      if (this.#failure.code === Code.Unavailable && !isDone || isLearner) onUnavailable();
-    }).finally(() => {
-      this.#hasEnded = true;
-      this.#wake();
-    });
+    this.#read(send)
+      .catch((error) => {
+        const reason = error.cause?.message || error.cause?.code || error.message;
+        const message = `kvorum: the followed cluster at ${url} does not answer: ${reason}`;
+        this.#failure = error instanceof Failure ? error : new Failure(Code.Unavailable, message);
+        const isDone = this.#abort.signal.aborted && this.#isAnswered;
+        const isLearner = this.#failure.message.endsWith('not supported for learner');
+        if ((this.#failure.code === Code.Unavailable && !isDone) || isLearner) onUnavailable();
+      })
+      .finally(() => {
+        this.#hasEnded = true;
+        this.#wake();
+      });
   }
 
   /** Returns the buffered answers as JSON, or [] at the end. Throws a `Failure`. */
@@ -102,7 +106,9 @@ class Exchange {
   }
 
   #sleep() {
-    return new Promise((resolve) => { this.#wake = () => resolve(undefined); });
+    return new Promise((resolve) => {
+      this.#wake = () => resolve(undefined);
+    });
   }
 
   /** @param {(signal: AbortSignal) => Promise<Response>} send */

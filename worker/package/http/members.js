@@ -21,10 +21,12 @@ export function withClientUrl(list, urlOf) {
     }
     return list;
   }
-  return concat(fields(list).map(({ number, value, whole }) => {
-    if (number !== MEMBERS) return whole;
-    const member = reader(value);
-    const url = member.has(NAME) && !member.has(CLIENT_URLS) && urlOf(member.text(NAME));
-    return url ? field(MEMBERS, [value, field(CLIENT_URLS, url)]) : whole;
-  }));
+  return concat(
+    fields(list).map(({ number, value, whole }) => {
+      if (number !== MEMBERS) return whole;
+      const member = reader(value);
+      const url = member.has(NAME) && !member.has(CLIENT_URLS) && urlOf(member.text(NAME));
+      return url ? field(MEMBERS, [value, field(CLIENT_URLS, url)]) : whole;
+    }),
+  );
 }

@@ -9,7 +9,12 @@ import { WATCH_QUEUE_BYTES } from '../generated/constants.js';
 
 /** TCP's keepalive detects a client that has disappeared, and is answered for one that is paused. */
 export const TCP = { keepAlive: true, keepAliveInitialDelay: 30_000, noDelay: true };
-export const HTTP1 = { keepAliveTimeout: 0, headersTimeout: 0, requestTimeout: 0, maxHeaderSize: 1024 * 1024 };
+export const HTTP1 = {
+  keepAliveTimeout: 0,
+  headersTimeout: 0,
+  requestTimeout: 0,
+  maxHeaderSize: 1024 * 1024,
+};
 /** The memory of a connection is in megabytes. Node before 22.10 ignores the limits on resets. */
 export const HTTP2 = {
   maxSessionMemory: 4096,
@@ -26,7 +31,9 @@ export function maxConnections() {
   try {
     // Deno would ask for the permission to read this file.
     if ('Deno' in globalThis) return Infinity;
-    const limit = Number(/^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'))?.[1]);
+    const limit = Number(
+      /^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'))?.[1],
+    );
     return Math.max(limit - RESERVED_DESCRIPTORS, Math.floor(limit / 2)) || Infinity;
   } catch {
     return Infinity;

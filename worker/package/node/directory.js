@@ -6,16 +6,21 @@ import { link, mkdir, open, readFile, readdir, rename, rm, rmdir, stat } from 'n
 import { dirname, join, resolve } from 'node:path';
 
 /** Returns a catch handler that ignores errors with these codes. @param {string[]} codes */
-const ignoring = (...codes) => (/** @type {NodeJS.ErrnoException} */ error) => {
-  if (!codes.includes(error.code ?? '')) throw error;
-  return undefined;
-};
+const ignoring =
+  (...codes) =>
+  (/** @type {NodeJS.ErrnoException} */ error) => {
+    if (!codes.includes(error.code ?? '')) throw error;
+    return undefined;
+  };
 
 /** @param {string} path */
 async function syncDirectory(path) {
   const directory = await open(path);
   // Windows and some network file systems have no such call: they make a name durable themselves.
-  await directory.sync().catch(ignoring('EINVAL', 'ENOTSUP', 'ENOSYS', 'EPERM')).finally(() => directory.close());
+  await directory
+    .sync()
+    .catch(ignoring('EINVAL', 'ENOTSUP', 'ENOSYS', 'EPERM'))
+    .finally(() => directory.close());
 }
 
 export class Directory {
@@ -30,7 +35,9 @@ export class Directory {
   async create(name, bytes) {
     // A hard link never replaces a file. Where there are none, as on FAT, SMB and many FUSE file
     // systems, this fails, and the sidecar uses `write`.
-    return this.#put(name, bytes, (from, to) => link(from, to).then(() => true, ignoring('EEXIST')));
+    return this.#put(name, bytes, (from, to) =>
+      link(from, to).then(() => true, ignoring('EEXIST')),
+    );
   }
 
   /** @param {string} name @param {Uint8Array} bytes */
@@ -52,8 +59,11 @@ export class Directory {
     try {
       // The archive holds all data, so only its owner may read it.
       const file = await open(temporary, 'wx', 0o600);
-      await file.writeFile(bytes).then(() => file.sync()).finally(() => file.close());
-      const isNew = await publish(temporary, path) === true;
+      await file
+        .writeFile(bytes)
+        .then(() => file.sync())
+        .finally(() => file.close());
+      const isNew = (await publish(temporary, path)) === true;
       for (let named = path; named.length >= (firstNew ?? path).length; named = dirname(named)) {
         await syncDirectory(dirname(named));
       }
@@ -77,17 +87,23 @@ export class Directory {
 
   /** @param {string} directory @param {string} after @returns {Promise<string[]>} */
   async list(directory, after) {
-    const names = await Promise.all((await this.#entries(directory)).map(async (entry) => {
-      const name = `${directory}/${entry.name}`;
-      if (entry.isDirectory()) return this.list(name, after);
-      // Skip empty files: a page leaves one if its browser is killed during a write.
-      return name > after && (await stat(join(this.#path, name)).catch(ignoring('ENOENT')))?.size ? [name] : [];
-    }));
+    const names = await Promise.all(
+      (await this.#entries(directory)).map(async (entry) => {
+        const name = `${directory}/${entry.name}`;
+        if (entry.isDirectory()) return this.list(name, after);
+        // Skip empty files: a page leaves one if its browser is killed during a write.
+        return name > after && (await stat(join(this.#path, name)).catch(ignoring('ENOENT')))?.size
+          ? [name]
+          : [];
+      }),
+    );
     return names.flat();
   }
 
   async directories() {
-    return (await this.#entries('.')).filter((entry) => entry.isDirectory()).map(({ name }) => name);
+    return (await this.#entries('.'))
+      .filter((entry) => entry.isDirectory())
+      .map(({ name }) => name);
   }
 
   /** @param {string} directory */

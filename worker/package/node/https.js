@@ -14,22 +14,23 @@ const IDLE_MS = 4000;
  */
 export function secured(certificates) {
   const agent = new Agent({ ...certificates, keepAlive: true, timeout: IDLE_MS });
-  return (url, { method, headers, body, signal } = {}) => new Promise((resolve, reject) => {
-    const options = {
-      agent,
-      method,
-      // Send `accept`, as `fetch` does. Without it, etcd's gateway would authenticate the caller
-      // as the user named in the server's own certificate.
-      headers: { accept: '*/*', ...Object.fromEntries(new Headers(headers)) },
-      signal: signal ?? undefined,
-    };
-    const sent = request(String(url), options, (answer) => {
-      const { statusCode: status, statusMessage: statusText } = answer;
-      const stream = /** @type {ReadableStream} */ (Readable.toWeb(answer));
-      resolve(new Response(stream, { status, statusText }));
+  return (url, { method, headers, body, signal } = {}) =>
+    new Promise((resolve, reject) => {
+      const options = {
+        agent,
+        method,
+        // Send `accept`, as `fetch` does. Without it, etcd's gateway would authenticate the caller
+        // as the user named in the server's own certificate.
+        headers: { accept: '*/*', ...Object.fromEntries(new Headers(headers)) },
+        signal: signal ?? undefined,
+      };
+      const sent = request(String(url), options, (answer) => {
+        const { statusCode: status, statusMessage: statusText } = answer;
+        const stream = /** @type {ReadableStream} */ (Readable.toWeb(answer));
+        resolve(new Response(stream, { status, statusText }));
+      });
+      // Errors have the same form as those of `fetch`.
+      sent.on('error', (cause) => reject(new TypeError('fetch failed', { cause })));
+      sent.end(body);
     });
-    // Errors have the same form as those of `fetch`.
-    sent.on('error', (cause) => reject(new TypeError('fetch failed', { cause })));
-    sent.end(body);
-  });
 }

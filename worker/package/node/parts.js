@@ -14,8 +14,8 @@ import { instantiate } from '../generated/kvorum_sidecar.js';
 import { compiledOnce } from '../host/compiled.js';
 
 /** @param {string | URL} file a path, or a `file:` URL */
-const pathOf = (file) => (
-  String(file).startsWith('file:') ? fileURLToPath(String(file)) : resolve(String(file)));
+const pathOf = (file) =>
+  String(file).startsWith('file:') ? fileURLToPath(String(file)) : resolve(String(file));
 
 /**
  * Returns the path of a required file.
@@ -46,8 +46,8 @@ function find(name, override, defaults, advice) {
  *
  * @param {string} name
  */
-const installed = (name) => () => (
-  Module.createRequire(join(process.cwd(), 'package.json')).resolve(`kvorum/${name}`));
+const installed = (name) => () =>
+  Module.createRequire(join(process.cwd(), 'package.json')).resolve(`kvorum/${name}`);
 
 /**
  * Returns a function that finds a wasm module, and compiles it once.
@@ -56,10 +56,11 @@ const installed = (name) => () => (
  * @param {() => URL} beside the file's place beside this script, in the form that bundlers know
  * @param {string} advice
  */
-const compiler = (name, beside, advice) => compiledOnce(async (override) => {
-  const path = find(name, override, [beside, installed(name)], advice);
-  return WebAssembly.compile(await readFile(path));
-});
+const compiler = (name, beside, advice) =>
+  compiledOnce(async (override) => {
+    const path = find(name, override, [beside, installed(name)], advice);
+    return WebAssembly.compile(await readFile(path));
+  });
 
 export const wasmModule = compiler(
   'kvorum_worker_bg.wasm',
@@ -81,6 +82,11 @@ export function threadScript(override) {
   // Stop webpack from copying the script as an asset, which would lack the modules it imports.
   const url = () => new URL(/* webpackIgnore: true */ './thread.js', import.meta.url);
   const defaults = [url, installed('thread')];
-  return find('thread', override, defaults, 'bundle it too and pass its path with '
-    + 'open({ thread: PATH }), or disable threads with open({ threads: false })');
+  return find(
+    'thread',
+    override,
+    defaults,
+    'bundle it too and pass its path with ' +
+      'open({ thread: PATH }), or disable threads with open({ threads: false })',
+  );
 }

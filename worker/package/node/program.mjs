@@ -37,7 +37,9 @@ import { NodeFiles } from './files.mjs';
  * @returns {never}
  */
 export function fail(text) {
-  const hidden = text.replace(/(:\/\/[^\s:]*:)\S*@/g, '$1***@').replace(/join=[0-9a-f]{8,}/gi, 'join=***');
+  const hidden = text
+    .replace(/(:\/\/[^\s:]*:)\S*@/g, '$1***@')
+    .replace(/join=[0-9a-f]{8,}/gi, 'join=***');
   process.stderr.write(`kvorum: ${hidden}\n`);
   process.exit(1);
 }
@@ -93,7 +95,10 @@ export async function runMember(parts, args) {
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => host.leave());
 
   try {
-    await startConverting(() => startHost(host, wasm, files, sidecar), () => converted?.(files));
+    await startConverting(
+      () => startHost(host, wasm, files, sidecar),
+      () => converted?.(files),
+    );
   } catch (error) {
     files.close();
     fail(reason(error));

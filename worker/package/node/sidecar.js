@@ -57,10 +57,15 @@ function archiveOptions(options) {
   if (!(key === undefined || typeof key === 'string' || ArrayBuffer.isView(key))) {
     throw new TypeError('the key of an archive must be a string or a Uint8Array');
   }
-  const storage = scheme === 's3' ? new S3(url, process.env) : new Directory(url.replace('file://', ''));
+  const storage =
+    scheme === 's3' ? new S3(url, process.env) : new Directory(url.replace('file://', ''));
   if (scheme === 's3') for (const text of unreadVariables(process.env)) process.emitWarning(text);
   const texts = Object.entries(options).map(([name, value]) => [name, textOf(value)]);
-  return { ...Object.fromEntries(texts), storage, key: typeof key === 'string' ? new TextEncoder().encode(key) : key };
+  return {
+    ...Object.fromEntries(texts),
+    storage,
+    key: typeof key === 'string' ? new TextEncoder().encode(key) : key,
+  };
 }
 
 /** Formats an option like the value of a command-line flag. @param {unknown} value */

@@ -15,7 +15,11 @@ import { loadSidecar } from './parts.js';
  * @param {(answer: string | Uint8Array) => void} write
  */
 export async function sendSnapshot(cluster, { format, output, signal, token }, write) {
-  const answers = snapshot(loadSidecar, (method, request) => cluster.call(method, request, signal, token), format);
+  const answers = snapshot(
+    loadSidecar,
+    (method, request) => cluster.call(method, request, signal, token),
+    format,
+  );
   for await (const answer of answers) {
     signal.throwIfAborted();
     write(answer);

@@ -38,7 +38,11 @@ export class TestCluster {
     this.#members = members;
     this.#options = options;
     this.client = this.connect();
-    this.members = members.all.map(({ name, url }) => ({ name, url, client: this.connect({ member: name }) }));
+    this.members = members.all.map(({ name, url }) => ({
+      name,
+      url,
+      client: this.connect({ member: name }),
+    }));
     this.endpoints = members.all.flatMap(({ url }) => url ?? []);
   }
 
@@ -50,24 +54,34 @@ export class TestCluster {
     const only = members.all.find(({ name }) => name === options.member);
     if (options.member !== undefined && !only) {
       const names = members.all.map(({ name }) => name).join(', ');
-      throw new RangeError(`a client cannot connect to ${JSON.stringify(options.member)}: use one of ${names}`);
+      throw new RangeError(
+        `a client cannot connect to ${JSON.stringify(options.member)}: use one of ${names}`,
+      );
     }
     const { clock, seed } = this.#options;
-    const login = checkLogin(options) ?? (options.token === undefined ? checkLogin(this.#options) : undefined);
+    const login =
+      checkLogin(options) ?? (options.token === undefined ? checkLogin(this.#options) : undefined);
     const pick = () => only ?? members.byPreference()[0] ?? members.all[0];
     const onStall = only ? undefined : members.onStall.bind(members);
     const connection = new Connection(pick, () => this.#clients.delete(client), onStall);
     this.#clientCount += 1;
-    const time = clientTime(/** @type {any} */ (clock), seed === undefined ? seed : `${seed} ${this.#clientCount}`);
+    const time = clientTime(
+      /** @type {any} */ (clock),
+      seed === undefined ? seed : `${seed} ${this.#clientCount}`,
+    );
     const way = loggedIn(connection, login, options.token);
-    const client = /** @type {Client & import('../index.js').Client} */ (new Client(way, undefined, time));
+    const client = /** @type {Client & import('../index.js').Client} */ (
+      new Client(way, undefined, time)
+    );
     this.#clients.add(client);
     return client;
   }
 
   /** @type {Shown['member']} */
   member(name) {
-    return this.#inTurn(async () => this.members[this.#members.all.indexOf(await this.#members.pick(name))]);
+    return this.#inTurn(
+      async () => this.members[this.#members.all.indexOf(await this.#members.pick(name))],
+    );
   }
 
   /** @type {Shown['crash']} */
@@ -98,7 +112,8 @@ export class TestCluster {
   /** @type {Shown['thaw']} */
   thaw(name) {
     return this.#toMember(name, (member) => {
-      if (!member.isFrozen) throw new Error(`${member.name} is not frozen: pass the name that freeze() has returned`);
+      if (!member.isFrozen)
+        throw new Error(`${member.name} is not frozen: pass the name that freeze() has returned`);
       member.thaw();
     });
   }
@@ -106,7 +121,9 @@ export class TestCluster {
   /** @type {Shown['isolate']} */
   async isolate(name) {
     if (this.members.length === 1) {
-      throw new RangeError('there is nobody to isolate m1 from: the cluster has one member, so freeze or crash it');
+      throw new RangeError(
+        'there is nobody to isolate m1 from: the cluster has one member, so freeze or crash it',
+      );
     }
     const [isolated] = await this.split(name);
     return isolated;
@@ -117,13 +134,17 @@ export class TestCluster {
     return this.#fault(async (members) => {
       /** @type {Member[]} */
       const named = [];
-      for (const name of names.filter((one) => one !== 'follower')) named.push(await members.pick(name));
+      for (const name of names.filter((one) => one !== 'follower'))
+        named.push(await members.pick(name));
       /** @type {Member[]} */
       const side = [];
       for (const name of names) side.push(await members.pick(name, [...named, ...side]));
       if (side.length === 0 || new Set(side).size === members.all.length) {
-        throw new RangeError(`a split needs members on both sides, and this one has ${
-          new Set(side).size} of ${members.all.length} on one`);
+        throw new RangeError(
+          `a split needs members on both sides, and this one has ${
+            new Set(side).size
+          } of ${members.all.length} on one`,
+        );
       }
       members.network.split(side);
       return side.map((member) => member.name);
@@ -137,9 +158,12 @@ export class TestCluster {
   slow(ms, name) {
     return this.#fault(async (members) => {
       if (typeof ms !== 'number' || !(ms >= 0 && ms <= DELAY_MAX_MS)) {
-        throw new RangeError(`slow takes a delay of 0 to ${DELAY_MAX_MS} milliseconds first, and not ${shown(ms)}`);
+        throw new RangeError(
+          `slow takes a delay of 0 to ${DELAY_MAX_MS} milliseconds first, and not ${shown(ms)}`,
+        );
       }
-      if (members.all.length === 1) throw new RangeError('there is no link to slow down: the cluster has one member');
+      if (members.all.length === 1)
+        throw new RangeError('there is no link to slow down: the cluster has one member');
       const member = name === undefined ? undefined : await members.pick(name);
       members.network.slow(ms, member);
       return member?.name;
@@ -188,7 +212,9 @@ export class TestCluster {
       // Watches that were just asked for count as open.
       await members.settle();
       // The other members do not learn of the compaction now.
-      const streams = (members.majority() ?? []).flatMap(({ boot }) => boot?.filter.holdWatches() ?? []);
+      const streams = (members.majority() ?? []).flatMap(
+        ({ boot }) => boot?.filter.holdWatches() ?? [],
+      );
       /** @type {bigint | undefined} */
       let revision;
       try {
@@ -209,14 +235,17 @@ export class TestCluster {
   dropConnections(name) {
     return this.#fault(async (members) => {
       const member = name === undefined ? undefined : await members.pick(name);
-      for (const one of member ? [running(member, 'drop connections')] : members.all) one.dropConnections();
+      for (const one of member ? [running(member, 'drop connections')] : members.all)
+        one.dropConnections();
       return member?.name;
     });
   }
 
   /** @type {Shown['noSpace']} */
   noSpace() {
-    return this.#fault(() => this.#asRoot('NOSPACE', (root, leader) => root.raiseNoSpace(leader.report?.raft ?? 0n)));
+    return this.#fault(() =>
+      this.#asRoot('NOSPACE', (root, leader) => root.raiseNoSpace(leader.report?.raft ?? 0n)),
+    );
   }
 
   /** @type {Shown['loseAnswer']} */
@@ -226,7 +255,9 @@ export class TestCluster {
       if (bytes.length === 0) throw new RangeError('loseAnswer needs a key, and this one is empty');
       const { lostKeys } = this.#members.faults;
       if (lostKeys.length >= LOST_ANSWERS_MAX) {
-        throw new RangeError(`${LOST_ANSWERS_MAX} answers wait to be lost already: write their keys, or call recover()`);
+        throw new RangeError(
+          `${LOST_ANSWERS_MAX} answers wait to be lost already: write their keys, or call recover()`,
+        );
       }
       lostKeys.push(bytes);
     });
@@ -298,7 +329,8 @@ export class TestCluster {
    */
   async #asRoot(what, ask) {
     const leader = await this.#members.needLeader();
-    if (!leader.boot) throw new Error(`${leader.name} has stopped before ${what}: call recover() first`);
+    if (!leader.boot)
+      throw new Error(`${leader.name} has stopped before ${what}: call recover() first`);
     return this.#members.wait(what, ask(leader.boot.root, leader)).catch((error) => {
       if (error.code !== Code.Unavailable) throw error;
       const advice = 'it may still happen; if the links are too slow, call heal()';
@@ -324,7 +356,10 @@ function running(member, action) {
  * @param {string} action
  */
 function checkNotRemoved({ name, isRemoved }, action) {
-  if (isRemoved) throw new Error(`${name} was removed from the cluster, and cannot ${action}: choose another member`);
+  if (isRemoved)
+    throw new Error(
+      `${name} was removed from the cluster, and cannot ${action}: choose another member`,
+    );
 }
 
 /** @param {import('./root.js').RootSession} root */

@@ -38,11 +38,14 @@ export class Connection {
     signal?.throwIfAborted();
     if (this.#isClosed) throw new EtcdError(Code.Canceled, CLOSED);
     const call = new AbortController();
-    const abort = () => call.abort(signal?.aborted ? signal.reason : new EtcdError(Code.Canceled, CLOSED));
+    const abort = () =>
+      call.abort(signal?.aborted ? signal.reason : new EtcdError(Code.Canceled, CLOSED));
     signal?.addEventListener('abort', abort);
     this.#open.add(abort);
     const member = this.#pick();
-    const forget = isRepeatable(path) ? this.#onStall?.(member, () => call.abort(stalled(member.name))) : undefined;
+    const forget = isRepeatable(path)
+      ? this.#onStall?.(member, () => call.abort(stalled(member.name)))
+      : undefined;
     try {
       return await member.call(path, request, call.signal, token);
     } finally {
@@ -74,14 +77,19 @@ export class Connection {
       tellClosed();
     };
     this.#open.add(close);
-    const stream = member.stream(path, request, {
-      hear,
-      lost: (/** @type {Error} */ error) => {
-        forget?.();
-        this.#open.delete(close);
-        lost(error);
+    const stream = member.stream(
+      path,
+      request,
+      {
+        hear,
+        lost: (/** @type {Error} */ error) => {
+          forget?.();
+          this.#open.delete(close);
+          lost(error);
+        },
       },
-    }, token);
+      token,
+    );
     return { end };
   }
 

@@ -36,7 +36,8 @@ export class MemoryFiles {
 
   /** @param {string} name */
   open(name) {
-    if (!this.#files.has(name)) this.#files.set(name, new MemoryFile({ size: 0, pages: new Map() }));
+    if (!this.#files.has(name))
+      this.#files.set(name, new MemoryFile({ size: 0, pages: new Map() }));
     return this.#files.get(name);
   }
 
@@ -92,7 +93,11 @@ class MemoryFile {
 
   /** @param {number} size */
   truncate(size) {
-    for (let number = Math.floor(size / PAGE_BYTES); number * PAGE_BYTES < this.#size; number += 1) {
+    for (
+      let number = Math.floor(size / PAGE_BYTES);
+      number * PAGE_BYTES < this.#size;
+      number += 1
+    ) {
       if (!this.#page(number)) continue;
       if (number * PAGE_BYTES < size) this.#writable(number).fill(0, size % PAGE_BYTES);
       else this.#unsynced.set(number, null);
@@ -122,7 +127,8 @@ class MemoryFile {
 
   /** @param {number} number */
   #writable(number) {
-    const page = this.#unsynced.get(number) ?? this.#page(number)?.slice() ?? new Uint8Array(PAGE_BYTES);
+    const page =
+      this.#unsynced.get(number) ?? this.#page(number)?.slice() ?? new Uint8Array(PAGE_BYTES);
     this.#unsynced.set(number, page);
     return page;
   }

@@ -80,7 +80,8 @@ export class Filter {
 
   /** @type {Cluster['stream']} */
   stream(path, request, heard, token) {
-    if (path !== GRPC_WATCH && !JSON_WATCH.test(path)) return this.#sessions.stream(path, request, heard, token);
+    if (path !== GRPC_WATCH && !JSON_WATCH.test(path))
+      return this.#sessions.stream(path, request, heard, token);
     const stream = new WatchStream(this.#sessions, path, heard, token, this.#watchStreams);
     if (request !== undefined) stream.say(request);
     return stream;
@@ -118,13 +119,18 @@ class WatchStream {
   constructor(sessions, path, { hear, lost }, token, open) {
     this.#open = open.add(this);
     this.#isGrpc = path === GRPC_WATCH;
-    this.#stream = sessions.stream(path, undefined, {
-      hear: (/** @type {any} */ response) => hear(this.#note(response)),
-      lost: (/** @type {Error} */ error) => {
-        open.delete(this);
-        lost(error);
+    this.#stream = sessions.stream(
+      path,
+      undefined,
+      {
+        hear: (/** @type {any} */ response) => hear(this.#note(response)),
+        lost: (/** @type {Error} */ error) => {
+          open.delete(this);
+          lost(error);
+        },
       },
-    }, token);
+      token,
+    );
   }
 
   /** @param {Request} request */
@@ -172,7 +178,9 @@ class WatchStream {
   #note(response) {
     const read = this.#isGrpc ? reader(response) : undefined;
     const id = read ? BigInt.asIntN(64, read.integer(2)) : BigInt(response.watch_id ?? 0);
-    const [isCreated, isCanceled] = read ? [read.integer(3), read.integer(4)] : [response.created, response.canceled];
+    const [isCreated, isCanceled] = read
+      ? [read.integer(3), read.integer(4)]
+      : [response.created, response.canceled];
     if (!isCanceled) {
       if (isCreated) this.#watches.set(id, 0n);
       return response;
@@ -182,6 +190,10 @@ class WatchStream {
     if (!compactRevision) return response;
     // As in etcd, the header of such a response has no revision.
     if (read) return concat([field(1, []), field(2, id), field(4, 1), field(5, compactRevision)]);
-    return { ...response, header: { ...response.header, revision: undefined }, compact_revision: `${compactRevision}` };
+    return {
+      ...response,
+      header: { ...response.header, revision: undefined },
+      compact_revision: `${compactRevision}`,
+    };
   }
 }

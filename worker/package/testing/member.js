@@ -84,14 +84,23 @@ export class Member {
   async prepare() {
     const { platform, module } = this.#settings;
     this.#wasm ??= await instantiate(module);
-    this.#server ??= await platform.listen?.(this, this.url ?? 'http://127.0.0.1:0', { unref: true })
-      .then((server) => {
-        this.url = server.url;
-        return server;
-      }, (cause) => {
-        const advice = this.url ? `end the program that has taken ${this.url}` : 'allow this process to listen';
-        throw new Error(`${this.name} cannot open its port on 127.0.0.1: ${advice}, and try again`, { cause });
-      });
+    this.#server ??= await platform
+      .listen?.(this, this.url ?? 'http://127.0.0.1:0', { unref: true })
+      .then(
+        (server) => {
+          this.url = server.url;
+          return server;
+        },
+        (cause) => {
+          const advice = this.url
+            ? `end the program that has taken ${this.url}`
+            : 'allow this process to listen';
+          throw new Error(
+            `${this.name} cannot open its port on 127.0.0.1: ${advice}, and try again`,
+            { cause },
+          );
+        },
+      );
   }
 
   start() {
@@ -101,10 +110,20 @@ export class Member {
     const { names, faults } = this.#shared;
     this.#boots += 1;
     // Each boot needs another nonce, also after a saved state is opened with the same seed.
-    const bootSeed = seed === undefined ? undefined : seededRandom(`${seed} ${this.name} ${this.#boots}`)();
-    const options = { cluster: 'default', member: this.name, members: names, clock, seed: bootSeed, quotaBytes };
+    const bootSeed =
+      seed === undefined ? undefined : seededRandom(`${seed} ${this.name} ${this.#boots}`)();
+    const options = {
+      cluster: 'default',
+      member: this.name,
+      members: names,
+      clock,
+      seed: bootSeed,
+      quotaBytes,
+    };
     /** @type {{ post(message: Message): void, onmessage?(message: Message): void }} */
-    const port = { post: (message) => passOn(host, { ...message, token: faults.tokenFor(message.token) }) };
+    const port = {
+      post: (message) => passOn(host, { ...message, token: faults.tokenFor(message.token) }),
+    };
     const host = new Host(wasm, options, (/** @type {Message} */ message) => {
       if (this.boot?.host !== host) return;
       if (message.type === 'answer') port.onmessage?.(message);
@@ -116,7 +135,10 @@ export class Member {
       startHost(host, wasm, this.#files);
     } catch (cause) {
       this.crash();
-      throw new Error(`${this.name} cannot start: ${cause instanceof Error ? cause.message : cause}`, { cause });
+      throw new Error(
+        `${this.name} cannot start: ${cause instanceof Error ? cause.message : cause}`,
+        { cause },
+      );
     }
   }
 
@@ -171,7 +193,9 @@ export class Member {
     if (!this.boot) throw this.#refusal();
     const answer = await this.boot.filter.call(path, request, signal, token);
     const { withClientUrl } = this.#settings.platform;
-    return withClientUrl && MEMBER_LIST.test(path) ? withClientUrl(answer, this.#shared.urlOf) : answer;
+    return withClientUrl && MEMBER_LIST.test(path)
+      ? withClientUrl(answer, this.#shared.urlOf)
+      : answer;
   }
 
   /** @type {Cluster['stream']} */
@@ -206,6 +230,8 @@ export class Member {
   }
 
   #refusal() {
-    return new EtcdError(Code.Unavailable, `connection refused: ${this.name} is down`, { unsent: true });
+    return new EtcdError(Code.Unavailable, `connection refused: ${this.name} is down`, {
+      unsent: true,
+    });
   }
 }

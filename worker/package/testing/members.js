@@ -61,23 +61,26 @@ export class Members {
   /** The members that are awake and connected, if they are a majority. */
   majority() {
     const awake = this.all.filter(({ isAwake }) => isAwake);
-    const reachedBy = (/** @type {Member} */ one) => (
-      awake.filter((other) => this.network.delayMs(one, other) < Infinity));
+    const reachedBy = (/** @type {Member} */ one) =>
+      awake.filter((other) => this.network.delayMs(one, other) < Infinity);
     return awake.map(reachedBy).find((group) => this.#isMajority(group));
   }
 
   /** The member that a majority follows. One that is cut off may still believe that it leads. */
   leader() {
     const group = this.majority() ?? [];
-    return group.find(({ name, report }) => report?.role === 'Leader'
-      && this.#isMajority(group.filter((member) => member.report?.leader === name)));
+    return group.find(
+      ({ name, report }) =>
+        report?.role === 'Leader' &&
+        this.#isMajority(group.filter((member) => member.report?.leader === name)),
+    );
   }
 
   /** The running members, in the order in which a client of all members prefers them. */
   byPreference() {
     const awake = this.all.filter(({ isAwake }) => isAwake);
     const leader = this.leader();
-    const all = [...leader ? [leader] : [], ...this.majority() ?? [], ...awake, ...this.all];
+    const all = [...(leader ? [leader] : []), ...(this.majority() ?? []), ...awake, ...this.all];
     return [...new Set(all)].filter(({ boot }) => boot);
   }
 
@@ -90,7 +93,8 @@ export class Members {
    * @returns {() => void}
    */
   onStall(member, leave) {
-    const hasStalled = () => (member.isFrozen || !member.report?.leader) && (this.leader() ?? member) !== member;
+    const hasStalled = () =>
+      (member.isFrozen || !member.report?.leader) && (this.leader() ?? member) !== member;
     // A member that reports a change cannot take a client's message at the same time.
     const look = () => hasStalled() && queueMicrotask(() => this.#waits.delete(look) && leave());
     this.#waits.add(look);
@@ -109,12 +113,16 @@ export class Members {
       const member = this.all.find((one) => one.name === name);
       if (member) return member;
       const names = this.all.map((one) => one.name).join(', ');
-      throw new RangeError(`there is no member ${JSON.stringify(name)}: use ${names}, leader or follower`);
+      throw new RangeError(
+        `there is no member ${JSON.stringify(name)}: use ${names}, leader or follower`,
+      );
     }
     const leader = await this.needLeader();
     const follower = this.majority()?.find((one) => one !== leader && !taken.includes(one));
     if (follower) return follower;
-    throw new Error(`no follower is left (${this.describe()}): name a member, or call recover() first`);
+    throw new Error(
+      `no follower is left (${this.describe()}): name a member, or call recover() first`,
+    );
   }
 
   /** Waits for the leader. Throws if there can be none. */
@@ -125,7 +133,9 @@ export class Members {
     this.checkOpen();
     const leader = this.leader();
     if (leader) return leader;
-    throw new Error(`there is no leader, because no majority is connected (${this.describe()}): call recover() first`);
+    throw new Error(
+      `there is no leader, because no majority is connected (${this.describe()}): call recover() first`,
+    );
   }
 
   /**
@@ -146,9 +156,12 @@ export class Members {
       } catch (error) {
         const mayPass = error instanceof EtcdError && error.code === Code.Unavailable;
         if (!mayPass || this.#clock.now() > deadline) throw error;
-        await this.wait('the members to serve', new Promise((resume) => {
-          this.#clock.setTimeout(() => resume(undefined), 10);
-        }));
+        await this.wait(
+          'the members to serve',
+          new Promise((resume) => {
+            this.#clock.setTimeout(() => resume(undefined), 10);
+          }),
+        );
       }
     }
   }
@@ -184,8 +197,17 @@ export class Members {
       fail = reject;
       promise.then(resolve, reject);
     });
-    const timer = this.#clock.setTimeout(() => fail(new Error(`waited ${PATIENCE_MS / 1000} s in vain for ${
-      what} (${this.describe()}): if the links are too slow, call heal()`)), PATIENCE_MS);
+    const timer = this.#clock.setTimeout(
+      () =>
+        fail(
+          new Error(
+            `waited ${PATIENCE_MS / 1000} s in vain for ${
+              what
+            } (${this.describe()}): if the links are too slow, call heal()`,
+          ),
+        ),
+      PATIENCE_MS,
+    );
     const look = () => this.isClosed && fail(closed());
     this.#waits.add(look);
     look();
@@ -210,8 +232,11 @@ export class Members {
 
   #isAgreed() {
     const [majority, leader] = [this.majority(), this.leader()];
-    return this.all.every((member) => (majority?.includes(member)
-      ? leader && member.report?.leader === leader.name : !member.isAwake || !member.report?.leader));
+    return this.all.every((member) =>
+      majority?.includes(member)
+        ? leader && member.report?.leader === leader.name
+        : !member.isAwake || !member.report?.leader,
+    );
   }
 
   /** @param {Member[]} group */
@@ -222,12 +247,16 @@ export class Members {
   /** The state of the members and their links, for an error. */
   describe() {
     const delayMs = this.network.longestDelayMs();
-    return this.all.map((member) => {
-      if (member.isRemoved) return `${member.name} was removed`;
-      if (!member.isAwake) return `${member.name} is ${member.boot ? 'frozen' : 'down'}`;
-      const cut = this.all.filter((other) => this.network.delayMs(member, other) === Infinity);
-      return `${member.name} ${cut.length > 0 ? `is cut off from ${cut.map(({ name }) => name).join(' and ')}` : 'runs'}`;
-    }).join(', ') + (delayMs > 0 ? `; links take up to ${delayMs} ms` : '');
+    return (
+      this.all
+        .map((member) => {
+          if (member.isRemoved) return `${member.name} was removed`;
+          if (!member.isAwake) return `${member.name} is ${member.boot ? 'frozen' : 'down'}`;
+          const cut = this.all.filter((other) => this.network.delayMs(member, other) === Infinity);
+          return `${member.name} ${cut.length > 0 ? `is cut off from ${cut.map(({ name }) => name).join(' and ')}` : 'runs'}`;
+        })
+        .join(', ') + (delayMs > 0 ? `; links take up to ${delayMs} ms` : '')
+    );
   }
 }
 

@@ -19,7 +19,9 @@ export class Network {
    */
   constructor(members, clock) {
     this.#clock = clock;
-    this.#links = members.flatMap((one, place) => members.slice(place + 1).map((other) => ({ ends: [one, other] })));
+    this.#links = members.flatMap((one, place) =>
+      members.slice(place + 1).map((other) => ({ ends: [one, other] })),
+    );
   }
 
   /**
@@ -81,6 +83,7 @@ export class Network {
   }
 
   #update() {
-    for (const { ends, channel } of this.#links) if (channel) channel.delayMs = this.delayMs(...ends);
+    for (const { ends, channel } of this.#links)
+      if (channel) channel.delayMs = this.delayMs(...ends);
   }
 }

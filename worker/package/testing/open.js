@@ -27,7 +27,9 @@ export function clusterOpener(platform) {
     check(options);
     const { seed, quotaBytes } = options;
     const saved = savedMembers(options);
-    const clock = /** @type {import('../client/time.js').MemberClock} */ (options.clock ?? new SteadyClock());
+    const clock = /** @type {import('../client/time.js').MemberClock} */ (
+      options.clock ?? new SteadyClock()
+    );
     const release = holdProcess();
     /** @type {Members | undefined} */
     let members;
@@ -54,7 +56,8 @@ function check(options) {
   if (!Number.isInteger(members) || members < 1 || members > VOTERS) {
     throw new RangeError(`a cluster has 1 to ${VOTERS} members, and not ${shown(members)}`);
   }
-  if (seed !== undefined && !Number.isFinite(seed)) throw new TypeError(`a seed is a number, and not ${shown(seed)}`);
+  if (seed !== undefined && !Number.isFinite(seed))
+    throw new TypeError(`a seed is a number, and not ${shown(seed)}`);
   if (clock !== undefined && typeof clock?.advanceUntil !== 'function') {
     throw new TypeError('the option clock takes a Clock of this package: new Clock()');
   }
@@ -70,7 +73,9 @@ function savedMembers({ members, state }) {
   }
   const saved = decodeState(state);
   if (members !== undefined && members !== saved.length) {
-    throw new RangeError(`this state holds a cluster of ${saved.length}, and not of ${members}: omit the option members`);
+    throw new RangeError(
+      `this state holds a cluster of ${saved.length}, and not of ${members}: omit the option members`,
+    );
   }
   return saved;
 }

@@ -54,13 +54,24 @@ export class RootSession {
 
   /** @param {bigint} memberId */
   async raiseNoSpace(memberId) {
-    await this.#call(CallNumber.Alarm, [field(1, AlarmAction.Activate), field(2, memberId), field(3, AlarmType.NoSpace)]);
+    await this.#call(CallNumber.Alarm, [
+      field(1, AlarmAction.Activate),
+      field(2, memberId),
+      field(3, AlarmType.NoSpace),
+    ]);
   }
 
   async disarmNoSpace() {
-    const response = await this.#call(CallNumber.Alarm, [field(1, AlarmAction.Get), field(3, AlarmType.NoSpace)]);
+    const response = await this.#call(CallNumber.Alarm, [
+      field(1, AlarmAction.Get),
+      field(3, AlarmType.NoSpace),
+    ]);
     for (const alarm of response.list(2).map(reader)) {
-      await this.#call(CallNumber.Alarm, [field(1, AlarmAction.Deactivate), field(2, alarm.integer(1)), field(3, AlarmType.NoSpace)]);
+      await this.#call(CallNumber.Alarm, [
+        field(1, AlarmAction.Deactivate),
+        field(2, alarm.integer(1)),
+        field(3, AlarmType.NoSpace),
+      ]);
     }
   }
 
@@ -95,7 +106,11 @@ export class RootSession {
   async #call(number, request) {
     this.#last += 1n;
     const id = this.#last;
-    const call = concat([field(1, id), field(2, field(number, request)), field(3, field(2, 'root'))]);
+    const call = concat([
+      field(1, id),
+      field(2, field(number, request)),
+      field(3, field(2, 'root')),
+    ]);
     /** @type {Uint8Array} */
     const response = await new Promise((resolve, reject) => {
       this.#calls.set(id, { resolve, reject });

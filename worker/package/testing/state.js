@@ -15,14 +15,18 @@ const FORMAT = 'kvorum/testing state 1';
 
 /** @param {SavedMember[]} members */
 export function encodeState(members) {
-  const encoded = members.map(({ boots, directory }) => field(1, [
-    field(1, boots),
-    ...[...directory].map(([name, { size, pages }]) => field(2, [
-      field(1, name),
-      field(2, size),
-      ...[...pages].map(([number, bytes]) => field(3, [field(1, number), field(2, bytes)])),
-    ])),
-  ]));
+  const encoded = members.map(({ boots, directory }) =>
+    field(1, [
+      field(1, boots),
+      ...[...directory].map(([name, { size, pages }]) =>
+        field(2, [
+          field(1, name),
+          field(2, size),
+          ...[...pages].map(([number, bytes]) => field(3, [field(1, number), field(2, bytes)])),
+        ]),
+      ),
+    ]),
+  );
   const body = concat(encoded);
   return concat([field(1, FORMAT), field(2, body), field(3, checksum(body))]);
 }
@@ -50,10 +54,15 @@ export function decodeState(state) {
     const members = reader(outer.bytes(2)).list(1);
     if (outer.text(1) !== FORMAT || members.length === 0) throw new Error('it has another format');
     if (outer.integer(3) !== checksum(outer.bytes(2))) throw new Error('its checksum is wrong');
-    return members.map(reader).map((member) => (
-      { boots: Number(member.integer(1)), directory: new Map(member.list(2).map(decodeFile)) }));
+    return members.map(reader).map((member) => ({
+      boots: Number(member.integer(1)),
+      directory: new Map(member.list(2).map(decodeFile)),
+    }));
   } catch (cause) {
-    throw new TypeError('the option state is not what save() has returned: pass all of its bytes, unchanged, or save it again', { cause });
+    throw new TypeError(
+      'the option state is not what save() has returned: pass all of its bytes, unchanged, or save it again',
+      { cause },
+    );
   }
 }
 
@@ -63,7 +72,13 @@ export function decodeState(state) {
  */
 function decodeFile(message) {
   const file = reader(message);
-  const pages = new Map(file.list(3).map(reader).map((page) => [Number(page.integer(1)), page.bytes(2)]));
-  if ([...pages.values()].some((page) => page.length !== PAGE_BYTES)) throw new Error('a page is cut off');
+  const pages = new Map(
+    file
+      .list(3)
+      .map(reader)
+      .map((page) => [Number(page.integer(1)), page.bytes(2)]),
+  );
+  if ([...pages.values()].some((page) => page.length !== PAGE_BYTES))
+    throw new Error('a page is cut off');
   return [file.text(1), { size: Number(file.integer(2)), pages }];
 }

@@ -44,17 +44,25 @@ function deleteRange(key, request, answer) {
 }
 
 /** @type {Array<[number, string, Write]>} The writes among the fields of `RequestOp` and `ResponseOp`. */
-const OPERATIONS = [[2, 'put', put], [3, 'delete_range', deleteRange], [4, 'txn', txn]];
+const OPERATIONS = [
+  [2, 'put', put],
+  [3, 'delete_range', deleteRange],
+  [4, 'txn', txn],
+];
 
 /** @type {Write} */
 function txn(key, request, answer) {
-  const branch = answer.isSet(2, 'succeeded') ? request.messages(2, 'success') : request.messages(3, 'failure');
+  const branch = answer.isSet(2, 'succeeded')
+    ? request.messages(2, 'success')
+    : request.messages(3, 'failure');
   const responses = answer.messages(3, 'responses');
-  return branch.some((operation, index) => OPERATIONS.some(([number, name, write]) => {
-    const [inner] = operation.messages(number, `request_${name}`);
-    const [response] = responses[index]?.messages(number, `response_${name}`) ?? [];
-    return inner && response && write(key, inner, response);
-  }));
+  return branch.some((operation, index) =>
+    OPERATIONS.some(([number, name, write]) => {
+      const [inner] = operation.messages(number, `request_${name}`);
+      const [response] = responses[index]?.messages(number, `response_${name}`) ?? [];
+      return inner && response && write(key, inner, response);
+    }),
+  );
 }
 
 /**
@@ -71,8 +79,8 @@ function messageOf(message) {
     };
   }
   // The gateway also accepts names in camel case, and base64 for URLs.
-  const get = (/** @type {string} */ name) => (
-    message[name] ?? message[name.replace(/_(.)/g, (_, letter) => letter.toUpperCase())]);
+  const get = (/** @type {string} */ name) =>
+    message[name] ?? message[name.replace(/_(.)/g, (_, letter) => letter.toUpperCase())];
   return {
     bytes: (_, name) => fromBase64((get(name) ?? '').replaceAll('-', '+').replaceAll('_', '/')),
     isSet: (_, name) => Number(get(name) ?? 0) !== 0,

@@ -22,10 +22,14 @@ const openHere = opener({
 
 /** @param {import('../index.js').OpenOptions} [options] */
 export async function open(options = {}) {
-  const refused = REFUSED.find((name) => (name === 'dir' ? options.dir !== undefined : options[name]));
+  const refused = REFUSED.find((name) =>
+    name === 'dir' ? options.dir !== undefined : options[name],
+  );
   if (refused) {
-    throw new TypeError(`open has no option ${refused} in a Worker, where its members are in memory; `
-      + 'for data that lasts, use a store of kvorum/cloudflare');
+    throw new TypeError(
+      `open has no option ${refused} in a Worker, where its members are in memory; ` +
+        'for data that lasts, use a store of kvorum/cloudflare',
+    );
   }
   // A shared `MessageChannel` would belong to the first request, so events are timers here.
   useTimers({

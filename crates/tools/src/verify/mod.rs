@@ -74,6 +74,7 @@ pub(crate) fn fix() -> Result<ExitCode> {
     let clippy = ["clippy", "--fix", "--allow-dirty", "--allow-staged", "--all-targets"];
     run::run(run::cargo().args(clippy))?;
     run::run(run::cargo().args(["fmt", "--all"]))?;
+    scripts::format()?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -1,12 +1,13 @@
-//! Lints JavaScript files with ESLint, and type-checks the shipped ones with TypeScript. Only *new*
-//! scripts are checked: those that `tests/older-scripts.txt` does not list.
+//! Checks JavaScript files with Prettier and ESLint, and type-checks the shipped ones with
+//! TypeScript. Only *new* scripts are checked: those that `tests/older-scripts.txt` does not list.
 
 use std::fs;
+use std::process::Command;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, anyhow, bail};
 
 use super::{fail_if_any, lines};
-use crate::bundle::generated;
+use crate::bundle::{constants, generated};
 use crate::test::tools;
 use crate::{root, run};
 
@@ -17,14 +18,13 @@ const OLDER: &str = "tests/older-scripts.txt";
 const SCRIPTS: [&str; 3] = [".js", ".mjs", ".cjs"];
 
 pub(super) fn check() -> Result<()> {
-    let older = fs::read_to_string(root::path(OLDER)).with_context(|| format!("no {OLDER}"))?;
-    let new = new_scripts(lines::files()?, &older);
-    let new: Vec<String> = new.into_iter().filter(|path| root::path(path).exists()).collect();
+    let (older, new) = scripts()?;
     if new.is_empty() {
         return Ok(());
     }
     tools::packages(&root::path("tests"), "eslint")?;
-    let program = |name: &str| run::command(root::path("tests/node_modules/.bin").join(name));
+    run::run(&mut prettier("--check", &new))
+        .map_err(|_| anyhow!("the scripts above are not formatted; `cargo xtask fix` does that"))?;
     run::run(program("eslint").args(["--config", "tests/eslint.config.mjs"]).args(&new))?;
     let shipped: Vec<&String> = new.iter().filter(|path| !path.starts_with("tests/")).collect();
     if shipped.is_empty() {
@@ -42,6 +42,31 @@ pub(super) fn check() -> Result<()> {
         bail!("tsc failed ({}): {}", output.status, String::from_utf8_lossy(&output.stderr));
     }
     fail_if_any(new_errors(&report, &older))
+}
+
+/// Formats the new scripts.
+pub(super) fn format() -> Result<()> {
+    tools::packages(&root::path("tests"), "eslint")?;
+    run::run(&mut prettier("--write", &scripts()?.1))
+}
+
+/// The text of the list of older scripts, and the paths of the new ones.
+fn scripts() -> Result<(String, Vec<String>)> {
+    let older = fs::read_to_string(root::path(OLDER)).with_context(|| format!("no {OLDER}"))?;
+    let mut new = new_scripts(lines::files()?, &older);
+    new.retain(|path| root::path(path).exists());
+    Ok((older, new))
+}
+
+fn program(name: &str) -> Command {
+    run::command(root::path("tests/node_modules/.bin").join(name))
+}
+
+fn prettier(mode: &str, scripts: &[String]) -> Command {
+    let mut prettier = program("prettier");
+    prettier.args([mode, "--log-level", "warn", "--config", "tests/prettier.config.mjs"]);
+    prettier.args(scripts.iter().filter(|path| *path != constants::FILE));
+    prettier
 }
 
 /// The lines of a report of tsc, without the errors in older and in generated scripts. tsc infers

@@ -24,11 +24,16 @@ async function enter(room) {
   $('#room').textContent = room;
   const response = await fetch(`/token?room=${encodeURIComponent(room)}`);
   if (!response.ok) throw new Error(await response.text());
-  const board = connect(`${location.origin}/kv`, { token: await response.text() }).namespace('board/');
+  const board = connect(`${location.origin}/kv`, { token: await response.text() }).namespace(
+    'board/',
+  );
 
-  board.live('cards/', { prefix: true }).subscribe((/** @type {Card[]} */ cards) => show(board, cards), fail);
+  board
+    .live('cards/', { prefix: true })
+    .subscribe((/** @type {Card[]} */ cards) => show(board, cards), fail);
   board.live('people/', { prefix: true }).subscribe((/** @type {unknown[]} */ { length }) => {
-    $('#people').textContent = length > 1 ? `${length} people here` : 'Only you. Share this page’s address.';
+    $('#people').textContent =
+      length > 1 ? `${length} people here` : 'Only you. Share this page’s address.';
   }, fail);
 
   const input = $('#text');
@@ -39,10 +44,12 @@ async function enter(room) {
     input.value = '';
     // Keys are in order, so the time keeps cards in the order of their creation.
     const id = `${Date.now()}-${crypto.randomUUID().slice(0, 8)}`;
-    report(board.put(`cards/todo/${id}`, text).catch((/** @type {Error} */ error) => {
-      input.value ||= text;
-      throw error;
-    }));
+    report(
+      board.put(`cards/todo/${id}`, text).catch((/** @type {Error} */ error) => {
+        input.value ||= text;
+        throw error;
+      }),
+    );
   };
   $('fieldset').disabled = false;
   await stay(board);
@@ -77,7 +84,10 @@ function show(board, cards) {
 function element(board, card, index) {
   const item = $('template').content.firstElementChild.cloneNode(true);
   $('p', item).textContent = card.value;
-  for (const [name, column] of [['.back', COLUMNS[index - 1]], ['.on', COLUMNS[index + 1]]]) {
+  for (const [name, column] of [
+    ['.back', COLUMNS[index - 1]],
+    ['.on', COLUMNS[index + 1]],
+  ]) {
     $(name, item).hidden = !column;
     $(name, item).onclick = () => report(move(board, card, column));
   }

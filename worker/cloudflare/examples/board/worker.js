@@ -22,10 +22,19 @@ export default {
 
     const room = searchParams.get('room') ?? '';
     if (!ROOM.test(room)) {
-      return new Response('The name of a room has up to 64 letters, digits and dashes.', { status: 400 });
+      return new Response('The name of a room has up to 64 letters, digits and dashes.', {
+        status: 400,
+      });
     }
     // Everybody who knows a room's name may write. Check your own login here.
-    const scope = { store: room, prefix: 'board/', access: /** @type {const} */ ('write'), ttl: TOKEN_SECONDS };
-    return new Response(await signToken(env.SECRET, scope), { headers: { 'Cache-Control': 'no-store' } });
+    const scope = {
+      store: room,
+      prefix: 'board/',
+      access: /** @type {const} */ ('write'),
+      ttl: TOKEN_SECONDS,
+    };
+    return new Response(await signToken(env.SECRET, scope), {
+      headers: { 'Cache-Control': 'no-store' },
+    });
   },
 };

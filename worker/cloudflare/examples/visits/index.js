@@ -20,7 +20,7 @@ export default {
     const key = `visits${new URL(request.url).pathname}`;
     // Concurrent visits are all counted, because `stm` retries a conflicting transaction.
     const visits = await etcd.stm(async (/** @type {any} */ tx) => {
-      const count = (await tx.get(key, { as: number }) ?? 0) + 1;
+      const count = ((await tx.get(key, { as: number })) ?? 0) + 1;
       tx.put(key, count, { as: number });
       return count;
     });

@@ -2,7 +2,6 @@
 
 import { VOTERS } from '../../generated/constants.js';
 
-
 /**
  * The items of a variable; none if it is not set.
  *
@@ -18,7 +17,9 @@ export const listOf = (value) => (String(value ?? '') ? String(value).split(',')
 export function members({ MEMBERS }) {
   if (typeof MEMBERS !== 'number') return listOf(MEMBERS || '1,2,3');
   if (!Number.isInteger(MEMBERS) || MEMBERS < 1 || MEMBERS > VOTERS) {
-    throw new RangeError(`MEMBERS is a list of names, or a count from 1 to ${VOTERS}, and not ${MEMBERS}`);
+    throw new RangeError(
+      `MEMBERS is a list of names, or a count from 1 to ${VOTERS}, and not ${MEMBERS}`,
+    );
   }
   return Array.from({ length: MEMBERS }, (_, index) => `${index + 1}`);
 }
@@ -39,6 +40,7 @@ export const objects = (env) => (env.OBJECTS ? listOf(env.OBJECTS) : members(env
 export function bytesOf(env, name) {
   if (!env[name]) return undefined;
   const bytes = Number(env[name]);
-  if (!(bytes >= 1)) throw new RangeError(`${name} is a number of bytes, and not ${JSON.stringify(env[name])}`);
+  if (!(bytes >= 1))
+    throw new RangeError(`${name} is a number of bytes, and not ${JSON.stringify(env[name])}`);
   return bytes;
 }

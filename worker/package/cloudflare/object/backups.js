@@ -21,7 +21,8 @@ export class Backups {
    * @param {AsyncGenerator<string, void>} source the answers in JSON
    */
   async start(source) {
-    if (this.#starting >= BACKUPS_MAX) throw Object.assign(new Error(TOO_MANY), { code: Code.ResourceExhausted });
+    if (this.#starting >= BACKUPS_MAX)
+      throw Object.assign(new Error(TOO_MANY), { code: Code.ResourceExhausted });
     this.#starting += 1;
     const first = await source.next().finally(() => {
       this.#starting -= 1;
@@ -52,7 +53,9 @@ export class Backups {
             return lines.close();
           }
         } catch (failure) {
-          const { code = Code.Unknown, message } = /** @type {Error & { code?: number }} */ (failure);
+          const { code = Code.Unknown, message } = /** @type {Error & { code?: number }} */ (
+            failure
+          );
           error = { code, message };
         }
         this.#end(backup);

@@ -27,10 +27,15 @@ export async function padded(wait, signal) {
   const spaces = setInterval(() => writer.write(SPACE).catch(leave), SPACE_EVERY_MS);
   writer.write(SPACE).catch(leave);
   writer.closed.catch(leave);
-  answered.finally(() => clearInterval(spaces)).then(async (response) => {
-    await writer.write(new Uint8Array(await response.arrayBuffer()));
-    await (response.ok ? writer.close() : writer.abort(new Error('kvorum: the wait has failed')));
-  }).catch(leave);
+  answered
+    .finally(() => clearInterval(spaces))
+    .then(async (response) => {
+      await writer.write(new Uint8Array(await response.arrayBuffer()));
+      await (response.ok ? writer.close() : writer.abort(new Error('kvorum: the wait has failed')));
+    })
+    .catch(leave);
   // Compression would hold the spaces back.
-  return new Response(readable, { headers: { 'Content-Type': 'application/json', 'Content-Encoding': 'identity' } });
+  return new Response(readable, {
+    headers: { 'Content-Type': 'application/json', 'Content-Encoding': 'identity' },
+  });
 }

@@ -36,7 +36,8 @@ export class R2 {
    */
   constructor(url, env) {
     const [binding, ...prefix] = url.slice('r2://'.length).split('/').filter(Boolean);
-    if (!env[binding]?.put) throw new Error(`ARCHIVE names ${binding}, and r2_buckets has no such binding`);
+    if (!env[binding]?.put)
+      throw new Error(`ARCHIVE names ${binding}, and r2_buckets has no such binding`);
     this.#bucket = env[binding];
     this.#prefix = prefix.map((part) => `${part}/`).join('');
   }
@@ -44,7 +45,9 @@ export class R2 {
   /** @param {string} name @param {Uint8Array} bytes */
   async create(name, bytes) {
     const onlyIf = new Headers({ 'If-None-Match': '*' });
-    return await this.#bucket.put(this.#prefix + name, bytes, { onlyIf }).catch(transient) !== null;
+    return (
+      (await this.#bucket.put(this.#prefix + name, bytes, { onlyIf }).catch(transient)) !== null
+    );
   }
 
   /** @param {string} name @param {Uint8Array} bytes */
@@ -66,12 +69,18 @@ export class R2 {
 
   /** @param {string} directory @param {string} after */
   async list(directory, after) {
-    const options = { prefix: `${this.#prefix}${directory}/`, ...after && { startAfter: this.#prefix + after } };
+    const options = {
+      prefix: `${this.#prefix}${directory}/`,
+      ...(after && { startAfter: this.#prefix + after }),
+    };
     return this.#list(options, ({ objects }) => objects.map(({ key }) => key), LIST_PAGE);
   }
 
   async directories() {
-    const names = await this.#list({ prefix: this.#prefix, delimiter: '/' }, (page) => page.delimitedPrefixes);
+    const names = await this.#list(
+      { prefix: this.#prefix, delimiter: '/' },
+      (page) => page.delimitedPrefixes,
+    );
     return names.map((name) => name.slice(0, -1));
   }
 

@@ -22,20 +22,24 @@ export async function openSidecar(env) {
   if (url && !/^(r2|s3):\/\//.test(url)) {
     throw new Error('ARCHIVE must be r2://BINDING/PREFIX or s3://BUCKET/PREFIX');
   }
-  const follow = urls ? {
-    upstream: new Upstream(urls.split(','), binding?.fetch.bind(binding)),
-    prefix: text('FOLLOW_PREFIX'),
-    user: text('FOLLOW_USER'),
-    hasCertificate: Boolean(binding),
-  } : undefined;
-  const archive = url ? {
-    storage: url.startsWith('r2') ? new R2(url, env) : new S3(url, env),
-    url,
-    interval: text('ARCHIVE_INTERVAL'),
-    keep: text('ARCHIVE_KEEP'),
-    key: text('ARCHIVE_KEY') && new TextEncoder().encode(text('ARCHIVE_KEY')),
-    restore: text('ARCHIVE_RESTORE'),
-  } : undefined;
+  const follow = urls
+    ? {
+        upstream: new Upstream(urls.split(','), binding?.fetch.bind(binding)),
+        prefix: text('FOLLOW_PREFIX'),
+        user: text('FOLLOW_USER'),
+        hasCertificate: Boolean(binding),
+      }
+    : undefined;
+  const archive = url
+    ? {
+        storage: url.startsWith('r2') ? new R2(url, env) : new S3(url, env),
+        url,
+        interval: text('ARCHIVE_INTERVAL'),
+        keep: text('ARCHIVE_KEEP'),
+        key: text('ARCHIVE_KEY') && new TextEncoder().encode(text('ARCHIVE_KEY')),
+        restore: text('ARCHIVE_RESTORE'),
+      }
+    : undefined;
   const { Sidecar } = await loadSidecar();
   return new Sidecar(follow, archive, MEMORY_BYTES);
 }

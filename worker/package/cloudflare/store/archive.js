@@ -15,8 +15,11 @@ const RETRY_MS = 60_000;
 const REVISION = 1;
 
 /** @param {string} name */
-export const noArchive = (name) => (
-  new EtcdError(Code.FailedPrecondition, `store ${JSON.stringify(name)} has no archive: set STORE_ARCHIVE, or the option archive`));
+export const noArchive = (name) =>
+  new EtcdError(
+    Code.FailedPrecondition,
+    `store ${JSON.stringify(name)} has no archive: set STORE_ARCHIVE, or the option archive`,
+  );
 
 /**
  * A sidecar for the archive of the store with this name.
@@ -28,10 +31,16 @@ export const noArchive = (name) => (
  */
 export function sidecarFor(env, { url, keep, key }, name, moment) {
   const [, binding] = url.match(/^r2:\/\/([^/]+)/) ?? [];
-  if (binding && !env[binding]?.put) throw new TypeError(`a store's archive names ${binding}, and r2_buckets has no such binding`);
+  if (binding && !env[binding]?.put)
+    throw new TypeError(`a store's archive names ${binding}, and r2_buckets has no such binding`);
   // The name is one part of the path, so that no store's archive lies within another's.
   const part = encodeURIComponent(name).replaceAll('.', '%2E');
-  const variables = { ARCHIVE: `${url.replace(/\/+$/, '')}/${part}`, ARCHIVE_KEEP: keep, ARCHIVE_KEY: key, ARCHIVE_RESTORE: moment };
+  const variables = {
+    ARCHIVE: `${url.replace(/\/+$/, '')}/${part}`,
+    ARCHIVE_KEEP: keep,
+    ARCHIVE_KEY: key,
+    ARCHIVE_RESTORE: moment,
+  };
   return openSidecar({ ...env, FOLLOW: '', ARCHIVE_INTERVAL: '', ...variables });
 }
 
@@ -52,13 +61,18 @@ export class Archive {
     this.#settings = settings;
     // The member deletes compacted history only if it knows that the archive has it.
     const archived = field(FromSidecar.Archived, [field(REVISION, running.fields.archived)]);
-    running.host.attach({ start: (/** @type {any} */ { send }) => send(archived), handle() {}, free() {} });
+    running.host.attach({
+      start: (/** @type {any} */ { send }) => send(archived),
+      handle() {},
+      free() {},
+    });
   }
 
   /** Plans an upload, unless one is planned. */
   noteChange() {
     this.#hasChanged = true;
-    if (this.#running.fields.uploadAt === null) this.#save({ uploadAt: Date.now() + this.#settings.intervalMs });
+    if (this.#running.fields.uploadAt === null)
+      this.#save({ uploadAt: Date.now() + this.#settings.intervalMs });
   }
 
   /** @param {number} revision the store's current one */
@@ -77,16 +91,22 @@ export class Archive {
   async uploadChanges() {
     const { uploadAt, name } = this.#running.fields;
     if (uploadAt === null) return;
-    await this.upload().catch((error) => console.error(`kvorum: store ${JSON.stringify(name)} is not archived:`, error.message));
+    await this.upload().catch((error) =>
+      console.error(`kvorum: store ${JSON.stringify(name)} is not archived:`, error.message),
+    );
   }
 
   /** Uploads all changes so far, and returns the archived revision. */
   upload() {
     this.#planRetry();
-    const upload = Promise.resolve(this.#uploading).then(() => this.#running.unlessStopped(this.#upload()));
-    const uploading = upload.catch(() => {}).then(() => {
-      if (this.#uploading === uploading) this.#uploading = undefined;
-    });
+    const upload = Promise.resolve(this.#uploading).then(() =>
+      this.#running.unlessStopped(this.#upload()),
+    );
+    const uploading = upload
+      .catch(() => {})
+      .then(() => {
+        if (this.#uploading === uploading) this.#uploading = undefined;
+      });
     this.#uploading = uploading;
     return upload;
   }
@@ -96,12 +116,17 @@ export class Archive {
     const sidecar = await sidecarFor(env, this.#settings, fields.name);
     this.#hasChanged = false;
     /** @type {number} */
-    const archived = await new Promise((resolve) => host.attach({
-      start: (/** @type {object} */ member) => resolve(sidecar.upload(member, fields.archived)),
-      handle: (/** @type {Uint8Array} */ message) => sidecar.handle(message),
-      free() {},
-    })).finally(() => host.attach(null));
-    this.#save({ archived, uploadAt: this.#hasChanged ? Date.now() + this.#settings.intervalMs : null });
+    const archived = await new Promise((resolve) =>
+      host.attach({
+        start: (/** @type {object} */ member) => resolve(sidecar.upload(member, fields.archived)),
+        handle: (/** @type {Uint8Array} */ message) => sidecar.handle(message),
+        free() {},
+      }),
+    ).finally(() => host.attach(null));
+    this.#save({
+      archived,
+      uploadAt: this.#hasChanged ? Date.now() + this.#settings.intervalMs : null,
+    });
     return archived;
   }
 

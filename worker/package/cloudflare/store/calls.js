@@ -31,10 +31,12 @@ const NAME_BYTES = 256;
 /** Whether a call waits in the queue of a lock or an election. @param {string} path */
 export const waits = (path) => path === '/v3/lock/lock' || path === CAMPAIGN;
 
-export const tooLarge = () => new EtcdError(Code.ResourceExhausted, `a request of more than ${REQUEST_BYTES} bytes of JSON`);
+export const tooLarge = () =>
+  new EtcdError(Code.ResourceExhausted, `a request of more than ${REQUEST_BYTES} bytes of JSON`);
 
 /** @param {string} reason */
-export const invalidToken = (reason) => new EtcdError(Code.Unauthenticated, `etcdserver: invalid auth token: ${reason}`);
+export const invalidToken = (reason) =>
+  new EtcdError(Code.Unauthenticated, `etcdserver: invalid auth token: ${reason}`);
 
 /** @param {Caller} caller */
 export function checkExpiry({ expires = Infinity }) {
@@ -46,7 +48,9 @@ export function checkName(name) {
   const isText = typeof name === 'string' && !/\p{Surrogate}/u.test(name);
   if (!isText || name === '' || new TextEncoder().encode(name).length > NAME_BYTES) {
     const given = isText && name ? 'a longer one' : shown(name);
-    throw new TypeError(`the name of a store is a text of 1 to ${NAME_BYTES} bytes, and not ${given}`);
+    throw new TypeError(
+      `the name of a store is a text of 1 to ${NAME_BYTES} bytes, and not ${given}`,
+    );
   }
 }
 
@@ -60,7 +64,13 @@ export function refusal(error) {
   const text = String(error?.message ?? error);
   if (error instanceof EtcdError) return { code: error.code, text };
   // A watch that is refused for a wrong option must end, and not try again for ever.
-  return { code: error instanceof TypeError || error instanceof RangeError ? Code.InvalidArgument : Code.FailedPrecondition, text };
+  return {
+    code:
+      error instanceof TypeError || error instanceof RangeError
+        ? Code.InvalidArgument
+        : Code.FailedPrecondition,
+    text,
+  };
 }
 
 /** Returns the message in an answer, or throws its error. @param {Answer} answer */
@@ -77,8 +87,8 @@ export function resultOf({ code, text }) {
  */
 export function parseRequest(text) {
   /** @type {(name: string, value: unknown, context?: { source?: string }) => unknown} */
-  const exactly = (_, value, context) => (
-    typeof value === 'number' && !Number.isSafeInteger(value) ? context?.source : value);
+  const exactly = (_, value, context) =>
+    typeof value === 'number' && !Number.isSafeInteger(value) ? context?.source : value;
   try {
     const request = JSON.parse(text.trim() || '{}', /\d{16}/.test(text) ? exactly : undefined);
     if (request?.constructor === Object) return request;
@@ -94,14 +104,16 @@ export function parseRequest(text) {
  * @param {any} message
  * @param {string} name
  */
-export const fieldOf = (message, name) => (
-  message[name] ?? message[name.replace(/_(.)/g, (_, letter) => letter.toUpperCase())] ?? undefined);
+export const fieldOf = (message, name) =>
+  message[name] ?? message[name.replace(/_(.)/g, (_, letter) => letter.toUpperCase())] ?? undefined;
 
 /** The bytes of a field in base64, in either alphabet. @param {unknown} field */
 export function bytesOf(field = '') {
   try {
     if (typeof field === 'string') {
-      return Uint8Array.from(atob(field.replaceAll('-', '+').replaceAll('_', '/')), (char) => char.charCodeAt(0));
+      return Uint8Array.from(atob(field.replaceAll('-', '+').replaceAll('_', '/')), (char) =>
+        char.charCodeAt(0),
+      );
     }
   } catch {
     // The error below serves for all fields that cannot be read.

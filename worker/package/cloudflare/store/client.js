@@ -46,11 +46,16 @@ class StoreClient extends Client {
 
   /** @param {any} file */
   async restore(file) {
-    const isFile = [ReadableStream, Blob, ArrayBuffer].some((kind) => file instanceof kind) || ArrayBuffer.isView(file);
-    if (!isFile) throw new TypeError(`a backup is a stream, a Blob or bytes, and not ${shown(file)}`);
+    const isFile =
+      [ReadableStream, Blob, ArrayBuffer].some((kind) => file instanceof kind) ||
+      ArrayBuffer.isView(file);
+    if (!isFile)
+      throw new TypeError(`a backup is a stream, a Blob or bytes, and not ${shown(file)}`);
     // RPC carries only streams of bytes.
     const pieces = new Response(file).body;
-    return resultOf(await this.#remote.call('kvorumRestore', [streamOf(/** @type {any} */ (pieces).values())]));
+    return resultOf(
+      await this.#remote.call('kvorumRestore', [streamOf(/** @type {any} */ (pieces).values())]),
+    );
   }
 
   async export() {
@@ -96,7 +101,7 @@ function streamOf(pieces) {
       stream.close();
       return stream.byobRequest?.respond(0);
     },
-    cancel: async () => void await pieces.return(undefined),
+    cancel: async () => void (await pieces.return(undefined)),
   });
 }
 
@@ -124,14 +129,20 @@ async function* blobs(body) {
  * @param {AsyncIterable<import('../../index.js').KeyValue<Uint8Array>>} pairs
  */
 async function* exported(cluster, { cluster_id: id, revision }, pairs) {
-  const hash = new (/** @type {any} */ (crypto).DigestStream)('SHA-256');
+  const hash = new /** @type {any} */ (crypto).DigestStream('SHA-256');
   const writer = hash.getWriter();
   const hashed = async (/** @type {object} */ record) => {
     const bytes = toBytes(`${JSON.stringify(record)}\n`);
     await writer.write(bytes);
     return bytes;
   };
-  yield hashed({ kvorum: 'export', version: 1, cluster, cluster_id: BigInt(id).toString(16), revision });
+  yield hashed({
+    kvorum: 'export',
+    version: 1,
+    cluster,
+    cluster_id: BigInt(id).toString(16),
+    revision,
+  });
   let keys = 0;
   for await (const { key, value, createRevision, modRevision, version } of pairs) {
     keys += 1;
@@ -144,6 +155,8 @@ async function* exported(cluster, { cluster_id: id, revision }, pairs) {
     });
   }
   await writer.close();
-  const sha256 = Array.from(new Uint8Array(await hash.digest), (byte) => byte.toString(16).padStart(2, '0')).join('');
+  const sha256 = Array.from(new Uint8Array(await hash.digest), (byte) =>
+    byte.toString(16).padStart(2, '0'),
+  ).join('');
   yield toBytes(`${JSON.stringify({ keys: `${keys}`, sha256 })}\n`);
 }

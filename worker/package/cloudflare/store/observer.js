@@ -30,17 +30,21 @@ export class Observer {
   resume() {
     const [connection, state] = [this.#connection, this.#state];
     if (!state) return;
-    this.#stream = connection.running.services.open(OBSERVE, (/** @type {import('./calls.js').Answer} */ answer) => {
-      if (answer.code !== 0) {
-        connection.close(answer);
-        return;
-      }
-      const { kv } = JSON.parse(answer.text);
-      const told = `${kv.create_revision} ${kv.mod_revision}`;
-      if (told === state.told) return;
-      connection.save(Object.assign(state, { told }));
-      connection.sendResult(answer.text);
-    }, connection.caller.user);
+    this.#stream = connection.running.services.open(
+      OBSERVE,
+      (/** @type {import('./calls.js').Answer} */ answer) => {
+        if (answer.code !== 0) {
+          connection.close(answer);
+          return;
+        }
+        const { kv } = JSON.parse(answer.text);
+        const told = `${kv.create_revision} ${kv.mod_revision}`;
+        if (told === state.told) return;
+        connection.save(Object.assign(state, { told }));
+        connection.sendResult(answer.text);
+      },
+      connection.caller.user,
+    );
     this.#stream.say(JSON.stringify({ name: state.name }));
   }
 

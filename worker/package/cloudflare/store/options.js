@@ -13,25 +13,35 @@ const UNIT_MS = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 /** @param {Record<string, any>} env @returns {StoreOptions} */
 export function optionsOfVariables(env) {
   const value = (/** @type {string} */ name) => env[`STORE_${name}`] || undefined;
-  const numeric = (/** @type {string} */ name) => (/^\d+$/.test(value(name)) ? Number(value(name)) : value(name));
+  const numeric = (/** @type {string} */ name) =>
+    /^\d+$/.test(value(name)) ? Number(value(name)) : value(name);
   return {
     quotaBytes: numeric('QUOTA_BYTES'),
     history: numeric('HISTORY'),
     archive: value('ARCHIVE') && {
-      url: value('ARCHIVE'), interval: value('ARCHIVE_INTERVAL'), keep: value('ARCHIVE_KEEP'), key: value('ARCHIVE_KEY'),
+      url: value('ARCHIVE'),
+      interval: value('ARCHIVE_INTERVAL'),
+      keep: value('ARCHIVE_KEEP'),
+      key: value('ARCHIVE_KEY'),
     },
   };
 }
 
 /** Checks the options, and fills in the defaults. @param {StoreOptions} options */
 export function settingsOf(options) {
-  if (options instanceof Promise) throw new TypeError('the method options of a Store must not be async');
+  if (options instanceof Promise)
+    throw new TypeError('the method options of a Store must not be async');
   checkOptions('a Store', options, ['quotaBytes', 'history', 'archive']);
   const { quotaBytes = QUOTA_BYTES, history = '24h', archive } = options;
   if (!Number.isSafeInteger(quotaBytes) || quotaBytes < 1 || quotaBytes > QUOTA_BYTES) {
-    throw new RangeError(`a store's quota is a number of bytes up to ${QUOTA_BYTES}, and not ${shown(quotaBytes)}`);
+    throw new RangeError(
+      `a store's quota is a number of bytes up to ${QUOTA_BYTES}, and not ${shown(quotaBytes)}`,
+    );
   }
-  return { limits: { quotaBytes, ...historyOf(history) }, archive: archive ? archiveOf(archive) : undefined };
+  return {
+    limits: { quotaBytes, ...historyOf(history) },
+    archive: archive ? archiveOf(archive) : undefined,
+  };
 }
 
 /** @param {string | number} history */
@@ -40,16 +50,22 @@ function historyOf(history) {
   if (Number.isSafeInteger(history) && Number(history) > 0) return { historyRevisions: history };
   const historyMs = milliseconds(history);
   if (historyMs) return { historyMs };
-  throw new RangeError(`a store's history is a time such as '24h', a number of revisions or 'all', and not ${shown(history)}`);
+  throw new RangeError(
+    `a store's history is a time such as '24h', a number of revisions or 'all', and not ${shown(history)}`,
+  );
 }
 
 /** @param {import('../index.js').ArchiveOptions} archive */
 function archiveOf(archive) {
   checkOptions("a store's archive", archive, ['url', 'interval', 'keep', 'key']);
   const { url, interval = '1m', keep, key } = archive;
-  if (!/^(r2|s3):\/\/[^/]/.test(url)) throw new TypeError("a store's archive is r2://BINDING/PREFIX or s3://BUCKET/PREFIX");
+  if (!/^(r2|s3):\/\/[^/]/.test(url))
+    throw new TypeError("a store's archive is r2://BINDING/PREFIX or s3://BUCKET/PREFIX");
   const intervalMs = milliseconds(interval);
-  if (!intervalMs) throw new RangeError(`the interval of a store's archive is a time such as '1m', and not ${shown(interval)}`);
+  if (!intervalMs)
+    throw new RangeError(
+      `the interval of a store's archive is a time such as '1m', and not ${shown(interval)}`,
+    );
   return { url, intervalMs, keep, key };
 }
 

@@ -15,12 +15,22 @@ const NO_FILES = `the assets have no ${FILES}: copy node_modules/kvorum/page the
 /** @type {typeof import('../index.js').servePage} */
 export async function servePage(request, stores, options) {
   checkBinding(stores);
-  checkOptions('servePage', options, ['secret', 'store', 'access', 'base', 'assets', 'locationHint']);
+  checkOptions('servePage', options, [
+    'secret',
+    'store',
+    'access',
+    'base',
+    'assets',
+    'locationHint',
+  ]);
   const { base, assets } = options;
   if (!/^\/([\w.~%!$()*+,=:@-]+\/)*$/.test(base)) {
-    throw new TypeError(`base is a percent-encoded path that begins and ends with a slash, and not ${shown(base)}`);
+    throw new TypeError(
+      `base is a percent-encoded path that begins and ends with a slash, and not ${shown(base)}`,
+    );
   }
-  if (!assets?.fetch) throw new TypeError('assets is the binding of the static assets, such as env.ASSETS');
+  if (!assets?.fetch)
+    throw new TypeError('assets is the binding of the static assets, such as env.ASSETS');
   const admit = admission(options);
   const url = new URL(request.url);
   if (`${url.pathname}/` === base) return redirect(base + url.search);
@@ -30,16 +40,23 @@ export async function servePage(request, stores, options) {
     const cookie = request.headers.get('Cookie')?.match(`(?:^|; )${COOKIE}=([^;]*)`)?.[1];
     const caller = await admit(request, given ?? cookie);
     if (caller.access !== 'admin') {
-      throw new EtcdError(Code.PermissionDenied, "etcdserver: permission denied: the page needs the access 'admin'");
+      throw new EtcdError(
+        Code.PermissionDenied,
+        "etcdserver: permission denied: the page needs the access 'admin'",
+      );
     }
     if (given !== null && 'secret' in options) {
       const secure = url.protocol === 'https:' ? '; Secure' : '';
-      return redirect(base, { 'Set-Cookie': `${COOKIE}=${given}; Path=${base}; HttpOnly; SameSite=Lax${secure}` });
+      return redirect(base, {
+        'Set-Cookie': `${COOKIE}=${given}; Path=${base}; HttpOnly; SameSite=Lax${secure}`,
+      });
     }
     const name = url.pathname.slice(base.length);
     if (`/${name}` !== RELAY) return await file(assets, new URL(FILES + name, url), base);
     checkOrigin(request);
-    return await new Remote(stores, caller, options).fetch(url.origin + RELAY, { Upgrade: request.headers.get('Upgrade') ?? '' });
+    return await new Remote(stores, caller, options).fetch(url.origin + RELAY, {
+      Upgrade: request.headers.get('Upgrade') ?? '',
+    });
   } catch (error) {
     if (error instanceof EtcdError) return refuse(error);
     throw error;
@@ -47,7 +64,8 @@ export async function servePage(request, stores, options) {
 }
 
 /** @param {string} path @param {Record<string, string>} [headers] */
-const redirect = (path, headers) => new Response(null, { status: 302, headers: { Location: path, ...headers } });
+const redirect = (path, headers) =>
+  new Response(null, { status: 302, headers: { Location: path, ...headers } });
 
 /**
  * @param {import('../index.js').PageOptions['assets']} assets
@@ -56,12 +74,20 @@ const redirect = (path, headers) => new Response(null, { status: 302, headers: {
  */
 async function file(assets, url, base) {
   const response = await assets.fetch(new Request(url));
-  if (url.pathname === `${FILES}build.json` && response.ok) return Response.json({ ...await response.json(), members: false });
+  if (url.pathname === `${FILES}build.json` && response.ok)
+    return Response.json({ ...(await response.json()), members: false });
   if (url.pathname !== FILES) return response;
   const html = await response.text();
   if (!html.includes('kvorum-build')) throw new EtcdError(Code.NotFound, NO_FILES);
   // The page adds `/relay` to this path.
-  const based = html.replace('</head>', () => `<meta name="kvorum-base" content="${base.slice(0, -1)}"></head>`);
-  const headers = { 'Content-Type': 'text/html; charset=utf-8', 'Cache-Control': 'no-store', 'X-Frame-Options': 'SAMEORIGIN' };
+  const based = html.replace(
+    '</head>',
+    () => `<meta name="kvorum-base" content="${base.slice(0, -1)}"></head>`,
+  );
+  const headers = {
+    'Content-Type': 'text/html; charset=utf-8',
+    'Cache-Control': 'no-store',
+    'X-Frame-Options': 'SAMEORIGIN',
+  };
   return new Response(based, { headers });
 }

@@ -10,8 +10,13 @@
  */
 
 /** @param {string} name @returns {Fields} */
-export const newFields = (name) => (
-  { name, token: crypto.randomUUID(), secret: crypto.randomUUID(), archived: 1, uploadAt: null });
+export const newFields = (name) => ({
+  name,
+  token: crypto.randomUUID(),
+  secret: crypto.randomUUID(),
+  archived: 1,
+  uploadAt: null,
+});
 
 /** @param {ObjectState} ctx @returns {Fields | undefined} */
 export function readFields({ storage: { sql } }) {

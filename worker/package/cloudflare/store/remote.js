@@ -11,7 +11,9 @@ import { CALLER_HEADER, MARKER, checkName } from './calls.js';
 /** @param {import('../index.js').Stores} stores */
 export function checkBinding(stores) {
   if (typeof stores?.idFromName !== 'function') {
-    throw new TypeError('the stores are a binding such as env.STORES: add it to durable_objects in wrangler.jsonc');
+    throw new TypeError(
+      'the stores are a binding such as env.STORES: add it to durable_objects in wrangler.jsonc',
+    );
   }
 }
 
@@ -58,7 +60,9 @@ export class Remote {
   async fetch(url, headers, more) {
     const caller = encodeURIComponent(JSON.stringify({ ...this.#caller, ...more }));
     try {
-      return await this.#stub().fetch(new URL(url, 'https://store'), { headers: { ...headers, [CALLER_HEADER]: caller } });
+      return await this.#stub().fetch(new URL(url, 'https://store'), {
+        headers: { ...headers, [CALLER_HEADER]: caller },
+      });
     } catch (error) {
       throw this.#lost(error);
     }
@@ -99,17 +103,19 @@ export class Remote {
       if (data.startsWith(MARKER)) Promise.resolve(heard).then(() => say(data));
       else heard = hear(data);
     };
-    this.fetch(path, { Upgrade: 'websocket' }, { user }).then(async (response) => {
-      socket = response.webSocket;
-      if (!socket) throw await errorOf(response);
-      socket.accept();
-      socket.addEventListener('message', read);
-      const closed = () => fail(this.#lost(new Error('the connection was closed')));
-      socket.addEventListener('close', closed);
-      socket.addEventListener('error', closed);
-      if (isOver) end();
-      else early.splice(0).forEach(say);
-    }).catch(fail);
+    this.fetch(path, { Upgrade: 'websocket' }, { user })
+      .then(async (response) => {
+        socket = response.webSocket;
+        if (!socket) throw await errorOf(response);
+        socket.accept();
+        socket.addEventListener('message', read);
+        const closed = () => fail(this.#lost(new Error('the connection was closed')));
+        socket.addEventListener('close', closed);
+        socket.addEventListener('error', closed);
+        if (isOver) end();
+        else early.splice(0).forEach(say);
+      })
+      .catch(fail);
     return { say, end };
   }
 
@@ -122,12 +128,18 @@ export class Remote {
     // An overloaded object must not get the call again at once, as it would after `Unavailable`.
     const code = cause.overloaded ? Code.ResourceExhausted : Code.Unavailable;
     const more = { unsent: false, cause };
-    return new EtcdError(code, `store ${JSON.stringify(this.#caller.store)}: ${cause.message}`, more);
+    return new EtcdError(
+      code,
+      `store ${JSON.stringify(this.#caller.store)}: ${cause.message}`,
+      more,
+    );
   }
 }
 
 /** The error in an object's response. @param {Response} response */
 export async function errorOf(response) {
-  const { code = Code.Unknown, message = response.statusText } = await response.json().catch(() => ({}));
+  const { code = Code.Unknown, message = response.statusText } = await response
+    .json()
+    .catch(() => ({}));
   return new EtcdError(code, message);
 }

@@ -15,7 +15,8 @@ const BACKUP = 'incoming-backup';
 const STORE = 'incoming-store';
 
 /** @typedef {import('../../generated/kvorum_worker.js').Restore} Restore */
-/** @typedef {(store: Restore, files: import('../object/files.js').SqlFiles) => Promise<void>} Source */
+/** @typedef {import('../object/files.js').SqlFiles} SqlFiles */
+/** @typedef {(store: Restore, files: SqlFiles) => Promise<void>} Source */
 
 /** @param {ObjectState} ctx @param {ReadableStream<Uint8Array>} stream @returns {Source} */
 export const fromBackup = (ctx, stream) => async (store, files) => {
@@ -32,7 +33,10 @@ export const fromBackup = (ctx, stream) => async (store, files) => {
   const { BackupReader } = await loadSidecar();
   const reader = refusing(() => new BackupReader({ size, read }, true));
   if (!reader.hasChecksum) {
-    throw new EtcdError(Code.InvalidArgument, 'the backup is refused: it has no checksum, so it is cut off or not from `snapshot save`');
+    throw new EtcdError(
+      Code.InvalidArgument,
+      'the backup is refused: it has no checksum, so it is cut off or not from `snapshot save`',
+    );
   }
   const next = () => refusing(() => reader.nextPart());
   for (let part = next(); part; part = next()) {
@@ -52,15 +56,23 @@ function refusing(read) {
   try {
     return read();
   } catch (error) {
-    throw new EtcdError(Code.InvalidArgument, `the backup is refused: ${/** @type {Error} */ (error).message}`);
+    throw new EtcdError(
+      Code.InvalidArgument,
+      `the backup is refused: ${/** @type {Error} */ (error).message}`,
+    );
   }
 }
 
 /** @param {Parameters<typeof sidecarFor>} archive @returns {Source} */
-export const fromArchive = (...archive) => async (store) => {
-  if (await (await sidecarFor(...archive)).restore(true, store)) return;
-  throw new EtcdError(Code.NotFound, `the archive has nothing of store ${JSON.stringify(archive[2])}`);
-};
+export const fromArchive =
+  (...archive) =>
+  async (store) => {
+    if (await (await sidecarFor(...archive)).restore(true, store)) return;
+    throw new EtcdError(
+      Code.NotFound,
+      `the archive has nothing of store ${JSON.stringify(archive[2])}`,
+    );
+  };
 
 /** Removes the files of a restore that has failed, or was cut off. @param {ObjectState} ctx */
 export function removeIncoming(ctx) {
@@ -96,11 +108,12 @@ export async function replacement(ctx, name, settings, source) {
     if (!readFields(ctx)) await ctx.storage.deleteAll();
     throw error;
   }
-  return () => ctx.storage.transactionSync(() => {
-    const files = openFiles(ctx);
-    for (const file of files.names()) if (file !== STORE) files.remove(file);
-    files.rename(STORE, RESTORED_FILE);
-    writeFields(ctx, fields);
-    wasm.beginLog(options, wasm.Disk.onFiles(files), digest);
-  });
+  return () =>
+    ctx.storage.transactionSync(() => {
+      const files = openFiles(ctx);
+      for (const file of files.names()) if (file !== STORE) files.remove(file);
+      files.rename(STORE, RESTORED_FILE);
+      writeFields(ctx, fields);
+      wasm.beginLog(options, wasm.Disk.onFiles(files), digest);
+    });
 }

@@ -22,14 +22,23 @@ const DATABASE_BYTES = 9e9;
 const CALLS = 1;
 const STOPPED = { code: Code.Unavailable, text: 'kvorum: the store is being restored or deleted' };
 /** The calls that may change what an archive holds. */
-const WRITES = /\/(put|deleterange|txn|compaction|grant|revoke|unlock|proclaim|resign|add|delete|changepw|enable|disable)$/;
+const WRITES =
+  /\/(put|deleterange|txn|compaction|grant|revoke|unlock|proclaim|resign|add|delete|changepw|enable|disable)$/;
 
 /** @param {ObjectState} ctx */
 export const openFiles = (ctx) => new SqlFiles(ctx.storage.sql, DATABASE_BYTES);
 
 /** @param {Fields} fields @param {Settings} settings */
-export const memberOptions = ({ token }, { limits, archive }) => (
-  { cluster: 'default', member: '1', members: ['1'], token, sleeps: true, lowMemory: true, archives: Boolean(archive), ...limits });
+export const memberOptions = ({ token }, { limits, archive }) => ({
+  cluster: 'default',
+  member: '1',
+  members: ['1'],
+  token,
+  sleeps: true,
+  lowMemory: true,
+  archives: Boolean(archive),
+  ...limits,
+});
 
 export class Running {
   /** @type {Archive | undefined} */
@@ -93,7 +102,10 @@ export class Running {
    */
   async ask(path, body, user) {
     if (!this.host.runs) return STOPPED;
-    if (!WRITES.test(path) || (path.endsWith('/txn') && !/put|delete/i.test(body) && !body.includes('\\'))) {
+    if (
+      !WRITES.test(path) ||
+      (path.endsWith('/txn') && !/put|delete/i.test(body) && !body.includes('\\'))
+    ) {
       return this.services.ask(path, body, user);
     }
     // The upload's alarm must be durable with the write; and an upload that begins meanwhile may miss it.

@@ -19,18 +19,37 @@ const LEASES_MAX = 128;
 const TIME_TO_LIVE = /\/lease\/timetolive$/;
 
 const RANGE = [
-  'limit', 'revision', 'sort_order', 'sort_target', 'serializable', 'keys_only', 'count_only',
-  'min_mod_revision', 'max_mod_revision', 'min_create_revision', 'max_create_revision',
+  'limit',
+  'revision',
+  'sort_order',
+  'sort_target',
+  'serializable',
+  'keys_only',
+  'count_only',
+  'min_mod_revision',
+  'max_mod_revision',
+  'min_create_revision',
+  'max_create_revision',
 ];
 const PUT = ['value', 'prev_kv', 'ignore_value', 'ignore_lease'];
-const COMPARE = ['result', 'target', 'version', 'create_revision', 'mod_revision', 'value', 'lease'];
+const COMPARE = [
+  'result',
+  'target',
+  'version',
+  'create_revision',
+  'mod_revision',
+  'value',
+  'lease',
+];
 const WATCH = ['start_revision', 'progress_notify', 'filters', 'prev_kv', 'watch_id', 'fragment'];
 
 /** @param {string} reason */
-const denied = (reason) => new EtcdError(Code.PermissionDenied, `etcdserver: permission denied: ${reason}`);
+const denied = (reason) =>
+  new EtcdError(Code.PermissionDenied, `etcdserver: permission denied: ${reason}`);
 
 /** @param {any} message @param {string[]} names */
-const pick = (message, names) => Object.fromEntries(names.map((name) => [name, fieldOf(message, name)]));
+const pick = (message, names) =>
+  Object.fromEntries(names.map((name) => [name, fieldOf(message, name)]));
 
 /** @param {any} message @param {string} name @param {(part: any) => object} rebuild */
 function part(message, name, rebuild) {
@@ -39,10 +58,11 @@ function part(message, name, rebuild) {
 }
 
 /** @param {any} message @param {string} name @param {(part: any) => object} rebuild */
-const list = (message, name, rebuild) => part(message, name, (items) => {
-  if (!Array.isArray(items)) throw new EtcdError(Code.InvalidArgument, `${name} is not a list`);
-  return items.map((item) => rebuild(item ?? {}));
-});
+const list = (message, name, rebuild) =>
+  part(message, name, (items) => {
+    if (!Array.isArray(items)) throw new EtcdError(Code.InvalidArgument, `${name} is not a list`);
+    return items.map((item) => rebuild(item ?? {}));
+  });
 
 /** Builds one request anew, and notes its leases. */
 class Rebuilder {
@@ -60,17 +80,26 @@ class Rebuilder {
   /** @param {string} path @param {any} message @returns {Record<string, unknown>} */
   request(path, message) {
     switch (path.replace('/kv/lease/', '/lease/')) {
-      case '/v3/kv/range': return this.#range(message);
-      case '/v3/kv/put': return this.#put(message);
-      case '/v3/kv/deleterange': return this.#delete(message);
-      case '/v3/kv/txn': return this.#txn(message, 0);
-      case '/v3/watch': return {
-        ...part(message, 'create_request', (create) => ({ ...this.#keys(create), ...pick(create, WATCH) })),
-        ...part(message, 'cancel_request', (cancel) => pick(cancel, ['watch_id'])),
-        ...part(message, 'progress_request', () => ({})),
-      };
+      case '/v3/kv/range':
+        return this.#range(message);
+      case '/v3/kv/put':
+        return this.#put(message);
+      case '/v3/kv/deleterange':
+        return this.#delete(message);
+      case '/v3/kv/txn':
+        return this.#txn(message, 0);
+      case '/v3/watch':
+        return {
+          ...part(message, 'create_request', (create) => ({
+            ...this.#keys(create),
+            ...pick(create, WATCH),
+          })),
+          ...part(message, 'cancel_request', (cancel) => pick(cancel, ['watch_id'])),
+          ...part(message, 'progress_request', () => ({})),
+        };
       case '/v3/lease/grant':
-        if (leaseId(fieldOf(message, 'ID')) !== 0n) throw denied('a token cannot choose the ID of a lease');
+        if (leaseId(fieldOf(message, 'ID')) !== 0n)
+          throw denied('a token cannot choose the ID of a lease');
         return this.#written(pick(message, ['TTL']));
       case '/v3/lease/revoke':
       case '/v3/lease/keepalive':
@@ -78,19 +107,28 @@ class Rebuilder {
         return this.#written({ ID: this.#lease(message, 'ID'), ...pick(message, ['keys']) });
       case '/v3/lock/lock':
       case '/v3/election/campaign':
-        return this.#written({ name: this.#name(message), lease: this.#lease(message), ...pick(message, ['value']) });
-      case '/v3/lock/unlock': return this.#written({ key: this.#key(message) });
+        return this.#written({
+          name: this.#name(message),
+          lease: this.#lease(message),
+          ...pick(message, ['value']),
+        });
+      case '/v3/lock/unlock':
+        return this.#written({ key: this.#key(message) });
       case '/v3/election/proclaim':
       case '/v3/election/resign':
         return this.#written({
-          ...part(message, 'leader', (leader) => (
-            { key: this.#key(leader), lease: this.#lease(leader), ...pick(leader, ['name', 'rev']) })),
+          ...part(message, 'leader', (leader) => ({
+            key: this.#key(leader),
+            lease: this.#lease(leader),
+            ...pick(leader, ['name', 'rev']),
+          })),
           ...pick(message, ['value']),
         });
       case '/v3/election/leader':
       case '/v3/election/observe':
         return { name: this.#name(message) };
-      default: throw denied("this call needs the access 'admin'");
+      default:
+        throw denied("this call needs the access 'admin'");
     }
   }
 
@@ -101,7 +139,11 @@ class Rebuilder {
 
   /** @param {any} message */
   #put(message) {
-    return this.#written({ key: this.#key(message), lease: this.#lease(message), ...pick(message, PUT) });
+    return this.#written({
+      key: this.#key(message),
+      lease: this.#lease(message),
+      ...pick(message, PUT),
+    });
   }
 
   /** @param {any} message */
@@ -111,7 +153,8 @@ class Rebuilder {
 
   /** @param {any} message @param {number} depth @returns {Record<string, unknown>} */
   #txn(message, depth) {
-    if (depth > DEPTH_MAX) throw new EtcdError(Code.InvalidArgument, 'the transactions are nested too deeply');
+    if (depth > DEPTH_MAX)
+      throw new EtcdError(Code.InvalidArgument, 'the transactions are nested too deeply');
     const operation = (/** @type {any} */ one) => ({
       ...part(one, 'request_range', (range) => this.#range(range)),
       ...part(one, 'request_put', (put) => this.#put(put)),
@@ -156,12 +199,15 @@ class Rebuilder {
   /** @param {any} message */
   #lease(message, name = 'lease') {
     const id = leaseId(fieldOf(message, name));
-    if (id !== 0n && this.leases.add(id).size > LEASES_MAX) throw denied(`a request has at most ${LEASES_MAX} leases`);
+    if (id !== 0n && this.leases.add(id).size > LEASES_MAX)
+      throw denied(`a request has at most ${LEASES_MAX} leases`);
     return `${id}`;
   }
 
   #outside() {
-    return denied(`the token is for the keys that begin with ${JSON.stringify(new TextDecoder().decode(this.#prefix))}`);
+    return denied(
+      `the token is for the keys that begin with ${JSON.stringify(new TextDecoder().decode(this.#prefix))}`,
+    );
   }
 }
 
@@ -176,7 +222,10 @@ const startsWith = (key, prefix) => compare(key.subarray(0, prefix.length), pref
  * @param {string} secret
  */
 async function ownedLease(upper, prefix, secret) {
-  const hash = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(`${secret} ${upper} ${prefix}`));
+  const hash = await crypto.subtle.digest(
+    'SHA-256',
+    new TextEncoder().encode(`${secret} ${upper} ${prefix}`),
+  );
   return (upper << 32n) | BigInt(new DataView(hash).getUint32(0));
 }
 
@@ -196,7 +245,8 @@ export async function confineRequest(caller, path, body, secret) {
   const rebuilder = new Rebuilder(toBytes(prefix), caller.access === 'write');
   const request = rebuilder.request(path, parseRequest(body));
   for (const id of rebuilder.leases) {
-    if (id !== await ownedLease(id >> 32n, prefix, secret)) throw denied('the lease was not granted for this prefix');
+    if (id !== (await ownedLease(id >> 32n, prefix, secret)))
+      throw denied('the lease was not granted for this prefix');
   }
   if (path === '/v3/lease/grant') {
     const [random] = crypto.getRandomValues(new Uint32Array(1));
@@ -215,6 +265,8 @@ export async function confineRequest(caller, path, body, secret) {
 export function confineAnswer({ prefix }, path, { code, text }) {
   if (!prefix || code !== 0 || !TIME_TO_LIVE.test(path)) return { code, text };
   const lease = JSON.parse(text);
-  lease.keys &&= lease.keys.filter((/** @type {string} */ key) => startsWith(bytesOf(key), toBytes(prefix)));
+  lease.keys &&= lease.keys.filter((/** @type {string} */ key) =>
+    startsWith(bytesOf(key), toBytes(prefix)),
+  );
   return { code, text: JSON.stringify(lease) };
 }

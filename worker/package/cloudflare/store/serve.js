@@ -9,7 +9,16 @@ import { checkOptions } from '../../client/options.js';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../generated/constants.js';
 import { JSON_TYPE, errorResponse, line, values } from '../../http/json.js';
 import { REQUEST_BYTES, bearerToken, protocolToken } from '../../http/routes.js';
-import { KEEP_ALIVE, OBSERVE, SNAPSHOT, WATCH, readAll, refusal, tooLarge, waits } from './calls.js';
+import {
+  KEEP_ALIVE,
+  OBSERVE,
+  SNAPSHOT,
+  WATCH,
+  readAll,
+  refusal,
+  tooLarge,
+  waits,
+} from './calls.js';
 import { Remote, checkBinding, errorOf } from './remote.js';
 import { padded } from '../object/padding.js';
 import { admission } from './tokens.js';
@@ -25,7 +34,11 @@ const CORS = {
 /** The renewals in the body of one request. Each is a call to the object. */
 const RENEWALS_MAX = 32;
 /** The answer of `version` in crates/recipes, for callers that name no store. */
-const VERSION = { etcdserver: ETCD_VERSION, etcdcluster: ETCD_CLUSTER_VERSION, storage: ETCD_CLUSTER_VERSION };
+const VERSION = {
+  etcdserver: ETCD_VERSION,
+  etcdcluster: ETCD_CLUSTER_VERSION,
+  storage: ETCD_CLUSTER_VERSION,
+};
 /** A socket for which more waits in the Worker is full. It does not tell when it has room, so it is looked at. */
 const [WAITING_BYTES, ROOM_EVERY_MS] = [256 * 1024, 50];
 
@@ -42,11 +55,13 @@ export async function serveApi(request, stores, options) {
   /** @type {Response} */
   let response;
   try {
-    if (request.method === 'OPTIONS') return new Response(null, { status: 204, headers: hasTokens ? CORS : {} });
+    if (request.method === 'OPTIONS')
+      return new Response(null, { status: 204, headers: hasTokens ? CORS : {} });
     // Clients ask for the version before they log in.
-    if (!token && hasTokens && pathOf(request) === '/version') return Response.json(VERSION, { headers: CORS });
+    if (!token && hasTokens && pathOf(request) === '/version')
+      return Response.json(VERSION, { headers: CORS });
     const user = headers.get('Grpc-Metadata-Token') ?? (hasTokens ? undefined : token);
-    const remote = new Remote(stores, { ...await admit(request, token), user }, options);
+    const remote = new Remote(stores, { ...(await admit(request, token)), user }, options);
     const path = pathOf(request);
     response = await (isSocket ? connectSocket : answer)(request, remote, path);
   } catch (error) {
@@ -56,11 +71,20 @@ export async function serveApi(request, stores, options) {
   }
   const { body, status, webSocket } = response;
   if (webSocket) {
-    return new Response(null, { status, webSocket, headers: socketToken ? { 'Sec-WebSocket-Protocol': 'Bearer' } : {} });
+    return new Response(null, {
+      status,
+      webSocket,
+      headers: socketToken ? { 'Sec-WebSocket-Protocol': 'Bearer' } : {},
+    });
   }
   // Compression would hold back the lines of a stream, and the spaces of a wait.
-  const encoding = LASTING.test(new URL(request.url).pathname) && { 'Content-Encoding': 'identity' };
-  return new Response(body, { status, headers: { ...JSON_TYPE, 'Cache-Control': 'no-store', ...encoding, ...hasTokens && CORS } });
+  const encoding = LASTING.test(new URL(request.url).pathname) && {
+    'Content-Encoding': 'identity',
+  };
+  return new Response(body, {
+    status,
+    headers: { ...JSON_TYPE, 'Cache-Control': 'no-store', ...encoding, ...(hasTokens && CORS) },
+  });
 }
 
 /** The path as etcd would get it. @param {Request} request */
@@ -109,7 +133,10 @@ async function connectSocket(request, remote, path) {
   /** @type {Promise<void> | undefined} */
   let draining;
   const drain = async () => {
-    do await new Promise((resume) => { setTimeout(resume, ROOM_EVERY_MS); });
+    do
+      await new Promise((resume) => {
+        setTimeout(resume, ROOM_EVERY_MS);
+      });
     while (isOpen() && ours.bufferedAmount > WAITING_BYTES);
     draining = undefined;
   };
@@ -126,7 +153,9 @@ async function connectSocket(request, remote, path) {
     end();
   };
   const socket = remote.listen(path, '', { hear, lost });
-  ours.addEventListener('message', ({ data }) => socket.say(typeof data === 'string' ? data : new TextDecoder().decode(data)));
+  ours.addEventListener('message', ({ data }) =>
+    socket.say(typeof data === 'string' ? data : new TextDecoder().decode(data)),
+  );
   ours.addEventListener('close', end);
   ours.addEventListener('error', end);
   return new Response(null, { status: 101, webSocket: theirs });
@@ -134,7 +163,8 @@ async function connectSocket(request, remote, path) {
 
 /** @param {Request} request @param {Remote} remote @param {string} path */
 async function answer(request, remote, path) {
-  if (path.startsWith('/v3') && request.method !== 'POST') throw new EtcdError(Code.Unimplemented, 'Method Not Allowed');
+  if (path.startsWith('/v3') && request.method !== 'POST')
+    throw new EtcdError(Code.Unimplemented, 'Method Not Allowed');
   const body = await (await readAll(request.body, REQUEST_BYTES))?.text();
   if (body === undefined) throw tooLarge();
   if (path === SNAPSHOT) return remote.fetch(path);
@@ -147,7 +177,8 @@ async function answer(request, remote, path) {
   };
   if (path !== KEEP_ALIVE) return new Response((await call(body)).text);
   const renewals = [...values(body)];
-  if (renewals.length > RENEWALS_MAX) throw new EtcdError(Code.ResourceExhausted, `a body has at most ${RENEWALS_MAX} renewals`);
+  if (renewals.length > RENEWALS_MAX)
+    throw new EtcdError(Code.ResourceExhausted, `a body has at most ${RENEWALS_MAX} renewals`);
   return new Response((await Promise.all(renewals.map(call))).map(line).join(''));
 }
 
@@ -162,7 +193,8 @@ async function answer(request, remote, path) {
 function stream(remote, path, body, signal) {
   const { readable, writable } = new TransformStream();
   const writer = writable.getWriter();
-  const write = (/** @type {string} */ text) => writer.write(toBytes(text)).catch(() => socket.end());
+  const write = (/** @type {string} */ text) =>
+    writer.write(toBytes(text)).catch(() => socket.end());
   const finish = (/** @type {string} */ text) => {
     socket.end();
     write(text);

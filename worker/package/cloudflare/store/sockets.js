@@ -12,7 +12,16 @@
 import { Code, EtcdError } from '../../client/error.js';
 import { line, values } from '../../http/json.js';
 import { REQUEST_BYTES } from '../../http/routes.js';
-import { KEEP_ALIVE, MARKER, OBSERVE, WATCH, checkExpiry, refusal, tooLarge, waits } from './calls.js';
+import {
+  KEEP_ALIVE,
+  MARKER,
+  OBSERVE,
+  WATCH,
+  checkExpiry,
+  refusal,
+  tooLarge,
+  waits,
+} from './calls.js';
 import { Observer } from './observer.js';
 import { confineRequest } from './scope.js';
 import { Waiter } from './waiter.js';
@@ -56,7 +65,10 @@ const [PROGRESS_AFTER_MS, PROGRESS_EVERY_MS] = [10, 1000];
 export function acceptSocket(ctx, caller, path) {
   const sockets = ctx.getWebSockets();
   if (sockets.length >= SOCKETS_MAX && sockets.filter(keepUnlessExpired).length >= SOCKETS_MAX) {
-    throw new EtcdError(Code.ResourceExhausted, `kvorum: a store has at most ${SOCKETS_MAX} open watch streams and waiters`);
+    throw new EtcdError(
+      Code.ResourceExhausted,
+      `kvorum: a store has at most ${SOCKETS_MAX} open watch streams and waiters`,
+    );
   }
   const { 0: theirs, 1: ours } = new WebSocketPair();
   ctx.acceptWebSocket(ours);
@@ -128,15 +140,22 @@ export class Sockets {
   noteChange() {
     if (this.#timer || this.#connections.size === 0 || !this.#running.host.runs) return;
     const delay = Math.max(PROGRESS_AFTER_MS, this.#lastRound + PROGRESS_EVERY_MS - Date.now());
-    this.#timer = setTimeout(() => this.#requestProgress().catch(() => {}), Math.min(delay, PROGRESS_EVERY_MS));
+    this.#timer = setTimeout(
+      () => this.#requestProgress().catch(() => {}),
+      Math.min(delay, PROGRESS_EVERY_MS),
+    );
   }
 
   /** Throws if the store has no room for another watch. */
   checkRoomForWatch() {
     let bytes = 0;
-    for (const { task } of this.#connections.values()) bytes += task instanceof Watches ? task.bytes : 0;
+    for (const { task } of this.#connections.values())
+      bytes += task instanceof Watches ? task.bytes : 0;
     if (bytes > ALL_WATCHES_BYTES) {
-      throw new EtcdError(Code.ResourceExhausted, `kvorum: the requests of a store's watches have more than ${ALL_WATCHES_BYTES} bytes`);
+      throw new EtcdError(
+        Code.ResourceExhausted,
+        `kvorum: the requests of a store's watches have more than ${ALL_WATCHES_BYTES} bytes`,
+      );
     }
   }
 
@@ -145,10 +164,14 @@ export class Sockets {
     const waiting = this.#waiting;
     if (waiting.bytes > ALL_WAITING_BYTES && waiting.countedAt !== Date.now()) {
       for (const connection of this.#connections.values()) connection.closeIfStalled();
-      waiting.bytes = [...this.#connections.values()].reduce((sum, connection) => sum + connection.waiting, 0);
+      waiting.bytes = [...this.#connections.values()].reduce(
+        (sum, connection) => sum + connection.waiting,
+        0,
+      );
       waiting.countedAt = Date.now();
     }
-    if (waiting.bytes > ALL_WAITING_BYTES) throw new EtcdError(Code.Unavailable, 'kvorum: too many events wait for slow clients');
+    if (waiting.bytes > ALL_WAITING_BYTES)
+      throw new EtcdError(Code.Unavailable, 'kvorum: too many events wait for slow clients');
     waiting.bytes += bytes;
   }
 
@@ -160,8 +183,10 @@ export class Sockets {
   async #requestProgress() {
     this.#timer = undefined;
     const revision = await this.#running.revision();
-    const lagging = () => [...this.#connections.values()].filter(({ isHeld }) => !isHeld)
-      .flatMap(({ task }) => (task instanceof Watches && task.lags(revision) ? [task] : []));
+    const lagging = () =>
+      [...this.#connections.values()]
+        .filter(({ isHeld }) => !isHeld)
+        .flatMap(({ task }) => (task instanceof Watches && task.lags(revision) ? [task] : []));
     const asked = lagging();
     if (asked.length === 0) return;
     this.#lastRound = Date.now();
@@ -173,7 +198,9 @@ export class Sockets {
 
   /** @param {WebSocket} socket */
   #connection(socket) {
-    const connection = this.#connections.get(socket) ?? new Connection(this.#running, socket, () => this.#connections.delete(socket));
+    const connection =
+      this.#connections.get(socket) ??
+      new Connection(this.#running, socket, () => this.#connections.delete(socket));
     this.#connections.set(socket, connection);
     return connection;
   }
@@ -230,7 +257,9 @@ export class Connection {
     }
     queued.requests += 1;
     queued.bytes += bytes;
-    this.#last = this.#last.then(() => this.#serve(text)).catch((error) => this.close(refusal(error)));
+    this.#last = this.#last
+      .then(() => this.#serve(text))
+      .catch((error) => this.close(refusal(error)));
     await this.#last;
     queued.requests -= 1;
     queued.bytes -= bytes;
@@ -253,9 +282,11 @@ export class Connection {
     if (this.isClosed) return false;
     try {
       checkExpiry(this.caller);
-      if (this.#socket.readyState !== WebSocket.OPEN) throw new EtcdError(Code.Canceled, 'context canceled');
+      if (this.#socket.readyState !== WebSocket.OPEN)
+        throw new EtcdError(Code.Canceled, 'context canceled');
       // Only the events of a stream can be paused.
-      if (!this.task && this.waiting > WAITING_BYTES) throw new EtcdError(TOO_SLOW.code, TOO_SLOW.text);
+      if (!this.task && this.waiting > WAITING_BYTES)
+        throw new EtcdError(TOO_SLOW.code, TOO_SLOW.text);
       if (this.waiting + text.length > MARKER_BYTES) this.running.sockets.reserve(text.length);
       this.#socket.send(text);
       this.#attachment.unread += text.length;
@@ -277,7 +308,8 @@ export class Connection {
   }
 
   closeIfStalled() {
-    if (Date.now() - (this.#attachment.marker?.sentAt ?? Infinity) > STALLED_MS) this.close(TOO_SLOW);
+    if (Date.now() - (this.#attachment.marker?.sentAt ?? Infinity) > STALLED_MS)
+      this.close(TOO_SLOW);
   }
 
   /** Ends all work for the socket, and leaves the socket as it is. */
@@ -307,7 +339,11 @@ export class Connection {
   #mark() {
     const attachment = this.#attachment;
     if (!attachment.marker && attachment.unread > MARKER_BYTES) {
-      attachment.marker = { text: `${MARKER}"${crypto.randomUUID()}"}`, unread: attachment.unread, sentAt: Date.now() };
+      attachment.marker = {
+        text: `${MARKER}"${crypto.randomUUID()}"}`,
+        unread: attachment.unread,
+        sentAt: Date.now(),
+      };
       this.#socket.send(attachment.marker.text);
     }
     this.save(attachment.state);

@@ -17,12 +17,16 @@ import { acceptSocket, closeSocket, isWaiting } from './sockets.js';
 /** @typedef {import('./calls.js').Caller} Caller */
 
 // After the first code `live()` reads its keys again, and after the second one it ends.
-const RESTORED = { code: Code.OutOfRange, text: 'kvorum: the store was restored, and has another history now' };
+const RESTORED = {
+  code: Code.OutOfRange,
+  text: 'kvorum: the store was restored, and has another history now',
+};
 const DELETED = { code: Code.NotFound, text: 'kvorum: the store was deleted' };
 const RESTARTED = { code: Code.Unavailable, text: 'kvorum: the store has restarted' };
 
 /** @param {() => Promise<object>} work */
-const answered = (work) => work().then((result) => ({ code: 0, text: JSON.stringify(result) }), refusal);
+const answered = (work) =>
+  work().then((result) => ({ code: 0, text: JSON.stringify(result) }), refusal);
 
 export class Store extends DurableObject {
   /** @type {Promise<Running> | undefined} */
@@ -38,7 +42,8 @@ export class Store extends DurableObject {
   /** @param {Caller} caller @param {string} path @param {string} body */
   async kvorumCall(caller, path, body) {
     try {
-      if (path === WATCH || path === OBSERVE) throw new EtcdError(Code.InvalidArgument, `${path} is a stream, not a call`);
+      if (path === WATCH || path === OBSERVE)
+        throw new EtcdError(Code.InvalidArgument, `${path} is a stream, not a call`);
       return await (await this.#run(caller.store)).call(caller, path, body);
     } catch (error) {
       return refusal(error);
@@ -72,7 +77,9 @@ export class Store extends DurableObject {
   kvorumDestroy() {
     return this.#inTurn(async () => {
       await this.#uploadChanges();
-      await this.#whileStopped(DELETED, () => Promise.all([this.ctx.storage.deleteAlarm(), this.ctx.storage.deleteAll()]));
+      await this.#whileStopped(DELETED, () =>
+        Promise.all([this.ctx.storage.deleteAlarm(), this.ctx.storage.deleteAll()]),
+      );
       return {};
     });
   }
@@ -81,16 +88,23 @@ export class Store extends DurableObject {
   async fetch(request) {
     try {
       const header = request.headers.get(CALLER_HEADER);
-      if (!header) throw new EtcdError(Code.InvalidArgument, 'reach a store through store(), serveApi() or servePage()');
+      if (!header)
+        throw new EtcdError(
+          Code.InvalidArgument,
+          'reach a store through store(), serveApi() or servePage()',
+        );
       /** @type {Caller} */
       const caller = JSON.parse(decodeURIComponent(header));
       const { pathname } = new URL(request.url);
       const running = await this.#run(caller.store);
-      if (pathname === RELAY && caller.access === 'admin') return await running.acceptConsole(request, caller);
+      if (pathname === RELAY && caller.access === 'admin')
+        return await running.acceptConsole(request, caller);
       if (request.headers.has('Upgrade')) return acceptSocket(this.ctx, caller, pathname);
       await confineRequest(caller, SNAPSHOT, '', running.fields.secret);
       const headers = { 'Grpc-Metadata-Token': caller.user ?? '' };
-      return await running.services.fetch(new Request(new URL(SNAPSHOT, request.url), { method: 'POST', headers }));
+      return await running.services.fetch(
+        new Request(new URL(SNAPSHOT, request.url), { method: 'POST', headers }),
+      );
     } catch (error) {
       return refuse(error);
     }
@@ -149,9 +163,11 @@ export class Store extends DurableObject {
 
   /** Runs a restore or a deletion after the earlier ones. @param {() => Promise<object>} work */
   #inTurn(work) {
-    const answer = Promise.resolve(this.#replacing).then(() => answered(work)).finally(() => {
-      if (this.#replacing === answer) this.#replacing = undefined;
-    });
+    const answer = Promise.resolve(this.#replacing)
+      .then(() => answered(work))
+      .finally(() => {
+        if (this.#replacing === answer) this.#replacing = undefined;
+      });
     this.#replacing = answer;
     return answer;
   }
@@ -180,7 +196,10 @@ export class Store extends DurableObject {
     const failure = await this.ctx.blockConcurrencyWhile(async () => {
       (await this.#started?.catch(() => undefined))?.stop();
       this.#started = undefined;
-      const error = await (async () => work())().then(() => undefined, (thrown) => thrown);
+      const error = await (async () => work())().then(
+        () => undefined,
+        (thrown) => thrown,
+      );
       for (const socket of this.ctx.getWebSockets()) closeSocket(socket, error ? RESTARTED : news);
       return error;
     });

@@ -15,17 +15,21 @@ const SECRET_CHARACTERS = 32;
 const PREFIX_BYTES = 1024;
 
 /** @param {string | ArrayBuffer} data */
-const base64url = (data) => toBase64(data).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
+const base64url = (data) =>
+  toBase64(data).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
 
 /** @param {unknown} secret */
 function checkSecret(secret) {
   if (typeof secret !== 'string' || secret.length < SECRET_CHARACTERS) {
-    throw new TypeError(`the secret is a text of at least ${SECRET_CHARACTERS} characters, such as \`openssl rand -hex 32\` prints`);
+    throw new TypeError(
+      `the secret is a text of at least ${SECRET_CHARACTERS} characters, such as \`openssl rand -hex 32\` prints`,
+    );
   }
 }
 
 /** @param {string} secret */
-const keyOf = (secret) => crypto.subtle.importKey('raw', new TextEncoder().encode(secret), HMAC, false, ['sign', 'verify']);
+const keyOf = (secret) =>
+  crypto.subtle.importKey('raw', new TextEncoder().encode(secret), HMAC, false, ['sign', 'verify']);
 
 /** @param {{ store?: unknown, access?: unknown, prefix?: unknown }} scope @returns {Caller} */
 function checkScope({ store, access, prefix = '' }) {
@@ -33,10 +37,15 @@ function checkScope({ store, access, prefix = '' }) {
   if (access !== 'read' && access !== 'write' && access !== 'admin') {
     throw new TypeError(`access is 'read', 'write' or 'admin', and not ${shown(access)}`);
   }
-  if (typeof prefix !== 'string' || /\p{Surrogate}/u.test(prefix) || toBytes(prefix).length > PREFIX_BYTES) {
+  if (
+    typeof prefix !== 'string' ||
+    /\p{Surrogate}/u.test(prefix) ||
+    toBytes(prefix).length > PREFIX_BYTES
+  ) {
     throw new TypeError(`prefix is a text of at most ${PREFIX_BYTES} bytes`);
   }
-  if (access === 'admin' && prefix) throw new TypeError("the access 'admin' is to the whole store, and has no prefix");
+  if (access === 'admin' && prefix)
+    throw new TypeError("the access 'admin' is to the whole store, and has no prefix");
   return { store, access, prefix };
 }
 
@@ -54,10 +63,20 @@ export async function signToken(secret, scope) {
   checkPrefixIsMeant(scope);
   const { store, access, prefix } = checkScope(scope);
   if (!Number.isFinite(scope.ttl) || scope.ttl <= 0) {
-    throw new TypeError(`ttl is the number of seconds for which the token is valid, and not ${shown(scope.ttl)}`);
+    throw new TypeError(
+      `ttl is the number of seconds for which the token is valid, and not ${shown(scope.ttl)}`,
+    );
   }
-  const claims = { aud: AUDIENCE, sub: store, prefix, access, exp: Math.ceil(Date.now() / 1000 + scope.ttl) };
-  const signed = [{ alg: 'HS256', typ: 'JWT' }, claims].map((part) => base64url(JSON.stringify(part))).join('.');
+  const claims = {
+    aud: AUDIENCE,
+    sub: store,
+    prefix,
+    access,
+    exp: Math.ceil(Date.now() / 1000 + scope.ttl),
+  };
+  const signed = [{ alg: 'HS256', typ: 'JWT' }, claims]
+    .map((part) => base64url(JSON.stringify(part)))
+    .join('.');
   return `${signed}.${base64url(await crypto.subtle.sign(HMAC, await keyOf(secret), new TextEncoder().encode(signed)))}`;
 }
 
@@ -69,12 +88,21 @@ export async function signToken(secret, scope) {
 async function verify(secrets, token) {
   const [, signed, claims, signature] = token.match(/^([\w-]+\.([\w-]+))\.([\w-]{43})$/) ?? [];
   if (!signed) throw invalidToken(token ? 'it is not from signToken' : 'the request has none');
-  const isValid = await Promise.all(secrets.map(async (secret) => (
-    crypto.subtle.verify(HMAC, await keyOf(secret), bytesOf(signature), new TextEncoder().encode(signed)))));
+  const isValid = await Promise.all(
+    secrets.map(async (secret) =>
+      crypto.subtle.verify(
+        HMAC,
+        await keyOf(secret),
+        bytesOf(signature),
+        new TextEncoder().encode(signed),
+      ),
+    ),
+  );
   if (!isValid.includes(true)) throw invalidToken('its signature is wrong');
   try {
     const { aud, sub, prefix, access, exp } = JSON.parse(new TextDecoder().decode(bytesOf(claims)));
-    if (aud !== AUDIENCE || !Number.isFinite(exp * 1000)) throw new TypeError(`it needs exp, and the aud ${AUDIENCE}`);
+    if (aud !== AUDIENCE || !Number.isFinite(exp * 1000))
+      throw new TypeError(`it needs exp, and the aud ${AUDIENCE}`);
     return { ...checkScope({ store: sub, access, prefix }), expires: exp * 1000 };
   } catch (error) {
     throw invalidToken(/** @type {Error} */ (error).message);
@@ -90,7 +118,8 @@ async function verify(secrets, token) {
  */
 export function admission(options) {
   if (!('secret' in options)) {
-    if (!('access' in options)) throw new TypeError('give a secret, or store and access if you have checked the caller');
+    if (!('access' in options))
+      throw new TypeError('give a secret, or store and access if you have checked the caller');
     checkPrefixIsMeant(options);
     const caller = checkScope(options);
     return async (request) => {
@@ -98,7 +127,8 @@ export function admission(options) {
       return caller;
     };
   }
-  if ('access' in options || 'prefix' in options) throw new TypeError('with a secret, access and prefix come from the token');
+  if ('access' in options || 'prefix' in options)
+    throw new TypeError('with a secret, access and prefix come from the token');
   if ('store' in options) checkName(options.store);
   const secrets = /** @type {string[]} */ ([options.secret].flat());
   secrets.forEach(checkSecret);
@@ -106,7 +136,10 @@ export function admission(options) {
     const caller = await verify(secrets, token);
     checkExpiry(caller);
     if (caller.store !== (options.store ?? caller.store)) {
-      throw new EtcdError(Code.PermissionDenied, 'etcdserver: permission denied: the token is for another store');
+      throw new EtcdError(
+        Code.PermissionDenied,
+        'etcdserver: permission denied: the token is for another store',
+      );
     }
     return caller;
   };
@@ -115,6 +148,9 @@ export function admission(options) {
 /** Refuses pages of other origins, whose requests may carry their visitor's cookies. @param {Request} request */
 export function checkOrigin({ headers, url }) {
   if (![null, new URL(url).origin].includes(headers.get('Origin'))) {
-    throw new EtcdError(Code.PermissionDenied, 'etcdserver: permission denied: pages of other origins need a token');
+    throw new EtcdError(
+      Code.PermissionDenied,
+      'etcdserver: permission denied: pages of other origins need a token',
+    );
   }
 }

@@ -23,7 +23,10 @@ const NAME_BYTES = 4096;
 export function checkQueueName(field) {
   const name = bytesOf(field ?? '');
   if (name.length > NAME_BYTES) {
-    throw new EtcdError(Code.InvalidArgument, `kvorum: the name of a lock or an election has at most ${NAME_BYTES} bytes`);
+    throw new EtcdError(
+      Code.InvalidArgument,
+      `kvorum: the name of a lock or an election has at most ${NAME_BYTES} bytes`,
+    );
   }
   return toBase64(name);
 }
@@ -32,7 +35,8 @@ export function checkQueueName(field) {
 const below = (name, rest = '') => concat([bytesOf(name), toBytes(`/${rest}`)]);
 
 /** @param {{ name: string, lease: string }} place */
-const keyOf = ({ name, lease }) => toBase64(below(name, BigInt.asUintN(64, BigInt(lease)).toString(16)));
+const keyOf = ({ name, lease }) =>
+  toBase64(below(name, BigInt.asUintN(64, BigInt(lease)).toString(16)));
 
 export class Waiter {
   #connection;
@@ -50,7 +54,8 @@ export class Waiter {
 
   /** @param {string} text */
   async say(text) {
-    if (this.#hasAsked) throw new EtcdError(Code.InvalidArgument, 'a socket waits for one lock or election');
+    if (this.#hasAsked)
+      throw new EtcdError(Code.InvalidArgument, 'a socket waits for one lock or election');
     this.#hasAsked = true;
     const { running, caller, path } = this.#connection;
     const request = parseRequest(text);
@@ -58,15 +63,26 @@ export class Waiter {
     /** @type {string} */
     const lease = `${leaseId(request.lease ?? 0) || resultOf(await running.call(caller, '/v3/lease/grant', `{"TTL":${LEASE_SECONDS}}`)).ID}`;
     const value = path === CAMPAIGN ? request.value : undefined;
-    const { header, prev_kv: before } = await this.#call('kv/put', { key: keyOf({ name, lease }), value, lease, prev_kv: true });
-    this.#place = { name, lease, created: before?.create_revision ?? header.revision, written: header.revision };
+    const { header, prev_kv: before } = await this.#call('kv/put', {
+      key: keyOf({ name, lease }),
+      value,
+      lease,
+      prev_kv: true,
+    });
+    this.#place = {
+      name,
+      lease,
+      created: before?.create_revision ?? header.revision,
+      written: header.revision,
+    };
     this.#connection.save(this.#place);
     if (this.#connection.isClosed) await this.end();
     else this.resume();
   }
 
   resume() {
-    if (this.#place) this.#wait(this.#place).catch((error) => this.#connection.close(refusal(error)));
+    if (this.#place)
+      this.#wait(this.#place).catch((error) => this.#connection.close(refusal(error)));
   }
 
   hold() {}
@@ -78,7 +94,10 @@ export class Waiter {
     this.#interrupt();
     if (!place) return;
     const key = keyOf(place);
-    const txn = { compare: [{ key, target: 'MOD', mod_revision: place.written }], success: [{ request_delete_range: { key } }] };
+    const txn = {
+      compare: [{ key, target: 'MOD', mod_revision: place.written }],
+      success: [{ request_delete_range: { key } }],
+    };
     // A key that cannot be deleted goes with its lease.
     await this.#call('kv/txn', txn).catch(() => {});
   }
@@ -87,9 +106,22 @@ export class Waiter {
   async #wait(place) {
     const { name, lease, created } = place;
     const key = keyOf(place);
-    const queue = { key: toBase64(below(name)), range_end: toBase64(endOfPrefix(below(name))), keys_only: true };
-    const predecessor = { ...queue, max_create_revision: Number(created) - 1, sort_target: 'CREATE', sort_order: 'DESCEND', limit: 1 };
-    const read = { compare: [{ key, target: 'CREATE', create_revision: created }], success: [{ request_range: predecessor }] };
+    const queue = {
+      key: toBase64(below(name)),
+      range_end: toBase64(endOfPrefix(below(name))),
+      keys_only: true,
+    };
+    const predecessor = {
+      ...queue,
+      max_create_revision: Number(created) - 1,
+      sort_target: 'CREATE',
+      sort_order: 'DESCEND',
+      limit: 1,
+    };
+    const read = {
+      compare: [{ key, target: 'CREATE', create_revision: created }],
+      success: [{ request_range: predecessor }],
+    };
     while (this.#place) {
       const { header, succeeded, responses } = await this.#call('kv/txn', read);
       if (!succeeded) throw new EtcdError(Code.Unknown, 'mutex: session is expired');
@@ -98,7 +130,10 @@ export class Waiter {
         await this.#deletion([older.key, key], Number(header.revision) + 1);
         continue;
       }
-      const answer = this.#connection.path === CAMPAIGN ? { header, leader: { name, key, rev: created, lease } } : { header, key };
+      const answer =
+        this.#connection.path === CAMPAIGN
+          ? { header, leader: { name, key, rev: created, lease } }
+          : { header, key };
       if (!this.#connection.send(JSON.stringify(answer))) return;
       this.#place = undefined;
       this.#connection.save(undefined);
@@ -114,12 +149,20 @@ export class Waiter {
     let stream;
     await new Promise((resolve, reject) => {
       this.#interrupt = () => resolve(undefined);
-      stream = running.services.open(WATCH, (/** @type {import('./calls.js').Answer} */ { code, text }) => {
-        const response = code === 0 ? JSON.parse(text) : {};
-        if (response.events || response.compact_revision) resolve(undefined);
-        else if (code !== 0 || response.canceled) reject(new EtcdError(code || Code.Unknown, response.cancel_reason ?? text));
-      }, caller.user);
-      for (const key of keys) stream.say(JSON.stringify({ create_request: { key, start_revision: revision, filters: ['NOPUT'] } }));
+      stream = running.services.open(
+        WATCH,
+        (/** @type {import('./calls.js').Answer} */ { code, text }) => {
+          const response = code === 0 ? JSON.parse(text) : {};
+          if (response.events || response.compact_revision) resolve(undefined);
+          else if (code !== 0 || response.canceled)
+            reject(new EtcdError(code || Code.Unknown, response.cancel_reason ?? text));
+        },
+        caller.user,
+      );
+      for (const key of keys)
+        stream.say(
+          JSON.stringify({ create_request: { key, start_revision: revision, filters: ['NOPUT'] } }),
+        );
     }).finally(() => stream?.end());
   }
 

@@ -20,7 +20,8 @@ const CREATE = ['key', 'range_end', 'progress_notify', 'filters', 'prev_kv', 'fr
 const ALL = '-1';
 
 /** @param {Watch[]} watches */
-const sizeOf = (watches) => watches.reduce((sum, { create }) => sum + JSON.stringify(create).length + WATCH_BYTES, 0);
+const sizeOf = (watches) =>
+  watches.reduce((sum, { create }) => sum + JSON.stringify(create).length + WATCH_BYTES, 0);
 
 export class Watches {
   /** The size of the requests of these watches, as of the last creation. */
@@ -46,14 +47,20 @@ export class Watches {
     const request = parseRequest(text);
     const given = fieldOf(request, 'create_request');
     if (given) {
-      const create = Object.fromEntries(CREATE.map((name) => [name, fieldOf(given, name)]).filter(([, value]) => value));
+      const create = Object.fromEntries(
+        CREATE.map((name) => [name, fieldOf(given, name)]).filter(([, value]) => value),
+      );
       const watch = { id: '', create, next: Number(fieldOf(given, 'start_revision') ?? 0) };
-      const created = this.#pending.filter(({ isResumed }) => !isResumed).map((pending) => pending.watch);
+      const created = this.#pending
+        .filter(({ isResumed }) => !isResumed)
+        .map((pending) => pending.watch);
       this.bytes = sizeOf([...this.#watches, ...created, watch]);
       this.#connection.running.sockets.checkRoomForWatch();
       if (this.bytes > STATE_BYTES) {
-        throw new EtcdError(Code.InvalidArgument,
-          `kvorum: the requests of one stream's watches have more than ${STATE_BYTES} bytes: use more streams, or a prefix`);
+        throw new EtcdError(
+          Code.InvalidArgument,
+          `kvorum: the requests of one stream's watches have more than ${STATE_BYTES} bytes: use more streams, or a prefix`,
+        );
       }
       this.#pending.push({ watch, isResumed: false });
     } else if (fieldOf(request, 'progress_request')) {
@@ -65,15 +72,24 @@ export class Watches {
 
   resume() {
     // The ID 0 asks for the next free one, so that watch is created first.
-    for (const watch of this.#watches.toSorted((a, b) => Number(b.id === '0') - Number(a.id === '0'))) {
+    for (const watch of this.#watches.toSorted(
+      (a, b) => Number(b.id === '0') - Number(a.id === '0'),
+    )) {
       this.#pending.push({ watch, isResumed: true });
-      this.#open().say(JSON.stringify({ create_request: { ...watch.create, watch_id: watch.id, start_revision: watch.next } }));
+      this.#open().say(
+        JSON.stringify({
+          create_request: { ...watch.create, watch_id: watch.id, start_revision: watch.next },
+        }),
+      );
     }
   }
 
   /** Whether a progress request could advance the watches. @param {number} revision */
   lags(revision) {
-    return this.#watches.some(({ next }) => next <= revision) && this.#watches.every(({ next }) => next <= revision + 1);
+    return (
+      this.#watches.some(({ next }) => next <= revision) &&
+      this.#watches.every(({ next }) => next <= revision + 1)
+    );
   }
 
   requestProgress() {
@@ -94,18 +110,24 @@ export class Watches {
     const { running, caller } = this.#connection;
     const { code, text } = await running.ask('/v3/maintenance/status', '{}', caller.user);
     const { header } = code === 0 ? JSON.parse(text) : { header: {} };
-    const isCurrent = this.#watches.length > 0 && this.#pending.length === 0
-      && this.#watches.every(({ next }) => next === Number(header.revision) + 1);
+    const isCurrent =
+      this.#watches.length > 0 &&
+      this.#pending.length === 0 &&
+      this.#watches.every(({ next }) => next === Number(header.revision) + 1);
     if (isCurrent) this.#connection.sendResult(JSON.stringify({ header, watch_id: ALL }));
     return isCurrent;
   }
 
   #open() {
     const connection = this.#connection;
-    this.#stream ??= connection.running.services.open(WATCH, (/** @type {import('./calls.js').Answer} */ answer) => {
-      if (answer.code === 0) this.#hear(answer.text);
-      else connection.close(answer);
-    }, connection.caller.user);
+    this.#stream ??= connection.running.services.open(
+      WATCH,
+      (/** @type {import('./calls.js').Answer} */ answer) => {
+        if (answer.code === 0) this.#hear(answer.text);
+        else connection.close(answer);
+      },
+      connection.caller.user,
+    );
     return this.#stream;
   }
 
@@ -123,7 +145,8 @@ export class Watches {
       messages = this.#progressed(header, text);
     } else if (!response.fragment) {
       const watch = this.#watches.find((one) => one.id === id);
-      if (watch) watch.next = Math.max(watch.next, Number(events?.at(-1).kv.mod_revision ?? revision) + 1);
+      if (watch)
+        watch.next = Math.max(watch.next, Number(events?.at(-1).kv.mod_revision ?? revision) + 1);
     }
     this.#connection.save(this.#watches);
     for (const message of messages) this.#connection.sendResult(message);
@@ -131,7 +154,9 @@ export class Watches {
 
   /** @param {any} response @param {string} text @returns {string[]} the messages for the client */
   #created(response, text) {
-    const { watch, isResumed } = /** @type {{ watch: Watch, isResumed: boolean }} */ (this.#pending.shift());
+    const { watch, isResumed } = /** @type {{ watch: Watch, isResumed: boolean }} */ (
+      this.#pending.shift()
+    );
     if (isResumed && !response.canceled) return [];
     if (isResumed) {
       this.#watches = this.#watches.filter((one) => one !== watch);
@@ -152,7 +177,9 @@ export class Watches {
     for (const watch of advanced) watch.next = next;
     // A store at rest sends no periodic notifications, and clients need them to resume after a restart.
     const notified = advanced.filter(({ create }) => create.progress_notify);
-    const messages = notified.map(({ id }) => JSON.stringify({ header, watch_id: id === '0' ? undefined : id }));
+    const messages = notified.map(({ id }) =>
+      JSON.stringify({ header, watch_id: id === '0' ? undefined : id }),
+    );
     if (this.#wantsProgress) messages.push(text);
     this.#wantsProgress = false;
     return messages;

@@ -47,7 +47,12 @@ export class StoreWay {
       if (error) fail(new EtcdError(error.code, error.message));
       else hear(result ?? JSON.parse(text));
     };
-    const socket = this.#remote.listen(path, JSON.stringify(request), { hear: read, lost: fail }, user);
+    const socket = this.#remote.listen(
+      path,
+      JSON.stringify(request),
+      { hear: read, lost: fail },
+      user,
+    );
     this.#streams.add(fail);
     return { end };
   }
