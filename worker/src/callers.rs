@@ -183,13 +183,6 @@ fn send_error(host: &Host, (session, id): (u64, u64), error: &Error) {
     host.answer(session as f64, id as f64, error.code() as u32, error.text());
 }
 
-/// The HTTP status of etcd's gateway for a gRPC code.
-#[wasm_bindgen(js_name = httpStatus)]
-#[must_use]
-pub fn http_status(code: i32) -> u16 {
-    gateway::http_status(code)
-}
-
 #[wasm_bindgen]
 impl Member {
     /// Handles a request of a client at this host: JSON with a path of etcd's gateway, or a health

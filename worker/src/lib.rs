@@ -25,7 +25,6 @@ mod panic;
 mod recipes;
 mod restore;
 
-pub use callers::http_status;
 pub use config::Options;
 pub use glance::glance;
 pub use host::Host;
