@@ -72,6 +72,11 @@ impl Member {
         *self.state.borrow()
     }
 
+    /// The revision that a replica has reached; 0 while it lacks a part of the history.
+    pub(crate) fn reached(&self) -> i64 {
+        self.state().reached
+    }
+
     pub(crate) fn set_state(&self, state: MemberState) {
         self.state.send_replace(state);
     }

@@ -7,16 +7,22 @@
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::fmt;
-use std::sync::atomic::Ordering;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use api::follow::{FollowRequest, OutOfBand, VerifyResponse};
 use api::kv::{KeyValue, RangeRequest, RangeResponse};
 use api::maintenance::{HashKvRequest, HashKvResponse};
 use api::{Bytes, Code, Error, Result, prefix_range};
+use tokio::sync::Notify;
 
-use super::replica::Replica;
+use super::load::load_backup;
+use super::local;
+use super::source::Source;
+use super::status::Status;
 use crate::USER_LOG;
+use crate::member::Member;
 use crate::runtime::sleep;
 
 /// The attempts of a comparison, which a compaction or a lagging member can spoil.
@@ -59,9 +65,24 @@ impl fmt::Display for Comparison {
     }
 }
 
-impl Replica {
+/// Runs the comparisons, and records their results.
+pub(super) struct Comparer {
+    source: Arc<Source>,
+    member: Arc<Member>,
+    status: Arc<Status>,
+    /// Starts a comparison, after an import.
+    wanted: Notify,
+    /// Whether the followed cluster is known to hash a row that no replica has.
+    has_bump: AtomicBool,
+}
+
+impl Comparer {
+    pub(super) fn new(source: Arc<Source>, member: Arc<Member>, status: Arc<Status>) -> Self {
+        Self { source, member, status, wanted: Notify::new(), has_bump: <_>::default() }
+    }
+
     /// Answers `follow verify`.
-    pub(crate) async fn verify(&self) -> VerifyResponse {
+    pub(super) async fn verify(&self) -> VerifyResponse {
         let comparison = self.compare().await;
         let is_equal = match comparison {
             Comparison::Equal { .. } => Some(true),
@@ -70,14 +91,25 @@ impl Replica {
         };
         let text = match self.member.state().differs_at {
             0 => comparison.to_string(),
-            _ => format!("{comparison}. {}", self.advice()),
+            _ => format!("{comparison}. {}", self.status.advice()),
         };
         VerifyResponse { is_equal, text, ..<_>::default() }
     }
 
+    /// Forgets the last result, because a backup is about to be imported.
+    pub(super) fn begin_import(&self, has_bump: bool) {
+        self.has_bump.store(has_bump, Ordering::Relaxed);
+        self.status.update(|report| report.comparison = "not compared".into());
+    }
+
+    /// Starts a comparison in [`compare_after_imports`](Self::compare_after_imports).
+    pub(super) fn end_import(&self) {
+        self.wanted.notify_one();
+    }
+
     pub(super) async fn compare_after_imports(&self) -> Infallible {
         loop {
-            self.comparison_wanted.notified().await;
+            self.wanted.notified().await;
             let comparison = self.compare().await;
             tracing::info!(target: USER_LOG, "comparison with the followed cluster: {comparison}");
         }
@@ -97,13 +129,15 @@ impl Replica {
             }
             Comparison::Equal { .. } if differed => {
                 let equal = OutOfBand { differs_at: Some(0), ..<_>::default() };
-                if let Err(error) = self.propose_out_of_band(equal, <_>::default()).await {
+                if let Err(error) =
+                    local::propose_out_of_band(&self.member, equal, <_>::default()).await
+                {
                     result = Comparison::NotCompared(error);
                 }
             }
             _ => {}
         }
-        self.update_status(|status| status.comparison = result.to_string());
+        self.status.update(|report| report.comparison = result.to_string());
         result
     }
 
@@ -112,7 +146,7 @@ impl Replica {
     async fn compare_patiently(&self) -> Comparison {
         let mut result = self.compare_once().await.unwrap_or_else(Comparison::NotCompared);
         for _ in 1..TRIES {
-            if matches!(result, Comparison::Equal { .. }) || self.is_source_down() {
+            if matches!(result, Comparison::Equal { .. }) || self.status.is_source_down() {
                 break;
             }
             sleep(RETRY_DELAY).await;
@@ -145,7 +179,8 @@ impl Replica {
                 return Ok(Comparison::Equal { revision, method: Method::Hash });
             }
             // Only a backup shows whether a bumped revision is the cause.
-            self.has_bump.store(self.load_backup().await?.has_bump, Ordering::Relaxed);
+            let has_bump = load_backup(&self.source, &self.status).await?.has_bump;
+            self.has_bump.store(has_bump, Ordering::Relaxed);
             if has_hash() {
                 return different(format!("HashKV is {ours} here, and {theirs} there"));
             }
@@ -175,10 +210,10 @@ impl Replica {
                 break;
             }
             let compact_revision = theirs.compact_revision.max(0);
-            let compacted = self.local().await?.compact_revision.max(0);
+            let compacted = local::state(&self.member).await?.compact_revision.max(0);
             if compact_revision > compacted && self.member.state().differs_at == 0 {
                 let compaction = FollowRequest { compact_revision, ..<_>::default() };
-                self.propose_out_of_band(<_>::default(), compaction).await?;
+                local::propose_out_of_band(&self.member, <_>::default(), compaction).await?;
             } else if compact_revision != compacted {
                 continue;
             }
@@ -264,7 +299,8 @@ impl Replica {
                 ours.count, theirs.count
             )));
         }
-        let keys = self.changed_keys(revision + 1 - SAMPLE_KEYS as i64, revision).await?;
+        let keys =
+            local::changed_keys(&self.member, revision + 1 - SAMPLE_KEYS as i64, revision).await?;
         self.compare_values(keys, revision).await
     }
 
@@ -276,26 +312,15 @@ impl Replica {
              {revision}: {reason}. Was it restored from a backup? {}",
             self.member.state().followed,
             self.source.settings.urls,
-            self.advice()
+            self.status.advice()
         );
         tracing::error!("{text}");
         let differs = OutOfBand { differs_at: Some(revision), ..<_>::default() };
-        let recorded = self.propose_out_of_band(differs, <_>::default()).await;
-        self.update_status(|_| {});
+        let recorded = local::propose_out_of_band(&self.member, differs, <_>::default()).await;
+        self.status.update(|_| {});
         match recorded {
             Err(Error::NotCapable) => Error::Other(Code::FailedPrecondition, text),
             _ => Error::Unavailable(text),
-        }
-    }
-
-    /// Refuses a client's request if the replica differs from the followed cluster.
-    pub(super) fn check_equal(&self) -> Result<()> {
-        match self.member.state().differs_at {
-            0 => Ok(()),
-            revision => Err(Error::Unavailable(format!(
-                "kvorum: this replica differs from the followed cluster at revision {revision}, \
-                 and serves no clients: `kvorum ctl endpoint status` says what to do"
-            ))),
         }
     }
 }

@@ -14,9 +14,15 @@ use futures_util::FutureExt as _;
 use tokio::sync::watch;
 
 use super::batcher::{Batcher, ChangeBatch};
+use super::compare::Comparer;
+use super::finish::Cutover;
+use super::import::Importer;
 use super::load::NO_SPOOL;
-use super::replica::Replica;
-use super::source::{Answers, Settings};
+use super::source::{Answers, Settings, Source};
+use super::status::Status;
+use super::waits::Waits;
+use super::{local, prefix, unversioned};
+use crate::member::Member;
 use crate::runtime::{sleep, timeout};
 
 const RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -63,10 +69,21 @@ impl Cluster {
 /// The followed cluster no longer has, or does not send, changes that were not replicated yet.
 struct Gap;
 
-impl Replica {
+/// The parts that the feed uses. Its position is in the replicated state.
+pub(super) struct Feed<'a> {
+    pub(super) source: &'a Source,
+    pub(super) member: &'a Member,
+    pub(super) status: &'a Status,
+    pub(super) waits: &'a Waits,
+    pub(super) comparer: &'a Comparer,
+    pub(super) cutover: &'a Cutover,
+    pub(super) importer: Importer<'a>,
+}
+
+impl Feed<'_> {
     /// Runs the feed whenever this member leads, and is not known to differ from the followed
     /// cluster. Returns only on a permanent error, with its text.
-    pub(super) async fn feed(&self) -> String {
+    pub(super) async fn run(&self) -> String {
         let mut logged = None;
         let feeds = |state: &MemberState| state.leads && state.differs_at == 0;
         loop {
@@ -80,19 +97,19 @@ impl Replica {
                 continue;
             }
             // A replica that has data goes on serving it until its disk has more space.
-            let waits_for_disk = error.text().starts_with(NO_SPOOL) && self.reached() > 1;
+            let waits_for_disk = error.text().starts_with(NO_SPOOL) && self.member.reached() > 1;
             if let Error::Other(Code::FailedPrecondition, text) = &error
                 && !waits_for_disk
             {
                 return text.trim_start_matches("kvorum: ").into();
             }
             let text = with_advice(&error);
-            let failure = Some((error.clone(), self.reached()));
+            let failure = Some((error.clone(), self.member.reached()));
             if logged != failure {
                 tracing::warn!("following is interrupted: {text}");
             }
             logged = failure;
-            self.update_status(|status| status.interruption = Some(text));
+            self.status.update(|report| report.interruption = Some(text));
             if waits_for_disk {
                 sleep(NO_SPOOL_DELAY).await;
             } else if error == Error::NoSpace {
@@ -119,33 +136,33 @@ impl Replica {
     async fn follow(&self) -> Result<Infallible, Error> {
         self.member.catch_up().await?;
         // Read the local revision first, so that the followed cluster must have reached it.
-        let revision = self.local().await?.revision;
+        let revision = local::state(self.member).await?.revision;
         let mut newest = self.source.newest().await?;
         let cluster = Cluster::of(&self.source.status().await?);
         // `reached` is 0 until a backup has been imported completely.
-        let mut is_imported = self.reached() > 0;
+        let mut is_imported = self.member.reached() > 0;
         let start =
             FollowRequest { cluster: cluster.id, incomplete: !is_imported, ..<_>::default() };
-        self.propose(start).await?;
-        self.record_prefix().await?;
+        local::propose(self.member, start).await?;
+        prefix::record(self.source, self.member).await?;
         if newest < revision {
             let reason = format!("the followed cluster has gone back to revision {newest}");
-            return Err(self.stop_serving(revision, &reason).await);
+            return Err(self.comparer.stop_serving(revision, &reason).await);
         }
         loop {
             // Open the watch before taking the backup, so that its start cannot be compacted first.
             let mut watch =
                 self.watch(cluster, if is_imported { revision } else { newest }).await?;
             if !is_imported {
-                self.import_backup(cluster.id, newest).await?;
+                self.importer.import_backup(cluster.id, newest).await?;
             }
-            if self.reached() < watch.revision {
+            if self.member.reached() < watch.revision {
                 // The backup is from a member that lags.
-                watch = self.watch(cluster, self.reached()).await?;
+                watch = self.watch(cluster, self.member.reached()).await?;
             }
             // Check the history only now: a later restore of the followed cluster ends the watch.
-            if !is_imported || self.can_resume(revision).await? {
-                self.update_status(|status| status.interruption = None);
+            if !is_imported || self.comparer.can_resume(revision).await? {
+                self.status.update(|report| report.interruption = None);
                 let Gap = tokio::select! {
                     biased;
                     gap = self.replicate_events(cluster, watch) => gap?,
@@ -164,13 +181,13 @@ impl Replica {
     async fn poll(&self, cluster: u64) -> Result<Infallible, Error> {
         loop {
             sleep(POLL_INTERVAL).await;
-            let request = self.poll_unversioned(cluster).await?;
+            let request = unversioned::poll(self.source, self.member, cluster).await?;
             // A late poll must not undo what a cutover has found behind its fence.
             let is_finishing = self.member.state().is_finishing;
             if !is_finishing && (request != FollowRequest { cluster, ..<_>::default() }) {
-                self.propose(request).await?;
+                local::propose(self.member, request).await?;
             }
-            self.notice_undone_cutover().await?;
+            self.cutover.notice_if_undone().await?;
         }
     }
 
@@ -226,19 +243,20 @@ impl Replica {
                 continue;
             }
             // The events are complete if no compaction has reached their first revision so far.
-            if source.is_old && self.source.is_compacted(self.reached()).await? {
+            if source.is_old && self.source.is_compacted(self.member.reached()).await? {
                 return Ok(Gap);
             }
             while let Some(ChangeBatch { rows, more, before }) =
                 batcher.next_batch(!answer.fragment)
             {
                 let request = FollowRequest { cluster, rows, more, before, ..<_>::default() };
-                self.propose(request).await?;
+                local::propose(self.member, request).await?;
             }
             let revision = watch.revision;
-            if !answer.fragment && revision > self.reached() {
+            if !answer.fragment && revision > self.member.reached() {
                 // The changes up to `revision` are outside the prefix: only advance the revision.
-                self.propose(FollowRequest { cluster, revision, ..<_>::default() }).await?;
+                local::propose(self.member, FollowRequest { cluster, revision, ..<_>::default() })
+                    .await?;
             }
             next = self.next_response(&mut watch).await;
         }
@@ -263,7 +281,7 @@ impl Replica {
                 },
                 error = &mut stalled => return Some(Err(error)),
                 _ = failovers.changed() => return Some(Err(self.source.no_answer())),
-                () = self.progress_wanted.notified(), if !*has_all_keys => {}
+                () = self.waits.progress_wanted(), if !*has_all_keys => {}
                 () = sleep(PROGRESS_INTERVAL), if !*has_all_keys => {}
             }
             answers.request_progress();
@@ -275,7 +293,7 @@ impl Replica {
         let mut expected = 0;
         loop {
             sleep(STALL_TIMEOUT).await;
-            if self.reached() < expected {
+            if self.member.reached() < expected {
                 return Error::Unavailable("the watch has stopped reporting changes".into());
             }
             expected = self.source.newest().await.unwrap_or(0);

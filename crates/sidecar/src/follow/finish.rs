@@ -15,6 +15,7 @@
 //! And no alarm is trusted before the cluster has refused a write.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use api::follow::{FOLLOWS, FinishRequest, FinishResponse, FollowRequest, OutOfBand};
 use api::history::GrantedLease;
@@ -23,20 +24,49 @@ use api::lease::{LeaseRevokeRequest, LeaseRevokeResponse};
 use api::maintenance::{AlarmAction, AlarmRequest, AlarmResponse, AlarmType, StatusResponse};
 use api::{Code, Error, Result};
 
-use super::compare::Comparison;
-use super::replica::Replica;
-use super::status::fenced_by_another;
-use super::unversioned::{MAX_LEASES_PER_POLL, UNKNOWN_LEASE_TTL};
-use super::users::Freshness;
+use super::compare::{Comparer, Comparison};
+use super::leader::LeaderCheck;
+use super::local;
+use super::source::Source;
+use super::status::{Status, fenced_by_another};
+use super::unversioned::{self, MAX_LEASES_PER_POLL, UNKNOWN_LEASE_TTL};
+use super::users::{Freshness, Users};
+use super::waits::Waits;
 use crate::USER_LOG;
+use crate::member::Member;
 
-impl Replica {
+/// Runs `follow finish`, one at a time.
+pub(super) struct Cutover {
+    source: Arc<Source>,
+    member: Arc<Member>,
+    status: Arc<Status>,
+    waits: Arc<Waits>,
+    leader: Arc<LeaderCheck>,
+    comparer: Arc<Comparer>,
+    users: Arc<Users>,
+    /// Held while `follow finish` runs at this member.
+    running: tokio::sync::Mutex<()>,
+}
+
+impl Cutover {
+    pub(super) fn new(
+        source: Arc<Source>,
+        member: Arc<Member>,
+        status: Arc<Status>,
+        waits: Arc<Waits>,
+        leader: Arc<LeaderCheck>,
+        comparer: Arc<Comparer>,
+        users: Arc<Users>,
+    ) -> Self {
+        Self { source, member, status, waits, leader, comparer, users, running: <_>::default() }
+    }
+
     /// Blocks writes in the followed cluster, replicates its last changes, and stops following.
-    pub(crate) async fn finish(&self, request: FinishRequest) -> Result<FinishResponse> {
+    pub(super) async fn finish(&self, request: FinishRequest) -> Result<FinishResponse> {
         if !self.source.settings.prefix.is_empty() {
             return Err(refused("this cluster has only the keys of --follow-prefix".into()));
         }
-        let _only_cutover = self.cutover.lock().await;
+        let _only_cutover = self.running.lock().await;
         if self.member.state().follows == Some(false) {
             return Err(refused("this server does not follow another cluster".into()));
         }
@@ -75,18 +105,21 @@ impl Replica {
             ))
         };
         if self.member.state().differs_at == 0 {
-            self.check_fed_now().await?;
+            self.leader.check_fed_now().await?;
             check_source(cluster, &self.source.status().await.map_err(hint)?)?;
             let newest = self.source.newest().await.map_err(hint)?;
             self.check_no_other_fence(cluster, &self.fences().await?)?;
-            self.wait_for_revision(newest).await?;
-            let comparison = self.compare().await;
+            self.waits.for_revision(newest).await?;
+            let comparison = self.comparer.compare().await;
             if !matches!(comparison, Comparison::Different { .. }) {
-                self.update_users(Freshness::Certain, None).await?;
+                self.users.update(Freshness::Certain, None).await?;
                 return Ok(comparison);
             }
         }
-        Err(refused(format!("this replica differs from cluster {cluster:x}. {}", self.advice())))
+        Err(refused(format!(
+            "this replica differs from cluster {cluster:x}. {}",
+            self.status.advice()
+        )))
     }
 
     async fn cut_over(&self, cluster: u64) -> Result<ResponseHeader> {
@@ -101,15 +134,15 @@ impl Replica {
             self.alarm(AlarmAction::Deactivate).await?;
             return Err(refusal);
         }
-        self.wait_for_revision(self.source.newest().await?).await?;
-        let mut request = self.fenced_unversioned(cluster).await?;
+        self.waits.for_revision(self.source.newest().await?).await?;
+        let mut request = unversioned::behind_fence(&self.source, &self.member, cluster).await?;
         while request.granted.len() > MAX_LEASES_PER_POLL {
             let granted = request.granted.split_off(request.granted.len() - MAX_LEASES_PER_POLL);
             let leases = FollowRequest { granted, ..<_>::default() };
-            self.propose_out_of_band(<_>::default(), leases).await?;
+            local::propose_out_of_band(&self.member, <_>::default(), leases).await?;
         }
         // Users come last, because the fence does not keep them from changing.
-        self.update_users(Freshness::Certain, Some(self.member.state().cluster)).await?;
+        self.users.update(Freshness::Certain, Some(self.member.state().cluster)).await?;
         if !self.fences().await?.contains(&self.member.state().cluster) {
             self.log_intent(false).await?;
             return Err(refused(format!(
@@ -117,7 +150,7 @@ impl Replica {
             )));
         }
         let last = FollowRequest { finished: true, ..request };
-        Ok(self.propose_out_of_band(<_>::default(), last).await?.header)
+        Ok(local::propose_out_of_band(&self.member, <_>::default(), last).await?.header)
     }
 
     /// Tries a write that can change nothing: no lease has the id 0.
@@ -145,15 +178,16 @@ impl Replica {
             )));
         }
         // Keys arrive before their leases. Without a lease, such a key would never expire.
-        let mut leases: BTreeSet<i64> = self.keys().await?.values().map(|key| key.lease).collect();
-        for known in self.local().await?.leases {
+        let mut leases: BTreeSet<i64> =
+            local::keys(&self.member).await?.values().map(|key| key.lease).collect();
+        for known in local::state(&self.member).await?.leases {
             leases.remove(&known.id);
         }
         let granted = leases.into_iter().filter(|id| *id != 0);
         let granted = granted.map(|id| GrantedLease { id, ttl: UNKNOWN_LEASE_TTL }).collect();
         let last = FollowRequest { finished: true, granted, ..<_>::default() };
         let serves = OutOfBand { differs_at: Some(0), ..<_>::default() };
-        let header = self.propose_out_of_band(serves, last).await?.header;
+        let header = local::propose_out_of_band(&self.member, serves, last).await?.header;
         tracing::warn!(
             target: USER_LOG,
             "this cluster now accepts writes, after revision {}; nothing fences cluster \
@@ -165,10 +199,10 @@ impl Replica {
 
     /// Withdraws the intent if the followed cluster has no fence of this replica, as after `alarm
     /// disarm`.
-    pub(super) async fn notice_undone_cutover(&self) -> Result<()> {
+    pub(super) async fn notice_if_undone(&self) -> Result<()> {
         let state = self.member.state();
         // A cutover that runs at this member may be about to raise its fence.
-        let Ok(_no_cutover) = self.cutover.try_lock() else { return Ok(()) };
+        let Ok(_no_cutover) = self.running.try_lock() else { return Ok(()) };
         if state.is_finishing && !self.fences().await?.contains(&state.cluster) {
             self.log_intent(false).await?;
         }
@@ -177,8 +211,8 @@ impl Replica {
 
     async fn log_intent(&self, is_finishing: bool) -> Result<()> {
         let intent = OutOfBand { is_finishing: Some(is_finishing), ..<_>::default() };
-        self.propose_out_of_band(intent, <_>::default()).await?;
-        self.update_status(|_| {});
+        local::propose_out_of_band(&self.member, intent, <_>::default()).await?;
+        self.status.update(|_| {});
         Ok(())
     }
 

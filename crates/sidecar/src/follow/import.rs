@@ -10,7 +10,6 @@
 //! This cluster serves no reads until the import is complete.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::Ordering;
 
 use api::follow::FollowRequest;
 use api::history::HistoryRow;
@@ -21,11 +20,14 @@ use mvcc::Revision;
 use mvcc::history::{decode_row_key, history_row};
 
 use super::batcher::{Batcher, ChangeBatch};
-use super::compare::key_differs;
-use super::load::Loaded;
-use super::local::{Local, Version};
-use super::replica::Replica;
+use super::compare::{Comparer, key_differs};
+use super::load::{Loaded, load};
+use super::local::{self, Local, Version};
+use super::source::Source;
+use super::status::Status;
+use super::users::Users;
 use crate::USER_LOG;
+use crate::member::Member;
 
 /// The first sub-revision of synthesized tombstones. It sorts after all real changes.
 const FIRST_TOMBSTONE_SUB: u32 = 1 << 30;
@@ -33,12 +35,22 @@ const FIRST_TOMBSTONE_SUB: u32 = 1 << 30;
 /// The number of new leases in one request, which then has at most 2 MB of them.
 const LEASES_PER_REQUEST: usize = 100_000;
 
-impl Replica {
+/// The parts that an import uses.
+pub(super) struct Importer<'a> {
+    pub(super) source: &'a Source,
+    pub(super) member: &'a Member,
+    pub(super) status: &'a Status,
+    pub(super) comparer: &'a Comparer,
+    pub(super) users: &'a Users,
+}
+
+impl Importer<'_> {
     /// Brings this cluster to the state of a backup. The followed cluster has reached `newest`.
     pub(super) async fn import_backup(&self, cluster: u64, newest: i64) -> Result<()> {
-        let Local { revision, leases, compact_revision: compacted, .. } = self.local().await?;
+        let Local { revision, leases, compact_revision: compacted, .. } =
+            local::state(self.member).await?;
         let compacted = self.source.first_readable(compacted.max(1), newest).await?;
-        let loaded = self.load().await?;
+        let loaded = load(self.source, self.status).await?;
         let Metadata { compact_revision, leases: mut granted, auth } = loaded.metadata.clone();
         let last = loaded.revision;
         // An older state of the followed cluster does not fit to what earlier imports have left.
@@ -63,12 +75,12 @@ impl Replica {
             incomplete: true,
             ..<_>::default()
         };
-        self.has_bump.store(loaded.has_bump, Ordering::Relaxed);
-        self.update_status(|status| status.comparison = "not compared".into());
+        self.comparer.begin_import(loaded.has_bump);
         // End the watches even if no row follows: they may miss changes that were compacted.
-        self.propose(request(ChangeBatch { rows: Vec::new(), more: false, before: 0 })).await?;
+        let empty = ChangeBatch { rows: Vec::new(), more: false, before: 0 };
+        local::propose(self.member, request(empty)).await?;
         let mut batcher = Batcher::default();
-        let mut pass = loaded.pass(self, "importing its data");
+        let mut pass = loaded.pass(self.status, "importing its data");
         while let Some(rows) = pass.next().await? {
             for row in rows {
                 let at = decode_row_key(&row.key)
@@ -81,24 +93,24 @@ impl Replica {
                     self.followed(row).into_iter().for_each(|row| batcher.add(at, row));
                 }
                 while let Some(batch) = batcher.next_batch(false) {
-                    self.propose(request(batch)).await?;
+                    local::propose(self.member, request(batch)).await?;
                 }
             }
         }
         drop((pass, loaded));
         tombstones.into_iter().for_each(|(at, row)| batcher.add(at, row));
         while let Some(batch) = batcher.next_batch(true) {
-            self.propose(request(batch)).await?;
+            local::propose(self.member, request(batch)).await?;
         }
         let live: BTreeSet<i64> = granted.iter().map(|lease| lease.id).collect();
         let ended = leases.iter().map(|lease| lease.id).filter(|id| !live.contains(id)).collect();
         while granted.len() > LEASES_PER_REQUEST {
             let granted = granted.split_off(granted.len() - LEASES_PER_REQUEST);
-            self.propose(FollowRequest { cluster, granted, incomplete: true, ..<_>::default() })
-                .await?;
+            let leases = FollowRequest { cluster, granted, incomplete: true, ..<_>::default() };
+            local::propose(self.member, leases).await?;
         }
         let auth_revision = auth.revision;
-        self.propose(FollowRequest {
+        let complete = FollowRequest {
             cluster,
             revision: last,
             compact_revision,
@@ -106,10 +118,10 @@ impl Replica {
             ended,
             auth: Some(auth),
             ..<_>::default()
-        })
-        .await?;
-        self.imported_users(auth_revision);
-        self.comparison_wanted.notify_one();
+        };
+        local::propose(self.member, complete).await?;
+        self.users.record_import(auth_revision);
+        self.comparer.end_import();
         tracing::info!(target: USER_LOG, "following cluster {cluster:x} from revision {last}");
         Ok(())
     }
@@ -136,16 +148,17 @@ impl Replica {
     ) -> Result<Vec<(Revision, HistoryRow)>> {
         let is_compacted =
             |row: &HistoryRow| decode_row_key(&row.key).is_ok_and(|at| at.main <= compact_revision);
-        let (mut theirs, mut pass) = (BTreeMap::new(), loaded.pass(self, "looking for deletions"));
+        let mut theirs = BTreeMap::new();
+        let mut pass = loaded.pass(self.status, "looking for deletions");
         while let Some(rows) = pass.next().await? {
             let rows = rows.into_iter().take_while(is_compacted);
             theirs.extend(rows.filter_map(|row| self.followed(row)).map(|row| Version::of(&row)));
         }
-        let mut ours = self.keys().await?;
+        let mut ours = local::keys(self.member).await?;
         for (key, theirs) in theirs {
             let ours = ours.remove(&key);
             if theirs.is_some_and(|theirs| theirs.revision <= revision) && ours != theirs {
-                return Err(self.stop_serving(revision, &key_differs(&key)).await);
+                return Err(self.comparer.stop_serving(revision, &key_differs(&key)).await);
             }
         }
         let main = revision + 1;

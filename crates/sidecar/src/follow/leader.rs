@@ -2,19 +2,30 @@
 //! `--follow`.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::time::Duration;
 
 use api::follow::{FOLLOWS, UNFED, WITHOUT_FOLLOW};
 use api::{Error, Result};
 
-use super::replica::Replica;
+use super::status::Status;
 use crate::USER_LOG;
-use crate::member::lock;
+use crate::member::Member;
 use crate::runtime::{sleep, timeout};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-impl Replica {
+/// Asks the leader whether it follows, and keeps the answer in the status.
+pub(super) struct LeaderCheck {
+    member: Arc<Member>,
+    status: Arc<Status>,
+}
+
+impl LeaderCheck {
+    pub(super) fn new(member: Arc<Member>, status: Arc<Status>) -> Self {
+        Self { member, status }
+    }
+
     /// Keeps the status current about the leader.
     pub(super) async fn watch_leader(&self) -> Infallible {
         loop {
@@ -23,14 +34,10 @@ impl Replica {
         }
     }
 
-    pub(super) fn is_unfed(&self) -> bool {
-        lock(&self.status).idle_leader.is_some()
-    }
-
     /// Fails if the leader does not follow. It is asked again before each refusal, because there
     /// may be a new one.
     pub(super) async fn check_fed(&self) -> Result<()> {
-        match self.is_unfed() {
+        match self.status.is_unfed() {
             true => self.check_fed_now().await,
             false => Ok(()),
         }
@@ -47,7 +54,7 @@ impl Replica {
     async fn check_leader(&self) -> Option<u64> {
         let leader = timeout(CHECK_INTERVAL, self.idle_leader()).await.flatten();
         let mut before = None;
-        self.update_status(|status| before = std::mem::replace(&mut status.idle_leader, leader));
+        self.status.update(|report| before = std::mem::replace(&mut report.idle_leader, leader));
         if let Some(id) = leader.filter(|_| leader != before) {
             tracing::warn!(target: USER_LOG, "this replica {}", fed_by_nobody(id));
         }

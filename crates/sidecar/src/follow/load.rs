@@ -11,9 +11,9 @@ use mvcc::Revision;
 use mvcc::history::{decode_row_key, history_row};
 use progress::{Amount, Meter, Output};
 
-use super::replica::Replica;
 use super::source::{Source, normalized, transient};
 use super::spool::{InMemory, Spool};
+use super::status::Status;
 use super::unversioned::with_auth_enabled;
 use crate::USER_LOG;
 use crate::runtime::{now_ms, sleep, timeout};
@@ -58,12 +58,12 @@ impl Loaded {
     }
 
     /// Begins a pass. Its progress is shown under the name `activity`.
-    pub(super) fn pass<'a>(&self, replica: &'a Replica, activity: &str) -> Pass<'a> {
+    pub(super) fn pass<'a>(&self, status: &'a Status, activity: &str) -> Pass<'a> {
         let (parts, keys) = match &self.history {
             History::Backup(backup) => (Some(backup.parts(false)), None),
             History::Keys(rows) => (None, Some(rows.clone())),
         };
-        Pass { parts, keys, count: 0, progress: Progress::new(replica, activity) }
+        Pass { parts, keys, count: 0, progress: Progress::new(status, activity) }
     }
 }
 
@@ -83,31 +83,31 @@ impl Pass<'_> {
 
 /// Shows progress in the log, and in the replica's status until it is dropped.
 struct Progress<'a> {
-    replica: &'a Replica,
-    log: Meter,
-    status: Meter,
+    status: &'a Status,
+    log_meter: Meter,
+    status_meter: Meter,
 }
 
 impl<'a> Progress<'a> {
-    fn new(replica: &'a Replica, activity: &str) -> Self {
+    fn new(status: &'a Status, activity: &str) -> Self {
         let meter = |output| Meter::new(activity, output, Duration::from_millis(now_ms()));
-        Self { replica, log: meter(Output::Log), status: meter(Output::Page) }
+        Self { status, log_meter: meter(Output::Log), status_meter: meter(Output::Page) }
     }
 
     fn show(&mut self, amount: Amount) {
         let now = Duration::from_millis(now_ms());
-        if let Some(line) = self.log.update(now, amount) {
+        if let Some(line) = self.log_meter.update(now, amount) {
             tracing::info!(target: USER_LOG, "{line}");
         }
-        if let Some(line) = self.status.update(now, amount) {
-            self.replica.update_status(|status| status.loading = Some(line));
+        if let Some(line) = self.status_meter.update(now, amount) {
+            self.status.update(|report| report.loading = Some(line));
         }
     }
 }
 
 impl Drop for Progress<'_> {
     fn drop(&mut self) {
-        self.replica.update_status(|status| status.loading = None);
+        self.status.update(|report| report.loading = None);
     }
 }
 
@@ -116,75 +116,70 @@ fn broken(reason: impl ToString) -> Error {
     Error::Unavailable(format!("kvorum: the backup of the followed cluster: {reason}"))
 }
 
-impl Replica {
-    /// Loads a backup. If only a prefix is followed and the backup is larger than the host's
-    /// memory, loads the current keys with that prefix instead, if they are smaller.
-    pub(super) async fn load(&self) -> Result<Loaded> {
-        let source = &self.source;
-        if !source.settings.prefix.is_empty()
-            && u64::try_from(source.status().await?.db_size).unwrap_or(0)
-                > source.settings.memory_bytes
-            && let Some(keys) = source.load_keys().await?
-        {
-            return Ok(keys);
-        }
-        self.load_backup().await
+/// Loads a backup. If only a prefix is followed and the backup is larger than the host's
+/// memory, loads the current keys with that prefix instead, if they are smaller.
+pub(super) async fn load(source: &Source, status: &Status) -> Result<Loaded> {
+    if !source.settings.prefix.is_empty()
+        && u64::try_from(source.status().await?.db_size).unwrap_or(0) > source.settings.memory_bytes
+        && let Some(keys) = source.load_keys().await?
+    {
+        return Ok(keys);
     }
+    load_backup(source, status).await
+}
 
-    /// Loads a backup. It is the state of one member, which may lag behind the others.
-    pub(super) async fn load_backup(&self) -> Result<Loaded> {
-        let backup = Import::open(self.download().await?).map_err(broken)?;
-        let progress = Progress::new(self, "checking its backup");
-        let mut pass = Pass { parts: Some(backup.parts(true)), keys: None, count: 0, progress };
-        let mut revision = 1;
-        // Find an invalid row now: an import that stops halfway leaves the replica without data.
-        while let Some(rows) = pass.next().await? {
-            for HistoryRow { key, value } in rows {
-                revision = decode_row_key(&key).map_err(|damage| broken(damage.0))?.main;
-                if !KeyValue::decode(value).is_ok_and(|pair| !pair.key.is_empty()) {
-                    return Err(broken(Invalid::Row(revision)));
-                }
+/// Loads a backup. It is the state of one member, which may lag behind the others.
+pub(super) async fn load_backup(source: &Source, status: &Status) -> Result<Loaded> {
+    let backup = Import::open(download(source, status).await?).map_err(broken)?;
+    let progress = Progress::new(status, "checking its backup");
+    let mut pass = Pass { parts: Some(backup.parts(true)), keys: None, count: 0, progress };
+    let mut revision = 1;
+    // Find an invalid row now: an import that stops halfway leaves the replica without data.
+    while let Some(rows) = pass.next().await? {
+        for HistoryRow { key, value } in rows {
+            revision = decode_row_key(&key).map_err(|damage| broken(damage.0))?.main;
+            if !KeyValue::decode(value).is_ok_and(|pair| !pair.key.is_empty()) {
+                return Err(broken(Invalid::Row(revision)));
             }
         }
-        let mut metadata = backup.metadata().map_err(broken)?;
-        metadata.compact_revision = metadata.compact_revision.max(0);
-        Ok(Loaded {
-            revision: revision.max(metadata.compact_revision),
-            metadata,
-            has_bump: pass.parts.is_some_and(|parts| parts.has_bump()),
-            history: History::Backup(backup),
-        })
     }
+    let mut metadata = backup.metadata().map_err(broken)?;
+    metadata.compact_revision = metadata.compact_revision.max(0);
+    Ok(Loaded {
+        revision: revision.max(metadata.compact_revision),
+        metadata,
+        has_bump: pass.parts.is_some_and(|parts| parts.has_bump()),
+        history: History::Backup(backup),
+    })
+}
 
-    async fn download(&self) -> Result<Arc<dyn backup::Source>> {
-        // The call also renews the login, which the stream cannot do.
-        self.source.status().await?;
-        let no_space = |reason: String| {
-            Error::Other(Code::FailedPrecondition, format!("{NO_SPOOL}: {reason}"))
+async fn download(source: &Source, status: &Status) -> Result<Arc<dyn backup::Source>> {
+    // The call also renews the login, which the stream cannot do.
+    source.status().await?;
+    let no_space =
+        |reason: String| Error::Other(Code::FailedPrecondition, format!("{NO_SPOOL}: {reason}"));
+    let mut progress = None;
+    let (mut stream, mut spool) = (source.snapshot(), None::<Box<dyn Spool>>);
+    let mut remaining = u64::MAX;
+    while let Some(Some(part)) = timeout(PART_TIMEOUT, stream.next()).await {
+        let part = part.map_err(|error| transient(normalized(error)))?;
+        remaining = part.remaining_bytes;
+        let spool = match &mut spool {
+            Some(spool) => spool,
+            none => {
+                let bytes = remaining.saturating_add(part.blob.len() as u64 + HASH_BYTES);
+                none.insert(source.new_spool(bytes).map_err(no_space)?)
+            }
         };
-        let mut progress = None;
-        let (mut stream, mut spool) = (self.source.snapshot(), None::<Box<dyn Spool>>);
-        let mut remaining = u64::MAX;
-        while let Some(Some(part)) = timeout(PART_TIMEOUT, stream.next()).await {
-            let part = part.map_err(|error| transient(normalized(error)))?;
-            remaining = part.remaining_bytes;
-            let spool = match &mut spool {
-                Some(spool) => spool,
-                none => {
-                    let bytes = remaining.saturating_add(part.blob.len() as u64 + HASH_BYTES);
-                    none.insert(self.source.new_spool(bytes).map_err(no_space)?)
-                }
-            };
-            spool.append(&part.blob).map_err(no_space)?;
-            // The rate counts from the first bytes, which a member of Kvorum sends late.
-            let progress =
-                progress.get_or_insert_with(|| Progress::new(self, "downloading its backup"));
-            progress.show(Amount::Bytes(spool.size(), spool.size().saturating_add(remaining)));
-        }
-        match spool.filter(|_| remaining == 0) {
-            Some(spool) => Ok(Arc::<dyn Spool>::from(spool)),
-            None => Err(broken("it ended before it was complete")),
-        }
+        spool.append(&part.blob).map_err(no_space)?;
+        // The rate counts from the first bytes, which a member of Kvorum sends late.
+        let progress =
+            progress.get_or_insert_with(|| Progress::new(status, "downloading its backup"));
+        progress.show(Amount::Bytes(spool.size(), spool.size().saturating_add(remaining)));
+    }
+    match spool.filter(|_| remaining == 0) {
+        Some(spool) => Ok(Arc::<dyn Spool>::from(spool)),
+        None => Err(broken("it ended before it was complete")),
     }
 }
 

@@ -1,13 +1,16 @@
-//! Reads the local store of a read replica: the data that it has copied from the followed cluster.
+//! Reads and changes the local store of a read replica: the data that it has copied from the
+//! followed cluster.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hasher as _};
 
+use api::follow::{FollowRequest, FollowResponse, OutOfBand};
 use api::history::{GrantedLease, HistoryPartRequest, HistoryPartResponse, HistoryRow, StoredAuth};
 use api::kv::KeyValue;
 use api::{Bytes, Message as _, Result};
 
-use super::replica::Replica;
+use super::batcher::cut_slices;
+use crate::member::Member;
 
 /// The state of this cluster, without its keys.
 pub(super) struct Local {
@@ -39,41 +42,57 @@ impl Version {
     }
 }
 
-impl Replica {
-    /// Reads a part of the replica's history, even while an import is incomplete.
-    async fn history(&self, part: HistoryPartRequest) -> Result<HistoryPartResponse> {
-        self.member.call(HistoryPartRequest { incomplete: true, ..part }).await
+/// Proposes changes of the followed cluster to this cluster's raft log.
+pub(super) async fn propose(member: &Member, mut request: FollowRequest) -> Result<FollowResponse> {
+    for slice in cut_slices(&mut request) {
+        member.call::<FollowResponse>(slice).await?;
     }
+    member.call(request).await
+}
 
-    pub(super) async fn local(&self) -> Result<Local> {
-        let part = self.history(HistoryPartRequest { main: i64::MAX, ..<_>::default() }).await?;
-        let HistoryPartResponse { header, compact_revision, leases, auth, .. } = part;
-        let auth = auth.unwrap_or_default();
-        Ok(Local { revision: header.revision, compact_revision, leases, auth })
-    }
+/// Proposes a request that does not come from the feed, and may overlap with an import.
+pub(super) async fn propose_out_of_band(
+    member: &Member,
+    state: OutOfBand,
+    request: FollowRequest,
+) -> Result<FollowResponse> {
+    let cluster = member.state().followed;
+    propose(member, FollowRequest { cluster, out_of_band: Some(state.into()), ..request }).await
+}
 
-    /// The keys that exist in this cluster.
-    pub(super) async fn keys(&self) -> Result<BTreeMap<Bytes, Version>> {
-        let mut keys = BTreeMap::new();
-        let mut next = Some(HistoryPartRequest::default());
-        while let Some(part) = next {
-            let part = self.history(part).await?;
-            for row in &part.rows {
-                match Version::of(row) {
-                    (key, None) => keys.remove(&key),
-                    (key, Some(version)) => keys.insert(key, version),
-                };
-            }
-            next = part.next;
+/// Reads a part of the replica's history, even while an import is incomplete.
+async fn history(member: &Member, part: HistoryPartRequest) -> Result<HistoryPartResponse> {
+    member.call(HistoryPartRequest { incomplete: true, ..part }).await
+}
+
+pub(super) async fn state(member: &Member) -> Result<Local> {
+    let part = history(member, HistoryPartRequest { main: i64::MAX, ..<_>::default() }).await?;
+    let HistoryPartResponse { header, compact_revision, leases, auth, .. } = part;
+    let auth = auth.unwrap_or_default();
+    Ok(Local { revision: header.revision, compact_revision, leases, auth })
+}
+
+/// The keys that exist in this cluster.
+pub(super) async fn keys(member: &Member) -> Result<BTreeMap<Bytes, Version>> {
+    let mut keys = BTreeMap::new();
+    let mut next = Some(HistoryPartRequest::default());
+    while let Some(part) = next {
+        let part = history(member, part).await?;
+        for row in &part.rows {
+            match Version::of(row) {
+                (key, None) => keys.remove(&key),
+                (key, Some(version)) => keys.insert(key, version),
+            };
         }
-        Ok(keys)
+        next = part.next;
     }
+    Ok(keys)
+}
 
-    /// The keys that the revisions from `first` to `last` have changed, the newest change first. It
-    /// reads about a megabyte at most.
-    pub(super) async fn changed_keys(&self, first: i64, last: i64) -> Result<Vec<Bytes>> {
-        // Begin after revision 1, or the member would postpone its purges as for a backup.
-        let part = HistoryPartRequest { main: first.max(2), revision: last, ..<_>::default() };
-        Ok(self.history(part).await?.rows.iter().rev().map(|row| Version::of(row).0).collect())
-    }
+/// The keys that the revisions from `first` to `last` have changed, the newest change first. It
+/// reads about a megabyte at most.
+pub(super) async fn changed_keys(member: &Member, first: i64, last: i64) -> Result<Vec<Bytes>> {
+    // Begin after revision 1, or the member would postpone its purges as for a backup.
+    let part = HistoryPartRequest { main: first.max(2), revision: last, ..<_>::default() };
+    Ok(history(member, part).await?.rows.iter().rev().map(|row| Version::of(row).0).collect())
 }

@@ -22,6 +22,7 @@ mod import;
 mod leader;
 mod load;
 mod local;
+mod newest;
 mod operator;
 mod prefix;
 mod replica;
@@ -31,6 +32,7 @@ mod spool;
 mod status;
 mod unversioned;
 mod users;
+mod waits;
 
 use std::sync::Arc;
 
@@ -43,25 +45,6 @@ use crate::member::Member;
 pub(crate) fn start(source: Source, member: &Arc<Member>) -> Arc<Replica> {
     let replica = Arc::new(Replica::new(source, member.clone()));
     let running = replica.clone();
-    member.spawn(async move {
-        let member = &running.member;
-        // Other members, and replicas of this one, tell by this line that this member follows.
-        running.update_status(|_| {});
-        tokio::select! {
-            biased;
-            () = member.until(|state| state.follows == Some(false)) => tracing::info!(
-                target: crate::USER_LOG,
-                "this cluster has stopped following another one: --follow has no effect any more"
-            ),
-            reason = running.until_prefix_conflicts() => member.host.halt(reason),
-            never = running.probe_source() => match never {},
-            never = running.watch_leader() => match never {},
-            never = running.compare_after_imports() => match never {},
-            never = running.poll_users() => match never {},
-            reason = running.feed() => member.host.halt(reason),
-        }
-        member.update_status(|lines| (lines.follow, lines.is_unfed) = (String::new(), false));
-        member.host.set_follow_lag(None);
-    });
+    member.spawn(async move { running.run().await });
     replica
 }

@@ -4,33 +4,33 @@
 use api::follow::OutOfBand;
 use api::{Error, Result};
 
-use super::replica::Replica;
+use super::local;
+use super::source::Source;
+use crate::member::Member;
 
-impl Replica {
-    pub(super) async fn record_prefix(&self) -> Result<()> {
-        let prefix = Some(fingerprint(&self.source.settings.prefix));
-        if self.member.state().prefix == prefix {
-            return Ok(());
-        }
-        match self.propose_out_of_band(OutOfBand { prefix, ..<_>::default() }, <_>::default()).await
-        {
-            // Some members still run a version that cannot record it.
-            Err(Error::NotCapable) => Ok(()),
-            recorded => recorded.map(drop),
-        }
+pub(super) async fn record(source: &Source, member: &Member) -> Result<()> {
+    let prefix = Some(fingerprint(&source.settings.prefix));
+    if member.state().prefix == prefix {
+        return Ok(());
     }
+    let state = OutOfBand { prefix, ..<_>::default() };
+    match local::propose_out_of_band(member, state, <_>::default()).await {
+        // Some members still run a version that cannot record it.
+        Err(Error::NotCapable) => Ok(()),
+        recorded => recorded.map(drop),
+    }
+}
 
-    /// Waits until the recorded prefix does not include this member's. Returns the reason to stop.
-    pub(super) async fn until_prefix_conflicts(&self) -> String {
-        let own = &self.source.settings.prefix;
-        let is_within = |recorded: u64| {
-            own.get(..(recorded >> 32) as usize).is_some_and(|start| fingerprint(start) == recorded)
-        };
-        self.member.until(|state| state.prefix.is_some_and(|recorded| !is_within(recorded))).await;
-        "this data was loaded with another --follow-prefix, and lacks keys of the given one: use \
-         the earlier prefix, or start with an empty data directory"
-            .into()
-    }
+/// Waits until the recorded prefix does not include this member's. Returns the reason to stop.
+pub(super) async fn until_conflict(source: &Source, member: &Member) -> String {
+    let own = &source.settings.prefix;
+    let is_within = |recorded: u64| {
+        own.get(..(recorded >> 32) as usize).is_some_and(|start| fingerprint(start) == recorded)
+    };
+    member.until(|state| state.prefix.is_some_and(|recorded| !is_within(recorded))).await;
+    "this data was loaded with another --follow-prefix, and lacks keys of the given one: use \
+     the earlier prefix, or start with an empty data directory"
+        .into()
 }
 
 /// The length of a prefix in the upper half, and its FNV-1a hash in the lower.

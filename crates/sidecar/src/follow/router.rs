@@ -1,6 +1,7 @@
 //! Routes each client request on a read replica: to the followed cluster, or to this member.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use api::kv::RangeRequest;
@@ -11,12 +12,22 @@ use api::watch::{WatchCreateRequest, WatchRequest};
 use api::{Bytes, Error, Message as _, Result};
 use futures_util::future::join;
 use mvcc::check;
+use tokio::sync::Semaphore;
 use tokio::sync::oneshot::{self, error::TryRecvError};
 
-use super::replica::Replica;
-use crate::member::lock;
+use super::leader::LeaderCheck;
+use super::newest::NewestRevision;
+use super::operator::Operator;
+use super::source::Source;
+use super::status::Status;
+use super::users::Users;
+use super::waits::Waits;
+use crate::member::{Member, lock};
 use crate::runtime::{elapsed_since, now_ms, sleep, timeout};
 
+/// The limit on the total size of the client requests that are being routed (forwarded to the
+/// followed cluster, or held until this member can serve them).
+const ROUTED_BYTES: u64 = 64 * 1024 * 1024;
 /// How long a permission is cached. A user can still read for this long after it is revoked.
 const PERMISSION_TTL: Duration = Duration::from_secs(2);
 const MAX_PERMISSIONS: usize = 10_000;
@@ -40,9 +51,52 @@ enum Route {
     Independent,
 }
 
-impl Replica {
+/// Decides who serves each request of a client.
+pub(super) struct Router {
+    source: Arc<Source>,
+    member: Arc<Member>,
+    status: Arc<Status>,
+    waits: Arc<Waits>,
+    leader: Arc<LeaderCheck>,
+    users: Arc<Users>,
+    operator: Operator,
+    newest: NewestRevision,
+    /// The permission cache: when the followed cluster last allowed a token to read a key range.
+    permissions: Mutex<BTreeMap<(String, Bytes, Bytes), u64>>,
+    /// Enforces `ROUTED_BYTES`, with one permit per byte.
+    permits: Arc<Semaphore>,
+    /// For each client session, a channel that closes once its latest watch request is routed.
+    last_watch: Mutex<BTreeMap<u64, oneshot::Receiver<()>>>,
+}
+
+impl Router {
+    pub(super) fn new(
+        source: Arc<Source>,
+        member: Arc<Member>,
+        status: Arc<Status>,
+        waits: Arc<Waits>,
+        leader: Arc<LeaderCheck>,
+        users: Arc<Users>,
+    ) -> Self {
+        let routed_bytes = ROUTED_BYTES.min(source.settings.memory_bytes) as usize;
+        let operator = Operator::new(source.clone(), status.clone());
+        Self {
+            source,
+            member,
+            status,
+            waits,
+            leader,
+            users,
+            operator,
+            newest: NewestRevision::new(),
+            permissions: <_>::default(),
+            permits: Arc::new(Semaphore::new(routed_bytes)),
+            last_watch: <_>::default(),
+        }
+    }
+
     /// Answers a message of a client, or passes it back to the member.
-    pub(crate) fn route(self: &Arc<Self>, SessionMessage { session, mut message }: SessionMessage) {
+    pub(super) fn route(self: &Arc<Self>, SessionMessage { session, mut message }: SessionMessage) {
         let id = match &message {
             ClientMessage::Request(call) => call.id,
             _ => SessionAnswer::WATCH,
@@ -60,22 +114,22 @@ impl Replica {
         let (done, done_receiver) = oneshot::channel();
         let is_watch = id == SessionAnswer::WATCH;
         let previous = if is_watch { self.enqueue_watch(session, done_receiver) } else { None };
-        let replica = self.clone();
+        let router = self.clone();
         self.member.spawn(async move {
             let _held = (permit, done);
-            let route = replica.decide(&message).await;
+            let route = router.decide(&message).await;
             if let Some(previous) = previous {
                 let _ = previous.await;
             }
             match (route, message.credentials_mut()) {
-                (Err(error), _) => return replica.member.reply(session, id, Err(error)),
+                (Err(error), _) => return router.member.reply(session, id, Err(error)),
                 (Ok(Route::Answered(answer)), _) => {
-                    return replica.member.reply(session, id, Ok(*answer));
+                    return router.member.reply(session, id, Ok(*answer));
                 }
                 (Ok(Route::Local), Some(credentials)) => *credentials = Some(Credentials::own()),
                 (Ok(_), _) => {}
             }
-            replica.member.host.send(SessionMessage { session, message }.into());
+            router.member.host.send(SessionMessage { session, message }.into());
         });
     }
 
@@ -102,7 +156,7 @@ impl Replica {
                 ..
             })
         ) {
-            self.wait_for(|state| state.follows.is_some()).await?;
+            self.waits.for_state(|state| state.follows.is_some()).await?;
         }
         if self.member.state().follows == Some(false) {
             return Ok(Route::Independent);
@@ -133,7 +187,7 @@ impl Replica {
         if let Request::Authenticate(login) = request {
             return tokio::select! {
                 biased;
-                answer = self.log_in_operator(login) => Ok(Route::Answered(Box::new(answer?))),
+                answer = self.operator.log_in(login) => Ok(Route::Answered(Box::new(answer?))),
                 route = self.forward(request, token) => route,
                 error = self.until_out_of_patience() => Err(error),
             };
@@ -142,7 +196,7 @@ impl Replica {
         let reads_keys =
             matches!(request, Request::Range(_) | Request::RangePart(_) | Request::Txn(_));
         if reads_keys && request.is_read() && !check::is_local(request) {
-            self.check_fed().await?;
+            self.leader.check_fed().await?;
         }
         let source = &self.source;
         let has_auth = self.has_auth();
@@ -166,14 +220,15 @@ impl Replica {
             request => return self.forward(request, token).await,
         };
         if is_linearizable {
-            let (reached, newest) = (self.reached(), self.newest().await?);
+            let reached = self.member.reached();
+            let newest = self.newest.fetch(source, || self.has_auth()).await?;
             if newest < reached {
                 return Err(Error::Unavailable(format!(
                     "kvorum: the followed cluster has gone back to revision {newest}, and this \
                      replica is at {reached}"
                 )));
             }
-            self.wait_for_revision(newest).await?;
+            self.waits.for_revision(newest).await?;
         }
         Ok(Route::Local)
     }
@@ -189,7 +244,7 @@ impl Replica {
         let is_backup = matches!(request, Request::HistoryPart(part) if part.revision == 0);
         let acts_on_source =
             is_backup || matches!(request, Request::Finish(_) | Request::Verify(_));
-        if acts_on_source && !self.is_source_down() {
+        if acts_on_source && !self.status.is_source_down() {
             // The replica's own user is about to act, so do not rely on the last probe. If the
             // cluster does not answer, that user can do nothing there.
             let _ = self.source.fetch_auth_enabled().await;
@@ -201,7 +256,7 @@ impl Replica {
             }
             _ => self.has_auth(),
         };
-        if needs_login && !self.is_operator(token) {
+        if needs_login && !self.operator.accepts(token) {
             let is_for_any_user = matches!(probe, Request::Status(_));
             let answer = tokio::select! {
                 biased;
@@ -215,14 +270,14 @@ impl Replica {
             }
         }
         if is_backup {
-            self.update_users_for_backup().await;
+            self.users.update_for_backup().await;
         }
         Ok(Route::Local)
     }
 
     async fn until_out_of_patience(&self) -> Error {
-        join(self.until_source_is_down(), sleep(PROBE_PATIENCE)).await;
-        self.only_for_operator()
+        join(self.status.until_source_is_down(), sleep(PROBE_PATIENCE)).await;
+        self.operator.refusal()
     }
 
     async fn route_watch(&self, watch: &WatchCreateRequest, token: &str) -> Result<Route> {
@@ -239,7 +294,7 @@ impl Replica {
     /// Waits until this member has imported the data, then fails unless the followed cluster allows
     /// the caller to read the range.
     async fn authorize_read(&self, token: &str, key: &Bytes, range_end: &Bytes) -> Result<()> {
-        self.wait_for_revision(1).await?;
+        self.waits.for_revision(1).await?;
         if !self.has_auth() {
             return Ok(());
         }
@@ -273,9 +328,10 @@ impl Replica {
                 // Wait for replication, except during an import or for a keep-alive: the delay
                 // could let leases expire. Nor for a change that nobody fetches.
                 let is_renewal = matches!(request, Request::LeaseKeepAlive(_));
-                if self.reached() > 0 && !is_renewal && self.check_fed().await.is_ok() {
+                if self.member.reached() > 0 && !is_renewal && self.leader.check_fed().await.is_ok()
+                {
                     // Ignore a timeout: the write has already taken effect in the followed cluster.
-                    let _ = self.wait_for_revision(answer.header().revision).await;
+                    let _ = self.waits.for_revision(answer.header().revision).await;
                 }
                 Ok(Route::Answered(Box::new(answer)))
             }
@@ -286,10 +342,28 @@ impl Replica {
                 let takes_over =
                     |state: &MemberState| state.is_finishing || state.follows == Some(false);
                 timeout(INTENT_DELAY, self.member.until(takes_over)).await.ok_or(Error::Corrupt)?;
-                let finished = self.wait_for(|state| state.follows == Some(false)).await;
+                let finished = self.waits.for_state(|state| state.follows == Some(false)).await;
                 finished.map(|()| Route::Independent).map_err(|_| Error::Corrupt)
             }
             Err(error) => Err(error),
+        }
+    }
+
+    /// Whether authentication is enabled. Also checks the replicated state, because this member may
+    /// be cut off from the followed cluster while the leader is not.
+    fn has_auth(&self) -> bool {
+        let state = self.member.state();
+        state.has_auth || self.source.auth_enabled().unwrap_or(state.reached == 0)
+    }
+
+    /// Refuses a client's request if the replica differs from the followed cluster.
+    fn check_equal(&self) -> Result<()> {
+        match self.member.state().differs_at {
+            0 => Ok(()),
+            revision => Err(Error::Unavailable(format!(
+                "kvorum: this replica differs from the followed cluster at revision {revision}, \
+                 and serves no clients: `kvorum ctl endpoint status` says what to do"
+            ))),
         }
     }
 }

@@ -1,15 +1,17 @@
 //! Probes the followed cluster, and describes the replica's state for `endpoint status`.
 
 use std::convert::Infallible;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use api::follow::{FOLLOWS, ONLY_PREFIX, USERS_OUTDATED};
 use api::sidecar::MemberState;
 use api::{Code, Result};
+use tokio::sync::watch;
 
 use super::leader::fed_by_nobody;
-use super::replica::Replica;
-use crate::member::lock;
+use super::source::Source;
+use crate::member::{Member, lock};
 use crate::runtime::{sleep, timeout};
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
@@ -17,7 +19,7 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The parts of the status that are not in the replicated state.
-pub(super) struct Status {
+pub(super) struct Report {
     /// The lag as text.
     lag: String,
     /// The id of the leader, if it runs without `--follow`.
@@ -34,7 +36,7 @@ pub(super) struct Status {
     alarms: Vec<u64>,
 }
 
-impl Default for Status {
+impl Default for Report {
     fn default() -> Self {
         Self {
             lag: "is not connected yet".into(),
@@ -48,9 +50,9 @@ impl Default for Status {
     }
 }
 
-impl Status {
+impl Report {
     /// Says how far behind this member is, and why if nobody feeds it. Errors use this, too.
-    pub(super) fn progress(&self) -> String {
+    fn progress(&self) -> String {
         match self.idle_leader {
             Some(id) => format!("{}. It {}", fed_by_nobody(id), self.lag),
             None => self.lag.clone(),
@@ -58,7 +60,20 @@ impl Status {
     }
 }
 
-impl Replica {
+/// The status of the replica, to which all its parts report.
+pub(super) struct Status {
+    source: Arc<Source>,
+    member: Arc<Member>,
+    report: Mutex<Report>,
+    /// Whether the followed cluster has not answered the last probe.
+    is_source_down: watch::Sender<bool>,
+}
+
+impl Status {
+    pub(super) fn new(source: Arc<Source>, member: Arc<Member>) -> Self {
+        Self { source, member, report: <_>::default(), is_source_down: <_>::default() }
+    }
+
     /// Measures how far behind this member is, and leaves a member that does not answer.
     pub(super) async fn probe_source(&self) -> Infallible {
         loop {
@@ -75,11 +90,11 @@ impl Replica {
             }
             self.is_source_down.send_replace(is_down);
             self.member.host.set_follow_lag(probe.as_ref().ok().map(|(behind, _)| *behind));
-            self.update_status(|status| match probe {
+            self.update(|report| match probe {
                 Ok((behind, alarms)) => {
-                    (status.lag, status.alarms) = (format!("is {behind} revisions behind"), alarms);
+                    (report.lag, report.alarms) = (format!("is {behind} revisions behind"), alarms);
                 }
-                Err(error) => status.lag = format!("does not know how far behind it is: {error}"),
+                Err(error) => report.lag = format!("does not know how far behind it is: {error}"),
             });
             sleep(PROBE_INTERVAL).await;
         }
@@ -92,7 +107,7 @@ impl Replica {
             tokio::try_join!(source.fetch_auth_enabled(), source.newest(), source.status())?;
         // Take the alarms from the status, because etcd writes each request for them to its log.
         let alarms = status.errors.iter().filter_map(|line| corrupt_member(line)).collect();
-        Ok(((newest - self.reached()).max(0), alarms))
+        Ok(((newest - self.member.reached()).max(0), alarms))
     }
 
     pub(super) fn is_source_down(&self) -> bool {
@@ -104,10 +119,20 @@ impl Replica {
         let _ = self.is_source_down.subscribe().wait_for(|is_down| *is_down).await;
     }
 
+    /// Whether the leader ran without `--follow` when it was last asked.
+    pub(super) fn is_unfed(&self) -> bool {
+        lock(&self.report).idle_leader.is_some()
+    }
+
+    /// See [`Report::progress`].
+    pub(super) fn progress(&self) -> String {
+        lock(&self.report).progress()
+    }
+
     /// Changes the status, and passes its line to the member.
-    pub(super) fn update_status(&self, update: impl FnOnce(&mut Status)) {
-        let mut status = lock(&self.status);
-        update(&mut status);
+    pub(super) fn update(&self, update: impl FnOnce(&mut Report)) {
+        let mut report = lock(&self.report);
+        update(&mut report);
         let MemberState { follows, cluster, followed, is_finishing, differs_at, .. } =
             self.member.state();
         if follows == Some(false) {
@@ -115,13 +140,13 @@ impl Replica {
         }
         let mut line = format!("{FOLLOWS}{}: ", self.source.settings.urls);
         line += &match differs_at {
-            0 => format!("{}; {}", status.progress(), status.comparison),
+            0 => format!("{}; {}", report.progress(), report.comparison),
             revision => format!("differs at revision {revision}. {}", self.advice()),
         };
-        if let Some(loading) = &status.loading {
+        if let Some(loading) = &report.loading {
             line += &format!("; {loading}");
         }
-        if let Some(error) = status.interruption.as_ref().filter(|_| differs_at == 0) {
+        if let Some(error) = report.interruption.as_ref().filter(|_| differs_at == 0) {
             line += &format!("; following is interrupted: {error}");
         }
         if !self.source.settings.prefix.is_empty() {
@@ -130,19 +155,19 @@ impl Replica {
                 String::from_utf8_lossy(&self.source.settings.prefix)
             );
         }
-        if is_finishing || status.alarms.contains(&cluster) {
+        if is_finishing || report.alarms.contains(&cluster) {
             line += &format!(
                 "; `follow finish` has begun and is not complete, so neither cluster may accept \
                  writes: run `kvorum ctl follow finish` again, or go back with `etcdctl alarm \
                  disarm` at cluster {followed:x}"
             );
-        } else if let Some(id) = status.alarms.first() {
+        } else if let Some(id) = report.alarms.first() {
             line += &format!("; {}", fenced_by_another(followed, *id));
         }
-        if let Some(reason) = &status.users {
+        if let Some(reason) = &report.users {
             line += &format!("; {USERS_OUTDATED}: {reason}");
         }
-        let is_unfed = status.idle_leader.is_some();
+        let is_unfed = report.idle_leader.is_some();
         self.member.update_status(|lines| (lines.follow, lines.is_unfed) = (line, is_unfed));
     }
 

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::time::Duration;
 
 use api::auth::{
@@ -14,7 +15,11 @@ use api::follow::FollowRequest;
 use api::history::StoredAuth;
 use api::{Error, Result};
 
-use super::replica::Replica;
+use super::load::load_backup;
+use super::local;
+use super::source::Source;
+use super::status::Status;
+use crate::member::Member;
 use crate::runtime::{elapsed_since, now_ms, sleep};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(30);
@@ -30,9 +35,22 @@ pub(super) enum Freshness {
     Certain,
 }
 
-impl Replica {
+/// The replica's copy of users and roles.
+pub(super) struct Users {
+    source: Arc<Source>,
+    member: Arc<Member>,
+    status: Arc<Status>,
+    /// The auth revision of the users that this process has last loaded from a backup.
+    loaded: tokio::sync::Mutex<Option<u64>>,
+}
+
+impl Users {
+    pub(super) fn new(source: Arc<Source>, member: Arc<Member>, status: Arc<Status>) -> Self {
+        Self { source, member, status, loaded: <_>::default() }
+    }
+
     /// Looks for changes of users periodically. The leader loads them.
-    pub(super) async fn poll_users(&self) -> Infallible {
+    pub(super) async fn poll(&self) -> Infallible {
         let mut loaded_ms = None;
         loop {
             sleep(POLL_INTERVAL).await;
@@ -42,16 +60,16 @@ impl Replica {
             }
             let may_load =
                 state.leads && loaded_ms.is_none_or(|then| elapsed_since(then) >= LOAD_INTERVAL);
-            let loaded = *self.loaded_users.lock().await;
-            match self.check_users(loaded).await {
+            let loaded = *self.loaded.lock().await;
+            match self.check(loaded).await {
                 Ok((Freshness::Outdated, _)) if may_load => {
                     loaded_ms = Some(now_ms());
-                    self.show_users(self.update_users(Freshness::Likely, None).await);
+                    self.show(self.update(Freshness::Likely, None).await);
                 }
-                Ok((Freshness::Outdated, _)) => self.update_status(|status| {
-                    status.users.get_or_insert_with(|| "they have changed there".into());
+                Ok((Freshness::Outdated, _)) => self.status.update(|report| {
+                    report.users.get_or_insert_with(|| "they have changed there".into());
                 }),
-                Ok(_) => self.show_users(Ok(())),
+                Ok(_) => self.show(Ok(())),
                 // The status already says that the cluster does not answer.
                 Err(_) => {}
             }
@@ -60,42 +78,42 @@ impl Replica {
 
     /// Brings the users up to date before a backup. If that fails, the backup is still made,
     /// because the replica may be the only copy; the log and the status say so.
-    pub(super) async fn update_users_for_backup(&self) {
+    pub(super) async fn update_for_backup(&self) {
         let result = match self.member.state().differs_at {
-            0 if self.is_source_down() => Err(self.source.no_answer()),
-            0 => self.update_users(Freshness::Certain, None).await,
+            0 if self.status.is_source_down() => Err(self.source.no_answer()),
+            0 => self.update(Freshness::Certain, None).await,
             _ => Err(Error::Unavailable("it differs from that cluster".into())),
         };
-        self.show_users(result);
+        self.show(result);
     }
 
-    fn show_users(&self, result: Result<()>) {
+    fn show(&self, result: Result<()>) {
         let reason =
             result.err().map(|error| error.text().trim_start_matches("kvorum: ").to_owned());
         if let Some(reason) = &reason {
             tracing::warn!("backups of this replica may have outdated users and roles: {reason}");
         }
-        self.update_status(|status| status.users = reason);
+        self.status.update(|report| report.users = reason);
     }
 
     /// Records that an import has brought the users of this auth revision.
-    pub(super) fn imported_users(&self, revision: u64) {
+    pub(super) fn record_import(&self, revision: u64) {
         // If the lock is held, the users are being loaded anyway.
-        if let Ok(mut loaded) = self.loaded_users.try_lock() {
+        if let Ok(mut loaded) = self.loaded.try_lock() {
             *loaded = Some(revision);
         }
     }
 
     /// Loads the users of the followed cluster, unless the replica's are as fresh as `wanted`. They
     /// are then not older than the alarm with the id `fence`.
-    pub(super) async fn update_users(&self, wanted: Freshness, fence: Option<u64>) -> Result<()> {
-        let mut loaded = self.loaded_users.lock().await;
-        let (freshness, status) = self.check_users(*loaded).await?;
+    pub(super) async fn update(&self, wanted: Freshness, fence: Option<u64>) -> Result<()> {
+        let mut loaded = self.loaded.lock().await;
+        let (freshness, status) = self.check(*loaded).await?;
         if freshness >= wanted {
             return Ok(());
         }
         let newest = self.source.newest().await?;
-        let backup = self.load_backup().await?;
+        let backup = load_backup(&self.source, &self.status).await?;
         let lags = match &status {
             Some(status) => backup.metadata.auth.revision < status.auth_revision.max(1),
             None => backup.revision < newest || fence.is_some_and(|id| !backup.has_alarm_of(id)),
@@ -111,17 +129,14 @@ impl Replica {
         }
         let auth_revision = auth.revision;
         let request = FollowRequest { auth: Some(auth), ..<_>::default() };
-        self.propose_out_of_band(<_>::default(), request).await?;
+        local::propose_out_of_band(&self.member, <_>::default(), request).await?;
         *loaded = Some(auth_revision);
         Ok(())
     }
 
     /// Also returns the auth status of the followed cluster, which etcd 3.4 does not tell.
-    async fn check_users(
-        &self,
-        loaded: Option<u64>,
-    ) -> Result<(Freshness, Option<AuthStatusResponse>)> {
-        let ours = self.local().await?.auth;
+    async fn check(&self, loaded: Option<u64>) -> Result<(Freshness, Option<AuthStatusResponse>)> {
+        let ours = local::state(&self.member).await?.auth;
         let Some(theirs) = self.source.auth_status().await? else {
             return Ok((self.check_names(ours).await?, None));
         };
