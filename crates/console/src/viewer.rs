@@ -8,8 +8,8 @@ use api::session::{Answer, ClientMessage, RangePartResponse, Request, Response, 
 use api::watch::{WatchRequest, WatchResponse};
 use api::{Bytes, Error, Message};
 use backup::{Catalog, Import, Scan, Source};
-use kvorum_web::rules::scope::key_after;
 use kvorum_web::rules::text;
+use paging::key_after;
 use progress::{Amount, Meter, Output};
 use send_wrapper::SendWrapper;
 use usage::Report;

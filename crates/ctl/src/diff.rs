@@ -34,14 +34,8 @@ impl Side<'_, '_> {
     async fn fill(&mut self) -> Result<(), Error> {
         let Some(range) = self.next.take_if(|_| self.pairs.is_empty()) else { return Ok(()) };
         let page = (self.read)(range.clone()).await?;
-        self.revision = if range.revision > 0 { range.revision } else { page.header.revision };
-        if page.more
-            && let Some(last) = page.kvs.last()
-        {
-            let key = [&*last.key, &[0]].concat().into();
-            // Pin the revision, so that all pages are consistent.
-            self.next = Some(RangeRequest { key, revision: self.revision, ..range });
-        }
+        self.revision = paging::revision(&range, &page);
+        self.next = paging::next_page(range, &page);
         self.pairs.extend(page.kvs);
         Ok(())
     }

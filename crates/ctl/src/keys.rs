@@ -52,12 +52,9 @@ pub(crate) async fn get<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     loop {
         let answer = client.call::<methods::Range>(request.clone()).await?;
         client.show(&answer, || simple(&answer))?;
-        let Some(last) = answer.kvs.last().filter(|_| answer.more && paginate) else {
-            return Ok(());
-        };
-        request.key = [&*last.key, &*ZERO].concat().into();
-        if request.revision == 0 {
-            request.revision = answer.header.revision;
+        match paging::next_page(request, &answer) {
+            Some(next) if paginate => request = next,
+            _ => return Ok(()),
         }
     }
 }

@@ -60,18 +60,16 @@ async fn copy<H: Host>(
     };
     // First copy all keys as of one revision. Skip this if `--rev` asks only for later changes.
     let mut start_revision = client.input.number("rev");
-    let mut next = (start_revision <= 1).then(|| key.clone());
-    let mut revision = 0;
-    while let Some(key) = next.take() {
-        let range_end = range_end.clone();
-        let page =
-            RangeRequest { key, range_end, revision, limit: PAGE_SIZE, ..RangeRequest::default() };
-        let page = client.call_untimed::<methods::Range>(page).await?;
-        if revision == 0 {
-            revision = page.header.revision;
-            start_revision = revision + 1;
-        }
-        next = page.kvs.last().filter(|_| page.more).map(|last| [&*last.key, &[0]].concat().into());
+    let mut next = (start_revision <= 1).then(|| RangeRequest {
+        key: key.clone(),
+        range_end: range_end.clone(),
+        limit: PAGE_SIZE,
+        ..RangeRequest::default()
+    });
+    while let Some(range) = next {
+        let page = client.call_untimed::<methods::Range>(range.clone()).await?;
+        start_revision = paging::revision(&range, &page) + 1;
+        next = paging::next_page(range, &page);
         for pair in page.kvs {
             let put =
                 PutRequest { key: renamed(&pair.key), value: pair.value, ..PutRequest::default() };

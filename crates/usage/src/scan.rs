@@ -121,17 +121,14 @@ async fn read_keys(
             }
             page => page?,
         };
-        if range.revision == 0 {
-            range.revision = page.header.revision;
-        }
+        let revision = paging::revision(&range, &page);
         page.kvs.iter().for_each(|pair| ledger.record(pair));
         cluster.show(Amount::Keys(done + page.kvs.len() as u64, done + page.count as u64));
         done += page.kvs.len() as u64;
-        let Some(last) = page.kvs.last().filter(|_| page.more) else { return Ok(range.revision) };
+        let Some(next) = paging::next_page(range, &page) else { return Ok(revision) };
         let bytes: usize = page.kvs.iter().map(|pair| pair.key.len() + pair.value.len()).sum();
         let fitting = (PAGE_BYTES / bytes.div_ceil(page.kvs.len()).max(1)) as i64;
-        range.limit = fitting.min(4 * range.limit).clamp(1, PAGE_KEYS_MAX);
-        range.key = [&*last.key, &[0]].concat().into();
+        range = RangeRequest { limit: fitting.min(4 * next.limit).clamp(1, PAGE_KEYS_MAX), ..next };
     }
 }
 

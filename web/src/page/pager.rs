@@ -6,7 +6,6 @@ use api::session::{Request, Response};
 
 use super::Connection;
 use super::connection::unexpected_response;
-use crate::rules::scope::key_after;
 
 /// The initial number of keys per request. It is lowered if the values are large.
 const KEYS_PER_PAGE: i64 = 1000;
@@ -34,11 +33,7 @@ impl RangePager {
                 Err(error) => return Err(error),
             }
         };
-        if range.revision == 0 {
-            range.revision = read.header.revision;
-        }
-        let last = read.kvs.last().filter(|_| read.more);
-        self.rest = last.map(|last| RangeRequest { key: key_after(&last.key), ..range });
+        self.rest = paging::next_page(range, &read);
         Ok(Some(read))
     }
 }

@@ -80,11 +80,6 @@ impl Scope {
 
 const HINT: &str = "enter a positive integer, or nothing for the latest.";
 
-/// The smallest key after `key`.
-pub fn key_after(key: &[u8]) -> Bytes {
-    [key, &[0]].concat().into()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -247,8 +247,9 @@ impl Comparer {
             if let Some(extra) = ours.kvs.get(theirs.kvs.len()).or(theirs.kvs.get(ours.kvs.len())) {
                 return Ok(Some(key_differs(&extra.key)));
             }
-            let Some(last) = ours.kvs.last().filter(|_| ours.more || theirs.more) else { break };
-            range.key = [&*last.key, &[0]].concat().into();
+            let page = RangeResponse { more: ours.more || theirs.more, ..ours };
+            let Some(next) = paging::next_page(range, &page) else { break };
+            range = next;
         }
         self.compare_values(latest.into_iter().map(|(_, key)| key).collect(), revision).await
     }

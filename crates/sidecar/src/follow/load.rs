@@ -194,18 +194,18 @@ impl Source {
     /// Loads the keys of the prefix without their history; `None` if they do not fit in memory.
     async fn load_keys(&self) -> Result<Option<Loaded>> {
         let (key, range_end) = prefix_range(&self.settings.prefix);
-        let mut range = RangeRequest { key, range_end, limit: PAGE_KEYS, ..<_>::default() };
-        range.revision = self.newest().await?;
+        let revision = self.newest().await?;
+        let mut next =
+            Some(RangeRequest { key, range_end, revision, limit: PAGE_KEYS, ..<_>::default() });
         let (mut pairs, mut bytes) = (Vec::new(), 0);
-        loop {
+        while let Some(range) = next {
             let page: RangeResponse = self.call(range.clone()).await?;
             bytes += page.encoded_len() as u64;
             if bytes > self.settings.memory_bytes {
                 return Ok(None);
             }
+            next = paging::next_page(range, &page);
             pairs.extend(page.kvs);
-            let Some(last) = pairs.last().filter(|_| page.more) else { break };
-            range.key = [&*last.key, &[0]].concat().into();
         }
         pairs.sort_by_key(|pair| pair.mod_revision);
         let revisions = pairs.chunk_by(|a, b| a.mod_revision == b.mod_revision);
@@ -215,7 +215,6 @@ impl Source {
             .collect();
         let auth = with_auth_enabled(StoredAuth::default(), self.fetch_auth_enabled().await?);
         // Leave the leases empty: the replica polls for them periodically.
-        let revision = range.revision;
         let metadata = Metadata { compact_revision: revision, leases: Vec::new(), auth };
         Ok(Some(Loaded { history: History::Keys(rows), revision, metadata, has_bump: false }))
     }
