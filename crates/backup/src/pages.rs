@@ -231,6 +231,12 @@ pub(crate) fn newest_meta(read: impl Fn(u64) -> Option<api::Bytes>) -> Option<Me
     }
 }
 
+/// Whether a file begins as a bbolt database does, such as a backup. It may still be damaged.
+#[must_use]
+pub fn has_bbolt_magic(file: &[u8]) -> bool {
+    u32_at(file, HEADER) == Some(MAGIC)
+}
+
 /// Reads a meta page; `None` if it is damaged.
 fn read_meta(page: &[u8]) -> Option<Meta> {
     let meta = page.get(HEADER..META_BYTES)?;

@@ -14,6 +14,8 @@ use crate::export::HASH_BYTES;
 use crate::import::{Import, Invalid, Item, Pairs, Result};
 use crate::source::{BLOCK_BYTES, Source};
 
+/// The length of a database is a multiple of this.
+const SECTOR_BYTES: u64 = 512;
 /// A part ends once it has this many bytes of rows.
 const PART_BYTES: usize = 1024 * 1024;
 
@@ -42,7 +44,14 @@ impl Import {
     /// multiple of 512, so the remainder shows that.
     #[must_use]
     pub fn has_hash(&self) -> bool {
-        self.source.size() % 512 == HASH_BYTES
+        self.source.size() % SECTOR_BYTES == HASH_BYTES
+    }
+
+    /// Whether the file consists of whole sectors, apart from its hash. A database from a data
+    /// directory has no hash, so only this shows that it is cut off, or has bytes appended.
+    #[must_use]
+    pub fn has_whole_sectors(&self) -> bool {
+        self.has_hash() || self.source.size().is_multiple_of(SECTOR_BYTES)
     }
 
     /// Reads all rows (changes of keys). With `verify`, this also verifies the SHA-256, if the file

@@ -64,8 +64,7 @@ impl Scan {
     /// # Errors
     /// Fails if the file is damaged.
     pub fn new(backup: Import) -> Result<Self> {
-        // A database from a data directory has no checksum, and consists of whole sectors.
-        if backup.is_cut_off() || !backup.has_hash() && !backup.file_size().is_multiple_of(512) {
+        if backup.is_cut_off() || !backup.has_whole_sectors() {
             return Err(Invalid::CutOff);
         }
         let (mut rows, mut found) = (backup.bucket(KEY.as_bytes()), Found::default());

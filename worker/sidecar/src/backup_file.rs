@@ -55,8 +55,7 @@ impl BackupReader {
     #[wasm_bindgen(constructor)]
     pub fn new(file: SyncFile, verify: bool) -> Result<Self, JsError> {
         let backup = Import::open(Arc::new(File(SendWrapper::new(file))))?;
-        // A database from a data directory has no checksum, and consists of whole sectors.
-        if !backup.has_hash() && !backup.file_size().is_multiple_of(512) {
+        if !backup.has_whole_sectors() {
             return Err(JsError::new(
                 "the backup is damaged: it is cut off, or has bytes appended",
             ));

@@ -15,8 +15,6 @@ use wasm_bindgen::prelude::*;
 
 /// The keys that a preview shows.
 const SAMPLE_KEYS: usize = 50;
-/// The number by which a bbolt database is known, and its offset.
-const BOLT_MAGIC: (usize, [u8; 4]) = (16, 0xED0C_DAED_u32.to_le_bytes());
 
 type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
 
@@ -88,7 +86,7 @@ fn convert(name: &str, file: &[u8], prefix: &str) -> Result<Converted, String> {
 }
 
 fn read(name: &str, file: &[u8]) -> Result<Found, String> {
-    if file.get(BOLT_MAGIC.0..).is_some_and(|rest| rest.starts_with(&BOLT_MAGIC.1)) {
+    if backup::has_bbolt_magic(file) {
         return Err("it is a backup. Use Look inside, or Restore".into());
     }
     let text = decode(file)?.replace("\r\n", "\n").replace('\r', "\n");
@@ -182,7 +180,7 @@ mod tests {
 
     #[test]
     fn other_files_are_refused_with_the_cause() {
-        let backup = [&[0; 16][..], &BOLT_MAGIC.1].concat();
+        let backup = [&[0; 16][..], &0xED0C_DAED_u32.to_le_bytes()].concat();
         for (name, file, cause) in [
             ("a.db", &*backup, "Look inside"),
             ("a.json", b"{\n\"a\": 1,}", "line 2"),
