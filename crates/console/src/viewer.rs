@@ -1,47 +1,20 @@
 //! Answers the page's reads from a backup, as a member would. It runs in a Worker
 //! (`web/assets/viewer.js`), because only there can a file be read synchronously.
 
-use std::sync::Arc;
-
 use api::kv::{RangeRequest, ResponseHeader};
 use api::session::{Answer, ClientMessage, RangePartResponse, Request, Response, ServerMessage};
 use api::watch::{WatchRequest, WatchResponse};
-use api::{Bytes, Error, Message};
-use backup::{Catalog, Import, Scan, Source};
+use api::{Error, Message};
+use backup::{Catalog, Import, Scan};
 use kvorum_web::rules::text;
 use paging::key_after;
+use port::SyncFile;
 use progress::{Amount, Meter, Output};
-use send_wrapper::SendWrapper;
 use usage::Report;
 use wasm_bindgen::prelude::*;
 
 use crate::page::now;
 use crate::space::TOP;
-
-#[wasm_bindgen]
-extern "C" {
-    /// The file that the user has chosen.
-    pub type ChosenFile;
-
-    #[wasm_bindgen(method, getter)]
-    fn size(this: &ChosenFile) -> f64;
-
-    #[wasm_bindgen(method, catch)]
-    fn read(this: &ChosenFile, offset: f64, count: usize) -> Result<Vec<u8>, JsValue>;
-}
-
-struct File(SendWrapper<ChosenFile>);
-
-impl Source for File {
-    fn size(&self) -> u64 {
-        self.0.size() as u64
-    }
-
-    fn read(&self, offset: u64, count: usize) -> Result<Bytes, String> {
-        let bytes = self.0.read(offset as f64, count).ok().filter(|bytes| bytes.len() == count);
-        Ok(bytes.ok_or("the file was changed or moved since it was chosen")?.into())
-    }
-}
 
 /// A backup that is being read. Its functions throw if it is damaged.
 #[wasm_bindgen]
@@ -55,8 +28,9 @@ pub struct Opening {
 impl Opening {
     /// Throws if the file is not a backup.
     #[wasm_bindgen(constructor)]
-    pub fn new(file: ChosenFile) -> Result<Self, JsError> {
-        let backup = Import::open(Arc::new(File(SendWrapper::new(file))))?;
+    pub fn new(file: SyncFile) -> Result<Self, JsError> {
+        let explain = |_| "the file was changed or moved since it was chosen".into();
+        let backup = Import::open(file.into_source(explain))?;
         let (has_checksum, scan) = (backup.has_hash(), Scan::new(backup)?);
         Ok(Self { scan, meter: Meter::new("Reading", Output::Page, now()), has_checksum })
     }

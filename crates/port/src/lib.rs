@@ -1,5 +1,8 @@
 //! A session (one client's requests and answers) over a `MessagePort`, for the modules that a page
-//! loads on demand. The page answers at the other end as a member would.
+//! loads on demand. The page answers at the other end as a member would. A [`SyncFile`] gives
+//! such a module a backup to read.
+
+mod file;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -12,6 +15,8 @@ use futures_channel::{mpsc, oneshot};
 use js_sys::Uint8Array;
 use wasm_bindgen::prelude::*;
 use web_sys::{MessageEvent, MessagePort};
+
+pub use crate::file::SyncFile;
 
 /// A port, and the callers that wait for its messages.
 pub struct Connection {

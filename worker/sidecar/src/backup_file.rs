@@ -1,45 +1,14 @@
 //! Reads a backup for a restore in a page or a store. A history travels as a sequence of encoded
 //! `HistoryPartResponse`s, of which only the last has more than rows.
 
-use std::sync::Arc;
-
 use api::history::HistoryPartResponse;
 use api::{Bytes, Message as _};
-use backup::{Import, Parts, Source};
-use js_sys::Error;
+use backup::{Import, Parts};
+use port::SyncFile;
 use progress::{Amount, Output};
-use send_wrapper::SendWrapper;
 use wasm_bindgen::prelude::*;
 
 use crate::restore::now;
-
-#[wasm_bindgen]
-extern "C" {
-    /// A file that is read synchronously.
-    pub type SyncFile;
-
-    #[wasm_bindgen(method, getter)]
-    fn size(this: &SyncFile) -> f64;
-
-    #[wasm_bindgen(method, catch)]
-    fn read(this: &SyncFile, offset: f64, count: usize) -> Result<Vec<u8>, Error>;
-}
-
-struct File(SendWrapper<SyncFile>);
-
-impl Source for File {
-    fn size(&self) -> u64 {
-        self.0.size() as u64
-    }
-
-    fn read(&self, offset: u64, count: usize) -> Result<Bytes, String> {
-        match self.0.read(offset as f64, count) {
-            Ok(bytes) if bytes.len() == count => Ok(bytes.into()),
-            Ok(_) => Err("the file has become shorter".into()),
-            Err(error) => Err(error.message().into()),
-        }
-    }
-}
 
 /// One pass over a backup of etcd.
 #[wasm_bindgen]
@@ -54,7 +23,10 @@ impl BackupReader {
     /// Opens a backup. With `verify`, a wrong checksum makes one of the last parts throw.
     #[wasm_bindgen(constructor)]
     pub fn new(file: SyncFile, verify: bool) -> Result<Self, JsError> {
-        let backup = Import::open(Arc::new(File(SendWrapper::new(file))))?;
+        let backup = Import::open(file.into_source(|thrown| match thrown {
+            Some(error) => error.message().into(),
+            None => "the file has become shorter".into(),
+        }))?;
         if !backup.has_whole_sectors() {
             return Err(JsError::new(
                 "the backup is damaged: it is cut off, or has bytes appended",

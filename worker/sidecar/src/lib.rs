@@ -26,7 +26,7 @@ use sidecar::follow::Source;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::future_to_promise;
 
-pub use crate::backup_file::{BackupReader, Meter, SyncFile, Tally, format_size};
+pub use crate::backup_file::{BackupReader, Meter, Tally, format_size};
 pub use crate::options::{ArchiveOptions, FollowOptions};
 pub use crate::restore::Store;
 pub use crate::snapshot::Snapshot;

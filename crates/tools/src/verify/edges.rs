@@ -28,7 +28,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("progress", &[]),
     ("paging", &["api"]),
     ("usage", &["api", "backup", "paging", "progress"]),
-    ("port", &["api"]),
+    ("port", &["api", "backup"]),
     ("console", &["api", "backup", "paging", "port", "progress", "usage", "web"]),
     (
         "ctl",
@@ -70,7 +70,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("lab", &["api", "node", "sim", "storage", "web"]),
     ("disk", &["storage"]),
     ("convert", &["disk", "migrate", "node", "storage"]),
-    ("sidecar-js", &["api", "backup", "gateway", "go-duration", "progress", "sidecar"]),
+    ("sidecar-js", &["api", "backup", "gateway", "go-duration", "port", "progress", "sidecar"]),
     ("tabs", &["relay"]),
     ("web", &["api", "client", "paging"]),
     (
