@@ -6,11 +6,11 @@ use std::net::TcpListener;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
 use super::WAIT;
+use super::wait::until_ok_blocking;
 
 /// A running etcd with one member. Dropping it kills the process.
 pub(crate) struct Etcd {
@@ -75,11 +75,10 @@ impl Etcd {
             .expect("etcd starts");
         let address = client.trim_start_matches("http://").to_owned();
         let etcd = Self { child, dir, address };
-        let started = Instant::now();
-        while run(etcdctl, &etcd.address, &["get", "x"], b"").code != Some(0) {
-            assert!(started.elapsed() < WAIT, "etcd does not answer");
-            std::thread::sleep(Duration::from_millis(50));
-        }
+        until_ok_blocking(|| match run(etcdctl, &etcd.address, &["get", "x"], b"").code {
+            Some(0) => Ok(()),
+            _ => Err("etcd does not answer"),
+        });
         etcd
     }
 

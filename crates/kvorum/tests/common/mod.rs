@@ -7,11 +7,12 @@ pub(crate) mod etcd;
 pub(crate) mod mount;
 pub(crate) mod server;
 pub(crate) mod tab;
+pub(crate) mod wait;
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::{SinkExt, StreamExt};
 use tempfile::TempDir;
@@ -23,17 +24,10 @@ use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream};
 use tonic::transport::Channel;
 
+use self::wait::{until_ok, until_ok_blocking};
+
 /// A generous timeout that only a failing test reaches.
 pub(crate) const WAIT: Duration = Duration::from_secs(20);
-
-/// Waits until a condition holds, for at most [`WAIT`].
-pub(crate) async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> bool) {
-    let started = Instant::now();
-    while !holds().await {
-        assert!(started.elapsed() < WAIT, "timed out waiting for {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-}
 
 /// A running hub. Dropping it kills it.
 pub(crate) struct Hub {
@@ -177,31 +171,27 @@ pub(crate) fn printed(dir: &Path) -> String {
 
 /// Waits for a process to exit, for at most [`WAIT`].
 pub(crate) fn wait_for_exit(child: &mut Child) -> ExitStatus {
-    let started = Instant::now();
-    loop {
-        if let Some(status) = child.try_wait().expect("poll the process") {
-            return status;
-        }
-        assert!(started.elapsed() < WAIT, "the process does not exit");
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    until_ok_blocking(|| {
+        child.try_wait().expect("poll the process").ok_or("the process does not exit")
+    })
 }
 
 async fn spawn_ready(dir: &Path, port: u16, flags: &[&str]) -> (Child, u16) {
     let url = format!("http://127.0.0.1:{port}");
     let mut child = spawn_with(dir, &url, &dir.join("data"), flags);
-    let started = Instant::now();
-    loop {
+    let port = until_ok(async || {
         let printed = printed(dir);
         if let Some((_, rest)) = printed.split_once("kvorum hub: http://127.0.0.1:")
             && let Some((port, _)) = rest.split_once('/')
         {
-            return (child, port.parse().expect("a port"));
+            return Ok(port.parse().expect("a port"));
         }
-        let ended = child.try_wait().expect("poll the process");
-        assert!(ended.is_none() && started.elapsed() < WAIT, "the hub does not start: {printed}");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+        let failure = format!("the hub does not start: {printed}");
+        assert!(child.try_wait().expect("poll the process").is_none(), "{failure}");
+        Err(failure)
+    })
+    .await;
+    (child, port)
 }
 
 /// Sends a binary message.

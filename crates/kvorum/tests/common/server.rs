@@ -20,7 +20,11 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tonic::transport::Channel;
 
+use super::wait::{until_ok_every, wait_until};
 use super::{WAIT, wait_for_exit};
+
+/// How often a member is asked for its leader. Tests time what follows an election.
+const READY_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A member that runs as `kvorum server`. Dropping it kills the process.
 pub(crate) struct Server {
@@ -128,8 +132,7 @@ pub(crate) async fn start_all(servers: &mut [Server]) {
 
 /// Waits for a leader, and returns its index.
 pub(crate) async fn leader(servers: &[Server]) -> usize {
-    let started = Instant::now();
-    loop {
+    until_ok_every(READY_INTERVAL, async || {
         for (index, server) in servers.iter().enumerate() {
             if server.child.is_none() {
                 continue;
@@ -137,12 +140,12 @@ pub(crate) async fn leader(servers: &[Server]) -> usize {
             if let Some(status) = server.status().await
                 && status.header.member_id == status.leader
             {
-                return index;
+                return Ok(index);
             }
         }
-        assert!(started.elapsed() < WAIT, "no leader");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+        Err("no leader")
+    })
+    .await
 }
 
 impl Server {
@@ -265,11 +268,16 @@ impl Server {
 
     /// Waits until the member serves in a cluster that has a leader.
     pub(crate) async fn ready(&self) {
-        let started = Instant::now();
-        while self.status().await.is_none_or(|status| status.leader == 0) {
-            assert!(started.elapsed() < WAIT, "the server is not ready: {}", self.printed());
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+        until_ok_every(READY_INTERVAL, async || {
+            let status = self.status().await.filter(|status| status.leader != 0);
+            status.ok_or_else(|| format!("the server is not ready: {}", self.printed()))
+        })
+        .await;
+    }
+
+    /// Waits until the process has printed this text.
+    pub(crate) async fn wait_until_printed(&self, text: &str) {
+        wait_until(async || self.printed().contains(text), || self.printed()).await;
     }
 
     pub(crate) async fn status(&self) -> Option<pb::StatusResponse> {

@@ -17,7 +17,8 @@ use storage::{
 };
 use tokio_tungstenite::tungstenite::Message;
 
-use super::{Hub, Socket, eventually};
+use super::wait::eventually;
+use super::{Hub, Socket};
 
 /// The id by which the node refers to its only link (connection), the WebSocket to the hub.
 const RELAY_LINK: u32 = 0;

@@ -8,6 +8,7 @@ use crate::bucket::{Bucket, SECRET};
 use crate::common::WAIT;
 use crate::common::etcd::run;
 use crate::common::server::{self, Load, Server};
+use crate::common::wait::until_ok;
 
 impl Bucket {
     /// Gives a server the flags and variables to archive into this bucket.
@@ -44,8 +45,8 @@ fn now() -> Duration {
 
 /// Waits until all writes before this call have been archived.
 pub(crate) async fn wait_until_archived(servers: &[&Server]) {
-    let (started, written) = (Instant::now(), now());
-    loop {
+    let written = now();
+    until_ok(async || {
         for server in servers {
             let page = server.get("/metrics").await;
             let until = page
@@ -54,13 +55,13 @@ pub(crate) async fn wait_until_archived(servers: &[&Server]) {
                 .expect("the metric exists");
             // Wait for a later second, because the metric is rounded down to whole seconds.
             if until.trim().parse::<u64>().expect("a number") > written.as_secs() {
-                return;
+                return Ok(());
             }
         }
         let printed: Vec<String> = servers.iter().map(|server| server.printed()).collect();
-        assert!(started.elapsed() < WAIT, "nothing is archived: {}", printed.join("\n"));
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+        Err(format!("nothing is archived: {}", printed.join("\n")))
+    })
+    .await;
 }
 
 /// Starts a new server on this data directory.
@@ -185,11 +186,7 @@ async fn a_member_that_stops_archives_its_last_changes() {
     let flags = ["--archive", &url, "--archive-interval", "1h"];
     let mut server = server::members(&["default"]).remove(0).with(&flags);
     server.start_and_wait().await;
-    let started = Instant::now();
-    while !server.printed().contains("the archive has a full state") {
-        assert!(started.elapsed() < WAIT, "{}", server.printed());
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    server.wait_until_printed("the archive has a full state").await;
     ctl(&server, &["put", "k", "last"]);
     server.terminate();
     let data = dir.path().join("data");
@@ -213,11 +210,7 @@ async fn a_member_that_stops_archives_its_last_changes() {
     for _ in 0..9 {
         ctl(&older, &["put", "k", "other"]);
     }
-    let started = Instant::now();
-    while !older.printed().contains("continued from older data") {
-        assert!(started.elapsed() < WAIT, "{}", older.printed());
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    older.wait_until_printed("continued from older data").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -290,11 +283,7 @@ async fn an_empty_member_restores_the_archive_only_with_the_flag() {
     other.kill();
     let mut other = other.with(&flags);
     other.start();
-    let started = Instant::now();
-    while !other.printed().contains("holds the history of another cluster") {
-        assert!(started.elapsed() < WAIT, "{}", other.printed());
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    other.wait_until_printed("holds the history of another cluster").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

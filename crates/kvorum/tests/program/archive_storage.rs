@@ -16,6 +16,7 @@ use tokio_rustls::TlsAcceptor;
 use crate::archive::{archive, ctl, text, wait_until_archived};
 use crate::bucket::{Bucket, SECRET};
 use crate::common::server::{self, Server};
+use crate::common::wait::wait_until;
 
 type Env = [(&'static str, String)];
 
@@ -105,11 +106,7 @@ async fn lost_and_damaged_objects_are_named_and_a_new_leader_replaces_them() {
     assert!(restore(&[], &url, &[]).contains("has a hole"));
 
     server.start_and_wait().await;
-    let started = std::time::Instant::now();
-    while !run("list").1.contains("hole between 2 and 4") {
-        assert!(started.elapsed() < crate::common::WAIT, "{}", server.printed());
-        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
-    }
+    wait_until(async || run("list").1.contains("hole between 2 and 4"), || server.printed()).await;
     assert!(restore(&[], &url, &[]).starts_with("restored revision 4,"));
     fs::write(piece, "KVRMARC\x01 damaged").expect("write the file");
     says("verify", 1, &["/0000000000000000000 cannot be read: it is damaged"]);

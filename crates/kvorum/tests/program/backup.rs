@@ -4,15 +4,15 @@ use std::fs;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use etcdpb::etcdserverpb as pb;
 use etcdpb::etcdserverpb::maintenance_client::MaintenanceClient;
 use serde_json::Value;
 
-use crate::common::WAIT;
 use crate::common::etcd::{Etcd, find_binary, run};
 use crate::common::server::{self, Server};
+use crate::common::wait::eventually;
 
 /// The state that a backup must preserve: the hash, the compact revision, and the leases.
 pub(crate) fn state(etcdctl: &Path, address: &str) -> String {
@@ -108,13 +108,10 @@ async fn a_backup_moves_from_etcd_to_servers_and_back() {
     // On a restart, the member must keep its new writes instead of importing the backup again.
     servers[0].kill();
     servers[0].start_and_wait().await;
-    let started = Instant::now();
-    for follower in [&servers[0], &servers[2]] {
-        while state(&etcdctl, &follower.address()) != state(&etcdctl, &servers[1].address()) {
-            assert!(started.elapsed() < WAIT, "the follower does not catch up");
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    }
+    let is_current = |index: usize| {
+        state(&etcdctl, &servers[index].address()) == state(&etcdctl, &servers[1].address())
+    };
+    eventually("the followers to catch up", async || is_current(0) && is_current(2)).await;
 
     let dir = tempfile::tempdir().expect("create a temp dir");
     let data: PathBuf = dir.path().join("data");

@@ -20,6 +20,7 @@ use tonic::Request;
 use crate::common::WAIT;
 use crate::common::etcd::find_binary;
 use crate::common::server::{self, Server};
+use crate::common::wait::until_ok;
 use crate::follow::{replica, wait_until_loaded};
 use crate::from_etcd::{run_by_etcd, run_line};
 
@@ -151,17 +152,16 @@ struct Client<'a> {
 impl<'a> Client<'a> {
     /// Waits until the server has a leader. Its status cannot tell, as that may need a login.
     async fn of(server: &'a Server) -> Self {
-        let started = Instant::now();
-        let token = loop {
+        let token = until_ok(async || {
             let (name, password) = (ROOT.into(), "secret".into());
             let login = pb::AuthenticateRequest { name, password, ..<_>::default() };
             match AuthClient::new(server.channel()).authenticate(login).await {
-                Ok(answer) => break Some(answer.into_inner().token),
-                Err(error) if error.message().contains("not enabled") => break None,
-                Err(error) => assert!(started.elapsed() < WAIT, "{error}: {}", server.printed()),
+                Ok(answer) => Ok(Some(answer.into_inner().token)),
+                Err(error) if error.message().contains("not enabled") => Ok(None),
+                Err(error) => Err(format!("{error}: {}", server.printed())),
             }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        };
+        })
+        .await;
         if token.is_none() {
             server.ready().await;
         }

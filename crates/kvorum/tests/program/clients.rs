@@ -8,9 +8,10 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
+use crate::common::WAIT;
 use crate::common::etcd::run;
 use crate::common::server::{get, joiner, put, start_one, start_three};
-use crate::common::{WAIT, eventually};
+use crate::common::wait::eventually;
 
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;

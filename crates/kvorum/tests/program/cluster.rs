@@ -19,7 +19,8 @@ use tonic::{Code, Streaming};
 
 use crate::common::cluster::{self, Clients as _, NAMES};
 use crate::common::server::{get, put};
-use crate::common::{Hub, WAIT, send, tab};
+use crate::common::wait::until_ok;
+use crate::common::{Hub, send, tab};
 
 struct Watch {
     send: mpsc::Sender<pb::WatchRequest>,
@@ -349,14 +350,7 @@ async fn members_reconnect_to_a_restarted_hub() {
     hub.kill_and_restart().await;
     cluster.leader().await.expect("a leader");
     let mut kv = KvClient::new(hub.channel().await);
-    let started = Instant::now();
-    let read = loop {
-        match kv.range(get("a")).await {
-            Ok(read) => break read.into_inner(),
-            Err(error) => assert!(started.elapsed() < WAIT, "{error}"),
-        }
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    };
+    let read = until_ok(async || kv.range(get("a")).await).await.into_inner();
     assert_eq!(read.kvs[0].value, "1");
     kv.put(put("a", "2")).await.expect("put");
 }

@@ -10,7 +10,8 @@ use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 use crate::common::server::{Server, members, put, start_one};
-use crate::common::{Hub, WAIT, eventually};
+use crate::common::wait::eventually;
+use crate::common::{Hub, WAIT};
 
 /// The types of HTTP/2 frames.
 const DATA: u8 = 0;

@@ -11,7 +11,8 @@ use tokio::time::timeout;
 
 use crate::common::cluster::{self, Clients as _, NAMES};
 use crate::common::server::{Server, get, members, put, start_one};
-use crate::common::{eventually, wait_for_exit};
+use crate::common::wait::eventually;
+use crate::common::wait_for_exit;
 use crate::from_etcd::run_line;
 use crate::scripts::Proxy;
 

@@ -7,7 +7,6 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, Instant};
 use std::{env, fs};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -15,9 +14,9 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::common::WAIT;
 use crate::common::etcd::run;
 use crate::common::server::{Server, members};
+use crate::common::wait::until_ok_blocking;
 
 const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/directories");
@@ -189,21 +188,21 @@ fn upgrade_cluster(dir: &Path, hash: [u32; 3]) -> String {
         assert_eq!(ctl(&servers[index], "root:secret", &["get", "new"]), format!("new\n{name}\n"));
     }
     // Once all run this version, they have compared their data.
-    let started = Instant::now();
-    while !servers.iter().any(|server| server.printed().contains("equals that of")) {
-        assert!(started.elapsed() < WAIT, "no comparison: {}", servers[0].printed());
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    until_ok_blocking(|| {
+        let has_compared = servers.iter().any(|server| server.printed().contains("equals that of"));
+        has_compared.then_some(()).ok_or_else(|| format!("no comparison: {}", servers[0].printed()))
+    });
     assert!(servers.iter().all(|server| !server.printed().contains("differs")));
     keys
 }
 
 /// Waits by a read with a login, because authentication is enabled.
 fn wait_for_login(server: &Server) {
-    let (started, read) = (Instant::now(), ["--user", "root:secret", "get", "a"]);
-    while run(KVORUM.as_ref(), &server.address(), &read, b"").code != Some(0) {
-        assert!(started.elapsed() < WAIT, "the server is not ready: {}", server.printed());
-    }
+    let read = ["--user", "root:secret", "get", "a"];
+    until_ok_blocking(|| match run(KVORUM.as_ref(), &server.address(), &read, b"").code {
+        Some(0) => Ok(()),
+        _ => Err(format!("the server is not ready: {}", server.printed())),
+    });
 }
 
 /// Compares a server with what its release has answered.

@@ -17,6 +17,7 @@ use crate::backup_contents::{backup_of, restore_to, row};
 use crate::common::WAIT;
 use crate::common::mount::Mount;
 use crate::common::server::{Load, Server, assert_has_keys, get, leader, members, put, start_all};
+use crate::common::wait::{eventually, until_ok_every, wait_until};
 
 const NO_SPACE: &str = "etcdserver: mvcc: database space exceeded";
 
@@ -60,15 +61,12 @@ async fn alarm(server: &Server, action: AlarmAction) -> Vec<pb::AlarmMember> {
 
 /// Clears the alarms until a put succeeds, as an operator would.
 async fn disarm_until_writable(server: &Server) {
-    let started = Instant::now();
-    loop {
+    until_ok_every(Duration::from_millis(200), async || {
         alarm(server, AlarmAction::Deactivate).await;
-        match server.kv().put(put("again", "1")).await {
-            Ok(_) => return,
-            Err(error) => assert!(started.elapsed() < WAIT, "{error}: {}", server.printed()),
-        }
-        tokio::time::sleep(Duration::from_millis(200)).await;
-    }
+        let written = server.kv().put(put("again", "1")).await;
+        written.map_err(|error| format!("{error}: {}", server.printed()))
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -80,11 +78,11 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
     let (acknowledged, error) = put_until_refused(&server, "k", 100_000).await;
     assert!(acknowledged > 100, "only {acknowledged}: {error}");
     assert_eq!((error.code(), error.message()), (Code::ResourceExhausted, NO_SPACE));
-    let started = Instant::now();
-    while alarms(&server).await.is_empty() {
-        assert!(started.elapsed() < WAIT, "no alarm: {}", server.printed());
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    wait_until(
+        async || !alarms(&server).await.is_empty(),
+        || format!("no alarm: {}", server.printed()),
+    )
+    .await;
     assert_eq!(alarms(&server).await[0].alarm, pb::AlarmType::NoSpace as i32);
     assert!(server.printed().contains("etcdctl alarm disarm"), "{}", server.printed());
     assert!(!server.has_exited(), "the member must survive on the space reserved for its log");
@@ -345,13 +343,10 @@ async fn flushed_cluster(names: &[&str]) -> (Vec<Server>, Vec<String>) {
     let load = Load::start(&servers, 8);
     load.wait_for_puts(1500).await;
     let keys = load.stop().await;
-    let started = Instant::now();
     let last = servers.last_mut().expect("at least one server");
     let store = last.data().join("store-00000001");
-    while fs::metadata(&store).map_or(0, |meta| meta.len()) < 500_000 {
-        assert!(started.elapsed() < WAIT, "nothing is flushed to the store's file");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    let is_flushed = async || fs::metadata(&store).is_ok_and(|meta| meta.len() >= 500_000);
+    eventually("a flush to the store's file", is_flushed).await;
     assert_eq!(last.terminate().code(), Some(0));
     (servers, keys)
 }

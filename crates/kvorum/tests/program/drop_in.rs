@@ -5,14 +5,14 @@ use std::os::unix::fs::symlink;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::Instant;
 
 use etcdpb::etcdserverpb::kv_client::KvClient;
 use tonic::transport::Channel;
 
 use crate::common::etcd::find_binary;
 use crate::common::server::{free_port, put, start_one};
-use crate::common::{WAIT, wait_for_exit};
+use crate::common::wait::until_ok_blocking;
+use crate::common::wait_for_exit;
 
 /// A command that runs `kvorum` through a symbolic link named `etcd`.
 pub(crate) fn etcd(dir: &Path) -> Command {
@@ -27,15 +27,10 @@ pub(crate) fn etcd(dir: &Path) -> Command {
 
 /// Waits until the log contains `line`, and returns the log.
 pub(crate) fn wait_for_log(dir: &Path, line: &str) -> String {
-    let started = Instant::now();
-    loop {
-        let log = std::fs::read_to_string(dir.join("log")).expect("read the file");
-        if log.contains(line) {
-            return log;
-        }
-        assert!(started.elapsed() < WAIT, "the log lacks {line:?}: {log}");
-        std::thread::sleep(std::time::Duration::from_millis(10));
-    }
+    until_ok_blocking(|| match std::fs::read_to_string(dir.join("log")).expect("read the file") {
+        log if log.contains(line) => Ok(log),
+        log => Err(format!("the log lacks {line:?}: {log}")),
+    })
 }
 
 /// Sends SIGTERM, and waits for the exit. Returns the signal that ended the process, if any.

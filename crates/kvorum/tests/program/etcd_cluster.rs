@@ -1,18 +1,18 @@
 //! Clusters of the real etcd, for the tests of `take_over` and `moves`. The variable `ETCD` selects
 //! the version: `cargo xtask test --long etcd-versions` runs these tests with each of 3.4 to 3.7.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use etcdpb::etcdserverpb as pb;
 use etcdpb::etcdserverpb::cluster_client::ClusterClient;
 use etcdpb::etcdserverpb::lease_client::LeaseClient;
 use etcdpb::etcdserverpb::maintenance_client::MaintenanceClient;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tonic::Status;
 use tonic::transport::Channel;
 
-use crate::common::WAIT;
 use crate::common::server::{self, Server, get, put};
+use crate::common::wait::until_ok_every;
 use crate::from_etcd::run_by_etcd;
 
 /// Skips etcd's wait of five seconds before a change of members, and shortens elections.
@@ -182,14 +182,13 @@ pub(crate) async fn contents(at: &Server) -> Contents {
 
 /// Repeats a request until it succeeds, as it may not during an election.
 pub(crate) async fn retry<T>(at: &Server, request: impl AsyncFn() -> Result<T, Status>) -> T {
-    let started = Instant::now();
-    loop {
+    until_ok_every(Duration::from_millis(50), async || {
         let error = match timeout(ATTEMPT, request()).await {
-            Ok(Ok(answer)) => return answer,
+            Ok(Ok(answer)) => return Ok(answer),
             Ok(Err(status)) => status.to_string(),
             Err(elapsed) => elapsed.to_string(),
         };
-        assert!(started.elapsed() < WAIT, "{}: {error}\n{}", at.name, at.printed());
-        sleep(Duration::from_millis(50)).await;
-    }
+        Err(format!("{}: {error}\n{}", at.name, at.printed()))
+    })
+    .await
 }

@@ -8,8 +8,8 @@ use std::process::{Command, Stdio};
 use etcdpb::etcdserverpb as pb;
 
 use crate::common::etcd::{find_binary, run};
-use crate::common::eventually;
 use crate::common::server::{put, start_one};
+use crate::common::wait::eventually;
 
 const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
 

@@ -1,14 +1,12 @@
 //! `--follow`: a Kvorum server as a replica, which continuously copies the data of a real etcd.
 
 use std::path::Path;
-use std::time::{Duration, Instant};
-
-use tokio::time::sleep;
+use std::time::Duration;
 
 use crate::backup::state;
-use crate::common::WAIT;
 use crate::common::etcd::{find_binary, run};
 use crate::common::server::{self, Load, Server, assert_has_keys, get, put};
+use crate::common::wait::{until_ok, until_ok_every, wait_until};
 use crate::from_etcd::{run_by_etcd, run_line};
 
 pub(crate) async fn etcd() -> Server {
@@ -29,24 +27,23 @@ pub(crate) async fn value(server: &Server, key: &str) -> String {
 
 /// Waits until both servers have the same history, leases and compact revision.
 async fn wait_until_equal(etcdctl: &Path, one: &Server, other: &Server) {
-    let started = Instant::now();
-    loop {
+    until_ok_every(Duration::from_millis(100), async || {
         let states = [one, other].map(|server| state(etcdctl, &server.address()));
-        if states[0] == states[1] {
-            return;
+        match states[0] == states[1] {
+            true => Ok(()),
+            false => Err(format!("they differ: {states:?}\n{}", other.printed())),
         }
-        assert!(started.elapsed() < WAIT, "they differ: {states:?}\n{}", other.printed());
-        sleep(Duration::from_millis(100)).await;
-    }
+    })
+    .await;
 }
 
 /// Waits until a read succeeds. A replica rejects reads until it has loaded all data.
 pub(crate) async fn wait_until_loaded(server: &Server) {
-    let started = Instant::now();
-    while let Err(error) = server.kv().range(get("a")).await {
-        assert!(started.elapsed() < WAIT, "{error}\n{}", server.printed());
-        sleep(Duration::from_millis(20)).await;
-    }
+    until_ok(async || {
+        let read = server.kv().range(get("a")).await;
+        read.map_err(|error| format!("{error}\n{}", server.printed()))
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -74,11 +71,8 @@ async fn a_replica_copies_the_history_of_etcd_and_takes_over() {
         assert_eq!(value(reader, "turn").await, n.to_string());
     }
     // Poll until the reported lag is zero, because it is updated only once a second.
-    let started = Instant::now();
-    while !run_line(&etcdctl, &ours.address(), "endpoint status").contains(" 0 revisions behind") {
-        assert!(started.elapsed() < WAIT, "{}", ours.printed());
-        sleep(Duration::from_millis(50)).await;
-    }
+    let status = || run_line(&etcdctl, &ours.address(), "endpoint status");
+    wait_until(async || status().contains(" 0 revisions behind"), || ours.printed()).await;
 
     // The replica catches up although etcd has compacted while the replica was down.
     ours.kill();
@@ -163,10 +157,11 @@ async fn a_replica_lets_etcd_check_logins() {
     let as_ann = |args: &[&str]| {
         run(&etcdctl, &ours.address(), &[&["--user", "ann:secret"], args].concat(), b"")
     };
-    let started = Instant::now();
-    while as_ann(&["get", "a"]).code != Some(0) {
-        assert!(started.elapsed() < WAIT, "{:?}\n{}", as_ann(&["get", "a"]), ours.printed());
-    }
+    until_ok(async || match as_ann(&["get", "a"]) {
+        read if read.code == Some(0) => Ok(()),
+        read => Err(format!("{read:?}\n{}", ours.printed())),
+    })
+    .await;
     for consistency in ["--consistency=l", "--consistency=s"] {
         assert_eq!(as_ann(&["get", "a", consistency]).out, "a\n1\n");
         assert!(as_ann(&["get", "b", consistency]).err.contains("permission denied"));
@@ -228,10 +223,8 @@ async fn a_replica_may_follow_only_some_keys() {
     ours.kill();
     ours.start();
     let read = ["get", "a/3", "--consistency=s", "--print-value-only"];
-    let started = Instant::now();
-    while run(&etcdctl, &ours.address(), &read, b"").out != "x\n" {
-        assert!(started.elapsed() < WAIT, "{}", ours.printed());
-    }
+    let is_loaded = async || run(&etcdctl, &ours.address(), &read, b"").out == "x\n";
+    wait_until(is_loaded, || ours.printed()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -243,10 +236,8 @@ async fn a_replica_that_cannot_load_its_data_still_forwards_writes_and_shows_its
     }
     let mut ours = replica(&etcd, &["--quota-backend-bytes=2000000"]);
     ours.start();
-    let started = Instant::now();
-    while !run(&etcdctl, &ours.address(), &["alarm", "list"], b"").out.contains("NOSPACE") {
-        assert!(started.elapsed() < WAIT, "{}", ours.printed());
-    }
+    let alarms = || run(&etcdctl, &ours.address(), &["alarm", "list"], b"").out;
+    wait_until(async || alarms().contains("NOSPACE"), || ours.printed()).await;
     run_line(&etcdctl, &ours.address(), "put a 1");
     assert_eq!(value(&etcd, "a").await, "1");
 }

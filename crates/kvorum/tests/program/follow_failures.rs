@@ -2,11 +2,10 @@
 //! that nobody feeds, or that follow a replica.
 
 use std::path::Path;
-use std::time::{Duration, Instant};
 
-use crate::common::WAIT;
 use crate::common::etcd::{CommandOutput, find_binary, run};
 use crate::common::server::{self, Server, free_port, put, start_all};
+use crate::common::wait::until_ok_blocking;
 use crate::follow::{etcd, replica, value, wait_until_loaded};
 use crate::from_etcd::{run_by_etcd, run_line};
 use crate::tls::Authority;
@@ -22,15 +21,10 @@ fn ctl(server: &Server, line: &str) -> CommandOutput {
 
 /// Repeats a command until it prints these words, and returns its output.
 fn until_it_says(server: &Server, line: &str, words: &str) -> CommandOutput {
-    let started = Instant::now();
-    loop {
-        let printed = ctl(server, line);
-        if printed.out.contains(words) || printed.err.contains(words) {
-            return printed;
-        }
-        assert!(started.elapsed() < WAIT, "{line}: {printed:?}\n{}", server.printed());
-        std::thread::sleep(Duration::from_millis(100));
-    }
+    until_ok_blocking(|| match ctl(server, line) {
+        printed if printed.out.contains(words) || printed.err.contains(words) => Ok(printed),
+        printed => Err(format!("{line}: {printed:?}\n{}", server.printed())),
+    })
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -230,11 +224,7 @@ async fn a_replica_without_the_flag_is_unhealthy_and_says_why() {
     assert!(unfed.get("/health").await.contains("runs without --follow"));
     assert_eq!(unfed.metric("kvorum_follow_unfed").await, 1);
     assert_eq!(ctl(&unfed, "get a --consistency=s").out, "a\n1\n");
-    let started = Instant::now();
-    while !unfed.printed().contains("refuses linearizable reads") {
-        assert!(started.elapsed() < WAIT, "{}", unfed.printed());
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    unfed.wait_until_printed("refuses linearizable reads").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

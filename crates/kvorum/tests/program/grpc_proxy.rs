@@ -10,10 +10,11 @@ use tokio::time::timeout;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::transport::Channel;
 
+use crate::common::WAIT;
 use crate::common::cluster::{self, Clients as _, NAMES};
 use crate::common::etcd::{Etcd, find_binary, run};
 use crate::common::server::{get, put, start_one, start_three};
-use crate::common::{WAIT, eventually};
+use crate::common::wait::eventually;
 use crate::from_etcd::run_line;
 use crate::scripts::Proxy;
 

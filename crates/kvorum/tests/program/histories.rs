@@ -7,8 +7,8 @@ use std::process::Command;
 use tempfile::TempDir;
 
 use crate::common::etcd::{find_binary, run};
-use crate::common::eventually;
 use crate::common::server::{self, Server, copy_dir, get, members, put, start_all};
+use crate::common::wait::eventually;
 
 const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
 

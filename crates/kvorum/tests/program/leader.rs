@@ -14,6 +14,7 @@ use tonic::{Code, IntoStreamingRequest, Request, Status, Streaming};
 use crate::cluster::crash_followers;
 use crate::common::cluster::{self, Clients as _};
 use crate::common::server::{get, put};
+use crate::common::wait::{until_ok, until_ok_every};
 use crate::common::{Hub, WAIT};
 
 type Answers = Streaming<pb::WatchResponse>;
@@ -72,15 +73,14 @@ impl Clients {
     /// Checks the clients while there is no leader.
     async fn without_a_leader(&mut self) {
         let mut kv = KvClient::new(self.channel.clone());
-        let started = Instant::now();
-        loop {
+        until_ok_every(Duration::from_millis(10), async || {
             match kv.range(require_leader(serializable_read())).await {
-                Err(error) if is_no_leader(&error) => break,
+                Err(error) if is_no_leader(&error) => Ok(()),
                 // Retry: the member may not have noticed the loss of the leader yet.
-                answer => assert!(started.elapsed() < WAIT, "{answer:?}"),
+                answer => Err(format!("{answer:?}")),
             }
-            sleep(Duration::from_millis(10)).await;
-        }
+        })
+        .await;
         let started = Instant::now();
         let error = kv.put(require_leader(put("a", "2"))).await.expect_err("no leader");
         assert!(is_no_leader(&error), "{error}");
@@ -111,11 +111,7 @@ impl Clients {
     /// Checks the clients once there is a leader again.
     async fn with_a_leader(mut self) {
         let mut kv = KvClient::new(self.channel.clone());
-        let started = Instant::now();
-        while let Err(error) = kv.put(require_leader(put("a", "3"))).await {
-            assert!(started.elapsed() < WAIT, "{error}");
-            sleep(Duration::from_millis(10)).await;
-        }
+        until_ok(async || kv.put(require_leader(put("a", "3"))).await).await;
         watch(&self.channel, true).await.expect("there is a leader");
         // The watch that requires no leader has stayed open.
         let seen = next(&mut self.plain_watch).await.expect("the watch is still open");

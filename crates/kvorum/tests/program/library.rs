@@ -10,8 +10,8 @@ use kvorum::Server;
 use tonic::transport::Channel;
 
 use crate::common::etcd::run;
-use crate::common::eventually;
 use crate::common::server::{free_port, get, put};
+use crate::common::wait::eventually;
 
 fn channel(server: &Server) -> Channel {
     Channel::from_shared(server.client_url().to_owned()).expect("a URL").connect_lazy()

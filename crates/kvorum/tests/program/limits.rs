@@ -1,7 +1,7 @@
 //! Limits that flags can raise, and the requests that learners, restarted servers and stopping
 //! servers accept.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use etcdpb::etcdserverpb as pb;
 use etcdpb::etcdserverpb::auth_client::AuthClient;
@@ -12,12 +12,21 @@ use tonic::{Code, Request, Status};
 
 use crate::common::WAIT;
 use crate::common::server::{get, joiner, leader, members, put, start_all, start_one};
+use crate::common::wait::{eventually, until_ok};
 
 const MIB: usize = 1024 * 1024;
 
 fn code_and_text<T: std::fmt::Debug>(answer: Result<T, Status>) -> (Code, String) {
     let status = answer.expect_err("the request is refused");
     (status.code(), status.message().to_owned())
+}
+
+/// Repeats a request that the cluster may reject only as "not capable", until it is accepted.
+async fn until_capable<T>(mut request: impl AsyncFnMut() -> Result<T, Status>) {
+    let is_expected = |status: &Status| {
+        assert_eq!(status.message(), "etcdserver: not capable");
+    };
+    until_ok(async || request().await.inspect_err(is_expected)).await;
 }
 
 /// A value of the maximum size is forwarded by a follower, sent to a watch, and transferred in a
@@ -42,12 +51,7 @@ async fn a_value_of_ten_megabytes_works_everywhere() {
 
     let value = "v".repeat(10 * MIB - 100);
     // Retry, because large requests are rejected until all members have announced their support.
-    let started = Instant::now();
-    while let Err(status) = kv.put(put("k", &value)).await {
-        assert_eq!(status.message(), "etcdserver: not capable");
-        assert!(started.elapsed() < WAIT, "the cluster never accepts the request");
-        sleep(Duration::from_millis(50)).await;
-    }
+    until_capable(async || kv.put(put("k", &value)).await).await;
     let received = timeout(WAIT, events.message()).await.expect("no timeout").expect("receive");
     assert_eq!(received.expect("a message").events[0].kv.value.len(), value.len());
 
@@ -81,12 +85,7 @@ async fn a_transaction_has_as_many_operations_as_the_flag_allows() {
         let puts = (0..count).map(|n| pb::RequestOp::Put(put(&n.to_string(), "x")));
         pb::TxnRequest { success: puts.collect(), ..<_>::default() }
     };
-    let started = Instant::now();
-    while let Err(status) = server.kv().txn(txn(500)).await {
-        assert_eq!(status.message(), "etcdserver: not capable");
-        assert!(started.elapsed() < WAIT, "the cluster never accepts the request");
-        sleep(Duration::from_millis(50)).await;
-    }
+    until_capable(async || server.kv().txn(txn(500)).await).await;
     let message = "etcdserver: too many operations in txn request".to_owned();
     assert_eq!(code_and_text(server.kv().txn(txn(501)).await), (Code::InvalidArgument, message));
 }
@@ -106,11 +105,10 @@ async fn a_learner_serves_the_same_requests_as_in_etcd() {
     learner.start_and_wait().await;
 
     let serializable = pb::RangeRequest { serializable: true, ..get("a") };
-    let started = Instant::now();
-    while learner.kv().range(serializable.clone()).await.expect("range").into_inner().count == 0 {
-        assert!(started.elapsed() < WAIT, "the learner never catches up");
-        sleep(Duration::from_millis(10)).await;
-    }
+    eventually("the learner to catch up", async || {
+        learner.kv().range(serializable.clone()).await.expect("range").into_inner().count != 0
+    })
+    .await;
     let message = "etcdserver: rpc not supported for learner".to_owned();
     let refused = (Code::FailedPrecondition, message);
     assert_eq!(code_and_text(learner.kv().range(get("a")).await), refused);
@@ -145,16 +143,13 @@ async fn a_token_is_invalid_after_a_restart() {
     server.terminate();
     server.start();
     // `ready` cannot be used here, because its status request would need a login.
-    let started = Instant::now();
-    let refused = loop {
-        match server.kv().range(read()).await {
-            Err(status) if status.code() == Code::Unavailable => {
-                assert!(started.elapsed() < WAIT, "the server does not start: {status}");
-                sleep(Duration::from_millis(20)).await;
-            }
-            answer => break code_and_text(answer),
+    let refused = until_ok(async || match server.kv().range(read()).await {
+        Err(status) if status.code() == Code::Unavailable => {
+            Err(format!("the server does not start: {status}"))
         }
-    };
+        answer => Ok(code_and_text(answer)),
+    })
+    .await;
     assert_eq!(refused, (Code::Unauthenticated, "etcdserver: invalid auth token".into()));
 }
 

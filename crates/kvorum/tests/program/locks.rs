@@ -14,9 +14,10 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
 use tonic::transport::Channel;
 
+use crate::common::WAIT;
 use crate::common::cluster::{self, Clients as _};
 use crate::common::server;
-use crate::common::{WAIT, eventually};
+use crate::common::wait::eventually;
 use crate::from_etcd::run_line;
 use crate::routes::transport::http;
 

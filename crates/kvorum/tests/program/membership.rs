@@ -1,19 +1,18 @@
 //! Clusters of servers whose members change while clients use them.
 
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use etcdpb::etcdserverpb as pb;
 use etcdpb::etcdserverpb::cluster_client::ClusterClient;
 use etcdpb::etcdserverpb::maintenance_client::MaintenanceClient;
-use tokio::time::sleep;
 use tonic::Status;
 use tonic::transport::Channel;
 
-use crate::common::WAIT;
 use crate::common::server::{
     Load, Server, assert_has_keys, get, guest, joiner, leader, members, put, start_one, start_three,
 };
+use crate::common::wait::{until_ok, until_ok_every, wait_until};
 
 fn cluster(server: &Server) -> ClusterClient<Channel> {
     ClusterClient::new(server.channel())
@@ -34,27 +33,21 @@ async fn add(via: &Server, new: &Server) -> Result<u64, Status> {
 /// Adds a member. Retries while the cluster counts as unhealthy, which it does until the leader has
 /// been connected to a majority for a while.
 async fn add_when_healthy(via: &Server, new: &Server) -> u64 {
-    let started = Instant::now();
-    loop {
-        match add(via, new).await {
-            Ok(id) => return id,
-            Err(status) => assert_eq!(status.message(), "etcdserver: unhealthy cluster"),
-        }
-        assert!(started.elapsed() < WAIT, "the cluster stays unhealthy");
-        sleep(Duration::from_millis(200)).await;
-    }
+    until_ok_every(Duration::from_millis(200), async || {
+        let added = add(via, new).await;
+        added.inspect_err(|status| assert_eq!(status.message(), "etcdserver: unhealthy cluster"))
+    })
+    .await
 }
 
 async fn remove(via: &Server, id: u64) -> Result<(), Status> {
-    let started = Instant::now();
-    loop {
+    until_ok_every(Duration::from_millis(200), async || {
         match cluster(via).member_remove(pb::MemberRemoveRequest { id }).await {
-            Err(status) if status.message() == "etcdserver: unhealthy cluster" => {}
-            answer => return answer.map(drop),
+            Err(status) if status.message() == "etcdserver: unhealthy cluster" => Err(status),
+            answer => Ok(answer.map(drop)),
         }
-        assert!(started.elapsed() < WAIT, "the cluster stays unhealthy");
-        sleep(Duration::from_millis(200)).await;
-    }
+    })
+    .await
 }
 
 /// Asserts that all members have the same hash at the current revision, once they reach it.
@@ -63,19 +56,12 @@ async fn assert_same_hash(servers: &[&Server]) {
     let revision = kv.range(get("x")).await.expect("range").into_inner().header.revision;
     let mut hashes = Vec::new();
     for server in servers {
-        let started = Instant::now();
         let request = pb::HashKvRequest { revision };
-        loop {
-            let mut client = MaintenanceClient::new(server.channel());
-            match client.hash_kv(request).await {
-                Ok(answer) => {
-                    hashes.push(answer.into_inner().hash);
-                    break;
-                }
-                Err(status) => assert!(started.elapsed() < WAIT, "{status}: {}", server.printed()),
-            }
-            sleep(Duration::from_millis(20)).await;
-        }
+        let answer = until_ok(async || {
+            let answer = MaintenanceClient::new(server.channel()).hash_kv(request).await;
+            answer.map_err(|status| format!("{status}: {}", server.printed()))
+        });
+        hashes.push(answer.await.into_inner().hash);
     }
     assert!(hashes.iter().all(|hash| *hash == hashes[0]), "{hashes:x?} at {revision}");
 }
@@ -144,11 +130,7 @@ async fn a_surviving_member_forms_a_new_cluster() {
     survivor.start_and_wait().await;
     let read = survivor.kv().range(get("a")).await.expect("range").into_inner();
     assert_eq!(read.kvs[0].value, "1");
-    let started = Instant::now();
-    while list(&survivor).await.len() > 1 {
-        assert!(started.elapsed() < WAIT, "{}", survivor.printed());
-        sleep(Duration::from_millis(20)).await;
-    }
+    wait_until(async || list(&survivor).await.len() <= 1, || survivor.printed()).await;
     // A removed member that restarts exits again.
     lost.start();
     let (_, printed) = lost.wait_for_exit();
@@ -193,13 +175,15 @@ async fn servers_that_joined_by_invitation_outlive_their_inviter() {
     let link = format!("--join={}", String::from_utf8(link).expect("UTF-8").trim());
     let mut guests = [guest("b", &link), guest("c", &link)];
     guests.iter_mut().for_each(Server::start);
-    let started = Instant::now();
-    for guest in &guests {
-        while guest.status().await.is_none_or(|status| status.leader == 0 || status.is_learner) {
-            assert!(started.elapsed() < WAIT, "the guest is not promoted: {}", guest.printed());
-            sleep(Duration::from_millis(50)).await;
+    until_ok(async || {
+        for guest in &guests {
+            if guest.status().await.is_none_or(|status| status.leader == 0 || status.is_learner) {
+                return Err(format!("the guest is not promoted: {}", guest.printed()));
+            }
         }
-    }
+        Ok(())
+    })
+    .await;
     first.kill();
     let load = Load::start(&guests, 2);
     load.wait_for_puts(20).await;

@@ -3,8 +3,8 @@
 use etcdpb::etcdserverpb as pb;
 use etcdpb::etcdserverpb::maintenance_client::MaintenanceClient;
 
-use crate::common::eventually;
 use crate::common::server::{members, put};
+use crate::common::wait::eventually;
 use crate::routes::transport::http;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -15,6 +15,7 @@ use tonic_health::pb::health_client::HealthClient;
 use crate::common::WAIT;
 use crate::common::etcd::{Etcd, find_binary};
 use crate::common::server::{Server, free_port, get, members, put, start_three};
+use crate::common::wait::eventually;
 
 /// The metrics that etcd's dashboards and alerts use, except for those about peers.
 const DASHBOARD_METRICS: &[&str] = &[
@@ -117,19 +118,12 @@ async fn metrics_and_health_may_have_their_own_port() {
 async fn health_checks_work_by_grpc_and_http() {
     let server = ready(members(&["default"]).remove(0)).await;
     let mut health = HealthClient::new(server.channel());
-    let started = Instant::now();
     // Poll, because a background task sets the status only after its own first read succeeds.
-    while health
-        .check(HealthCheckRequest::default())
-        .await
-        .expect("health check")
-        .into_inner()
-        .status()
-        != ServingStatus::Serving
-    {
-        assert!(started.elapsed() < WAIT, "the status never becomes SERVING");
-        sleep(Duration::from_millis(10)).await;
-    }
+    eventually("the status SERVING", async || {
+        let answer = health.check(HealthCheckRequest::default()).await.expect("health check");
+        answer.into_inner().status() == ServingStatus::Serving
+    })
+    .await;
 
     server.kv().put(put("a", "from gRPC")).await.expect("put");
     let message = get("a").encode_to_vec();

@@ -9,8 +9,8 @@ use std::process::{Child, Command, Output, Stdio};
 use tonic::transport::Endpoint;
 
 use crate::common::etcd::{Etcd, find_binary, run};
-use crate::common::eventually;
 use crate::common::server::{free_port, start_one};
+use crate::common::wait::eventually;
 
 const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
 

@@ -13,6 +13,7 @@ use crate::common::cluster::{self, Clients as _, NAMES};
 use crate::common::server::{
     Load, Server, assert_has_keys, copy_dir, get, leader, members, put, start_one, start_three,
 };
+use crate::common::wait::{until_ok, wait_until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_writes_of_one_member_survive_a_kill() {
@@ -82,17 +83,17 @@ async fn a_leader_killed_under_load_is_replaced_and_catches_up() {
 
 /// Waits until all members have applied the same entries.
 async fn wait_until_caught_up(servers: &[Server]) {
-    let started = Instant::now();
-    loop {
+    until_ok(async || {
         let mut applied = Vec::new();
         for server in servers {
             applied.push(server.status().await.expect("a status").raft_applied_index);
         }
-        if applied.iter().all(|index| *index == applied[0]) {
-            return;
+        match applied.iter().all(|index| *index == applied[0]) {
+            true => Ok(()),
+            false => Err(format!("{applied:?}")),
         }
-        assert!(started.elapsed() < WAIT, "{applied:?}");
-    }
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -187,16 +188,15 @@ async fn a_rolled_back_directory_is_refused() {
 async fn assert_refused_by_peers(server: &mut Server, message: &str) {
     let before = server.printed().len();
     server.start();
-    let started = Instant::now();
-    let error = loop {
+    let error = until_ok(async || {
         let error = server.kv().range(get("a")).await.expect_err("a refused member does not serve");
         assert_eq!(error.code(), Code::Unavailable, "{error}");
-        if error.message().contains("refused") {
-            break error;
+        match error.message().contains("refused") {
+            true => Ok(error),
+            false => Err(format!("{error}: {}", server.printed())),
         }
-        assert!(started.elapsed() < WAIT, "{error}: {}", server.printed());
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    };
+    })
+    .await;
     assert!(error.message().contains(message), "{error}");
     let printed = server.printed();
     assert!(printed[before..].contains(message), "{printed}");
@@ -208,17 +208,13 @@ async fn a_forming_member_reports_whom_it_waits_for() {
     let mut servers = members(&["a", "b", "c"]);
     servers[0].start();
     servers[1].start();
-    let started = Instant::now();
-    loop {
+    until_ok(async || {
         let error =
             servers[0].kv().put(put("a", "1")).await.expect_err("the cluster has not formed");
         assert_eq!(error.code(), Code::Unavailable);
-        if error.message().contains("waiting for member c") {
-            break;
-        }
-        assert!(started.elapsed() < WAIT, "{error}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+        error.message().contains("waiting for member c").then_some(()).ok_or(error)
+    })
+    .await;
     servers[2].start();
     servers[0].ready().await;
     servers[0].kv().put(put("a", "1")).await.expect("put");
@@ -250,12 +246,8 @@ async fn a_member_with_an_unexpected_name_is_reported() {
     known[0].start();
     other[1].start();
     let message = "member \"x\" is not one of the initial members of member \"a\"";
-    let started = Instant::now();
-    while !known[0].printed().contains(message) {
-        let printed = [known[0].printed(), other[1].printed()];
-        assert!(started.elapsed() < WAIT, "{printed:?}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    let printed = || format!("{:?}", [known[0].printed(), other[1].printed()]);
+    wait_until(async || known[0].printed().contains(message), printed).await;
     assert!(known[0].printed().contains("WARN"), "{}", known[0].printed());
 }
 

@@ -10,7 +10,8 @@ use tonic::transport::Channel;
 
 use crate::common::server::{put, start_one};
 use crate::common::tab;
-use crate::common::{Hub, WAIT, eventually};
+use crate::common::wait::eventually;
+use crate::common::{Hub, WAIT};
 use crate::scripts::Proxy;
 
 /// Far more bytes than the queues and windows on the way hold.

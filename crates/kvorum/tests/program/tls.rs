@@ -13,6 +13,7 @@ use rcgen::{
 use crate::common::WAIT;
 use crate::common::etcd::{CommandOutput, find_binary};
 use crate::common::server::{Server, free_port, members, start_all};
+use crate::common::wait::until_ok_blocking;
 
 /// A certificate authority, and the directory for its files.
 pub(crate) struct Authority {
@@ -212,26 +213,25 @@ fn servers_join_by_invitation_through_a_hub_with_tls() {
         start(&[&own, &["--advertise-client-urls", &url][..], flags].concat())
     };
     let ctl = |args: &[&str]| {
-        let started = Instant::now();
-        loop {
+        until_ok_blocking(|| {
             let authority = path("ca.pem");
             let all = [&["ctl", "--endpoints", &hub, "--cacert", &authority], args].concat();
             let printed = kvorum(&all).output().expect("run the command");
-            if printed.status.success() {
-                return String::from_utf8(printed.stdout).expect("UTF-8");
+            match printed.status.success() {
+                true => Ok(String::from_utf8(printed.stdout).expect("UTF-8")),
+                false => Err(format!("{args:?}: {printed:?}")),
             }
-            assert!(started.elapsed() < WAIT, "{args:?}: {printed:?}");
-        }
+        })
     };
     let _first = server("a", &["--initial-cluster=a=relay", "--relay", &hub]);
     assert_eq!(ctl(&["put", "k", "v"]), "OK\n");
     let link = ctl(&["member", "invite"]);
     assert!(link.starts_with(&format!("{hub}/#join=")), "{link}");
     let _second = server("b", &["--join", link.trim()]);
-    let started = Instant::now();
-    while !ctl(&["member", "list"]).contains("started, b,") {
-        assert!(started.elapsed() < WAIT, "the server does not join");
-    }
+    until_ok_blocking(|| {
+        let has_joined = ctl(&["member", "list"]).contains("started, b,");
+        has_joined.then_some(()).ok_or("the server does not join")
+    });
 
     // `kvorum bench` also supports TLS and logins.
     for args in [&["user", "add", "root:pw"][..], &["user", "grant-role", "root", "root"]] {
@@ -289,9 +289,9 @@ async fn a_proxy_may_require_certificates_of_its_clients() {
         (find_binary("ETCDCTL", "etcdctl"), format!("https://{}", proxy.address()));
     let (ca, cert, key) = (file("ca.pem"), file("ann.pem"), file("ann.key"));
     let get = ["--command-timeout=2s", "--cacert", &ca, "get", "a", "--cert", &cert, "--key", &key];
-    let started = Instant::now();
-    while crate::common::etcd::run(&etcdctl, &url, &get, b"").code != Some(0) {
-        assert!(started.elapsed() < WAIT, "{}", proxy.printed());
-    }
+    until_ok_blocking(|| match crate::common::etcd::run(&etcdctl, &url, &get, b"").code {
+        Some(0) => Ok(()),
+        _ => Err(proxy.printed()),
+    });
     assert_ne!(crate::common::etcd::run(&etcdctl, &url, &get[..5], b"").code, Some(0));
 }

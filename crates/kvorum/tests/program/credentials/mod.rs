@@ -8,7 +8,6 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use etcdpb::etcdserverpb::kv_client::KvClient;
 use hyper_util::rt::TokioIo;
@@ -20,7 +19,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tokio_rustls::client::TlsStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 use tonic::transport::Endpoint;
@@ -30,6 +29,7 @@ use self::chains::{Chain, HERE};
 use crate::common::WAIT;
 use crate::common::etcd::find_binary;
 use crate::common::server::{free_port, get};
+use crate::common::wait::wait_until;
 
 const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
 const SKIP_FLAG: &str = "--peer-skip-client-san-verification";
@@ -171,12 +171,12 @@ impl Member {
             .spawn()
             .expect("start the member");
         let authority = own.trusted[0].clone().into();
-        let (member, started) =
-            (Self { child, dir, plain, secure, peer, authority }, Instant::now());
-        while member.post("kv/range", r#"{"key":"YQ=="}"#, "").await.is_err() {
-            assert!(started.elapsed() < WAIT, "the member does not answer: {}", member.printed());
-            sleep(Duration::from_millis(50)).await;
-        }
+        let member = Self { child, dir, plain, secure, peer, authority };
+        wait_until(
+            async || member.post("kv/range", r#"{"key":"YQ=="}"#, "").await.is_ok(),
+            || format!("the member does not answer: {}", member.printed()),
+        )
+        .await;
         member
     }
 

@@ -9,7 +9,8 @@ use kvorum::testing::Cluster;
 
 use crate::common::etcd::CommandOutput;
 use crate::common::server::start_one;
-use crate::common::{Hub, eventually, wait_for_exit};
+use crate::common::wait::eventually;
+use crate::common::{Hub, wait_for_exit};
 use crate::routes::transport::http;
 
 const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");

@@ -8,8 +8,8 @@ use tokio::time::timeout;
 
 use super::{Watch, assert_fails, stored, write};
 use crate::common::cluster::Clients as _;
-use crate::common::eventually;
 use crate::common::server::{get, put};
+use crate::common::wait::eventually;
 
 const NO_LEADER: &str = "etcdserver: no leader";
 /// A call that has not returned after this time counts as blocked.

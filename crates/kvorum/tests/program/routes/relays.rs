@@ -17,7 +17,8 @@ use super::table::{Relay, STRANGERS, Stranger};
 use crate::common::etcd::run;
 use crate::common::server::{free_port, members, start_one};
 use crate::common::tab::{self, Running};
-use crate::common::{Hub, Socket, eventually};
+use crate::common::wait::eventually;
+use crate::common::{Hub, Socket};
 use crate::from_etcd::run_line;
 
 /// The time without a frame after which a stranger has heard all that it will.
