@@ -2,7 +2,6 @@
 
 use std::fs::File;
 use std::io::Write;
-use std::net::TcpListener;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -10,6 +9,7 @@ use std::process::{Child, Command, Stdio};
 use tempfile::TempDir;
 
 use super::WAIT;
+use super::server::free_port;
 use super::wait::until_ok_blocking;
 
 /// A running etcd with one member. Dropping it kills the process.
@@ -58,7 +58,7 @@ impl Etcd {
 
     /// Starts an etcd with the data in `dir`.
     pub(crate) fn start_in(dir: TempDir, program: &Path, etcdctl: &Path) -> Self {
-        let [client, peer] = free_ports().map(|p| format!("http://127.0.0.1:{p}"));
+        let [client, peer] = [free_port(), free_port()].map(|p| format!("http://127.0.0.1:{p}"));
         let log = File::create(dir.path().join("log")).expect("create a file");
         let child = Command::new(program)
             // Use bcrypt's lowest cost, so that tests with passwords run fast.
@@ -111,12 +111,6 @@ impl Drop for Etcd {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
-}
-
-/// Two different free ports.
-fn free_ports() -> [u16; 2] {
-    let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").expect("a port"));
-    listeners.map(|listener| listener.local_addr().expect("an address").port())
 }
 
 fn command(etcdctl: &Path, address: &str, args: &[&str]) -> Command {

@@ -3,6 +3,7 @@
 #![allow(dead_code, reason = "each test binary uses only some of the helpers")]
 
 pub(crate) mod cluster;
+pub(crate) mod ctl;
 pub(crate) mod etcd;
 pub(crate) mod mount;
 pub(crate) mod server;

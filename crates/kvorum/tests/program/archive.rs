@@ -6,7 +6,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use crate::bucket::{Bucket, SECRET};
 use crate::common::WAIT;
-use crate::common::etcd::run;
+use crate::common::ctl::{KVORUM, ctl};
 use crate::common::server::{self, Load, Server};
 use crate::common::wait::until_ok;
 
@@ -18,19 +18,8 @@ impl Bucket {
     }
 }
 
-fn kvorum() -> &'static Path {
-    Path::new(env!("CARGO_BIN_EXE_kvorum"))
-}
-
-/// Runs a `kvorum ctl` command that must succeed, and returns its output.
-pub(crate) fn ctl(server: &Server, args: &[&str]) -> String {
-    let printed = run(kvorum(), &server.address(), args, b"");
-    assert_eq!(printed.code, Some(0), "{args:?}: {printed:?}");
-    printed.out
-}
-
 pub(crate) fn archive(env: &[(&'static str, String)], args: &[&str]) -> Output {
-    let mut command = Command::new(kvorum());
+    let mut command = Command::new(KVORUM);
     command.args(["ctl", "archive"]).args(args).envs(env.iter().cloned());
     command.output().expect("run the command")
 }

@@ -13,8 +13,9 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
 
-use crate::archive::{archive, ctl, text, wait_until_archived};
+use crate::archive::{archive, text, wait_until_archived};
 use crate::bucket::{Bucket, SECRET};
+use crate::common::ctl::ctl;
 use crate::common::server::{self, Server};
 use crate::common::wait::wait_until;
 

@@ -10,13 +10,12 @@ use tempfile::NamedTempFile;
 use tokio::time::timeout;
 
 use crate::common::cluster::{self, Clients as _, NAMES};
+use crate::common::ctl::{KVORUM, ctl_as};
 use crate::common::server::{Server, get, members, put, start_one};
 use crate::common::wait::eventually;
 use crate::common::wait_for_exit;
 use crate::from_etcd::run_line;
 use crate::scripts::Proxy;
-
-const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
 
 /// A running command. Dropping it kills the process.
 struct Running {
@@ -55,12 +54,12 @@ impl Drop for Running {
     }
 }
 
-fn ctl(server: &Server, line: &str) -> String {
-    run_line(KVORUM.as_ref(), &server.address(), &format!("--user=root:pw {line}"))
+fn as_root(server: &Server, line: &str) -> String {
+    ctl_as(server, "root:pw", &line.split(' ').collect::<Vec<_>>())
 }
 
 async fn wait_for_keys(server: &Server, prefix: &str, count: usize) -> Vec<String> {
-    let keys = || ctl(server, &format!("get --prefix --keys-only {prefix}"));
+    let keys = || as_root(server, &format!("get --prefix --keys-only {prefix}"));
     eventually("the keys", async || keys().split_whitespace().count() == count).await;
     keys().split_whitespace().map(Into::into).collect()
 }
@@ -71,9 +70,9 @@ async fn commands_go_on_after_a_restart() {
     let mut server = members(&["a"]).remove(0);
     server.start_and_wait().await;
     for line in ["user add root:pw", "user grant-role root root", "auth enable", "put w first"] {
-        ctl(&server, line);
+        as_root(&server, line);
     }
-    let lease = ctl(&server, "lease grant 4").split(' ').nth(1).expect("an id").to_owned();
+    let lease = as_root(&server, "lease grant 4").split(' ').nth(1).expect("an id").to_owned();
     let renewer = Running::start(&server, &["lease", "keep-alive", &lease]);
     let watcher = Running::start(&server, &["watch", "w", "--rev=1"]);
     let observer = Running::start(&server, &["elect", "-l", "e"]);
@@ -92,7 +91,7 @@ async fn commands_go_on_after_a_restart() {
     server.start();
     let serves = || server.printed().matches("ready to serve").count() == 2;
     eventually("the restart", async || serves()).await;
-    ctl(&server, "put w second");
+    as_root(&server, "put w second");
     watcher.prints("second").await;
     let lines = watcher.printed();
     let events: Vec<_> = lines.lines().filter(|line| !line.starts_with("Warning")).collect();
@@ -118,7 +117,7 @@ async fn a_lost_lock_stops_its_command() {
         holder.prints("started").await;
         let key = wait_for_keys(&server, "l/", 1).await.remove(0);
         match reason.contains("deleted") {
-            true => drop(ctl(&server, &format!("del {key}"))),
+            true => drop(as_root(&server, &format!("del {key}"))),
             false => server.signal("STOP"),
         }
         // Even an orphan of the command is stopped at once, before the lease is revoked.
@@ -142,7 +141,7 @@ async fn a_waiter_that_is_interrupted_leaves_no_key() {
     let mut waiter = Running::start(&server, &["lock", "l", "--ttl=600"]);
     wait_for_keys(&server, "l/", 2).await;
     assert_eq!((waiter.interrupt(), &*waiter.printed()), (Some(1), "Error: context canceled\n"));
-    assert_eq!(ctl(&server, "get --prefix --keys-only l/").split_whitespace().count(), 1);
+    assert_eq!(as_root(&server, "get --prefix --keys-only l/").split_whitespace().count(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -165,7 +164,7 @@ async fn a_frozen_endpoint_is_passed_over() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watch_says_that_no_member_answers() {
     let mut server = start_one().await;
-    ctl(&server, "put w first");
+    as_root(&server, "put w first");
     let watcher = Running::start(&server, &["watch", "w", "--rev=1"]);
     watcher.prints("first").await;
     server.kill();

@@ -14,11 +14,10 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::common::etcd::run;
+use crate::common::ctl::{KVORUM, ctl_as, ctl_at};
 use crate::common::server::{Server, members};
 use crate::common::wait::until_ok_blocking;
 
-const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/directories");
 
 /// The requests whose answers are recorded for a new fixture. Keys and values are in base64. `AA==`
@@ -148,7 +147,7 @@ fn the_clusters_and_the_archives_of_releases_are_opened() {
         assert!(output.status.success(), "{output:?}");
         restored.start();
         check_release(&restored, hash);
-        assert_eq!(ctl(&restored, "root:secret", &ALL_KEYS), keys);
+        assert_eq!(ctl_as(&restored, "root:secret", &ALL_KEYS), keys);
 
         // This release has also restored a backup, and has not started the directory.
         if release == "3a1c10af" {
@@ -176,16 +175,19 @@ fn upgrade_cluster(dir: &Path, hash: [u32; 3]) -> String {
         members(&["a", "b", "c"]).into_iter().zip(7480..).map(at_fixture).collect();
     servers.iter_mut().for_each(Server::start);
     servers.iter().for_each(|server| check_release(server, hash));
-    let keys = ctl(&servers[0], "root:secret", &ALL_KEYS);
+    let keys = ctl_as(&servers[0], "root:secret", &ALL_KEYS);
     for index in 0..servers.len() {
         assert!(servers[index].terminate().success());
         let (name, other) = (servers[index].name.clone(), &servers[(index + 1) % 3]);
         wait_for_login(other);
-        ctl(other, "root:secret", &["put", "new", &name]);
+        ctl_as(other, "root:secret", &["put", "new", &name]);
         servers[index].install(KVORUM);
         servers[index].start();
         wait_for_login(&servers[index]);
-        assert_eq!(ctl(&servers[index], "root:secret", &["get", "new"]), format!("new\n{name}\n"));
+        assert_eq!(
+            ctl_as(&servers[index], "root:secret", &["get", "new"]),
+            format!("new\n{name}\n")
+        );
     }
     // Once all run this version, they have compared their data.
     until_ok_blocking(|| {
@@ -199,7 +201,7 @@ fn upgrade_cluster(dir: &Path, hash: [u32; 3]) -> String {
 /// Waits by a read with a login, because authentication is enabled.
 fn wait_for_login(server: &Server) {
     let read = ["--user", "root:secret", "get", "a"];
-    until_ok_blocking(|| match run(KVORUM.as_ref(), &server.address(), &read, b"").code {
+    until_ok_blocking(|| match ctl_at(&server.address(), &read, b"").code {
         Some(0) => Ok(()),
         _ => Err(format!("the server is not ready: {}", server.printed())),
     });
@@ -208,22 +210,14 @@ fn wait_for_login(server: &Server) {
 /// Compares a server with what its release has answered.
 fn check_release(server: &Server, expected: [u32; 3]) {
     wait_for_login(server);
-    let root = |args: &[&str]| ctl(server, "root:secret", args);
+    let root = |args: &[&str]| ctl_as(server, "root:secret", args);
     assert_eq!(root(&["user", "list"]), "ann\nroot\n");
-    assert!(ctl(server, "ann:pw", &["user", "get", "ann"]).starts_with("User: ann\n"));
+    assert!(ctl_as(server, "ann:pw", &["user", "get", "ann"]).starts_with("User: ann\n"));
     assert!(root(&["lease", "list"]).starts_with("found 2 leases\n"));
     let hash = root(&["endpoint", "hashkv", "-w", "json"]);
     let hash = &serde_json::from_str::<Value>(&hash).expect("JSON")[0]["HashKV"];
     let found = json!([hash["header"]["revision"], hash["compact_revision"], hash["hash"]]);
     assert_eq!(found, json!(expected), "{}", server.name);
-}
-
-/// Runs a command of `kvorum ctl` that must succeed, and returns its output.
-fn ctl(server: &Server, user: &str, args: &[&str]) -> String {
-    let args = [&["--user", user], args].concat();
-    let printed = run(KVORUM.as_ref(), &server.address(), &args, b"");
-    assert_eq!(printed.code, Some(0), "{args:?}: {printed:?}");
-    printed.out
 }
 
 /// Saves a directory and the answers of its server.

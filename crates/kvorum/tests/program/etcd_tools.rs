@@ -7,11 +7,10 @@ use std::process::{Command, Stdio};
 
 use etcdpb::etcdserverpb as pb;
 
+use crate::common::ctl::KVORUM;
 use crate::common::etcd::{find_binary, run};
 use crate::common::server::{put, start_one};
 use crate::common::wait::eventually;
-
-const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
 
 /// The exit code and all output of `program`, started under `name`.
 fn output(program: &Path, name: &str, args: &[&str]) -> (Option<i32>, Vec<u8>) {

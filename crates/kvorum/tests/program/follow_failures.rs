@@ -1,9 +1,8 @@
 //! Replicas of a real etcd that is restored, frozen or gone, or whose users change. And replicas
 //! that nobody feeds, or that follow a replica.
 
-use std::path::Path;
-
-use crate::common::etcd::{CommandOutput, find_binary, run};
+use crate::common::ctl::try_ctl;
+use crate::common::etcd::{CommandOutput, find_binary};
 use crate::common::server::{self, Server, free_port, put, start_all};
 use crate::common::wait::until_ok_blocking;
 use crate::follow::{etcd, replica, value, wait_until_loaded};
@@ -13,15 +12,9 @@ use crate::tls::Authority;
 const USERS: [&str; 4] =
     ["user add root:secret", "user grant-role root root", "user add ann:secret", "auth enable"];
 
-/// Runs `kvorum ctl`.
-fn ctl(server: &Server, line: &str) -> CommandOutput {
-    let args: Vec<&str> = line.split(' ').collect();
-    run(Path::new(env!("CARGO_BIN_EXE_kvorum")), &server.address(), &args, b"")
-}
-
 /// Repeats a command until it prints these words, and returns its output.
 fn until_it_says(server: &Server, line: &str, words: &str) -> CommandOutput {
-    until_ok_blocking(|| match ctl(server, line) {
+    until_ok_blocking(|| match try_ctl(server, line) {
         printed if printed.out.contains(words) || printed.err.contains(words) => Ok(printed),
         printed => Err(format!("{line}: {printed:?}\n{}", server.printed())),
     })
@@ -37,7 +30,7 @@ async fn a_replica_keeps_its_data_if_etcd_has_another_history() {
     let mut ours = replica(&first, &[]);
     ours.start_and_wait().await;
     until_it_says(&ours, "endpoint status", "equal at revision 6 by HashKV");
-    assert_eq!(ctl(&ours, "follow verify").code, Some(0));
+    assert_eq!(try_ctl(&ours, "follow verify").code, Some(0));
     ours.kill();
     // Replace etcd with an empty cluster that has the same id and address.
     first.kill();
@@ -47,11 +40,11 @@ async fn a_replica_keeps_its_data_if_etcd_has_another_history() {
     ours.start();
     let status = until_it_says(&ours, "endpoint status", "differs at revision 6");
     assert!(status.out.contains(&format!("mv '{}'", ours.data().display())), "{status:?}");
-    assert_eq!(ctl(&ours, "follow verify").code, Some(1));
-    let refused = ctl(&ours, "get a --consistency=s --command-timeout=1s");
+    assert_eq!(try_ctl(&ours, "follow verify").code, Some(1));
+    let refused = try_ctl(&ours, "get a --consistency=s --command-timeout=1s");
     assert!(refused.code != Some(0) && refused.err.contains("differs"), "{refused:?}");
 
-    let finished = ctl(&ours, "follow finish --force");
+    let finished = try_ctl(&ours, "follow finish --force");
     assert!(finished.out.contains("after revision 6") && finished.out.contains("Nothing fences"));
     assert_eq!(value(&ours, "a").await, "4");
 }
@@ -70,7 +63,7 @@ async fn a_backup_has_the_current_users_or_says_that_it_has_not() {
     run_line(&etcdctl, &etcd.address(), "--user root:secret user delete ann");
     let file = dir.path().join("backup.db");
     let save = format!("--user root:secret snapshot save {}", file.display());
-    let saved = ctl(&ours, &save);
+    let saved = try_ctl(&ours, &save);
     assert!(saved.code == Some(0) && !saved.err.contains("Warning"), "{saved:?}");
     let bytes = api::Bytes::from(std::fs::read(&file).expect("read the backup"));
     let backup = backup::Import::open(std::sync::Arc::new(bytes)).expect("a backup");
@@ -84,11 +77,11 @@ async fn a_backup_has_the_current_users_or_says_that_it_has_not() {
     // Without etcd, only the replica's own user can save its data, and make it a cluster.
     etcd.kill();
     until_it_says(&ours, &save, "users and roles may be older");
-    assert_ne!(ctl(&ours, "follow finish --force").code, Some(0));
-    let guess = ctl(&ours, "--user root:guess --command-timeout=1s follow finish --force");
+    assert_ne!(try_ctl(&ours, "follow finish --force").code, Some(0));
+    let guess = try_ctl(&ours, "--user root:guess --command-timeout=1s follow finish --force");
     assert_ne!(guess.code, Some(0));
     until_it_says(&ours, "--user root:secret follow finish --force", "Nothing fences");
-    assert_eq!(ctl(&ours, "--user root:secret user list").out, "root\n");
+    assert_eq!(try_ctl(&ours, "--user root:secret user list").out, "root\n");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -173,7 +166,7 @@ async fn an_etcd_with_a_bumped_revision_is_followed_and_restored() {
 
     run_line(&etcdctl, &bumped.address(), &format!("snapshot save {}", path("new.db")));
     let restore = format!("snapshot restore {} --data-dir {}", path("new.db"), path("ours"));
-    assert_eq!(ctl(&ours, &restore).code, Some(0));
+    assert_eq!(try_ctl(&ours, &restore).code, Some(0));
     let mut copy = server::members(&["default"]).remove(0).at(path("ours").into());
     copy.start_and_wait().await;
     assert_eq!(value(&copy, "b").await, "2");
@@ -223,7 +216,7 @@ async fn a_replica_without_the_flag_is_unhealthy_and_says_why() {
     until_it_says(&unfed, "endpoint status", "is fed by nobody");
     assert!(unfed.get("/health").await.contains("runs without --follow"));
     assert_eq!(unfed.metric("kvorum_follow_unfed").await, 1);
-    assert_eq!(ctl(&unfed, "get a --consistency=s").out, "a\n1\n");
+    assert_eq!(try_ctl(&unfed, "get a --consistency=s").out, "a\n1\n");
     unfed.wait_until_printed("refuses linearizable reads").await;
 }
 
@@ -237,9 +230,9 @@ async fn a_chain_of_replicas_finishes_from_its_beginning() {
     let mut third = replica(&second, &[]);
     third.start();
     until_it_says(&third, "get a", "1");
-    let refused = ctl(&third, "follow finish");
+    let refused = try_ctl(&third, "follow finish");
     assert!(refused.err.contains("is a replica itself"), "{refused:?}");
-    assert_eq!(ctl(&second, "alarm list").out, "");
+    assert_eq!(try_ctl(&second, "alarm list").out, "");
 
     for (old, new) in [(&first, &second), (&second, &third)] {
         until_it_says(new, "follow finish", "now rejects writes");

@@ -6,11 +6,10 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
+use crate::common::ctl::{KVORUM, ctl};
 use crate::common::etcd::{find_binary, run};
 use crate::common::server::{self, Server, copy_dir, get, members, put, start_all};
 use crate::common::wait::eventually;
-
-const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
 
 /// A backup in which the key `a` has a value.
 struct Backup {
@@ -42,12 +41,6 @@ impl Backup {
         let output = command.output().expect("run the command");
         assert!(output.status.success(), "{output:?}");
     }
-}
-
-fn ctl(server: &Server, args: &[&str]) -> String {
-    let printed = run(KVORUM.as_ref(), &server.address(), args, b"");
-    assert_eq!(printed.code, Some(0), "{args:?}: {printed:?}");
-    printed.out
 }
 
 async fn value(server: &Server) -> String {

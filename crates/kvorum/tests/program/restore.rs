@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 
-use crate::common::etcd::{CommandOutput, run};
+use crate::common::ctl::ctl_at;
+use crate::common::etcd::CommandOutput;
 use crate::common::server::{self, Server};
 
 /// The endpoint of commands that need none.
@@ -17,10 +18,6 @@ struct Backup {
     file: PathBuf,
 }
 
-fn ctl(address: &str, args: &[&str], input: &[u8]) -> CommandOutput {
-    run(Path::new(env!("CARGO_BIN_EXE_kvorum")), address, args, input)
-}
-
 impl Backup {
     async fn save() -> Self {
         let server = server::start_one().await;
@@ -29,7 +26,7 @@ impl Backup {
         }
         let dir = tempfile::tempdir().expect("create a temp dir");
         let file = dir.path().join("backup.db");
-        let saved = ctl(&server.address(), &["snapshot", "save", &file.to_string_lossy()], b"");
+        let saved = ctl_at(&server.address(), &["snapshot", "save", &file.to_string_lossy()], b"");
         assert_eq!(saved.code, Some(0), "{saved:?}");
         Self { dir, file }
     }
@@ -37,7 +34,7 @@ impl Backup {
     fn try_restore(&self, name: &str) -> (PathBuf, CommandOutput) {
         let data = self.dir.path().join(name);
         let (file, to) = (self.file.to_string_lossy(), data.to_string_lossy());
-        let printed = ctl(NO_SERVER, &["snapshot", "restore", &file, "--data-dir", &to], b"");
+        let printed = ctl_at(NO_SERVER, &["snapshot", "restore", &file, "--data-dir", &to], b"");
         (data, printed)
     }
 
@@ -55,7 +52,7 @@ fn server_at(data: &Path) -> Server {
 async fn value_at(data: &Path) -> String {
     let mut server = server_at(data);
     server.start_and_wait().await;
-    ctl(&server.address(), &["get", "a", "--print-value-only"], b"").out
+    ctl_at(&server.address(), &["get", "a", "--print-value-only"], b"").out
 }
 
 fn refusal_at(data: &Path) -> String {
@@ -107,7 +104,7 @@ async fn a_backup_may_come_through_a_pipe_and_a_damaged_one_leaves_nothing() {
     let (mut bytes, piped) =
         (fs::read(&backup.file).expect("read"), backup.dir.path().join("piped"));
     let args = ["snapshot", "restore", "/dev/stdin", "--data-dir", &piped.to_string_lossy()];
-    let printed = ctl(NO_SERVER, &args, &bytes);
+    let printed = ctl_at(NO_SERVER, &args, &bytes);
     assert_eq!(printed.code, Some(0), "{printed:?}");
     assert_eq!(value_at(&piped).await, "saved\n");
 

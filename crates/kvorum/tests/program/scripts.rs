@@ -8,11 +8,10 @@ use std::process::{Child, Command, Output, Stdio};
 
 use tonic::transport::Endpoint;
 
+use crate::common::ctl::KVORUM;
 use crate::common::etcd::{Etcd, find_binary, run};
 use crate::common::server::{free_port, start_one};
 use crate::common::wait::eventually;
-
-const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
 
 /// Runs a command with this standard input.
 fn piped(command: &mut Command, input: &str) -> Output {

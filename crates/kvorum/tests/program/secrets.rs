@@ -8,11 +8,11 @@ use std::process::Command;
 
 use crate::common::Hub;
 use crate::common::cluster;
+use crate::common::ctl::KVORUM;
 use crate::common::etcd::run;
 use crate::common::server::{Server, members, put, start_one};
 use crate::from_etcd::run_line;
 
-const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
 /// Serves as a password, and as the key of an invitation.
 const SECRET: &str = "5ec2e75ec2e75ec2e75ec2e75ec2e7aa";
 

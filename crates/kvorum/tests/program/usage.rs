@@ -2,10 +2,9 @@
 
 use serde_json::{Value, json};
 
+use crate::common::ctl::KVORUM;
 use crate::common::etcd::{Etcd, find_binary, run};
 use crate::common::server::start_one;
-
-const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
 
 const REPORT: &str = "\
 Keys at revision 8: 2, with 1.1 kB

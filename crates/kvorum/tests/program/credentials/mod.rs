@@ -27,11 +27,11 @@ use tonic::transport::Endpoint;
 use self::certificates::{ca, leaf, pem};
 use self::chains::{Chain, HERE};
 use crate::common::WAIT;
+use crate::common::ctl::KVORUM;
 use crate::common::etcd::find_binary;
 use crate::common::server::{free_port, get};
 use crate::common::wait::wait_until;
 
-const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
 const SKIP_FLAG: &str = "--peer-skip-client-san-verification";
 
 /// Who accepts a chain or a token. There is no verdict for one that only Kvorum accepts.

@@ -7,13 +7,12 @@ use std::process::{Command, Stdio};
 
 use kvorum::testing::Cluster;
 
+use crate::common::ctl::KVORUM;
 use crate::common::etcd::CommandOutput;
 use crate::common::server::start_one;
 use crate::common::wait::eventually;
 use crate::common::{Hub, wait_for_exit};
 use crate::routes::transport::http;
-
-const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
 
 pub(super) fn kvorum(args: &[&str]) -> Command {
     let mut command = Command::new(KVORUM);

@@ -21,12 +21,12 @@ use tonic::transport::Channel;
 
 use self::table::{CALLS, Level, NOT_PROXIED, PATHS, Port, Row};
 use self::transport::Outcome;
+use crate::common::ctl::KVORUM;
 use crate::common::server::{free_port, members};
 use crate::common::{Hub, WAIT, tab};
 use crate::from_etcd::run_line;
 use crate::scripts::Proxy;
 
-const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
 /// The errors for a caller that is not admitted.
 const DENIALS: [&str; 3] = ["user name is empty", "invalid auth token", "permission denied"];
 /// The users, who all have the password `pw`. `bob` has no role.
