@@ -150,6 +150,12 @@ impl Roster {
         self.members.iter().find(|member| member.id == id)
     }
 
+    /// Whether a member has enrolled just this key.
+    #[must_use]
+    pub fn has_key(&self, id: RaftId, key: Option<PublicKey>) -> bool {
+        key.is_some() && self.get(id).is_some_and(|member| member.key == key)
+    }
+
     /// Judges a peer that gives this id and name, and has this key.
     #[must_use]
     pub fn trust(&self, id: RaftId, name: &str, key: Option<PublicKey>) -> Trust {

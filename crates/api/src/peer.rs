@@ -351,6 +351,10 @@ pub struct Answer {
     /// The nonce of the requested boot; 0 if the directory has no such boot, or none was requested.
     #[prost(fixed64, tag = "2")]
     pub proof: u64,
+    /// The counter of that boot. A stranger may have requested another one than the receiver has.
+    /// Earlier releases do not send it.
+    #[prost(uint64, optional, tag = "3")]
+    pub counter: Option<u64>,
 }
 
 impl<'a> PeerBody<'a> {

@@ -19,8 +19,8 @@ const GUEST_NOTICE: &str = "Note: roles do not restrict a guest. It is a member,
     like root: it holds all values, password hashes and tokens.\n";
 
 /// The notice after the names of the members without a key.
-const KEYLESS_NOTICE: &str = "Each gets one when it connects, once all servers are upgraded. Until \
-    then others can pose as it; `member remove --without-key` ends that.";
+const KEYLESS_NOTICE: &str = "Each gets one when it connects, once all servers and all connected guests \
+    run 0.2.0. Until then others can pose as it; `member remove --without-key` removes such guests.";
 
 pub(crate) async fn list<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let linearizable = !is_serializable(&shell.input)?;
@@ -173,10 +173,16 @@ pub(crate) async fn remove<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
 /// only while it is being upgraded, or is down.
 fn keyless_members(members: &[Member]) -> Result<Vec<u64>, Failure> {
     let keyless = || members.iter().filter(|member| member.lacks_key);
+    if members.iter().all(|member| member.lacks_key || member.name.is_empty()) {
+        return Err(Failure::error(
+            "no member has a key yet. They get them once all servers and all connected guests run \
+             0.2.0: upgrade those, or stop the guests",
+        ));
+    }
     match keyless().find(|member| !member.is_guest) {
         Some(Member { name, id, .. }) => Err(Failure::error(format!(
-            "member {name} has no key yet, and is no guest. Upgrade and start all servers first, \
-             or remove that one by its ID, {id:x}"
+            "member {name} has no key yet, and is no guest. Start it, so that it gets one, \
+             or remove it by its ID, {id:x}"
         ))),
         None => Ok(keyless().map(|member| member.id).collect()),
     }
@@ -290,9 +296,15 @@ mod tests {
 
     #[test]
     fn only_guests_are_removed_for_lacking_a_key() {
-        let member = |id, is_guest, lacks_key| Member { id, is_guest, lacks_key, ..<_>::default() };
+        let member = |id, is_guest, lacks_key| Member {
+            id,
+            is_guest,
+            lacks_key,
+            name: "m".into(),
+            ..<_>::default()
+        };
         let upgraded = [member(1, false, false), member(2, true, true), member(3, true, false)];
         assert_eq!(keyless_members(&upgraded).ok(), Some(vec![2]));
-        assert!(keyless_members(&[member(1, false, true), member(2, true, true)]).is_err());
+        assert!(keyless_members(&[member(1, false, true), member(2, true, false)]).is_err());
     }
 }

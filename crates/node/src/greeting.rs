@@ -133,8 +133,11 @@ impl Greeting<'_> {
     /// Sends a hello to one boot of a peer, by one link.
     pub(crate) fn greet(&mut self, name: &str, (boot, link): Path) -> Option<Action> {
         let answer = |peer_challenge: Option<(u64, u64)>, identity: &Identity| {
-            peer_challenge
-                .map(|(challenge, counter)| Answer { challenge, proof: identity.nonce_of(counter) })
+            peer_challenge.map(|(challenge, counter)| Answer {
+                challenge,
+                proof: identity.nonce_of(counter),
+                counter: Some(counter),
+            })
         };
         let joins = self.is_joining();
         let invitation = self.invitation.filter(|_| joins);
@@ -278,7 +281,12 @@ impl Greeting<'_> {
                 return None;
             }
             if !self.identity.formation().is_some_and(is_initial) {
-                let admission = admission(self.identity, entry, self.peers.rosters.own().clone())?;
+                // A directory that has missed its admission may come back by another invitation.
+                let again = self.presented(link, hello).zip(hello.key);
+                let receipt = again.map(|(open, key)| Invitation::receipt(&open.key, key));
+                let receipt = receipt.unwrap_or_else(|| entry.receipt.clone());
+                let entry = ClusterMember { receipt, ..entry.clone() };
+                let admission = admission(self.identity, &entry, self.peers.rosters.own().clone())?;
                 return Some(self.send(link, (name, hello.key), &admission));
             }
         }
@@ -340,11 +348,7 @@ impl Greeting<'_> {
         if hello.answer.is_none_or(|answer| answer.challenge != challenge) {
             return self.greet(name, path);
         }
-        let is_presented = |invitation: &&Invitation| {
-            let proof = Invitation::proof(&invitation.key, challenge, *incarnation, hello.key);
-            proof[..] == hello.invitation[..]
-        };
-        let presented = self.members.invitations().iter().find(is_presented);
+        let presented = self.presented(link, hello);
         if let Some(id) = added.filter(|_| presented.is_some() || self.peers.is_direct(link)) {
             return Some(Action::Claim(self.claim(id, hello, presented)));
         }
@@ -375,6 +379,16 @@ impl Greeting<'_> {
             }
         };
         Some(self.refuse(link, hello, &reason))
+    }
+
+    /// The open invitation whose key a hello proves.
+    fn presented(&self, link: LinkId, hello: &Hello) -> Option<&Invitation> {
+        let MemberIdentity { name, incarnation, boot, .. } = &hello.me;
+        let challenge = self.peers.by_name.get(name)?.handshakes.get(&(*boot, link))?.challenge;
+        self.members.invitations().iter().find(|invitation| {
+            let proof = Invitation::proof(&invitation.key, challenge, *incarnation, hello.key);
+            proof[..] == hello.invitation[..]
+        })
     }
 
     /// The guest that is not connected and has acknowledged the least of the log, if there is one.
@@ -530,7 +544,11 @@ impl Greeting<'_> {
         peer.is_permanent = hello.is_permanent;
         let accepted = peer.active.as_ref().is_some_and(|active| active.boot == boot);
         let Some(handshake) = peer.handshakes.get_mut(&(boot, link)) else { return Vec::new() };
-        let answered = hello.answer.is_some_and(|answer| answer.challenge == handshake.challenge);
+        let seen = self.identity.known_boot(&name, hello.me.formed.map(|(_, id)| id)).boot;
+        let answered = hello.answer.is_some_and(|answer| {
+            let is_for_seen = seen == boot || answer.counter.is_none_or(|n| n == seen.counter);
+            answer.challenge == handshake.challenge && is_for_seen
+        });
         let is_new = handshake.peer_challenge != Some((hello.challenge, hello.seen_counter));
         handshake.peer_challenge = Some((hello.challenge, hello.seen_counter));
         let accepts_us = hello.accepted == Some(self.identity.boot());
@@ -714,14 +732,7 @@ fn copied_directory() -> String {
     "its directory is a copy or an older state of one that has run since; use that one".into()
 }
 
-/// Whether a refusal is meant for this boot. A stranger can provoke the refusal of this boot under
-/// another `member`'s id.
-pub(crate) fn is_for(
-    identity: &Identity,
-    incarnation: Incarnation,
-    boot: Boot,
-    member: Option<u64>,
-) -> bool {
-    let is_own_id = member.is_none() || member == identity.formed().map(|(_, me)| me.0);
-    identity.incarnation() == incarnation && identity.boot() == boot && is_own_id
+/// Whether a refusal is meant for this boot.
+pub(crate) fn is_for(identity: &Identity, incarnation: Incarnation, boot: Boot) -> bool {
+    identity.incarnation() == incarnation && identity.boot() == boot
 }

@@ -73,6 +73,11 @@ impl Rosters {
         }
     }
 
+    /// Whether a member has enrolled just this key.
+    pub(crate) fn has_key(&self, id: RaftId, key: Option<PublicKey>) -> bool {
+        self.own.has_key(id, key) || self.vouched.iter().any(|(_, newer)| newer.has_key(id, key))
+    }
+
     /// The index for a request for a newer roster, unless the last one was just sent.
     pub(crate) fn ask(&mut self, now: Time) -> Option<u64> {
         let is_due = self.asked_at.is_none_or(|at| at + ASK_INTERVAL_MS <= now);

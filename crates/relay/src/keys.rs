@@ -14,7 +14,7 @@
 //! any member of the cluster that owns the name, and keeps it until the hub ends.
 
 use api::frame::Frame;
-use api::keys::{PublicKey, Roster, Trust};
+use api::keys::{PublicKey, Roster};
 use api::limits;
 
 use crate::io::AccessPolicy;
@@ -65,11 +65,14 @@ impl Room {
         self.keys.get(&old).is_none_or(|old| self.proven_key(new) == Some(old.key))
     }
 
-    /// Whether the member on a connection is in the roster, or no roster is known.
+    /// Whether the member on a connection has its key in the roster. Without a roster, a hub trusts
+    /// all members, and a server's relay only that server's.
     pub(crate) fn is_trusted(&self, conn: u64) -> bool {
-        let Some(identity) = self.identity_of(conn) else { return false };
-        let id = identity.formed.map(|(_, id)| id).unwrap_or_default();
-        self.roster.trust(id, &identity.name, self.proven_key(conn)) == Trust::Member
+        if self.roster.members.is_empty() {
+            return self.policies.get(&conn) != Some(&AccessPolicy::OfServer);
+        }
+        let formed = self.identity_of(conn).and_then(|identity| identity.formed);
+        formed.is_some_and(|(_, id)| self.roster.has_key(id, self.proven_key(conn)))
     }
 
     /// Takes a roster, if it is the newest and comes from a member that is known to be one.

@@ -110,6 +110,12 @@ impl Room {
 
     fn no_member_error(&self) -> Error {
         let (name, page) = (&self.name, &self.page);
+        if self.members.values().any(|member| member.identity.formed.is_some()) {
+            return Error::Unavailable(format!(
+                "no member of cluster {name:?} whose key is known here is connected. If the \
+                 connected ones have replaced all others, restart the hub"
+            ));
+        }
         let query =
             if name == DEFAULT_CLUSTER { String::new() } else { format!("?cluster={name}") };
         Error::Unavailable(format!(

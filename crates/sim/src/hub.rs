@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use api::Bytes;
-use api::frame::{ClientKind, CloseCode, Frame, MemberIdentity, Register, Route};
+use api::frame::{ClientKind, CloseCode, Frame, MemberIdentity, PeerBody, Register, Route};
 use api::identity::{ClusterId, Incarnation};
 use api::report::{MemberReport, Role};
 use api::session::ServerMessage;
@@ -43,6 +43,8 @@ pub(crate) struct Hub {
     pub(crate) impostors: BTreeMap<u64, Impostor>,
     /// The frames that the hub has sent, each with its machine; `None` disables recording.
     pub(crate) recorded: Option<Vec<(String, Vec<u8>)>>,
+    /// Whether the hub changes the first hello of each handshake, which nothing authenticates.
+    pub(crate) alters_introductions: bool,
     last_conn: u64,
     /// The number of calls of `send_forbidden_frame`. Each opens a connection, whose id counts down
     /// from the maximum, so that the ids of other connections are unaffected.
@@ -250,7 +252,8 @@ impl Cluster {
 
     pub(crate) fn send_from_hub(&mut self, conn: u64, frame: &Bytes) {
         let latency = self.settings.latency_ms;
-        let bytes = frame.to_vec();
+        let altered = self.hub.alters_introductions.then(|| alter_introduction(frame)).flatten();
+        let bytes = altered.unwrap_or_else(|| frame.to_vec());
         let end = self.hub.ends.get(&conn).cloned();
         if let (Some(recorded), Some(End::Member(machine))) = (&mut self.hub.recorded, &end) {
             recorded.push((machine.clone(), bytes.clone()));
@@ -311,4 +314,12 @@ impl Cluster {
             self.trace.arrival(self.agenda.now, console, bytes);
         }
     }
+}
+
+/// The frame with a hello that asks for the nonce of no boot, if its hello is not keyed.
+fn alter_introduction(frame: &[u8]) -> Option<Vec<u8>> {
+    let Ok(Frame::Peer { route, body }) = Frame::decode(frame) else { return None };
+    let Ok(PeerBody::Hello(mut hello)) = PeerBody::decode(body) else { return None };
+    hello.seen_counter = 0;
+    Some(Frame::Peer { route, body: &PeerBody::Hello(hello).encode() }.encode())
 }

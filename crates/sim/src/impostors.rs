@@ -1,5 +1,5 @@
 //! Random simulations of a hostile relay, each determined by a seed. The hub records all frames,
-//! replays them, and lets its own clients pose as members with all that it has seen.
+//! replays and alters them, and lets its own clients pose as members with all that it has seen.
 //!
 //! ```text
 //!  seed ─► three members and a guest ─► the guest is removed ─► restarts, replays, impostors …
@@ -76,7 +76,19 @@ impl HostileRelay {
             self.start(name)?;
         }
         self.cluster.open_console(CONSOLE, CLUSTER.0);
+        self.call(CONSOLE, put(b"from a console"))?;
+        // The hub must know the keys before any member has changed or restarted.
+        self.note("1");
+        let first = self.connect_impostor("1", &KeyPair::derive(0, b"first"));
+        self.cluster.drop_console(CONSOLE);
+        self.cluster.crash("1", Crash::Keep);
+        self.run(100)?;
+        self.cluster.open_console(CONSOLE, CLUSTER.0);
+        self.call(CONSOLE, put(b"from a console"))?;
+        self.cluster.agenda.after(0, Event::Closed { conn: first });
+        self.start("1")?;
         let guest = self.invite_and_remove_guest()?;
+        self.cluster.hub.alters_introductions = self.random.in_1000(500);
         for _ in 0..ROUNDS {
             let victim = MEMBERS[self.random.between(0, 3) as usize];
             self.note(victim);
@@ -133,7 +145,8 @@ impl HostileRelay {
 
     /// Connects a client that claims to be `victim`, the guest, or a member that nobody knows.
     fn connect_impostor(&mut self, victim: &str, guest: &KeyPair) -> u64 {
-        let claimed = if self.random.in_1000(150) { GUEST } else { victim };
+        let has_guest = self.seen.iter().any(|(identity, _)| identity.name == GUEST);
+        let claimed = if has_guest && self.random.in_1000(150) { GUEST } else { victim };
         let seen = || self.seen.iter().filter(|(identity, _)| identity.name == claimed);
         let boots: Vec<Boot> = seen().map(|(identity, _)| identity.boot).collect();
         let (mut me, key) = seen().next_back().cloned().expect("the member was noted");

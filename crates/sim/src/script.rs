@@ -41,6 +41,7 @@
 //!  full P   room P          marks the send queues of its links as full; as writable
 //!  cut P                    breaks its links to other members, but not to the hub, until `link`
 //!  unlink P   link P   kill-hub   start-hub   console NAME [cluster=C]
+//!  dismiss P as=M           a stranger gives a member's name and id, and tells P of its removal
 //!  strangers COUNT          consoles that send forbidden frames
 //!  hold|drop|keep|double|delay [from=M] [to=P] [kind=K,K] [ms=MS]       a rule for frames
 //!  part P Q   clear         drops all frames between two members; removes all rules
@@ -277,6 +278,7 @@ impl Runner {
                 let bytes = self.next_frame(&from, &to)?;
                 self.cluster.deliver(&at, bytes);
             }
+            "dismiss" => self.dismiss(&mut args)?,
             "kill-hub" => self.cluster.kill_hub(),
             "start-hub" => self.cluster.start_hub(),
             "console" => {

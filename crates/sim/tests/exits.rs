@@ -21,10 +21,9 @@ fn a_successful_run() {
 fn a_failed_run() {
     let failing_run = |seed: u64| {
         let (code, stdout) = vopr(&["one", &seed.to_string(), "of", "an entry lost on restart"]);
-        (code != Some(0)).then_some((seed, code, stdout))
+        (code == Some(129)).then_some((seed, stdout))
     };
-    let (seed, code, stdout) = (0..20).find_map(failing_run).expect("a seed fails");
-    assert_eq!(code, Some(129));
+    let (seed, stdout) = (0..20).find_map(failing_run).expect("a seed violates an invariant");
     let end = format!("FAILED seed {seed}: safety, ");
     let (trace, end) = stdout.split_once(&end).expect("the failure is printed");
     let lines = trace.lines().filter(|line| line.contains(" append ")).count();

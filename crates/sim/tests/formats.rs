@@ -119,7 +119,7 @@ fn messages_between_members_keep_their_encoding() {
         last_index: 4,
         challenge: 5,
         seen_counter: 6,
-        answer: Some(Proof { challenge: 7, proof: 8 }),
+        answer: Some(Proof { challenge: 7, proof: 8, counter: None }),
         accepted: Some(boot),
         knows_accepted: true,
         level: 9,
@@ -155,6 +155,7 @@ fn messages_between_members_keep_their_encoding() {
         receipt,
     };
     let key = Some(PublicKey([1; 32]));
+    let answer = Some(Proof { challenge: 1, proof: 2, counter: Some(3) });
     let roster =
         Roster { index: 2, members: vec![MemberKey { id: RaftId(3), name: "a".into(), key }] };
     let (nonce, plain, sealed) = (&b"n"[..], &b"p"[..], &b"s"[..]);
@@ -173,6 +174,7 @@ fn messages_between_members_keep_their_encoding() {
             admitted(<_>::default(), None, Some(roster.clone()), Some(&b"r"[..])),
         ),
         ("Hello, with a key", PeerBody::Hello(Hello { key, ..<_>::default() })),
+        ("Hello, with a counter", PeerBody::Hello(Hello { answer, ..<_>::default() })),
         ("Keyed", PeerBody::Keyed { sender: key, nonce, plain, sealed, kind: 4 }),
         ("AskRoster", PeerBody::AskRoster { index: 1 }),
         ("Roster", PeerBody::Roster(roster)),

@@ -19,6 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use api::cluster::RELAY_URL_SUFFIX;
 use api::report::{LinkState, MemberReport};
 use axum::extract::{Request, State};
 use axum::middleware::{self, Next};
@@ -199,7 +200,8 @@ pub(crate) async fn dial_members(
 fn links(me: &LocalMember, peers: &Peers) -> BTreeMap<DialTarget, Vec<ListenUrl>> {
     let mut links = BTreeMap::new();
     for (name, urls) in &peers.urls {
-        let urls: Vec<ListenUrl> = urls.iter().filter_map(|url| url.parse().ok()).collect();
+        let urls = urls.iter().filter(|url| !url.ends_with(RELAY_URL_SUFFIX));
+        let urls: Vec<ListenUrl> = urls.filter_map(|url| url.parse().ok()).collect();
         if urls.is_empty() {
             continue;
         }

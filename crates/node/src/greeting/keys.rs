@@ -38,6 +38,19 @@ impl Greeting<'_> {
         }
     }
 
+    /// Whether a peer that has proven this key may stop this member. Through a relay, one without a
+    /// key may not: its name and id are all that a stranger would need.
+    pub(crate) fn may_stop(
+        &self,
+        link: LinkId,
+        peer: &MemberIdentity,
+        key: Option<PublicKey>,
+    ) -> bool {
+        let has_key = peer.formed.is_some_and(|(_, id)| self.peers.rosters.has_key(id, key));
+        let needs_key = !self.peers.is_direct(link) && !self.peers.rosters.own().members.is_empty();
+        self.trust(link, peer, key) == Trust::Member && (has_key || !needs_key)
+    }
+
     /// Answers a peer that gives the id of a member with another key. The handshake with the real
     /// member is not touched, and that member cannot read the answer.
     pub(super) fn refuse_impostor(&mut self, link: LinkId, hello: &Hello) -> Option<Action> {
@@ -73,9 +86,12 @@ impl Greeting<'_> {
     }
 
     /// Whether to believe a list of members, or an admission without a receipt, that comes by this
-    /// link. A member that expects nobody behind a relay believes none from there.
+    /// link. From a relay none counts if this member was added with an address, or expects nobody
+    /// behind a relay.
     pub(crate) fn may_join_by(&self, link: LinkId) -> bool {
-        self.peers.is_direct(link) || !self.initial.iter().all(|name| self.has_address(name))
+        let uses_peer_port = self.joins && self.has_address(self.identity.name())
+            || self.initial.iter().all(|name| self.has_address(name));
+        self.peers.is_direct(link) || !uses_peer_port
     }
 
     /// Whether an admission comes from the cluster that this member wants to join.

@@ -3,7 +3,7 @@
 
 use api::frame::{CloseCode, MemberIdentity, PeerBody};
 use api::identity::{Boot, Formation, HistoryOrigin, RaftId};
-use api::keys::{Roster, Trust};
+use api::keys::Roster;
 
 use super::Node;
 use crate::config::{LinkId, Urls};
@@ -83,8 +83,19 @@ impl Node {
                     None => self.join(formation, RaftId(member), origin, roster),
                 }
             }
+            PeerBody::Admitted { receipt: Some(_), .. }
+                if self.local.identity.formed().is_none()
+                    && self.local.config.membership.invitation.is_some()
+                    && key.is_some() =>
+            {
+                let reason = "its directory was admitted by another invitation, and this one is no \
+                              longer valid; start it with the first link, or ask for a new one";
+                self.enter_refused(reason.into());
+            }
             PeerBody::Refused { incarnation, boot, reason, removed, by, origin, member }
-                if is_for(&self.local.identity, incarnation, boot, member)
+                if is_for(&self.local.identity, incarnation, boot)
+                    // A stranger can provoke a keyed refusal of this boot under another id, or none.
+                    && (key.is_none() || member == self.local.identity.formed().map(|ids| ids.1.0))
                     && self.obeys((from, key), (link, by), origin.unwrap_or_default(), removed) =>
             {
                 match removed {
@@ -112,7 +123,7 @@ impl Node {
         let cluster = self.local.identity.formed().map(|(cluster, _)| cluster);
         let ours = self.local.identity.origin();
         let refuser = self.local.peers.refuser(from, link, boot, cluster).cloned();
-        refuser.is_some_and(|peer| self.greeting().trust(link, &peer, key) == Trust::Member)
+        refuser.is_some_and(|peer| self.greeting().may_stop(link, &peer, key))
             && (cluster.is_none()
                 || ours.matches(theirs)
                 || is_removal && theirs.forks > ours.forks)

@@ -53,6 +53,7 @@ impl Node {
         let links: Vec<LinkId> = self.local.peers.links().collect();
         for link in links {
             self.register(link);
+            self.send_roster(link);
             if let Some(identity) = self.local.peers.take_early(link) {
                 self.identify_peer(link, identity);
             }

@@ -31,10 +31,14 @@ impl Node {
         }
     }
 
-    /// Tells a relay which members may serve its clients.
-    fn send_roster(&mut self, link: LinkId) {
-        let roster = self.local.peers.rosters.own();
-        if self.local.peers.wants_roster(link) && !roster.members.is_empty() {
+    /// Tells a relay which members may serve its clients. The relay takes the next roster only from
+    /// a member whose key is in this one.
+    pub(super) fn send_roster(&mut self, link: LinkId) {
+        let (peers, formed) = (&self.local.peers, self.local.identity.formed());
+        let roster = peers.rosters.own();
+        if peers.wants_roster(link)
+            && formed.is_some_and(|(_, me)| roster.has_key(me, peers.own_key()))
+        {
             self.local.outbox.send_identity(link, Frame::Roster(roster.clone()).encode());
         }
     }

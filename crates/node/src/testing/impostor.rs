@@ -134,7 +134,7 @@ impl Impostor {
         let proof = seen.map_or(0, |boot| boot.nonce);
         let hello = Hello {
             to: Some(peer.boot),
-            answer: Some(Answer { challenge: theirs.challenge, proof }),
+            answer: Some(Answer { challenge: theirs.challenge, proof, counter: None }),
             accepted: Some(peer.boot),
             knows_accepted: true,
             origin: theirs.origin,

@@ -1,11 +1,12 @@
 //! The script command `forge`, which replaces a frame (network message) by a raft message that no
 //! correct member sends.
 
-use api::frame::{Frame, Route};
+use api::frame::{Frame, MemberIdentity, Route};
+use api::identity::RaftId;
 use goldenscript::ArgumentConsumer;
-use node::testing::Forged;
+use node::testing::{Forged, Impostor};
 
-use super::{Result, Runner, ends, list, number};
+use super::{NAME, Result, Runner, TOKEN, ends, list, next_arg, number};
 use crate::cluster::Cluster;
 
 impl Runner {
@@ -41,6 +42,22 @@ impl Runner {
         }
         let body = forged.body().ok_or_else(|| format!("unknown kind {:?}", forged.kind))?;
         self.replace(&from, &to, &body, number(args, "counter")?)
+    }
+
+    /// Tells a member of its removal, in the name of another one but without a key.
+    pub(super) fn dismiss(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<()> {
+        let name = args.take_key("as").ok_or("missing as=")?.to_string();
+        let to = next_arg(args)?;
+        let (victim, _) = self.cluster.node(&to).ok_or("it does not run")?.credentials();
+        let id = RaftId(self.cluster.trace.id_of(&name).ok_or("unknown member")?);
+        let formed = victim.formed.map(|(cluster, _)| (cluster, id));
+        let claimed = MemberIdentity { name, formed, ..MemberIdentity::default() };
+        let mut impostor = Impostor::new((NAME, TOKEN), claimed.clone(), Vec::new(), None);
+        self.cluster.deliver(&to, Frame::Present(claimed).encode());
+        // The last frame is the removal.
+        let removal = impostor.handle(&Frame::Present(victim).encode()).pop();
+        self.cluster.deliver(&to, removal.ok_or("no removal")?);
+        Ok(())
     }
 
     /// Intercepts the next frame between two members, and delivers another body in its place,

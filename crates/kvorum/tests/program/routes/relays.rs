@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::frame::{Frame, MemberIdentity};
+use api::frame::{Frame, MemberIdentity, Route};
 use api::identity::{Boot, RaftId};
 use api::keys::KeyPair;
 use futures_util::future::join_all;
@@ -57,7 +57,7 @@ async fn the_shell_names_the_members_without_a_key() {
     let listed = ctl(&["member", "list"]);
     assert!(listed.err.contains("these members have no key yet: 1."), "{listed:?}");
     let removed = ctl(&["member", "remove", "--without-key"]);
-    assert!(removed.code == Some(1) && removed.err.contains("is no guest"), "{removed:?}");
+    assert!(removed.code == Some(1) && removed.err.contains("no member has a key"), "{removed:?}");
     let server = start_one().await;
     assert_eq!(run(KVORUM.as_ref(), &server.address(), &["member", "list"], b"").err, "");
 }
@@ -110,13 +110,19 @@ async fn try_strangers(kind: Relay) {
     let (_, id) = removed.identity().formed.expect("it has joined");
     let printed = run(KVORUM.as_ref(), &address, &["member", "remove", &id.to_string()], b"");
     assert!(printed.err.contains("knows the open invitation"), "{printed:?}");
+    ctl("put k after-the-removal");
+    eventually("the guest knows of the removal", async || guest.revision() == 2).await;
 
     let strangers = STRANGERS.into_iter().flat_map(|kind| impostors(kind, &guest, &removed));
     let posing = strangers.map(async |(stranger, mut impostor)| {
         let mut socket = connect(&relay).await;
         let mut frames = impostor.register();
         if matches!(stranger, Stranger::HasSeenAllTraffic) {
-            let is_peers = |frame: &Vec<u8>| matches!(Frame::decode(frame), Ok(Frame::Peer { .. }));
+            let is_peers = |frame: &Vec<u8>| match Frame::decode(frame) {
+                // The removed guest can still read what was sent to it.
+                Ok(Frame::Peer { route: Route::Names { to, .. }, .. }) => to != "removed",
+                frame => matches!(frame, Ok(Frame::Peer { .. })),
+            };
             frames.extend(guest.sent().into_iter().filter(is_peers));
         }
         let _ = timeout(LISTENING, pose(&mut socket, &mut impostor, frames)).await;
