@@ -23,14 +23,28 @@ const clients = await installClients(project);
 // The certificate of all servers is self-signed, so that it is also the clients' authority.
 const [cert, key] = ['tls.crt', 'tls.key'].map((name) => join(project.dir, name));
 await run('openssl', [
-  'req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-days', '2',
-  '-subj', '/O=test', '-addext', 'subjectAltName=DNS:localhost,IP:127.0.0.1',
-  '-keyout', key, '-out', cert,
+  'req',
+  '-x509',
+  '-newkey',
+  'ec',
+  '-pkeyopt',
+  'ec_paramgen_curve:P-256',
+  '-nodes',
+  '-days',
+  '2',
+  '-subj',
+  '/O=test',
+  '-addext',
+  'subjectAltName=DNS:localhost,IP:127.0.0.1',
+  '-keyout',
+  key,
+  '-out',
+  cert,
 ]);
 const TLS = ['--cert-file', cert, '--key-file', key];
 
-const freeUrls = async (count) => (
-  (await freePorts(count)).map((port) => `http://127.0.0.1:${port}`));
+const freeUrls = async (count) =>
+  (await freePorts(count)).map((port) => `http://127.0.0.1:${port}`);
 const secured = (url) => url.replace('http://127.0.0.1', 'https://localhost');
 
 /** Runs a program until the end of a test, and waits until it takes a put at `url`. */
@@ -39,7 +53,9 @@ async function start(t, [program, ...args], url) {
   const ended = once(child, 'close');
   t.after(() => child.kill('SIGKILL') && ended);
   let log = '';
-  child.stderr.on('data', (text) => { log += text; });
+  child.stderr.on('data', (text) => {
+    log += text;
+  });
   const tls = url.startsWith('https:') ? ['--cacert', cert] : [];
   const put = () => run(need('ETCDCTL'), ['--endpoints', url, ...tls, 'put', 'ready', 'yes']);
   await until(`${program} to serve`, put).catch(({ message }) => assert.fail(`${message}\n${log}`));
@@ -51,7 +67,10 @@ async function allWays(name) {
   const socket = `unix://${join(project.dir, `${name}.sock`)}`;
   const urls = [first, second, socket, third.replace('http:', 'https:')];
   const ways = {
-    address: [first], list: [first, second], 'Unix socket': [socket], TLS: [secured(third)],
+    address: [first],
+    list: [first, second],
+    'Unix socket': [socket],
+    TLS: [secured(third)],
   };
   return { ways, flags: ['--data-dir', name, '--listen-client-urls', urls.join(), ...TLS] };
 }
@@ -59,16 +78,33 @@ async function allWays(name) {
 async function startServer(t, name, command) {
   const { ways, flags } = await allWays(name);
   const [peer] = await freeUrls(1);
-  await start(t, [
-    ...command, ...flags, '--advertise-client-urls', ways.address[0], '--listen-peer-urls', peer,
-    '--initial-advertise-peer-urls', peer, '--initial-cluster', `default=${peer}`,
-  ], ways.address[0]);
+  await start(
+    t,
+    [
+      ...command,
+      ...flags,
+      '--advertise-client-urls',
+      ways.address[0],
+      '--listen-peer-urls',
+      peer,
+      '--initial-advertise-peer-urls',
+      peer,
+      '--initial-cluster',
+      `default=${peer}`,
+    ],
+    ways.address[0],
+  );
   return ways;
 }
 
 /** Makes a subtest for each client and each way. */
 async function callBy(t, ways) {
-  for (const { name, command: [program, ...args], env, target } of clients) {
+  for (const {
+    name,
+    command: [program, ...args],
+    env,
+    target,
+  } of clients) {
     for (const [way, urls] of Object.entries(ways)) {
       await t.test(`${name}, by ${way}`, async () => {
         const own = [`${name}/${way}/`, target(urls), ...(way === 'TLS' ? [cert] : [])];

@@ -10,7 +10,7 @@ import { need } from '../lib/env.mjs';
 
 const NPM_PACKAGES = ['@grpc/grpc-js@1.14.7', '@grpc/proto-loader@0.8.1'];
 /** The module file of each version of etcd's Go client. */
-const GO_MODULES = { '3.5.0': 'go/3.5.0.mod', '3.5.1': 'go/3.5.1.mod', '3.7': '../go.mod' };
+const GO_MODULES = { '3.5.0': 'go/3.5.0.mod', '3.5.1': 'go/3.5.1.mod', 3.7: '../go.mod' };
 const INSTALL_MS = 15 * 60_000;
 
 const here = (path) => fileURLToPath(new URL(path, import.meta.url));

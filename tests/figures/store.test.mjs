@@ -19,7 +19,8 @@ const MIB = 1024 * 1024;
 const TIMEOUT = { timeout: 600_000 };
 
 const median = (numbers) => numbers.toSorted((a, b) => a - b)[Math.floor(numbers.length / 2)];
-const shown = (cell) => (typeof cell === 'number' ? Number(cell.toFixed(cell < 100 ? 2 : 0)) : cell);
+const shown = (cell) =>
+  typeof cell === 'number' ? Number(cell.toFixed(cell < 100 ? 2 : 0)) : cell;
 const row = (...cells) => console.log(`| ${cells.map(shown).join(' | ')} |`);
 
 function head(...names) {
@@ -31,12 +32,18 @@ function head(...names) {
 class Bench {
   static async start(stage) {
     const main = await readFile(new URL('counting-worker.js', import.meta.url), 'utf8');
-    const stores = await Stores.start(stage, { main, classes: { STORES: 'Store', PLAIN: 'Plain' } });
+    const stores = await Stores.start(stage, {
+      main,
+      classes: { STORES: 'Store', PLAIN: 'Plain' },
+    });
     return Object.assign(new Bench(), { stores });
   }
 
   async act(action, ...args) {
-    const response = await fetch(`${this.stores.url}/${action}`, { method: 'POST', body: JSON.stringify(args) });
+    const response = await fetch(`${this.stores.url}/${action}`, {
+      method: 'POST',
+      body: JSON.stringify(args),
+    });
     assert.equal(response.status, 200, this.stores.log.slice(-2000));
     return response.json();
   }
@@ -51,17 +58,20 @@ class Bench {
     const dir = `/proc/${this.stores.pid}`;
     let cpuMs = 0;
     for (const thread of await readdir(`${dir}/task`)) {
-      cpuMs += parseInt(await readFile(`${dir}/task/${thread}/schedstat`, 'utf8').catch(() => '0'), 10) / 1e6;
+      cpuMs +=
+        parseInt(await readFile(`${dir}/task/${thread}/schedstat`, 'utf8').catch(() => '0'), 10) /
+        1e6;
     }
-    const residentBytes = 1024 * Number(/VmRSS:\s*(\d+)/.exec(await readFile(`${dir}/status`, 'utf8'))[1]);
+    const residentBytes =
+      1024 * Number(/VmRSS:\s*(\d+)/.exec(await readFile(`${dir}/status`, 'utf8'))[1]);
     return { cpuMs, residentBytes };
   }
 
   /** By how much the work raises each counter. */
   async measure(work) {
-    const before = { ...await this.act('counts'), ...await this.usage() };
+    const before = { ...(await this.act('counts')), ...(await this.usage()) };
     await work();
-    const after = { ...await this.usage(), ...await this.act('counts') };
+    const after = { ...(await this.usage()), ...(await this.act('counts')) };
     return Object.fromEntries(Object.keys(after).map((name) => [name, after[name] - before[name]]));
   }
 
@@ -72,7 +82,9 @@ class Bench {
       await end();
       all.push(await this.measure(() => this.act('get', kind, name)));
     }
-    return Object.fromEntries(Object.keys(all[0]).map((what) => [what, median(all.map((one) => one[what]))]));
+    return Object.fromEntries(
+      Object.keys(all[0]).map((what) => [what, median(all.map((one) => one[what]))]),
+    );
   }
 }
 
@@ -84,7 +96,9 @@ async function forBoth(measure) {
 
 async function waking(bench, name, label) {
   const cold = await forBoth((kind) => bench.wakings(kind, name, () => bench.restart()));
-  const warm = await forBoth((kind) => bench.wakings(kind, name, () => bench.act('evict', kind, name)));
+  const warm = await forBoth((kind) =>
+    bench.wakings(kind, name, () => bench.act('evict', kind, name)),
+  );
   row(`waking ${label}: rows written`, ...warm.map(({ written }) => written));
   row(`waking ${label}: rows read`, ...warm.map(({ read }) => read));
   row(`waking ${label}: CPU ms`, ...warm.map(({ cpuMs }) => cpuMs));
@@ -100,10 +114,13 @@ async function puts(bench, callers) {
     return performance.now() - begun;
   };
   const turns = [];
-  for (const end = performance.now() + 2 * MEASURE_MS; performance.now() < end;) turns.push(await forBoth(turn));
+  for (const end = performance.now() + 2 * MEASURE_MS; performance.now() < end;)
+    turns.push(await forBoth(turn));
   // The first turns wait for the compiler.
   const warm = turns.slice(Math.floor(turns.length / 4));
-  const [ours, plain] = KINDS.map((_, kind) => 1000 * PUTS_OF_TURN * warm.length / warm.reduce((sum, ms) => sum + ms[kind], 0));
+  const [ours, plain] = KINDS.map(
+    (_, kind) => (1000 * PUTS_OF_TURN * warm.length) / warm.reduce((sum, ms) => sum + ms[kind], 0),
+  );
   const label = callers === 1 ? 'one caller' : `${callers} callers`;
   row(`puts a second, ${label}`, Math.round(ours), Math.round(plain));
   row('the same as a share', ours / plain, 1);
@@ -118,67 +135,84 @@ async function manyStores(bench) {
     return bench.measure(() => Promise.all(names.map((name) => bench.act('puts', kind, name, 1))));
   });
   row(`${SMALL_STORES} small stores awake: wasm MiB`, all[0].wasmBytes / MIB, '');
-  row(`${SMALL_STORES} small stores awake: growth of the process, MiB`, ...all.map(({ residentBytes }) => residentBytes / MIB));
+  row(
+    `${SMALL_STORES} small stores awake: growth of the process, MiB`,
+    ...all.map(({ residentBytes }) => residentBytes / MIB),
+  );
 }
 
-scene('a store beside a plain Durable Object', async (stage) => {
-  const bench = await Bench.start(stage);
-  head('', 'store', 'plain object');
-  await forBoth((kind) => bench.act('get', kind, 'empty'));
-  await waking(bench, 'empty', 'empty');
+scene(
+  'a store beside a plain Durable Object',
+  async (stage) => {
+    const bench = await Bench.start(stage);
+    head('', 'store', 'plain object');
+    await forBoth((kind) => bench.act('get', kind, 'empty'));
+    await waking(bench, 'empty', 'empty');
 
-  await bench.restart();
-  const [writing] = await forBoth((kind) => bench.measure(async () => {
-    for (let mb = 0; mb < LARGE_MB; mb += 1) await bench.act('putMegabyte', kind, 'large', mb);
-  }));
-  await waking(bench, 'large', `with ${LARGE_MB} MB`);
-  await bench.restart();
-  const reading = await bench.measure(async () => assert.equal(await bench.act('readAll', 'large'), LARGE_MB * 1e6));
-  row(`writing ${LARGE_MB} MB: wasm MiB`, writing.wasmBytes / MIB, '');
-  row(`listing and backing up ${LARGE_MB} MB: wasm MiB`, reading.wasmBytes / MIB, '');
+    await bench.restart();
+    const [writing] = await forBoth((kind) =>
+      bench.measure(async () => {
+        for (let mb = 0; mb < LARGE_MB; mb += 1) await bench.act('putMegabyte', kind, 'large', mb);
+      }),
+    );
+    await waking(bench, 'large', `with ${LARGE_MB} MB`);
+    await bench.restart();
+    const reading = await bench.measure(async () =>
+      assert.equal(await bench.act('readAll', 'large'), LARGE_MB * 1e6),
+    );
+    row(`writing ${LARGE_MB} MB: wasm MiB`, writing.wasmBytes / MIB, '');
+    row(`listing and backing up ${LARGE_MB} MB: wasm MiB`, reading.wasmBytes / MIB, '');
 
-  await bench.restart();
-  for (const callers of [1, 32]) await puts(bench, callers);
-  await manyStores(bench);
-}, TIMEOUT);
+    await bench.restart();
+    for (const callers of [1, 32]) await puts(bench, callers);
+    await manyStores(bench);
+  },
+  TIMEOUT,
+);
 
 // docs/edge-costs.md makes a month's cost of this table.
-scene('requests and rows of a store', async (stage) => {
-  const bench = await Bench.start(stage);
-  const name = 'billed';
-  const evict = () => bench.act('evict', 'store', name);
-  const each = async (label, times, work) => {
-    const { requests, written, read } = await bench.measure(async () => {
-      for (let done = 0; done < times; done += 1) await work();
-    });
-    row(label, requests / times, written / times, read / times);
-  };
-  const asleep = (work) => () => evict().then(work);
-  const put = () => bench.act('puts', 'store', name, 1);
-  const get = () => bench.act('get', 'store', name);
+scene(
+  'requests and rows of a store',
+  async (stage) => {
+    const bench = await Bench.start(stage);
+    const name = 'billed';
+    const evict = () => bench.act('evict', 'store', name);
+    const each = async (label, times, work) => {
+      const { requests, written, read } = await bench.measure(async () => {
+        for (let done = 0; done < times; done += 1) await work();
+      });
+      row(label, requests / times, written / times, read / times);
+    };
+    const asleep = (work) => () => evict().then(work);
+    const put = () => bench.act('puts', 'store', name, 1);
+    const get = () => bench.act('get', 'store', name);
 
-  head('', 'requests', 'rows written', 'rows read');
-  await each('the first put of a new store', 1, put);
-  const newBytes = await bench.act('databaseBytes', 'store', name);
-  await each('a put', 3000, put);
-  const bytes = await bench.act('databaseBytes', 'store', name);
-  await each('a put that overwrites, with its share of compactions', 3000, () => bench.act('overwrite', 'compacted'));
-  await each('a get', 100, get);
-  await each(`${MEASURE_MS / 1000} s at rest`, 1, () => sleep(MEASURE_MS));
-  await each('a put that wakes the store', 100, asleep(put));
-  await each('a get that wakes the store', 100, asleep(get));
-  await each('a put with `ttl`, and its expiry', 3, async () => {
-    await bench.act('putWithTtl', name, 2);
-    // A request would end the lease in place of the alarm.
-    const { requests } = await bench.act('counts');
-    await until('the alarm', async () => (await bench.act('counts')).requests > requests);
-    await sleep(200);
-  });
-  // The client renews a lease three times in its TTL, so the alarm for an older deadline fires now and then.
-  const { ID } = await bench.act('call', name, 'lease/grant', { TTL: 3 });
-  const renew = () => sleep(1000).then(() => bench.act('call', name, 'lease/keepalive', { ID }));
-  await each('the renewal of a lease, with its share of alarms', 12, renew);
-  head('', 'database, KB');
-  row('a new store', newBytes / 1000);
-  row('after 3,000 puts', bytes / 1000);
-}, TIMEOUT);
+    head('', 'requests', 'rows written', 'rows read');
+    await each('the first put of a new store', 1, put);
+    const newBytes = await bench.act('databaseBytes', 'store', name);
+    await each('a put', 3000, put);
+    const bytes = await bench.act('databaseBytes', 'store', name);
+    await each('a put that overwrites, with its share of compactions', 3000, () =>
+      bench.act('overwrite', 'compacted'),
+    );
+    await each('a get', 100, get);
+    await each(`${MEASURE_MS / 1000} s at rest`, 1, () => sleep(MEASURE_MS));
+    await each('a put that wakes the store', 100, asleep(put));
+    await each('a get that wakes the store', 100, asleep(get));
+    await each('a put with `ttl`, and its expiry', 3, async () => {
+      await bench.act('putWithTtl', name, 2);
+      // A request would end the lease in place of the alarm.
+      const { requests } = await bench.act('counts');
+      await until('the alarm', async () => (await bench.act('counts')).requests > requests);
+      await sleep(200);
+    });
+    // The client renews a lease three times in its TTL, so the alarm for an older deadline fires now and then.
+    const { ID } = await bench.act('call', name, 'lease/grant', { TTL: 3 });
+    const renew = () => sleep(1000).then(() => bench.act('call', name, 'lease/keepalive', { ID }));
+    await each('the renewal of a lease, with its share of alarms', 12, renew);
+    head('', 'database, KB');
+    row('a new store', newBytes / 1000);
+    row('after 3,000 puts', bytes / 1000);
+  },
+  TIMEOUT,
+);

@@ -34,8 +34,8 @@ function frame(type, flags, stream, payload = '') {
 
 const HELLO = bytes(PREFACE, frame(SETTINGS, 0, 0));
 /** The `HEADERS` frame of a range request, with this encoded `:authority`. */
-const headers = (authority) => (
-  frame(HEADERS, END_HEADERS, 1, bytes([0x83, 0x86, 4], string(RANGE), authority)));
+const headers = (authority) =>
+  frame(HEADERS, END_HEADERS, 1, bytes([0x83, 0x86, 4], string(RANGE), authority));
 
 async function server(t) {
   const etcd = await kvorum.open({ listen: 'http://127.0.0.1:0' });
@@ -89,12 +89,16 @@ test('a client may wait for settings, or ping, before its first request', BOUNDE
     (client) => once(client, 'localSettings'),
     (client) => once(client, 'connect').then(() => new Promise((resolve) => client.ping(resolve))),
   ];
-  await Promise.all(waits.flatMap((wait) => [LIST, 'a:1'].map(async (authority) => {
-    const client = session(t, etcd);
-    await wait(client);
-    assert.match(await call(client, authority), /the value/);
-    assert.match(await call(client, authority), /the value/);
-  })));
+  await Promise.all(
+    waits.flatMap((wait) =>
+      [LIST, 'a:1'].map(async (authority) => {
+        const client = session(t, etcd);
+        await wait(client);
+        assert.match(await call(client, authority), /the value/);
+        assert.match(await call(client, authority), /the value/);
+      }),
+    ),
+  );
 });
 
 test('a rewritten connection takes large messages, and is closed', BOUNDED, async (t) => {
@@ -121,8 +125,11 @@ test('Node refuses broken frames, and goes on serving', BOUNDED, async (t) => {
     bytes(HELLO, [0xff, 0xff, 0xff, HEADERS, 0, 0, 0, 0, 1]),
     bytes(HELLO, frame(HEADERS, END_HEADERS | PADDED | PRIORITY, 1, [200])),
     bytes(HELLO, frame(HEADERS, END_HEADERS | PADDED, 1)),
-    ...[[9, 47], [0x81, 0x60], [0x7f, 255, 255, 255, 255, 255, 1]].map((value) => (
-      bytes(HELLO, headers([0x41, ...value])))),
+    ...[
+      [9, 47],
+      [0x81, 0x60],
+      [0x7f, 255, 255, 255, 255, 255, 1],
+    ].map((value) => bytes(HELLO, headers([0x41, ...value]))),
     bytes(HELLO, headers(bytes([0x41], string(LIST))), [0xff, 0xff, 0xff, DATA, 0, 0, 0, 0, 1]),
   ];
   for (const input of broken) {
@@ -166,16 +173,18 @@ test('only an odd first request costs a connection its own socket', BOUNDED, asy
 });
 
 test('the field is replaced in each of its forms, however the bytes arrive', () => {
-  const connection = (value, isPadded) => bytes(
-    HELLO,
-    ...[[0x41], [0x01], [0x11], bytes([0x40], string(':authority'))].map((name) => (
-      frame(HEADERS, END_HEADERS, 1, bytes([0x3f, 0xe1, 0x1f, 0x83], name, value, [0x86])))),
-    frame(DATA, END_STREAM, 1, headers(bytes([0x41], string('a/b')))),
-    isPadded
-      ? frame(HEADERS, PADDED | PRIORITY, 3, bytes([2, 0, 0, 0, 0, 16, 0x41], value, [0, 0]))
-      : frame(HEADERS, PRIORITY, 3, bytes([0, 0, 0, 0, 16, 0x41], value)),
-    frame(CONTINUATION, END_HEADERS, 3, [0x86]),
-  );
+  const connection = (value, isPadded) =>
+    bytes(
+      HELLO,
+      ...[[0x41], [0x01], [0x11], bytes([0x40], string(':authority'))].map((name) =>
+        frame(HEADERS, END_HEADERS, 1, bytes([0x3f, 0xe1, 0x1f, 0x83], name, value, [0x86])),
+      ),
+      frame(DATA, END_STREAM, 1, headers(bytes([0x41], string('a/b')))),
+      isPadded
+        ? frame(HEADERS, PADDED | PRIORITY, 3, bytes([2, 0, 0, 0, 0, 16, 0x41], value, [0, 0]))
+        : frame(HEADERS, PRIORITY, 3, bytes([0, 0, 0, 0, 16, 0x41], value)),
+      frame(CONTINUATION, END_HEADERS, 3, [0x86]),
+    );
   // Both values are `a/a`.
   for (const value of [string('a/a'), [0x82, 0x1b, 0x03]]) {
     const input = connection(value, true);
@@ -191,7 +200,9 @@ test('the field is replaced in each of its forms, however the bytes arrive', () 
 
 test('Deno takes any authority too', BOUNDED, async () => {
   const deno = [need('DENO'), 'run', '--quiet', '--node-modules-dir=manual', '--allow-all'];
-  assert.equal(await project.run(`
+  assert.equal(
+    await project.run(
+      `
     import { Buffer } from 'node:buffer';
     import { once } from 'node:events';
     import { connect } from 'node:http2';
@@ -207,5 +218,9 @@ test('Deno takes any authority too', BOUNDED, async () => {
       client.destroy();
     }
     await etcd.close();
-  `, deno), 'true\ntrue\n');
+  `,
+      deno,
+    ),
+    'true\ntrue\n',
+  );
 });

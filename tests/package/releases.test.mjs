@@ -53,24 +53,28 @@ async function compile(dir, files) {
   const options = ['--noEmit', '--strict', '--module', 'nodenext', '--target', 'es2023'];
   const types = ['--typeRoots', join(MODULES, '@types'), '--types', 'node', 'workers.d.ts'];
   const args = [join(MODULES, 'typescript/bin/tsc'), ...options, ...types, ...files];
-  const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: dir })
-    .catch((error) => assert.fail(error.stdout || error));
+  const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: dir }).catch(
+    (error) => assert.fail(error.stdout || error),
+  );
   assert.equal(stdout, '');
 }
 
 /** The program of a release for an entry, or `undefined`. */
 function programOf(release, entry) {
   const candidates = RELEASES.slice(0, RELEASES.indexOf(release) + 1).reverse();
-  return candidates.map((commit) => `${commit}/${entry}.mts`)
+  return candidates
+    .map((commit) => `${commit}/${entry}.mts`)
     .find((file) => existsSync(here(`releases/${file}`)));
 }
 
 /** The entries of a package that have types: the name of the program, and what it imports. */
 function entriesOf({ exports }) {
-  return Object.entries(exports).filter(([, { types }]) => types).map(([path, { types }]) => {
-    const file = types.default ?? types;
-    return { entry: /\w+/.exec(file)[0], module: join('kvorum', path), file };
-  });
+  return Object.entries(exports)
+    .filter(([, { types }]) => types)
+    .map(([path, { types }]) => {
+      const file = types.default ?? types;
+      return { entry: /\w+/.exec(file)[0], module: join('kvorum', path), file };
+    });
 }
 
 /** Writes the manifest and the types of a release as the package `kvorum`. Returns its entries. */
@@ -123,7 +127,10 @@ const today = entriesOf(JSON.parse(await readFile(join(installed, 'package.json'
 
 for (const release of RELEASES) {
   test(`the programs for ${release} compile with today's types`, async () => {
-    await compile(project.dir, today.flatMap(({ entry }) => programOf(release, entry) ?? []));
+    await compile(
+      project.dir,
+      today.flatMap(({ entry }) => programOf(release, entry) ?? []),
+    );
   });
 
   const isKnown = spawnSync('git', ['cat-file', '-e', release], IN_REPOSITORY).status === 0;

@@ -69,7 +69,7 @@ async fn initial_members_with_addresses_do_not_form_through_a_relay() {
     let elsewhere = || format!("--listen-peer-urls=http://127.0.0.1:{}", free_port());
     let servers = members(&["a", "b"]).into_iter();
     let mut servers: Vec<_> = servers.map(|server| server.with(&[&relay, &elsewhere()])).collect();
-    servers.iter_mut().for_each(|server| server.start());
+    servers.iter_mut().for_each(super::super::common::server::Server::start);
     let mut console = crate::consoles::console(&hub.address()).await;
     for _ in 0..20 {
         let Ok(bytes) = timeout(LISTENING, crate::common::receive(&mut console)).await else {
