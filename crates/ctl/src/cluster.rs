@@ -19,8 +19,9 @@ const GUEST_NOTICE: &str = "Note: roles do not restrict a guest. It is a member,
     like root: it holds all values, password hashes and tokens.\n";
 
 /// The notice after the names of the members without a key.
-const KEYLESS_NOTICE: &str = "Each gets one when it connects, once all servers and all connected guests \
-    run 0.2.0. Until then others can pose as it; `member remove --without-key` removes such guests.";
+const KEYLESS_NOTICE: &str = "Each gets one when it connects, once all servers and all connected \
+    guests run 0.2.0. Until then others can pose as it; `member remove --without-key` removes such \
+    guests.";
 
 pub(crate) async fn list<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let linearizable = !is_serializable(&shell.input)?;

@@ -9,8 +9,8 @@
 //! └────────┴──────────────────────────────┴─────┘
 //! ```
 //!
-//! The key of a cluster never changes, and invitation links contain it. So a relay's operator who
-//! has seen such a link can read all later frames.
+//! The key of a cluster never changes, and invitation links contain it. Whoever has seen such a
+//! link is only kept out by the [keys of the members](crate::keys).
 
 use api::Message as _;
 use api::frame::{Frame, Route};

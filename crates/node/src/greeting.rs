@@ -124,10 +124,9 @@ impl Greeting<'_> {
             return None;
         }
         let (name, boot) = (identity.name.clone(), identity.boot);
-        self.peers
-            .begin_handshake(link, identity)
-            .then(|| self.greet(&name, (boot, link)))
-            .flatten()
+        let is_new = self.peers.begin_handshake(link, identity);
+        self.peers.handshake(&name, (boot, link))?.is_announced = true;
+        is_new.then(|| self.greet(&name, (boot, link))).flatten()
     }
 
     /// Sends a hello to one boot of a peer, by one link.
@@ -176,7 +175,7 @@ impl Greeting<'_> {
             answer: answer(handshake.peer_challenge, self.identity),
             accepted,
             // Report the handshake as done only if the peer has also answered on this link.
-            knows_accepted: accepts_us && handshake.answered,
+            knows_accepted: accepts_us && handshake.is_verified,
             level: self.level,
             origin: self.identity.formed().map(|_| self.identity.origin()),
             backup: self.identity.backup(),
@@ -193,7 +192,7 @@ impl Greeting<'_> {
         let mut due = Vec::new();
         for (name, peer) in &self.peers.by_name {
             let active = peer.active.as_ref().filter(|p| p.accepts_us).map(|p| p.boot);
-            let is_done = |(boot, _): &Path, h: &Handshake| Some(*boot) == active && h.answered;
+            let is_done = |(boot, _): &Path, h: &Handshake| Some(*boot) == active && h.is_verified;
             let open = peer.handshakes.iter().filter(|(path, h)| !is_done(path, h) && is_due(h));
             due.extend(open.map(|(path, _)| (name.clone(), *path)));
         }
@@ -553,6 +552,7 @@ impl Greeting<'_> {
         handshake.peer_challenge = Some((hello.challenge, hello.seen_counter));
         let accepts_us = hello.accepted == Some(self.identity.boot());
         handshake.answered |= answered;
+        handshake.is_verified |= answered;
         handshake.accepts_us |= accepts_us && answered;
         handshake.level = hello.level;
         if let Some(active) = peer.active.as_mut().filter(|_| accepted) {

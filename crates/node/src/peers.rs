@@ -38,7 +38,7 @@ const MAX_BOOTS: usize = 4;
 /// The maximum number of peers, including unknown ones.
 const MAX_PEERS: usize = 4 * api::limits::MEMBERS;
 
-/// The maximum number of handshakes per peer name.
+/// The maximum number of handshakes per peer name and link.
 const MAX_HANDSHAKES: usize = 4 * MAX_BOOTS;
 
 /// A boot of a peer, and a link by which it is reachable.
@@ -54,6 +54,11 @@ pub(crate) struct Handshake {
     pub(crate) key: Option<PublicKey>,
     /// Whether the peer has proven that key.
     pub(crate) is_proven: bool,
+    /// Whether the peer has answered as a trusted member of this cluster, with that key. Only such
+    /// a handshake carries the frames of an active boot.
+    pub(crate) is_verified: bool,
+    /// Whether the link's other end has announced this boot, and so will report its end.
+    pub(crate) is_announced: bool,
     /// The challenge that the peer's hello must answer.
     pub(crate) challenge: u64,
     /// Whether the peer has answered the challenge by this link.
@@ -77,6 +82,7 @@ impl Handshake {
     fn reset(&mut self, challenge: u64) {
         (self.challenge, self.peer_challenge) = (challenge, None);
         (self.answered, self.accepts_us, self.unformed) = (false, false, false);
+        self.is_verified = false;
     }
 }
 
@@ -137,10 +143,13 @@ impl Peer {
         self.handshakes.values().rev().find(|handshake| handshake.unformed)
     }
 
-    /// The best link to a boot. Prefers a complete handshake, then a direct link, then the newest.
+    /// The best link with a verified handshake to a boot. Prefers a direct link, then the newest.
     fn best_link(&self, peer_boot: Boot) -> Option<(LinkId, &Handshake)> {
-        let paths = self.handshakes.iter().filter(|((boot, _), _)| *boot == peer_boot);
-        let best = paths.max_by_key(|((_, link), h)| (h.answered, h.direct, *link));
+        let active = self.active.as_ref().filter(|active| active.boot == peer_boot);
+        let paths = self.handshakes.iter().filter(|((boot, _), h)| {
+            *boot == peer_boot && h.is_verified && active.is_none_or(|active| active.key == h.key)
+        });
+        let best = paths.max_by_key(|((_, link), h)| (h.direct, *link));
         best.map(|((_, link), handshake)| (*link, handshake))
     }
 
@@ -151,8 +160,9 @@ impl Peer {
         let Some(active) = self.active.as_mut().filter(|active| active.link != link) else {
             return;
         };
-        let answered = |link| self.handshakes.get(&(active.boot, link)).filter(|h| h.answered);
-        let (new, old) = (answered(link), answered(active.link));
+        let is_usable = |h: &&Handshake| h.is_verified && h.key == active.key;
+        let verified = |link| self.handshakes.get(&(active.boot, link)).filter(is_usable);
+        let (new, old) = (verified(link), verified(active.link));
         if new.is_some_and(|new| new.direct || old.is_none_or(|old| !old.direct)) {
             active.link = link;
         }
@@ -477,17 +487,32 @@ impl Peers {
         self.links.get_mut(&link)?.early_identity.take()
     }
 
-    /// Records the peer at the other end of a direct link. Returns that boot's older links.
-    pub(crate) fn set_remote(&mut self, link: LinkId, identity: &MemberIdentity) -> Vec<LinkId> {
-        let remote = Some((identity.name.clone(), identity.boot));
-        let older = |(other, state): (&LinkId, &Link)| {
-            (*other != link && state.remote == remote).then_some(*other)
-        };
-        let older = self.links.iter().filter_map(older).collect();
+    /// Records the peer at the other end of a direct link.
+    pub(crate) fn set_remote(&mut self, link: LinkId, identity: &MemberIdentity) {
         if let Some(state) = self.links.get_mut(&link) {
-            state.remote = remote;
+            state.remote = Some((identity.name.clone(), identity.boot));
         }
-        older
+    }
+
+    /// Takes the other direct links to the same boot that this link replaces. A verified link is
+    /// replaced only by a verified one.
+    pub(crate) fn take_replaced(&mut self, link: LinkId) -> Vec<LinkId> {
+        let Some(remote) = self.links.get(&link).and_then(|state| state.remote.clone()) else {
+            return Vec::new();
+        };
+        let peer = self.by_name.get(&remote.0);
+        let is_verified = |link: LinkId| {
+            peer.and_then(|peer| peer.handshakes.get(&(remote.1, link)))
+                .is_some_and(|h| h.is_verified)
+        };
+        let mut replaced = Vec::new();
+        for (other, state) in self.links.iter_mut().filter(|(other, _)| **other != link) {
+            if state.remote.as_ref() == Some(&remote) && is_verified(*other) == is_verified(link) {
+                state.remote = None;
+                replaced.push(*other);
+            }
+        }
+        replaced
     }
 
     pub(crate) fn links(&self) -> impl Iterator<Item = LinkId> {
@@ -511,10 +536,9 @@ impl Peers {
         }
     }
 
-    /// Whether to send the roster by this link. Members of a private cluster serve no clients
-    /// through a foreign relay, so that has no use for it.
+    /// Whether to send the roster by this link.
     pub(crate) fn wants_roster(&self, link: LinkId) -> bool {
-        self.links.get(&link).is_some_and(|link| link.wants_roster) && !self.encrypts(link)
+        self.links.get(&link).is_some_and(|link| link.wants_roster)
     }
 
     /// Whether the relay at the other end has accepted this member.
@@ -546,15 +570,21 @@ impl Peers {
             return false;
         }
         // A boot keeps its key when its cluster forms.
-        let key = peer.handshakes.get(&path).and_then(|known| known.key);
-        while peer.handshakes.len() >= MAX_HANDSHAKES {
-            remove_first(&mut peer.handshakes);
+        let known = peer.handshakes.remove(&path);
+        let (key, is_announced) = known.map_or((None, false), |h| (h.key, h.is_announced));
+        // A stranger's hellos displace nothing on other links, and first each other.
+        let on_link = || peer.handshakes.iter().filter(|((_, other), _)| *other == link);
+        let weakest = on_link().min_by_key(|(path, h)| (h.is_verified, h.is_announced, **path));
+        if let Some((&weakest, _)) = weakest.filter(|_| on_link().count() >= MAX_HANDSHAKES) {
+            peer.handshakes.remove(&weakest);
         }
         let handshake = Handshake {
             direct,
             identity,
             key,
             is_proven: false,
+            is_verified: false,
+            is_announced,
             challenge,
             answered: false,
             peer_challenge: None,
@@ -592,6 +622,8 @@ impl Peers {
         identity: &MemberIdentity,
     ) -> Option<RaftId> {
         let peer = self.by_name.get_mut(&identity.name)?;
+        // No relay reports the end of the boots that a client has only named in its hellos.
+        peer.handshakes.retain(|(_, on), h| *on != link || h.is_announced || h.is_verified);
         peer.remove_link((identity.boot, link))
     }
 
@@ -616,14 +648,12 @@ impl Peers {
     /// still reachable.
     pub(crate) fn accept(&mut self, name: &str, peer_boot: Boot) -> Option<LinkId> {
         let peer = self.by_name.get_mut(name)?;
-        let (link, &Handshake { key, answered, .. }) = peer.best_link(peer_boot)?;
+        let (link, &Handshake { key, .. }) = peer.best_link(peer_boot)?;
         if let Some(active) = peer.active.as_ref().filter(|active| active.boot == peer_boot) {
             return Some(active.link);
         }
-        if !answered {
-            return None;
-        }
-        let is_proof = |boot: Boot, h: &Handshake| boot == peer_boot && h.answered && h.key == key;
+        let is_proof =
+            |boot: Boot, h: &Handshake| boot == peer_boot && h.is_verified && h.key == key;
         let handshakes = || peer.handshakes.iter().filter(|((boot, _), h)| is_proof(*boot, h));
         let accepts_us = handshakes().any(|(_, handshake)| handshake.accepts_us);
         let level = handshakes().map(|(_, handshake)| handshake.level).max().unwrap_or_default();
@@ -770,6 +800,65 @@ mod tests {
             MemberIdentity { name: "2".into(), incarnation: Incarnation(5), boot, formed };
         assert!(peers.begin_handshake(1, identity));
         peers
+    }
+
+    /// Begins a handshake with a boot of the peer "2", and returns it.
+    fn begin(peers: &mut Peers, link: LinkId, counter: u64) -> &mut Handshake {
+        let boot = Boot { counter, nonce: 9 };
+        let formed = Some((ClusterId(7), RaftId(3)));
+        peers.begin_handshake(
+            link,
+            MemberIdentity { name: "2".into(), boot, formed, ..<_>::default() },
+        );
+        peers.handshake("2", (boot, link)).expect("it has begun")
+    }
+
+    #[test]
+    fn only_a_verified_handshake_carries_the_frames_of_a_boot() {
+        let (mut peers, key) = (peers_with_handshake(None), Some(PublicKey([1; 32])));
+        let boot = Boot { counter: 1, nonce: 9 };
+        peers.link_up(2, LinkKind::Peer);
+        // A stranger has answered before this member had a cluster.
+        begin(&mut peers, 2, 1).answered = true;
+        assert_eq!(peers.accept("2", boot), None);
+        let real = begin(&mut peers, 1, 1);
+        (real.answered, real.is_verified, real.key) = (true, true, key);
+        assert_eq!(peers.accept("2", boot), Some(1));
+        assert_eq!(peers.key_of(RaftId(3)), key);
+        assert_eq!(peers.link_down(1), [RaftId(3)], "the stranger's link is no fallback");
+    }
+
+    #[test]
+    fn a_direct_link_replaces_a_verified_one_only_once_it_is_verified() {
+        let mut peers = peers_with_handshake(None);
+        for link in [2, 3] {
+            peers.link_up(link, LinkKind::Peer);
+            let handshake = begin(&mut peers, link, 1);
+            handshake.is_verified = link == 2;
+            let identity = handshake.identity.clone();
+            peers.set_remote(link, &identity);
+        }
+        assert_eq!(peers.take_replaced(3), [0; 0]);
+        begin(&mut peers, 3, 1).is_verified = true;
+        assert_eq!(peers.take_replaced(3), [2]);
+    }
+
+    #[test]
+    fn boots_that_a_stranger_names_displace_no_others_and_go_with_it() {
+        let mut peers = peers_with_handshake(None);
+        peers.link_up(2, LinkKind::Peer);
+        begin(&mut peers, 2, 1);
+        begin(&mut peers, 1, 2).is_announced = true;
+        for counter in 10..100 {
+            begin(&mut peers, 1, counter);
+        }
+        let boot = Boot { counter: 500, nonce: 9 };
+        peers.remove_gone(1, &MemberIdentity { name: "2".into(), boot, ..<_>::default() });
+        let left = peers.by_name.values().flat_map(|peer| peer.handshakes.keys());
+        assert_eq!(
+            left.map(|(boot, link)| (boot.counter, *link)).collect::<Vec<_>>(),
+            [(1, 2), (2, 1)]
+        );
     }
 
     #[test]

@@ -15,7 +15,7 @@ use crate::rosters::Rosters;
 
 impl Node {
     /// Handles the identity that a peer sends on a direct link. Older links to the same boot (run)
-    /// of the peer are closed.
+    /// of the peer are closed, verified ones only after the handshake.
     pub(super) fn identify_peer(&mut self, link: LinkId, identity: MemberIdentity) {
         let mut greeting = self.greeting();
         if greeting.was_removed(&identity) && greeting.may_notify_removed(link) {
@@ -28,11 +28,16 @@ impl Node {
             let reason = greeting.refusal_reason(&identity.name);
             return self.local.close(link, CloseCode::Foreign, reason);
         }
-        for older in self.local.peers.set_remote(link, &identity) {
+        self.local.peers.set_remote(link, &identity);
+        self.close_replaced(link);
+        self.handle_present(link, identity);
+    }
+
+    fn close_replaced(&mut self, link: LinkId) {
+        for older in self.local.peers.take_replaced(link) {
             let reason = "a newer connection of the same member has replaced this one".to_owned();
             self.local.close(older, CloseCode::Replaced, reason);
         }
-        self.handle_present(link, identity);
     }
 
     /// Handles a peer that has become reachable by this link.
@@ -63,8 +68,16 @@ impl Node {
                 if hello.me.name == from && (key.is_none() || key == hello.key) =>
             {
                 hello.key = hello.key.filter(|_| self.local.peers.keys.is_some());
+                let is_verified = |node: &mut Self| {
+                    let handshake = node.local.peers.handshake(from, (hello.me.boot, link));
+                    handshake.is_some_and(|handshake| handshake.is_verified)
+                };
+                let was_verified = is_verified(self);
                 let actions = self.greeting().handle_hello(link, &hello, key.is_some());
                 self.run_actions(actions);
+                if !was_verified && is_verified(self) {
+                    self.close_replaced(link);
+                }
                 self.bootstrap_if_due();
             }
             PeerBody::Proposal(proposal) if may_vote => self.vote_on(link, from, &proposal),
@@ -94,7 +107,7 @@ impl Node {
             }
             PeerBody::Refused { incarnation, boot, reason, removed, by, origin, member }
                 if is_for(&self.local.identity, incarnation, boot)
-                    // A stranger can provoke a keyed refusal of this boot under another id, or none.
+                    // A stranger can provoke a keyed refusal of this boot under another id.
                     && (key.is_none() || member == self.local.identity.formed().map(|ids| ids.1.0))
                     && self.obeys((from, key), (link, by), origin.unwrap_or_default(), removed) =>
             {

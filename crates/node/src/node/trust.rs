@@ -43,9 +43,10 @@ impl Node {
         }
     }
 
-    /// Proves this directory's key to a relay.
+    /// Proves this directory's key to a relay. A private cluster does not trust a foreign relay,
+    /// which could pass on the challenge of another one.
     pub(super) fn answer_relay(&mut self, link: LinkId, relay: PublicKey, challenge: u64) {
-        let keys = self.local.peers.keys.as_ref();
+        let keys = self.local.peers.keys.as_ref().filter(|_| !self.local.peers.encrypts(link));
         if let Some(proof) = keys.and_then(|keys| keys.pair().relay_proof(relay, challenge)) {
             self.local.outbox.send_identity(link, Frame::Proof { proof: &proof }.encode());
             self.local.peers.challenged(link);

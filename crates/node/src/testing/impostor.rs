@@ -28,7 +28,7 @@ pub struct Impostor {
 }
 
 impl Impostor {
-    /// An impostor in the cluster with this name and token. It has seen the claimed member's `boots`.
+    /// An impostor in the cluster with this name and token, who has seen the member's `boots`.
     #[must_use]
     pub fn new(
         (cluster, token): (&str, &str),

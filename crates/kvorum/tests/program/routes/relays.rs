@@ -150,7 +150,7 @@ async fn try_strangers(kind: Relay) {
     assert!(!guest.received().iter().any(shows), "the relay has seen a value");
 }
 
-/// All that a kind of stranger can claim to be.
+/// The members that a kind of stranger can claim to be.
 fn impostors(kind: Stranger, guest: &Running, removed: &Running) -> Vec<(Stranger, Impostor)> {
     let (real, nonce) = (guest.identity(), kind as u64 + 100);
     let next_boot = |of: MemberIdentity| MemberIdentity {
