@@ -83,9 +83,12 @@ impl KeyPair {
     }
 
     /// A member's answer to the challenge of a relay. One of the two calls it with the other's key.
+    /// A member that `serves` no clients through the relay gives another answer, so that a relay
+    /// which passes on the challenge of another one gets no requests there.
     #[must_use]
-    pub fn relay_proof(&self, other: PublicKey, challenge: u64) -> Option<[u8; 32]> {
-        Some(digest(&[b"kvorum relay proof 1", &self.shared(other)?, &challenge.to_be_bytes()]))
+    pub fn relay_proof(&self, other: PublicKey, challenge: u64, serves: bool) -> Option<[u8; 32]> {
+        let (shared, challenge) = (self.shared(other)?, challenge.to_be_bytes());
+        Some(digest(&[b"kvorum relay proof 1", &shared, &challenge, &[serves.into()]]))
     }
 }
 
@@ -179,7 +182,7 @@ mod tests {
         let [a, b, c] = [b"a", b"b", b"c"].map(|owner| KeyPair::derive(1, owner));
         assert_eq!(a.shared(b.public()), b.shared(a.public()));
         assert_ne!(a.shared(b.public()), c.shared(b.public()));
-        assert_ne!(a.relay_proof(b.public(), 1), a.relay_proof(b.public(), 2));
+        assert_ne!(a.relay_proof(b.public(), 1, true), a.relay_proof(b.public(), 2, true));
         assert_eq!(KeyPair::new(a.private()).public(), a.public());
     }
 

@@ -26,13 +26,15 @@ use crate::room::Room;
 pub(crate) struct NamedKey {
     key: PublicKey,
     is_proven: bool,
+    /// Whether the proof also says that the member serves clients here.
+    serves: bool,
 }
 
 impl Room {
     /// Asks a member that registers with a key to prove it, if this relay checks keys.
     pub(crate) fn challenge(&mut self, conn: u64, key: Option<PublicKey>, out: &mut Outputs) {
         if let Some((own, key)) = self.key_pair.as_ref().zip(key) {
-            self.keys.insert(conn, NamedKey { key, is_proven: false });
+            self.keys.insert(conn, NamedKey { key, is_proven: false, serves: false });
             out.send(conn, &Frame::Challenge { key: own.public(), challenge: conn });
         }
     }
@@ -43,14 +45,16 @@ impl Room {
         proof: &[u8],
         out: &mut Outputs,
     ) -> Result<(), Refusal> {
-        let named = self.keys.get_mut(&conn).filter(|named| !named.is_proven);
-        let is_right = |named: &&mut NamedKey| {
-            let expected = self.key_pair.as_ref().and_then(|own| own.relay_proof(named.key, conn));
-            expected.is_some_and(|expected| expected == proof)
-        };
+        let wrong = || Refusal::malformed("a wrong proof");
+        let named = self.keys.get_mut(&conn).filter(|named| !named.is_proven).ok_or_else(wrong)?;
         // The connection gets only one try, so the time of the comparison tells nothing.
-        let named = named.filter(is_right).ok_or_else(|| Refusal::malformed("a wrong proof"))?;
-        named.is_proven = true;
+        let is_right = |serves: &bool| {
+            let own = self.key_pair.as_ref();
+            own.and_then(|own| own.relay_proof(named.key, conn, *serves))
+                .is_some_and(|p| p == proof)
+        };
+        let serves = [true, false].into_iter().find(is_right).ok_or_else(wrong)?;
+        (named.is_proven, named.serves) = (true, serves);
         if let Some(identity) = self.members.get(&conn).map(|member| member.identity.clone()) {
             let report = self.replace_older(conn, &identity, out);
             if let Some(member) = self.members.get_mut(&conn) {
@@ -72,7 +76,7 @@ impl Room {
             return self.policies.get(&conn) != Some(&AccessPolicy::OfServer);
         }
         let formed = self.identity_of(conn).and_then(|identity| identity.formed);
-        formed.is_some_and(|(_, id)| self.roster.has_key(id, self.proven_key(conn)))
+        formed.is_some_and(|(_, id)| self.roster.has_key(id, self.serving_key(conn)))
     }
 
     /// Takes a roster, if it is the newest and comes from a member that is known to be one.
@@ -81,13 +85,17 @@ impl Room {
         let is_source = !self.public
             && self.policies.get(&conn) != Some(&AccessPolicy::OfServer)
             && cluster.is_some_and(|cluster| self.owner() == Some(cluster))
-            && self.proven_key(conn).is_some()
+            && self.serving_key(conn).is_some()
             && self.is_trusted(conn);
         let is_valid = (1..=limits::MEMBERS).contains(&roster.members.len())
             && roster.members.iter().all(|m| m.name.chars().count() <= limits::MEMBER_NAME_CHARS);
         if is_source && is_valid && roster.index >= self.roster.index {
             self.roster = roster;
         }
+    }
+
+    fn serving_key(&self, conn: u64) -> Option<PublicKey> {
+        self.keys.get(&conn).filter(|named| named.serves).map(|named| named.key)
     }
 
     fn proven_key(&self, conn: u64) -> Option<PublicKey> {

@@ -243,12 +243,12 @@ impl Room {
     }
 
     /// The other connections of a member: those with the same boot (one run of a member), and the
-    /// same data directory or raft id.
+    /// same name and data directory or raft id. Peers are not told that one of these is gone.
     fn same_boots(&self, conn: u64, new: &MemberIdentity) -> Vec<u64> {
         let same = |old: &MemberIdentity| {
-            let directory = old.name == new.name && old.incarnation == new.incarnation;
+            let directory = old.incarnation == new.incarnation;
             let raft = old.formed.is_some() && old.formed == new.formed;
-            old.boot == new.boot && (directory || raft)
+            old.name == new.name && old.boot == new.boot && (directory || raft)
         };
         let members = self.members.iter();
         let same = members.filter(|(other, old)| **other != conn && same(&old.identity));

@@ -7,6 +7,9 @@ use relay::{AccessPolicy, Config, Input, Output, Relay};
 
 const CONSOLE: u64 = 99;
 
+/// The connection whose proof is that of a member which serves no clients through the relay.
+const PRIVATE: u64 = 50;
+
 fn hub() -> Relay {
     let bindings = [("c".to_owned(), ClusterId(7))].into();
     Relay::new(Config { bindings, secret: Some(5), ..Config::default() })
@@ -41,7 +44,7 @@ fn register(
     let mut outputs = frame(relay, conn, &Frame::Register(register));
     let Some(Output::Send { frame: first, .. }) = outputs.first() else { panic!("{outputs:?}") };
     let Ok(Frame::Challenge { key: relay_key, challenge }) = Frame::decode(first) else { panic!() };
-    let proof = own.relay_proof(relay_key, challenge).expect("a valid key");
+    let proof = own.relay_proof(relay_key, challenge, conn != PRIVATE).expect("a valid key");
     outputs.extend(frame(relay, conn, &Frame::Proof { proof: &proof }));
     let members = vec![MemberKey { id: RaftId(1), name: "a".into(), key }];
     frame(relay, conn, &Frame::Roster(Roster { index: conn, members }));
@@ -91,4 +94,25 @@ fn a_servers_relay_takes_the_keys_only_from_that_server() {
     register(&mut relay, (1, AccessPolicy::OfServer), &stranger, &stranger);
     register(&mut relay, (2, AccessPolicy::All), &member, &member);
     assert_eq!(served_by(&mut relay), 2);
+}
+
+#[test]
+fn the_proof_of_a_private_member_replaces_a_connection_but_gets_no_requests() {
+    let (mut relay, member) = (hub(), pair("member"));
+    register(&mut relay, (1, AccessPolicy::All), &member, &member);
+    assert_eq!(register(&mut relay, (PRIVATE, AccessPolicy::All), &member, &member), [1]);
+    assert_eq!(served_by(&mut relay), CONSOLE);
+}
+
+#[test]
+fn a_connection_under_another_name_replaces_none() {
+    let (mut relay, formed) = (hub(), Some((ClusterId(7), RaftId(1))));
+    for conn in [1, 2] {
+        let identity = MemberIdentity { name: conn.to_string(), formed, ..<_>::default() };
+        let who = ClientKind::Member(identity);
+        let register = Register { cluster: "c".into(), who, ..Register::default() };
+        input(&mut relay, Input::Opened { conn, policy: AccessPolicy::All });
+        let outputs = frame(&mut relay, conn, &Frame::Register(register));
+        assert!(outputs.iter().all(|output| matches!(output, Output::Send { .. })), "{outputs:?}");
+    }
 }

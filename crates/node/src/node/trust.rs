@@ -43,12 +43,14 @@ impl Node {
         }
     }
 
-    /// Proves this directory's key to a relay. A private cluster does not trust a foreign relay,
-    /// which could pass on the challenge of another one.
+    /// Proves this directory's key to a relay. A private cluster serves no clients through a
+    /// foreign relay, so that needs no roster.
     pub(super) fn answer_relay(&mut self, link: LinkId, relay: PublicKey, challenge: u64) {
-        let keys = self.local.peers.keys.as_ref().filter(|_| !self.local.peers.encrypts(link));
-        if let Some(proof) = keys.and_then(|keys| keys.pair().relay_proof(relay, challenge)) {
-            self.local.outbox.send_identity(link, Frame::Proof { proof: &proof }.encode());
+        let (keys, serves) = (self.local.peers.keys.as_ref(), !self.local.peers.encrypts(link));
+        let proof = keys.and_then(|keys| keys.pair().relay_proof(relay, challenge, serves));
+        let Some(proof) = proof else { return };
+        self.local.outbox.send_identity(link, Frame::Proof { proof: &proof }.encode());
+        if serves {
             self.local.peers.challenged(link);
             self.send_roster(link);
         }

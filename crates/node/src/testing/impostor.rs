@@ -87,7 +87,8 @@ impl Impostor {
 
     /// Proves its own key, and offers a roster in which it is the only member.
     fn answer_relay(&self, key: PublicKey, challenge: u64) -> Vec<Vec<u8>> {
-        let proof = self.keys.as_ref().and_then(|keys| keys.pair().relay_proof(key, challenge));
+        let proof =
+            self.keys.as_ref().and_then(|keys| keys.pair().relay_proof(key, challenge, true));
         let (id, name) = (self.id(), self.hello.me.name.clone());
         let members = vec![api::keys::MemberKey { id, name, key: self.hello.key }];
         let roster = Frame::Roster(Roster { index: u64::MAX, members });
