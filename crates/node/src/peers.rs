@@ -15,11 +15,13 @@
 //! of its own. Frames use a link whose handshake is complete, preferably a direct one. When that
 //! link is lost, they use another.
 
-use std::borrow::Cow;
+mod keys;
+#[cfg(test)]
+mod tests;
 
-use api::frame::{Frame, MemberIdentity, PeerBody, Route};
+use api::frame::{MemberIdentity, PeerBody, Route};
 use api::identity::{Boot, ClusterId, RaftId};
-use api::keys::{PublicKey, Trust};
+use api::keys::PublicKey;
 use api::report::{LinkState, PeerReport};
 use litemap::LiteMap;
 
@@ -199,9 +201,6 @@ struct Link {
     early_identity: Option<MemberIdentity>,
 }
 
-/// The number of unreadable frames in a row after which this member assumes that its key is wrong.
-const MAX_DECRYPT_FAILURES: u32 = 5;
-
 /// All other members, and the links to them.
 pub(crate) struct Peers {
     links: LiteMap<LinkId, Link>,
@@ -234,141 +233,13 @@ impl Peers {
         Self { links, by_name, names, keys, rosters, cipher, decrypt_failures: 0, followed_at, rng }
     }
 
-    /// The public key of this directory.
-    pub(crate) fn own_key(&self) -> Option<PublicKey> {
-        self.keys.as_ref().map(|keys| keys.pair().public())
-    }
-
-    /// Sets the encryption key; `None` if the cluster is not private.
-    pub(crate) fn set_key(&mut self, key: Option<u128>) {
-        self.cipher = key.map(Cipher::new);
-    }
-
-    /// Whether frames on this link are encrypted: the cluster is private, and the link leads to a
-    /// relay that is not the host's own.
-    pub(crate) fn encrypts(&self, link: LinkId) -> bool {
-        self.cipher.is_some() && self.is_foreign_relay(link)
-    }
-
     /// Whether the link leads to a relay that is not the host's own.
     pub(crate) fn is_foreign_relay(&self, link: LinkId) -> bool {
         self.links.get(&link).is_some_and(|link| link.kind == LinkKind::Relay)
     }
 
-    /// The frame with this body for the owner of `key`, encrypted if the link requires it.
-    pub(crate) fn seal(
-        &mut self,
-        link: LinkId,
-        route: Route,
-        key: Option<PublicKey>,
-        body: &PeerBody<'_>,
-    ) -> Vec<u8> {
-        let is_relayed = !self.is_direct(link);
-        let body = match self.keys.as_mut().zip(key) {
-            // The owner of an invalid key gets an empty body.
-            Some((keys, key)) => keys.seal(key, &route, body, is_relayed).unwrap_or_default(),
-            None => body.encode(),
-        };
-        match self.cipher.as_ref().filter(|_| self.encrypts(link)) {
-            Some(cipher) => cipher.seal(route, &body),
-            None => Frame::Peer { route, body: &body }.encode(),
-        }
-    }
-
-    /// Decrypts the body of a frame, and counts failures.
-    pub(crate) fn open(&mut self, route: &Route, body: &[u8]) -> Option<Vec<u8>> {
-        let body = self.cipher.as_ref().and_then(|cipher| cipher.open(route, body));
-        self.decrypt_failures =
-            if body.is_some() { 0 } else { self.decrypt_failures.saturating_add(1) };
-        body
-    }
-
-    /// The key that a frame on this route must prove: that of an active boot. A frame that is
-    /// routed by name may prove any key that it names.
-    pub(crate) fn key_for(&self, route: &Route, body: &PeerBody<'_>) -> Option<PublicKey> {
-        match (route, body) {
-            (Route::Members { from, .. }, _) => self.key_of(*from),
-            (Route::Names { .. }, PeerBody::Keyed { sender, .. }) => *sender,
-            (Route::Names { .. }, _) => None,
-        }
-    }
-
-    /// The body in a [`PeerBody::Keyed`], if the owner of `key` has sealed it for this member.
-    pub(crate) fn unseal<'a>(
-        &mut self,
-        key: PublicKey,
-        route: &Route,
-        keyed: &PeerBody<'a>,
-    ) -> Option<Cow<'a, [u8]>> {
-        self.keys.as_mut()?.unseal(key, route, keyed)
-    }
-
-    /// The key that the active boot of a member has proven.
-    pub(crate) fn key_of(&self, id: RaftId) -> Option<PublicKey> {
-        self.active(id)?.key
-    }
-
-    /// The key of the unformed peer with this name.
-    pub(crate) fn key_of_unformed(&self, name: &str) -> Option<PublicKey> {
-        self.by_name.get(name)?.unformed()?.key
-    }
-
     pub(crate) fn handshake(&mut self, name: &str, path: Path) -> Option<&mut Handshake> {
         self.by_name.get_mut(name)?.handshakes.get_mut(&path)
-    }
-
-    /// Records the key in a peer's hello. What the owner of another key has answered is void.
-    pub(crate) fn set_peer_key(
-        &mut self,
-        name: &str,
-        path: Path,
-        key: Option<PublicKey>,
-        is_proven: bool,
-    ) {
-        let Some(handshake) = self.handshake(name, path) else { return };
-        if handshake.key != key {
-            handshake.reset(handshake.challenge);
-        }
-        (handshake.key, handshake.is_proven) = (key, is_proven);
-    }
-
-    /// Applies a new roster: ends the exchange with the peers of `cluster` that it does not trust,
-    /// and repeats the open handshakes at once. Members that `were_removed` are told so first.
-    pub(crate) fn apply_roster(
-        &mut self,
-        cluster: ClusterId,
-        were_removed: impl Fn(RaftId) -> bool,
-    ) {
-        let Self { by_name, links, rosters, rng, .. } = self;
-        for (name, peer) in by_name.iter_mut() {
-            let is_trusted = |id, key, link: LinkId| match rosters.trust(id, name, key) {
-                Trust::Member => true,
-                Trust::Impostor => false,
-                Trust::Unknown => {
-                    were_removed(id) || links.get(&link).is_some_and(|l| l.kind == LinkKind::Peer)
-                }
-            };
-            let id = peer.raft;
-            peer.active
-                .take_if(|active| id.is_some_and(|id| !is_trusted(id, active.key, active.link)));
-            for ((_, link), handshake) in peer.handshakes.iter_mut() {
-                let formed = handshake.identity.formed.filter(|(theirs, _)| *theirs == cluster);
-                let Some((_, id)) = formed else { continue };
-                if handshake.answered && !is_trusted(id, handshake.key, *link) {
-                    handshake.reset(rng.next());
-                    (handshake.key, handshake.is_proven) = (None, false);
-                }
-                if !handshake.answered && handshake.is_proven {
-                    (handshake.greeted_at, handshake.retries) = (Time::default(), 0);
-                }
-            }
-        }
-    }
-
-    /// Whether this member lacks the cluster's key. One unreadable frame proves nothing: a relay
-    /// may have changed it.
-    pub(crate) fn lacks_key(&self) -> bool {
-        self.decrypt_failures >= if self.cipher.is_some() { MAX_DECRYPT_FAILURES } else { 1 }
     }
 
     /// Sets the other members, with their raft ids once the cluster has formed.
@@ -783,94 +654,5 @@ fn remove_first<K: Ord + Copy, T>(by_boot: &mut LiteMap<K, T>) {
     if let Some((first, _)) = by_boot.first() {
         let first = *first;
         by_boot.remove(&first);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use api::identity::Incarnation;
-
-    use super::*;
-
-    fn peers_with_handshake(formed: Option<(ClusterId, RaftId)>) -> Peers {
-        let mut peers = Peers::new([&"2".to_string()].into_iter(), None, Rng::new(1));
-        peers.link_up(1, LinkKind::Relay);
-        let boot = Boot { counter: 1, nonce: 9 };
-        let identity =
-            MemberIdentity { name: "2".into(), incarnation: Incarnation(5), boot, formed };
-        assert!(peers.begin_handshake(1, identity));
-        peers
-    }
-
-    /// Begins a handshake with a boot of the peer "2", and returns it.
-    fn begin(peers: &mut Peers, link: LinkId, counter: u64) -> &mut Handshake {
-        let boot = Boot { counter, nonce: 9 };
-        let formed = Some((ClusterId(7), RaftId(3)));
-        peers.begin_handshake(
-            link,
-            MemberIdentity { name: "2".into(), boot, formed, ..<_>::default() },
-        );
-        peers.handshake("2", (boot, link)).expect("it has begun")
-    }
-
-    #[test]
-    fn only_a_verified_handshake_carries_the_frames_of_a_boot() {
-        let (mut peers, key) = (peers_with_handshake(None), Some(PublicKey([1; 32])));
-        let boot = Boot { counter: 1, nonce: 9 };
-        peers.link_up(2, LinkKind::Peer);
-        // A stranger has answered before this member had a cluster.
-        begin(&mut peers, 2, 1).answered = true;
-        assert_eq!(peers.accept("2", boot), None);
-        let real = begin(&mut peers, 1, 1);
-        (real.answered, real.is_verified, real.key) = (true, true, key);
-        assert_eq!(peers.accept("2", boot), Some(1));
-        assert_eq!(peers.key_of(RaftId(3)), key);
-        assert_eq!(peers.link_down(1), [RaftId(3)], "the stranger's link is no fallback");
-    }
-
-    #[test]
-    fn a_direct_link_replaces_a_verified_one_only_once_it_is_verified() {
-        let mut peers = peers_with_handshake(None);
-        for link in [2, 3] {
-            peers.link_up(link, LinkKind::Peer);
-            let handshake = begin(&mut peers, link, 1);
-            handshake.is_verified = link == 2;
-            let identity = handshake.identity.clone();
-            peers.set_remote(link, &identity);
-        }
-        assert_eq!(peers.take_replaced(3), [0; 0]);
-        begin(&mut peers, 3, 1).is_verified = true;
-        assert_eq!(peers.take_replaced(3), [2]);
-    }
-
-    #[test]
-    fn boots_that_a_stranger_names_displace_no_others_and_go_with_it() {
-        let mut peers = peers_with_handshake(None);
-        peers.link_up(2, LinkKind::Peer);
-        begin(&mut peers, 2, 1);
-        begin(&mut peers, 1, 2).is_announced = true;
-        for counter in 10..100 {
-            begin(&mut peers, 1, counter);
-        }
-        let boot = Boot { counter: 500, nonce: 9 };
-        peers.remove_gone(1, &MemberIdentity { name: "2".into(), boot, ..<_>::default() });
-        let left = peers.by_name.values().flat_map(|peer| peer.handshakes.keys());
-        assert_eq!(
-            left.map(|(boot, link)| (boot.counter, *link)).collect::<Vec<_>>(),
-            [(1, 2), (2, 1)]
-        );
-    }
-
-    #[test]
-    fn unknown_peers_cannot_refuse_a_member() {
-        let formed = peers_with_handshake(Some((ClusterId(7), RaftId(3))));
-        let ours = Some(ClusterId(7));
-        assert!(formed.refuser("2", 1, None, ours).is_some(), "same cluster");
-        assert!(formed.refuser("2", 1, None, None).is_some(), "this member is unformed");
-        assert!(formed.refuser("2", 1, None, Some(ClusterId(8))).is_none(), "another cluster");
-        assert!(formed.refuser("3", 1, None, ours).is_none(), "unknown name");
-        assert!(formed.refuser("2", 2, None, ours).is_none(), "the same name on another link");
-        assert!(formed.refuser("2", 1, Some(Boot::default()), ours).is_none(), "another boot");
-        assert!(peers_with_handshake(None).refuser("2", 1, None, None).is_none(), "it is unformed");
     }
 }

@@ -1,0 +1,84 @@
+//! Tests which handshakes and links a stranger can affect.
+
+use api::identity::Incarnation;
+
+use super::*;
+
+fn peers_with_handshake(formed: Option<(ClusterId, RaftId)>) -> Peers {
+    let mut peers = Peers::new([&"2".to_string()].into_iter(), None, Rng::new(1));
+    peers.link_up(1, LinkKind::Relay);
+    let boot = Boot { counter: 1, nonce: 9 };
+    let identity = MemberIdentity { name: "2".into(), incarnation: Incarnation(5), boot, formed };
+    assert!(peers.begin_handshake(1, identity));
+    peers
+}
+
+/// Begins a handshake with a boot of the peer "2", and returns it.
+fn begin(peers: &mut Peers, link: LinkId, counter: u64) -> &mut Handshake {
+    let boot = Boot { counter, nonce: 9 };
+    let formed = Some((ClusterId(7), RaftId(3)));
+    peers
+        .begin_handshake(link, MemberIdentity { name: "2".into(), boot, formed, ..<_>::default() });
+    peers.handshake("2", (boot, link)).expect("it has begun")
+}
+
+#[test]
+fn only_a_verified_handshake_carries_the_frames_of_a_boot() {
+    let (mut peers, key) = (peers_with_handshake(None), Some(PublicKey([1; 32])));
+    let boot = Boot { counter: 1, nonce: 9 };
+    peers.link_up(2, LinkKind::Peer);
+    // A stranger has answered before this member had a cluster.
+    begin(&mut peers, 2, 1).answered = true;
+    assert_eq!(peers.accept("2", boot), None);
+    let real = begin(&mut peers, 1, 1);
+    (real.answered, real.is_verified, real.key) = (true, true, key);
+    assert_eq!(peers.accept("2", boot), Some(1));
+    assert_eq!(peers.key_of(RaftId(3)), key);
+    assert_eq!(peers.link_down(1), [RaftId(3)], "the stranger's link is no fallback");
+}
+
+#[test]
+fn a_direct_link_replaces_a_verified_one_only_once_it_is_verified() {
+    let mut peers = peers_with_handshake(None);
+    for link in [2, 3] {
+        peers.link_up(link, LinkKind::Peer);
+        let handshake = begin(&mut peers, link, 1);
+        handshake.is_verified = link == 2;
+        let identity = handshake.identity.clone();
+        peers.set_remote(link, &identity);
+    }
+    assert_eq!(peers.take_replaced(3), [0; 0]);
+    begin(&mut peers, 3, 1).is_verified = true;
+    assert_eq!(peers.take_replaced(3), [2]);
+}
+
+#[test]
+fn boots_that_a_stranger_names_displace_no_others_and_go_with_it() {
+    let mut peers = peers_with_handshake(None);
+    peers.link_up(2, LinkKind::Peer);
+    begin(&mut peers, 2, 1);
+    begin(&mut peers, 1, 2).is_announced = true;
+    for counter in 10..100 {
+        begin(&mut peers, 1, counter);
+    }
+    let boot = Boot { counter: 500, nonce: 9 };
+    peers.remove_gone(1, &MemberIdentity { name: "2".into(), boot, ..<_>::default() });
+    let left = peers.by_name.values().flat_map(|peer| peer.handshakes.keys());
+    assert_eq!(
+        left.map(|(boot, link)| (boot.counter, *link)).collect::<Vec<_>>(),
+        [(1, 2), (2, 1)]
+    );
+}
+
+#[test]
+fn unknown_peers_cannot_refuse_a_member() {
+    let formed = peers_with_handshake(Some((ClusterId(7), RaftId(3))));
+    let ours = Some(ClusterId(7));
+    assert!(formed.refuser("2", 1, None, ours).is_some(), "same cluster");
+    assert!(formed.refuser("2", 1, None, None).is_some(), "this member is unformed");
+    assert!(formed.refuser("2", 1, None, Some(ClusterId(8))).is_none(), "another cluster");
+    assert!(formed.refuser("3", 1, None, ours).is_none(), "unknown name");
+    assert!(formed.refuser("2", 2, None, ours).is_none(), "the same name on another link");
+    assert!(formed.refuser("2", 1, Some(Boot::default()), ours).is_none(), "another boot");
+    assert!(peers_with_handshake(None).refuser("2", 1, None, None).is_none(), "it is unformed");
+}
