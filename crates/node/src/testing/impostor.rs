@@ -57,9 +57,11 @@ impl Impostor {
     /// The first frames for the relay: it registers, and reports that it leads.
     #[must_use]
     pub fn register(&self) -> Vec<Vec<u8>> {
-        let Hello { cluster_name, me, key, .. } = &self.hello;
+        let Hello { cluster_name, me, .. } = &self.hello;
+        // The relay would close the connection for a key that it cannot prove.
+        let key = self.keys.as_ref().map(|keys| keys.pair().public());
         let who = ClientKind::Member(me.clone());
-        let register = Register { cluster: cluster_name.clone(), who, key: *key, ..<_>::default() };
+        let register = Register { cluster: cluster_name.clone(), who, key, ..<_>::default() };
         let ((cluster, raft), name, boot) = (me.formed.unzip(), me.name.clone(), me.boot);
         let role = Role::Leader;
         let report = MemberReport { name, cluster, raft, boot, role, ..MemberReport::default() };
