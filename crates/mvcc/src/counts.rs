@@ -168,6 +168,14 @@ impl Counts {
         (sum, None)
     }
 
+    /// Divides a range at the start of its last bucket; `None` if it lies in one bucket.
+    pub(crate) fn split_off_last(&self, range: &KeyRange) -> Option<(KeyRange, KeyRange)> {
+        let (KeyRange::Range(start, _) | KeyRange::From(start)) = range else { return None };
+        let (last, _) = self.buckets.range::<[u8], _>(range.bounds()).next_back()?;
+        let earlier = KeyRange::Range(start.clone(), last.clone());
+        (last > start).then(|| (earlier, range.starting_at(last.clone())))
+    }
+
     /// The start key of the first bucket after `from`.
     fn next_start(&self, from: &[u8]) -> Option<&Bytes> {
         let after = (Bound::Excluded(from), Bound::Unbounded);

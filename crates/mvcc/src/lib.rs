@@ -84,6 +84,7 @@ pub mod model;
 mod overlap;
 pub mod piece;
 mod range;
+mod ranking;
 mod store;
 #[cfg(feature = "testing")]
 pub mod testing;

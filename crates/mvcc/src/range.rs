@@ -1,6 +1,13 @@
 //! Reads of ranges: the keys of a range at one revision, sorted, up to a limit.
-
-use std::cmp::Ordering;
+//!
+//! ```text
+//!  ascending by key    scan the index, and fetch rows up to the limit; count the rest
+//!  descending by key   rank and fetch one bucket of keys at a time, from the last; count the rest
+//!  any other order     rank all keys of the range, then fetch the rows of the first
+//! ```
+//!
+//! Filters and ranks need only the index. So only a sort by value reads rows that are not in the
+//! answer.
 
 use api::Bytes;
 use api::kv::{KeyValue, RangeRequest, RangeResponse, SortOrder, SortTarget};
@@ -8,6 +15,8 @@ use api::{Error, Result, limits};
 
 use crate::budget::Budget;
 use crate::key_range::KeyRange;
+use crate::key_version::KeyVersion;
+use crate::ranking::Ranking;
 use crate::store::{Store, header};
 
 impl Store {
@@ -28,22 +37,31 @@ pub struct RangeCursor {
     at: i64,
     /// The store's revision when the read began.
     current: i64,
-    /// The keys that are still to be read or counted; `None` once there are none.
+    /// The keys that are being scanned or counted; `None` once there are none.
     range: Option<KeyRange>,
-    /// The number of pairs to fetch. Later keys are only counted.
-    fetch_limit: usize,
+    /// In descending order of keys: the keys before `range`, which are read after it.
+    earlier: Option<KeyRange>,
+    /// The most pairs in the answer.
+    limit: usize,
+    /// The scanned keys that may be in the answer, if that is not in the order of the index.
+    ranking: Option<Ranking>,
     kvs: Vec<KeyValue>,
+    /// The position in `kvs` from which the pairs are in reverse order, as a ranking returns them.
+    reversed_from: usize,
     count: i64,
-    /// The size of the pairs so far, estimated.
+    /// Whether a pair beyond the limit was found. Further keys are only counted.
+    more: bool,
+    /// The size of `kvs`, estimated; `usize::MAX` if the ranking has found the answer too large.
     bytes: usize,
-    /// A partial response ends once its pairs have this many bytes.
-    part_bytes: usize,
+    max_bytes: usize,
+    /// For a partial response: the bytes of pairs that it can still take.
+    part_room: Option<usize>,
     /// The key at which the next part begins.
     next: Bytes,
 }
 
 /// Bytes that a pair takes in an answer besides key and value, estimated.
-const PAIR_BYTES: usize = 32;
+pub(crate) const PAIR_BYTES: usize = 32;
 
 impl RangeCursor {
     /// Begins to read the whole range.
@@ -54,7 +72,7 @@ impl RangeCursor {
     /// Begins to read the first part of a range, of about a megabyte.
     /// [`take_next`](Self::take_next) returns the key at which the next part begins.
     pub fn part(store: &Store, request: RangeRequest) -> Result<Self> {
-        Ok(Self { part_bytes: limits::PIECE_BYTES, ..Self::new(store, request)? })
+        Ok(Self { part_room: Some(limits::PIECE_BYTES), ..Self::new(store, request)? })
     }
 
     /// Begins to read with `current` as the newest revision. In a transaction that has already
@@ -66,37 +84,54 @@ impl RangeCursor {
             past if past < store.compact_revision => return Err(Error::Compacted),
             past => past,
         };
-        let range = Some(KeyRange::new(&request.key, &request.range_end));
-        let fetch_limit = if request.count_only { 0 } else { rows_to_fetch(&request) };
-        Ok(Self {
+        let range = KeyRange::new(&request.key, &request.range_end);
+        let limit = usize::try_from(request.limit).ok().filter(|limit| *limit > 0);
+        let limit = limit.unwrap_or(usize::MAX);
+        let mut cursor = Self {
+            ranking: Ranking::new(&request, limit),
             request,
             at,
             current,
-            range,
-            fetch_limit,
+            range: None,
+            earlier: None,
+            limit,
             kvs: Vec::new(),
+            reversed_from: 0,
             count: 0,
+            more: false,
             bytes: 0,
-            part_bytes: usize::MAX,
+            max_bytes: usize::MAX,
+            part_room: None,
             next: Bytes::new(),
-        })
+        };
+        cursor.enter(store, range);
+        Ok(cursor)
+    }
+
+    /// Limits the keys and values of the answer, and with them the memory of the read.
+    #[must_use]
+    pub fn with_answer_limit(self, max_bytes: usize) -> Self {
+        Self { max_bytes, ..self }
     }
 
     /// Continues as far as the budget allows. Returns the answer once there are no more keys.
     ///
     /// # Errors
     /// [`Error::Compacted`] if the requested revision was compacted meanwhile. A request without a
-    /// revision restarts at the current revision instead.
+    /// revision restarts at the current revision instead. [`Error::Invalid`] if the answer exceeds
+    /// its [limit](Self::with_answer_limit).
     pub fn step(&mut self, store: &Store, budget: &mut Budget) -> Result<Option<RangeResponse>> {
         if self.is_compacted(store) {
-            let part_bytes = self.part_bytes;
-            *self = Self { part_bytes, ..Self::new(store, self.request.clone())? };
+            let begin = if self.part_room.is_some() { Self::part } else { Self::new };
+            *self = begin(store, self.request.clone())?.with_answer_limit(self.max_bytes);
         }
-        Ok(self.read_more(store, budget)?.then(|| self.finish()))
+        let is_done = self.read_more(store, budget)?;
+        check_answer(self.bytes, self.max_bytes)?;
+        Ok(is_done.then(|| self.finish()))
     }
 
-    /// The estimated size of the pairs that were read so far.
-    pub fn bytes(&self) -> usize {
+    /// The least size that the answer will have, estimated.
+    pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 
@@ -110,79 +145,183 @@ impl RangeCursor {
         self.at < store.compact_revision
     }
 
-    /// Continues as far as the budget allows. Returns true once there are no more keys.
+    /// Continues as far as the budget allows. Returns true once there are no more keys. A read
+    /// whose [size](Self::bytes) exceeds its limit may never get there: the caller must end it.
     pub(crate) fn read_more(&mut self, store: &Store, budget: &mut Budget) -> Result<bool> {
-        self.fetch_more(store, budget)?;
-        if self.kvs.len() >= self.fetch_limit
-            && let Some(range) = self.range.take()
-        {
-            let (count, rest) = store.count(range, self.at, budget)?;
-            (self.count, self.range) = (self.count + count, rest);
+        loop {
+            if !self.only_counts() && self.settle(store, budget)? {
+                self.scan(store, budget)?;
+            }
+            if self.only_counts()
+                && let Some(range) = self.range.take()
+            {
+                let (count, rest) = store.count(range, self.at, budget)?;
+                (self.count, self.range) = (self.count + count, rest);
+            }
+            if self.range.is_some() || !self.fetch_ranked(store, budget)? {
+                return Ok(false);
+            }
+            let Some(earlier) = self.earlier.take() else { return Ok(true) };
+            self.enter(store, earlier);
+            // Charge for the bucket itself, in case it is empty.
+            budget.spend(0);
+            if budget.is_spent() {
+                return Ok(false);
+            }
         }
-        Ok(self.range.is_none())
     }
 
-    fn fetch_more(&mut self, store: &Store, budget: &mut Budget) -> Result<()> {
-        let Some(range) = self.range.take_if(|_| self.kvs.len() < self.fetch_limit) else {
-            return Ok(());
+    pub(crate) fn finish(&mut self) -> RangeResponse {
+        let kvs = std::mem::take(&mut self.kvs);
+        RangeResponse { header: header(self.current), kvs, more: self.more, count: self.count }
+    }
+
+    fn only_counts(&self) -> bool {
+        self.more || self.request.count_only
+    }
+
+    /// The size that the answer can still take.
+    fn room(&self) -> usize {
+        self.max_bytes.saturating_sub(self.bytes)
+    }
+
+    /// Sets the keys to read next. The index is read only forwards, so a descending read takes the
+    /// last bucket of the key counts, which has a few hundred keys.
+    fn enter(&mut self, store: &Store, range: KeyRange) {
+        let goes_backwards = self.request.sort_target() == SortTarget::Key
+            && self.request.sort_order() == SortOrder::Descend
+            && !self.only_counts();
+        let split = goes_backwards.then(|| store.counts.split_off_last(&range)).flatten();
+        (self.earlier, self.range) = match split {
+            Some((earlier, last)) => (Some(earlier), Some(last)),
+            None => (None, Some(range)),
         };
+    }
+
+    /// Visits the keys of `range`, until the budget is spent or the rest only has to be counted.
+    fn scan(&mut self, store: &Store, budget: &mut Budget) -> Result<()> {
+        let Some(range) = self.range.take() else { return Ok(()) };
         for item in store.keys(&range, self.at) {
             let (key, version) = item?;
-            if budget.is_spent() || self.kvs.len() >= self.fetch_limit {
+            if !self.settle(store, budget)? || budget.is_spent() || self.more {
                 self.range = Some(range.starting_at(key));
                 return Ok(());
             }
-            let mut bytes = 0;
-            if let Some(version) = version {
-                // End the part once it is full, unless the limit is reached too: the last part has
-                // to go on and count the keys beyond the limit.
-                if self.bytes >= self.part_bytes && self.kvs.len() + 1 < self.fetch_limit {
-                    self.next = key;
-                    return Ok(());
-                }
-                self.count += 1;
-                // `keys_only` reads the row, too, because the index does not have the lease.
-                let mut kv = store.row_zero_copy(version)?;
-                bytes = kv.key.len() + kv.value.len();
-                if !self.needs_values() {
-                    // Take the key from the index: the row's own would keep its value in memory.
-                    (kv.key, kv.value) = (key, Bytes::new());
-                }
-                self.bytes += kv.key.len() + kv.value.len() + PAIR_BYTES;
-                self.kvs.push(kv);
+            // End a part once it is full, unless the limit is reached too: the last part has to go
+            // on and count the keys beyond the limit.
+            if version.is_some() && self.part_room == Some(0) && self.kvs.len() < self.limit {
+                self.next = key;
+                return Ok(());
             }
-            budget.spend(bytes);
+            self.count += i64::from(version.is_some());
+            match version.filter(|version| matches_revision_filters(&self.request, *version)) {
+                None => budget.spend(0),
+                Some(version) if self.ranking.is_some() => {
+                    self.rank(key, version, store, budget)?;
+                }
+                Some(version) if self.kvs.len() < self.limit => {
+                    let bytes = self.fetch(key, version, store, budget)?;
+                    self.fill_part(bytes);
+                }
+                Some(_) => {
+                    self.more = true;
+                    budget.spend(0);
+                }
+            }
         }
         Ok(())
     }
 
-    /// Whether values are needed for the answer, or to sort it.
-    fn needs_values(&self) -> bool {
-        !self.request.keys_only || self.request.sort_target() == SortTarget::Value
+    fn fill_part(&mut self, bytes: usize) {
+        self.part_room = self.part_room.map(|room| room.saturating_sub(bytes));
     }
 
-    pub(crate) fn finish(&mut self) -> RangeResponse {
-        let request = &self.request;
-        let mut kvs = std::mem::take(&mut self.kvs);
-        kvs.retain(|kv| matches_revision_filters(request, kv));
-        sort(request, &mut kvs);
-        let more = truncate_to_limit(request.limit, &mut kvs);
-        if request.keys_only {
-            kvs.iter_mut().for_each(|kv| kv.value.clear());
+    /// Offers a key to the ranking.
+    fn rank(
+        &mut self,
+        key: Bytes,
+        version: KeyVersion,
+        store: &Store,
+        budget: &mut Budget,
+    ) -> Result<()> {
+        // Each part is sorted by itself, and ends by the size of the pairs that it has scanned.
+        let needs_value = self.request.sort_target() == SortTarget::Value
+            || self.part_room.is_some() && !self.request.keys_only;
+        let value = if needs_value { store.row(version)?.value } else { Bytes::new() };
+        budget.spend(key.len() + value.len());
+        self.fill_part(key.len() + value.len() + PAIR_BYTES);
+        let room = self.room();
+        let Some(ranking) = &mut self.ranking else { return Ok(()) };
+        ranking.offer((key, version, value), room, store, budget)
+    }
+
+    /// Settles the ranking, if there is one. Returns false if the budget was spent first, or if the
+    /// answer is too large.
+    fn settle(&mut self, store: &Store, budget: &mut Budget) -> Result<bool> {
+        let room = self.room();
+        let Some(ranking) = &mut self.ranking else { return Ok(true) };
+        let is_settled = ranking.settle(room, store, budget)?;
+        // Later keys can displace large ones, but that helps only if `limit` small pairs fit.
+        if ranking.overflows() && self.limit.saturating_mul(PAIR_BYTES) > self.max_bytes {
+            self.bytes = usize::MAX;
+            return Ok(false);
         }
-        RangeResponse { header: header(self.current), kvs, more, count: self.count }
+        Ok(is_settled)
+    }
+
+    /// Moves the keys of the ranking into the answer. Returns true once all are there.
+    fn fetch_ranked(&mut self, store: &Store, budget: &mut Budget) -> Result<bool> {
+        while self.settle(store, budget)? {
+            let Some(ranking) = &mut self.ranking else { return Ok(true) };
+            if ranking.overflows() {
+                self.bytes = usize::MAX;
+                break;
+            }
+            if budget.is_spent() && !ranking.is_empty() {
+                break;
+            }
+            let Some((key, version)) = ranking.take_last() else {
+                self.more = ranking.has_more();
+                self.kvs[self.reversed_from..].reverse();
+                self.reversed_from = self.kvs.len();
+                return Ok(true);
+            };
+            self.fetch(key, version, store, budget)?;
+        }
+        Ok(false)
+    }
+
+    /// Adds a pair to the answer. Returns its size.
+    fn fetch(
+        &mut self,
+        key: Bytes,
+        version: KeyVersion,
+        store: &Store,
+        budget: &mut Budget,
+    ) -> Result<usize> {
+        // `keys_only` reads the row, too, because the index does not have the lease.
+        let mut kv = store.row_zero_copy(version)?;
+        budget.spend(kv.key.len() + kv.value.len());
+        if self.request.keys_only {
+            // Take the key from the index: the row's own would keep its value in memory.
+            (kv.key, kv.value) = (key, Bytes::new());
+        }
+        let bytes = kv.key.len() + kv.value.len() + PAIR_BYTES;
+        self.bytes = self.bytes.saturating_add(bytes);
+        self.kvs.push(kv);
+        Ok(bytes)
     }
 }
 
-/// The number of pairs to fetch: `limit + 1`, which shows whether there are more. With filters, or
-/// in another order than that of the keys, all pairs are needed: the limit applies afterwards.
-fn rows_to_fetch(request: &RangeRequest) -> usize {
-    let by_key =
-        request.sort_target() == SortTarget::Key && request.sort_order() != SortOrder::Descend;
-    if request.limit <= 0 || !by_key || has_revision_filters(request) {
-        return usize::MAX;
+/// Refuses an answer of more than `max_bytes`.
+pub(crate) fn check_answer(bytes: usize, max_bytes: usize) -> Result<()> {
+    if bytes <= max_bytes {
+        return Ok(());
     }
-    usize::try_from(request.limit).unwrap_or(usize::MAX).saturating_add(1)
+    Err(Error::Invalid(format!(
+        "kvorum: this member has no memory to read more than {max_bytes} bytes at once; read in \
+         parts, with a limit or list()"
+    )))
 }
 
 pub(crate) fn has_revision_filters(request: &RangeRequest) -> bool {
@@ -192,35 +331,9 @@ pub(crate) fn has_revision_filters(request: &RangeRequest) -> bool {
         || request.max_create_revision != 0
 }
 
-fn matches_revision_filters(request: &RangeRequest, kv: &KeyValue) -> bool {
+fn matches_revision_filters(request: &RangeRequest, version: KeyVersion) -> bool {
     let within =
         |revision, min, max| (min == 0 || revision >= min) && (max == 0 || revision <= max);
-    within(kv.mod_revision, request.min_mod_revision, request.max_mod_revision)
-        && within(kv.create_revision, request.min_create_revision, request.max_create_revision)
-}
-
-/// Sorts pairs, which come in the order of keys. The sort is stable in both directions: ties keep
-/// that order.
-fn sort(request: &RangeRequest, kvs: &mut [KeyValue]) {
-    let descend = request.sort_order() == SortOrder::Descend;
-    let compare: fn(&KeyValue, &KeyValue) -> Ordering = match request.sort_target() {
-        SortTarget::Key if descend => return kvs.reverse(),
-        SortTarget::Key => return,
-        SortTarget::Version => |a, b| a.version.cmp(&b.version),
-        SortTarget::Create => |a, b| a.create_revision.cmp(&b.create_revision),
-        SortTarget::Mod => |a, b| a.mod_revision.cmp(&b.mod_revision),
-        SortTarget::Value => |a, b| a.value.cmp(&b.value),
-    };
-    kvs.sort_by(|a, b| if descend { compare(b, a) } else { compare(a, b) });
-}
-
-/// Truncates the pairs to the limit. Returns whether there were more.
-fn truncate_to_limit(limit: i64, kvs: &mut Vec<KeyValue>) -> bool {
-    let limit = match usize::try_from(limit) {
-        Ok(limit) if limit > 0 => limit,
-        _ => return false,
-    };
-    let more = kvs.len() > limit;
-    kvs.truncate(limit);
-    more
+    within(version.at.main, request.min_mod_revision, request.max_mod_revision)
+        && within(version.create, request.min_create_revision, request.max_create_revision)
 }

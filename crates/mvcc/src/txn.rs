@@ -20,7 +20,7 @@ use api::{Error, Result};
 
 use crate::budget::Budget;
 use crate::key_range::KeyRange;
-use crate::range::RangeCursor;
+use crate::range::{RangeCursor, check_answer};
 use crate::store::{Store, header};
 
 #[derive(Clone, Debug)]
@@ -37,6 +37,9 @@ pub(crate) struct Txn {
     open: Vec<TxnResponse>,
     /// The estimated size of the pairs that completed reads have collected.
     read_bytes: usize,
+    /// The limit of the answer. Once [`Txn::bytes`] exceeds it, a read may never complete: the
+    /// caller must give up or [skip the reads](Txn::skip_reads).
+    pub(crate) max_bytes: usize,
 }
 
 /// Work of the first two phases: compare and validate.
@@ -78,6 +81,7 @@ impl Txn {
             cursor: None,
             open: Vec::new(),
             read_bytes: 0,
+            max_bytes: usize::MAX,
         }
     }
 
@@ -111,7 +115,9 @@ impl Txn {
                     self.open.push(TxnResponse { succeeded, ..TxnResponse::default() });
                 }
                 Some(Step::Range(range)) => {
-                    self.cursor = Some(RangeCursor::at(store, range, current)?);
+                    let room = self.max_bytes.saturating_sub(self.read_bytes);
+                    let cursor = RangeCursor::at(store, range, current)?;
+                    self.cursor = Some(cursor.with_answer_limit(room));
                 }
                 Some(Step::Put(put)) => return Ok(Next::Put(put)),
                 Some(Step::DeleteRange(delete)) => return Ok(Next::DeleteRange(delete)),
@@ -135,7 +141,7 @@ impl Txn {
         }
     }
 
-    /// The estimated size of the pairs that were read so far.
+    /// The least size that the answers of the reads will have, estimated.
     pub(crate) fn bytes(&self) -> usize {
         self.read_bytes.saturating_add(self.cursor.as_ref().map_or(0, RangeCursor::bytes))
     }
@@ -305,9 +311,11 @@ impl TxnCursor {
         Self { txn: Txn::new(store.revision, request.clone()), request }
     }
 
-    /// The estimated size of the pairs that were read so far.
-    pub fn bytes(&self) -> usize {
-        self.txn.bytes()
+    /// Limits the keys and values of all reads together, and with them the memory.
+    #[must_use]
+    pub fn with_answer_limit(mut self, max_bytes: usize) -> Self {
+        self.txn.max_bytes = max_bytes;
+        self
     }
 
     /// Continues as far as the budget allows. Returns the response once the transaction is done. If
@@ -316,13 +324,15 @@ impl TxnCursor {
     /// # Errors
     /// The errors of [`Store::txn`]; [`Error::Compacted`] if the revision of a pending read was
     /// compacted meanwhile; [`Error::Invalid`] if it is not
-    /// [read-only](crate::check::is_read_only).
+    /// [read-only](crate::check::is_read_only), or exceeds its [limit](Self::with_answer_limit).
     pub fn step(&mut self, store: &Store, budget: &mut Budget) -> Result<Option<TxnResponse>> {
         if self.txn.is_compacted(store) {
-            *self = Self::new(store, self.request.clone());
+            *self = Self::new(store, self.request.clone()).with_answer_limit(self.txn.max_bytes);
         }
         let at = self.txn.at;
-        match self.txn.advance(store, at, budget)? {
+        let next = self.txn.advance(store, at, budget)?;
+        check_answer(self.txn.bytes(), self.txn.max_bytes)?;
+        match next {
             Next::Yield => Ok(None),
             Next::Done(response) => Ok(Some(TxnResponse { header: header(at), ..response })),
             Next::Put(_) | Next::DeleteRange(_) => {

@@ -91,6 +91,9 @@ impl WriteTxn {
     /// members, so it never changes what is written.
     pub fn limit_answer(&mut self, max_bytes: usize) {
         self.answer.max_bytes = max_bytes;
+        if let Kind::Txn(txn, _) = &mut self.kind {
+            txn.max_bytes = max_bytes;
+        }
     }
 
     /// Continues as far as the budget allows. Returns the response once the write is complete.

@@ -23,12 +23,17 @@ pub(crate) enum PagedRead {
 }
 
 impl PagedRead {
-    /// Begins to answer a request that only reads the store.
-    pub(crate) fn new(store: &Store, request: &Request) -> Result<Self> {
+    /// Begins to answer a request that only reads the store. A range or a transaction is refused if
+    /// its answer has more than `max_bytes` of keys and values.
+    pub(crate) fn new(store: &Store, request: &Request, max_bytes: usize) -> Result<Self> {
         Ok(match request {
-            Request::Range(range) => Self::Range(RangeCursor::new(store, range.clone())?),
+            Request::Range(range) => {
+                Self::Range(RangeCursor::new(store, range.clone())?.with_answer_limit(max_bytes))
+            }
             Request::RangePart(part) => Self::Part(RangeCursor::part(store, part.range.clone())?),
-            Request::Txn(txn) => Self::Txn(TxnCursor::new(store, txn.clone())),
+            Request::Txn(txn) => {
+                Self::Txn(TxnCursor::new(store, txn.clone()).with_answer_limit(max_bytes))
+            }
             Request::HashKv(hash) => Self::Hash(HashCursor::new(store, hash.revision)?),
             Request::HistoryPart(part) => Self::History(HistoryCursor::new(store, part)?),
             Request::LeaseTimeToLive(lease) => {
@@ -36,22 +41,6 @@ impl PagedRead {
             }
             _ => return Err(Error::Unimplemented(format!("{request:?} is not supported"))),
         })
-    }
-
-    /// Refuses a read that has collected more than `max_bytes` of keys and values.
-    pub(crate) fn check_size(&self, max_bytes: usize) -> Result<()> {
-        let bytes = match self {
-            Self::Range(cursor) => cursor.bytes(),
-            Self::Txn(cursor) => cursor.bytes(),
-            _ => 0,
-        };
-        if bytes <= max_bytes {
-            return Ok(());
-        }
-        Err(Error::Invalid(format!(
-            "kvorum: this member has no memory to read more than {max_bytes} bytes at once; read \
-             in parts, with a limit or list()"
-        )))
     }
 
     /// Reads as much as the budget allows. Returns the answer once it is complete.

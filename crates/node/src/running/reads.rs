@@ -65,11 +65,12 @@ impl Reader<'_> {
             }
             return self.answer(caller, result);
         }
+        let max_bytes = self.local.config.limits.requests.read_bytes;
         let read = match request {
-            Request::HistoryPart(part) => self
-                .track_history_read(*part)
-                .and_then(|part| PagedRead::new(&self.state.store, &Request::HistoryPart(part))),
-            request => PagedRead::new(&self.state.store, request),
+            Request::HistoryPart(part) => self.track_history_read(*part).and_then(|part| {
+                PagedRead::new(&self.state.store, &Request::HistoryPart(part), max_bytes)
+            }),
+            request => PagedRead::new(&self.state.store, request, max_bytes),
         };
         match read {
             Ok(read) => self.resume_read(caller, read, budget),
@@ -79,8 +80,7 @@ impl Reader<'_> {
 
     /// Reads as far as the budget allows. Most reads are complete after their first step.
     pub(super) fn resume_read(&mut self, caller: Caller, mut read: PagedRead, budget: &mut Budget) {
-        let stepped = read.step(&self.state.store, budget);
-        match read.check_size(self.local.config.limits.requests.read_bytes).and(stepped) {
+        match read.step(&self.state.store, budget) {
             Ok(None) => self.waiting.paged_reads.push_back((caller, read)),
             Ok(Some(Response::LeaseTimeToLive(lease))) => self.ask_for_ttl(caller, lease),
             Ok(Some(Response::HistoryPart(mut part))) => {
