@@ -27,6 +27,9 @@ const WATCH_METHOD: &str = "/etcdserverpb.Watch/Watch";
 /// The prefix of paths in etcd's gateway. All other paths are health checks, such as `/health`.
 const GATEWAY_PREFIX: &str = "/v3";
 
+/// The suffix of the gateway's path for a grant whose lease ends with its last key.
+const ENDS_WITH_KEYS: &str = "?ends-with-keys";
+
 /// The clients' sessions by number, and the limits on their requests.
 pub(crate) struct Callers(LiteMap<u64, Session>, RequestLimits);
 
@@ -198,7 +201,9 @@ impl Member {
         token: Option<String>,
     ) {
         let caller = (session as u64, id as u64);
-        let dispatch = match path.starts_with(GATEWAY_PREFIX) {
+        let (path, ends_with_keys) =
+            path.strip_suffix(ENDS_WITH_KEYS).map_or((path, false), |path| (path, true));
+        let mut dispatch = match path.starts_with(GATEWAY_PREFIX) {
             false => Ok(self.callers.health_check(caller, path)),
             true => gateway::call(path).ok_or_else(not_found).and_then(|call| {
                 let body = call.request.protobuf(json.as_bytes());
@@ -206,6 +211,11 @@ impl Member {
                 self.callers.decode_request(caller, call.method, &body, Format::Json(call.response))
             }),
         };
+        if let Ok(Dispatch::Node(ClientMessage::Request(call))) = &mut dispatch
+            && let Request::LeaseGrant(grant) = &mut call.request
+        {
+            grant.ends_with_keys = ends_with_keys;
+        }
         self.begin_call(now, caller, dispatch, token);
     }
 

@@ -103,6 +103,14 @@ extern "C" {
     /// The number of revisions that a sleeping member keeps; optional.
     #[wasm_bindgen(method, getter, js_name = historyRevisions)]
     fn history_revisions(this: &Options) -> Option<f64>;
+
+    /// Whether a sleeping member that is full gives up history early; by default false.
+    #[wasm_bindgen(method, getter, js_name = compactWhenFull)]
+    fn compact_when_full(this: &Options) -> Option<bool>;
+
+    /// The generation that a defragmentation in a sleeping member's last run has not reached.
+    #[wasm_bindgen(method, getter, js_name = requestedGeneration)]
+    pub(crate) fn requested_generation(this: &Options) -> Option<f64>;
 }
 
 impl Options {
@@ -139,6 +147,7 @@ impl Options {
         (self.sleeps() == Some(true)).then(|| Retention {
             ms: self.history_ms().unwrap_or(0.0) as u64,
             revisions: self.history_revisions().unwrap_or(0.0).max(0.0) as i64,
+            yields_to_quota: self.compact_when_full() == Some(true),
         })
     }
 

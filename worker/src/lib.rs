@@ -18,6 +18,7 @@
 mod callers;
 mod config;
 mod glance;
+mod heap;
 mod host;
 mod local_client;
 mod member;
@@ -27,6 +28,7 @@ mod restore;
 
 pub use config::Options;
 pub use glance::glance;
+pub use heap::heap_bytes;
 pub use host::Host;
 pub use kvorum_disk::{Disk, Files};
 pub use member::{Member, Work};

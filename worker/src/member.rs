@@ -56,6 +56,7 @@ pub struct Member {
     /// The numbers of the last log batch that was queued for writing, and of the last synced one.
     queued_batch: u64,
     synced_batch: u64,
+    finished_jobs: u32,
     torn: Option<String>,
 }
 
@@ -73,6 +74,7 @@ impl Member {
             job_steps: JOB_STEPS,
             // With little memory, too: a large deletion on a full disk needs this much.
             reserve_bytes: if disk.is_memory() { 0 } else { StorageLimits::WORKER.reserve_bytes() },
+            resumes_copy: options.retention().is_some(),
         };
         let log = options.log(&config);
         let opened = Opened::open(disk.clone(), log, store_worker, node::generation)?;
@@ -81,6 +83,8 @@ impl Member {
             Some(retention) => Node::sleeping(config, millis(now), &recovered, base, retention)?,
             None => Node::new(config, millis(now), &recovered, base)?,
         };
+        let requested = options.requested_generation().unwrap_or(0.0) as u64;
+        node.resume_upkeep(store_worker.copied().is_some(), requested);
         let tasks = SidecarTasks { follows: false, archives: options.archives() == Some(true) };
         node.handle(millis(now), Input::Sidecar(tasks.into()));
         if options.is_branch() == Some(true) {
@@ -98,6 +102,7 @@ impl Member {
             hashings: VecDeque::new(),
             queued_batch: last_batch,
             synced_batch: last_batch,
+            finished_jobs: 0,
             torn,
         };
         member.drain(now);
@@ -207,6 +212,24 @@ impl Member {
     pub fn alarm_at(&self) -> Option<f64> {
         self.node.alarm_at().map(|at| at as f64)
     }
+
+    /// See [`node::Upkeep::is_busy`].
+    #[wasm_bindgen(js_name = isBusy)]
+    pub fn is_busy(&self) -> bool {
+        self.node.upkeep().is_busy
+    }
+
+    /// See [`node::Upkeep::requested_generation`].
+    #[wasm_bindgen(js_name = requestedGeneration)]
+    pub fn requested_generation(&self) -> f64 {
+        self.node.upkeep().requested_generation as f64
+    }
+
+    /// The number of jobs that have succeeded since the start. No kill undoes such a job.
+    #[wasm_bindgen(js_name = finishedJobs)]
+    pub fn finished_jobs(&self) -> u32 {
+        self.finished_jobs
+    }
 }
 
 impl Member {
@@ -216,6 +239,7 @@ impl Member {
         }
         match self.store_worker.step() {
             Ok(Progress::Done(done)) => {
+                self.finished_jobs = self.finished_jobs.wrapping_add(u32::from(done.is_success()));
                 self.handle(now, Input::Done(done));
                 // If the node starts another job, the host gets a new `wantWork` call.
                 Work::Done

@@ -16,6 +16,18 @@ pub struct LeaseGrantRequest {
     /// The id of the lease; for 0 the cluster chooses one.
     #[prost(int64, tag = "2")]
     pub id: i64,
+    /// Whether the lease also ends when its last key leaves it. Not in etcd, and ignored by all
+    /// members but one that sleeps.
+    #[prost(bool, tag = "100")]
+    pub ends_with_keys: bool,
+}
+
+impl LeaseGrantRequest {
+    /// The request for a lease as etcd has it.
+    #[must_use]
+    pub const fn new(id: i64, ttl: i64) -> Self {
+        Self { ttl, id, ends_with_keys: false }
+    }
 }
 
 /// The answer to a [`LeaseGrantRequest`].

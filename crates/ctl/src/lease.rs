@@ -19,7 +19,7 @@ pub(crate) async fn grant<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let ttl =
         go::integer(&text(ttl), 10).map_err(|why| Failure::args(format!("bad TTL ({why})")))?;
     let client = shell.connect().await?;
-    let answer = client.call::<methods::LeaseGrant>(LeaseGrantRequest { ttl, id: 0 }).await;
+    let answer = client.call::<methods::LeaseGrant>(LeaseGrantRequest::new(0, ttl)).await;
     let answer = answer.map_err(|error| {
         Failure::error(format!("failed to grant lease ({})", error_text(&error)))
     })?;

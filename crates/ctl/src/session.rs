@@ -36,7 +36,7 @@ pub(crate) async fn first<T>(a: impl Future<Output = T>, b: impl Future<Output =
 impl<'c, H: Host> Session<'c, H> {
     pub(crate) async fn grant(client: &'c Client<'c, H>, ttl: i64) -> Result<Self, Failure> {
         // If the grant is repeated, the lease of an earlier attempt expires unused.
-        let (sent, request) = (client.host.now(), LeaseGrantRequest { ttl, id: 0 });
+        let (sent, request) = (client.host.now(), LeaseGrantRequest::new(0, ttl));
         let granted = client.call_patiently::<methods::LeaseGrant>(request).await?;
         let (lease, ttl) = (granted.id, granted.ttl);
         Ok(Self { client, lease, ttl, expires_at: Cell::new(sent + seconds(ttl)) })

@@ -58,6 +58,7 @@ where
         step_rows: 1000,
         job_steps: 4,
         reserve_bytes: 0,
+        resumes_copy: false,
     };
     let opened = Opened::open(directory.clone(), LOG, worker, node::generation)?;
     let base = opened.base.expect("the log names a store");

@@ -162,8 +162,8 @@ impl Flush {
     }
 }
 
-/// Visits up to `limit` changes made since the last compaction, removes the versions that no read
-/// and no watch can reach any more, and updates the summary.
+/// Visits up to `limit` changes made since the last compaction, or a few megabytes of them. Removes
+/// the versions that no read and no watch can reach any more, and updates the summary.
 ///
 /// Of a key's versions up to the compact revision only the newest is kept. If that is a tombstone,
 /// it is removed too, unless it is exactly at the compact revision, where a watch may start. Each
@@ -184,13 +184,18 @@ pub fn purge(writer: &mut impl BaseWriter, summary: &mut Summary, limit: usize) 
         None => (summary.compact_revision, Revision::first(target.max(0))),
     };
     let end = target.min(summary.revision);
+    let (bytes_before, mut visited_bytes) = (summary.bytes, 0);
     for _ in 0..limit {
+        if visited_bytes + bytes_before - summary.bytes >= 2 * STEP_BYTES as u64 {
+            break;
+        }
         let Some((at, row)) = writer.row_from(next)?.filter(|(at, _)| at.main <= end) else {
             let is_complete = end == target;
             let next = (!is_complete).then(|| Revision::first(end + 1).max(next));
             summary.purge = Purge { target, next };
             return Ok(());
         };
+        visited_bytes += row.len() as u64;
         let row = encode::read_row(at, row)?;
         if is_tombstone(&row) && at.main < target {
             purge_version(writer, summary, &row.key, KeyVersion::tombstone(at))?;

@@ -56,7 +56,7 @@ pub enum Job {
 /// The source of a new generation's data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// The current generation. Layers that are flushed meanwhile are written to both generations.
+    /// The current generation, with the layers that are flushed meanwhile.
     Local,
     /// A peer's snapshot.
     Peer,
@@ -89,4 +89,12 @@ pub enum Done {
         /// reserves there for a full disk. The space is free only once all older views are dropped.
         base: Option<SharedBase>,
     },
+}
+
+impl Done {
+    /// Whether the job has done what it was asked to.
+    #[must_use]
+    pub const fn is_success(&self) -> bool {
+        !matches!(self, Self::NoSpace { .. } | Self::Refused(_))
+    }
 }

@@ -20,7 +20,7 @@ use crate::store::{Store, header};
 impl Store {
     /// Grants a lease.
     pub fn grant(&mut self, request: &LeaseGrantRequest) -> Result<LeaseGrantResponse> {
-        let LeaseGrantRequest { ttl, id } = *request;
+        let LeaseGrantRequest { ttl, id, ends_with_keys } = *request;
         if self.leases.contains_key(&id) {
             return Err(Error::LeaseExist);
         }
@@ -32,6 +32,9 @@ impl Store {
             )));
         }
         self.leases.insert(id, ttl);
+        if ends_with_keys {
+            self.lease_keys.add_lease(id);
+        }
         Ok(LeaseGrantResponse { header: header(self.revision), id, ttl, ..<_>::default() })
     }
 
@@ -44,6 +47,11 @@ impl Store {
     /// The id and the granted TTL of each lease, sorted by id.
     pub fn leases(&self) -> impl ExactSizeIterator<Item = (i64, i64)> {
         self.leases.iter().map(|(id, seconds)| (*id, *seconds))
+    }
+
+    /// The leases that have ended with their last key since the last call.
+    pub fn take_ended_leases(&mut self) -> Vec<i64> {
+        std::mem::take(&mut self.ended_leases)
     }
 
     /// Refuses the id of a lease that does not exist. 0 means no lease and is always accepted.

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use api::Message;
 
-/// All leases, as two parallel lists.
+use crate::lease_keys::LeaseKeys;
+
+/// All leases, as parallel lists.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct LeaseList {
     /// The ids of the leases, in order.
@@ -13,11 +15,29 @@ pub struct LeaseList {
     /// The seconds for which each lease was granted.
     #[prost(int64, repeated, tag = "2")]
     seconds: Vec<i64>,
+    /// For a lease that ends with its last key, one more than the number of its keys; else 0. The
+    /// list is empty if there is no such lease.
+    #[prost(uint32, repeated, tag = "3")]
+    keys: Vec<u32>,
 }
 
 impl LeaseList {
     pub(crate) fn new(leases: &BTreeMap<i64, i64>) -> Self {
-        Self { ids: leases.keys().copied().collect(), seconds: leases.values().copied().collect() }
+        let (ids, seconds) = (leases.keys().copied().collect(), leases.values().copied().collect());
+        Self { ids, seconds, keys: Vec::new() }
+    }
+
+    pub(crate) fn with_keys(mut self, keys: &LeaseKeys) -> Self {
+        if !keys.is_empty() {
+            let saved = |id: &i64| keys.count(*id).map_or(0, |count| count + 1);
+            self.keys = self.ids.iter().map(saved).collect();
+        }
+        self
+    }
+
+    pub(crate) fn to_keys(&self) -> LeaseKeys {
+        let saved = self.ids.iter().zip(&self.keys);
+        LeaseKeys::new(saved.filter_map(|(id, keys)| Some((*id, keys.checked_sub(1)?))).collect())
     }
 
     pub(crate) fn to_map(&self) -> BTreeMap<i64, i64> {

@@ -78,6 +78,7 @@ mod key_range;
 mod key_version;
 mod layer;
 mod lease;
+mod lease_keys;
 mod lease_list;
 mod merge;
 pub mod model;

@@ -13,6 +13,7 @@ use crate::counts::Counts;
 use crate::encode;
 use crate::key_version::{KeyVersion, Revision};
 use crate::layer::Layer;
+use crate::lease_keys::LeaseKeys;
 use crate::lease_list::LeaseList;
 
 /// All keys, with all their versions since the last compaction.
@@ -33,6 +34,9 @@ pub struct Store {
     pub(crate) compact_revision: i64,
     /// The leases by their ids, with the seconds for which each was granted.
     pub(crate) leases: BTreeMap<i64, i64>,
+    pub(crate) lease_keys: LeaseKeys,
+    /// The leases for [`Store::take_ended_leases`].
+    pub(crate) ended_leases: Vec<i64>,
     /// The number of keys in each part of the key space, including the write in progress.
     pub(crate) counts: Counts,
     /// The number of changes that the write in progress has made. They are at the end of `recent`,
@@ -80,6 +84,8 @@ impl Store {
             revision: FRESH_REVISION,
             compact_revision: NEVER_COMPACTED,
             leases: BTreeMap::new(),
+            lease_keys: LeaseKeys::default(),
+            ended_leases: Vec::new(),
             counts: Counts::empty(),
             uncommitted: 0,
             sliced_row: None,
@@ -91,9 +97,11 @@ impl Store {
     /// Opens a store on an existing base: after a restart, or from a snapshot.
     pub fn with_base(base: SharedBase) -> Self {
         let Summary { revision, compact_revision, .. } = *base.summary();
-        let leases = base.summary().leases.to_map();
+        let (leases, lease_keys) =
+            (base.summary().leases.to_map(), base.summary().leases.to_keys());
         let counts = Counts::decode(&base.summary().counts);
-        Self { base: Some(base), revision, compact_revision, leases, counts, ..Self::new() }
+        let base = Some(base);
+        Self { base, revision, compact_revision, leases, lease_keys, counts, ..Self::new() }
     }
 
     /// The revision of the last change.
@@ -165,7 +173,7 @@ impl Store {
             changes: Arc::new(std::mem::take(&mut self.recent)),
             revision: self.revision,
             compact_revision: self.compact_revision,
-            leases: Arc::new(LeaseList::new(&self.leases)),
+            leases: Arc::new(LeaseList::new(&self.leases).with_keys(&self.lease_keys)),
             counts: self.counts.encode(),
             applied_state,
         };

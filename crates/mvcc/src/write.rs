@@ -109,6 +109,7 @@ impl WriteTxn {
                     store.commit();
                     if let Kind::Revoke(lease, _) = &self.kind {
                         store.leases.remove(lease);
+                        store.lease_keys.remove_lease(*lease);
                     }
                     if self.answer.is_dropped {
                         return Err(Error::Other(
@@ -202,6 +203,7 @@ impl Deletion {
     ) -> Result<Option<DeleteRangeResponse>> {
         self.prev_kv &= !answer.is_dropped;
         let (mut deleted, mut rest) = (Vec::new(), None);
+        let needs_rows = self.prev_kv || !store.lease_keys.is_empty();
         for item in store.keys(&self.range, i64::MAX) {
             let (key, version) = item?;
             if budget.is_spent() {
@@ -209,14 +211,18 @@ impl Deletion {
                 break;
             }
             let old =
-                version.filter(|_| self.prev_kv).map(|version| store.row(version)).transpose()?;
+                version.filter(|_| needs_rows).map(|version| store.row(version)).transpose()?;
             budget.spend(old.as_ref().map_or(0, |old| old.value.len()));
+            deleted.extend(version.map(|_| (key, old.as_ref().map_or(0, |old| old.lease))));
+            let old = old.filter(|_| self.prev_kv);
             answer.add(old.as_ref());
             self.response.prev_kvs.extend(old);
-            deleted.extend(version.map(|_| key));
         }
         self.response.deleted += i64::try_from(deleted.len()).unwrap_or(i64::MAX);
-        deleted.into_iter().for_each(|key| store.delete_key(key));
+        for (key, lease) in deleted {
+            store.delete_key(key);
+            store.lease_keys.move_key(lease, 0);
+        }
         if let Some(rest) = rest {
             self.range = rest;
             return Ok(None);
@@ -309,7 +315,9 @@ impl Store {
             return Err(Error::KeyNotFound);
         }
         let old_row = match old {
-            Some(version) if needs_old_row || request.prev_kv => Some(self.row(version)?),
+            Some(version) if needs_old_row || request.prev_kv || !self.lease_keys.is_empty() => {
+                Some(self.row(version)?)
+            }
             _ => None,
         };
 
@@ -331,6 +339,7 @@ impl Store {
             }
         }
         let version = KeyVersion { at, create: row.create_revision, version: row.version };
+        self.lease_keys.move_key(old_row.as_ref().map_or(0, |old| old.lease), row.lease);
         self.change(version, row);
         Ok(PutResponse {
             header: header(self.write_revision()),
@@ -347,10 +356,15 @@ impl Store {
     fn commit(&mut self) {
         self.revision = self.write_revision();
         self.uncommitted = 0;
+        for lease in self.lease_keys.commit() {
+            self.leases.remove(&lease);
+            self.ended_leases.push(lease);
+        }
     }
 
     /// Rolls changes back, the newest first, as far as the budget allows.
     fn roll_back(&mut self, budget: &mut Budget) {
+        self.lease_keys.roll_back();
         while self.uncommitted > 0 && !budget.is_spent() {
             // Undo the effect of a creation (version 1) or a deletion (version 0) on the counts.
             if let Some(row) = self.recent.pop().filter(|row| row.version <= 1) {

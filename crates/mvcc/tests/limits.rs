@@ -78,7 +78,7 @@ fn watches_of_a_member_are_limited() {
 #[test]
 fn leases_of_a_cluster_are_limited() {
     let mut store = Store::new();
-    let mut grant = |id| store.grant(&LeaseGrantRequest { ttl: 60, id }).map(drop);
+    let mut grant = |id| store.grant(&LeaseGrantRequest::new(id, 60)).map(drop);
     let limit = limits::LEASES as i64;
     (1..=limit).for_each(|id| grant(id).expect("grant a lease within the limit"));
     let error = grant(limit + 1).expect_err("one more lease must be refused");

@@ -66,7 +66,12 @@ impl Alarms {
 
     /// Whether any member has this kind of alarm.
     pub(crate) fn has(&self, alarm: AlarmType) -> bool {
-        self.0.iter().any(|raised| raised.alarm() == alarm)
+        self.member_with(alarm).is_some()
+    }
+
+    /// The id of a member that has this kind of alarm.
+    pub(crate) fn member_with(&self, alarm: AlarmType) -> Option<u64> {
+        self.0.iter().find(|raised| raised.alarm() == alarm).map(|raised| raised.member_id)
     }
 
     pub(crate) fn is_raised(&self, alarm: AlarmMember) -> bool {

@@ -94,5 +94,5 @@ pub use identity::{DirectoryOwner, generation, owner};
 pub use io::{Input, Output};
 pub use level::LEVEL;
 pub use node::Node;
-pub use schedule::Retention;
+pub use schedule::{Retention, Upkeep};
 pub use status::Counts;

@@ -28,6 +28,19 @@ pub struct Retention {
     pub ms: u64,
     /// The number of revisions that stay readable. There may be a tenth more.
     pub revisions: i64,
+    /// Whether a full store gives up history before these limits, to take a write.
+    pub yields_to_quota: bool,
+}
+
+/// The long work on the store's file that a sleeping member has in progress. If the member is
+/// killed meanwhile, its host has to start it again.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Upkeep {
+    /// Whether the member deletes compacted history, or copies its file.
+    pub is_busy: bool,
+    /// The generation of the store's file for which a caller of Defragment has asked, or 0. The log
+    /// has no record of it, so the host keeps it for [`Node::resume_upkeep`](crate::Node).
+    pub requested_generation: u64,
 }
 
 /// The deadlines of leases, and the mark for the next compaction. It is empty in a cluster whose
@@ -45,11 +58,13 @@ pub(crate) struct Schedule {
 impl Schedule {
     /// The schedule that was saved with a base.
     pub(crate) fn of(saved: &AppliedState) -> Self {
-        let mut schedule = Self { mark: (saved.mark_revision, saved.mark_ms), ..Self::default() };
-        for [id, deadline] in saved.deadlines.as_chunks().0 {
-            schedule.extend(id.cast_signed(), *deadline);
+        let deadlines = saved.deadlines.as_chunks().0.iter();
+        let deadlines = deadlines.map(|[id, deadline]| (id.cast_signed(), *deadline));
+        Self {
+            queue: deadlines.clone().map(|(id, deadline)| (deadline, id)).collect(),
+            deadlines: deadlines.collect(),
+            mark: (saved.mark_revision, saved.mark_ms),
         }
-        schedule
     }
 
     pub(crate) fn save(&self, saved: &mut AppliedState) {
@@ -126,9 +141,12 @@ impl Schedule {
         at: Option<u64>,
         revoked: Option<i64>,
         result: &Result<Response>,
-        store: &Store,
+        store: &mut Store,
     ) {
         if let (Some(id), Ok(_) | Err(Error::LeaseNotFound)) = (revoked, result) {
+            self.remove(id);
+        }
+        for id in store.take_ended_leases() {
             self.remove(id);
         }
         let Some(at) = at else { return };

@@ -87,7 +87,7 @@ pub(crate) struct StoreScheduler {
     pub(crate) copied_bytes: u64,
     /// The generation for which callers of Defragment wait. The store's file is then copied even if
     /// that hardly saves space.
-    requested_generation: u64,
+    pub(crate) requested_generation: u64,
     /// The reason why the last copy failed.
     copy_error: String,
 }
@@ -133,8 +133,7 @@ impl StoreScheduler {
         // cannot shrink would be copied over and over.
         let shrinks = mostly_free && size / 2 > self.copied_bytes;
         let due = shrinks && now >= self.copy_retry_at;
-        let wanted = self.requested_generation > self.generation;
-        (self.next == Next::None && (due || wanted)).then(|| {
+        (self.next == Next::None && (due || self.is_copy_requested())).then(|| {
             let (generation, from) = (self.next_generation(), Source::Local);
             (JobKind::Begin(from), Job::Begin { generation, from })
         })
@@ -143,10 +142,18 @@ impl StoreScheduler {
     /// Requests a copy of the store's file for a caller. Returns the generation for which the
     /// caller waits. A copy that has begun already does not count: it may lack later compactions.
     pub(crate) fn request_copy(&mut self) -> u64 {
-        let begun = self.next != Next::None || matches!(self.in_progress, Some(JobKind::Begin(_)));
-        let generation = self.next_generation() + u64::from(begun);
+        let generation = self.next_generation() + u64::from(self.is_copying());
         self.requested_generation = self.requested_generation.max(generation);
         generation
+    }
+
+    pub(crate) fn is_copy_requested(&self) -> bool {
+        self.requested_generation > self.generation
+    }
+
+    /// Whether a next generation is begun, and has not replaced the current one yet.
+    pub(crate) fn is_copying(&self) -> bool {
+        self.next != Next::None || matches!(self.in_progress, Some(JobKind::Begin(_)))
     }
 
     /// Builds the log record of the current generation and the beginning of the log.

@@ -73,7 +73,7 @@ impl<'a, M: Member> Queue<'a, M> {
         let member = self.member;
         let lease = match lease {
             0 => {
-                let grant = LeaseGrantRequest { ttl: LEASE_SECONDS, id: 0 };
+                let grant = LeaseGrantRequest::new(0, LEASE_SECONDS);
                 call_typed::<LeaseGrantResponse>(member, grant.into()).await?.id
             }
             lease => lease,

@@ -17,6 +17,7 @@ const STORE_WORKER: StoreWorkerOptions = StoreWorkerOptions {
     step_rows: 16,
     job_steps: 3,
     reserve_bytes: 64 * 1024,
+    resumes_copy: false,
 };
 
 pub(crate) type DiskDirectory = FaultyDirectory<MemDirectory>;
@@ -104,9 +105,10 @@ impl Disk {
     }
 
     /// Opens the log and the store, and recovers their contents.
-    pub(crate) fn open(&self, log_id: u64) -> Result<Opened<DiskDirectory>, String> {
+    pub(crate) fn open(&self, log_id: u64, sleeps: bool) -> Result<Opened<DiskDirectory>, String> {
         let log = LogOptions { log_id, ..LOG };
-        let opened = Opened::open(self.directory.clone(), log, STORE_WORKER, node::generation);
+        let store = StoreWorkerOptions { resumes_copy: sleeps, ..STORE_WORKER };
+        let opened = Opened::open(self.directory.clone(), log, store, node::generation);
         opened.map_err(|error| error.to_string())
     }
 }

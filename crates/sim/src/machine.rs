@@ -170,7 +170,8 @@ impl Cluster {
             return Err("it runs already".into());
         }
         let config = machine.config(&self.settings, Incarnation(incarnation), nonce);
-        let Opened { journal, store_worker, mut recovered, base } = machine.disk.open(log_id)?;
+        let opened = machine.disk.open(log_id, self.settings.sleeps.is_some())?;
+        let Opened { journal, store_worker, mut recovered, base } = opened;
         if let Some(fault) = self.settings.host_fault {
             fault.forget(&mut recovered, base.as_ref());
         }
@@ -183,7 +184,8 @@ impl Cluster {
             Some(retention) => Node::sleeping(config, now, &recovered, base, retention),
             None => Node::new(config, now, &recovered, base),
         };
-        let node = node.map_err(|e| e.to_string())?;
+        let mut node = node.map_err(|e| e.to_string())?;
+        node.resume_upkeep(store_worker.copied().is_some(), 0);
         self.trace.keyring.add(&node);
         self.last_process_id += 1;
         let process_id = self.last_process_id;

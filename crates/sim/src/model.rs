@@ -48,10 +48,12 @@ impl Model {
                 Response::Compact(<_>::default())
             }
             Request::Alarm(alarm) => Response::Alarm(self.alarm(alarm)),
-            &Request::LeaseGrant(LeaseGrantRequest { id, ttl }) => match store.leases.insert(id) {
-                true => Response::LeaseGrant(LeaseGrantResponse { id, ttl, ..<_>::default() }),
-                false => return Err(Error::LeaseExist),
-            },
+            &Request::LeaseGrant(LeaseGrantRequest { id, ttl, .. }) => {
+                match store.leases.insert(id) {
+                    true => Response::LeaseGrant(LeaseGrantResponse { id, ttl, ..<_>::default() }),
+                    false => return Err(Error::LeaseExist),
+                }
+            }
             Request::LeaseRevoke(revoke) => {
                 store.revoke(revoke.id)?;
                 Response::LeaseRevoke(<_>::default())

@@ -86,7 +86,7 @@ pub(crate) fn parse(
         "grant" => {
             let id = args.next_pos().ok_or("missing lease id")?.parse()?;
             let ttl = args.next_pos().ok_or("missing TTL")?.parse()?;
-            Request::LeaseGrant(LeaseGrantRequest { id, ttl })
+            Request::LeaseGrant(LeaseGrantRequest::new(id, ttl))
         }
         "revoke" | "keep-alive" | "ttl" => {
             let id = args.next_pos().ok_or("missing lease id")?.parse()?;

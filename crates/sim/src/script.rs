@@ -437,7 +437,7 @@ impl Runner {
             cluster_key: number(args, "key")?.map(u128::from),
             host_fault: None,
             limits,
-            sleeps: number(args, "history")?.map(|ms| Retention { ms, revisions: 0 }),
+            sleeps: number(args, "history")?.map(|ms| Retention { ms, ..Retention::default() }),
         };
         *self = Self::default();
         self.cluster = Cluster::new(settings);

@@ -267,7 +267,7 @@ fn records_of_the_log_keep_their_encoding() {
         ("Txn", Request::Txn(txn)),
         ("Compact", Request::Compact(compact)),
         ("Alarm", Request::Alarm(alarm)),
-        ("LeaseGrant", Request::LeaseGrant(LeaseGrantRequest { ttl: 1, id: 2 })),
+        ("LeaseGrant", Request::LeaseGrant(LeaseGrantRequest::new(2, 1))),
         ("LeaseRevoke", Request::LeaseRevoke(LeaseRevokeRequest { id: 2 })),
         ("MemberAdd", Request::MemberAdd(add)),
         ("MemberAddLearner", Request::MemberAdd(learner)),
@@ -307,8 +307,13 @@ fn piece() -> Vec<u8> {
     let delete = DeleteRangeRequest { key: "k".into(), ..<_>::default() };
     store.delete_range(&delete).expect("delete");
     let layer = store.freeze("".into()).expect("no flush is running");
-    let options =
-        StoreWorkerOptions { cache_bytes: 1 << 20, step_rows: 9, job_steps: 9, reserve_bytes: 0 };
+    let options = StoreWorkerOptions {
+        cache_bytes: 1 << 20,
+        step_rows: 9,
+        job_steps: 9,
+        reserve_bytes: 0,
+        resumes_copy: false,
+    };
     let (mut store_worker, _) =
         StoreWorker::open(MemDirectory::new(), options, None).expect("open an empty store");
     store_worker.begin(Job::Flush { generation: 1, layer });

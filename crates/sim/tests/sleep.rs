@@ -1,12 +1,15 @@
 //! The leases of a member that sleeps end by the wall clock: never early, and before any answer
-//! that comes later. Its history is compacted by itself.
+//! that comes later. It compacts its history, and recovers from a full quota, by itself.
 
 use std::collections::BTreeMap;
 
 use api::Error;
 use api::identity::Incarnation;
-use api::kv::{PutRequest, RangeRequest};
+use api::kv::{
+    CompactionRequest, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
+};
 use api::lease::{LeaseGrantRequest, LeaseKeepAliveRequest, LeaseLeasesRequest};
+use api::maintenance::{AlarmRequest, DefragmentRequest};
 use api::session::{Answer, Call, ClientMessage, Request, Response, ServerMessage};
 use node::{Config, Logins, Retention, StorageLimits, restored};
 use sim::host_fault::HostFault;
@@ -17,7 +20,8 @@ use storage::{Crash, Log, LogOptions, MemDirectory, Restore};
 const NAME: &str = "1";
 const SEEDS: u64 = 40;
 const STEPS: i64 = 200;
-const HISTORY: Retention = Retention { ms: 20_000, revisions: 0 };
+const QUOTA_BYTES: u64 = 25_000;
+const HISTORY: Retention = Retention { ms: 20_000, revisions: 0, yields_to_quota: false };
 
 #[test]
 fn leases_end_by_the_wall_clock() {
@@ -47,7 +51,7 @@ fn a_lease_from_a_backup_gets_its_ttl_once() {
 
 #[test]
 fn history_is_compacted_by_its_number_of_revisions() {
-    let sleeps = Some(Retention { ms: 0, revisions: 20 });
+    let sleeps = Some(Retention { revisions: 20, ..Retention::default() });
     let mut store = Store::new(Settings { sleeps, ..Settings::default() });
     store.restart(Crash::Lose, 0);
     for revision in 2..100 {
@@ -60,6 +64,139 @@ fn history_is_compacted_by_its_number_of_revisions() {
         assert!(revision < 24 || read(revision - 23) == Some(Error::Compacted), "{revision}");
     }
     assert_eq!(store.wake_at(), u64::MAX);
+}
+
+#[test]
+fn a_lease_that_ends_with_its_keys_ends_with_the_last_and_no_other_does() {
+    for seed in 0..SEEDS {
+        let mut random = Random::new(seed);
+        let flush_entries = random.between(3, 60);
+        let limits = StorageLimits { flush_entries, keep_entries: 0, ..StorageLimits::LOW_MEMORY };
+        let mut store =
+            Store::new(Settings { seed, limits, sleeps: Some(HISTORY), ..<_>::default() });
+        store.restart(Crash::Lose, 0);
+        // Leases with an even id end with their keys.
+        let (mut lease_of, mut expected) = (BTreeMap::new(), Vec::new());
+        for id in 1..=60 {
+            let first = random.between(0, 5);
+            let keys = first..first + random.between(1, 3);
+            let name = |key: u64| api::Bytes::from(key.to_string());
+            let (key, range_end) = (name(keys.start), name(keys.end));
+            let delete = DeleteRangeRequest { key: key.clone(), range_end, prev_kv: false };
+            match random.between(0, 6) {
+                0 => store.restart(Crash::Lose, 0),
+                1 => {
+                    store.ask(delete.into()).unwrap();
+                    lease_of.retain(|key, _| !keys.contains(key));
+                }
+                2 => {
+                    // This transaction fails after its deletion, which is rolled back.
+                    let delete = DeleteRangeRequest { range_end: "\0".into(), ..delete };
+                    let put = PutRequest { key, ignore_value: true, ..<_>::default() };
+                    let success = vec![RequestOp::DeleteRange(delete), RequestOp::Put(put)];
+                    store.ask(TxnRequest { success, ..<_>::default() }.into()).unwrap_err();
+                }
+                _ => {
+                    let grant = LeaseGrantRequest { id, ttl: 1000, ends_with_keys: id % 2 == 0 };
+                    store.ask(grant.into()).unwrap();
+                    let put = |key| PutRequest { key: name(key), lease: id, ..<_>::default() };
+                    let success = keys.clone().map(put).map(RequestOp::Put).collect();
+                    store.ask(TxnRequest { success, ..<_>::default() }.into()).unwrap();
+                    lease_of.extend(keys.map(|key| (key, id)));
+                    expected.push(id);
+                }
+            }
+            expected.retain(|id| id % 2 == 1 || lease_of.values().any(|lease| lease == id));
+            let mut leases = store.leases();
+            leases.sort_unstable();
+            assert_eq!(leases, expected, "seed {seed}, step {id}");
+        }
+    }
+}
+
+#[test]
+fn a_member_that_does_not_sleep_keeps_a_lease_without_keys() {
+    let mut store = Store::new(Settings::default());
+    store.restart(Crash::Lose, 0);
+    store.pass(3000);
+    store.ask(LeaseGrantRequest { id: 7, ttl: 60, ends_with_keys: true }.into()).unwrap();
+    for lease in [7, 0] {
+        store.ask(PutRequest { key: "a".into(), lease, ..<_>::default() }.into()).unwrap();
+    }
+    assert_eq!(store.leases(), [7]);
+}
+
+#[test]
+fn a_full_store_takes_puts_again_once_it_has_compacted_its_history() {
+    let mut store = Store::with_quota(HISTORY);
+    assert_eq!((0..100).find_map(|_| store.put("a").err()), Some(Error::NoSpace));
+    store.restart(Crash::Lose, 1000);
+    assert_eq!((store.put("a").err(), store.alarms()), (Some(Error::NoSpace), 1));
+    store.pass(3 * HISTORY.ms);
+    assert_eq!((store.alarms(), store.put("a").err()), (0, None));
+}
+
+#[test]
+fn a_full_store_takes_the_first_put_after_its_quota_is_raised() {
+    let mut store = Store::with_quota(HISTORY);
+    assert_eq!((0..100).find_map(|_| store.put("a").err()), Some(Error::NoSpace));
+    store.cluster.crash(NAME, Crash::Lose);
+    let limits = StorageLimits { quota_bytes: 2 * QUOTA_BYTES, ..StorageLimits::LOW_MEMORY };
+    let image = store.cluster.image(NAME);
+    let mut store = Store::new(Settings { limits, sleeps: Some(HISTORY), ..<_>::default() });
+    store.cluster.set_disk(NAME, image);
+    store.restart(Crash::Lose, 0);
+    assert_eq!(store.put("a").err(), None);
+}
+
+#[test]
+fn a_store_that_yields_to_its_quota_gives_up_history_and_no_key() {
+    let mut store = Store::with_quota(Retention { yields_to_quota: true, ..<_>::default() });
+    assert_eq!((0..200).find_map(|_| store.put("a").err()), None);
+    let mut read = |revision| {
+        store.ask(RangeRequest { key: "a".into(), revision, ..<_>::default() }.into()).err()
+    };
+    assert_eq!([read(2), read(195)], [Some(Error::Compacted), None]);
+    let taken = (0..100).take_while(|key| store.put(&key.to_string()).is_ok()).count();
+    assert!((20..25).contains(&taken), "{taken} keys fit");
+    store.pass(10_000);
+    assert_eq!((store.alarms(), store.wake_at()), (1, u64::MAX));
+}
+
+#[test]
+fn a_defragmentation_goes_on_after_each_crash() {
+    let sleeps = Some(Retention::default());
+    let limits = StorageLimits { flush_entries: 20, keep_entries: 0, ..StorageLimits::LOW_MEMORY };
+    let mut store = Store::new(Settings { limits, sleeps, ..<_>::default() });
+    store.restart(Crash::Lose, 0);
+    for key in 0..600 {
+        store.put(&(key % 500).to_string()).unwrap();
+    }
+    store.ask(CompactionRequest { revision: 601, physical: true }.into()).unwrap();
+    let all = RangeRequest { key: "\0".into(), range_end: "\0".into(), ..<_>::default() };
+    let all = Request::from(RangeRequest { keys_only: true, ..all });
+    let keys = |store: &mut Store| match store.ask(all.clone()) {
+        Ok(Response::Range(range)) => range.kvs,
+        other => panic!("{other:?}"),
+    };
+    let before = keys(&mut store);
+    store.send(DefragmentRequest::default().into());
+    let upkeep = |store: &Store| store.cluster.node(NAME).unwrap().upkeep();
+    let mut crashes = 0;
+    loop {
+        for _ in 0..25 {
+            store.cluster.step(store.cluster.now() + 100);
+        }
+        if !upkeep(&store).is_busy {
+            break;
+        }
+        store.restart(Crash::Lose, 0);
+        crashes += 1;
+        assert!(crashes < 100, "it makes no progress");
+    }
+    assert!(crashes > 1, "it was finished after {crashes} crashes");
+    assert!(store.cluster.image(NAME).contains_key("store-00000002"));
+    assert_eq!(keys(&mut store), before);
 }
 
 /// What a client knows of a lease, in wall time.
@@ -101,7 +238,7 @@ fn run(seed: u64, host_fault: Option<HostFault>) -> Result<(), String> {
             _ => {
                 let ttl = random.between(2, 20);
                 let mut lease = Lease { ttl_ms: 1000 * ttl, earliest: 0, latest: 0, highest: 0 };
-                let grant = LeaseGrantRequest { id: step, ttl: ttl.cast_signed() };
+                let grant = LeaseGrantRequest::new(step, ttl.cast_signed());
                 renew(&mut store, &mut random, &mut lease, grant.into())?;
                 leases.insert(step, lease);
                 store.send(PutRequest { key: "a".into(), lease: step, ..<_>::default() }.into());
@@ -175,6 +312,25 @@ impl Store {
         let ahead_ms = 1_800_000_000_000;
         cluster.advance_clock(NAME, ahead_ms);
         Self { cluster, ahead_ms, last_id: 0 }
+    }
+
+    fn with_quota(retention: Retention) -> Self {
+        let limits = StorageLimits { quota_bytes: QUOTA_BYTES, ..StorageLimits::LOW_MEMORY };
+        let mut store = Self::new(Settings { limits, sleeps: Some(retention), ..<_>::default() });
+        store.restart(Crash::Lose, 0);
+        store
+    }
+
+    fn put(&mut self, key: &str) -> api::Result<Response> {
+        let (key, value) = (key.to_owned().into(), vec![7; 1000].into());
+        self.ask(PutRequest { key, value, ..<_>::default() }.into())
+    }
+
+    fn alarms(&mut self) -> usize {
+        match self.ask(AlarmRequest::default().into()) {
+            Ok(Response::Alarm(response)) => response.alarms.len(),
+            other => panic!("{other:?}"),
+        }
     }
 
     fn wall(&self) -> u64 {

@@ -215,6 +215,11 @@ impl Generation {
 
     /// The summary's bytes, whatever their format; `None` while the generation is incomplete.
     pub(crate) fn summary_bytes(&self) -> Result<Option<Vec<u8>>, FileError> {
+        self.metadata(SUMMARY_KEY)
+    }
+
+    /// A value of the table of metadata.
+    pub(crate) fn metadata(&self, key: &[u8]) -> Result<Option<Vec<u8>>, FileError> {
         let to_file_error =
             |error: redb::Error| to_file_error(&self.file_state, &error.to_string());
         let transaction =
@@ -223,9 +228,9 @@ impl Generation {
             Err(TableError::TableDoesNotExist(_)) => return Ok(None),
             metadata => metadata.map_err(|error| to_file_error(error.into()))?,
         };
-        let sealed = metadata.get(SUMMARY_KEY).map_err(|error| to_file_error(error.into()))?;
-        let summary = sealed.map(|sealed| open(SUMMARY_KEY, sealed.value()).map(<[u8]>::to_vec));
-        summary.transpose().map_err(|damage| FileError::other(damage.0))
+        let sealed = metadata.get(key).map_err(|error| to_file_error(error.into()))?;
+        let value = sealed.map(|sealed| open(key, sealed.value()).map(<[u8]>::to_vec));
+        value.transpose().map_err(|damage| FileError::other(damage.0))
     }
 
     pub(crate) fn change(&self) -> Result<Change, FileError> {
@@ -290,6 +295,14 @@ impl Change {
             Some(error) => error,
             None => FileError::other(damage.0),
         })
+    }
+
+    pub(crate) fn set_metadata(&mut self, key: &[u8], value: &[u8]) -> Result<(), FileError> {
+        let other = |error: redb::Error| to_file_error(&self.file_state, &error.to_string());
+        let metadata = self.transaction.open_table(METADATA);
+        let mut metadata = metadata.map_err(|error| other(error.into()))?;
+        metadata.insert(key, seal(key, value).as_slice()).map_err(|error| other(error.into()))?;
+        self.check_space()
     }
 
     pub(crate) fn changes(&self) -> usize {

@@ -12,6 +12,7 @@
 //! A native server runs the worker in a thread of its own, with large steps. A single-threaded
 //! host, such as a browser, runs a small step whenever it is idle.
 
+mod checkpoint;
 mod reserve;
 
 use mvcc::Revision;
@@ -60,6 +61,9 @@ pub struct StoreWorkerOptions {
     /// first job that finds the disk full. It must hold the unflushed changes, and the deletions
     /// and compactions that free space. 0 allocates none.
     pub reserve_bytes: u64,
+    /// Whether a copy of the current generation goes on after a restart, for a sync in each job.
+    /// If [`StoreWorker::copied`] finds one at the start, no purge may run before it ends.
+    pub resumes_copy: bool,
 }
 
 /// The state of a job after a step.
@@ -158,7 +162,8 @@ where
     D: Directory,
     D::File: Send + Sync + 'static,
 {
-    /// Opens the current generation, if the log names one, and removes all others.
+    /// Opens the current generation, if the log names one, and a copy that is to be resumed.
+    /// Removes all others.
     ///
     /// # Errors
     /// Fails on an I/O error, or if the generation's file is missing or damaged.
@@ -198,8 +203,12 @@ where
             let summary = found.summary().clone();
             store_worker.current = Some(Store { number, generation, summary });
             base = Some(found);
+            if options.resumes_copy && numbers.contains(&(number + 1)) {
+                store_worker.next = store_worker.open_copy(number + 1);
+            }
         }
-        for number in numbers.into_iter().filter(|number| Some(*number) != current) {
+        let kept = [current, store_worker.next.as_ref().map(|next| next.store.number)];
+        for number in numbers.into_iter().filter(|number| !kept.contains(&Some(*number))) {
             // A crash left this generation behind, either incomplete or obsolete.
             store_worker.directory.remove(&name_of(KIND, number))?;
         }
@@ -290,6 +299,9 @@ where
                 Ok(self.continue_with(Work::Fill { rows, change }))
             }
             Job::Copy => {
+                if self.options.resumes_copy {
+                    self.renew_source()?;
+                }
                 let change = self.next()?.store.generation.change()?;
                 Ok(self.continue_with(Work::Copy { change, steps: 0 }))
             }
@@ -420,7 +432,8 @@ where
         }
         store.summary = summary;
         self.partial_flush = None;
-        match to_next || self.next.as_ref().is_none_or(|next| next.copy.is_none()) {
+        let is_copied = self.next.as_ref().is_some_and(|next| next.copy.is_some());
+        match to_next || !is_copied || self.options.resumes_copy {
             true => self.done_with_base(),
             false => self.flush_layer(Flush::new(flush.layer().clone()), true),
         }
@@ -492,7 +505,11 @@ where
             return Ok(self.continue_with(Work::Copy { change, steps: steps + 1 }));
         }
         let all = cursor.is_none();
-        change.commit(None, false)?;
+        if options.resumes_copy {
+            let rest = cursor.unwrap_or(Revision::first(source.summary().revision + 1));
+            checkpoint::save(&mut change, rest, next.store.summary.bytes)?;
+        }
+        change.commit(None, options.resumes_copy)?;
         Ok(Progress::Done(Done::Copied { all }))
     }
 

@@ -8,6 +8,7 @@
 //!  attached   lease   key …  main revision  sub revision  →  CRC-32C of the key
 //!             8 bytes        8 bytes        4 bytes
 //!  about    "summary"  →  mvcc's summary │ CRC-32C; missing while a generation is being filled
+//!           "copy"     →  next revision │ bytes of rows │ CRC-32C: the checkpoint of a copy
 //!  reserve  number     →  zeros, up to a megabyte: space for when the disk is full
 //!           1 byte
 //! ```
@@ -38,6 +39,8 @@ pub(crate) const RESERVE: Definition = TableDefinition::new("reserve");
 pub(crate) const SUMMARY_KEY: &[u8] = b"summary";
 /// The key of the most bytes of rows that the file has held.
 pub(crate) const PEAK_KEY: &[u8] = b"peak";
+/// The key of the checkpoint from which a copy is resumed.
+pub(crate) const COPY_KEY: &[u8] = b"copy";
 /// The key of a dummy value that each commit inserts and removes, to preallocate file space.
 pub(crate) const BALLAST_KEY: &[u8] = b"ballast";
 

@@ -15,6 +15,7 @@ const OPTIONS: StoreWorkerOptions = StoreWorkerOptions {
     step_rows: 100,
     job_steps: 4,
     reserve_bytes: 8 * 1024 * 1024,
+    resumes_copy: false,
 };
 
 type TestWorker = StoreWorker<FaultyDirectory<MemDirectory>>;

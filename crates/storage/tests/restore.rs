@@ -51,6 +51,7 @@ fn is_restored(directory: &MemDirectory) -> bool {
         step_rows: 1,
         job_steps: 1,
         reserve_bytes: 0,
+        resumes_copy: false,
     };
     let generation = |log: &Recovered| Ok::<_, String>((!log.slots.is_empty()).then_some(1));
     let opened = Opened::open(directory.clone(), LogOptions::new(2, 0), options, generation);

@@ -20,6 +20,7 @@ const OPTIONS: StoreWorkerOptions = StoreWorkerOptions {
     step_rows: 3,
     job_steps: 2,
     reserve_bytes: 1 << 20,
+    resumes_copy: false,
 };
 
 /// `PROPTEST_CASES` overrides the number of cases.
@@ -144,6 +145,7 @@ enum Next {
 /// A store with a [`StoreWorker`], and its twin in memory.
 struct World {
     directory: TestDirectory,
+    options: StoreWorkerOptions,
     store_worker: StoreWorker<TestDirectory>,
     store: Store,
     twin: Store,
@@ -160,11 +162,16 @@ struct World {
 
 impl World {
     fn new() -> Self {
+        Self::with(OPTIONS)
+    }
+
+    fn with(options: StoreWorkerOptions) -> Self {
         let directory = FaultyDirectory::new(MemDirectory::new(), Faults::default());
         let (store_worker, _) =
-            StoreWorker::open(directory.clone(), OPTIONS, None).expect("open an empty directory");
+            StoreWorker::open(directory.clone(), options, None).expect("open an empty directory");
         Self {
             directory,
+            options,
             store_worker,
             store: Store::new(),
             twin: Store::new(),
@@ -324,11 +331,13 @@ impl World {
         self.directory.end();
         self.directory.inner().crash(crash);
         self.directory = FaultyDirectory::new(self.directory.inner().clone(), Faults::default());
-        let opened = StoreWorker::open(self.directory.clone(), OPTIONS, self.generation);
+        let opened = StoreWorker::open(self.directory.clone(), self.options, self.generation);
         let (store_worker, base) =
             opened.map_err(|error| TestCaseError::fail(error.to_string()))?;
         self.store_worker = store_worker;
-        (self.next, self.retry, self.running) = (None, None, None);
+        let copy = self.store_worker.copied().and(self.generation);
+        self.next = copy.map(|current| Next::Filling(current + 1));
+        (self.retry, self.running) = (None, None);
         let mut flushed = 0;
         self.store = Store::new();
         if let Some(base) = base {
@@ -349,12 +358,34 @@ impl World {
     }
 }
 
+#[test]
+fn a_copy_is_finished_although_a_crash_follows_each_job() -> Result<(), TestCaseError> {
+    const FLUSH: Action = Action::Begin(2);
+    const COPY: Action = Action::Begin(0);
+    const RUN: Action = Action::Steps(1000);
+    let mut world = World::with(StoreWorkerOptions { resumes_copy: true, ..OPTIONS });
+    for action in [Action::Write(Write::Burst(59)), FLUSH, RUN, COPY, RUN] {
+        world.apply(&action)?;
+    }
+    let mut crashes = 0;
+    while world.generation == Some(1) {
+        let put = Action::Write(Write::Put { key: 0, bytes: 100 });
+        for action in [put, FLUSH, RUN, COPY, RUN, Action::Crash(Crash::Lose, true)] {
+            world.apply(&action)?;
+        }
+        crashes += 1;
+        prop_assert!(crashes < 20, "the copy makes no progress");
+    }
+    prop_assert!(crashes > 5, "the copy has needed only {} jobs", crashes);
+    Ok(())
+}
+
 proptest! {
     #![proptest_config(config())]
 
     #[test]
-    fn jobs_do_not_change_what_reads_return(actions in actions()) {
-        let mut world = World::new();
+    fn jobs_do_not_change_what_reads_return(actions in actions(), resumes_copy in any::<bool>()) {
+        let mut world = World::with(StoreWorkerOptions { resumes_copy, ..OPTIONS });
         for action in &actions {
             world.apply(action)?;
         }

@@ -55,7 +55,7 @@ impl Page {
         self,
         InvitationOptions { uses, seconds, votes, is_learner }: InvitationOptions,
     ) -> Result<String, String> {
-        let grant = LeaseGrantRequest { ttl: seconds, id: 0 };
+        let grant = LeaseGrantRequest::new(0, seconds);
         let Response::LeaseGrant(lease) = self.response(grant).await? else {
             return Err(unexpected_answer());
         };

@@ -75,7 +75,7 @@ impl Leases {
     }
 
     pub(crate) fn grant(self, ttl: i64) {
-        self.send(LeaseGrantRequest { ttl, id: 0 }.into());
+        self.send(LeaseGrantRequest::new(0, ttl).into());
     }
 
     /// Revokes a lease, which deletes its keys.

@@ -111,6 +111,7 @@ where
         step_rows: STEP_ROWS,
         job_steps: JOB_STEPS,
         reserve_bytes: limits.reserve_bytes(),
+        resumes_copy: false,
     };
     // Catch panics, because redb (the store's database engine) panics on some damaged files.
     let open = AssertUnwindSafe(|| {
@@ -131,7 +132,13 @@ where
     D::File: Send + Sync + 'static,
 {
     let (step_rows, job_steps) = (STEP_ROWS, JOB_STEPS);
-    let store_worker = StoreWorkerOptions { cache_bytes, step_rows, job_steps, reserve_bytes: 0 };
+    let store_worker = StoreWorkerOptions {
+        cache_bytes,
+        step_rows,
+        job_steps,
+        reserve_bytes: 0,
+        resumes_copy: false,
+    };
     let log = LogOptions::new(log_id, 0);
     Ok(Opened::open(directory, log, store_worker, node::generation)?)
 }

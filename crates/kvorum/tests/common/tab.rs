@@ -31,6 +31,7 @@ const STORE_WORKER: StoreWorkerOptions = StoreWorkerOptions {
     step_rows: 1000,
     job_steps: 4,
     reserve_bytes: 0,
+    resumes_copy: false,
 };
 
 /// Starts a cluster of one member, and waits until it serves. It ends with the hub.

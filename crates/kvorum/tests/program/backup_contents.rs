@@ -231,7 +231,9 @@ impl<'a> Client<'a> {
                     let id = if random.in_1000(500) { id } else { random.next_u64().cast_signed() };
                     let ttl = pick(random, &[600, 9000, api::limits::LEASE_SECONDS]);
                     ids.push(id);
-                    drop(leases.lease_grant(self.request(pb::LeaseGrantRequest { id, ttl })).await);
+                    drop(
+                        leases.lease_grant(self.request(pb::LeaseGrantRequest::new(id, ttl))).await,
+                    );
                 }
                 4 => drop(leases.lease_revoke(self.request(pb::LeaseRevokeRequest { id })).await),
                 5..7 => {

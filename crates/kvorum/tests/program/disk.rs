@@ -179,7 +179,7 @@ async fn leases_that_end_on_a_full_disk_leave_space_for_its_cure() {
     let server = &servers[0];
     let mut leases = pb::lease_client::LeaseClient::new(server.channel());
     for id in 1..=LEASES {
-        leases.lease_grant(pb::LeaseGrantRequest { id, ttl: 600 }).await.expect("grant");
+        leases.lease_grant(pb::LeaseGrantRequest::new(id, 600)).await.expect("grant");
         let leased = |n| pb::PutRequest { lease: id, ..put(&format!("k{id}/{n}"), "") }.into();
         let txn = pb::TxnRequest { success: (0..120).map(leased).collect(), ..<_>::default() };
         server.kv().txn(txn).await.expect("txn");

@@ -136,7 +136,7 @@ pub(crate) async fn wait_for_members(
 
 /// Writes keys with a history, a deletion, a lease and a compaction.
 pub(crate) async fn write_history(at: &Server, prefix: &str) {
-    let grant = pb::LeaseGrantRequest { ttl: 9000, id: 0 };
+    let grant = pb::LeaseGrantRequest::new(0, 9000);
     let lease = retry(at, async || LeaseClient::new(at.channel()).lease_grant(grant).await).await;
     let lease = lease.into_inner().id;
     for n in 0..12 {

@@ -25,7 +25,7 @@ use crate::routes::transport::http;
 const BLOCKED_FOR: Duration = Duration::from_millis(500);
 
 async fn grant(channel: Channel, ttl: i64) -> i64 {
-    let request = pb::LeaseGrantRequest { ttl, id: 0 };
+    let request = pb::LeaseGrantRequest::new(0, ttl);
     let granted = LeaseClient::new(channel).lease_grant(request).await;
     granted.expect("a lease").into_inner().id
 }

@@ -119,7 +119,7 @@ pub(super) fn request(name: &str, args: &mut Args) -> Result<Request> {
         }
         "grant" => {
             let (id, ttl) = (args.word()?.parse()?, args.word()?.parse()?);
-            Request::LeaseGrant(LeaseGrantRequest { ttl, id })
+            Request::LeaseGrant(LeaseGrantRequest::new(id, ttl))
         }
         "revoke" => Request::LeaseRevoke(LeaseRevokeRequest { id: args.word()?.parse()? }),
         _ => return Err(format!("unknown command {name:?}").into()),

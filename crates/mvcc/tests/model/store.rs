@@ -90,7 +90,7 @@ fn all_states_agree(store: &Store, model: &Model) -> Result<(), TestCaseError> {
 
 /// Grants a lease. Returns false if it exists already.
 fn grant(store: &mut Store, id: i64) -> bool {
-    store.grant(&LeaseGrantRequest { id, ttl: 10 * id }).is_ok()
+    store.grant(&LeaseGrantRequest::new(id, 10 * id)).is_ok()
 }
 
 fn revoke(store: &mut Store, id: i64) -> api::Result<i64> {

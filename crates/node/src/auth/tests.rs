@@ -162,7 +162,7 @@ fn leases_need_permission_for_their_keys() {
     let users = users();
     let mut store = Store::new();
     for (id, key) in [(1, "a"), (2, "r"), (3, "w")] {
-        store.grant(&LeaseGrantRequest { id, ttl: 60 }).expect("grant the lease");
+        store.grant(&LeaseGrantRequest::new(id, 60)).expect("grant the lease");
         store.put(&PutRequest { lease: id, ..put(key) }).expect("attach a key");
     }
     let check = |request: Request| {

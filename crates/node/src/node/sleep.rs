@@ -20,7 +20,11 @@ use crate::caller::Origin;
 use crate::clock::Time;
 use crate::config::{Config, StartError};
 use crate::phase::Phase;
-use crate::schedule::Retention;
+use crate::running::makes_room_for;
+use crate::schedule::{Retention, Upkeep};
+
+/// The time for which a write, and all requests behind it, may wait for room in the quota.
+const ROOM_WAIT_MS: u64 = 100;
 
 /// A client's message that a sleeping member cannot serve yet.
 pub(super) struct Queued {
@@ -62,6 +66,21 @@ impl Node {
         (is_known && at > self.local.clock.wall()).then_some(at)
     }
 
+    /// The long work that a sleeping member has in progress.
+    pub fn upkeep(&self) -> Upkeep {
+        let Stage::Running(running) = &self.stage else { return Upkeep::default() };
+        running.upkeep(&self.local, &self.state)
+    }
+
+    /// Continues the work of a sleeping member's last run. Call it before the first poll.
+    /// `has_copy` is set if the host has kept an incomplete copy of the store's file.
+    /// `requested_generation` is that of the last [`Upkeep`].
+    pub fn resume_upkeep(&mut self, has_copy: bool, requested_generation: u64) {
+        if let Some(running) = self.stage.running() {
+            running.resume_upkeep(has_copy, requested_generation);
+        }
+    }
+
     /// The time until which a sleeping member needs no tick, if it is at rest.
     pub(super) fn rests_until(&self) -> Option<u64> {
         let Stage::Running(running) = &self.stage else { return None };
@@ -70,6 +89,7 @@ impl Node {
                 && self.local.peers.links().next().is_none()
                 && !running.needs_ticks(&self.local, &self.state)
                 && !self.has_pending_work()
+                && self.queued.is_empty()
         })
     }
 
@@ -110,8 +130,10 @@ impl Node {
             };
             self.serve_client_message(origin, session, message, refusal);
         }
+        let wants_room = self.queued.front().is_some_and(|first| self.lacks_room(&first.message));
         let Self { local, state, stage, .. } = self;
-        stage.running().is_some_and(|running| running.propose_scheduled(local, state, retention))
+        let running = stage.running();
+        running.is_some_and(|it| it.propose_scheduled(local, state, retention, wants_room))
             || self.queued.len() < count
     }
 
@@ -119,8 +141,17 @@ impl Node {
         let Stage::Running(running) = &self.stage else { return false };
         // If the clock has stepped back, a lease may no longer be overdue.
         let at = arrived_ms.min(self.local.clock.wall());
+        let must_wait = || {
+            self.state.schedule.overdue(at).next().is_some()
+                || running.disarmament(&self.local, &self.state).is_some()
+                || self.local.clock.wall() - at < ROOM_WAIT_MS && self.lacks_room(message)
+        };
         running.has_replayed(&self.state)
-            && (!matches!(message, ClientMessage::Request(_))
-                || self.state.schedule.overdue(at).next().is_none())
+            && !(matches!(message, ClientMessage::Request(_)) && must_wait())
+    }
+
+    fn lacks_room(&self, message: &ClientMessage) -> bool {
+        matches!(message, ClientMessage::Request(call)
+            if makes_room_for(&call.request, &self.local, &self.state))
     }
 }

@@ -358,7 +358,7 @@ impl Applier<'_> {
             sync_membership(self.local, self.state, self.raft)?;
         }
         self.leases.applied(self.local.now(), revokes, &result);
-        self.state.schedule.applied(wall_ms, revokes, &result, &self.state.store);
+        self.state.schedule.applied(wall_ms, revokes, &result, &mut self.state.store);
         let events = self.watches.watchers.changed(&self.state.store);
         budget.spend_keys(events.map_err(|error| error.to_string())?);
         // A replica's entry may have canceled the last watches, whose clients must still hear it.

@@ -14,6 +14,7 @@ mod logins;
 mod members;
 mod peer_frames;
 mod propose;
+mod quota;
 mod reads;
 mod ready;
 mod reconfigure;
@@ -29,6 +30,7 @@ mod writes;
 use api::session::Response;
 use api::{Error, Result};
 use mvcc::Watchers;
+pub(crate) use quota::makes_room_for;
 use raft::eraftpb::ConfState;
 pub(crate) use requests::Frontend;
 

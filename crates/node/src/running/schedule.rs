@@ -5,14 +5,17 @@ use api::Message;
 use api::kv::CompactionRequest;
 use api::lease::{LeaseKeepAliveRequest, LeaseRevokeRequest};
 use api::session::Request;
+use mvcc::job::Source;
 
-use super::Running;
+use super::{Running, quota};
 use crate::admission::Admit;
 use crate::command::Command;
 use crate::leases::MAX_REVOKING;
 use crate::local::Local;
 use crate::replicated::Replicated;
-use crate::schedule::Retention;
+use crate::schedule::{Retention, Upkeep};
+use crate::scheduler::Next;
+use crate::sidecar::awaits_archive;
 
 impl Running {
     /// Whether this member leads, and has applied all entries of its earlier boots.
@@ -20,13 +23,15 @@ impl Running {
         self.raft.is_leader() && self.raft.term_of(state.applied) == Some(self.raft.term())
     }
 
-    /// Proposes the revocations and the compaction that are due, once the last such proposals are
-    /// applied. Returns whether it has proposed any.
+    /// Proposes the revocations, the compaction and the disarming that are due, once the last such
+    /// proposals are applied. Returns whether it has proposed any. `wants_room` is set while a
+    /// write waits for room in the quota.
     pub(crate) fn propose_scheduled(
         &mut self,
         local: &Local,
         state: &Replicated,
         retention: Retention,
+        wants_room: bool,
     ) -> bool {
         if state.applied < self.scheduled_index || !self.has_replayed(state) {
             return false;
@@ -38,8 +43,12 @@ impl Running {
         for id in schedule.overdue(now).take(MAX_REVOKING) {
             self.propose_due(local, LeaseRevokeRequest { id }.into());
         }
-        if let Some((_, revision)) = schedule.compaction(retention, store).filter(|c| c.0 <= now) {
-            self.propose_due(local, CompactionRequest { revision, physical: false }.into());
+        let due = schedule.compaction(retention, store).filter(|(at, _)| *at <= now);
+        let compaction = due
+            .map(|(_, revision)| CompactionRequest { revision, physical: false }.into())
+            .or_else(|| quota::early_compaction(local, state, wants_room));
+        for request in compaction.into_iter().chain(self.disarmament(local, state)) {
+            self.propose_due(local, request);
         }
         state.applied < self.scheduled_index
     }
@@ -52,6 +61,30 @@ impl Running {
         if self.raft.admits(command.len(), false) == Admit::Now && self.raft.propose(command, false)
         {
             self.scheduled_index = self.raft.last_index();
+        }
+    }
+
+    pub(crate) fn upkeep(&self, local: &Local, state: &Replicated) -> Upkeep {
+        let summary = state.store.base().map(|base| base.summary());
+        let is_flushed = summary.map_or(-1, |summary| summary.compact_revision)
+            >= state.store.compact_revision();
+        let needs_purge = summary.is_some_and(mvcc::base::Summary::needs_purge)
+            && !awaits_archive(local, state, &self.space);
+        let is_requested = self.scheduler.is_copy_requested();
+        Upkeep {
+            is_busy: !is_flushed || needs_purge || is_requested || self.scheduler.is_copying(),
+            requested_generation: if is_requested {
+                self.scheduler.requested_generation
+            } else {
+                0
+            },
+        }
+    }
+
+    pub(crate) fn resume_upkeep(&mut self, has_copy: bool, requested_generation: u64) {
+        self.scheduler.requested_generation = requested_generation;
+        if has_copy {
+            self.scheduler.next = Next::Filling(Source::Local);
         }
     }
 

@@ -6,10 +6,9 @@ use api::lease::LeaseGrantRequest;
 use api::limits::{self, LEARNERS};
 use api::session::Request;
 use api::{Error, Result};
-use mvcc::check;
 
-use super::deletions;
 use super::space::Disk;
+use super::{deletions, quota};
 use crate::alarms::needs_space;
 use crate::auth::{AuthInfo, Hashing, PasswordRequest};
 use crate::caller::{Caller, Origin};
@@ -21,12 +20,11 @@ use crate::replicated::Replicated;
 use crate::space::Space;
 use crate::waiting::{Until, Waiting};
 
-/// The overhead that etcd's quota check adds to each write, besides key and value.
-const WRITE_OVERHEAD_BYTES: u64 = 256;
-
 /// The number of leases at which a sleeping member grants no more. It loads all of them each time
 /// that it wakes.
-const SLEEPING_LEASES: usize = 50_000;
+const SLEEPING_LEASES: usize = 60_000;
+/// The number of leases at which it grants no more that end with their keys. The rest are for locks.
+const SLEEPING_TTL_LEASES: usize = 50_000;
 
 /// The parts that accepting a write may touch.
 pub(crate) struct Writer<'a> {
@@ -143,6 +141,7 @@ impl Writer<'_> {
     fn complete_grant(&mut self, grant: &mut LeaseGrantRequest) {
         let min_ttl = (self.local.config.timing.election_ms * 3 / 2).div_ceil(1000);
         grant.ttl = grant.ttl.max(i64::try_from(min_ttl).unwrap_or(i64::MAX));
+        grant.ends_with_keys &= self.local.sleeps.is_some();
         while grant.id == 0 {
             // Clear the sign bit, because etcd's lease ids are positive.
             grant.id = (self.local.rng.next() >> 1).cast_signed();
@@ -160,9 +159,16 @@ impl Writer<'_> {
 
     /// Rejects what a sleeping member does not take: other members, and too many leases.
     fn check_sleeping(&self, request: &Request) -> Result<()> {
+        let leases = self.state.store.leases().len();
         let refusal = match request {
             _ if self.local.sleeps.is_none() => return Ok(()),
-            Request::LeaseGrant(_) if self.state.store.leases().len() >= SLEEPING_LEASES => {
+            Request::LeaseGrant(grant) if grant.ends_with_keys && leases >= SLEEPING_TTL_LEASES => {
+                format!(
+                    "has {SLEEPING_TTL_LEASES} leases, and takes no more keys with a ttl; use a \
+                     shorter ttl, put several keys in one transaction, or use more stores"
+                )
+            }
+            Request::LeaseGrant(_) if leases >= SLEEPING_LEASES => {
                 format!("has {SLEEPING_LEASES} leases; attach several keys to one lease")
             }
             _ if request.changes_members() => "is a cluster of one member".into(),
@@ -176,8 +182,7 @@ impl Writer<'_> {
         if !needs_space(request) {
             return true;
         }
-        let size =
-            self.state.store.bytes() + check::request_bytes(request) as u64 + WRITE_OVERHEAD_BYTES;
+        let size = self.state.store.bytes() + quota::write_bytes(request);
         self.space.admits_write(size, self.local.config.limits.quota_bytes)
     }
 

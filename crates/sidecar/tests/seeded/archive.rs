@@ -177,7 +177,7 @@ impl World {
             }
             5 | 6 => {
                 let id = self.leases.len() as i64 + 1;
-                self.call(LeaseGrantRequest { id, ttl: 1_000_000 }).await.unwrap();
+                self.call(LeaseGrantRequest::new(id, 1_000_000)).await.unwrap();
                 self.leases.insert(id, now_ms());
             }
             _ => self.write().await,

@@ -76,6 +76,7 @@ pub(crate) fn start(
             step_rows: 200,
             job_steps: 4,
             reserve_bytes: 0,
+            resumes_copy: false,
         };
         let opened = Opened::open(directory.clone(), log, store, node::generation).unwrap();
         let config = config(own, all.len(), rng);

@@ -125,6 +125,7 @@ impl Member {
             step_rows: 200,
             job_steps: 4,
             reserve_bytes: 0,
+            resumes_copy: false,
         };
         let opened = Opened::open(directory.clone(), log, store, node::generation).expect("open");
         let mut node = Node::new(config, 0, &opened.recovered, opened.base.clone()).expect("start");

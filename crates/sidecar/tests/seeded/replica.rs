@@ -271,7 +271,7 @@ fn each_key_with_a_lease_can_expire_after_a_cutover() {
             let cluster = with_keys();
             let pair = loaded(&cluster, 1).await;
             cluster.state().change(|store| {
-                store.grant(&LeaseGrantRequest { id: 9, ttl: 30 }).expect("grant");
+                store.grant(&LeaseGrantRequest::new(9, 30)).expect("grant");
                 store.put(&PutRequest { lease: 9, ..put("lock", 1) }).expect("put");
             });
             pair.read(false).await.expect("the key arrives");
@@ -306,7 +306,7 @@ fn a_cutover_is_withdrawn_if_its_alarm_stops_no_write() {
 fn a_cutover_takes_over_the_leases_as_they_are_behind_the_fence() {
     let grant = |id, ttl| {
         move |store: &mut mvcc::Store| {
-            store.grant(&LeaseGrantRequest { id, ttl }).expect("grant");
+            store.grant(&LeaseGrantRequest::new(id, ttl)).expect("grant");
         }
     };
     let end = |id| {

@@ -177,7 +177,7 @@ impl Operator {
     fn write(&mut self, machine: &str) -> Request {
         let unique = format!("{machine}-{}", self.last_id);
         match self.random.between(0, 20) {
-            0 | 1 => LeaseGrantRequest { id: self.last_id.cast_signed() + 1, ttl: 100_000 }.into(),
+            0 | 1 => LeaseGrantRequest::new(self.last_id.cast_signed() + 1, 100_000).into(),
             2 | 3 => AuthRoleAddRequest { name: unique }.into(),
             4 => {
                 let revision = self.cluster.report(machine).map_or(1, |report| report.revision);

@@ -77,7 +77,7 @@ impl Leases {
             let new = Lease { ttl_ms: ttl * 1000, until: 0, revoked: false, ended: None };
             self.by_id.insert(lease, new);
             self.pending.insert(id, (lease, now));
-            return LeaseGrantRequest { id: lease, ttl: ttl.cast_signed() }.into();
+            return LeaseGrantRequest::new(lease, ttl.cast_signed()).into();
         };
         let put = |key: &str| {
             let (key, value) = (key.to_owned().into(), format!("v{id}").into());

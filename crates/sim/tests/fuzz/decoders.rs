@@ -133,8 +133,13 @@ pub(crate) fn snapshots() -> Vec<Vec<u8>> {
     inputs
 }
 
-const OPTIONS: StoreWorkerOptions =
-    StoreWorkerOptions { cache_bytes: 256 * 1024, step_rows: 100, job_steps: 4, reserve_bytes: 0 };
+const OPTIONS: StoreWorkerOptions = StoreWorkerOptions {
+    cache_bytes: 256 * 1024,
+    step_rows: 100,
+    job_steps: 4,
+    reserve_bytes: 0,
+    resumes_copy: false,
+};
 
 fn run_job(store_worker: &mut StoreWorker<MemDirectory>, job: Job) -> Done {
     store_worker.begin(job);

@@ -282,7 +282,7 @@ async fn watch(key: &api::Bytes, watches: usize, connection: Connection) -> Resu
 /// Grants a lease, and opens a stream that keeps it alive.
 async fn keep_alive(connection: Connection) -> Result<Workload> {
     let mut client = LeaseClient::new(connection);
-    let id = client.lease_grant(pb::LeaseGrantRequest { ttl: 60, id: 0 }).await?.into_inner().id;
+    let id = client.lease_grant(pb::LeaseGrantRequest::new(0, 60)).await?.into_inner().id;
     let (requests, receiver) = mpsc::unbounded_channel();
     requests.send(pb::LeaseKeepAliveRequest { id })?;
     let mut answers =

@@ -16,7 +16,7 @@ const NO_SPACE: &str = "etcdserver: mvcc: database space exceeded";
 #[tokio::test]
 async fn an_expired_lease_takes_its_keys_from_all_members() -> Result<(), kvorum::Error> {
     let cluster = Cluster::start().await?;
-    let grant = pb::LeaseGrantRequest { ttl: 600, id: 0 };
+    let grant = pb::LeaseGrantRequest::new(0, 600);
     let granted = LeaseClient::new(cluster.channel("m2")).lease_grant(grant).await;
     let lease = granted.expect("a lease").get_ref().id;
     cluster.kv("m2").put(pb::PutRequest { lease, ..put("k", "v") }).await.expect("put");

@@ -27,7 +27,7 @@ struct Lock {
 
 async fn lock(cluster: &Cluster) -> Result<Lock> {
     let channel = Channel::from_shared(cluster.endpoints()[0].clone())?.connect().await?;
-    let grant = pb::LeaseGrantRequest { ttl: 600, id: 0 };
+    let grant = pb::LeaseGrantRequest::new(0, 600);
     let lease = LeaseClient::new(channel.clone()).lease_grant(grant).await?.get_ref().id;
     let request = LockRequest { name: "lock".into(), lease };
     let key = LockClient::new(channel.clone()).lock(request).await?.into_inner().key;

@@ -1,0 +1,75 @@
+//! How a sleeping member, which has no operator, deals with its quota: it disarms NOSPACE once it
+//! has room again, and may give up history to make room.
+
+use api::kv::CompactionRequest;
+use api::maintenance::{AlarmAction, AlarmRequest, AlarmType};
+use api::session::Request;
+use mvcc::check;
+
+use super::Running;
+use crate::alarms::needs_space;
+use crate::local::Local;
+use crate::replicated::Replicated;
+use crate::waiting::Until;
+
+/// The overhead that etcd's quota check adds to each write, besides key and value.
+const WRITE_OVERHEAD_BYTES: u64 = 256;
+
+/// A store has room again once this part of its quota is free, or [`ROOM_BYTES`].
+const ROOM_DIVISOR: u64 = 16;
+const ROOM_BYTES: u64 = 1024 * 1024;
+
+/// The bytes of the quota that a write needs.
+pub(super) fn write_bytes(request: &Request) -> u64 {
+    check::request_bytes(request) as u64 + WRITE_OVERHEAD_BYTES
+}
+
+fn has_room(local: &Local, state: &Replicated) -> bool {
+    let quota = local.config.limits.quota_bytes;
+    state.store.bytes() + (quota / ROOM_DIVISOR).clamp(WRITE_OVERHEAD_BYTES, ROOM_BYTES) <= quota
+}
+
+/// Whether the member gives up history for a write that does not fit, and has some left.
+pub(crate) fn makes_room_for(request: &Request, local: &Local, state: &Replicated) -> bool {
+    if !local.sleeps.is_some_and(|retention| retention.yields_to_quota) || !needs_space(request) {
+        return false;
+    }
+    let (store, quota) = (&state.store, local.config.limits.quota_bytes);
+    let bytes = write_bytes(request);
+    let is_refused = store.bytes() + bytes > quota || state.alarms.has(AlarmType::NoSpace);
+    let has_history = store.revision() > store.compact_revision().max(1) || is_compacting(state);
+    is_refused && bytes <= quota && has_history
+}
+
+fn is_compacting(state: &Replicated) -> bool {
+    let revision = state.store.compact_revision();
+    revision > 0 && !state.is_purged(revision)
+}
+
+/// The compaction of the older half of the history, if the store is full or `is_wanted`, and may
+/// give up history.
+pub(super) fn early_compaction(
+    local: &Local,
+    state: &Replicated,
+    is_wanted: bool,
+) -> Option<Request> {
+    let (oldest, newest) = (state.store.compact_revision().max(1), state.store.revision());
+    let is_full = state.alarms.has(AlarmType::NoSpace) && !has_room(local, state);
+    let is_due = local.sleeps?.yields_to_quota && (is_wanted || is_full);
+    let revision = newest - (newest - oldest) / 2;
+    (is_due && newest > oldest && !is_compacting(state))
+        .then(|| CompactionRequest { revision, physical: false }.into())
+}
+
+impl Running {
+    /// The request that disarms an alarm NOSPACE, if there is room again.
+    pub(crate) fn disarmament(&self, local: &Local, state: &Replicated) -> Option<Request> {
+        let member_id = state.alarms.member_with(AlarmType::NoSpace)?;
+        // A refused write is answered only when it finds the alarm.
+        let mut waits = self.waiting.waits.iter();
+        let is_awaited = waits.any(|wait| matches!(wait.until, Until::NoSpaceAlarm));
+        let (action, alarm) = (AlarmAction::Deactivate.into(), AlarmType::NoSpace.into());
+        (has_room(local, state) && !self.space.is_short() && !is_awaited)
+            .then_some(Request::Alarm(AlarmRequest { action, member_id, alarm }))
+    }
+}
