@@ -2,6 +2,7 @@
 // what was flushed is there after a crash.
 
 import { SqlFiles } from '../../worker/package/cloudflare/object/files.js';
+import { Tables } from '../../worker/package/cloudflare/object/tables.js';
 
 const ROOM_BYTES = 1024 ** 3;
 const MAX_BYTES = 40_000;
@@ -9,6 +10,7 @@ const MAX_BYTES = 40_000;
 const same = (a, b) => a.length === b.length && a.every((byte, at) => byte === b[at]);
 
 export function play(sql, seed, steps) {
+  const tables = new Tables({ sql }).create();
   let state = seed;
   const random = (below) => {
     state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0;
@@ -19,7 +21,7 @@ export function play(sql, seed, steps) {
     next.set(bytes.subarray(0, length));
     return next;
   };
-  let handle = new SqlFiles(sql, ROOM_BYTES).open(`f${seed}`);
+  let handle = new SqlFiles(tables, ROOM_BYTES).open(`f${seed}`);
   let [expected, flushed] = [new Uint8Array(), new Uint8Array()];
   for (let step = 0; step < steps; step += 1) {
     const [at, length] = [random(MAX_BYTES), random(random(4) === 0 ? MAX_BYTES : 500)];
@@ -34,7 +36,7 @@ export function play(sql, seed, steps) {
         break;
       case 2:
         if (random(3) > 0) break;
-        handle = new SqlFiles(sql, ROOM_BYTES).open(`f${seed}`);
+        handle = new SqlFiles(tables, ROOM_BYTES).open(`f${seed}`);
         expected = flushed.slice();
         break;
       default: {
@@ -57,6 +59,6 @@ export function play(sql, seed, steps) {
   const others = rows();
   handle.write(new Uint8Array(MAX_BYTES).fill(1), { at: 0 });
   handle.flush();
-  new SqlFiles(sql, ROOM_BYTES).remove(`f${seed}`);
+  new SqlFiles(tables, ROOM_BYTES).remove(`f${seed}`);
   return rows() === others ? '' : `seed ${seed}: ${rows() - others} rows are left`;
 }

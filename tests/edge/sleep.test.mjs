@@ -110,7 +110,7 @@ scene('waking takes two rows and 2 MiB, and work at most 32', async (stage) => {
   assert.ok(bytes <= 32 * MIB, `${bytes}`);
 });
 
-scene('small members share instances, and keep their own data', async (stage) => {
+scene('small members share an instance, and keep their own data', async (stage) => {
   const { call, restart, rest } = await sleepers(stage);
   await restart();
   const names = Array.from({ length: 31 }, (_, index) => `store-${index}`);
@@ -120,7 +120,7 @@ scene('small members share instances, and keep their own data', async (stage) =>
   }
   for (const name of names)
     assert.equal((await call(name, 'ask', 'kv/range', ALL)).kvs[0].value, btoa(name));
-  assert.equal((await rest()).memories.length, 2);
+  assert.equal((await rest()).memories.length, 1);
 });
 
 scene('files stay within the size of their database, and not in memory', async (stage) => {

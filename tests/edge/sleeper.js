@@ -2,6 +2,7 @@
 // host's timers, the rows that it reads and writes, and the memory of the module's instances.
 
 import { SqlFiles } from '../../worker/package/cloudflare/object/files.js';
+import { Tables } from '../../worker/package/cloudflare/object/tables.js';
 import { Host } from '../../worker/package/host/host.js';
 import { sharedInstance } from '../../worker/package/cloudflare/object/instances.js';
 import { instantiate } from '../../worker/package/generated/kvorum_worker.js';
@@ -35,7 +36,8 @@ export class Sleeper {
   async start({ now, databaseBytes = 9e9, ...options }) {
     this.#now = now;
     const wasm = await sharedInstance(() => instantiate(module));
-    const files = new SqlFiles({ exec: (...args) => this.#exec(...args) }, databaseBytes);
+    const sql = { exec: (...args) => this.#exec(...args) };
+    const files = new SqlFiles(new Tables({ sql }).create(), databaseBytes);
     const clock = {
       now: () => this.#now,
       setTimeout: (then) => this.#timers.add(then) && then,
@@ -73,7 +75,7 @@ export class Sleeper {
 
   // Fills a database of this size with one file, without a flush. Returns the size that it has then.
   fill(databaseBytes) {
-    const file = new SqlFiles(this.#sql, databaseBytes).open('file');
+    const file = new SqlFiles(new Tables({ sql: this.#sql }).create(), databaseBytes).open('file');
     const bytes = new Uint8Array(64 * 1024).fill(1);
     try {
       for (let at = 0; ; at += bytes.length) file.write(bytes, { at });
@@ -89,7 +91,7 @@ export class Sleeper {
     const rows = cursor.toArray();
     this.#seen.written += cursor.rowsWritten;
     if (query.includes('FROM pages')) this.#seen.read += rows.length;
-    return Object.assign(rows, { toArray: () => rows, one: () => rows[0] });
+    return { toArray: () => rows };
   }
 
   #hear({ type, session, id, code, text }) {

@@ -12,6 +12,9 @@ import { shown } from './options.js';
  * @typedef {{ request_put?: Request, request_txn?: Request }} Operation
  */
 
+/** The field of a grant by which a store ends the lease with its last key. All others ignore it. */
+export const ENDS_WITH_KEYS = 'kvorum_ends_with_keys';
+
 /** @type {number[]} The codes of requests that had no effect. */
 const REFUSALS = [
   Code.InvalidArgument,
@@ -65,8 +68,8 @@ export async function withLeases(etcd, request, send, { signal }) {
     for (const put of puts(request)) {
       const { ttl } = put;
       if (ttl === undefined) continue;
-      if (!leases.has(ttl))
-        leases.set(ttl, (await etcd.call('lease/grant', { TTL: ttl }, { signal })).ID);
+      const grant = { TTL: ttl, [ENDS_WITH_KEYS]: true };
+      if (!leases.has(ttl)) leases.set(ttl, (await etcd.call('lease/grant', grant, { signal })).ID);
       put.lease = leases.get(ttl);
       delete put.ttl;
     }

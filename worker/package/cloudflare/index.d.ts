@@ -17,6 +17,8 @@ export interface StoreOptions {
   quotaBytes?: number;
   /** The history to keep: a time such as `'90m'` or `'7d'`, a number of revisions, or `'all'`. By default `'24h'`. */
   history?: string | number;
+  /** Whether a full store gives up history that `history` would keep, to take a write. By default false. */
+  compactWhenFull?: boolean;
   /** Where the store's changes are copied to. */
   archive?: ArchiveOptions;
 }

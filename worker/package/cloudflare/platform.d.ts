@@ -14,8 +14,9 @@ declare module '*.wasm' {
 }
 
 interface ObjectState {
+  id: { toString(): string };
   storage: {
-    sql: { exec(query: string, ...values: unknown[]): Iterable<any> };
+    sql: { exec(query: string, ...values: unknown[]): { toArray(): any[] } };
     transactionSync(work: () => void): void;
     sync(): Promise<void>;
     getAlarm(): Promise<number | null>;

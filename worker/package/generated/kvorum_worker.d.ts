@@ -10,6 +10,10 @@ export interface Exports {
   Disk: { onFiles(files: object): { free(): void }; inMemory(): { free(): void } };
   Restore: new (options: object, disk: object) => Restore;
   beginLog(options: object, disk: object, digest: bigint): void;
+  heapBytes(): number;
+  Upkeep: { None: number; Compaction: number; Defragmentation: number };
+  /** Set by `Host` after a panic. */
+  hasCrashed?: boolean;
 }
 
 /** Makes an instance of the module. */

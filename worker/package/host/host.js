@@ -298,7 +298,7 @@ export class Host {
   #links = []; // by the numbers that the member knows them by
   #peers = new Map(); // the newest link to each peer, by the name that it was added with
   #timers = { tick: 0, sync: 0, work: 0 };
-  #events = new MessageChannel();
+  #events = null; // made at its first use: older compatibility dates of Workers have no such class
   #due = { sync: false, tick: false, turn: false, work: false };
   #wakesAt = 0; // when the timer of the next tick is due
   // Between the links and the member, while somebody plays with it: see stage.js.
@@ -323,13 +323,16 @@ export class Host {
     };
     this.#clock = options.clock ?? (options.sleeps ? WALL : SYSTEM);
     for (const url of [options.relay || []].flat()) this.#add(Relay, url);
-    this.#events.port1.onmessage = ({ data }) => this.#take(data);
-    // In Node ports keep a process alive. What is awaited does so anyhow.
-    this.#events.port1.unref?.();
   }
 
   get runs() {
     return this.#member !== null;
+  }
+
+  // The long work of a member that sleeps: see cloudflare/store/upkeep.js.
+  get upkeep() {
+    const member = this.#module.hasCrashed ? null : this.#member;
+    return { kind: member?.upkeep(), finishedJobs: member?.finishedJobs() };
   }
 
   // Starts the member on its disk. Throws if that cannot be.
@@ -483,9 +486,16 @@ export class Host {
     return member;
   }
 
+  // As `shut`, but leaves the timers and links, which only their own Durable Object may touch.
+  abandon() {
+    const member = this.#member;
+    this.#member = null;
+    return member;
+  }
+
   // Ends the port that would keep a process alive.
   close() {
-    this.#events.port1.close();
+    this.#events?.port1.close();
   }
 
   #now() {
@@ -617,8 +627,16 @@ export class Host {
     // The platform of a member that sleeps joins syncs by itself.
     const isAtOnce = what === 'sync' && this.#options.sleeps;
     const soon = this.#clock.soon ?? (isAtOnce ? queueMicrotask : globalThis.setImmediate);
-    if (soon) soon(() => this.#take(what));
-    else this.#events.port2.postMessage(what);
+    if (soon) soon(() => this.#take(what), what);
+    else this.#post(what);
+  }
+
+  #post(what) {
+    if (!this.#events) {
+      this.#events = new MessageChannel();
+      this.#events.port1.onmessage = ({ data }) => this.#take(data);
+    }
+    this.#events.port2.postMessage(what);
   }
 
   #take(what) {

@@ -9,6 +9,7 @@ import { DurableObject } from 'cloudflare:workers';
 import { startHost } from '../../host/lifecycle.js';
 import { Consoles } from '../object/consoles.js';
 import { SqlFiles } from '../object/files.js';
+import { Tables } from '../object/tables.js';
 import { invited } from '../../host/host.js';
 import { hostWithServices } from '../object/hosting.js';
 import { loadMember } from '../object/modules.js';
@@ -96,7 +97,8 @@ export class Member extends DurableObject {
     // Objects share a thread, but no instance of the module: what one does to its own is its own.
     const wasm = await loadMember();
     try {
-      const files = new SqlFiles(ctx.storage.sql, bytesOf(env, 'DATABASE_BYTES') ?? DATABASE_BYTES);
+      const tables = new Tables(ctx.storage).create();
+      const files = new SqlFiles(tables, bytesOf(env, 'DATABASE_BYTES') ?? DATABASE_BYTES);
       const options = { ...optionsOf(env, name), files };
       const { host, services } = hostWithServices(wasm, options, (message) => this.#tell(message));
       [this.#host, this.#services] = [host, services];

@@ -3,10 +3,8 @@
 // flush waits for it outside of here: the platform holds all that an object says until its rows are
 // durable, and ends the object if they cannot be.
 
-const PAGE_BYTES = 4096;
-// The number of a page's row is that of its file times this, and its place there: a file may have a
-// terabyte.
-const FILE_PAGES = 2 ** 28;
+import { FILE_PAGES, PAGE_BYTES } from './tables.js';
+
 // Pages of a file that stay in memory after they were written.
 const KEPT_PAGES = 16;
 // A file with this many changed pages is saved before its flush: the copy of a store has none.
@@ -15,10 +13,6 @@ const CHANGED_PAGES = 1024;
 const FILES_PART = 6 / 7;
 // The part that logs may take besides, so that deletions still work when the files are full.
 const LOGS_PART = 1 / 64;
-
-const removePages = (sql, from, to) => {
-  sql.exec('DELETE FROM pages WHERE id >= ? AND id < ?', from, to);
-};
 
 // A page without the zeros at its end.
 function trimmed(page) {
@@ -31,7 +25,6 @@ function trimmed(page) {
 // The methods of a `FileSystemSyncAccessHandle` that the module calls.
 class Handle {
   #files;
-  #sql;
   #name;
   // A new file has no row and no id until it is saved.
   #id;
@@ -44,14 +37,19 @@ class Handle {
   #pages = new Map();
   #changed = new Set();
 
-  constructor(files, sql, name, { id, size = 0 } = {}) {
+  constructor(files, name, { id, size = 0 } = {}) {
     this.#name = name;
     this.#files = files;
-    this.#sql = sql;
     this.#id = id;
     this.#size = size;
     this.#savedSize = size;
     this.#savedPages = Math.ceil(size / PAGE_BYTES);
+    if (id !== undefined && files.tables.hasGarbage) this.#savedPages = files.tables.pageCount(id);
+  }
+
+  // redb reads no page that it has not written, so its file may grow over garbage.
+  get #isStore() {
+    return this.#name.startsWith('store-');
   }
 
   read(into, { at }) {
@@ -65,8 +63,7 @@ class Handle {
     const saved = Math.min(end, this.#savedPages);
     into.fill(0, 0, length);
     if (first < saved) {
-      const rows = this.#sql.exec(
-        'SELECT data, id FROM pages WHERE id >= ? AND id < ?', this.#row(first), this.#row(saved));
+      const rows = this.#files.tables.pages(this.#row(first), this.#row(saved));
       for (const { data, id } of rows) place(id - this.#row(0), new Uint8Array(data));
     }
     for (let number = first; number < end; number += 1) {
@@ -111,23 +108,25 @@ class Handle {
   }
 
   flush() {
-    if (!this.#files.isOpening || !this.#name.startsWith('store-')) this.#saveAll();
+    if (!this.#files.isOpening || !this.#isStore) this.#saveAll();
   }
 
   #saveAll() {
+    const { tables } = this.#files;
+    if (!tables.exist) return;
     if (this.#id === undefined) {
-      const insert = 'INSERT INTO files (name, size) VALUES (?, ?) RETURNING id';
-      this.#id = this.#sql.exec(insert, this.#name, this.#size).one().id;
+      this.#id = tables.addFile(this.#name, this.#size);
       this.#savedSize = this.#size;
     }
     if (this.#cut < FILE_PAGES) {
-      removePages(this.#sql, this.#row(this.#cut), this.#row(FILE_PAGES));
+      const isClean = tables.cut(this.#id, this.#cut, this.#isStore);
+      if (!isClean) this.#savedPages = tables.pageCount(this.#id);
       this.#cut = FILE_PAGES;
     }
     for (const number of this.#changed) this.#save(number, this.#pages.get(number));
     this.#changed.clear();
     if (this.#size !== this.#savedSize) {
-      this.#sql.exec('UPDATE files SET size = ? WHERE id = ?', this.#size, this.#id);
+      tables.setSize(this.#id, this.#size);
       this.#savedSize = this.#size;
     }
     this.#forget();
@@ -173,7 +172,7 @@ class Handle {
     if (known) return known;
     const page = this.#fresh(number);
     if (number < this.#savedPages) {
-      const [row] = this.#sql.exec('SELECT data FROM pages WHERE id = ?', this.#row(number));
+      const [row] = this.#files.tables.pages(this.#row(number), this.#row(number + 1));
       if (row) page.set(new Uint8Array(row.data));
     }
     return page;
@@ -189,16 +188,16 @@ class Handle {
   #save(number, page) {
     const data = trimmed(page);
     if (data.length > 0) {
-      this.#sql.exec('INSERT OR REPLACE INTO pages VALUES (?, ?)', this.#row(number), data);
+      this.#files.tables.setPage(this.#row(number), data);
       this.#savedPages = Math.max(this.#savedPages, number + 1);
     } else if (number < this.#savedPages) {
-      this.#sql.exec('DELETE FROM pages WHERE id = ?', this.#row(number));
+      this.#files.tables.removePage(this.#row(number));
     }
   }
 }
 
 export class SqlFiles {
-  #sql;
+  #tables;
   #room;
   // The bytes that logs may take beyond the room.
   logRoom;
@@ -206,13 +205,26 @@ export class SqlFiles {
 
   // `bytes` are the most that the database may have: less than the platform gives, as an object whose
   // database is full could not even say so.
-  constructor(sql, bytes) {
-    this.#sql = sql;
-    sql.exec('CREATE TABLE IF NOT EXISTS files (id INTEGER PRIMARY KEY, name TEXT, size INTEGER)');
-    sql.exec('CREATE TABLE IF NOT EXISTS pages (id INTEGER PRIMARY KEY, data BLOB)');
-    const { size } = sql.exec('SELECT coalesce(sum(size), 0) AS size FROM files').one();
+  constructor(tables, bytes) {
+    this.#tables = tables;
+    const size = tables.files().reduce((sum, file) => sum + file.size, 0);
     this.#room = Math.floor(bytes * FILES_PART) - size;
     this.logRoom = bytes * LOGS_PART + Math.max(0, -this.#room);
+  }
+
+  get tables() {
+    if (!this.#tables) throw new Error('the files are detached from their object');
+    return this.#tables;
+  }
+
+  // Lets files that are only in memory so far be saved, at their next flush.
+  attach(tables) {
+    this.#tables = tables;
+  }
+
+  // Lets all further calls fail, as after a crash.
+  detach() {
+    this.#tables = undefined;
   }
 
   // Runs `open`, which starts a member. redb writes to the store's file on opening it, and nothing
@@ -228,23 +240,22 @@ export class SqlFiles {
   }
 
   names() {
-    return [...this.#sql.exec('SELECT name FROM files')].map(({ name }) => name);
+    return this.tables.files().map(({ name }) => name);
   }
 
   open(name) {
-    return new Handle(this, this.#sql, name, this.#find(name));
+    return new Handle(this, name, this.tables.find(name));
   }
 
   remove(name) {
-    const { id, size } = this.#find(name) ?? {};
+    const { id, size } = this.tables.find(name) ?? {};
     if (id === undefined) return;
-    removePages(this.#sql, id * FILE_PAGES, (id + 1) * FILE_PAGES);
-    this.#sql.exec('DELETE FROM files WHERE id = ?', id);
+    this.tables.removeFile(id);
     this.resized(size, 0);
   }
 
   rename(from, to) {
-    this.#sql.exec('UPDATE files SET name = ? WHERE name = ?', to, from);
+    this.tables.rename(from, to);
   }
 
   // A file takes room, with `extra` bytes beyond it at most, or gives some back.
@@ -254,9 +265,5 @@ export class SqlFiles {
         'QuotaExceededError');
     }
     this.#room -= to - from;
-  }
-
-  #find(name) {
-    return this.#sql.exec('SELECT id, size FROM files WHERE name = ?', name).toArray()[0];
   }
 }

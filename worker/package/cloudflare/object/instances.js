@@ -1,27 +1,22 @@
-// Stores of one isolate share instances of the node's module: an instance takes more than a
-// megabyte, and a small store in it a tenth of that.
-//
-// The platform evicts an object without notice, so its memory in an instance is never freed. An
-// instance therefore takes a limited number of starts, and is collected with the last of its stores.
+// The stores of one isolate share one instance of the member's module: an instance takes more than a
+// megabyte, and a small store in it a tenth of that. store/memory.js bounds their heap.
 
-const STARTS = 16;
+/** @typedef {import('../../generated/kvorum_worker.js').Exports} Wasm */
 
-/** @type {{ wasm: object, starts: number } | undefined} */
-let newest;
+/** @type {Wasm | undefined} */
+let shared;
+
+/** The shared instance, unless there is none yet, or it has crashed. */
+export const currentInstance = () => (shared?.hasCrashed ? undefined : shared);
 
 /**
- * An instance for the start of one store.
+ * The instance for the start of a store.
  *
- * @template {object} Wasm
  * @param {() => Promise<Wasm>} instantiate makes a new instance
- * @returns {Promise<Wasm>}
  */
 export async function sharedInstance(instantiate) {
-  // `Host` sets `hasCrashed` on an instance after a panic.
-  if (!newest || newest.starts >= STARTS || 'hasCrashed' in newest.wasm) {
-    const wasm = await instantiate();
-    newest = { wasm, starts: 0 };
-  }
-  newest.starts += 1;
-  return /** @type {Wasm} */ (newest.wasm);
+  // An object cannot await another one's promise, so two may each make an instance. One is dropped.
+  const made = currentInstance() ?? (await instantiate());
+  shared = currentInstance() ?? made;
+  return shared;
 }

@@ -100,7 +100,7 @@ export class Archive {
   upload() {
     this.#planRetry();
     const upload = Promise.resolve(this.#uploading).then(() =>
-      this.#running.unlessStopped(this.#upload()),
+      this.#running.upload(() => this.#upload()),
     );
     const uploading = upload
       .catch(() => {})

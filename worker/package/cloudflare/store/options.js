@@ -9,6 +9,8 @@ import { checkOptions, shown } from '../../client/options.js';
 const QUOTA_BYTES = 2 * 1024 ** 3;
 /** @type {Record<string, number>} */
 const UNIT_MS = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+/** @type {Record<string, boolean>} */
+const FLAGS = { true: true, false: false };
 
 /** @param {Record<string, any>} env @returns {StoreOptions} */
 export function optionsOfVariables(env) {
@@ -18,6 +20,7 @@ export function optionsOfVariables(env) {
   return {
     quotaBytes: numeric('QUOTA_BYTES'),
     history: numeric('HISTORY'),
+    compactWhenFull: FLAGS[value('COMPACT_WHEN_FULL')] ?? value('COMPACT_WHEN_FULL'),
     archive: value('ARCHIVE') && {
       url: value('ARCHIVE'),
       interval: value('ARCHIVE_INTERVAL'),
@@ -31,15 +34,20 @@ export function optionsOfVariables(env) {
 export function settingsOf(options) {
   if (options instanceof Promise)
     throw new TypeError('the method options of a Store must not be async');
-  checkOptions('a Store', options, ['quotaBytes', 'history', 'archive']);
-  const { quotaBytes = QUOTA_BYTES, history = '24h', archive } = options;
+  checkOptions('a Store', options, ['quotaBytes', 'history', 'compactWhenFull', 'archive']);
+  const { quotaBytes = QUOTA_BYTES, history = '24h', compactWhenFull = false, archive } = options;
   if (!Number.isSafeInteger(quotaBytes) || quotaBytes < 1 || quotaBytes > QUOTA_BYTES) {
     throw new RangeError(
       `a store's quota is a number of bytes up to ${QUOTA_BYTES}, and not ${shown(quotaBytes)}`,
     );
   }
+  if (typeof compactWhenFull !== 'boolean') {
+    throw new TypeError(
+      `a store's compactWhenFull is true or false, and not ${shown(compactWhenFull)}`,
+    );
+  }
   return {
-    limits: { quotaBytes, ...historyOf(history) },
+    limits: { quotaBytes, compactWhenFull, ...historyOf(history) },
     archive: archive ? archiveOf(archive) : undefined,
   };
 }

@@ -1,4 +1,11 @@
-// What a store keeps beside its member's files, in one row.
+// What a store keeps beside its member's files, in the table `kvorum_store`. The names of all its
+// tables begin with `kvorum_`; the others are the application's.
+
+import { FILES_COLUMNS, PAGES_COLUMNS, Tables } from '../object/tables.js';
+
+const PREFIX = 'kvorum_';
+/** The ids of the rows. */
+const [FIELDS, UPKEEP] = [1, 2];
 
 /**
  * @typedef {object} Fields
@@ -7,6 +14,10 @@
  * @property {string} secret proves to which prefix a lease belongs
  * @property {number} archived the revision up to which the archive has all changes
  * @property {number | null} uploadAt the time of the next upload, if changes wait for one
+ *
+ * @typedef {object} UpkeepRecord
+ * @property {number} attempts 0 at rest; during long work, one more than its alarms without progress
+ * @property {boolean} defragments whether a defragmentation is asked for
  */
 
 /** @param {string} name @returns {Fields} */
@@ -18,16 +29,82 @@ export const newFields = (name) => ({
   uploadAt: null,
 });
 
+/** @param {ObjectState} ctx */
+export const tablesOf = (ctx) => new Tables(ctx.storage, { prefix: PREFIX, isSwept: true });
+
 /** @param {ObjectState} ctx @returns {Fields | undefined} */
-export function readFields({ storage: { sql } }) {
-  const [table] = sql.exec("SELECT 1 FROM sqlite_master WHERE name = 'kvorum_store'");
-  const [row] = table ? sql.exec('SELECT fields FROM kvorum_store') : [];
-  return row && JSON.parse(row.fields);
-}
+export const readFields = (ctx) => readRow(ctx, FIELDS);
 
 /** @param {ObjectState} ctx @param {Fields} fields */
-export function writeFields({ storage: { sql } }, fields) {
-  sql.exec('CREATE TABLE IF NOT EXISTS kvorum_store (id INTEGER PRIMARY KEY, fields TEXT)');
-  sql.exec('INSERT OR REPLACE INTO kvorum_store VALUES (1, ?)', JSON.stringify(fields));
-  return fields;
+export function writeFields(ctx, fields) {
+  ctx.storage.sql.exec(
+    'CREATE TABLE IF NOT EXISTS kvorum_store (id INTEGER PRIMARY KEY, record TEXT)',
+  );
+  writeRow(ctx, FIELDS, fields);
+}
+
+/** Replaces all that the table has, whatever its format. @param {ObjectState} ctx @param {Fields} fields */
+export function replaceFields(ctx, fields) {
+  ctx.storage.sql.exec('DROP TABLE IF EXISTS kvorum_store');
+  writeFields(ctx, fields);
+}
+
+/** @param {ObjectState} ctx @returns {UpkeepRecord} */
+export const readUpkeep = (ctx) => readRow(ctx, UPKEEP) ?? { attempts: 0, defragments: false };
+
+/** Saves the record, if the store exists. @param {ObjectState} ctx @param {UpkeepRecord} record */
+export function writeUpkeep(ctx, record) {
+  if (readFields(ctx)) writeRow(ctx, UPKEEP, record);
+}
+
+/** The statement that has created a table. @param {ObjectState} ctx @param {string} table @returns {string | undefined} */
+export const schemaOf = (ctx, table) =>
+  ctx.storage.sql.exec('SELECT sql FROM sqlite_master WHERE name = ?', table).toArray()[0]?.sql;
+
+/**
+ * Renames the tables of a store of version 0.1, `files` and `pages`. It also renames the column
+ * `fields`, so that version 0.1 fails on the store, and does not take it for an empty one.
+ *
+ * @param {ObjectState} ctx
+ */
+export function migrate(ctx) {
+  const { sql } = ctx.storage;
+  if (!schemaOf(ctx, 'kvorum_store')?.includes('fields')) return;
+  const tables = Object.entries({ files: FILES_COLUMNS, pages: PAGES_COLUMNS }).flatMap(
+    ([name, columns]) => {
+      const schema = schemaOf(ctx, name);
+      return schema ? [{ name, isOurs: schema === `CREATE TABLE ${name} ${columns}` }] : [];
+    },
+  );
+  const ours = tables.filter(({ isOurs }) => isOurs);
+  const foreign = tables.find(({ isOurs }) => !isOurs);
+  const hasRows = (/** @type {{ name: string }} */ { name }) =>
+    sql.exec(`SELECT 1 FROM ${name} LIMIT 1`).toArray().length > 0;
+  if (foreign && ours.some(hasRows)) {
+    throw new Error(
+      `kvorum: version 0.1 has written this store into the application's table "${foreign.name}". ` +
+        'Nothing was changed: restore the store from a backup or an archive, or destroy it',
+    );
+  }
+  ctx.storage.transactionSync(() => {
+    for (const { name } of ours) {
+      // While the old column is there, only a restore that was cut off can have made this table.
+      sql.exec(`DROP TABLE IF EXISTS ${PREFIX}${name}`);
+      sql.exec(`ALTER TABLE ${name} RENAME TO ${PREFIX}${name}`);
+    }
+    sql.exec('ALTER TABLE kvorum_store RENAME COLUMN fields TO record');
+  });
+}
+
+/** @param {ObjectState} ctx @param {number} id */
+function readRow(ctx, id) {
+  if (!schemaOf(ctx, 'kvorum_store')?.includes('record')) return undefined;
+  const [row] = ctx.storage.sql.exec('SELECT record FROM kvorum_store WHERE id = ?', id).toArray();
+  return row && JSON.parse(row.record);
+}
+
+/** @param {ObjectState} ctx @param {number} id @param {object} record */
+function writeRow(ctx, id, record) {
+  const insert = 'INSERT OR REPLACE INTO kvorum_store VALUES (?, ?)';
+  ctx.storage.sql.exec(insert, id, JSON.stringify(record));
 }

@@ -6,7 +6,7 @@
 import { Code, EtcdError } from '../../client/error.js';
 import { RESTORED_FILE } from '../../generated/constants.js';
 import { sidecarFor } from './archive.js';
-import { newFields, readFields, writeFields } from './record.js';
+import { newFields, replaceFields, schemaOf } from './record.js';
 import { memberOptions, openFiles } from './running.js';
 import { loadMember, loadSidecar } from '../object/modules.js';
 
@@ -74,28 +74,43 @@ export const fromArchive =
     );
   };
 
-/** Removes the files of a restore that has failed, or was cut off. @param {ObjectState} ctx */
-export function removeIncoming(ctx) {
-  const files = openFiles(ctx);
-  for (const name of [BACKUP, STORE]) files.remove(name);
+/**
+ * Removes the files of a restore that has failed, or was cut off. A store that did not exist before
+ * must not begin to cost, so its tables go once they are swept.
+ *
+ * @param {import('./running.js').Parts} parts
+ */
+export function removeIncoming({ ctx, tables, upkeep }) {
+  if (!tables.exist && !schemaOf(ctx, 'kvorum_files')) return;
+  const files = openFiles(tables.create());
+  for (const name of files.names()) if (name === BACKUP || name === STORE) files.remove(name);
+  if (tables.hasGarbage || files.names().length > 0 || schemaOf(ctx, 'kvorum_store')) return;
+  tables.drop();
+  // The table `_cf_METADATA` has only the alarm. Any other is the application's.
+  const others = "SELECT 1 FROM sqlite_master WHERE name != '_cf_METADATA'";
+  if (ctx.storage.sql.exec(others).toArray().length > 0) return;
+  ctx.storage.deleteAlarm();
+  ctx.storage.deleteAll();
+  upkeep.reset();
 }
 
 /**
  * Writes the new store's file. Returns the function that puts it in place of the files of a stopped
  * member, all or none of them.
  *
- * @param {ObjectState} ctx
+ * @param {import('./running.js').Parts} parts
  * @param {string} name
  * @param {import('./options.js').Settings} settings
  * @param {Source} source
  */
-export async function replacement(ctx, name, settings, source) {
+export async function replacement(parts, name, settings, source) {
+  const { ctx, tables } = parts;
   // The memory of an instance never shrinks, so the restore has one of its own.
   const wasm = await loadMember();
   const fields = newFields(name);
   const options = memberOptions(fields, settings);
-  removeIncoming(ctx);
-  const incoming = openFiles(ctx);
+  removeIncoming(parts);
+  const incoming = openFiles(tables.create());
   const store = new wasm.Restore(options, wasm.Disk.onFiles({ open: () => incoming.open(STORE) }));
   /** @type {bigint} */
   let digest;
@@ -103,17 +118,15 @@ export async function replacement(ctx, name, settings, source) {
     await source(store, incoming);
     digest = store.finish();
   } catch (error) {
-    removeIncoming(ctx);
-    // A store that did not exist before must not begin to cost.
-    if (!readFields(ctx)) await ctx.storage.deleteAll();
+    removeIncoming(parts);
     throw error;
   }
   return () =>
     ctx.storage.transactionSync(() => {
-      const files = openFiles(ctx);
+      const files = openFiles(tables);
       for (const file of files.names()) if (file !== STORE) files.remove(file);
       files.rename(STORE, RESTORED_FILE);
-      writeFields(ctx, fields);
+      replaceFields(ctx, fields);
       wasm.beginLog(options, wasm.Disk.onFiles(files), digest);
     });
 }

@@ -1,9 +1,11 @@
-// A store while it is awake: its member, and the alarm that wakes it again.
+// A store while it is awake: its member, with the sockets and the archive that depend on it.
 
 import { Code, EtcdError } from '../../client/error.js';
 import { hostWithServices } from '../object/hosting.js';
+import { ENDS_WITH_KEYS } from '../../client/ttl.js';
 import { Archive } from './archive.js';
-import { resultOf } from './calls.js';
+import { parseRequest, resultOf } from './calls.js';
+import { newFields, readFields, tablesOf, writeFields } from './record.js';
 import { confineAnswer, confineRequest } from './scope.js';
 import { endHost, startHost } from '../../host/lifecycle.js';
 import { Consoles } from '../object/consoles.js';
@@ -11,6 +13,7 @@ import { SqlFiles } from '../object/files.js';
 import { sharedInstance } from '../object/instances.js';
 import { loadMember } from '../object/modules.js';
 import { Sockets } from './sockets.js';
+import { transfer } from './transfers.js';
 
 /** @typedef {import('./calls.js').Caller} Caller */
 /** @typedef {import('./options.js').Settings} Settings */
@@ -20,13 +23,21 @@ import { Sockets } from './sockets.js';
 const DATABASE_BYTES = 9e9;
 /** The session of all calls in `Services`. */
 const CALLS = 1;
-const STOPPED = { code: Code.Unavailable, text: 'kvorum: the store is being restored or deleted' };
+const STOPPED = { code: Code.Unavailable, text: 'kvorum: the store has stopped, to start again' };
 /** The calls that may change what an archive holds. */
 const WRITES =
   /\/(put|deleterange|txn|compaction|grant|revoke|unlock|proclaim|resign|add|delete|changepw|enable|disable)$/;
 
-/** @param {ObjectState} ctx */
-export const openFiles = (ctx) => new SqlFiles(ctx.storage.sql, DATABASE_BYTES);
+/** The calls that create no store: reads, and writes that find nothing in an empty one. */
+const READS = /^\/(health|version)$|\/(range|status|leases|timetolive|leader|list|hash|hashkv)$/;
+const IDLE_WRITES = /\/(deleterange|keepalive|revoke|unlock|resign)$/;
+/** What such writes may add to the log of a store that is only in memory. It must stay one file. */
+const [IDLE_BYTES, ENTRY_BYTES] = [16 * 1024, 256];
+const GRANT = '/v3/lease/grant';
+const LEASE_EXISTS = 'etcdserver: lease already exists';
+
+/** @param {import('../object/tables.js').Tables} tables */
+export const openFiles = (tables) => new SqlFiles(tables, DATABASE_BYTES);
 
 /** @param {Fields} fields @param {Settings} settings */
 export const memberOptions = ({ token }, { limits, archive }) => ({
@@ -40,56 +51,99 @@ export const memberOptions = ({ token }, { limits, archive }) => ({
   ...limits,
 });
 
+/**
+ * @typedef {object} Parts the parts of an object that outlast its member
+ * @property {ObjectState} ctx
+ * @property {Record<string, any>} env
+ * @property {import('../object/tables.js').Tables} tables
+ * @property {import('./upkeep.js').Upkeep} upkeep
+ * @property {import('./memory.js').Resident} resident
+ */
+
+/** The path for the member, which reads no field that etcd lacks. @param {string} path @param {string} body */
+function memberPath(path, body) {
+  const isMarked = path === GRANT && body.includes(ENDS_WITH_KEYS);
+  return isMarked && parseRequest(body)[ENDS_WITH_KEYS] === true ? `${path}?ends-with-keys` : path;
+}
+
 export class Running {
   /** @type {Archive | undefined} */
   archive;
-  /** @type {number | null} The time of the object's alarm. */
-  #alarmAt;
+  /** Whether the member was freed for another store. Its object still has to call `stop`. */
+  isEvicted = false;
+  #parts;
+  #files;
+  /** Whether the object has the store's record. Until then the store is only in memory. */
+  #exists;
+  #idleBytes = 0;
   /** @type {Promise<Consoles> | undefined} */
   #consoles;
   /** @type {Set<(error: Error) => void>} Who must hear if the member stops. */
   #dependents = new Set();
 
   /**
-   * @param {ObjectState} ctx
-   * @param {Record<string, any>} env
-   * @param {Fields} fields
+   * @param {Parts} parts
+   * @param {string} name
    * @param {Settings} settings
    */
-  static async start(ctx, env, fields, settings) {
-    const wasm = await sharedInstance(loadMember);
-    return new Running(ctx, env, fields, settings, wasm, await ctx.storage.getAlarm());
+  static async start(parts, name, settings) {
+    await parts.upkeep.load();
+    return new Running(parts, name, settings, await sharedInstance(loadMember));
   }
 
   /**
-   * @param {ObjectState} ctx
-   * @param {Record<string, any>} env
-   * @param {Fields} fields
+   * @param {Parts} parts
+   * @param {string} name
    * @param {Settings} settings
    * @param {Awaited<ReturnType<typeof loadMember>>} wasm
-   * @param {number | null} alarmAt
    */
-  constructor(ctx, env, fields, settings, wasm, alarmAt) {
+  constructor(parts, name, settings, wasm) {
+    const { ctx, env, tables, upkeep, resident } = parts;
+    const saved = readFields(ctx);
+    this.#parts = parts;
     this.ctx = ctx;
     this.env = env;
-    this.fields = fields;
-    this.#alarmAt = alarmAt;
-    const files = openFiles(ctx);
-    const options = { ...memberOptions(fields, settings), files };
+    this.wasm = wasm;
+    this.fields = saved ?? newFields(name);
+    this.#exists = Boolean(saved);
+    // An empty store must not save its log into the tables of a restore in progress.
+    this.#files = openFiles(saved ? tables.create() : tablesOf(ctx));
+    const options = {
+      ...memberOptions(this.fields, settings),
+      files: this.#files,
+      clock: upkeep.steps.clock,
+      defragments: upkeep.defragments,
+    };
     const { host, services } = hostWithServices(wasm, options, (message) => this.#tell(message));
     this.host = host;
     this.services = services;
     /** @type {Sockets} */
     this.sockets = new Sockets(this);
-    startHost(host, wasm, files);
+    upkeep.member = this;
+    startHost(host, wasm, this.#files);
+    resident.add(this);
     if (settings.archive) this.archive = new Archive(this, settings.archive);
     this.sockets.resume();
+    upkeep.review();
+  }
+
+  /** Creates the store in the object's storage, unless it is there. */
+  create() {
+    if (this.#exists) return;
+    this.#exists = true;
+    this.#files.attach(this.#parts.tables.create());
+    writeFields(this.ctx, this.fields);
   }
 
   /** Answers a call, if the caller may make it. @param {Caller} caller @param {string} path @param {string} body */
   async call(caller, path, body) {
-    const request = await confineRequest(caller, path, body, this.fields.secret);
-    return confineAnswer(caller, path, await this.ask(path, request, caller.user));
+    for (;;) {
+      const request = await confineRequest(caller, path, body, this.fields.secret);
+      const answer = await this.ask(path, request, caller.user);
+      // The ID of a token's lease has only 31 random bits.
+      const isTaken = caller.access !== 'admin' && path === GRANT && answer.text === LEASE_EXISTS;
+      if (!isTaken) return confineAnswer(caller, path, answer);
+    }
   }
 
   /**
@@ -102,15 +156,16 @@ export class Running {
    */
   async ask(path, body, user) {
     if (!this.host.runs) return STOPPED;
-    if (
-      !WRITES.test(path) ||
-      (path.endsWith('/txn') && !/put|delete/i.test(body) && !body.includes('\\'))
-    ) {
-      return this.services.ask(path, body, user);
+    const onlyReads = path.endsWith('/txn') && !/put|delete/i.test(body) && !body.includes('\\');
+    if (!this.#exists && !onlyReads && !READS.test(path)) {
+      this.#idleBytes += IDLE_WRITES.test(path) ? body.length + ENTRY_BYTES : Infinity;
+      if (this.#idleBytes > IDLE_BYTES) this.create();
     }
+    if (onlyReads || !WRITES.test(path) || !this.#exists)
+      return this.services.ask(path, body, user);
     // The upload's alarm must be durable with the write; and an upload that begins meanwhile may miss it.
     this.archive?.noteChange();
-    const answer = await this.services.ask(path, body, user);
+    const answer = await this.services.ask(memberPath(path, body), body, user);
     this.archive?.noteChange();
     this.sockets.noteChange();
     return answer;
@@ -122,25 +177,51 @@ export class Running {
 
   /** Does what the alarm was set for. */
   async alarm() {
-    this.#alarmAt = null;
+    this.archive?.uploadIfDue();
     await this.host.wake();
     await this.#noteChange();
-    this.archive?.uploadIfDue();
-    this.setAlarm();
   }
 
-  /** Each change of the alarm is a written row, so one that is too early stays. */
+  /** Runs an upload to the archive. @template T @param {() => Promise<T>} work */
+  upload(work) {
+    return transfer(this.#parts, 'upload', () => this.unlessStopped(work()));
+  }
+
   setAlarm() {
+    this.#parts.upkeep.plan();
+  }
+
+  /** @type {import('./upkeep.js').Member['alarmAt']} */
+  alarmAt() {
     const { alarmAt, runs } = this.host;
-    if (!runs) return;
-    const at = Math.min(alarmAt ?? Infinity, (this.archive && this.fields.uploadAt) ?? Infinity);
-    if (at < (this.#alarmAt ?? Infinity)) {
-      this.#alarmAt = at;
-      this.ctx.storage.setAlarm(at);
-    } else if (at === Infinity && alarmAt === null && this.#alarmAt !== null) {
-      this.#alarmAt = null;
-      this.ctx.storage.deleteAlarm();
-    }
+    if (!runs) return undefined;
+    const uploadAt = this.archive && this.fields.uploadAt;
+    return uploadAt ? Math.min(alarmAt ?? Infinity, uploadAt) : alarmAt;
+  }
+
+  /** @type {import('./upkeep.js').Member['work']} */
+  work() {
+    if (!this.host.runs) return undefined;
+    const { kind, finishedJobs } = this.host.upkeep;
+    const { None, Defragmentation } = this.wasm.Upkeep;
+    return { isBusy: kind !== None, defragments: kind === Defragmentation, finishedJobs };
+  }
+
+  /** @type {import('./memory.js').Member['state']} */
+  state() {
+    const { upkeep } = this.#parts;
+    if (this.#consoles || upkeep.hasTransfers) return 'needed';
+    if (upkeep.steps.isIdle) return 'resting';
+    return upkeep.isGuarded ? 'resumable' : 'needed';
+  }
+
+  /** Frees the member as a crash would. This runs in an event of another object, so it does no I/O. */
+  abandon() {
+    this.isEvicted = true;
+    this.#files.detach();
+    this.sockets.abandon();
+    const member = this.host.abandon();
+    if (!this.wasm.hasCrashed) member?.free();
   }
 
   /** Accepts the socket of Kvorum's page, until the caller's token ends. @param {Request} request @param {Caller} caller */
@@ -167,6 +248,7 @@ export class Running {
   }
 
   stop() {
+    this.#parts.resident.remove(this);
     this.sockets.stop();
     endHost(this.host);
     this.services.hear({ session: CALLS, id: 0, bytes: undefined, ...STOPPED });

@@ -10,6 +10,7 @@ import { compare, endOfPrefix, toBase64, toBytes } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { concat } from '../../client/protobuf.js';
 import { PROBES } from '../../http/routes.js';
+import { ENDS_WITH_KEYS } from '../../client/ttl.js';
 import { bytesOf, checkExpiry, fieldOf, leaseId, parseRequest } from './calls.js';
 
 /** One more than the nesting that a member takes, so that the refusal is the member's. */
@@ -100,7 +101,7 @@ class Rebuilder {
       case '/v3/lease/grant':
         if (leaseId(fieldOf(message, 'ID')) !== 0n)
           throw denied('a token cannot choose the ID of a lease');
-        return this.#written(pick(message, ['TTL']));
+        return this.#written(pick(message, ['TTL', ENDS_WITH_KEYS]));
       case '/v3/lease/revoke':
       case '/v3/lease/keepalive':
       case '/v3/lease/timetolive':

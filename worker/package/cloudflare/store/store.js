@@ -7,12 +7,15 @@ import { Code, EtcdError } from '../../client/error.js';
 import { noArchive } from './archive.js';
 import { CALLER_HEADER, OBSERVE, RELAY, SNAPSHOT, WATCH, refusal } from './calls.js';
 import { optionsOfVariables, settingsOf } from './options.js';
-import { newFields, readFields, writeFields } from './record.js';
+import { Resident } from './memory.js';
+import { migrate, readFields, tablesOf } from './record.js';
 import { fromArchive, fromBackup, removeIncoming, replacement } from './restore.js';
 import { Running } from './running.js';
 import { confineRequest } from './scope.js';
 import { refuse } from './serve.js';
 import { acceptSocket, closeSocket, isWaiting } from './sockets.js';
+import { backUp, transfer } from './transfers.js';
+import { Upkeep } from './upkeep.js';
 
 /** @typedef {import('./calls.js').Caller} Caller */
 
@@ -22,17 +25,50 @@ const RESTORED = {
   text: 'kvorum: the store was restored, and has another history now',
 };
 const DELETED = { code: Code.NotFound, text: 'kvorum: the store was deleted' };
+const NO_SQLITE =
+  'kvorum: the class of a store needs SQLite: list it in new_sqlite_classes of a migration in ' +
+  'wrangler.jsonc. A class in new_classes cannot be changed, so give it another name';
 const RESTARTED = { code: Code.Unavailable, text: 'kvorum: the store has restarted' };
 
 /** @param {() => Promise<object>} work */
 const answered = (work) =>
   work().then((result) => ({ code: 0, text: JSON.stringify(result) }), refusal);
 
+/** Brings the object's tables to the present format. Returns the reason if no store can run there. @param {ObjectState} ctx */
+function prepare(ctx) {
+  try {
+    ctx.storage.sql.exec('SELECT 1');
+  } catch (cause) {
+    return new Error(NO_SQLITE, { cause });
+  }
+  try {
+    migrate(ctx);
+  } catch (error) {
+    return /** @type {Error} */ (error);
+  }
+  return undefined;
+}
+
 export class Store extends DurableObject {
+  /** @type {import('./running.js').Parts} */
+  #parts;
+  /** @type {Error | undefined} */
+  #defect;
   /** @type {Promise<Running> | undefined} */
   #started;
+  /** @type {Running | undefined} The result of `#started`. */
+  #running;
   /** @type {Promise<unknown> | undefined} The last of the restores and deletions that run or wait. */
   #replacing;
+
+  /** @param {ObjectState} ctx @param {Record<string, any>} env */
+  constructor(ctx, env) {
+    super(ctx, env);
+    // The constructor of a subclass may create a table with one of the old names.
+    this.#defect = prepare(ctx);
+    const [tables, resident] = [tablesOf(ctx), new Resident(ctx.id.toString())];
+    this.#parts = { ctx, env, tables, resident, upkeep: new Upkeep(ctx, tables, resident) };
+  }
 
   /** @type {import('../index.js').Store['options']} */
   options() {
@@ -44,7 +80,7 @@ export class Store extends DurableObject {
     try {
       if (path === WATCH || path === OBSERVE)
         throw new EtcdError(Code.InvalidArgument, `${path} is a stream, not a call`);
-      return await (await this.#run(caller.store)).call(caller, path, body);
+      return await this.#event(async () => (await this.#run(caller.store)).call(caller, path, body));
     } catch (error) {
       return refusal(error);
     }
@@ -68,18 +104,20 @@ export class Store extends DurableObject {
   /** @param {Caller} caller */
   kvorumArchive({ store }) {
     return answered(async () => {
-      const { archive } = await this.#run(store);
-      if (!archive) throw noArchive(store);
-      return { revision: await archive.upload() };
+      const running = await this.#event(() => this.#run(store));
+      if (!running.archive) throw noArchive(store);
+      running.create();
+      return { revision: await running.archive.upload() };
     });
   }
 
   kvorumDestroy() {
     return this.#inTurn(async () => {
       await this.#uploadChanges();
-      await this.#whileStopped(DELETED, () =>
-        Promise.all([this.ctx.storage.deleteAlarm(), this.ctx.storage.deleteAll()]),
-      );
+      await this.#whileStopped(DELETED, () => {
+        this.#parts.tables.forget();
+        return Promise.all([this.ctx.storage.deleteAlarm(), this.ctx.storage.deleteAll()]);
+      });
       return {};
     });
   }
@@ -96,28 +134,35 @@ export class Store extends DurableObject {
       /** @type {Caller} */
       const caller = JSON.parse(decodeURIComponent(header));
       const { pathname } = new URL(request.url);
-      const running = await this.#run(caller.store);
+      const running = await this.#event(() => this.#run(caller.store));
+      if (request.headers.has('Upgrade')) running.create();
       if (pathname === RELAY && caller.access === 'admin')
         return await running.acceptConsole(request, caller);
       if (request.headers.has('Upgrade')) return acceptSocket(this.ctx, caller, pathname);
       await confineRequest(caller, SNAPSHOT, '', running.fields.secret);
       const headers = { 'Grpc-Metadata-Token': caller.user ?? '' };
-      return await running.services.fetch(
-        new Request(new URL(SNAPSHOT, request.url), { method: 'POST', headers }),
-      );
+      const snapshot = new Request(new URL(SNAPSHOT, request.url), { method: 'POST', headers });
+      return await backUp(this.#parts, running, snapshot);
     } catch (error) {
       return refuse(error);
     }
   }
 
-  async alarm() {
-    await (await this.#runIfExists())?.alarm();
+  /** @param {{ isRetry?: boolean }} [info] */
+  async alarm(info) {
+    const { upkeep, resident } = this.#parts;
+    upkeep.steps.noteEvent();
+    resident.touch();
+    await upkeep.alarm(Boolean(info?.isRetry), async () => {
+      if (!this.#replacing && !readFields(this.ctx)) removeIncoming(this.#parts);
+      await (await this.#event(() => this.#runIfExists()))?.alarm();
+    });
   }
 
   /** @param {WebSocket} socket @param {string | ArrayBuffer} message */
   async webSocketMessage(socket, message) {
     try {
-      await (await this.#runIfExists())?.sockets.hear(socket, message);
+      await this.#event(async () => (await this.#runIfExists())?.sockets.hear(socket, message));
     } catch (error) {
       closeSocket(socket, refusal(error));
     }
@@ -127,7 +172,8 @@ export class Store extends DurableObject {
   async webSocketClose(socket) {
     closeSocket(socket);
     // A watcher that leaves does not wake the member.
-    if (this.#started || isWaiting(socket)) await (await this.#runIfExists())?.sockets.end(socket);
+    if ((this.#started && !this.#running?.isEvicted) || isWaiting(socket))
+      await this.#event(async () => (await this.#runIfExists())?.sockets.end(socket));
   }
 
   /** @param {WebSocket} socket */
@@ -135,13 +181,22 @@ export class Store extends DurableObject {
     return this.webSocketClose(socket);
   }
 
-  /** Starts the member unless it runs, and creates the store unless it exists. @param {string} name */
+  /** Handles an incoming event, once the isolate has memory for it. @template T @param {() => Promise<T>} work */
+  #event(work) {
+    this.#parts.upkeep.steps.noteEvent();
+    return this.#parts.resident.use(work);
+  }
+
+  /** Starts the member unless it runs. @param {string} name */
   #run(name) {
+    if (this.#running?.isEvicted) this.#stop();
     if (this.#started) return this.#started;
+    if (this.#defect) throw this.#defect;
     const settings = settingsOf(this.options(name));
-    const fields = readFields(this.ctx) ?? writeFields(this.ctx, newFields(name));
-    if (!this.#replacing) removeIncoming(this.ctx);
-    const started = Running.start(this.ctx, this.env, fields, settings);
+    if (!this.#replacing) removeIncoming(this.#parts);
+    const started = Running.start(this.#parts, name, settings).then(
+      (running) => (this.#running = running),
+    );
     started.catch(() => {
       if (this.#started === started) this.#started = undefined;
     });
@@ -150,9 +205,14 @@ export class Store extends DurableObject {
   }
 
   async #runIfExists() {
-    if (this.#started) return this.#started;
-    const fields = readFields(this.ctx);
-    return fields && this.#run(fields.name);
+    const fields = this.#running?.fields ?? readFields(this.ctx);
+    return fields ? this.#run(fields.name) : this.#started;
+  }
+
+  #stop() {
+    this.#running?.stop();
+    this.#running = undefined;
+    this.#started = undefined;
   }
 
   /** Tries to archive the last changes of data that is about to go. A store that cannot start can still go. */
@@ -163,6 +223,8 @@ export class Store extends DurableObject {
 
   /** Runs a restore or a deletion after the earlier ones. @param {() => Promise<object>} work */
   #inTurn(work) {
+    this.#parts.upkeep.steps.noteEvent();
+    if (this.#defect?.message === NO_SQLITE) return refusal(this.#defect);
     const answer = Promise.resolve(this.#replacing)
       .then(() => answered(work))
       .finally(() => {
@@ -174,9 +236,12 @@ export class Store extends DurableObject {
 
   /** @param {string} name @param {import('./restore.js').Source} source */
   async #restore(name, source) {
-    const replace = await replacement(this.ctx, name, settingsOf(this.options(name)), source);
-    await this.#uploadChanges();
-    await this.#whileStopped(RESTORED, replace);
+    const settings = settingsOf(this.options(name));
+    await transfer(this.#parts, 'restore', async () => {
+      const replace = await replacement(this.#parts, name, settings, source);
+      await this.#uploadChanges();
+      await this.#whileStopped(RESTORED, replace);
+    }).finally(() => this.#parts.upkeep.review());
     const running = await this.#run(name);
     const revision = await running.revision();
     // From now on the newest moment in the archive is of the restored history.
@@ -194,12 +259,15 @@ export class Store extends DurableObject {
   async #whileStopped(news, work) {
     // An error within `blockConcurrencyWhile` would reset the object, and lose its text.
     const failure = await this.ctx.blockConcurrencyWhile(async () => {
-      (await this.#started?.catch(() => undefined))?.stop();
-      this.#started = undefined;
+      await this.#started?.catch(() => undefined);
+      this.#stop();
       const error = await (async () => work())().then(
         () => undefined,
         (thrown) => thrown,
       );
+      if (!error) this.#defect = undefined;
+      this.#parts.upkeep.reset();
+      await this.#parts.upkeep.load();
       for (const socket of this.ctx.getWebSockets()) closeSocket(socket, error ? RESTARTED : news);
       return error;
     });

@@ -1,0 +1,166 @@
+// Bounds the wasm memory of all stores in an isolate, which has 128 MB with its JavaScript.
+//
+// The platform ends an object without notice, and wasm memory never shrinks. So the isolate keeps a
+// list of members, and *evicts* the least recently used ones: it frees them as if their objects had
+// hibernated. An object that is still there starts its member again at its next event.
+//
+//   heap   up to 16 MiB   all members stay
+//          above that     members at rest are evicted
+//          above 20 MiB   also those with background work, which their alarm resumes; and of the
+//                         stores with calls, one at a time runs
+
+import { Code, EtcdError } from '../../client/error.js';
+import { currentInstance } from '../object/instances.js';
+
+const MIB = 1024 * 1024;
+const [RESTING_BYTES, CROWDED_BYTES] = [16 * MIB, 20 * MIB];
+/** The memory of all instances, and the share of it for one backup, restore or upload. */
+const [CEILING_BYTES, TRANSFER_BYTES] = [48 * MIB, 8 * MIB];
+/** A store that is at work, and silent for this long, has been ended by the platform. */
+const DEAD_MS = 30_000;
+/** The store whose turn it is loses that after this long without a step. */
+const TURN_MS = 250;
+/** The pause between two looks for memory. No object can wake another. */
+export const POLL_MS = 10;
+/** The time after which a call or a transfer that finds no memory is refused. */
+const [CALL_PATIENCE_MS, TRANSFER_PATIENCE_MS] = [10_000, 60_000];
+
+/**
+ * @typedef {object} Member
+ * @property {object} wasm its instance
+ * @property {() => 'resting' | 'resumable' | 'needed'} state
+ * @property {() => void} abandon frees it, without any I/O
+ */
+
+/** @type {Map<string, Resident>} By the ids of their objects, the least recently used first. */
+const residents = new Map();
+/** @type {Resident | undefined} The one store that runs while the heap is crowded. */
+let runner;
+/** @type {Set<{ kind: string, resident: Resident }>} */
+const transfers = new Set();
+/** The most that the heap has held between two steps. */
+let peakBytes = 0;
+
+function heapBytes() {
+  const bytes = currentInstance()?.heapBytes() ?? 0;
+  peakBytes = Math.max(peakBytes, bytes);
+  return bytes;
+}
+
+/** The place of one object in the isolate's memory. */
+export class Resident {
+  #id;
+  /** @type {Member | undefined} */
+  #member;
+  #calls = 0;
+  #usedAt = 0;
+
+  /** @param {string} id */
+  constructor(id) {
+    this.#id = id;
+  }
+
+  /** Lists the object's member, which has just started. @param {Member} member */
+  add(member) {
+    // An earlier object with this id has ended; and the members of a crashed instance keep it alive.
+    for (const other of residents.values()) {
+      if (other.#id === this.#id || other.#member?.wasm !== member.wasm) other.#evict();
+    }
+    this.#member = member;
+    this.touch();
+  }
+
+  /** Removes the object's member, which has stopped. @param {Member} member */
+  remove(member) {
+    if (this.#member !== member) return;
+    this.#member = undefined;
+    residents.delete(this.#id);
+  }
+
+  /** Makes room for a step of this store. Returns false if it has to wait for another store. */
+  mayRun() {
+    this.touch();
+    this.#evictOthers('resting', RESTING_BYTES);
+    this.#evictOthers('resumable', CROWDED_BYTES);
+    if (heapBytes() <= CROWDED_BYTES) return true;
+    const isTaken = runner && runner.#calls > 0 && Date.now() - runner.#usedAt < TURN_MS;
+    if (!isTaken) runner = this;
+    return runner === this;
+  }
+
+  /**
+   * Runs a call once there is memory for it. The member is not evicted meanwhile.
+   *
+   * @template T
+   * @param {() => Promise<T>} call
+   */
+  async use(call) {
+    if (!this.mayRun()) await waitFor(() => this.mayRun(), CALL_PATIENCE_MS, 'calls');
+    this.#calls += 1;
+    try {
+      return await call();
+    } finally {
+      this.#calls -= 1;
+    }
+  }
+
+  /**
+   * Waits for the memory of a transfer, which has instances of its own. One of each kind can always
+   * run, because a restore may read a backup. Returns the function that ends the transfer.
+   *
+   * @param {'backup' | 'restore' | 'upload'} kind
+   */
+  async beginTransfer(kind) {
+    const transfer = { kind, resident: this };
+    const begin = () => {
+      this.touch();
+      for (const other of transfers) if (other.resident.#isDead) transfers.delete(other);
+      const bytes = Math.max(peakBytes, RESTING_BYTES) + (transfers.size + 1) * TRANSFER_BYTES;
+      const fits = bytes <= CEILING_BYTES || [...transfers].every((other) => other.kind !== kind);
+      if (fits) transfers.add(transfer);
+      return fits;
+    };
+    if (!begin()) await waitFor(begin, TRANSFER_PATIENCE_MS, 'backups, restores and uploads');
+    return () => void transfers.delete(transfer);
+  }
+
+  get #isDead() {
+    return Date.now() - this.#usedAt > DEAD_MS;
+  }
+
+  /** Notes that the object is alive, and in use. */
+  touch() {
+    this.#usedAt = Date.now();
+    if (!this.#member) return;
+    residents.delete(this.#id);
+    residents.set(this.#id, this);
+  }
+
+  /** @param {'resting' | 'resumable'} state @param {number} limit */
+  #evictOthers(state, limit) {
+    for (const other of residents.values()) {
+      if (heapBytes() <= limit) return;
+      if (other === this) continue;
+      if (other.#isDead || (other.#calls === 0 && other.#member?.state() === state)) other.#evict();
+    }
+  }
+
+  #evict() {
+    const member = this.#member;
+    if (!member) return;
+    this.remove(member);
+    member.abandon();
+  }
+}
+
+/** @param {() => boolean} isDone @param {number} patienceMs @param {string} what */
+async function waitFor(isDone, patienceMs, what) {
+  for (const end = Date.now() + patienceMs; Date.now() < end; ) {
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    if (isDone()) return;
+  }
+  throw new EtcdError(
+    Code.ResourceExhausted,
+    `kvorum: the memory of this isolate is taken by other large ${what}; nothing was changed, try again`,
+  );
+}

@@ -1,0 +1,86 @@
+// The clock of a store's member. Its steps run as timers, because only a timer lets other calls in:
+// a `MessageChannel` does not, and `setImmediate` needs a late compatibility date.
+//
+// The platform counts CPU time from one incoming event to the next, and its clock stands still while
+// code runs. So steps are counted: after a number of them the rest waits for the next event.
+
+import { POLL_MS } from './memory.js';
+
+/** The steps after one event from which work counts as long, and at which it pauses. */
+const [LONG_STEPS, MAX_STEPS] = [40, 200];
+/** The syncs after one event that need no timer. The platform joins them by itself. */
+const PROMPT_SYNCS = 4;
+
+export class Steps {
+  #resident;
+  #owner;
+  #steps = 0;
+  #syncs = 0;
+  /** The steps that have not run yet, the paused ones included. */
+  #pending = 0;
+  /** @type {Array<() => void>} */
+  #paused = [];
+
+  /**
+   * @param {import('./memory.js').Resident} resident
+   * @param {object} owner
+   * @param {(isLong: boolean) => void} owner.review hears that there are steps to run
+   * @param {() => void} owner.paused hears that the steps of one event are used up
+   */
+  constructor(resident, owner) {
+    this.#resident = resident;
+    this.#owner = owner;
+  }
+
+  get isIdle() {
+    return this.#pending === 0;
+  }
+
+  /** Notes a call, a message or an alarm, each of which renews the CPU time. */
+  noteEvent() {
+    this.#steps = 0;
+    this.#syncs = 0;
+    for (const step of this.#paused.splice(0)) this.#plan(step);
+  }
+
+  /** The option `clock` of a `Host`. */
+  clock = {
+    now: () => Date.now(),
+    /** @param {() => void} then @param {number} ms */
+    setTimeout: (then, ms) => setTimeout(() => {
+      this.#resident.touch();
+      then();
+    }, ms),
+    /** @param {any} timer */
+    clearTimeout: (timer) => clearTimeout(timer),
+    /** @param {() => void} then @param {string} what */
+    soon: (then, what) => {
+      if (what === 'sync' && this.#syncs++ < PROMPT_SYNCS) queueMicrotask(then);
+      else this.run(then);
+    },
+  };
+
+  /** Runs a step behind the events that wait. @param {() => void} step */
+  run(step) {
+    this.#pending += 1;
+    this.#plan(step);
+    // The member may be calling, and cannot be asked. An alarm is still durable with its answer.
+    queueMicrotask(() => this.#owner.review(this.#steps >= LONG_STEPS));
+  }
+
+  /** @param {() => void} step @param {number} ms */
+  #plan(step, ms = 0) {
+    setTimeout(() => {
+      if (this.#steps >= MAX_STEPS) {
+        this.#paused.push(step);
+        this.#owner.paused();
+      } else if (this.#resident.mayRun()) {
+        this.#steps += 1;
+        this.#pending -= 1;
+        step();
+      } else {
+        this.#plan(step, POLL_MS);
+      }
+    }, ms);
+  }
+}

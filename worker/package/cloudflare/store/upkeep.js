@@ -1,0 +1,201 @@
+// The alarm of a store's object. It wakes the store for its schedule, and guards long work:
+//
+//   long work begins ──► alarm in 2 s ──► renews the CPU time, or restarts the work after a kill
+//                             ▲              │ progress: again in 2 s
+//                             └──────────────┤ none: after twice the time, up to an hour
+//                                            ▼ at rest: the alarm of the schedule
+//
+// The platform repeats a failed alarm only six times, so each one sets the next before it works.
+
+import { readUpkeep, writeUpkeep } from './record.js';
+import { Steps } from './steps.js';
+
+const [PULSE_MS, BACKOFF_MAX_MS] = [2000, 3_600_000];
+
+/**
+ * @typedef {object} Member
+ * @property {() => number | null | undefined} alarmAt its schedule: null for never, or not known yet
+ * @property {() => { isBusy: boolean, defragments: boolean, finishedJobs: number } | undefined} work
+ */
+
+export class Upkeep {
+  /** @type {Member | undefined} The member, while it runs. */
+  member;
+  steps;
+  #ctx;
+  #tables;
+  /** @type {number | null | undefined} The time of the object's alarm, once it is read. */
+  #alarmAt;
+  /** @type {import('./record.js').UpkeepRecord | undefined} */
+  #record;
+  #finishedJobs = 0;
+  #hasProgressed = false;
+  #isSweeping = false;
+  /** @type {Set<() => void>} The transfers in progress, which each alarm calls. */
+  #transfers = new Set();
+  /** Lets an alarm return before its work ends, so that the next one can come. */
+  #release = () => {};
+
+  /**
+   * @param {ObjectState} ctx
+   * @param {import('../object/tables.js').Tables} tables
+   * @param {import('./memory.js').Resident} resident
+   */
+  constructor(ctx, tables, resident) {
+    this.#ctx = ctx;
+    this.#tables = tables;
+    this.steps = new Steps(resident, {
+      review: (isLong) => this.review(isLong),
+      paused: () => {
+        this.#noteProgress();
+        this.#guard();
+        this.#alarmBy(Date.now());
+      },
+    });
+  }
+
+  /** Whether the last run of the member has ended during a defragmentation. */
+  get defragments() {
+    return this.#saved.defragments;
+  }
+
+  /** Whether an alarm resumes the member's work if that is ended now. */
+  get isGuarded() {
+    return (this.#record?.attempts ?? 0) > 0;
+  }
+
+  get hasTransfers() {
+    return this.#transfers.size > 0;
+  }
+
+  get #saved() {
+    return (this.#record ??= readUpkeep(this.#ctx));
+  }
+
+  /** Reads the object's alarm, which the other methods need. */
+  async load() {
+    if (this.#alarmAt !== undefined) return;
+    const at = await this.#ctx.storage.getAlarm();
+    this.#alarmAt ??= at;
+  }
+
+  /** Forgets the record and the alarm, after a restore or a deletion has changed them. */
+  reset() {
+    this.#record = undefined;
+    this.#alarmAt = undefined;
+  }
+
+  /** Guards the long work that there is, and notes its progress. */
+  review(isLong = false) {
+    const { isBusy, defragments, finishedJobs } = this.member?.work() ?? {};
+    if (finishedJobs && finishedJobs !== this.#finishedJobs) this.#noteProgress();
+    this.#finishedJobs = finishedJobs ?? 0;
+    if (isLong || isBusy || this.#tables.hasGarbage) this.#guard();
+    if (defragments !== undefined) this.#save({ defragments });
+    if (this.#tables.hasGarbage && !this.#isSweeping) this.#sweep();
+  }
+
+  /** Sets the alarm for the schedule. Each change is a written row, so one that is too early stays. */
+  plan() {
+    const at = this.member?.alarmAt();
+    if (typeof at === 'number') {
+      this.#alarmBy(at);
+    } else if (at === null && this.#alarmAt && !this.isGuarded && !this.hasTransfers) {
+      this.#alarmAt = null;
+      this.#ctx.storage.deleteAlarm();
+    }
+  }
+
+  /**
+   * Keeps alarms coming for work that has its own steps. Returns the function that ends them.
+   *
+   * @param {() => void} pulse is called at each alarm
+   * @param {number} quietMs the time within which work ends without the cost of an alarm
+   */
+  beginTransfer(pulse, quietMs) {
+    this.#transfers.add(pulse);
+    const timer = setTimeout(() => this.#alarmBy(Date.now() + PULSE_MS), quietMs);
+    return () => {
+      clearTimeout(timer);
+      this.#transfers.delete(pulse);
+      this.plan();
+    };
+  }
+
+  /**
+   * Handles an alarm.
+   *
+   * @param {boolean} isRetry whether this alarm has failed before
+   * @param {() => Promise<unknown>} wake starts the member, and resolves when it has no more steps
+   */
+  async alarm(isRetry, wake) {
+    this.#alarmAt = null;
+    for (const pulse of this.#transfers) pulse();
+    if (this.hasTransfers) this.#alarmBy(Date.now() + PULSE_MS);
+    const { attempts } = this.#saved;
+    if (isRetry || attempts > 0) {
+      this.#save({ attempts: this.#hasProgressed ? 1 : attempts + 1 });
+      this.#hasProgressed = false;
+      this.#guard();
+      // A kill would roll the next alarm back with the step.
+      await this.#ctx.storage.sync();
+    }
+    const released = new Promise((resolve) => {
+      this.#release = () => resolve(undefined);
+    });
+    const rested = wake().then(
+      () => this.#rest(),
+      (error) => {
+        console.error('kvorum: a store cannot start, and tries again later:', error.message);
+        this.#guard();
+      },
+    );
+    if (!this.isGuarded) await Promise.race([rested, released]);
+  }
+
+  #rest() {
+    this.review();
+    if (!this.member?.work()?.isBusy && !this.#tables.hasGarbage) this.#save({ attempts: 0 });
+    this.plan();
+  }
+
+  #guard() {
+    if (this.#saved.attempts === 0) this.#save({ attempts: 1 });
+    const delay = PULSE_MS * 2 ** (this.#saved.attempts - 1);
+    this.#alarmBy(Date.now() + Math.min(delay, BACKOFF_MAX_MS));
+    this.#release();
+  }
+
+  #noteProgress() {
+    this.#hasProgressed = true;
+    if (this.#saved.attempts <= 1) return;
+    this.#save({ attempts: 1 });
+    this.#guard();
+  }
+
+  #sweep() {
+    this.#isSweeping = true;
+    this.steps.run(() => {
+      this.#isSweeping = false;
+      if (!this.#tables.hasGarbage) return;
+      this.#tables.sweep();
+      this.#noteProgress();
+      this.review();
+    });
+  }
+
+  /** @param {number} at */
+  #alarmBy(at) {
+    if (at >= (this.#alarmAt ?? Infinity)) return;
+    this.#alarmAt = at;
+    this.#ctx.storage.setAlarm(at);
+  }
+
+  /** @param {Partial<import('./record.js').UpkeepRecord>} changes */
+  #save(changes) {
+    const [before, after] = [this.#saved, { ...this.#saved, ...changes }];
+    if (after.attempts === before.attempts && after.defragments === before.defragments) return;
+    this.#record = after;
+    writeUpkeep(this.#ctx, after);
+  }
+}
