@@ -2,12 +2,14 @@
 
 import { Store as Base, serveApi, servePage, signToken, store } from 'kvorum/cloudflare';
 
+import { metered } from 'meter.js';
+
 /** How often the object of each store was constructed. Under workerd they share this isolate. */
 const starts = new Map();
 /** A client that outlives its request. */
 let kept;
 
-export class Store extends Base {
+export class Store extends metered(Base) {
   constructor(ctx, env) {
     super(ctx, env);
     starts.set(`${ctx.id}`, (starts.get(`${ctx.id}`) ?? 0) + 1);

@@ -18,8 +18,8 @@ const [RESTING_BYTES, CROWDED_BYTES] = [16 * MIB, 20 * MIB];
 const [CEILING_BYTES, TRANSFER_BYTES] = [48 * MIB, 8 * MIB];
 /** A store that is at work, and silent for this long, has been ended by the platform. */
 const DEAD_MS = 30_000;
-/** The store whose turn it is loses that after this long without a step. */
-const TURN_MS = 250;
+/** The time after which the store that runs in a crowded heap lets another one run. */
+const TURN_MS = 1000;
 /** The pause between two looks for memory. No object can wake another. */
 export const POLL_MS = 10;
 /** The time after which a call or a transfer that finds no memory is refused. */
@@ -28,14 +28,15 @@ const [CALL_PATIENCE_MS, TRANSFER_PATIENCE_MS] = [10_000, 60_000];
 /**
  * @typedef {object} Member
  * @property {object} wasm its instance
- * @property {() => 'resting' | 'resumable' | 'needed'} state
+ * @property {() => 'resting' | 'resumable' | 'working' | 'needed'} state `working` has steps that
+ *   no alarm would resume, and `needed` serves a page or a transfer
  * @property {() => void} abandon frees it, without any I/O
  */
 
 /** @type {Map<string, Resident>} By the ids of their objects, the least recently used first. */
 const residents = new Map();
-/** @type {Resident | undefined} The one store that runs while the heap is crowded. */
-let runner;
+/** @type {{ resident: Resident, since: number } | undefined} Who runs while the heap is crowded. */
+let turn;
 /** @type {Set<{ kind: string, resident: Resident }>} */
 const transfers = new Set();
 /** The most that the heap has held between two steps. */
@@ -83,9 +84,10 @@ export class Resident {
     this.#evictOthers('resting', RESTING_BYTES);
     this.#evictOthers('resumable', CROWDED_BYTES);
     if (heapBytes() <= CROWDED_BYTES) return true;
-    const isTaken = runner && runner.#calls > 0 && Date.now() - runner.#usedAt < TURN_MS;
-    if (!isTaken) runner = this;
-    return runner === this;
+    if (turn?.resident === this) return true;
+    if (turn && turn.resident.#isAtWork && Date.now() - turn.since < TURN_MS) return false;
+    turn = { resident: this, since: Date.now() };
+    return true;
   }
 
   /**
@@ -122,6 +124,10 @@ export class Resident {
     };
     if (!begin()) await waitFor(begin, TRANSFER_PATIENCE_MS, 'backups, restores and uploads');
     return () => void transfers.delete(transfer);
+  }
+
+  get #isAtWork() {
+    return this.#calls > 0 || this.#member?.state() === 'working';
   }
 
   get #isDead() {

@@ -210,9 +210,9 @@ export class Running {
   /** @type {import('./memory.js').Member['state']} */
   state() {
     const { upkeep } = this.#parts;
+    if (!upkeep.steps.isIdle && !upkeep.isGuarded) return 'working';
     if (this.#consoles || upkeep.hasTransfers) return 'needed';
-    if (upkeep.steps.isIdle) return 'resting';
-    return upkeep.isGuarded ? 'resumable' : 'needed';
+    return upkeep.steps.isIdle && !this.sockets.isBusy ? 'resting' : 'resumable';
   }
 
   /** Frees the member as a crash would. This runs in an event of another object, so it does no I/O. */

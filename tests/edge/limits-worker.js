@@ -1,0 +1,109 @@
+// The Worker of store-limits.test.mjs: stores with a subclass that has data of its own, and can be
+// killed in the middle of its work.
+
+import { Store as Base, serveApi, signToken, store } from 'kvorum/cloudflare';
+
+import { metered, peaks } from 'meter.js';
+
+/** By the id of an object: how often it was constructed, how often its member was started. */
+const counts = new Map();
+/** By the id of an object: the rows that each of its lives may read and write. */
+const lifetimes = new Map();
+let hasWrongOptions = false;
+
+const countsOf = (id) =>
+  counts.get(`${id}`) ?? counts.set(`${id}`, { objects: 0, members: 0 }).get(`${id}`);
+
+export class Store extends metered(Base) {
+  constructor(ctx, env) {
+    super(ctx, env);
+    countsOf(ctx.id).objects += 1;
+    this.rowsToLive = lifetimes.get(`${ctx.id}`) ?? Infinity;
+    for (const table of env.TABLES ?? [])
+      ctx.storage.sql.exec(`CREATE TABLE IF NOT EXISTS ${table} (slug TEXT, html TEXT)`);
+  }
+
+  /** A name that is JSON has its options in it. */
+  options(name) {
+    countsOf(this.ctx.id).members += 1;
+    if (hasWrongOptions) return { history: 'wrong' };
+    return name.startsWith('{') ? JSON.parse(name) : super.options(name);
+  }
+
+  query(text) {
+    return [...this.ctx.storage.sql.exec(text)];
+  }
+
+  storage(method, ...args) {
+    return this.ctx.storage[method](...args);
+  }
+
+  limitLife(rows) {
+    lifetimes.set(`${this.ctx.id}`, rows ?? Infinity);
+    this.rowsToLive = rows ?? Infinity;
+  }
+
+  /** Repeats an alarm as the platform does. Returns the seconds until the next one. */
+  async failAlarm() {
+    await this.alarm({ isRetry: true });
+    return Math.round(((await this.ctx.storage.getAlarm()) - Date.now()) / 1000);
+  }
+
+  crash() {
+    this.ctx.abort('a test ends it');
+  }
+}
+
+const stub = (env, name) => env.STORES.get(env.STORES.idFromName(name));
+
+const actions = {
+  call: (env, name, method, ...args) => store(env.STORES, name)[method](...args),
+  object: (env, name, method, ...args) => stub(env, name)[method](...args),
+  token: (env, name, scope) => signToken(env.SECRET, { store: name, ...scope }),
+  counts: (env, name) => countsOf(env.STORES.idFromName(name)),
+  peaks: () => peaks,
+  breakOptions: (env, name, isWrong) => (hasWrongOptions = isWrong),
+
+  /** Puts the keys `k/0` and so on, each with a value of `bytes` that begins with the store's name. */
+  async fill(env, name, count, bytes, options) {
+    const [value, batch] = [name.padEnd(bytes, '.'), Math.min(100, Math.ceil(1e6 / bytes))];
+    for (let first = 0; first < count; first += batch) {
+      const keys = Array.from({ length: Math.min(batch, count - first) }, (_, key) => first + key);
+      await store(env.STORES, name).txn({
+        then: keys.map((key) => ({ put: [`k/${key}`, value, options] })),
+      });
+    }
+  },
+
+  /** Puts keys that each have a lease of their own. */
+  async sessions(env, name, count) {
+    for (let first = 0; first < count; first += 100) {
+      const put = (_, key) => store(env.STORES, name).put(`s/${first + key}`, '', { ttl: 86_400 });
+      await Promise.all(Array.from({ length: 100 }, put));
+    }
+  },
+
+  /** Counts the keys of `fill` that have the right value, by one read. */
+  async read(env, name) {
+    const { kvs } = await store(env.STORES, name).get('k/', { prefix: true });
+    return kvs.filter(({ value }) => value.replace(/\.*$/, '') === name).length;
+  },
+
+  restoreFrom: async (env, name, source) =>
+    store(env.STORES, name).restore(await store(env.STORES, source).backup()),
+  restoreText: (env, name, bytes) => store(env.STORES, name).restore(new Uint8Array(bytes).fill(1)),
+};
+
+async function respond(request, env) {
+  const [, route, action] = new URL(request.url).pathname.split('/');
+  if (route === 'kv') return serveApi(request, env.STORES, { secret: env.SECRET });
+  if (route !== 'act') return new Response('up');
+  return Response.json({ result: await actions[action](env, ...(await request.json())) });
+}
+
+export default {
+  fetch: (request, env) =>
+    respond(request, env).catch(({ name, code, message }) =>
+      Response.json({ error: { name, code, message } }),
+    ),
+};
