@@ -16,6 +16,9 @@ import { until } from './until.mjs';
 export const { ws: WebSocket } = createRequire(import.meta.url)('playwright-core/lib/utilsBundle');
 
 export const SECRET = 'a secret of at least 32 characters';
+/** The first compatibility date with RPC, and the last one that the installed workerd knows. */
+export const [OLDEST_DATE, NEWEST_DATE] = ['2024-04-03', '2026-11-17'];
+const DATE = process.env.KVORUM_COMPATIBILITY_DATE || '2026-05-01';
 const PACKAGE = 'node_modules/kvorum';
 
 export class Stores {
@@ -26,10 +29,11 @@ export class Stores {
    * `main` is the source of the Worker, by default store-worker.js; `classes` has the class of each
    * binding; `files` are further modules by name. `ASSETS` serves the directory `public`.
    * `uniqueKey` determines the ids of objects; by default it is the name of their class.
+   * `date` is the Worker's compatibility date.
    */
   static async start(
     stage,
-    { main, vars = {}, classes = { STORES: 'Store' }, files = {}, uniqueKey } = {},
+    { main, vars = {}, classes = { STORES: 'Store' }, files = {}, uniqueKey, date = DATE } = {},
   ) {
     const stores = stage.ends(new Stores());
     stores.project = await Project.create(stage.dir);
@@ -59,7 +63,7 @@ export class Stores {
     await cp(new URL('../../worker/cloudflare/site.js', import.meta.url), join(dir, 'site.js'));
     await writeFile(
       join(dir, 'config.capnp'),
-      config(port, modules, classes, { SECRET, ...vars }, uniqueKey),
+      config(port, modules, classes, { SECRET, ...vars }, uniqueKey, date),
     );
     stores.kvorum = await import(pathToFileURL(join(dir, PACKAGE, 'node/index.js')));
     stores.stage = stage;
@@ -158,7 +162,7 @@ export class Stores {
   }
 }
 
-function config(port, modules, classes, vars, uniqueKey) {
+function config(port, modules, classes, vars, uniqueKey, date) {
   const bindings = [
     '(name = "ASSETS", service = "site")',
     ...Object.entries(classes).map(
@@ -176,7 +180,7 @@ function config(port, modules, classes, vars, uniqueKey) {
       services = [
         (name = "main", worker = (
           modules = [${modules.join(',\n')}],
-          compatibilityDate = "2026-05-01",
+          compatibilityDate = "${date}",
           bindings = [${bindings}],
           durableObjectNamespaces = [${namespaces}],
           durableObjectStorage = (localDisk = "objects"),
