@@ -24,6 +24,7 @@ const PACKAGE = 'node_modules/kvorum';
 export class Stores {
   log = '';
   #process;
+  #options;
 
   /**
    * `main` is the source of the Worker, by default store-worker.js; `classes` has the class of each
@@ -31,15 +32,30 @@ export class Stores {
    * `uniqueKey` determines the ids of objects; by default it is the name of their class.
    * `date` is the Worker's compatibility date.
    */
-  static async start(
-    stage,
-    { main, vars = {}, classes = { STORES: 'Store' }, files = {}, uniqueKey, date = DATE } = {},
-  ) {
+  static async start(stage, options = {}) {
     const stores = stage.ends(new Stores());
     stores.project = await Project.create(stage.dir);
     const { dir } = stores.project;
     const [port] = await freePorts(1);
     stores.url = `http://127.0.0.1:${port}`;
+    await mkdir(join(dir, 'objects'));
+    await cp(join(dir, PACKAGE, 'page'), join(dir, 'public/kvorum'), { recursive: true });
+    await cp(new URL('../../worker/cloudflare/site.js', import.meta.url), join(dir, 'site.js'));
+    stores.kvorum = await import(pathToFileURL(join(dir, PACKAGE, 'node/index.js')));
+    stores.stage = stage;
+    stores.#options = options;
+    await stores.deploy();
+    return stores;
+  }
+
+  /** Kills workerd, and runs it on the same objects and port, with these changes to the options of `start`. */
+  async deploy(changes = {}) {
+    const options = { ...this.#options, ...changes };
+    const { main, vars = {}, classes = { STORES: 'Store' }, uniqueKey, date = DATE } = options;
+    const files = { ...this.#options.files, ...changes.files };
+    const { dir } = this.project;
+    const { port } = new URL(this.url);
+    await this.kill();
     const { exports } = JSON.parse(await readFile(join(dir, PACKAGE, 'package.json'), 'utf8'));
     // workerd has no bundler, so a module stands for each name that the package exports.
     const sources = {
@@ -50,7 +66,7 @@ export class Stores {
     };
     const modules = [];
     for (const [name, source] of Object.entries(sources)) {
-      await stores.project.write(`module-${modules.length}`, source);
+      await this.project.write(`module-${modules.length}`, source);
       modules.push(`(name = "${name}", esModule = embed "module-${modules.length}")`);
     }
     for (const name of await readdir(join(dir, PACKAGE), { recursive: true })) {
@@ -58,17 +74,11 @@ export class Stores {
       if (kind && !name.startsWith('page/'))
         modules.push(`(name = "${PACKAGE}/${name}", ${kind} = embed "${PACKAGE}/${name}")`);
     }
-    await mkdir(join(dir, 'objects'));
-    await cp(join(dir, PACKAGE, 'page'), join(dir, 'public/kvorum'), { recursive: true });
-    await cp(new URL('../../worker/cloudflare/site.js', import.meta.url), join(dir, 'site.js'));
     await writeFile(
       join(dir, 'config.capnp'),
       config(port, modules, classes, { SECRET, ...vars }, uniqueKey, date),
     );
-    stores.kvorum = await import(pathToFileURL(join(dir, PACKAGE, 'node/index.js')));
-    stores.stage = stage;
-    await stores.run();
-    return stores;
+    await this.run();
   }
 
   get pid() {
