@@ -121,11 +121,11 @@ export class Client {
   }
 
   lock(name, work, options = {}) {
-    return lock(this, name, work, options);
+    return lock(this, name, work, options, this.#time);
   }
 
   campaign(name, value, options = {}) {
-    return campaign(this, name, value, options);
+    return campaign(this, name, value, options, this.#time);
   }
 
   leader(name, options = {}) {

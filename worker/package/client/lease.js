@@ -1,6 +1,7 @@
 // Leases: keys that belong to one go with it.
 
 import { Code, EtcdError } from './error.js';
+import { repeat } from './repeat.js';
 
 // The least time for one renewal, and the pause after one that has failed.
 const ATTEMPT_MS = 1000;
@@ -14,6 +15,7 @@ export class Lease {
   #time;
   #gone = new AbortController();
   #timer;
+  #hasChosenId = false;
 
   /** In decimal digits: it is more than a number of JavaScript can hold. */
   id;
@@ -28,9 +30,11 @@ export class Lease {
   }
 
   static async grant(etcd, time, seconds, { keepAlive = true, id, signal } = {}) {
+    const sent = time.now();
     const answer = await etcd.call('lease/grant', { TTL: seconds, ID: id }, { signal });
     const lease = new Lease(etcd, time, answer);
-    if (keepAlive) lease.#keepAlive(time.now());
+    lease.#hasChosenId = Boolean(Number(id));
+    if (keepAlive) lease.#keepAlive(sent, Math.max(0, sent + 1000 * lease.ttl / 3 - time.now()));
     return lease;
   }
 
@@ -48,8 +52,10 @@ export class Lease {
   /** Ends it, and deletes its keys. */
   async revoke() {
     this.#lost('the lease was revoked');
+    const attempt = () => this.#etcd.call('lease/revoke', { ID: this.id });
     try {
-      await this.#etcd.call('lease/revoke', { ID: this.id });
+      // An ID that the caller chose may belong to another lease by the second attempt.
+      await (this.#hasChosenId ? attempt() : repeat(attempt, this.#time));
     } catch (error) {
       if (error.code !== Code.NotFound) throw error;
     }
@@ -75,8 +81,10 @@ export class Lease {
         if (!(Number(TTL) > 0)) this.#lost('etcdserver: requested lease not found');
         else if (!this.signal.aborted) this.#keepAlive(sent);
       } catch (error) {
+        // Quick retries would add to the load of a server that is overloaded.
+        const pause = Math.max(RETRY_MS, error.code === Code.ResourceExhausted ? left() / 3 : 0);
         if (left() < 2 * RETRY_MS) this.#lost(error.message);
-        else if (!this.signal.aborted) this.#keepAlive(heard, RETRY_MS);
+        else if (!this.signal.aborted) this.#keepAlive(heard, pause);
       }
       time.clearTimeout(deadline);
     }, Math.min(delay, TIMER_MAX_MS));

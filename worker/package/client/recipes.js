@@ -5,23 +5,48 @@
 //   NAME/31   created at revision 6   ◄── waits until the key before its own is gone
 
 import { Code, EtcdError } from './error.js';
+import { sleep } from './pauses.js';
+import { REPEAT_MS, repeat } from './repeat.js';
 
 const LEASE_SECONDS = 10;
 
 // Takes a place in the queue, and waits until it is the first.
-async function queue(etcd, name, value, { ttl = LEASE_SECONDS, signal }) {
+async function queue(etcd, name, value, { ttl = LEASE_SECONDS, signal }, time) {
+  const place = await repeat(() => enter(etcd, name, value, { ttl, signal }, time), time, { signal });
+  const { revision, lease } = place;
+  try {
+    const either = AbortSignal.any([...(signal ? [signal] : []), lease.signal]);
+    await whileLeased(() => firstOf(etcd, `${name}/`, revision, either), either, time);
+    lease.signal.throwIfAborted();
+    return place;
+  } catch (error) {
+    await release(lease, time);
+    throw error;
+  }
+}
+
+// Puts a key into the queue. Each attempt has its own lease, and so its own key: a put of unknown
+// outcome goes with its lease, and a lease whose grant was not answered has no key, and expires.
+async function enter(etcd, name, value, { ttl, signal }, time) {
   const lease = await etcd.lease(ttl, { signal });
   try {
     const key = `${name}/${BigInt(lease.id).toString(16)}`;
     const { revision } = await etcd.put(key, value, { lease, signal });
-    const given = signal ? [signal] : [];
-    await firstOf(etcd, `${name}/`, revision, AbortSignal.any([...given, lease.signal]));
-    lease.signal.throwIfAborted();
     return { key, revision, lease };
   } catch (error) {
-    await lease.revoke().catch(() => {});
+    await release(lease, time);
     throw error;
   }
+}
+
+// Repeats reads through an outage, until the signal of their lease is aborted.
+const whileLeased = (read, signal, time) => repeat(read, time, { signal, withinMs: Infinity });
+
+// Revokes a lease, but neither fails nor hangs: one that is not revoked expires.
+async function release(lease, time) {
+  const done = new AbortController();
+  await Promise.race([lease.revoke().catch(() => {}), sleep(REPEAT_MS, time, done.signal)]);
+  done.abort();
 }
 
 async function firstOf(etcd, prefix, revision, signal) {
@@ -48,26 +73,26 @@ async function deleted(etcd, key, revision, signal) {
 }
 
 // Revokes the lease of a lock once its key is gone: the next waiter has the lock then.
-async function guard(etcd, { key, revision, lease }) {
+async function guard(etcd, { key, revision, lease }, time) {
   const { signal } = lease;
   for (let at = revision; ;) {
     await deleted(etcd, key, at, signal);
-    const read = await etcd.get(key, { signal });
+    const read = await whileLeased(() => etcd.get(key, { signal }), signal, time);
     if (read.kvs[0]?.createRevision !== revision) return lease.revoke();
     at = read.revision;
   }
 }
 
-export async function lock(etcd, name, work, options) {
-  const held = await queue(etcd, name, '', options);
+export async function lock(etcd, name, work, options, time) {
+  const held = await queue(etcd, name, '', options, time);
   const { key, lease } = held;
   // It ends with an error when the lease does, and when a store is restored or deleted.
   const isReplaced = ({ code }) => !lease.signal.aborted && [Code.OutOfRange, Code.NotFound].includes(code);
-  guard(etcd, held).catch((error) => isReplaced(error) && lease.revoke()).catch(() => {});
+  guard(etcd, held, time).catch((error) => isReplaced(error) && lease.revoke()).catch(() => {});
   try {
     return await work({ key, signal: lease.signal });
   } finally {
-    await lease.revoke();
+    await release(lease, time);
   }
 }
 
@@ -101,8 +126,8 @@ class Leadership {
   }
 }
 
-export async function campaign(etcd, name, value, options) {
-  return new Leadership(etcd, await queue(etcd, name, value, options));
+export async function campaign(etcd, name, value, options, time) {
+  return new Leadership(etcd, await queue(etcd, name, value, options, time));
 }
 
 const first = (etcd, name, options) => etcd.get(`${name}/`, {
