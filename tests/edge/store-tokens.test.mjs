@@ -167,12 +167,17 @@ scene('a token reaches nothing beyond its store, prefix and access', async (stag
     (await read(base, { Authorization: token })).status;
   const claims = { aud: 'kvorum', sub: 's', access: 'read', exp: Date.now() / 1000 + 600 };
   assert.equal(await statusWith(signed(claims)), 200);
+  const now = Date.now() / 1000;
+  assert.equal(await statusWith(signed({ ...claims, aud: ['app', 'kvorum'], nbf: now })), 200);
   const [head, , signature] = reader.split('.');
   const invalid = [
     '',
     'x',
     signed(claims, `${SECRET}!`),
     signed(claims, SECRET, 'none').replace(/[^.]+$/, ''),
+    ...[{ nbf: now + 300 }, { nbf: 'soon' }, { aud: ['app'] }].map((more) =>
+      signed({ ...claims, ...more }),
+    ),
     [head, signed(claims).split('.')[1], signature].join('.'),
     ...[{ exp: 1 }, { exp: undefined }, { exp: null }, { aud: 'app' }, { access: 'all' }].map(
       (more) => signed({ ...claims, ...more }),

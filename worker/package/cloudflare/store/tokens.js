@@ -13,6 +13,8 @@ const AUDIENCE = 'kvorum';
 const HMAC = { name: 'HMAC', hash: 'SHA-256' };
 const SECRET_CHARACTERS = 32;
 const PREFIX_BYTES = 1024;
+/** How far the clock of a server that signs `nbf` may be ahead of the Worker's. */
+const SKEW_MS = 5000;
 
 /** @param {string | ArrayBuffer} data */
 const base64url = (data) =>
@@ -100,9 +102,18 @@ async function verify(secrets, token) {
   );
   if (!isValid.includes(true)) throw invalidToken('its signature is wrong');
   try {
-    const { aud, sub, prefix, access, exp } = JSON.parse(new TextDecoder().decode(bytesOf(claims)));
-    if (aud !== AUDIENCE || !Number.isFinite(exp * 1000))
+    const {
+      aud,
+      sub,
+      prefix,
+      access,
+      exp,
+      nbf = 0,
+    } = JSON.parse(new TextDecoder().decode(bytesOf(claims)));
+    if (![aud].flat().includes(AUDIENCE) || !Number.isFinite(exp * 1000))
       throw new TypeError(`it needs exp, and the aud ${AUDIENCE}`);
+    if (!Number.isFinite(nbf)) throw new TypeError('its nbf is not a number');
+    if (nbf * 1000 > Date.now() + SKEW_MS) throw new TypeError('it is not valid yet');
     return { ...checkScope({ store: sub, access, prefix }), expires: exp * 1000 };
   } catch (error) {
     throw invalidToken(/** @type {Error} */ (error).message);
