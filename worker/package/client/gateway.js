@@ -2,6 +2,7 @@
 // when that one cannot be reached, or has stalled.
 
 import { Code, EtcdError } from './error.js';
+import { ALIVE, HEARTBEAT, PING, Pulse } from './pulse.js';
 import { Watchdog, isRepeatable } from './stalls.js';
 
 // Codes of HTTP for whoever answers without etcd's JSON, such as a proxy.
@@ -86,12 +87,15 @@ export class Gateway {
     const release = this.#watchdog?.guard({ server: this.url, key, token, abort });
     // A socket to a frozen server takes long to close.
     if (release) over.signal.addEventListener('abort', () => release());
+    const server = this.url;
+    const pulse = new Pulse((error) => abort(this.#lost(server, error)));
+    over.signal.addEventListener('abort', () => pulse.stop());
     // A browser lets six answers of one server be under way at a time, but many sockets.
     const protocols = globalThis.document && globalThis.WebSocket && this.#protocols(token);
     const answers = protocols
-      ? this.#listen(path, request, say, over.signal, protocols)
-      : this.#lines(path, request, say, over.signal, token);
-    answers.then(
+      ? this.#listen(path, request, say, over.signal, protocols, pulse)
+      : this.#lines(path, request, say, over.signal, token, pulse);
+    answers.finally(() => pulse.stop()).then(
       () => lost(new EtcdError(Code.Unavailable, 'the server has ended the answer')),
       (error) => over.signal.aborted || lost(error),
     ).finally(release);
@@ -172,9 +176,11 @@ export class Gateway {
   }
 
   // A line for each answer.
-  async #lines(path, request, say, signal, token) {
+  async #lines(path, request, say, signal, token, pulse) {
     const [server] = this.#urls;
-    const { body } = await this.#post(path, request, signal, token);
+    const { body, headers } = await this.#post(path, request, signal, token);
+    if (headers?.has(HEARTBEAT)) pulse.expect();
+    pulse.hear();
     const decoder = new TextDecoder();
     let rest = '';
     const reader = body.getReader();
@@ -183,24 +189,30 @@ export class Gateway {
         throw this.#lost(server, error, signal);
       });
       if (done) return;
-      const lines = (rest + decoder.decode(value, { stream: true })).split('\n');
+      pulse.hear();
+      const lines = (rest.trimStart() + decoder.decode(value, { stream: true })).split('\n');
       rest = lines.pop();
       for (const line of lines) if (line.trim()) say(JSON.parse(line));
     }
   }
 
   // A message for each.
-  #listen(path, request, say, signal, protocols) {
+  #listen(path, request, say, signal, protocols, pulse) {
     return new Promise((resolve, reject) => {
+      this.#open.signal.throwIfAborted();
       const [server] = this.#urls;
       // A store on Cloudflare then sends markers, and pauses until they come back.
-      const query = this.#token === undefined ? '' : '?acknowledges';
-      const socket = new WebSocket(server.replace('http', 'ws') + path + query, protocols);
+      const socket = new WebSocket(server.replace('http', 'ws') + path + '?acknowledges', protocols);
       const close = () => socket.close();
       signal.addEventListener('abort', close);
       this.#open.signal.addEventListener('abort', close);
       socket.onopen = () => socket.send(JSON.stringify(request));
-      socket.onmessage = ({ data }) => (data.startsWith('{"acknowledge"') ? socket.send(data) : say(JSON.parse(data)));
+      socket.onmessage = ({ data }) => {
+        if (data === ALIVE) pulse.expect(() => socket.send(PING));
+        else if (data.startsWith('{"acknowledge"')) socket.send(data);
+        else say(JSON.parse(data));
+        pulse.hear();
+      };
       const closed = new Error('the connection was closed');
       socket.onclose = () => reject(this.#lost(server, closed, signal));
     });

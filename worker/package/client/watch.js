@@ -13,6 +13,8 @@ const FOR_GOOD = new Set([
   Code.InvalidArgument, Code.NotFound, Code.Aborted, Code.PermissionDenied, Code.OutOfRange, Code.Unimplemented,
   Code.Unauthenticated,
 ]);
+// A store that is set up wrongly stays so. etcd gives this code for states that pass, such as a learner's.
+const isSetUpWrongly = ({ code, message }) => code === Code.FailedPrecondition && !message.startsWith('etcdserver:');
 
 const sizeOf = ({ kv, prev_kv: before }) => kv.key.length + (kv.value?.length ?? 0) + (before?.value?.length ?? 0);
 
@@ -178,7 +180,7 @@ export class Watch {
 
   #lost(error) {
     this.#stop();
-    if (FOR_GOOD.has(error.code)) {
+    if (FOR_GOOD.has(error.code) || isSetUpWrongly(error)) {
       this.#finish(error);
       return;
     }

@@ -26,11 +26,15 @@ interface ObjectState {
   };
   acceptWebSocket(socket: WebSocket): void;
   getWebSockets(): WebSocket[];
+  getWebSocketAutoResponse(): { request: string } | null;
+  setWebSocketAutoResponse(pair: object): void;
   blockConcurrencyWhile<T>(work: () => Promise<T>): Promise<T>;
   abort(reason: string): void;
 }
 
 declare const WebSocketPair: new () => { 0: WebSocket; 1: WebSocket };
+declare const WebSocketRequestResponsePair: new (request: string, response: string) => object;
+declare const IdentityTransformStream: new () => TransformStream<Uint8Array, Uint8Array>;
 
 interface WebSocket {
   accept(): void;

@@ -42,7 +42,8 @@ export class Consoles {
         else socket?.send(frame);
       },
       close: (conn, code, reason) => {
-        this.#sockets.get(conn)?.close(code, reason.slice(0, 100));
+        // Newer compatibility dates refuse a reason of more than 123 bytes.
+        this.#sockets.get(conn)?.close(code, reason.replace(/[^ -~]/g, '?').slice(0, 100));
         this.#sockets.delete(conn);
       },
     });
@@ -97,7 +98,12 @@ export class Consoles {
       if (data.byteLength <= FRAME_BYTES) this.#relay.frame(conn, new Uint8Array(data));
       else this.#drop(conn, ours, CloseCode.TooLarge, `a frame of more than ${FRAME_BYTES} bytes`);
     });
-    const end = () => this.#sockets.delete(conn) && this.#relay.closed(conn);
+    const end = () => {
+      if (!this.#sockets.delete(conn)) return;
+      this.#relay.closed(conn);
+      // Older compatibility dates leave it to the object to answer a close.
+      if (ours.readyState === WebSocket.CLOSING) ours.close(1000);
+    };
     if (expires < Infinity) this.#expiries.set(ours, expires);
     ours.addEventListener('close', end);
     ours.addEventListener('error', end);

@@ -29,7 +29,7 @@ export class Observer {
 
   resume() {
     const [connection, state] = [this.#connection, this.#state];
-    if (!state) return;
+    if (!state || connection.isClosed) return;
     this.#stream = connection.running.services.open(
       OBSERVE,
       (/** @type {import('./calls.js').Answer} */ answer) => {

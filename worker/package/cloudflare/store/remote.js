@@ -4,9 +4,15 @@
 // takes a new one.
 
 import { Code, EtcdError } from '../../client/error.js';
-import { CALLER_HEADER, MARKER, checkName } from './calls.js';
+import { ALIVE, HEARTBEAT, PING, Pulse } from '../../client/pulse.js';
+import { CALLER_HEADER, MARKER, WATCH, checkName } from './calls.js';
 
 /** @typedef {import('./calls.js').Caller} Caller */
+
+/** The first compatibility date with RPC. */
+const OLDEST_DATE = '2024-04-03';
+/** The platform's errors for a call to a class that is no `Store`. */
+const NO_STORE = /does not implement the method|does not support RPC/;
 
 /** @param {import('../index.js').Stores} stores */
 export function checkBinding(stores) {
@@ -44,8 +50,9 @@ export class Remote {
    * @returns {Promise<import('./calls.js').Answer>}
    */
   async call(method, args, user = this.#caller.user) {
+    const stub = this.#stub();
     try {
-      return await this.#stub()[method]({ ...this.#caller, user }, ...args);
+      return await stub[method]({ ...this.#caller, user }, ...args);
     } catch (error) {
       throw this.#lost(error);
     }
@@ -59,13 +66,19 @@ export class Remote {
    */
   async fetch(url, headers, more) {
     const caller = encodeURIComponent(JSON.stringify({ ...this.#caller, ...more }));
+    const stub = this.#stub();
+    /** @type {Response} */
+    let response;
     try {
-      return await this.#stub().fetch(new URL(url, 'https://store'), {
+      response = await stub.fetch(new URL(url, 'https://store'), {
         headers: { ...headers, [CALLER_HEADER]: caller },
       });
     } catch (error) {
+      if (isFromClass(error)) await this.#checkClass();
       throw this.#lost(error);
     }
+    if (!response.headers.has(HEARTBEAT)) await this.#checkClass();
+    return response;
   }
 
   /**
@@ -91,15 +104,18 @@ export class Remote {
     };
     const end = () => {
       isOver = true;
-      if (socket?.readyState === WebSocket.OPEN) socket.close(1000);
+      pulse.stop();
+      if (socket) hangUp(socket);
     };
     const fail = (/** @type {EtcdError} */ error) => {
       const wasOver = isOver;
       end();
       if (!wasOver) lost(error);
     };
+    const pulse = new Pulse((error) => fail(this.#lost(error)));
     const read = (/** @type {MessageEvent} */ { data }) => {
-      if (isOver) return;
+      pulse.hear();
+      if (isOver || data === ALIVE) return;
       if (data.startsWith(MARKER)) Promise.resolve(heard).then(() => say(data));
       else heard = hear(data);
     };
@@ -107,6 +123,8 @@ export class Remote {
       .then(async (response) => {
         socket = response.webSocket;
         if (!socket) throw await errorOf(response);
+        if (response.headers.has(HEARTBEAT)) pulse.expect(() => say(PING));
+        pulse.hear();
         socket.accept();
         socket.addEventListener('message', read);
         const closed = () => fail(this.#lost(new Error('the connection was closed')));
@@ -120,19 +138,62 @@ export class Remote {
   }
 
   #stub() {
-    return this.#stores.get(this.#stores.idFromName(this.#caller.store), this.#placement);
+    let stub;
+    try {
+      stub = this.#stores.get(this.#stores.idFromName(this.#caller.store), this.#placement);
+    } catch (error) {
+      // The platform refuses a wrong `locationHint` here.
+      if (error instanceof TypeError) throw this.#error(Code.InvalidArgument, error.message, error);
+      throw this.#lost(error);
+    }
+    if (typeof stub.kvorumCall === 'function') return stub;
+    throw this.#error(
+      Code.FailedPrecondition,
+      `this Worker has no RPC: set compatibility_date in wrangler.jsonc to ${OLDEST_DATE} or later`,
+    );
   }
 
-  /** @param {any} cause */
+  /** Throws if the object is no store. Any class may answer `fetch`, so only a call can tell. */
+  async #checkClass() {
+    // A store refuses this call without starting its member.
+    await this.call('kvorumCall', [WATCH, '']).catch((error) => {
+      if (error.code === Code.FailedPrecondition) throw error;
+    });
+  }
+
+  /** @param {any} cause an error of the platform, or of a connection */
   #lost(cause) {
+    if (isFromClass(cause) && NO_STORE.test(cause.message)) {
+      const advice = `the binding's class_name must name Store of kvorum/cloudflare, or a class that extends it`;
+      return this.#error(Code.FailedPrecondition, `${advice} (${cause.message})`, cause);
+    }
     // An overloaded object must not get the call again at once, as it would after `Unavailable`.
-    const code = cause.overloaded ? Code.ResourceExhausted : Code.Unavailable;
+    // But one that was reset for its load may have done the call.
+    const isRefused = cause.overloaded && !cause.durableObjectReset;
+    return this.#error(isRefused ? Code.ResourceExhausted : Code.Unavailable, cause.message, cause);
+  }
+
+  /** @param {number} code @param {string} text @param {unknown} [cause] */
+  #error(code, text, cause) {
     const more = { unsent: false, cause };
-    return new EtcdError(
-      code,
-      `store ${JSON.stringify(this.#caller.store)}: ${cause.message}`,
-      more,
-    );
+    return new EtcdError(code, `store ${JSON.stringify(this.#caller.store)}: ${text}`, more);
+  }
+}
+
+/** Whether the object's class has caused an error, and not its restart or its load. @param {any} error */
+const isFromClass = ({ remote, retryable, overloaded, durableObjectReset }) =>
+  remote && !retryable && !overloaded && !durableObjectReset;
+
+/**
+ * Closes a socket, or answers its peer's close, which older compatibility dates leave to the Worker.
+ *
+ * @param {WebSocket} socket
+ */
+export function hangUp(socket) {
+  try {
+    socket.close(1000);
+  } catch {
+    // The socket is closed already.
   }
 }
 

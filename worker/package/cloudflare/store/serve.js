@@ -1,11 +1,13 @@
 // etcd's JSON API for a store. The Worker holds the HTTP connections that wait, and connects each to
 // a WebSocket of the object, so that the object can hibernate.
 
-/* global WebSocketPair */
+/* global IdentityTransformStream, WebSocketPair */
 
 import { toBytes } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { checkOptions } from '../../client/options.js';
+import { BEAT_MS, HEARTBEAT } from '../../client/pulse.js';
+import { REAL_TIME } from '../../client/time.js';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../generated/constants.js';
 import { JSON_TYPE, errorResponse, line, values } from '../../http/json.js';
 import { REQUEST_BYTES, bearerToken, protocolToken } from '../../http/routes.js';
@@ -19,7 +21,7 @@ import {
   tooLarge,
   waits,
 } from './calls.js';
-import { Remote, checkBinding, errorOf } from './remote.js';
+import { Remote, checkBinding, errorOf, hangUp } from './remote.js';
 import { padded } from '../object/padding.js';
 import { admission } from './tokens.js';
 
@@ -29,6 +31,7 @@ const CORS = {
   'Access-Control-Allow-Origin': '*',
   'Access-Control-Allow-Methods': 'POST, GET, OPTIONS',
   'Access-Control-Allow-Headers': 'accept, authorization, content-type, grpc-metadata-token',
+  'Access-Control-Expose-Headers': HEARTBEAT,
   'Access-Control-Max-Age': '86400',
 };
 /** The renewals in the body of one request. Each is a call to the object. */
@@ -81,9 +84,16 @@ export async function serveApi(request, stores, options) {
   const encoding = LASTING.test(new URL(request.url).pathname) && {
     'Content-Encoding': 'identity',
   };
+  const heartbeat = response.headers.has(HEARTBEAT) && { [HEARTBEAT]: 'space' };
   return new Response(body, {
     status,
-    headers: { ...JSON_TYPE, 'Cache-Control': 'no-store', ...encoding, ...(hasTokens && CORS) },
+    headers: {
+      ...JSON_TYPE,
+      'Cache-Control': 'no-store',
+      ...encoding,
+      ...heartbeat,
+      ...(hasTokens && CORS),
+    },
   });
 }
 
@@ -128,7 +138,7 @@ async function connectSocket(request, remote, path) {
   const isOpen = () => ours.readyState === WebSocket.OPEN;
   const end = () => {
     socket.end();
-    if (isOpen()) ours.close(1000);
+    hangUp(ours);
   };
   /** @type {Promise<void> | undefined} */
   let draining;
@@ -183,7 +193,8 @@ async function answer(request, remote, path) {
 }
 
 /**
- * Answers with a line for each message of the socket.
+ * Answers with a line for each message of the socket, and with a space now and then. By the spaces
+ * the client knows that the connection lives, and the runtime notices that the client has left.
  *
  * @param {Remote} remote
  * @param {string} path
@@ -191,12 +202,21 @@ async function answer(request, remote, path) {
  * @param {AbortSignal} signal
  */
 function stream(remote, path, body, signal) {
-  const { readable, writable } = new TransformStream();
+  // A `TransformStream` has no backpressure before the compatibility date 2024-12-16.
+  const { readable, writable } = new IdentityTransformStream();
   const writer = writable.getWriter();
-  const write = (/** @type {string} */ text) =>
-    writer.write(toBytes(text)).catch(() => socket.end());
-  const finish = (/** @type {string} */ text) => {
+  const end = () => {
+    REAL_TIME.clearTimeout(timer);
     socket.end();
+  };
+  const write = (/** @type {string} */ text) => writer.write(toBytes(text)).catch(end);
+  const beat = () => {
+    timer = REAL_TIME.setTimeout(beat, BEAT_MS);
+    write(' ');
+  };
+  let timer = REAL_TIME.setTimeout(beat, BEAT_MS);
+  const finish = (/** @type {string} */ text) => {
+    end();
     write(text);
     writer.close().catch(() => {});
   };
@@ -204,9 +224,9 @@ function stream(remote, path, body, signal) {
     hear: (text) => (text.startsWith('{"error"') ? finish(`${text}\n`) : write(`${text}\n`)),
     lost: (error) => finish(line(refusal(error))),
   });
-  writer.closed.catch(socket.end);
-  signal.addEventListener('abort', socket.end);
-  return new Response(readable);
+  writer.closed.catch(end);
+  signal.addEventListener('abort', end);
+  return new Response(readable, { headers: { [HEARTBEAT]: 'space' } });
 }
 
 /**

@@ -7,9 +7,10 @@
 // A hibernatable socket does not tell how much waits in it. So the object sends a marker now and then,
 // which the reader sends back, and cannot guess.
 
-/* global WebSocketPair */
+/* global WebSocketPair, WebSocketRequestResponsePair */
 
 import { Code, EtcdError } from '../../client/error.js';
+import { ALIVE, HEARTBEAT, PING } from '../../client/pulse.js';
 import { line, values } from '../../http/json.js';
 import { REQUEST_BYTES } from '../../http/routes.js';
 import {
@@ -60,6 +61,10 @@ const TOO_SLOW = { code: Code.Unavailable, text: 'kvorum: the client reads too s
 const [QUEUED_REQUESTS, QUEUED_BYTES] = [1000, 2 * REQUEST_BYTES];
 /** The time from a change to the progress requests for it, and the least time between two rounds of them. */
 const [PROGRESS_AFTER_MS, PROGRESS_EVERY_MS] = [10, 1000];
+/** The sockets that get a progress request in one event. */
+const PROGRESS_STEP = 100;
+/** The platform's limit for an attachment. */
+const ATTACHMENT_BYTES = 16 * 1024;
 
 /** @param {ObjectState} ctx @param {import('./calls.js').Caller} caller @param {string} path */
 export function acceptSocket(ctx, caller, path) {
@@ -71,9 +76,27 @@ export function acceptSocket(ctx, caller, path) {
     );
   }
   const { 0: theirs, 1: ours } = new WebSocketPair();
+  attach(ours, { caller, path, unread: 0 });
   ctx.acceptWebSocket(ours);
-  ours.serializeAttachment({ caller, path, unread: 0 });
-  return new Response(null, { status: 101, webSocket: theirs });
+  // An object has one auto-response. If a subclass has set its own, each ping would wake the object.
+  const answersPings = (ctx.getWebSocketAutoResponse()?.request ?? PING) === PING;
+  if (!answersPings) return new Response(null, { status: 101, webSocket: theirs });
+  ctx.setWebSocketAutoResponse(new WebSocketRequestResponsePair(PING, ALIVE));
+  // A page cannot read the header.
+  ours.send(ALIVE);
+  return new Response(null, { status: 101, webSocket: theirs, headers: { [HEARTBEAT]: 'ping' } });
+}
+
+/** @param {WebSocket} socket @param {Attachment} attachment */
+function attach(socket, attachment) {
+  try {
+    socket.serializeAttachment(attachment);
+  } catch {
+    throw new EtcdError(
+      Code.InvalidArgument,
+      `kvorum: a stream's requests and its header Authorization or Grpc-Metadata-Token have more than ${ATTACHMENT_BYTES} bytes together: send a shorter header`,
+    );
+  }
 }
 
 /** Closes a socket whose token has ended, unless it must leave a queue first. @param {WebSocket} socket */
@@ -112,12 +135,21 @@ export class Sockets {
   /** @type {any} */
   #timer;
   #lastRound = 0;
+  /** @type {Connection[]} The sockets whose turn in this round of progress requests is still to come. */
+  #round = [];
+  /** The steps of a round that are scheduled or at work. */
+  #steps = 0;
   /** No less than the bytes that wait for all sockets, and the time at which they were last counted. */
   #waiting = { bytes: 0, countedAt: 0 };
 
   /** @param {Running} running */
   constructor(running) {
     this.#running = running;
+  }
+
+  /** Whether the attachments lack a revision that they are about to get. */
+  get isBusy() {
+    return this.#steps > 0;
   }
 
   resume() {
@@ -139,11 +171,14 @@ export class Sockets {
   /** Lets quiet watches learn the new revision soon. Without that, they would resume in compacted history. */
   noteChange() {
     if (this.#timer || this.#connections.size === 0 || !this.#running.host.runs) return;
-    const delay = Math.max(PROGRESS_AFTER_MS, this.#lastRound + PROGRESS_EVERY_MS - Date.now());
-    this.#timer = setTimeout(
-      () => this.#requestProgress().catch(() => {}),
-      Math.min(delay, PROGRESS_EVERY_MS),
-    );
+    const rest = this.#round.length > 0 ? 0 : this.#lastRound + PROGRESS_EVERY_MS - Date.now();
+    const step = async () => {
+      this.#timer = undefined;
+      await this.#requestProgress().catch(() => {});
+      this.#steps -= 1;
+    };
+    this.#steps += 1;
+    this.#timer = setTimeout(step, Math.min(Math.max(PROGRESS_AFTER_MS, rest), PROGRESS_EVERY_MS));
   }
 
   /** Throws if the store has no room for another watch. */
@@ -177,23 +212,33 @@ export class Sockets {
 
   stop() {
     clearTimeout(this.#timer);
+    this.abandon();
+  }
+
+  /** Forgets the connections. It touches no socket and no timer, so another object may call it. */
+  abandon() {
+    this.#round = [];
     for (const connection of this.#connections.values()) connection.forget();
   }
 
+  /** Takes one step of a round. Calls are answered between the steps. */
   async #requestProgress() {
-    this.#timer = undefined;
+    if (this.#connections.size === 0) return;
     const revision = await this.#running.revision();
-    const lagging = () =>
-      [...this.#connections.values()]
-        .filter(({ isHeld }) => !isHeld)
-        .flatMap(({ task }) => (task instanceof Watches && task.lags(revision) ? [task] : []));
-    const asked = lagging();
-    if (asked.length === 0) return;
+    if (this.#round.length === 0) this.#round = this.#lagging(revision);
+    if (this.#round.length === 0) return;
     this.#lastRound = Date.now();
-    for (const watches of asked) watches.requestProgress();
-    // The member does not answer for watches that still read the history.
-    await this.#running.revision();
-    if (lagging().length > 0) this.noteChange();
+    for (const connection of this.#round.splice(0, PROGRESS_STEP))
+      connection.laggingWatches(revision)?.requestProgress();
+    // The store may have changed during the round, and the member does not answer for watches that
+    // still read the history.
+    const latest = await this.#running.revision();
+    if (this.#round.length > 0 || this.#lagging(latest).length > 0) this.noteChange();
+  }
+
+  /** @param {number} revision */
+  #lagging(revision) {
+    return [...this.#connections.values()].filter((one) => one.laggingWatches(revision));
   }
 
   /** @param {WebSocket} socket */
@@ -239,6 +284,14 @@ export class Connection {
     return this.#attachment.marker ? this.#attachment.unread : 0;
   }
 
+  /** The socket's watches, if a progress request could advance them. @param {number} revision */
+  laggingWatches(revision) {
+    const { task, isHeld, isClosed } = this;
+    return !isHeld && !isClosed && task instanceof Watches && task.lags(revision)
+      ? task
+      : undefined;
+  }
+
   resume() {
     if (!this.#attachment.state) return;
     this.task?.resume();
@@ -250,6 +303,8 @@ export class Connection {
     const bytes = typeof message === 'string' ? message.length : message.byteLength;
     if (bytes > REQUEST_BYTES) return this.close(refusal(tooLarge()));
     const text = typeof message === 'string' ? message : new TextDecoder().decode(message);
+    // A ping gets here if a subclass has replaced the auto-response since the socket was accepted.
+    if (text === PING) return this.#socket.send(ALIVE);
     if (text.startsWith(MARKER)) return this.#acknowledge(text);
     const queued = this.#queued;
     if (queued.requests >= QUEUED_REQUESTS || queued.bytes + bytes > QUEUED_BYTES) {
@@ -266,10 +321,14 @@ export class Connection {
     return undefined;
   }
 
-  /** Keeps a task's state for the next waking. @param {unknown} state */
+  /** Keeps a task's state for the next waking, or closes the socket if it is too large. @param {unknown} state */
   save(state) {
     this.#attachment.state = state;
-    if (!this.isClosed) this.#socket.serializeAttachment(this.#attachment);
+    try {
+      if (!this.isClosed) attach(this.#socket, this.#attachment);
+    } catch (error) {
+      this.close(refusal(error));
+    }
   }
 
   /** Sends an answer of a stream. @param {string} text */

@@ -1,0 +1,68 @@
+// Notices a connection that has gone silent, as after a change of network.
+//
+//   socket   the store begins with ALIVE, and the platform answers each PING with it
+//   HTTP     the response has the header HEARTBEAT, and a space every BEAT_MS
+//
+// Other servers promise neither, so their connections are only checked until they first answer.
+//
+// A pulse counts its own beats, and never reads a clock. In a hidden or frozen tab timers are late,
+// but messages are not held back longer than timers, so an answer arrives before the last beat.
+
+import { REAL_TIME } from './time.js';
+
+// Both have the form of a store's markers. Clients of earlier releases send a marker back without
+// reading it, and a store ignores one that it does not wait for.
+export const PING = '{"acknowledge":"ping"}';
+export const ALIVE = '{"acknowledge":"alive"}';
+export const HEARTBEAT = 'Kvorum-Heartbeat';
+export const BEAT_MS = 15_000;
+const SILENT_BEATS = 3;
+
+export class Pulse {
+  #whenSilent;
+  /** @type {(() => void) | undefined} Set once the server has promised signs of life. */
+  #ping;
+  #silentBeats = 0;
+  /** @type {any} */
+  #timer;
+
+  /** @param {(error: Error) => void} whenSilent is called at most once, and not after `stop` */
+  constructor(whenSilent) {
+    this.#whenSilent = whenSilent;
+    this.#schedule();
+  }
+
+  /**
+   * Notes that the server has promised signs of life.
+   *
+   * @param {() => void} [ping] asks for one, if they do not come unasked
+   */
+  expect(ping = () => {}) {
+    this.#ping = ping;
+  }
+
+  /** Notes anything that the server has sent. */
+  hear() {
+    this.#silentBeats = 0;
+    if (!this.#ping) this.stop();
+  }
+
+  stop() {
+    REAL_TIME.clearTimeout(this.#timer);
+  }
+
+  #schedule() {
+    this.#timer = REAL_TIME.setTimeout(() => this.#beat(), BEAT_MS);
+    this.#timer.unref?.();
+  }
+
+  #beat() {
+    this.#silentBeats += 1;
+    if (this.#silentBeats === SILENT_BEATS) {
+      this.#whenSilent(new Error('the connection has gone silent'));
+      return;
+    }
+    this.#schedule();
+    this.#ping?.();
+  }
+}
