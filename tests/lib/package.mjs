@@ -24,6 +24,16 @@ export class Project {
     return project;
   }
 
+  /** Like `create`, but without npm, which takes seconds. Nothing more can be installed. */
+  static async unpack(dir) {
+    const project = new Project(join(dir, 'project'));
+    const target = join(project.dir, 'node_modules/kvorum');
+    await mkdir(target, { recursive: true });
+    await project.write('package.json', '{ "type": "module" }');
+    await run('tar', ['-xzf', need('KVORUM_PACKAGE'), '-C', target, '--strip-components=1']);
+    return project;
+  }
+
   async install(packages) {
     const args = ['install', '--no-audit', '--no-fund', ...packages];
     await run(need('NPM'), args, { cwd: this.dir });

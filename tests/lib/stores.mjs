@@ -34,7 +34,7 @@ export class Stores {
    */
   static async start(stage, options = {}) {
     const stores = stage.ends(new Stores());
-    stores.project = await Project.create(stage.dir);
+    stores.project = await Project.unpack(stage.dir);
     const { dir } = stores.project;
     const [port] = await freePorts(1);
     stores.url = `http://127.0.0.1:${port}`;
@@ -62,6 +62,7 @@ export class Stores {
       'main.js':
         main ?? (await readFile(new URL('../edge/store-worker.js', import.meta.url), 'utf8')),
       'kvorum/cloudflare': `export * from '${join('..', PACKAGE, exports['./cloudflare'].default)}';`,
+      'meter.js': await readFile(new URL('../edge/meter.js', import.meta.url), 'utf8'),
       ...files,
     };
     const modules = [];
@@ -109,6 +110,11 @@ export class Stores {
   async end() {
     await this.kill();
     if (process.env.KVORUM_VERBOSE) console.log(this.log);
+    // An error would keep the scene from ending its other processes.
+    for (const [line] of this.log.matchAll(/OVER A LIMIT.*/g)) {
+      console.log(line);
+      process.exitCode = 1;
+    }
   }
 
   /** Runs an action of store-worker.js for a store. Returns its result, or throws its error. */
@@ -187,6 +193,7 @@ function config(port, modules, classes, vars, uniqueKey, date) {
   );
   return `using Workerd = import "/workerd/workerd.capnp";
     const config :Workerd.Config = (
+      v8Flags = ["--expose-gc"],
       services = [
         (name = "main", worker = (
           modules = [${modules.join(',\n')}],

@@ -161,7 +161,7 @@ export class Resident {
 
 /** @param {() => boolean} isDone @param {number} patienceMs @param {string} what */
 async function waitFor(isDone, patienceMs, what) {
-  for (const end = Date.now() + patienceMs; Date.now() < end; ) {
+  for (const end = Date.now() + patienceMs; Date.now() < end;) {
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     if (isDone()) return;
   }

@@ -220,7 +220,7 @@ export class Running {
     this.isEvicted = true;
     this.#files.detach();
     this.sockets.abandon();
-    const member = this.host.abandon();
+    const member = /** @type {{ free(): void } | null} */ (this.host.abandon());
     if (!this.wasm.hasCrashed) member?.free();
   }
 

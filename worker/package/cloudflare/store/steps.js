@@ -47,10 +47,11 @@ export class Steps {
   clock = {
     now: () => Date.now(),
     /** @param {() => void} then @param {number} ms */
-    setTimeout: (then, ms) => setTimeout(() => {
-      this.#resident.touch();
-      then();
-    }, ms),
+    setTimeout: (then, ms) =>
+      setTimeout(() => {
+        this.#resident.touch();
+        then();
+      }, ms),
     /** @param {any} timer */
     clearTimeout: (timer) => clearTimeout(timer),
     /** @param {() => void} then @param {string} what */

@@ -80,7 +80,9 @@ export class Store extends DurableObject {
     try {
       if (path === WATCH || path === OBSERVE)
         throw new EtcdError(Code.InvalidArgument, `${path} is a stream, not a call`);
-      return await this.#event(async () => (await this.#run(caller.store)).call(caller, path, body));
+      return await this.#event(async () =>
+        (await this.#run(caller.store)).call(caller, path, body),
+      );
     } catch (error) {
       return refusal(error);
     }

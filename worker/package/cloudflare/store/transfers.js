@@ -88,5 +88,5 @@ export async function backUp(parts, running, request) {
       return reader.cancel(reason);
     },
   });
-  return new Response(lines, response);
+  return new Response(lines, { headers: response.headers });
 }
