@@ -29,6 +29,12 @@ async function readsOneRevision(etcd) {
   assert.deepEqual([values, listing.revision], [names.map((_, index) => index), revision]);
   assert.deepEqual(await collect(etcd.list('n/', { revision, keysOnly: true, as: number })), names);
   assert.deepEqual(await collect(etcd.list()), ['n/late', 'n0']);
+  const backwards = etcd.list('n/', { revision, order: 'descend', pageSize: 30 });
+  assert.deepEqual(await collect(backwards), names.toReversed());
+  assert.deepEqual(await collect(etcd.list('', { order: 'descend', pageSize: 1 })), [
+    'n0',
+    'n/late',
+  ]);
 
   const interrupted = etcd.list('n/', { revision, pageSize: 1 })[Symbol.asyncIterator]();
   await interrupted.next();
@@ -72,8 +78,18 @@ test('pages end at keys with any bytes', async (t) => {
     if (etcd !== client)
       await client.txn({ then: ['z', 'z0'].map((key) => ({ put: [key, 'outside'] })) });
     await etcd.txn({ then: keys.map((key) => ({ put: [bytes(...key), ''] })) });
-    const list = (key, options) =>
-      collect(etcd.list(key, { bytes: true, pageSize: 1, ...options }), (kv) => [...kv.key]);
+    const list = async (key, options) => {
+      const inOrder = (order) =>
+        collect(etcd.list(key, { bytes: true, pageSize: 1, order, ...options }), (kv) => {
+          // The caller owns the bytes, and may change them.
+          const copy = [...kv.key];
+          kv.key.fill(1);
+          return copy;
+        });
+      const forwards = await inOrder('ascend');
+      assert.deepEqual(await inOrder('descend'), forwards.toReversed());
+      return forwards;
+    };
     assert.deepEqual(await list(''), keys);
     assert.deepEqual(await list(bytes()), keys);
     assert.deepEqual(await list('a'), keys.slice(2, 6));
@@ -86,10 +102,22 @@ test('pages end at keys with any bytes', async (t) => {
   }
 });
 
+test('a backward listing ignores the writes during its loop', async (t) => {
+  const { client: etcd } = await start(t, { members: 1 });
+  for (const key of ['a', 'c', 'd']) await etcd.put(key, '');
+  const seen = [];
+  for await (const { key } of etcd.list('', { order: 'descend', pageSize: 1 })) {
+    seen.push(key);
+    await etcd.txn({ then: [{ delete: 'a' }, { put: ['b', ''] }] });
+  }
+  assert.deepEqual(seen, ['d', 'c', 'a']);
+});
+
 test('a listing refuses wrong options, and ends with its signal', async (t) => {
   const { client: etcd } = await start(t, { members: 1 });
   assert.throws(() => etcd.list('a', { limit: 1 }), /list has no option limit/);
   assert.throws(() => etcd.list('a', { pageSize: 0 }), /pageSize is a whole number/);
+  assert.throws(() => etcd.list('a', { order: 'desc' }), /order is one of ascend, descend/);
   assert.throws(() => etcd.list({ prefix: 'a' }), /a key or a value is a text/);
   for (const key of ['a', 'b']) await etcd.put(key, '');
   const abort = new AbortController();

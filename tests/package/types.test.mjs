@@ -4,6 +4,7 @@ import { execFile } from 'node:child_process';
 import { symlink } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
 import { Project } from '../lib/package.mjs';
@@ -65,6 +66,13 @@ export async function typed(etcd: Client) {
   is<typeof total, number>(true);
   for await (const pair of etcd.list('a', { as: point })) is<typeof pair, KeyValue<string, Point>>(true);
   for await (const pair of etcd.list('a', { bytes: true })) is<typeof pair, KeyValue<Uint8Array>>(true);
+  for await (const pair of etcd.list('a', { order: 'descend' })) is<typeof pair, KeyValue>(true);
+  for (const answer of (await etcd.txn({ then: [{ get: 'a' }] })).responses) {
+    if ('kvs' in answer) is<typeof answer, GetResponse>(true);
+    else if ('deleted' in answer) is<typeof answer.prevKvs, KeyValue[]>(true);
+    else if ('responses' in answer) is<typeof answer.succeeded, boolean>(true);
+    else is<typeof answer.prevKv, KeyValue | undefined>(true);
+  }
   for await (const pair of etcd.list()) is<typeof pair, KeyValue>(true);
   await etcd.put('a', { x: 1 }, { as: point, ttl: 60 });
   await etcd.txn({ then: [{ put: ['a', 'b', { ttl: 60 }] }] });
@@ -129,18 +137,29 @@ export function hooks(etcd: Client | undefined, initial: readonly KeyValue[]) {
 }
 `;
 
+const STORE = `
+import { json, type KeyValue, type StoreClient, type ValueType } from 'kvorum/cloudflare';
+${SAME}
+export async function read(etcd: StoreClient) {
+  const { kvs } = await etcd.get('a', { as: point, bytes: true });
+  is<typeof kvs, KeyValue<Uint8Array, Point>[]>(true);
+}
+`;
+
 scene('a strict TypeScript program compiles only with the right types', async (stage) => {
   const project = await Project.create(stage.dir);
   const packageOf = (name) => dirname(resolve(`${name}/package.json`));
   await symlink(packageOf('vue'), join(project.dir, 'node_modules/vue'));
   await project.write('program.ts', PROGRAM);
   await project.write('hooks.ts', HOOKS);
+  await project.write('store.ts', STORE);
+  const workers = fileURLToPath(new URL('releases/workers.d.ts', import.meta.url));
   const compiler = join(packageOf('typescript'), 'bin/tsc');
   const options = ['--noEmit', '--strict', '--module', 'nodenext', '--target', 'es2023'];
   const types = ['--typeRoots', dirname(packageOf('@types/node')), '--types', 'node'];
   // Compile twice: with the DOM types, and with only Node's types.
   for (const program of [
-    ['program.ts', 'hooks.ts'],
+    ['program.ts', 'hooks.ts', 'store.ts', workers],
     ['program.ts', '--lib', 'es2023', ...types],
   ]) {
     const args = [compiler, ...options, ...program];

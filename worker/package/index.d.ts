@@ -28,6 +28,7 @@ export interface KeysOptions {
 /** Converts values of a type to text or bytes, and back. */
 export interface ValueType<V> {
   encode(value: V): Data;
+  /** In a call with `bytes: true`, this gets a `Uint8Array`. `json` and `number` take both. */
   decode(text: string): V;
 }
 
@@ -81,6 +82,8 @@ export interface ListOptions<Bytes extends boolean = false, V = Shown<Bytes>>
   revision?: number;
   /** Return keys without their values. */
   keysOnly?: boolean;
+  /** The order of the keys; by default `'ascend'`. */
+  order?: 'ascend' | 'descend';
   /** The most keys in one request. By default a page has about a megabyte. */
   pageSize?: number;
 }
@@ -201,7 +204,10 @@ export interface TxnResponse<T = string> {
   revision: number;
   /** Whether all conditions held, so that `then` was run. */
   succeeded: boolean;
-  /** The answers to the operations that were run, in order. */
+  /**
+   * The answers to the operations that were run, in order. `'kvs' in answer` narrows one to that of
+   * a `get`, `'deleted' in answer` to a `delete`, and `'responses' in answer` to a `txn`.
+   */
   responses: (PutResponse<T> | GetResponse<T> | DeleteResponse<T> | TxnResponse<T>)[];
 }
 

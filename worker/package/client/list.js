@@ -1,4 +1,4 @@
-// Reads a range of any size in pages, all at one revision.
+// Reads a range of any size in pages, all at one revision, forwards or backwards.
 
 import { endOfPrefix, toBytes } from './bytes.js';
 import { Code, EtcdError } from './error.js';
@@ -17,11 +17,13 @@ const OPTIONS = [
   'rangeEnd',
   'revision',
   'keysOnly',
+  'order',
   'pageSize',
   'bytes',
   'as',
   'signal',
 ];
+const ORDERS = ['ascend', 'descend'];
 const PAGE_BYTES = 1024 * 1024;
 // The size of a pair in an answer, without its key and value.
 const PAIR_BYTES = 100;
@@ -61,6 +63,9 @@ export class Listing {
         `pageSize is a whole number of keys, at least 1, and not ${shown(pageSize)}`,
       );
     }
+    if (options.order !== undefined && !ORDERS.includes(options.order)) {
+      throw new TypeError(`order is one of ${ORDERS.join(', ')}, and not ${shown(options.order)}`);
+    }
     const first = toBytes(key);
     this.#get = get;
     this.#first = first.length > 0 ? first.slice() : ZERO;
@@ -89,14 +94,17 @@ export class Listing {
 
   // Keys are read as bytes, because text would lose those that are not UTF-8.
   async *#pages() {
-    const { keysOnly, signal, pageSize = Infinity } = this.#options;
-    const options = { rangeEnd: this.#end, keysOnly, signal, bytes: /** @type {const} */ (true) };
-    let key = this.#first;
+    const { keysOnly, order, signal, pageSize = Infinity } = this.#options;
+    const isBackwards = order === 'descend';
+    // A forward listing names no order, for which etcd might read the whole range for each page.
+    /** @type {GetOptions} */
+    const options = { keysOnly, order: isBackwards ? order : undefined, signal, bytes: true };
+    let [key, rangeEnd] = [this.#first, this.#end];
     let limit = Math.min(FIRST_PAGE_KEYS, pageSize);
     for (;;) {
       let page;
       try {
-        page = await this.#get(key, { ...options, limit, revision: this.#revision });
+        page = await this.#get(key, { ...options, rangeEnd, limit, revision: this.#revision });
       } catch (error) {
         if (limit === 1 || !isTooLarge(error)) throw error;
         limit = Math.ceil(limit / STEP);
@@ -108,7 +116,10 @@ export class Listing {
         yield kvs;
         return;
       }
-      key = successor(kvs[kvs.length - 1].key);
+      // `last` is not the byte 0, which would mean no end: backwards, no key follows that one.
+      const last = kvs[kvs.length - 1].key;
+      if (isBackwards) rangeEnd = last.slice();
+      else key = successor(last);
       limit = Math.min(keysPerPage(kvs), STEP * limit, pageSize);
       yield kvs;
     }

@@ -3,6 +3,15 @@
 /** @typedef {import('../index.js').KeyValue<any, any>} Pair */
 /** @typedef {import('../index.js').ValueType<any>} ValueType */
 
+const decoder = new TextDecoder();
+
+/**
+ * With `bytes: true`, keys and values are bytes, also for `decode`.
+ *
+ * @param {string | Uint8Array} data
+ */
+const textOf = (data) => (ArrayBuffer.isView(data) ? decoder.decode(data) : data);
+
 /** @type {ValueType} */
 export const json = {
   encode(value) {
@@ -10,7 +19,7 @@ export const json = {
     if (text === undefined) throw new TypeError(`JSON cannot encode the type ${typeof value}`);
     return text;
   },
-  decode: (text) => JSON.parse(text),
+  decode: (data) => JSON.parse(textOf(data)),
 };
 
 /** @type {import('../index.js').ValueType<number>} */
@@ -19,7 +28,8 @@ export const number = {
     if (!Number.isFinite(value)) throw new TypeError(`${JSON.stringify(value)} is not a number`);
     return String(value);
   },
-  decode(text) {
+  decode(data) {
+    const text = textOf(data);
     const value = Number(text);
     if (text.trim() === '' || Number.isNaN(value)) {
       throw new TypeError(`${JSON.stringify(text)} is not a number`);
@@ -40,7 +50,12 @@ export function typed(kv, as) {
     return { ...kv, value: as.decode(kv.value) };
   } catch (error) {
     const reason = error instanceof Error ? error.message : error;
-    throw new TypeError(`the value of ${kv.key} is of another type: ${reason}`, { cause: error });
+    const isOwnType = as !== json && as !== number;
+    const hint =
+      isOwnType && typeof kv.value !== 'string' ? '; with bytes: true, decode gets bytes' : '';
+    throw new TypeError(`the value of ${textOf(kv.key)} is of another type: ${reason}${hint}`, {
+      cause: error,
+    });
   }
 }
 

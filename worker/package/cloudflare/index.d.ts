@@ -5,6 +5,12 @@ import { DurableObject } from 'cloudflare:workers';
 import type { Client } from '../index.js';
 
 export { Code, EtcdError, json, number } from '../index.js';
+export type {
+  AnswerOptions, CallOptions, Client, Condition, Data, DeleteOptions, DeleteResponse, GetOptions,
+  GetResponse, Held, KeysOptions, KeyValue, Leadership, Lease, LeaseOptions, Listing, ListOptions,
+  Live, LiveOptions, Operation, PutOptions, PutResponse, QueueOptions, Status, Stm,
+  StmPutOptions, Txn, TxnResponse, ValueType, Watch, WatchEvent, WatchOptions,
+} from '../index.js';
 
 /** The binding of `Store`, or of a subclass. */
 export interface Stores {
