@@ -34,6 +34,10 @@ export class Store extends metered(Base) {
     return [...this.ctx.storage.sql.exec(text)];
   }
 
+  databaseBytes() {
+    return this.ctx.storage.sql.databaseSize;
+  }
+
   storage(method, ...args) {
     return this.ctx.storage[method](...args);
   }

@@ -20,7 +20,9 @@ let stepRows = 0;
 
 function note(name, figure) {
   if (figure > LIMITS[name] && peaks[name] <= LIMITS[name])
-    console.error(`OVER A LIMIT: ${name} is ${figure}, and may be ${LIMITS[name]}`);
+    console.error(
+      new Error(`OVER A LIMIT: ${name} is ${figure}, and may be ${LIMITS[name]}`).stack,
+    );
   peaks[name] = Math.max(peaks[name], figure);
 }
 

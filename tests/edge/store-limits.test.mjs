@@ -18,20 +18,23 @@ const atRest = (stores, name) =>
     return (await stores.act('object', name, 'storage', 'getAlarm')) === null;
   });
 
-const pageCount = async (stores, name) =>
-  (await stores.act('object', name, 'query', 'SELECT count(*) AS n FROM kvorum_pages'))[0].n;
+const databaseBytes = (stores, name) => stores.act('object', name, 'databaseBytes');
 
 for (const date of [OLDEST_DATE, NEWEST_DATE]) {
   scene(`members give way to others, and miss nothing (${date})`, async (stage) => {
     const stores = await start(stage, { date });
-    const names = Array.from({ length: 16 }, (_, index) => `store-${index}`);
+    const names = Array.from({ length: 12 }, (_, index) => `store-${index}`);
     const watch = (await stores.connect(names[0])).watch('news');
     await watch.ready;
     for (const name of names) await stores.act('fill', name, 150, 20_000);
     const counts = await Promise.all(names.map((name) => stores.act('read', name)));
     assert.deepEqual(new Set(counts), new Set([150]));
-    const { objects, members } = await stores.act('counts', names[0]);
-    assert.ok(members > objects, 'the member was evicted, and its object was not');
+    await Promise.all(names.map((name) => stores.client(name).get('k/0')));
+    const starts = await Promise.all(names.map((name) => stores.act('counts', name)));
+    assert.ok(
+      starts.some(({ objects, members }) => members > objects),
+      'a member was evicted, and its object was not',
+    );
     await stores.client(names[0]).put('news', 'here');
     for await (const { value } of watch) return assert.equal(value, 'here');
   });
@@ -39,20 +42,22 @@ for (const date of [OLDEST_DATE, NEWEST_DATE]) {
   scene(`compaction and defragmentation go on after kills (${date})`, async (stage) => {
     const stores = await start(stage, { date, vars: { STORE_HISTORY: 'all' } });
     const etcd = stores.client('a');
-    for (let round = 0; round < 2; round += 1) await stores.act('fill', 'a', 2000, 10_000);
-    const [before, hash] = [await pageCount(stores, 'a'), await etcd.get('k/1999')];
-    await stores.act('object', 'a', 'limitLife', 25_000);
+    for (let round = 0; round < 2; round += 1) await stores.act('fill', 'a', 1000, 10_000);
+    const [before, hash] = [await databaseBytes(stores, 'a'), await etcd.get('k/999')];
+    await stores.client('neighbour').put('k', 'v');
+    await stores.act('object', 'a', 'limitLife', 9000);
     await etcd.compact(hash.revision);
     await assert.rejects(etcd.call('maintenance/defragment'), { code: 14 });
     await atRest(stores, 'a');
     assert.ok((await stores.act('counts', 'a')).objects > 2, 'it was killed more than once');
     await stores.act('object', 'a', 'limitLife');
-    assert.ok((await pageCount(stores, 'a')) < 0.6 * before);
+    assert.ok((await databaseBytes(stores, 'a')) < 0.6 * before);
     const files = await stores.act('object', 'a', 'query', 'SELECT name FROM kvorum_files');
     const generations = files.map(({ name }) => name).filter((name) => !/^(log|res)/.test(name));
     assert.deepEqual(generations, ['store-00000002']);
-    assert.deepEqual(await etcd.get('k/1999'), hash);
-    assert.equal((await etcd.get('k/', { prefix: true, countOnly: true })).count, 2000);
+    assert.deepEqual(await etcd.get('k/999'), hash);
+    assert.equal((await etcd.get('k/', { prefix: true, countOnly: true })).count, 1000);
+    assert.equal((await stores.client('neighbour').put('k', 'w')).revision, 3);
   });
 }
 
@@ -92,7 +97,7 @@ scene('a store that cannot start tries ever more rarely, and never gives up', as
 
 scene('a restore that is killed changes nothing, fails, and leaves no rows', async (stage) => {
   const stores = await start(stage, { vars: { STORE_HISTORY: 'all' } });
-  await stores.act('fill', 'source', 1000, 10_000);
+  await stores.act('fill', 'source', 700, 10_000);
   await stores.client('old').put('k', 'kept');
   for (const name of ['old', 'new']) {
     await stores.act('object', name, 'limitLife', 2500);
@@ -100,7 +105,9 @@ scene('a restore that is killed changes nothing, fails, and leaves no rows', asy
     await stores.act('object', name, 'limitLife');
   }
   await Promise.all([atRest(stores, 'old'), atRest(stores, 'new')]);
-  assert.ok((await pageCount(stores, 'old')) < 10);
+  assert.deepEqual(await stores.act('object', 'old', 'query', 'SELECT name FROM kvorum_files'), [
+    { name: 'log-00000001' },
+  ]);
   assert.equal((await stores.client('old').get('k')).kvs[0].value, 'kept');
   const tables = "SELECT name FROM sqlite_master WHERE name LIKE 'kvorum%'";
   assert.deepEqual(await stores.act('object', 'new', 'query', tables), []);

@@ -14,6 +14,8 @@ export interface Exports {
   Upkeep: { None: number; Compaction: number; Defragmentation: number };
   /** Set by `Host` after a panic. */
   hasCrashed?: boolean;
+  /** Set by `Host` during a call, and so for good if that is killed. */
+  isInCall?: boolean;
 }
 
 /** Makes an instance of the module. */

@@ -331,7 +331,7 @@ export class Host {
 
   // The long work of a member that sleeps: see cloudflare/store/upkeep.js.
   get upkeep() {
-    const member = this.#module.hasCrashed ? null : this.#member;
+    const member = this.#isModuleBroken ? null : this.#member;
     return { kind: member?.upkeep(), finishedJobs: member?.finishedJobs() };
   }
 
@@ -516,7 +516,7 @@ export class Host {
     const begun = performance.now();
     let result;
     try {
-      if (this.#module.hasCrashed) throw new Error('another store has crashed its module');
+      if (this.#isModuleBroken) throw new Error('another store has crashed its module');
       result = this.#call(() => call(this.#member));
     } catch (error) {
       this.shut();
@@ -532,8 +532,14 @@ export class Host {
     return result;
   }
 
+  // A Durable Object that is killed within a call runs no `finally`, and leaves `isInCall` set.
+  get #isModuleBroken() {
+    return this.#module.hasCrashed || this.#module.isInCall;
+  }
+
   #call(call) {
     this.#isInCall = true;
+    if (this.#options.sleeps) this.#module.isInCall = true;
     try {
       return call();
     } catch (error) {
@@ -544,6 +550,7 @@ export class Host {
       throw error;
     } finally {
       this.#isInCall = false;
+      if (this.#options.sleeps) this.#module.isInCall = false;
     }
   }
 

@@ -6,8 +6,11 @@
 /** @type {Wasm | undefined} */
 let shared;
 
-/** The shared instance, unless there is none yet, or it has crashed. */
-export const currentInstance = () => (shared?.hasCrashed ? undefined : shared);
+/** Whether an instance has panicked, or an object was killed while it ran there. @param {Wasm} wasm */
+export const isBroken = (wasm) => Boolean(wasm.hasCrashed || wasm.isInCall);
+
+/** The shared instance, unless there is none yet, or it is broken. */
+export const currentInstance = () => (shared && !isBroken(shared) ? shared : undefined);
 
 /**
  * The instance for the start of a store.

@@ -63,9 +63,13 @@ export class Resident {
 
   /** Lists the object's member, which has just started. @param {Member} member */
   add(member) {
-    // An earlier object with this id has ended; and the members of a crashed instance keep it alive.
+    // An earlier object with this id has ended.
+    const earlier = residents.get(this.#id);
+    if (earlier) earlier.#evict();
+    // The members of a broken instance keep it alive. Those at work fail at their next step.
     for (const other of residents.values()) {
-      if (other.#id === this.#id || other.#member?.wasm !== member.wasm) other.#evict();
+      if (other.#member?.wasm === member.wasm) continue;
+      if (other.#isDead || !other.#isAtWork) other.#evict();
     }
     this.#member = member;
     this.touch();

@@ -10,7 +10,7 @@ import { confineAnswer, confineRequest } from './scope.js';
 import { endHost, startHost } from '../../host/lifecycle.js';
 import { Consoles } from '../object/consoles.js';
 import { SqlFiles } from '../object/files.js';
-import { sharedInstance } from '../object/instances.js';
+import { isBroken, sharedInstance } from '../object/instances.js';
 import { loadMember } from '../object/modules.js';
 import { Sockets } from './sockets.js';
 import { transfer } from './transfers.js';
@@ -69,8 +69,7 @@ function memberPath(path, body) {
 export class Running {
   /** @type {Archive | undefined} */
   archive;
-  /** Whether the member was freed for another store. Its object still has to call `stop`. */
-  isEvicted = false;
+  #isAbandoned = false;
   #parts;
   #files;
   /** Whether the object has the store's record. Until then the store is only in memory. */
@@ -125,6 +124,11 @@ export class Running {
     if (settings.archive) this.archive = new Archive(this, settings.archive);
     this.sockets.resume();
     upkeep.review();
+  }
+
+  /** Whether the member was freed for another store, or lost with its instance. `stop` is still due. */
+  get isLost() {
+    return this.#isAbandoned || isBroken(this.wasm);
   }
 
   /** Creates the store in the object's storage, unless it is there. */
@@ -201,7 +205,7 @@ export class Running {
 
   /** @type {import('./upkeep.js').Member['work']} */
   work() {
-    if (!this.host.runs) return undefined;
+    if (!this.host.runs || this.isLost) return undefined;
     const { kind, finishedJobs } = this.host.upkeep;
     const { None, Defragmentation } = this.wasm.Upkeep;
     return { isBusy: kind !== None, defragments: kind === Defragmentation, finishedJobs };
@@ -217,11 +221,11 @@ export class Running {
 
   /** Frees the member as a crash would. This runs in an event of another object, so it does no I/O. */
   abandon() {
-    this.isEvicted = true;
+    this.#isAbandoned = true;
     this.#files.detach();
     this.sockets.abandon();
     const member = /** @type {{ free(): void } | null} */ (this.host.abandon());
-    if (!this.wasm.hasCrashed) member?.free();
+    if (!isBroken(this.wasm)) member?.free();
   }
 
   /** Accepts the socket of Kvorum's page, until the caller's token ends. @param {Request} request @param {Caller} caller */
@@ -249,6 +253,7 @@ export class Running {
 
   stop() {
     this.#parts.resident.remove(this);
+    if (this.isLost) this.abandon();
     this.sockets.stop();
     endHost(this.host);
     this.services.hear({ session: CALLS, id: 0, bytes: undefined, ...STOPPED });

@@ -174,7 +174,7 @@ export class Store extends DurableObject {
   async webSocketClose(socket) {
     closeSocket(socket);
     // A watcher that leaves does not wake the member.
-    if ((this.#started && !this.#running?.isEvicted) || isWaiting(socket))
+    if ((this.#started && !this.#running?.isLost) || isWaiting(socket))
       await this.#event(async () => (await this.#runIfExists())?.sockets.end(socket));
   }
 
@@ -191,7 +191,7 @@ export class Store extends DurableObject {
 
   /** Starts the member unless it runs. @param {string} name */
   #run(name) {
-    if (this.#running?.isEvicted) this.#stop();
+    if (this.#running?.isLost) this.#stop();
     if (this.#started) return this.#started;
     if (this.#defect) throw this.#defect;
     const settings = settingsOf(this.options(name));

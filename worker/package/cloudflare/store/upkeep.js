@@ -114,7 +114,8 @@ export class Upkeep {
    */
   beginTransfer(pulse, quietMs) {
     this.#transfers.add(pulse);
-    const timer = setTimeout(() => this.#alarmBy(Date.now() + PULSE_MS), quietMs);
+    const begin = () => this.#alarmBy(Date.now() + PULSE_MS);
+    const timer = quietMs > 0 ? setTimeout(begin, quietMs) : void begin();
     return () => {
       clearTimeout(timer);
       this.#transfers.delete(pulse);
