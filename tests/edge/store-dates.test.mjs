@@ -57,14 +57,14 @@ for (const date of [OLDEST_DATE, NEWEST_DATE]) {
     await until('the watch', async () => (await sockets()) === 1);
     await until('the store to pause', async () => {
       await etcd.put('k', 'x'.repeat(1_000_000));
-      return (await stores.act('inspect', 's')).unread[0] > 2_000_000 || (await paused(stores));
+      return isPaused(stores);
     });
     await stalled.body.cancel();
   });
 }
 
 /** Whether what waits for the one socket is still unread after some more calls. */
-async function paused(stores) {
+async function isPaused(stores) {
   for (let look = 0; look < 10; look += 1)
     if ((await stores.act('inspect', 's')).unread[0] < 1_000_000) return false;
   return true;
