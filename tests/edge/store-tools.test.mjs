@@ -16,8 +16,8 @@ import { until } from '../lib/until.mjs';
 const TOOLS = [
   `node-${process.platform}-${process.arch}@22.24.0`,
   'wrangler@4.124.0',
-  'vitest@4.1',
-  '@cloudflare/vitest-pool-workers@0.23.0',
+  'vitest@5.1',
+  '@cloudflare/vitest-plugin@1.11.3',
 ];
 const TSC = new URL('../node_modules/.bin/tsc', import.meta.url).pathname;
 
