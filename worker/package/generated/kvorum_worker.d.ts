@@ -11,7 +11,6 @@ export interface Exports {
   Restore: new (options: object, disk: object) => Restore;
   beginLog(options: object, disk: object, digest: bigint): void;
   heapBytes(): number;
-  Upkeep: { None: number; Compaction: number; Defragmentation: number };
   /** Set by `Host` after a panic. */
   hasCrashed?: boolean;
   /** Set by `Host` during a call, and so for good if that is killed. */

@@ -332,7 +332,12 @@ export class Host {
   // The long work of a member that sleeps: see cloudflare/store/upkeep.js.
   get upkeep() {
     const member = this.#isModuleBroken ? null : this.#member;
-    return { kind: member?.upkeep(), finishedJobs: member?.finishedJobs() };
+    if (!member) return undefined;
+    return {
+      isBusy: member.isBusy(),
+      requestedGeneration: member.requestedGeneration(),
+      finishedJobs: member.finishedJobs(),
+    };
   }
 
   // Starts the member on its disk. Throws if that cannot be.

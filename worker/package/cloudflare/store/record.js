@@ -17,7 +17,7 @@ const [FIELDS, UPKEEP] = [1, 2];
  *
  * @typedef {object} UpkeepRecord
  * @property {number} attempts 0 at rest; during long work, one more than its alarms without progress
- * @property {boolean} defragments whether a defragmentation is asked for
+ * @property {number} requestedGeneration the file that a defragmentation is to make, or 0
  */
 
 /** @param {string} name @returns {Fields} */
@@ -50,7 +50,7 @@ export function replaceFields(ctx, fields) {
 }
 
 /** @param {ObjectState} ctx @returns {UpkeepRecord} */
-export const readUpkeep = (ctx) => readRow(ctx, UPKEEP) ?? { attempts: 0, defragments: false };
+export const readUpkeep = (ctx) => readRow(ctx, UPKEEP) ?? { attempts: 0, requestedGeneration: 0 };
 
 /** Saves the record, if the store exists. @param {ObjectState} ctx @param {UpkeepRecord} record */
 export function writeUpkeep(ctx, record) {

@@ -111,7 +111,7 @@ export class Running {
       ...memberOptions(this.fields, settings),
       files: this.#files,
       clock: upkeep.steps.clock,
-      defragments: upkeep.defragments,
+      requestedGeneration: upkeep.requestedGeneration,
     };
     const { host, services } = hostWithServices(wasm, options, (message) => this.#tell(message));
     this.host = host;
@@ -205,10 +205,7 @@ export class Running {
 
   /** @type {import('./upkeep.js').Member['work']} */
   work() {
-    if (!this.host.runs || this.isLost) return undefined;
-    const { kind, finishedJobs } = this.host.upkeep;
-    const { None, Defragmentation } = this.wasm.Upkeep;
-    return { isBusy: kind !== None, defragments: kind === Defragmentation, finishedJobs };
+    return this.host.upkeep;
   }
 
   /** @type {import('./memory.js').Member['state']} */

@@ -24,7 +24,7 @@ export class Steps {
   /**
    * @param {import('./memory.js').Resident} resident
    * @param {object} owner
-   * @param {(isLong: boolean) => void} owner.review hears that there are steps to run
+   * @param {(isLong: boolean) => void} owner.review is called before and after each step
    * @param {() => void} owner.paused hears that the steps of one event are used up
    */
   constructor(resident, owner) {
@@ -65,7 +65,11 @@ export class Steps {
   run(step) {
     this.#pending += 1;
     this.#plan(step);
-    // The member may be calling, and cannot be asked. An alarm is still durable with its answer.
+    this.#review();
+  }
+
+  /** The member may be calling, and cannot be asked now. An alarm is still durable with its answer. */
+  #review() {
     queueMicrotask(() => this.#owner.review(this.#steps >= LONG_STEPS));
   }
 
@@ -79,6 +83,7 @@ export class Steps {
         this.#steps += 1;
         this.#pending -= 1;
         step();
+        this.#review();
       } else {
         this.#plan(step, POLL_MS);
       }

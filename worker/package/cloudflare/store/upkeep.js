@@ -15,7 +15,7 @@ const [PULSE_MS, BACKOFF_MAX_MS] = [2000, 3_600_000];
 /**
  * @typedef {object} Member
  * @property {() => number | null | undefined} alarmAt its schedule: null for never, or not known yet
- * @property {() => { isBusy: boolean, defragments: boolean, finishedJobs: number } | undefined} work
+ * @property {() => { isBusy: boolean, requestedGeneration: number, finishedJobs: number } | undefined} work
  */
 
 export class Upkeep {
@@ -54,9 +54,9 @@ export class Upkeep {
     });
   }
 
-  /** Whether the last run of the member has ended during a defragmentation. */
-  get defragments() {
-    return this.#saved.defragments;
+  /** The generation of the store's file that a defragmentation has not reached yet, or 0. */
+  get requestedGeneration() {
+    return this.#saved.requestedGeneration;
   }
 
   /** Whether an alarm resumes the member's work if that is ended now. */
@@ -87,11 +87,11 @@ export class Upkeep {
 
   /** Guards the long work that there is, and notes its progress. */
   review(isLong = false) {
-    const { isBusy, defragments, finishedJobs } = this.member?.work() ?? {};
+    const { isBusy, requestedGeneration, finishedJobs } = this.member?.work() ?? {};
     if (finishedJobs && finishedJobs !== this.#finishedJobs) this.#noteProgress();
     this.#finishedJobs = finishedJobs ?? 0;
     if (isLong || isBusy || this.#tables.hasGarbage) this.#guard();
-    if (defragments !== undefined) this.#save({ defragments });
+    if (requestedGeneration !== undefined) this.#save({ requestedGeneration });
     if (this.#tables.hasGarbage && !this.#isSweeping) this.#sweep();
   }
 
@@ -181,7 +181,6 @@ export class Upkeep {
       if (!this.#tables.hasGarbage) return;
       this.#tables.sweep();
       this.#noteProgress();
-      this.review();
     });
   }
 
@@ -195,7 +194,7 @@ export class Upkeep {
   /** @param {Partial<import('./record.js').UpkeepRecord>} changes */
   #save(changes) {
     const [before, after] = [this.#saved, { ...this.#saved, ...changes }];
-    if (after.attempts === before.attempts && after.defragments === before.defragments) return;
+    if (after.attempts === before.attempts && after.requestedGeneration === before.requestedGeneration) return;
     this.#record = after;
     writeUpkeep(this.#ctx, after);
   }

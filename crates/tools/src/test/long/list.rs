@@ -232,7 +232,7 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
     },
     LongTest {
         name: "edge",
-        about: "stores with wrangler, Cloudflare's pool for Vitest, and TypeScript",
+        about: "stores with wrangler, Cloudflare's plugin for Vitest, and TypeScript",
         unit: "tests",
         covers: &["crates", "tests/edge", "worker"],
         round: RoundKind::Step("edge"),
