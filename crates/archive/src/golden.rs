@@ -28,6 +28,7 @@ fn part() -> Part {
             auth: StoredAuth { enabled: true, revision: 2, ..StoredAuth::default() },
         }),
         fence: 0,
+        unversioned_at: 0,
     }
 }
 

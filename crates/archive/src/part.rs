@@ -4,8 +4,7 @@
 use api::history::{GrantedLease, HistoryPartRequest, HistoryPartResponse, HistoryRow, StoredAuth};
 use prost::Message;
 
-/// The target size of a part. Parts end only between revisions, so they can be larger.
-const PART_BYTES: usize = 16 * 1024 * 1024;
+use crate::rebuild::revision_of;
 
 /// All changes of some consecutive revisions.
 #[derive(Clone, PartialEq, Message)]
@@ -32,6 +31,10 @@ pub struct Part {
     /// from other writers.
     #[prost(fixed64, tag = "7")]
     pub fence: u64,
+    /// If not 0, `unversioned` was read at this later revision, and a later part repeats it. The
+    /// keys of this part and the next ones may need its leases.
+    #[prost(int64, tag = "8")]
+    pub unversioned_at: i64,
 }
 
 /// A time, and the store's revision at that time.
@@ -68,14 +71,24 @@ pub struct PartSplitter {
     next: Option<HistoryPartRequest>,
     part: Part,
     bytes: usize,
+    part_bytes: usize,
+    /// Whether a part was returned.
+    has_begun: bool,
 }
 
 impl PartSplitter {
-    /// Starts after the given revision. With 0, the whole history is read.
+    /// Starts after the given revision. With 0, the whole history is read. `part_bytes` is the
+    /// target size of a part. Parts end only between revisions, so they can be larger.
     #[must_use]
-    pub fn new(after: i64) -> Self {
+    pub fn new(after: i64, part_bytes: usize) -> Self {
         let next = HistoryPartRequest { main: after + 1, ..HistoryPartRequest::default() };
-        Self { next: Some(next), part: Part { after, ..Part::default() }, bytes: 0 }
+        Self {
+            next: Some(next),
+            part: Part { after, ..Part::default() },
+            bytes: 0,
+            part_bytes,
+            has_begun: false,
+        }
     }
 
     /// The next request to a member; `None` after the last part.
@@ -85,7 +98,7 @@ impl PartSplitter {
     }
 
     /// Adds a response, and returns a part if that completes one. The first response carries the
-    /// leases, users and roles, which are stored in the last part.
+    /// leases, users and roles, which are stored in the first and the last part.
     pub fn add_response(&mut self, response: HistoryPartResponse) -> Option<Part> {
         let is_first = self.next.is_some_and(|request| request.revision == 0);
         if is_first {
@@ -94,22 +107,68 @@ impl PartSplitter {
         }
         self.next = response.next;
         self.part.compact_revision = self.part.compact_revision.max(response.compact_revision);
-        self.bytes +=
-            response.rows.iter().map(|row| row.key.len() + row.value.len()).sum::<usize>();
+        self.bytes += size(&response.rows);
         self.part.rows.extend(response.rows);
         let revision = match response.next {
             None => response.header.revision,
-            // End a full part only where a new revision begins, so that no revision is split.
-            Some(next) if next.sub == 0 && self.bytes >= PART_BYTES => next.main - 1,
+            Some(next) if self.bytes >= self.part_bytes => next.main - 1,
             Some(_) => return None,
         };
-        self.bytes = 0;
+        // No revision is split: the rows of one that the response has only begun wait for the rest.
+        let whole = self.part.rows.partition_point(|row| revision_of(row) <= revision);
+        if whole == 0 && response.next.is_some() {
+            return None;
+        }
+        let rows = self.part.rows.split_off(whole);
+        self.bytes = size(&rows);
         let rest = Part {
             after: revision,
+            rows,
             compact_revision: self.part.compact_revision,
             unversioned: self.part.unversioned.take_if(|_| response.next.is_some()),
             ..Part::default()
         };
-        Some(Part { revision, ..std::mem::replace(&mut self.part, rest) })
+        let mut part = Part { revision, ..std::mem::replace(&mut self.part, rest) };
+        if !std::mem::replace(&mut self.has_begun, true) && response.next.is_some() {
+            part.unversioned.clone_from(&self.part.unversioned);
+            part.unversioned_at = response.header.revision;
+        }
+        Some(part)
+    }
+}
+
+fn size(rows: &[HistoryRow]) -> usize {
+    rows.iter().map(|row| row.key.len() + row.value.len()).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_part_ends_between_revisions_even_if_no_response_does() {
+        let mut splitter = PartSplitter::new(1, 16);
+        let mut add = |revisions: &[i64], next: Option<i64>| {
+            let row = |main: &i64| HistoryRow {
+                key: main.to_be_bytes().to_vec().into(),
+                ..<_>::default()
+            };
+            let mut response = HistoryPartResponse {
+                rows: revisions.iter().map(row).collect(),
+                next: next.map(|main| HistoryPartRequest {
+                    revision: 4,
+                    main,
+                    sub: 1,
+                    ..<_>::default()
+                }),
+                ..<_>::default()
+            };
+            response.header.revision = 4;
+            splitter.add_response(response).map(|part| (part.after, part.revision, part.rows.len()))
+        };
+        assert_eq!(add(&[2, 2, 3], Some(3)), Some((1, 2, 2)));
+        assert_eq!(add(&[3, 3], Some(3)), None);
+        assert_eq!(add(&[3, 4], Some(4)), Some((2, 3, 4)));
+        assert_eq!(add(&[4], None), Some((3, 4, 2)));
     }
 }

@@ -58,7 +58,7 @@ pub struct Rebuild {
     undated: Vec<HistoryRow>,
     /// The last two versions of the leases, users and roles, older first.
     unversioned: [Unversioned; 2],
-    /// The last revision of the part that held `unversioned[1]`.
+    /// The revision at which `unversioned[1]` was read.
     unversioned_revision: i64,
 }
 
@@ -119,9 +119,11 @@ impl Rebuild {
         self.revision = self.revision.max(part.revision);
         self.compact_revision = self.compact_revision.max(part.compact_revision);
         if let Some(new) = part.unversioned {
-            self.unversioned.rotate_left(1);
-            self.unversioned[1] = new;
-            self.unversioned_revision = part.revision;
+            let revision = part.revision.max(part.unversioned_at);
+            if revision != self.unversioned_revision || new != self.unversioned[1] {
+                self.unversioned.rotate_left(1);
+            }
+            (self.unversioned[1], self.unversioned_revision) = (new, revision);
         }
         // Skip samples from before the full state, which may lack the rows of their revisions.
         let known = self.moment.revision;
@@ -176,7 +178,7 @@ impl Rebuild {
 }
 
 /// The revision of a row, which its key begins with.
-fn revision_of(row: &HistoryRow) -> i64 {
+pub(crate) fn revision_of(row: &HistoryRow) -> i64 {
     row.key.first_chunk().map_or(0, |revision| i64::from_be_bytes(*revision))
 }
 
@@ -263,6 +265,22 @@ mod tests {
         rebuild.add_part(part(0, 8, &[(3000, 8)])).expect("there is no gap");
         rebuild.add_part(part(5, 7, &[(2000, 7)])).expect("there is no gap");
         assert_eq!(rebuild.finish().unversioned.leases[0].id, 8);
+    }
+
+    #[test]
+    fn each_part_of_an_upload_has_the_leases_of_both_its_ends() {
+        let last = part(8, 9, &[]);
+        let first =
+            Part { unversioned: last.unversioned.clone(), unversioned_at: 9, ..part(5, 6, &[]) };
+        let parts = [part(0, 5, &[]), first, Part { unversioned: None, ..part(6, 8, &[]) }, last];
+        for (revision, leases) in [(6, vec![5, 9]), (7, vec![5, 9]), (9, vec![9])] {
+            let mut rebuild = Rebuild::new(RestorePoint::Revision(revision), Moment::default());
+            for part in parts.iter().filter(|part| part.after < revision) {
+                rebuild.add_part(part.clone()).expect("there is no gap");
+            }
+            let found = rebuild.finish().unversioned.leases;
+            assert_eq!(found.iter().map(|lease| lease.id).collect::<Vec<_>>(), leases);
+        }
     }
 
     #[test]

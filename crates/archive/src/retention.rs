@@ -16,6 +16,14 @@ pub struct Retention {
     pub weeks_ms: u64,
 }
 
+impl Retention {
+    /// The age beyond which nothing is kept.
+    #[must_use]
+    pub fn longest_ms(&self) -> u64 {
+        self.all_ms.max(self.days_ms).max(self.weeks_ms)
+    }
+}
+
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 
 /// The objects that the policy no longer needs, in the order in which to delete them. End markers

@@ -12,6 +12,8 @@ const FIRST_BLOCK_BYTES: usize = 16 * 1024;
 pub(crate) const BLOCK_BYTES: usize = 1024 * 1024;
 /// The number of blocks that are kept. A tree's leaves and branches may lie in several runs.
 const CACHED_BLOCKS: usize = 8;
+/// The number of kept blocks that may have the longest size. One long run would fill all with them.
+const CACHED_LONG_BLOCKS: usize = 2;
 
 /// A file with a backup.
 pub trait Source: Send + Sync {
@@ -74,6 +76,11 @@ impl ReadAhead {
         if length <= BLOCK_BYTES {
             self.blocks.truncate(CACHED_BLOCKS - 1);
             self.blocks.push_front((offset, block.clone()));
+            let mut long_blocks = 0;
+            self.blocks.retain(|(_, block)| {
+                long_blocks += usize::from(block.len() == BLOCK_BYTES);
+                block.len() < BLOCK_BYTES || long_blocks <= CACHED_LONG_BLOCKS
+            });
         }
         Ok(Some(block.slice(..count)))
     }

@@ -11,7 +11,9 @@
 //! The history is read in the same way as for a backup, so writes never wait for the archive. The
 //! crate `archive` defines the names and contents of the objects.
 
+mod census;
 mod compare;
+mod histories;
 mod history;
 mod objects;
 mod observer;

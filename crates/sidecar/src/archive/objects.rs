@@ -6,17 +6,23 @@ use std::sync::Arc;
 use anyhow::{Context, Result};
 use api::Message as _;
 use archive::{Catalog, ChangesName, Key, Name, Part, RestorePoint};
+use futures_util::future::try_join_all;
 use futures_util::stream::{self, FuturesOrdered};
 use futures_util::{Stream, StreamExt as _};
 
 use super::storage::{Storage, list_all, retried};
 
 /// The maximum number of concurrent requests to the storage.
-pub(super) const MAX_CONCURRENT: usize = 16;
+const MAX_CONCURRENT: usize = 16;
 /// The memory for objects that are read ahead, unless the host has less.
 const READ_AHEAD_BYTES: u64 = 128 * 1024 * 1024;
 /// The memory that is set aside for an object whose size is not known.
 const USUAL_OBJECT_BYTES: u64 = 8 * 1024 * 1024;
+/// The target size of an object, unless the host has little memory.
+const PART_BYTES: u64 = 16 * 1024 * 1024;
+/// The memory that writing an object takes, as a multiple of the target size: the object may exceed
+/// that size, and is copied while it is encoded and encrypted.
+const PARTS_IN_MEMORY: u64 = 8;
 
 /// An archive, which may hold the histories of several clusters.
 #[derive(Clone)]
@@ -27,7 +33,7 @@ pub struct Archive {
     pub storage: Arc<dyn Storage>,
     /// The key that encrypts the objects.
     pub key: Option<Key>,
-    /// The memory that the host has for objects that are read ahead, and for the keys of a branch.
+    /// The memory that the host has for objects on their way, and for the keys of a branch.
     pub memory_bytes: u64,
 }
 
@@ -41,24 +47,21 @@ impl Archive {
         Ok(names)
     }
 
-    /// The most recently written cluster among those whose history reaches back to `point`.
-    pub(super) async fn newest_cluster(&self, point: RestorePoint) -> Result<Option<String>> {
-        let mut newest = None;
-        for cluster in self.clusters().await? {
-            let catalog = self.catalog(&cluster, RestorePoint::Newest).await?;
-            let Some((state, marker)) =
-                point.state(&catalog).and(RestorePoint::Newest.state(&catalog))
-            else {
-                continue;
-            };
-            let mut time_ms = marker.time_ms;
-            if let Some(&changes) = catalog.changes_after(state.revision).last() {
-                let part = self.read(&cluster, Name::Changes(changes)).await?;
-                time_ms = part.moments.last().map_or(time_ms, |last| last.time_ms.max(time_ms));
-            }
-            newest = newest.max(Some((time_ms, cluster)));
+    /// The target size of the objects that this host writes.
+    pub(super) fn part_bytes(&self) -> usize {
+        (self.memory_bytes / PARTS_IN_MEMORY).min(PART_BYTES) as usize
+    }
+
+    /// Deletes objects. End markers go first, so that a partly deleted state never looks complete.
+    pub(super) async fn remove_all(&self, cluster: &str, names: Vec<Name>) -> Result<()> {
+        let (ends, others): (Vec<Name>, Vec<Name>) =
+            names.into_iter().partition(|name| matches!(name, Name::End(..)));
+        for names in ends.chunks(MAX_CONCURRENT).chain(others.chunks(MAX_CONCURRENT)) {
+            let names: Vec<String> = names.iter().map(|name| format!("{cluster}/{name}")).collect();
+            try_join_all(names.iter().map(|name| retried(move || self.storage.remove(name))))
+                .await?;
         }
-        Ok(newest.map(|(_, cluster)| cluster))
+        Ok(())
     }
 
     /// The last object with changes among those that begin at or after `from`.

@@ -4,6 +4,7 @@ use anyhow::{Context, Result, bail, ensure};
 use api::history::HistoryRow;
 use api::limits::PIECE_BYTES;
 use archive::{Catalog, EndMarker, Moment, Name, Rebuild, Rebuilt, RestorePoint, StateName};
+use async_trait::async_trait;
 use futures_util::StreamExt as _;
 use progress::Amount;
 use tracing::warn;
@@ -14,12 +15,18 @@ use super::verify::is_damage;
 use crate::runtime::now_ms;
 
 /// The receiver of a restored history.
+#[async_trait]
 pub trait Sink: Send {
     /// Discards all rows that were added, because the restore begins anew from an earlier state.
     fn restart(&mut self) -> Result<()>;
 
     /// Adds the next rows, about a megabyte of them.
     fn add(&mut self, rows: Vec<HistoryRow>) -> Result<()>;
+
+    /// Waits until the added rows are written, if the sink does that in steps of its own.
+    async fn drain(&mut self) -> Result<()> {
+        Ok(())
+    }
 
     /// Learns how many objects were read.
     fn progress(&mut self, _: Amount) {}
@@ -204,6 +211,7 @@ impl<'a> Download<'a> {
                 piece.push(row);
                 if bytes >= PIECE_BYTES || number == count {
                     sink.add(std::mem::take(&mut piece)).context(NotWritten)?;
+                    sink.drain().await.context(NotWritten)?;
                     bytes = 0;
                 }
             }

@@ -44,6 +44,8 @@ pub(super) enum Occasion {
     Due,
     /// The member shuts down, and its peers may be gone already.
     Stop,
+    /// A member that sleeps uploads. It has no samples of its revision.
+    Once,
 }
 
 /// The other clusters that an archive may hold when a series begins in it.
@@ -78,6 +80,8 @@ pub(super) struct Series {
     is_broken: bool,
     /// The number of objects with changes that followed the newest full state at the resumption.
     changes_found: usize,
+    /// Whether the resumption has written a full state.
+    is_state_new: bool,
     /// Every change that was acknowledged before this time is in the archive.
     pub(super) archived_until_ms: Option<u64>,
 }
@@ -135,6 +139,7 @@ impl Series {
             applied: 0,
             is_broken: false,
             changes_found: catalog.changes_after(state.name.revision).len(),
+            is_state_new,
             archived_until_ms: None,
         };
         series.upkeep.is_verified = is_verified;
@@ -188,10 +193,10 @@ impl Series {
     /// Uploads all changes, and a full state if one is due, without work in the background. Returns
     /// the archived revision.
     pub(super) async fn complete(mut self) -> Result<i64> {
-        while !self.upload(Occasion::Due, &Samples::default()).await? {
+        while !self.upload(Occasion::Once, &Samples::default()).await? {
             ensure!(!self.is_superseded, Superseded);
         }
-        self.upkeep.renew_if_due(self.changes_found).await;
+        self.upkeep.run_once(self.changes_found, self.is_state_new).await;
         Ok(self.next.after)
     }
 
@@ -211,7 +216,8 @@ impl Series {
         if !self.write_unconfirmed().await? {
             return Ok(false);
         }
-        let (mut splitter, mut read_ms) = (PartSplitter::new(self.next.after), None);
+        let mut splitter = PartSplitter::new(self.next.after, self.writer.archive.part_bytes());
+        let mut read_ms = None;
         while let Some(request) = splitter.next_request() {
             let response = read_history(&self.member, request).await?;
             let read_ms = *read_ms.get_or_insert_with(now_ms);
@@ -222,7 +228,8 @@ impl Series {
             let Some(mut part) = splitter.add_response(response) else { continue };
             part.moments = samples.between(part.after, part.revision);
             part.moments.retain(|moment| moment.time_ms <= read_ms);
-            if splitter.next_request().is_none() {
+            // A restore by time holds rows in memory until a sample dates them.
+            if splitter.next_request().is_none() || occasion == Occasion::Once {
                 part.moments.push(Moment { time_ms: read_ms, revision: part.revision });
             }
             let same = part.unversioned.take_if(|new| self.unversioned.as_ref() == Some(new));
@@ -257,6 +264,8 @@ impl Series {
         self.upkeep.changed_bytes += part.encoded_len() as u64;
         match part.unversioned.take() {
             None => self.without_unversioned += 1,
+            // The last part repeats an early copy: a restore from a later state does not read that.
+            Some(_) if part.unversioned_at != 0 => self.unversioned = None,
             written => (self.unversioned, self.without_unversioned) = (written, 0),
         }
         self.unconfirmed = None;

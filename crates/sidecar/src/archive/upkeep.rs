@@ -6,13 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
-use archive::{Catalog, Name, RestorePoint, Retention, expired_objects, replacing_states};
-use futures_util::future::try_join_all;
+use archive::{Catalog, RestorePoint, Retention, expired_objects, replacing_states};
 use tokio::sync::oneshot;
 use tracing::{info, warn};
 
-use super::objects::MAX_CONCURRENT;
-use super::storage::retried;
 use super::writer::{FullState, Writer};
 use crate::member::Member;
 use crate::runtime::{elapsed_since, now_ms};
@@ -97,12 +94,21 @@ impl Upkeep {
         None
     }
 
-    /// Writes a full state now if one is due. `changes` counts the objects after the last one.
-    pub(super) async fn renew_if_due(&self, changes: usize) {
-        if self.changed_bytes > 0
-            && (now_ms() > self.renew_ms || changes >= STATE_CHANGES)
-            && let Err(error) = renew(&self.writer, &self.member, self.keep).await
+    /// The upkeep of a member that sleeps: writes a full state if one is due, and with each new
+    /// state deletes what has expired. `changes` counts the objects after the last state.
+    pub(super) async fn run_once(&self, changes: usize, has_new_state: bool) {
+        let Writer { archive, cluster, .. } = &self.writer;
+        let is_due =
+            self.changed_bytes > 0 && (now_ms() > self.renew_ms || changes >= STATE_CHANGES);
+        let mut keep = self.keep;
+        // Earlier histories go first: a time whose state has expired must not be sought in them.
+        if let Some(retention) = keep.filter(|_| is_due || has_new_state)
+            && let Err(error) = archive.delete_predecessors(cluster, &retention).await
         {
+            warn!("cannot delete an expired history from the archive: {error:#}");
+            keep = None;
+        }
+        if is_due && let Err(error) = renew(&self.writer, &self.member, keep).await {
             warn!("cannot archive a new full state; changes are still archived: {error:#}");
         }
     }
@@ -179,14 +185,5 @@ async fn delete_expired(writer: &Writer, keep: &Retention) -> Result<()> {
             }
         }
     }
-    // Delete end markers first, so that a partly deleted state never looks complete.
-    let expired = expired_objects(&catalog, keep, now_ms).into_iter();
-    let (ends, others): (Vec<Name>, Vec<Name>) =
-        expired.partition(|name| matches!(name, Name::End(..)));
-    for names in ends.chunks(MAX_CONCURRENT).chain(others.chunks(MAX_CONCURRENT)) {
-        let names: Vec<String> = names.iter().map(|name| format!("{cluster}/{name}")).collect();
-        try_join_all(names.iter().map(|name| retried(move || archive.storage.remove(name))))
-            .await?;
-    }
-    Ok(())
+    archive.remove_all(cluster, expired_objects(&catalog, keep, now_ms)).await
 }

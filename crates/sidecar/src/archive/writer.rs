@@ -104,7 +104,7 @@ impl Writer {
         gap: Option<&mut ChangesName>,
     ) -> Result<(FullState, Part)> {
         let after_gap = gap.is_some();
-        let mut splitter = PartSplitter::new(0);
+        let mut splitter = PartSplitter::new(0, self.archive.part_bytes());
         let random = u32::from_le_bytes(random()?);
         let mut state = None;
         while let Some(request) = splitter.next_request() {
@@ -116,6 +116,7 @@ impl Writer {
             });
             let Some(mut part) = splitter.add_response(response) else { continue };
             let unversioned = part.unversioned.take();
+            part.unversioned_at = 0;
             self.write_new(Name::Piece(state.name, part.after), &part).await?;
             state.pieces += 1;
             if splitter.next_request().is_none() {

@@ -102,23 +102,29 @@ impl Member {
         archive: Option<archive::Settings>,
     ) -> Self {
         let tasks = SidecarTasks { follows: follow.is_some(), archives: archive.is_some() };
-        Self::start_with(directory, rng, tasks, follow, archive)
+        Self::start_with(directory, config(rng), rng, tasks, follow, archive)
     }
 
     /// Starts a member that archives only by [`Sidecar::upload_once`].
     pub(crate) fn sleeper(directory: MemDirectory, rng: &mut Rng) -> Self {
+        Self::sleeper_of(directory, rng, node::DEFAULT_TOKEN)
+    }
+
+    /// Starts a sleeper of the cluster with this token.
+    pub(crate) fn sleeper_of(directory: MemDirectory, rng: &mut Rng, token: &str) -> Self {
         let tasks = SidecarTasks { follows: false, archives: true };
-        Self::start_with(directory, rng, tasks, None, None)
+        let config = Config { token: token.into(), ..config(rng) };
+        Self::start_with(directory, config, rng, tasks, None, None)
     }
 
     fn start_with(
         directory: MemDirectory,
+        config: Config,
         rng: &mut Rng,
         tasks: SidecarTasks,
         follow: Option<Source>,
         archive: Option<archive::Settings>,
     ) -> Self {
-        let config = config(rng);
         let log = LogOptions::new(rng.next(), 64 * 1024);
         let store = StoreWorkerOptions {
             cache_bytes: 1 << 20,

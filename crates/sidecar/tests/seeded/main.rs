@@ -5,6 +5,7 @@ mod archive;
 mod bucket;
 mod cluster;
 mod forks;
+mod histories;
 mod host;
 mod replica;
 mod source;

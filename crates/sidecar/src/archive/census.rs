@@ -1,0 +1,114 @@
+//! Finds out during a restore whether the result has keys. The keys of locks and elections do not
+//! count: clients create them just by reconnecting.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::Result;
+use api::Message as _;
+use api::history::{GrantedLease, HistoryRow};
+use api::kv::KeyValue;
+use async_trait::async_trait;
+use progress::Amount;
+
+use super::compare::hash_of;
+use super::rebuild::Sink;
+
+/// The number of keys that are tracked, which take about a megabyte.
+const SAMPLE_KEYS: usize = 50_000;
+/// The time to live of a lock whose lease the archive lacks, in seconds.
+const LOCK_TTL: i64 = 10;
+
+/// Passes rows on to a sink, and counts them on the way.
+pub(super) struct Census<'a> {
+    sink: &'a mut dyn Sink,
+    pub(super) count: Count,
+}
+
+#[derive(Default)]
+pub(super) struct Count {
+    /// The smallest hashes of the keys that exist.
+    sample: BTreeSet<u64>,
+    /// Whether some keys did not fit in the sample.
+    is_partial: bool,
+    /// The number of revisions that have changed locks and elections, before any other change.
+    lock_revisions: i64,
+    has_put: bool,
+    /// The lease of each lock and election that is held or waited for, by the hash of its key.
+    locks: BTreeMap<u64, i64>,
+}
+
+impl Count {
+    /// Whether the history up to `revision` is known to have no put. Compaction may hide one.
+    pub(super) fn is_blank(&self, revision: i64) -> bool {
+        !self.has_put && revision <= 1 + self.lock_revisions
+    }
+
+    /// Describes a result that is not known to have a key.
+    pub(super) fn lack(&self) -> Option<&'static str> {
+        let lack = if self.is_partial { "has lost all or nearly all keys" } else { "has no keys" };
+        self.sample.is_empty().then_some(lack)
+    }
+
+    /// Adds the missing leases of locks, which would never be freed without them. The archive lacks
+    /// a lease that was granted and revoked between two uploads.
+    pub(super) fn complete_leases(&self, leases: &mut Vec<GrantedLease>) {
+        let mut missing: BTreeSet<i64> = self.locks.values().copied().collect();
+        for lease in &*leases {
+            missing.remove(&lease.id);
+        }
+        leases.extend(missing.into_iter().map(|id| GrantedLease { id, ttl: LOCK_TTL }));
+    }
+
+    fn add(&mut self, row: &HistoryRow) {
+        let pair = KeyValue::decode(row.value.clone()).unwrap_or_default();
+        let revision = mvcc::history::decode_row_key(&row.key).map_or(0, |at| at.main);
+        let key = hash_of(&pair.key);
+        // Version 0 marks a deletion.
+        if pair.version == 0 {
+            self.sample.remove(&key);
+            self.locks.remove(&key);
+        } else if pair.lease != 0 && pair.key.ends_with(format!("/{:x}", pair.lease).as_bytes()) {
+            self.locks.insert(key, pair.lease);
+        } else {
+            self.has_put = true;
+            self.sample.insert(key);
+        }
+        if self.sample.len() > SAMPLE_KEYS {
+            self.sample.pop_last();
+            self.is_partial = true;
+        }
+        // The first change has the revision 2.
+        if !self.has_put && revision == 2 + self.lock_revisions {
+            self.lock_revisions += 1;
+        }
+    }
+}
+
+impl<'a> Census<'a> {
+    pub(super) fn new(sink: &'a mut dyn Sink) -> Self {
+        Self { sink, count: Count::default() }
+    }
+}
+
+#[async_trait]
+impl Sink for Census<'_> {
+    fn restart(&mut self) -> Result<()> {
+        self.count = Count::default();
+        self.sink.restart()
+    }
+
+    fn add(&mut self, rows: Vec<HistoryRow>) -> Result<()> {
+        for row in &rows {
+            self.count.add(row);
+        }
+        self.sink.add(rows)
+    }
+
+    async fn drain(&mut self) -> Result<()> {
+        self.sink.drain().await
+    }
+
+    fn progress(&mut self, amount: Amount) {
+        self.sink.progress(amount);
+    }
+}
