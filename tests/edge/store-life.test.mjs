@@ -24,7 +24,12 @@ scene('a store is saved, restored, exported and deleted', async (stage) => {
   await a.put('k', 'new');
   await a.put('leased', '', { ttl: 600 });
   for (const key of ['large/1', 'large/2']) await a.put(key, key.repeat(150_000));
-  const file = Buffer.from(await (await fetch(`${stores.url}/backup/a`)).arrayBuffer());
+  const download = await fetch(`${stores.url}/backup/a`, {
+    headers: { 'Accept-Encoding': 'identity' },
+  });
+  const file = Buffer.from(await download.arrayBuffer());
+  // R2 takes only a stream whose length the runtime knows.
+  assert.equal(download.headers.get('Content-Length'), `${file.length}`);
   await writeFile(join(stage.dir, 'a.db'), file);
   assert.equal(
     JSON.parse(await ctl({}, 'snapshot', 'status', join(stage.dir, 'a.db'), '-w', 'json')).revision,

@@ -61,8 +61,11 @@ export interface StoreClient extends Client {
   export(): Promise<ReadableStream<Uint8Array>>;
   /** Uploads all changes to the archive now. */
   archive(): Promise<{ revision: number }>;
-  /** Replaces all data by a moment in the archive: by default the newest one of this store. */
-  restoreArchive(options?: { at?: number | Date; from?: string }): Promise<{ revision: number }>;
+  /**
+   * Replaces all data by a moment in the archive: by default the newest one of this store. `during`
+   * leaves out the histories that a later restore or deletion has begun.
+   */
+  restoreArchive(options?: { at?: number | Date; during?: Date; from?: string }): Promise<{ revision: number }>;
   /** Deletes the store with all its data. Its archive stays. */
   destroy(): Promise<void>;
 }

@@ -3,6 +3,7 @@
 /** Writes a store's file from the parts of a history: see worker/src/restore.rs. */
 export interface Restore {
   add(part: Uint8Array): void;
+  restart(): void;
   finish(): bigint;
 }
 

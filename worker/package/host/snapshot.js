@@ -14,8 +14,9 @@ const HISTORY_PART = '/kvorumpb.History/HistoryPart';
  * @param {() => ReturnType<Instantiate>} loadSidecar
  * @param {(method: string, request: Uint8Array) => Promise<Uint8Array>} call throws errors with a `code`
  * @param {Format} format
+ * @param {() => Promise<void>} [pause] lets other calls run after each part, if `call` does not
  */
-export async function* snapshot(loadSidecar, call, format) {
+export async function* snapshot(loadSidecar, call, format, pause) {
   const backup = new (await loadSidecar()).Snapshot();
   for (let request = backup.request(); request; request = backup.request()) {
     try {
@@ -24,6 +25,7 @@ export async function* snapshot(loadSidecar, call, format) {
       if (/** @type {{ code?: number }} */ (error).code !== Code.Unavailable || !backup.restart())
         throw error;
     }
+    await pause?.();
     for (let answer = backup[format](); answer; answer = backup[format]()) {
       yield /** @type {Format extends 'json' ? string : Uint8Array} */ (answer);
     }

@@ -113,6 +113,20 @@ impl Sidecar {
         })
     }
 
+    /// Takes the place of [`restore`](Self::restore) for a store, which has an archive of its own.
+    /// Leaves out the histories that began after `during_ms`. Resolves to whether there was any.
+    #[wasm_bindgen(js_name = restoreStore)]
+    pub fn restore_store(&self, store: Store, during_ms: Option<f64>) -> Promise {
+        let (settings, point) =
+            (self.archive.clone(), self.restore.unwrap_or(RestorePoint::Newest));
+        future_to_promise(async move {
+            let settings = settings.ok_or_else(|| JsError::new("there is no archive"))?;
+            let during_ms = during_ms.map(|time_ms| time_ms as u64);
+            let found = restore::restore_store(&settings.archive, point, during_ms, store).await;
+            Ok(found.map_err(|error| JsError::new(&format!("{error:#}")))?.into())
+        })
+    }
+
     /// Starts following and archiving. Call this before the member gets any client request.
     pub fn start(&mut self, host: Host) {
         let (follow, archive) = (self.follow.take(), self.archive.take());

@@ -6,12 +6,14 @@ use anyhow::{Result, anyhow};
 use api::Message as _;
 use api::history::{HistoryPartResponse, HistoryRow};
 use api::sidecar::restored_token;
+use async_trait::async_trait;
 use backup::Metadata;
-use js_sys::{Date, Function};
+use js_sys::{Date, Function, Promise};
 use progress::{Amount, Meter, Output};
 use send_wrapper::SendWrapper;
 use sidecar::archive::{Archive, Rebuilt, RestorePoint, Sink};
 use wasm_bindgen::prelude::*;
+use wasm_bindgen_futures::JsFuture;
 
 use crate::spool::message;
 
@@ -24,9 +26,10 @@ extern "C" {
     #[wasm_bindgen(method, catch)]
     fn restart(this: &Store) -> Result<(), JsValue>;
 
-    /// Adds an encoded `HistoryPartResponse`. Only the last one has more than rows.
+    /// Adds an encoded `HistoryPartResponse`. Only the last one has more than rows. A store that
+    /// writes in steps returns a promise, and gets the next part after that.
     #[wasm_bindgen(method, catch)]
-    fn add(this: &Store, part: &[u8]) -> Result<(), JsValue>;
+    fn add(this: &Store, part: &[u8]) -> Result<JsValue, JsValue>;
 
     /// A function that shows a line of progress. Without one, progress is logged.
     #[wasm_bindgen(method, getter, js_name = onProgress)]
@@ -36,14 +39,37 @@ extern "C" {
 struct JsSink {
     store: SendWrapper<Store>,
     meter: Meter,
+    /// The promise for the part that the store is writing.
+    writing: Option<SendWrapper<Promise>>,
 }
 
 impl JsSink {
-    fn add_part(&self, part: &HistoryPartResponse) -> Result<()> {
-        self.store.add(&part.encode_to_vec()).map_err(|thrown| anyhow!(message(thrown)))
+    fn new(store: Store) -> Self {
+        let meter = match store.on_progress() {
+            Some(_) => Meter::new("Reading the archive", Output::Page, now()),
+            None => Meter::new("restoring the archive", Output::Log, now()),
+        };
+        Self { store: SendWrapper::new(store), meter, writing: None }
+    }
+
+    fn add_part(&mut self, part: &HistoryPartResponse) -> Result<()> {
+        let added = self.store.add(&part.encode_to_vec());
+        let added = added.map_err(|thrown| anyhow!(message(thrown)))?;
+        self.writing = added.dyn_into::<Promise>().ok().map(SendWrapper::new);
+        Ok(())
+    }
+
+    async fn finish(
+        mut self,
+        Rebuilt { compact_revision, unversioned, .. }: Rebuilt,
+    ) -> Result<()> {
+        let (leases, auth) = (unversioned.leases, unversioned.auth);
+        self.add_part(&Metadata { compact_revision, leases, auth }.into_part())?;
+        self.drain().await
     }
 }
 
+#[async_trait]
 impl Sink for JsSink {
     fn restart(&mut self) -> Result<()> {
         self.store.restart().map_err(|thrown| anyhow!(message(thrown)))
@@ -51,6 +77,15 @@ impl Sink for JsSink {
 
     fn add(&mut self, rows: Vec<HistoryRow>) -> Result<()> {
         self.add_part(&HistoryPartResponse { rows, ..<_>::default() })
+    }
+
+    async fn drain(&mut self) -> Result<()> {
+        let Some(writing) = self.writing.take() else { return Ok(()) };
+        SendWrapper::new(async move {
+            let written = JsFuture::from(writing.take()).await;
+            written.map(drop).map_err(|thrown| anyhow!(message(thrown)))
+        })
+        .await
     }
 
     fn progress(&mut self, amount: Amount) {
@@ -76,14 +111,22 @@ pub(crate) async fn restore(
     let Some((cluster, point)) = archive.to_restore(point, is_alone).await?.zip(point) else {
         return Ok(None);
     };
-    let meter = match store.on_progress() {
-        Some(_) => Meter::new("Reading the archive", Output::Page, now()),
-        None => Meter::new("restoring the archive", Output::Log, now()),
-    };
-    let mut sink = JsSink { store: SendWrapper::new(store), meter };
-    let Rebuilt { compact_revision, unversioned, .. } =
-        archive.rebuild(&cluster, point, &mut sink).await?;
-    let (leases, auth) = (unversioned.leases, unversioned.auth);
-    sink.add_part(&Metadata { compact_revision, leases, auth }.into_part())?;
+    let mut sink = JsSink::new(store);
+    let rebuilt = archive.rebuild(&cluster, point, &mut sink).await?;
+    sink.finish(rebuilt).await?;
     Ok(Some(restored_token(&cluster)))
+}
+
+/// Restores a store on Cloudflare. Returns false if its archive is empty.
+pub(crate) async fn restore_store(
+    archive: &Archive,
+    point: RestorePoint,
+    during_ms: Option<u64>,
+    store: Store,
+) -> Result<bool> {
+    let mut sink = JsSink::new(store);
+    match archive.rebuild_store(point, during_ms, &mut sink).await? {
+        Some(rebuilt) => sink.finish(rebuilt).await.map(|()| true),
+        None => Ok(false),
+    }
 }

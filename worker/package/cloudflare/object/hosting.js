@@ -2,6 +2,7 @@
 
 import { Host } from '../../host/host.js';
 import { snapshot } from '../../host/snapshot.js';
+import { nextEvent } from './events.js';
 import { loadSidecar } from './modules.js';
 import { Services } from './services.js';
 
@@ -20,7 +21,7 @@ export function hostWithServices(wasm, options, tell) {
     else tell(message);
   });
   const services = new Services(host, (/** @type {any} */ call) =>
-    snapshot(loadSidecar, call, 'json'),
+    snapshot(loadSidecar, call, 'json', nextEvent),
   );
   return { host, services };
 }

@@ -13,8 +13,9 @@ const MEMORY_BYTES = 16 * 1024 * 1024;
  * Returns the sidecar, or undefined if neither FOLLOW nor ARCHIVE is set.
  *
  * @param {Record<string, any>} env
+ * @param {number} memoryBytes an eighth of it is the size of the objects that it writes
  */
-export async function openSidecar(env) {
+export async function openSidecar(env, memoryBytes = MEMORY_BYTES) {
   /** A variable as text; wrangler.jsonc also allows numbers and booleans. @param {string} name */
   const text = (name) => String(env[name] ?? '') || undefined;
   const [urls, url, binding] = [text('FOLLOW'), text('ARCHIVE'), env.FOLLOW_BINDING];
@@ -41,5 +42,5 @@ export async function openSidecar(env) {
       }
     : undefined;
   const { Sidecar } = await loadSidecar();
-  return new Sidecar(follow, archive, MEMORY_BYTES);
+  return new Sidecar(follow, archive, memoryBytes);
 }

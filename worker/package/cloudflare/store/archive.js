@@ -5,12 +5,15 @@ import { Code, EtcdError } from '../../client/error.js';
 import { field } from '../../client/protobuf.js';
 import { FromSidecar } from '../../generated/constants.js';
 import { writeFields } from './record.js';
+import { nextEvent } from '../object/events.js';
 import { openSidecar } from '../object/sidecar.js';
 
 /** @typedef {NonNullable<import('./options.js').Settings['archive']>} Settings */
 
 /** The least time after which an upload that has failed, or was cut off, is repeated. */
 const RETRY_MS = 60_000;
+/** The memory for the objects of one upload or restore. They then have about a megabyte each. */
+const MEMORY_BYTES = 8 * 1024 * 1024;
 /** The field `Archived.revision` in crates/api/src/sidecar.rs. */
 const REVISION = 1;
 
@@ -41,7 +44,7 @@ export function sidecarFor(env, { url, keep, key }, name, moment) {
     ARCHIVE_KEY: key,
     ARCHIVE_RESTORE: moment,
   };
-  return openSidecar({ ...env, FOLLOW: '', ARCHIVE_INTERVAL: '', ...variables });
+  return openSidecar({ ...env, FOLLOW: '', ARCHIVE_INTERVAL: '', ...variables }, MEMORY_BYTES);
 }
 
 export class Archive {
@@ -119,7 +122,9 @@ export class Archive {
     const archived = await new Promise((resolve) =>
       host.attach({
         start: (/** @type {object} */ member) => resolve(sidecar.upload(member, fields.archived)),
-        handle: (/** @type {Uint8Array} */ message) => sidecar.handle(message),
+        // Each part of the history is a step. Timers fire in order, so messages keep theirs.
+        handle: (/** @type {Uint8Array} */ message) =>
+          nextEvent().then(() => sidecar.handle(message)),
         free() {},
       }),
     ).finally(() => host.attach(null));

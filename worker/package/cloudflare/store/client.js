@@ -41,7 +41,7 @@ class StoreClient extends Client {
     const user = login && (await this.call('auth/authenticate', login)).token;
     const response = await this.#remote.fetch(SNAPSHOT, {}, { user });
     if (!response.ok) throw await errorOf(response);
-    return streamOf(blobs(response.body));
+    return withLength(blobs(response.body));
   }
 
   /** @param {any} file */
@@ -68,15 +68,19 @@ class StoreClient extends Client {
     return resultOf(await this.#remote.call('kvorumArchive', []));
   }
 
-  /** @param {{ at?: number | Date, from?: string }} options */
+  /** @param {{ at?: number | Date, during?: Date, from?: string }} options */
   async restoreArchive(options = {}) {
-    checkOptions('restoreArchive', options, ['at', 'from']);
-    const { at, from = this.#name } = options;
+    checkOptions('restoreArchive', options, ['at', 'during', 'from']);
+    const { at, during, from = this.#name } = options;
     checkName(from);
     if (at !== undefined && !(at instanceof Date) && !(Number.isSafeInteger(at) && at > 0)) {
       throw new TypeError(`at is a revision or a Date, and not ${shown(at)}`);
     }
-    const moment = at instanceof Date ? at.toISOString() : String(at ?? true);
+    if (during !== undefined && !(during instanceof Date))
+      throw new TypeError(`during is a Date, and not ${shown(during)}`);
+    const point = at instanceof Date ? at.toISOString() : String(at ?? true);
+    // An object of a release without this option refuses such a moment, and does not ignore it.
+    const moment = during ? `${point} during ${during.toISOString()}` : point;
     return resultOf(await this.#remote.call('kvorumRestoreArchive', [from, moment]));
   }
 
@@ -105,7 +109,37 @@ function streamOf(pieces) {
   });
 }
 
-/** The pieces of a backup file in the lines of etcd's call `Snapshot`. @param {any} body */
+/**
+ * A stream whose length the runtime knows, as R2 demands. It fails if a piece does.
+ *
+ * @param {ReturnType<typeof blobs>} pieces
+ * @returns {Promise<ReadableStream<Uint8Array>>}
+ */
+async function withLength(pieces) {
+  const first = await pieces.next();
+  if (first.done) throw cutOff();
+  const { FixedLengthStream } = /** @type {any} */ (globalThis);
+  const { readable, writable } = new FixedLengthStream(
+    first.value.blob.length + first.value.remaining,
+  );
+  const writer = writable.getWriter();
+  const copy = async () => {
+    await writer.write(first.value.blob);
+    for await (const { blob } of pieces) await writer.write(blob);
+    await writer.close();
+  };
+  copy().catch((error) => Promise.allSettled([writer.abort(error), pieces.return()]));
+  return readable;
+}
+
+const cutOff = () => new EtcdError(Code.Unavailable, 'the backup was cut off');
+
+/**
+ * The pieces of a backup file in the lines of etcd's call `Snapshot`, each with the number of bytes
+ * that follow it.
+ *
+ * @param {any} body
+ */
 async function* blobs(body) {
   let [rest, remaining] = ['', 1];
   for await (const text of body.pipeThrough(new TextDecoderStream())) {
@@ -115,10 +149,10 @@ async function* blobs(body) {
       const { result, error } = JSON.parse(line);
       if (error) throw new EtcdError(error.code, error.message);
       remaining = Number(result.remaining_bytes ?? 0);
-      yield fromBase64(result.blob ?? '');
+      yield { blob: fromBase64(result.blob ?? ''), remaining };
     }
   }
-  if (rest || remaining > 0) throw new EtcdError(Code.Unavailable, 'the backup was cut off');
+  if (rest || remaining > 0) throw cutOff();
 }
 
 /**

@@ -4,15 +4,22 @@
 /// <reference path="../platform.d.ts" />
 
 import { Code, EtcdError } from '../../client/error.js';
+import { fields as fieldsOf } from '../../client/protobuf.js';
 import { RESTORED_FILE } from '../../generated/constants.js';
 import { sidecarFor } from './archive.js';
 import { newFields, replaceFields, schemaOf } from './record.js';
 import { memberOptions, openFiles } from './running.js';
+import { nextEvent } from '../object/events.js';
 import { loadMember, loadSidecar } from '../object/modules.js';
 
 /** The files of a restore under way. */
 const BACKUP = 'incoming-backup';
 const STORE = 'incoming-store';
+/** The most that one step writes, unless a single row is larger. */
+const STEP_BYTES = 512 * 1024;
+const STEP_ROWS = 1000;
+/** The field `HistoryPartResponse.rows` in crates/api/src/history.rs. */
+const ROWS = 2;
 
 /** @typedef {import('../../generated/kvorum_worker.js').Restore} Restore */
 /** @typedef {import('../object/files.js').SqlFiles} SqlFiles */
@@ -23,7 +30,16 @@ export const fromBackup = (ctx, stream) => async (store, files) => {
   // The format needs random access, so the stream goes to a file first.
   const file = files.open(BACKUP);
   let size = 0;
-  for await (const bytes of /** @type {any} */ (stream)) size += file.write(bytes, { at: size });
+  for await (let bytes of /** @type {any} */ (stream)) {
+    while (bytes.length > 0) {
+      const written = file.write(bytes.subarray(0, STEP_BYTES - (size % STEP_BYTES)), { at: size });
+      [size, bytes] = [size + written, bytes.subarray(written)];
+      if (size % STEP_BYTES > 0) continue;
+      file.flush();
+      await ctx.storage.sync();
+      await nextEvent();
+    }
+  }
   file.flush();
   /** @param {number} at @param {number} count */
   const read = (at, count) => {
@@ -41,15 +57,36 @@ export const fromBackup = (ctx, stream) => async (store, files) => {
   const next = () => refusing(() => reader.nextPart());
   for (let part = next(); part; part = next()) {
     try {
-      store.add(part);
+      await addInSteps(store, part);
     } catch (error) {
       // A wrong checksum, which the last part finds, explains a bad row better.
-      while (next());
+      while (next()) await nextEvent();
       throw error;
     }
     await ctx.storage.sync();
   }
 };
+
+/**
+ * Adds a `HistoryPartResponse`, and lets other calls run before each step and after the last. Any
+ * run of its fields is such a message, too. The last part has no rows, and so stays whole.
+ *
+ * @param {Restore} store
+ * @param {Uint8Array} part
+ */
+async function addInSteps(store, part) {
+  let [start, end, rows] = [0, 0, 0];
+  for (const { number, whole } of fieldsOf(part)) {
+    end += whole.length;
+    if (number === ROWS) rows += 1;
+    if (end === part.length || rows === STEP_ROWS || (rows > 0 && end - start >= STEP_BYTES)) {
+      await nextEvent();
+      store.add(part.subarray(start, end));
+      [start, rows] = [end, 0];
+    }
+  }
+  await nextEvent();
+}
 
 /** @template T @param {() => T} read */
 function refusing(read) {
@@ -63,16 +100,24 @@ function refusing(read) {
   }
 }
 
-/** @param {Parameters<typeof sidecarFor>} archive @returns {Source} */
-export const fromArchive =
-  (...archive) =>
-  async (store) => {
-    if (await (await sidecarFor(...archive)).restore(true, store)) return;
-    throw new EtcdError(
-      Code.NotFound,
-      `the archive has nothing of store ${JSON.stringify(archive[2])}`,
-    );
+/**
+ * @param {Record<string, any>} env
+ * @param {import('./archive.js').Settings} settings
+ * @param {string} name the store whose archive it is
+ * @param {string} moment `true`, a revision or a time, perhaps followed by ` during TIME`
+ * @returns {Source}
+ */
+export const fromArchive = (env, settings, name, moment) => async (store) => {
+  const [at, during] = moment.split(' during ');
+  const sidecar = await sidecarFor(env, settings, name, at);
+  const inSteps = {
+    restart: () => store.restart(),
+    // The part is a view of the sidecar's memory, and valid only during the call.
+    add: (/** @type {Uint8Array} */ part) => addInSteps(store, part.slice()),
   };
+  if (await sidecar.restoreStore(inSteps, during && Date.parse(during))) return;
+  throw new EtcdError(Code.NotFound, `the archive has nothing of store ${JSON.stringify(name)}`);
+};
 
 /**
  * Removes the files of a restore that has failed, or was cut off. A store that did not exist before

@@ -1,0 +1,103 @@
+// A store's archive undoes mistakes. Uploads, backups and restores go in steps, with little memory.
+
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+
+import { scene } from '../lib/scene.mjs';
+import { Stores } from '../lib/stores.mjs';
+import { sleep } from '../lib/until.mjs';
+
+const MIB = 1024 * 1024;
+const main = await readFile(new URL('archive-worker.js', import.meta.url), 'utf8');
+
+const value = async (etcd) => (await etcd.get('k')).kvs[0]?.value;
+
+/** A time after all that has happened, and before all that will. */
+async function now() {
+  await sleep(20);
+  const time = Date.now();
+  await sleep(20);
+  return time;
+}
+
+scene('an archive undoes a deletion and a wrong restore', async (stage) => {
+  const stores = await Stores.start(stage, { main });
+  const restore = (name, options = {}) => stores.act('restoreArchive', name, options);
+
+  const a = stores.client('a');
+  await a.put('k', 'first');
+  await a.archive();
+  await a.put('k', 'precious');
+  for (const [options, expected] of [
+    [() => ({}), 'precious'],
+    [async () => ({ time: await now() }), 'precious'],
+    [() => ({ at: 2 }), 'first'],
+  ]) {
+    await a.destroy();
+    // What clients do that outlive the deletion.
+    await a.call('lease/grant', { ID: 7, TTL: 600 });
+    await a.archive();
+    await a.call('lease/revoke', { ID: 7 });
+    await stores.act('lock', 'a');
+    await a.archive();
+    await restore('a', await options());
+    assert.equal(await value(a), expected);
+  }
+
+  const b = stores.client('b');
+  for (const revision of [2, 3, 4, 5]) {
+    await b.put('k', `old ${revision}`);
+    if (revision < 5) await b.archive();
+  }
+  const before = await now();
+  await restore('b', { at: 2 });
+  assert.deepEqual(await restore('b', { at: 4 }), { revision: 4 });
+  await b.put('k', 'new 5');
+  for (const [options, expected] of [
+    [{ at: 5 }, 'new 5'],
+    [{ time: before }, 'old 4'],
+    [{ during: before }, 'old 5'],
+    [{ at: 3, during: before }, 'old 3'],
+  ]) {
+    await restore('b', options);
+    assert.equal(await value(b), expected);
+  }
+  await assert.rejects(restore('b', { at: 6 }), /ends at revision/);
+  await assert.rejects(restore('b', { during: 1 }), /does not reach back/);
+
+  // A put begins a history, but a restore does not take an empty one unasked.
+  await b.destroy();
+  await b.put('k', 'stray');
+  await b.delete('k');
+  await assert.rejects(restore('b'), /has no keys at its newest moment, revision 3/);
+  assert.deepEqual(await restore('b', { time: await now() }), { revision: 3 });
+  await restore('b', { during: before });
+  assert.equal(await value(b), 'old 5');
+
+  // The archive never saw the lease of this lock.
+  const revision = await stores.act('lock', 'b');
+  await restore('b', { at: revision });
+  assert.equal((await b.call('lease/leases')).leases?.length, 1);
+});
+
+scene('long work on a store goes in steps, with little memory', async (stage) => {
+  const stores = await Stores.start(stage, { main, vars: { STORE_ARCHIVE_KEY: 'k'.repeat(32) } });
+  const a = stores.client('a');
+  await a.put('k', 'v');
+  await a.archive();
+  await stores.act('fill', 'a', 4000, 100, 3500);
+  for (const work of ['upload', 'backup', 'restore', 'restoreArchive']) {
+    const { statements, memories, objectBytes } = await stores.act('measure', 'a', work);
+    const figures = `${work}: ${statements} statements, ${memories} bytes`;
+    if (process.env.KVORUM_VERBOSE) console.log(figures);
+    assert.ok(statements < 1500, figures);
+    assert.ok(memories.length > 0 && Math.max(...memories) < 12 * MIB, figures);
+    assert.ok(objectBytes < 2 * MIB, `an object of ${objectBytes} bytes`);
+    assert.equal((await a.get('key/', { prefix: true, limit: 1 })).count, 4000);
+  }
+
+  await stores.client('small').put('k', 'v'.repeat(100_000));
+  for (const lines of [0, 2]) await assert.rejects(stores.act('cutOff', 'small', lines), /cut off/);
+  await assert.rejects(stores.act('cutOff', 'small', 2, 'a'));
+  assert.equal(await value(a), 'v');
+});
