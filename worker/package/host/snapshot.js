@@ -4,6 +4,8 @@
 import { Code } from '../client/error.js';
 
 const HISTORY_PART = '/kvorumpb.History/HistoryPart';
+/** The answers between two pauses: 256 KiB of the file. */
+const STEP_ANSWERS = 8;
 
 /** @typedef {typeof import('../generated/kvorum_sidecar.js').instantiate} Instantiate */
 
@@ -14,7 +16,7 @@ const HISTORY_PART = '/kvorumpb.History/HistoryPart';
  * @param {() => ReturnType<Instantiate>} loadSidecar
  * @param {(method: string, request: Uint8Array) => Promise<Uint8Array>} call throws errors with a `code`
  * @param {Format} format
- * @param {() => Promise<void>} [pause] lets other calls run after each part, if `call` does not
+ * @param {() => Promise<void>} [pause] lets other calls run between steps, if `call` does not
  */
 export async function* snapshot(loadSidecar, call, format, pause) {
   const backup = new (await loadSidecar()).Snapshot();
@@ -25,8 +27,10 @@ export async function* snapshot(loadSidecar, call, format, pause) {
       if (/** @type {{ code?: number }} */ (error).code !== Code.Unavailable || !backup.restart())
         throw error;
     }
-    await pause?.();
-    for (let answer = backup[format](); answer; answer = backup[format]()) {
+    for (let count = 0; ; count += 1) {
+      if (pause && count % STEP_ANSWERS === 0) await pause();
+      const answer = backup[format]();
+      if (!answer) break;
       yield /** @type {Format extends 'json' ? string : Uint8Array} */ (answer);
     }
   }

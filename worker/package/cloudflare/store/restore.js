@@ -16,8 +16,8 @@ import { loadMember, loadSidecar } from '../object/modules.js';
 const BACKUP = 'incoming-backup';
 const STORE = 'incoming-store';
 /** The most that one step writes, unless a single row is larger. */
-const STEP_BYTES = 512 * 1024;
-const STEP_ROWS = 1000;
+const STEP_BYTES = 256 * 1024;
+const STEP_ROWS = 500;
 /** The field `HistoryPartResponse.rows` in crates/api/src/history.rs. */
 const ROWS = 2;
 
