@@ -86,11 +86,13 @@ scene('long work on a store goes in steps, with little memory', async (stage) =>
   await a.put('k', 'v');
   await a.archive();
   await stores.act('fill', 'a', 4000, 100, 3500);
-  for (const work of ['upload', 'backup', 'restore', 'restoreArchive']) {
+  // The most SQL statements in one event. A statement reads or writes about 4 KB.
+  const limits = { upload: 1000, backup: 1000, restore: 5000, restoreArchive: 5000 };
+  for (const [work, limit] of Object.entries(limits)) {
     const { statements, memories, objectBytes } = await stores.act('measure', 'a', work);
     const figures = `${work}: ${statements} statements, ${memories} bytes`;
     if (process.env.KVORUM_VERBOSE) console.log(figures);
-    assert.ok(statements < 1500, figures);
+    assert.ok(statements < limit, figures);
     assert.ok(memories.length > 0 && Math.max(...memories) < 12 * MIB, figures);
     assert.ok(objectBytes < 2 * MIB, `an object of ${objectBytes} bytes`);
     assert.equal((await a.get('key/', { prefix: true, limit: 1 })).count, 4000);

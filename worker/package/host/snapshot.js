@@ -22,7 +22,9 @@ export async function* snapshot(loadSidecar, call, format, pause) {
   const backup = new (await loadSidecar()).Snapshot();
   for (let request = backup.request(); request; request = backup.request()) {
     try {
-      backup.take(await call(HISTORY_PART, request));
+      const part = await call(HISTORY_PART, request);
+      if (pause) await pause();
+      backup.take(part);
     } catch (error) {
       if (/** @type {{ code?: number }} */ (error).code !== Code.Unavailable || !backup.restart())
         throw error;

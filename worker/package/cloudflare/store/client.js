@@ -41,7 +41,7 @@ class StoreClient extends Client {
     const user = login && (await this.call('auth/authenticate', login)).token;
     const response = await this.#remote.fetch(SNAPSHOT, {}, { user });
     if (!response.ok) throw await errorOf(response);
-    return withLength(blobs(response.body));
+    return await withLength(blobs(response.body));
   }
 
   /** @param {any} file */
@@ -123,6 +123,8 @@ async function withLength(pieces) {
     first.value.blob.length + first.value.remaining,
   );
   const writer = writable.getWriter();
+  // The reader gets the error.
+  writer.closed.catch(() => {});
   const copy = async () => {
     await writer.write(first.value.blob);
     for await (const { blob } of pieces) await writer.write(blob);
