@@ -70,7 +70,7 @@ export interface StoreClient extends Client {
   destroy(): Promise<void>;
 }
 
-/** The client of the store with this name, which its first call creates. */
+/** The client of the store with this name, which its first write or watch creates. */
 export function store(
   stores: Stores, name: string, options?: Placement & { user?: string; password?: string },
 ): StoreClient;

@@ -194,7 +194,11 @@ export class Upkeep {
   /** @param {Partial<import('./record.js').UpkeepRecord>} changes */
   #save(changes) {
     const [before, after] = [this.#saved, { ...this.#saved, ...changes }];
-    if (after.attempts === before.attempts && after.requestedGeneration === before.requestedGeneration) return;
+    if (
+      after.attempts === before.attempts &&
+      after.requestedGeneration === before.requestedGeneration
+    )
+      return;
     this.#record = after;
     writeUpkeep(this.#ctx, after);
   }
