@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
+import { deployVersions } from '../lib/released.mjs';
 import { scene } from '../lib/scene.mjs';
 import { Stores } from '../lib/stores.mjs';
 
@@ -15,7 +16,10 @@ const FIXTURE = fileURLToPath(new URL('../directories/3a1c10af/stores.tar.gz', i
 const ALL_KEYS = { key: btoa('\0'), range_end: btoa('\0') };
 
 scene('the released stores open with all their keys', async (stage) => {
-  const stores = await Stores.start(stage, { uniqueKey: 's' });
+  // The subclass of this Worker creates tables with the names that the store's had.
+  const main = await readFile(new URL('limits-worker.js', import.meta.url), 'utf8');
+  const vars = { TABLES: ['files', 'pages'] };
+  const stores = await Stores.start(stage, { main, vars, uniqueKey: 's' });
   const { dir } = stores.project;
   await stores.kill();
   await rm(join(dir, 'objects'), { recursive: true });
@@ -35,5 +39,43 @@ scene('the released stores open with all their keys', async (stage) => {
     assert.deepEqual([header.cluster_id, kvs], [expected.header.cluster_id, expected.kvs]);
     const put = await ask('kv/put', { key: btoa('new') });
     assert.ok(Number(put.header.revision) > Number(expected.header.revision));
+    assert.deepEqual(await stores.act('object', name, 'query', 'SELECT slug FROM pages'), []);
   }
 });
+
+scene(
+  'after a rollback the release fails on a store, and leaves it whole',
+  async (stage) => {
+    const stores = await Stores.start(stage);
+    const [renamed, created] = [stores.client('renamed'), stores.client('created')];
+    await deployVersions(stores, { object: 'released' });
+    await renamed.put('k', 'v');
+    await deployVersions(stores, { object: 'today' });
+    await renamed.get('k');
+    await created.put('k', 'v');
+    await deployVersions(stores, { object: 'released' });
+    for (const etcd of [renamed, created]) {
+      for (const call of [() => etcd.get('k'), () => etcd.put('k', 'w'), () => etcd.destroy()])
+        await assert.rejects(call, /no such column: fields/);
+    }
+    await deployVersions(stores, { object: 'today' });
+    for (const etcd of [renamed, created]) assert.equal((await etcd.get('k')).kvs[0].value, 'v');
+  },
+  { long: true },
+);
+
+scene(
+  "a store that the release has written into the application's table is refused",
+  async (stage) => {
+    const main = await readFile(new URL('limits-worker.js', import.meta.url), 'utf8');
+    const stores = await Stores.start(stage, { main, vars: { TABLES: ['pages'] } });
+    await deployVersions(stores, { object: 'released' });
+    await stores.client('a').put('k', 'v');
+    await deployVersions(stores, { object: 'today' });
+    await assert.rejects(stores.client('a').get('k'), /the application's table "pages"/);
+    await stores.client('b').put('k', 'restored');
+    await stores.act('restoreFrom', 'a', 'b');
+    assert.equal((await stores.client('a').get('k')).kvs[0].value, 'restored');
+  },
+  { long: true },
+);

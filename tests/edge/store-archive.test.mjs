@@ -87,7 +87,7 @@ scene('long work on a store goes in steps, with little memory', async (stage) =>
   await a.archive();
   await stores.act('fill', 'a', 4000, 100, 3500);
   // The most SQL statements in one event. A statement reads or writes about 4 KB.
-  const limits = { upload: 1000, backup: 1000, restore: 5000, restoreArchive: 5000 };
+  const limits = { upload: 1000, backup: 1000, restore: 2500, restoreArchive: 2500 };
   for (const [work, limit] of Object.entries(limits)) {
     const { statements, memories, objectBytes } = await stores.act('measure', 'a', work);
     const figures = `${work}: ${statements} statements, ${memories} bytes`;

@@ -14,8 +14,12 @@ const start = (stage, options) => Stores.start(stage, { main, ...options });
 /** Waits without a call that would start the member, until the object has no alarm. */
 const atRest = (stores, name) =>
   until('the end of the work', async () => {
-    await sleep(200);
-    return (await stores.act('object', name, 'storage', 'getAlarm')) === null;
+    // An alarm also reads as null while it runs.
+    for (let look = 0; look < 3; look += 1) {
+      await sleep(150);
+      if (await stores.act('object', name, 'storage', 'getAlarm')) return false;
+    }
+    return true;
   });
 
 const databaseBytes = (stores, name) => stores.act('object', name, 'databaseBytes');

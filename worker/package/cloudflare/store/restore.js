@@ -18,6 +18,8 @@ const STORE = 'incoming-store';
 /** The most that one step writes, unless a single row is larger. */
 const STEP_BYTES = 256 * 1024;
 const STEP_ROWS = 500;
+/** The cache of the new file, which also bounds the pages of one commit. */
+const CACHE_BYTES = 1024 * 1024;
 /** The field `HistoryPartResponse.rows` in crates/api/src/history.rs. */
 const ROWS = 2;
 
@@ -156,12 +158,16 @@ export async function replacement(parts, name, settings, source) {
   const options = memberOptions(fields, settings);
   removeIncoming(parts);
   const incoming = openFiles(tables.create());
-  const store = new wasm.Restore(options, wasm.Disk.onFiles({ open: () => incoming.open(STORE) }));
+  const store = new wasm.Restore(
+    { ...options, cacheBytes: CACHE_BYTES },
+    wasm.Disk.onFiles({ open: () => incoming.open(STORE) }),
+  );
   /** @type {bigint} */
   let digest;
   try {
     await source(store, incoming);
     digest = store.finish();
+    await nextEvent();
   } catch (error) {
     removeIncoming(parts);
     throw error;
