@@ -6,9 +6,9 @@
 import { DurableObject } from 'cloudflare:workers';
 import { serveApi, store } from 'kvorum/cloudflare';
 
-import { BEAT_MS } from './node_modules/kvorum/client/pulse.js';
-import { useTimers } from './node_modules/kvorum/client/time.js';
-import { Watches } from './node_modules/kvorum/cloudflare/store/watches.js';
+import { BEAT_MS } from '../../worker/package/client/pulse.js';
+import { useTimers } from '../../worker/package/client/time.js';
+import { Watches } from '../../worker/package/cloudflare/store/watches.js';
 import worker, { Store as Base } from './store-worker.js';
 
 const counts = { sockets: 0, messages: 0, progressAtOnce: 0 };

@@ -13,7 +13,10 @@ const source = (name) => readFile(new URL(`../edge/${name}`, import.meta.url), '
 /** Starts `Stores` with clients-worker.js. */
 export async function startForClients(stage, options) {
   const files = { 'store-worker.js': await source('store-worker.js') };
-  return Stores.start(stage, { main: await source('clients-worker.js'), files, ...options });
+  // The Worker looks into modules that the package does not export.
+  const main = await source('clients-worker.js');
+  const installed = main.replaceAll('../../worker/package/', './node_modules/kvorum/');
+  return Stores.start(stage, { main: installed, files, ...options });
 }
 
 /** Lets `connect()` use sockets as in a page, until the scene ends. Returns the sockets that it opens. */

@@ -16,8 +16,13 @@ const LIMITS: StorageLimits =
     StorageLimits { flush_entries: 10, keep_entries: 5, ..StorageLimits::NATIVE };
 const LOG: LogOptions =
     LogOptions { log_id: 1, preallocate: 4096, reserve: 2048, segment_bytes: 16 * 1024 };
-const STORE: StoreWorkerOptions =
-    StoreWorkerOptions { cache_bytes: 256 * 1024, step_rows: 16, job_steps: 3, reserve_bytes: 0, resumes_copy: false };
+const STORE: StoreWorkerOptions = StoreWorkerOptions {
+    cache_bytes: 256 * 1024,
+    step_rows: 16,
+    job_steps: 3,
+    reserve_bytes: 0,
+    resumes_copy: false,
+};
 
 pub(crate) struct Member {
     node: Node,

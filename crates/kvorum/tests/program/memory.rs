@@ -83,16 +83,19 @@ async fn the_densest_valid_transactions_are_served_one_after_the_other() {
 async fn a_member_with_little_memory_refuses_large_reads() {
     let hub = Hub::start().await;
     tab::start(&hub).await;
-    let mut kv = KvClient::new(hub.channel().await);
+    let mut kv = KvClient::new(hub.channel().await).max_decoding_message_size(2 * READ_BYTES);
     // A pair counts as its key, its value and 32 bytes.
     let value = "x".repeat(READ_BYTES / 64 - 33);
     kv.put(put("a", &value)).await.expect("put");
-    // Sorting by value reads the values, although the answer has none.
-    let sort_target = pb::SortTarget::Value.into();
-    let read = pb::RangeRequest { keys_only: true, sort_target, ..get("a") };
-    let reads =
-        |count| pb::TxnRequest { success: vec![read.clone().into(); count], ..<_>::default() };
-    kv.txn(reads(64)).await.expect("a read at the limit");
-    let refusal = kv.txn(reads(65)).await.expect_err("a read above the limit");
+    let reads = |read: pb::RangeRequest, count| pb::TxnRequest {
+        success: vec![read.into(); count],
+        ..<_>::default()
+    };
+    kv.txn(reads(get("a"), 64)).await.expect("a read at the limit");
+    let refusal = kv.txn(reads(get("a"), 65)).await.expect_err("a read above the limit");
     assert!(refusal.message().contains("no memory"), "{refusal}");
+    // A sort by value reads the values, but only the answer counts.
+    let sort_target = pb::SortTarget::Value.into();
+    let sorted = pb::RangeRequest { keys_only: true, sort_target, ..get("a") };
+    kv.txn(reads(sorted, 65)).await.expect("a small answer");
 }

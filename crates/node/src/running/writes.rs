@@ -23,7 +23,8 @@ use crate::waiting::{Until, Waiting};
 /// The number of leases at which a sleeping member grants no more. It loads all of them each time
 /// that it wakes.
 const SLEEPING_LEASES: usize = 60_000;
-/// The number of leases at which it grants no more that end with their keys. The rest are for locks.
+/// The number of leases at which it grants no more that end with their keys. The rest are for
+/// locks.
 const SLEEPING_TTL_LEASES: usize = 50_000;
 
 /// The parts that accepting a write may touch.

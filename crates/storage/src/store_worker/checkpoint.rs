@@ -1,4 +1,5 @@
-//! The checkpoints of a copy that [goes on after a restart](super::StoreWorkerOptions::resumes_copy).
+//! The checkpoints of a copy that goes on after a restart:
+//! [`resumes_copy`](super::StoreWorkerOptions::resumes_copy).
 //!
 //! Between two purges a generation only gains rows at its end. So such a copy gets no flushes, but
 //! reads on in the newest base until it reaches that end. Its state is then a position alone, which
