@@ -58,6 +58,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "go-duration",
             "migrate",
             "node",
+            "paging",
             "progress",
             "recipes",
             "relay",

@@ -101,13 +101,12 @@ impl Client {
 
     /// Lists all objects in pages, at the revision of the first page.
     async fn list(&mut self) -> Result<(), Status> {
-        let mut page = pb::RangeRequest { limit: PAGE_SIZE, ..all_objects() };
-        loop {
+        let mut next = Some(pb::RangeRequest { limit: PAGE_SIZE, ..all_objects() });
+        while let Some(page) = next {
             let answer = self.kv.range(page.clone()).await?.into_inner();
-            let Some(last) = answer.kvs.last().filter(|_| answer.more) else { return Ok(()) };
-            page.revision = answer.header.revision;
-            page.key = [&*last.key, b"\0"].concat().into();
+            next = paging::next_page(page, &answer);
         }
+        Ok(())
     }
 
     /// Updates an object with a compare-and-swap on its revision.

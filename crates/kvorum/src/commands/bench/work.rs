@@ -219,13 +219,10 @@ impl Caller {
             Workload::Put(keys) => drop(self.kv.put(keys.put(number)).await?),
             Workload::Range(request) => drop(self.kv.range(request.clone()).await?),
             Workload::Pages(request) => {
-                let mut request = request.clone();
-                loop {
-                    let answer = self.kv.range(request.clone()).await?.into_inner();
-                    let Some(last) = answer.kvs.last().filter(|_| answer.more) else { break };
-                    // Request the next page at the revision in this response.
-                    request.revision = answer.header.revision;
-                    request.key = [&*last.key, b"\0"].concat().into();
+                let mut next = Some(request.clone());
+                while let Some(page) = next {
+                    let answer = self.kv.range(page.clone()).await?.into_inner();
+                    next = paging::next_page(page, &answer);
                 }
             }
             Workload::RangeStream(request) => {
