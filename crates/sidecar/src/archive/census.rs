@@ -1,5 +1,5 @@
-//! Finds out during a restore whether the result has keys. The keys of locks and elections do not
-//! count: clients create them just by reconnecting.
+//! Finds out during a restore whether the result has keys, and which leases they need. The keys of
+//! locks and elections do not count as keys: clients create them just by reconnecting.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,10 +13,10 @@ use progress::Amount;
 use super::compare::hash_of;
 use super::rebuild::Sink;
 
-/// The number of keys that are tracked, which take about a megabyte.
+/// The number of keys that a collection tracks, which take about a megabyte.
 const SAMPLE_KEYS: usize = 50_000;
-/// The time to live of a lock whose lease the archive lacks, in seconds.
-const LOCK_TTL: i64 = 10;
+/// The time to live of a lease that the archive lacks, in seconds.
+const MISSING_TTL: i64 = 10;
 
 /// Passes rows on to a sink, and counts them on the way.
 pub(super) struct Census<'a> {
@@ -33,8 +33,10 @@ pub(super) struct Count {
     /// The number of revisions that have changed locks and elections, before any other change.
     lock_revisions: i64,
     has_put: bool,
-    /// The lease of each lock and election that is held or waited for, by the hash of its key.
-    locks: BTreeMap<u64, i64>,
+    /// The lease of each key that exists and has one, by the hash of the key.
+    leases: BTreeMap<u64, i64>,
+    /// The leases of the keys that did not fit in `leases`. Some may have no key any more.
+    other_leases: BTreeSet<i64>,
 }
 
 impl Count {
@@ -49,27 +51,31 @@ impl Count {
         self.sample.is_empty().then_some(lack)
     }
 
-    /// Adds the missing leases of locks, which would never be freed without them. The archive lacks
-    /// a lease that was granted and revoked between two uploads.
+    /// Adds the missing leases of keys, which would never expire without them. The archive lacks a
+    /// lease that began and ended between two uploads.
     pub(super) fn complete_leases(&self, leases: &mut Vec<GrantedLease>) {
-        let mut missing: BTreeSet<i64> = self.locks.values().copied().collect();
+        let mut missing: BTreeSet<i64> = self.leases.values().copied().collect();
+        missing.extend(&self.other_leases);
         for lease in &*leases {
             missing.remove(&lease.id);
         }
-        leases.extend(missing.into_iter().map(|id| GrantedLease { id, ttl: LOCK_TTL }));
+        leases.extend(missing.into_iter().map(|id| GrantedLease { id, ttl: MISSING_TTL }));
     }
 
     fn add(&mut self, row: &HistoryRow) {
         let pair = KeyValue::decode(row.value.clone()).unwrap_or_default();
         let revision = mvcc::history::decode_row_key(&row.key).map_or(0, |at| at.main);
         let key = hash_of(&pair.key);
+        self.leases.remove(&key);
+        if pair.lease != 0 && self.leases.len() < SAMPLE_KEYS {
+            self.leases.insert(key, pair.lease);
+        } else if pair.lease != 0 {
+            self.other_leases.insert(pair.lease);
+        }
         // Version 0 marks a deletion.
         if pair.version == 0 {
             self.sample.remove(&key);
-            self.locks.remove(&key);
-        } else if pair.lease != 0 && pair.key.ends_with(format!("/{:x}", pair.lease).as_bytes()) {
-            self.locks.insert(key, pair.lease);
-        } else {
+        } else if pair.lease == 0 || !pair.key.ends_with(format!("/{:x}", pair.lease).as_bytes()) {
             self.has_put = true;
             self.sample.insert(key);
         }
