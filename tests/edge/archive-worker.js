@@ -4,8 +4,10 @@
 import { Store as Base, store } from 'kvorum/cloudflare';
 
 const objects = new Map();
+let isStalled = false;
 const BUCKET = {
   async put(key, bytes, options) {
+    while (isStalled) await new Promise((resolve) => setTimeout(resolve, 10));
     if (options?.onlyIf && objects.has(key)) return null;
     objects.set(key, bytes.slice());
     return {};
@@ -72,6 +74,8 @@ const WORK = {
 const actions = {
   call: (env, name, method, ...args) => store(env.STORES, name)[method](...args),
 
+  stallBucket: (env, stalls) => void (isStalled = stalls),
+
   restoreArchive(env, name, { time, during, ...options }) {
     if (time) options.at = new Date(time);
     if (during) options.during = new Date(during);
@@ -93,6 +97,11 @@ const actions = {
       }));
       await store(env.STORES, name).call('kv/txn', { success });
     }
+  },
+
+  async readAtOnce(env, name, count) {
+    const read = () => store(env.STORES, name).call('kv/range', { key: 'AA==', range_end: 'AA==' });
+    await Promise.all(Array.from({ length: count }, read));
   },
 
   async measure(env, name, work) {

@@ -78,6 +78,31 @@ scene('an archive undoes a deletion and a wrong restore', async (stage) => {
   const revision = await stores.act('lock', 'b');
   await restore('b', { at: revision });
   assert.equal((await b.call('lease/leases')).leases?.length, 1);
+
+  // Nor that of this key, which ends with the second put.
+  const c = stores.client('c');
+  await c.put('session', 'first', { ttl: 600 });
+  await c.put('session', 'second', { ttl: 600 });
+  await restore('c', { at: 2 });
+  const [{ lease }] = (await c.get('session')).kvs;
+  assert.equal((await c.call('lease/timetolive', { ID: lease })).grantedTTL, '10');
+});
+
+scene('a deletion that waits for memory still uploads the last changes', async (stage) => {
+  const stores = await Stores.start(stage, { main });
+  const tenants = Array.from({ length: 8 }, (_, at) => stores.client(`tenant-${at}`));
+  for (const tenant of tenants) await tenant.put('k', 'precious');
+  await stores.act('stallBucket', true);
+  const deletions = Promise.all(tenants.map((tenant) => tenant.destroy()));
+  // These reads take so much memory that all members at rest are evicted.
+  await stores.act('fill', 'other', 150, 50, 20_000);
+  await stores.act('readAtOnce', 'other', 12);
+  await stores.act('stallBucket', false);
+  await deletions;
+  for (const tenant of tenants) {
+    await tenant.restoreArchive();
+    assert.equal(await value(tenant), 'precious');
+  }
 });
 
 scene('long work on a store goes in steps, with little memory', async (stage) => {

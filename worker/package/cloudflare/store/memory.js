@@ -113,6 +113,7 @@ export class Resident {
   /**
    * Waits for the memory of a transfer, which has instances of its own. One of each kind can always
    * run, because a restore may read a backup. Returns the function that ends the transfer.
+   * The uploads of a store run one after the other, and so share their memory.
    *
    * @param {'backup' | 'restore' | 'upload'} kind
    */
@@ -122,7 +123,9 @@ export class Resident {
       this.touch();
       for (const other of transfers) if (other.resident.#isDead) transfers.delete(other);
       const bytes = Math.max(peakBytes, RESTING_BYTES) + (transfers.size + 1) * TRANSFER_BYTES;
-      const fits = bytes <= CEILING_BYTES || [...transfers].every((other) => other.kind !== kind);
+      const alike = [...transfers].filter((other) => other.kind === kind);
+      if (kind === 'upload' && alike.some((other) => other.resident === this)) return true;
+      const fits = bytes <= CEILING_BYTES || alike.length === 0;
       if (fits) transfers.add(transfer);
       return fits;
     };

@@ -106,10 +106,14 @@ export class Store extends DurableObject {
   /** @param {Caller} caller */
   kvorumArchive({ store }) {
     return answered(async () => {
-      const running = await this.#event(() => this.#run(store));
-      if (!running.archive) throw noArchive(store);
-      running.create();
-      return { revision: await running.archive.upload() };
+      if (!settingsOf(this.options(store)).archive) throw noArchive(store);
+      this.#parts.upkeep.steps.noteEvent();
+      return transfer(this.#parts, 'upload', async () => {
+        const running = await this.#event(() => this.#run(store));
+        if (!running.archive) throw noArchive(store);
+        running.create();
+        return { revision: await running.archive.upload() };
+      });
     });
   }
 
@@ -144,7 +148,7 @@ export class Store extends DurableObject {
       await confineRequest(caller, SNAPSHOT, '', running.fields.secret);
       const headers = { 'Grpc-Metadata-Token': caller.user ?? '' };
       const snapshot = new Request(new URL(SNAPSHOT, request.url), { method: 'POST', headers });
-      return await backUp(this.#parts, running, snapshot);
+      return await backUp(this.#parts, () => this.#run(caller.store), snapshot);
     } catch (error) {
       return refuse(error);
     }
@@ -220,7 +224,13 @@ export class Store extends DurableObject {
   /** Tries to archive the last changes of data that is about to go. A store that cannot start can still go. */
   async #uploadChanges() {
     if (!readFields(this.ctx)?.uploadAt) return;
-    await (await this.#runIfExists().catch(() => undefined))?.archive?.uploadChanges();
+    // The memory comes first: a member that waits for it may be evicted.
+    const isLost = await transfer(this.#parts, 'upload', async () => {
+      const running = await this.#runIfExists().catch(() => undefined);
+      await running?.archive?.uploadChanges();
+      return running?.isLost;
+    });
+    if (isLost) throw new EtcdError(RESTARTED.code, `${RESTARTED.text}; nothing was changed`);
   }
 
   /** Runs a restore or a deletion after the earlier ones. @param {() => Promise<object>} work */
@@ -248,7 +258,8 @@ export class Store extends DurableObject {
     const revision = await running.revision();
     // From now on the newest moment in the archive is of the restored history.
     running.archive?.noteChange();
-    await running.archive?.uploadChanges();
+    // The alarm repeats an upload that fails.
+    await this.#uploadChanges().catch(() => {});
     return { revision };
   }
 

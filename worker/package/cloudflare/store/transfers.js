@@ -1,6 +1,7 @@
 // Backups, restores and uploads. Each needs memory of the isolate, and alarms that renew its CPU time.
 
 /** @typedef {import('./running.js').Parts} Parts */
+/** @typedef {import('./running.js').Running} Running */
 /** @typedef {Parameters<import('./memory.js').Resident['beginTransfer']>[0]} Kind */
 
 /** A backup or an upload that ends within this time needs no alarm. */
@@ -45,10 +46,12 @@ export async function transfer(parts, kind, work) {
  * Answers with a backup, which is a transfer for as long as it is read.
  *
  * @param {Parts} parts
- * @param {import('./running.js').Running} running
+ * @param {() => Promise<Running>} start starts the member, which may be evicted until there is memory
  * @param {Request} request
  */
-export async function backUp(parts, running, request) {
+export async function backUp(parts, start, request) {
+  /** @type {Running | undefined} */
+  let running;
   /** @type {(() => void) | undefined} */
   let end;
   let readAt = Infinity;
@@ -56,13 +59,14 @@ export async function backUp(parts, running, request) {
     end?.();
     end = undefined;
   };
-  /** @template T @param {() => Promise<T>} read */
+  /** @template T @param {(running: Running) => Promise<T>} read */
   const step = async (read) => {
     readAt = Infinity;
     try {
       end ??= await begin(parts, 'backup', () => Date.now() - readAt > UNREAD_MS && pause());
       parts.resident.touch();
-      return await running.unlessStopped(read());
+      running ??= await start();
+      return await running.unlessStopped(read(running));
     } catch (error) {
       pause();
       throw error;
@@ -70,7 +74,7 @@ export async function backUp(parts, running, request) {
       readAt = Date.now();
     }
   };
-  const response = await step(() => running.services.fetch(request));
+  const response = await step(({ services }) => services.fetch(request));
   if (!response.ok) {
     pause();
     return response;
