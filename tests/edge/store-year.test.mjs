@@ -28,7 +28,7 @@ class Tenant {
   constructor(stores, number, counts) {
     this.options = {
       quotaBytes: QUOTA_BYTES,
-      history: ['24h', '3d', 20][number % 3],
+      history: ['24h', '3d', 5][number % 3],
       compactWhenFull: number % 4 === 0,
       ...(number % 5 === 0 && { archive: { url: 'r2://BUCKET/stores', keep: '48h,14d' } }),
     };

@@ -83,7 +83,7 @@ async fn the_densest_valid_transactions_are_served_one_after_the_other() {
 async fn a_member_with_little_memory_refuses_large_reads() {
     let hub = Hub::start().await;
     tab::start(&hub).await;
-    let mut kv = KvClient::new(hub.channel().await).max_decoding_message_size(2 * READ_BYTES);
+    let mut kv = KvClient::new(hub.channel().await);
     // A pair counts as its key, its value and 32 bytes.
     let value = "x".repeat(READ_BYTES / 64 - 33);
     kv.put(put("a", &value)).await.expect("put");
@@ -91,7 +91,9 @@ async fn a_member_with_little_memory_refuses_large_reads() {
         success: vec![read.into(); count],
         ..<_>::default()
     };
-    kv.txn(reads(get("a"), 64)).await.expect("a read at the limit");
+    // The member makes this answer, which is then too large for its link.
+    let refusal = kv.txn(reads(get("a"), 64)).await.expect_err("a read at the limit");
+    assert!(refusal.message().contains("a link carries at most"), "{refusal}");
     let refusal = kv.txn(reads(get("a"), 65)).await.expect_err("a read above the limit");
     assert!(refusal.message().contains("no memory"), "{refusal}");
     // A sort by value reads the values, but only the answer counts.
