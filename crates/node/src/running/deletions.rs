@@ -11,7 +11,7 @@ use api::session::Request;
 use api::{Error, Result};
 use mvcc::{Budget, LeaseKeysCursor, Store};
 
-use crate::leases::Leases;
+use crate::leases::{Leases, MAX_REVOKING};
 use crate::level::ORIGINS;
 use crate::local::Local;
 use crate::replicated::Replicated;
@@ -22,6 +22,9 @@ const TOMBSTONE_BYTES: u64 = 256;
 
 /// The number of keys that may be deleted even if the store has no reserve.
 const DELETED_KEYS_MIN: i64 = 2000;
+
+/// Expiry in a sleeping member runs ahead of the disk by at most this many flushes.
+const EXPIRY_FLUSHES: usize = 4;
 
 /// A peer's report counts for this many election timeouts.
 const REPORT_ELECTION_TIMEOUTS: u64 = 5;
@@ -86,6 +89,24 @@ pub(super) fn next_expired(
         }
         leases.postpone(id, local.now());
     }
+}
+
+/// The overdue leases that a sleeping member revokes next. It waits for flushes, which bounds the
+/// tombstones in memory, and the work that a crash undoes.
+pub(super) fn next_overdue(local: &Local, state: &Replicated, space: &Space) -> Vec<i64> {
+    let max = (EXPIRY_FLUSHES * local.config.limits.flush_rows) as i64;
+    // On a full disk no flush may come.
+    let mut rows = if space.is_short() { 0 } else { state.store.recent_size().rows as i64 };
+    let mut leases = Vec::new();
+    for id in state.schedule.overdue(local.clock.wall()).take(MAX_REVOKING) {
+        if rows >= max {
+            break;
+        }
+        // A store that cannot be read fails when the revocation is applied.
+        rows += keys_of(&state.store, id, max).unwrap_or(0);
+        leases.push(id);
+    }
+    leases
 }
 
 /// Tells the peers how many keys this member can delete, if its disk is full. Any of them may admit

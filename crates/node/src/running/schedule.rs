@@ -7,10 +7,9 @@ use api::lease::{LeaseKeepAliveRequest, LeaseRevokeRequest};
 use api::session::Request;
 use mvcc::job::Source;
 
-use super::{Running, quota};
+use super::{Running, deletions, quota};
 use crate::admission::Admit;
 use crate::command::Command;
-use crate::leases::MAX_REVOKING;
 use crate::local::Local;
 use crate::replicated::Replicated;
 use crate::schedule::{Retention, Upkeep};
@@ -40,7 +39,7 @@ impl Running {
         if schedule.lacks_deadlines(store) {
             self.propose_due(local, LeaseKeepAliveRequest::default().into());
         }
-        for id in schedule.overdue(now).take(MAX_REVOKING) {
+        for id in deletions::next_overdue(local, state, &self.space) {
             self.propose_due(local, LeaseRevokeRequest { id }.into());
         }
         let due = schedule.compaction(retention, store).filter(|(at, _)| *at <= now);
