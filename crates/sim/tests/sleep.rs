@@ -160,7 +160,20 @@ fn a_store_that_yields_to_its_quota_gives_up_history_and_no_key() {
     let taken = (0..100).take_while(|key| store.put(&key.to_string()).is_ok()).count();
     assert!((20..25).contains(&taken), "{taken} keys fit");
     store.pass(10_000);
-    assert_eq!((store.alarms(), store.wake_at()), (1, u64::MAX));
+    assert_eq!((store.put("b").err(), store.wake_at()), (Some(Error::NoSpace), u64::MAX));
+}
+
+#[test]
+fn a_put_that_never_fits_does_not_close_a_store_that_yields_to_its_quota() {
+    let mut store = Store::with_quota(Retention { yields_to_quota: true, ..<_>::default() });
+    let mut put = |key: &str, bytes| {
+        let (key, value) = (key.to_owned().into(), vec![7; bytes].into());
+        let error = store.ask(PutRequest { key, value, ..<_>::default() }.into()).err();
+        store.pass(1000);
+        error
+    };
+    assert_eq!(put("most", QUOTA_BYTES as usize - 1200), None);
+    assert_eq!([put("large", 5000), put("small", 1)], [Some(Error::NoSpace), None]);
 }
 
 #[test]

@@ -24,21 +24,31 @@ pub(super) fn write_bytes(request: &Request) -> u64 {
     check::request_bytes(request) as u64 + WRITE_OVERHEAD_BYTES
 }
 
+/// Whether NOSPACE can end. A member that has given up all its history will get no more room, so
+/// any room counts.
 fn has_room(local: &Local, state: &Replicated) -> bool {
     let quota = local.config.limits.quota_bytes;
-    state.store.bytes() + (quota / ROOM_DIVISOR).clamp(WRITE_OVERHEAD_BYTES, ROOM_BYTES) <= quota
+    let wanted = if yields(local) && !has_history(state) { 0 } else { quota / ROOM_DIVISOR };
+    state.store.bytes() + wanted.clamp(WRITE_OVERHEAD_BYTES, ROOM_BYTES) <= quota
+}
+
+fn yields(local: &Local) -> bool {
+    local.sleeps.is_some_and(|retention| retention.yields_to_quota)
+}
+
+fn has_history(state: &Replicated) -> bool {
+    state.store.revision() > state.store.compact_revision().max(1) || is_compacting(state)
 }
 
 /// Whether the member gives up history for a write that does not fit, and has some left.
 pub(crate) fn makes_room_for(request: &Request, local: &Local, state: &Replicated) -> bool {
-    if !local.sleeps.is_some_and(|retention| retention.yields_to_quota) || !needs_space(request) {
+    if !yields(local) || !needs_space(request) {
         return false;
     }
     let (store, quota) = (&state.store, local.config.limits.quota_bytes);
     let bytes = write_bytes(request);
     let is_refused = store.bytes() + bytes > quota || state.alarms.has(AlarmType::NoSpace);
-    let has_history = store.revision() > store.compact_revision().max(1) || is_compacting(state);
-    is_refused && bytes <= quota && has_history
+    is_refused && bytes <= quota && has_history(state)
 }
 
 fn is_compacting(state: &Replicated) -> bool {
@@ -55,7 +65,7 @@ pub(super) fn early_compaction(
 ) -> Option<Request> {
     let (oldest, newest) = (state.store.compact_revision().max(1), state.store.revision());
     let is_full = state.alarms.has(AlarmType::NoSpace) && !has_room(local, state);
-    let is_due = local.sleeps?.yields_to_quota && (is_wanted || is_full);
+    let is_due = yields(local) && (is_wanted || is_full);
     let revision = newest - (newest - oldest) / 2;
     (is_due && newest > oldest && !is_compacting(state))
         .then(|| CompactionRequest { revision, physical: false }.into())
