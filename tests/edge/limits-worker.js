@@ -10,6 +10,7 @@ const counts = new Map();
 /** By the id of an object: the rows that each of its lives may read and write. */
 const lifetimes = new Map();
 let hasWrongOptions = false;
+const backups = { arePaused: true, paused: 0 };
 
 const countsOf = (id) =>
   counts.get(`${id}`) ?? counts.set(`${id}`, { objects: 0, members: 0 }).get(`${id}`);
@@ -18,7 +19,7 @@ export class Store extends metered(Base) {
   constructor(ctx, env) {
     super(ctx, env);
     countsOf(ctx.id).objects += 1;
-    this.rowsToLive = lifetimes.get(`${ctx.id}`) ?? Infinity;
+    this.rowsToLive = lifetimes.get(`${ctx.id}`) ?? env.ROWS_TO_LIVE ?? Infinity;
     for (const table of env.TABLES ?? [])
       ctx.storage.sql.exec(`CREATE TABLE IF NOT EXISTS ${table} (slug TEXT, html TEXT)`);
   }
@@ -95,6 +96,20 @@ const actions = {
 
   restoreFrom: async (env, name, source) =>
     store(env.STORES, name).restore(await store(env.STORES, source).backup()),
+  /** Begins a backup, and reads the rest of it once `resumeBackups` is called. Returns its size. */
+  async pausedBackup(env, name) {
+    const reader = (await store(env.STORES, name).backup()).getReader();
+    let bytes = 0;
+    for (let piece; !(piece = await reader.read()).done; bytes += piece.value.length) {
+      if (bytes < 2e6 || !backups.arePaused) continue;
+      backups.paused += 1;
+      while (backups.arePaused) await new Promise((resolve) => setTimeout(resolve, 50));
+    }
+    return bytes;
+  },
+  pausedBackups: () => backups.paused,
+  resumeBackups: () => (backups.arePaused = false),
+
   restoreText: (env, name, bytes) => store(env.STORES, name).restore(new Uint8Array(bytes).fill(1)),
 };
 

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 
-import { scene } from '../lib/scene.mjs';
+import { LONG, scene } from '../lib/scene.mjs';
 import { NEWEST_DATE, OLDEST_DATE, Stores } from '../lib/stores.mjs';
 import { sleep, until } from '../lib/until.mjs';
 
@@ -12,15 +12,19 @@ const main = await readFile(new URL('limits-worker.js', import.meta.url), 'utf8'
 const start = (stage, options) => Stores.start(stage, { main, ...options });
 
 /** Waits without a call that would start the member, until the object has no alarm. */
-const atRest = (stores, name) =>
-  until('the end of the work', async () => {
-    // An alarm also reads as null while it runs.
-    for (let look = 0; look < 3; look += 1) {
-      await sleep(150);
-      if (await stores.act('object', name, 'storage', 'getAlarm')) return false;
-    }
-    return true;
-  });
+const atRest = (stores, name, ms) =>
+  until(
+    'the end of the work',
+    async () => {
+      // An alarm also reads as null while it runs.
+      for (let look = 0; look < 3; look += 1) {
+        await sleep(150);
+        if (await stores.act('object', name, 'storage', 'getAlarm')) return false;
+      }
+      return true;
+    },
+    ms,
+  );
 
 const databaseBytes = (stores, name) => stores.act('object', name, 'databaseBytes');
 
@@ -69,12 +73,16 @@ scene('expiry goes on after kills, and no answer shows an expired key', async (s
   const stores = await start(stage, { vars: { STORE_HISTORY: 'all' } });
   const count = async (name) =>
     (await stores.client(name).get('k/', { prefix: true, countOnly: true })).count;
-  await stores.act('fill', 'killed', 15_000, 10, { ttl: 8 });
-  await stores.act('object', 'killed', 'limitLife', 1500);
   await stores.act('fill', 'asked', 5000, 10, { ttl: 2 });
   await sleep(2000);
   assert.equal(await count('asked'), 0);
-  await atRest(stores, 'killed');
+
+  // All leases end while nothing runs, and no life is long enough for all of them.
+  await stores.act('fill', 'killed', 25_000, 10, { ttl: 15 });
+  await stores.kill();
+  await sleep(15_000);
+  await stores.deploy({ vars: { STORE_HISTORY: 'all', ROWS_TO_LIVE: 6000 } });
+  await atRest(stores, 'killed', 90_000);
   assert.ok((await stores.act('counts', 'killed')).objects > 1, 'it was killed');
   await stores.act('object', 'killed', 'limitLife');
   assert.equal(await count('killed'), 0);
@@ -115,6 +123,45 @@ scene('a restore that is killed changes nothing, fails, and leaves no rows', asy
   assert.equal((await stores.client('old').get('k')).kvs[0].value, 'kept');
   const tables = "SELECT name FROM sqlite_master WHERE name LIKE 'kvorum%'";
   assert.deepEqual(await stores.act('object', 'new', 'query', tables), []);
+});
+
+scene('backups wait for the memory that paused ones hold', async (stage) => {
+  const stores = await start(stage);
+  const names = Array.from({ length: 5 }, (_, index) => `store-${index}`);
+  for (const name of names) await stores.act('fill', name, 60, 100_000);
+  const backups = Promise.all(names.map((name) => stores.act('pausedBackup', name)));
+  await until('a paused backup', () => stores.act('pausedBackups'));
+  await sleep(LONG ? 20_000 : 3000);
+  assert.ok((await stores.act('pausedBackups')) <= 2);
+  await stores.act('resumeBackups');
+  for (const bytes of await backups) assert.ok(bytes > 6e6);
+});
+
+scene(
+  'a backup that is left unread ends, and its alarms too',
+  async (stage) => {
+    const stores = await start(stage, { vars: { STORE_HISTORY: 'all' } });
+    await stores.act('fill', 'a', 200, 100_000);
+    const refused = assert.rejects(stores.act('pausedBackup', 'a'), { code: 4 });
+    await until('a paused backup', () => stores.act('pausedBackups'));
+    await sleep(30_000);
+    await atRest(stores, 'a');
+    await stores.act('resumeBackups');
+    await refused;
+  },
+  { long: true },
+);
+
+scene('kills leave no broken instance in memory', async (stage) => {
+  const stores = await start(stage, { date: NEWEST_DATE });
+  for (let round = 0; round < 6; round += 1) {
+    await stores.act('fill', `idle-${round}`, 200, 20_000);
+    await stores.act('read', `idle-${round}`);
+    await stores.act('fill', `killed-${round}`, 20, 20_000);
+    await stores.act('object', `killed-${round}`, 'limitLife', 0);
+    await assert.rejects(stores.act('fill', `killed-${round}`, 20, 20_000), { code: 14 });
+  }
+  assert.equal(await stores.act('read', 'idle-0'), 200);
 });
 
 scene('a full store takes puts again once it has room', async (stage) => {

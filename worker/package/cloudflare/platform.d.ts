@@ -16,7 +16,10 @@ declare module '*.wasm' {
 interface ObjectState {
   id: { toString(): string };
   storage: {
-    sql: { exec(query: string, ...values: unknown[]): { toArray(): any[] } };
+    sql: {
+      exec(query: string, ...values: unknown[]): { toArray(): any[] };
+      databaseSize: number;
+    };
     transactionSync(work: () => void): void;
     sync(): Promise<void>;
     getAlarm(): Promise<number | null>;

@@ -10,6 +10,7 @@ export interface Restore {
 export interface Exports {
   Disk: { onFiles(files: object): { free(): void }; inMemory(): { free(): void } };
   Restore: new (options: object, disk: object) => Restore;
+  Work: Record<string, number>;
   beginLog(options: object, disk: object, digest: bigint): void;
   heapBytes(): number;
   /** Set by `Host` after a panic. */

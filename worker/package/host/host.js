@@ -498,6 +498,12 @@ export class Host {
     return member;
   }
 
+  // Lets go of a broken module, which `remains` stands for. The next entry reports the failure.
+  forgetModule(remains) {
+    this.#module = remains;
+    this.#member &&= {};
+  }
+
   // Ends the port that would keep a process alive.
   close() {
     this.#events?.port1.close();

@@ -9,6 +9,15 @@ let shared;
 /** Whether an instance has panicked, or an object was killed while it ran there. @param {Wasm} wasm */
 export const isBroken = (wasm) => Boolean(wasm.hasCrashed || wasm.isInCall);
 
+/**
+ * Stands for a broken instance, so that its memory can be collected.
+ *
+ * @param {Wasm} wasm
+ * @returns {Wasm}
+ */
+export const remainsOf = ({ Work }) => /** @type {any} */ ({ hasCrashed: true, Work, lastPanic });
+const lastPanic = () => undefined;
+
 /** The shared instance, unless there is none yet, or it is broken. */
 export const currentInstance = () => (shared && !isBroken(shared) ? shared : undefined);
 

@@ -14,8 +14,11 @@ import { currentInstance } from '../object/instances.js';
 
 const MIB = 1024 * 1024;
 const [RESTING_BYTES, CROWDED_BYTES] = [16 * MIB, 20 * MIB];
-/** The memory of all instances, and the share of it for one backup, restore or upload. */
-const [CEILING_BYTES, TRANSFER_BYTES] = [48 * MIB, 8 * MIB];
+/** The memory of all instances. */
+const CEILING_BYTES = 48 * MIB;
+/** The share of a transfer: its instance, and a few copies of the data, up to a limit. */
+const [INSTANCE_BYTES, DATA_COPIES, TRANSFER_BYTES] = [2 * MIB, 4, 8 * MIB];
+const TRANSFER_KINDS = /** @type {const} */ (['backup', 'restore', 'upload']);
 /** A store that is at work, and silent for this long, has been ended by the platform. */
 const DEAD_MS = 30_000;
 /** The time after which the store that runs in a crowded heap lets another one run. */
@@ -31,13 +34,14 @@ const [CALL_PATIENCE_MS, TRANSFER_PATIENCE_MS] = [10_000, 60_000];
  * @property {() => 'resting' | 'resumable' | 'working' | 'needed'} state `working` has steps that
  *   no alarm would resume, and `needed` serves a page or a transfer
  * @property {() => void} abandon frees it, without any I/O
+ * @property {() => void} forgetInstance lets go of a broken instance; its next step fails
  */
 
 /** @type {Map<string, Resident>} By the ids of their objects, the least recently used first. */
 const residents = new Map();
 /** @type {{ resident: Resident, since: number } | undefined} Who runs while the heap is crowded. */
 let turn;
-/** @type {Set<{ kind: string, resident: Resident }>} */
+/** @type {Set<{ kind: string, bytes: number, resident: Resident }>} */
 const transfers = new Set();
 /** The most that the heap has held between two steps. */
 let peakBytes = 0;
@@ -46,6 +50,20 @@ function heapBytes() {
   const bytes = currentInstance()?.heapBytes() ?? 0;
   peakBytes = Math.max(peakBytes, bytes);
   return bytes;
+}
+
+/**
+ * The memory of the isolate with these transfers, and with the reserve for each kind.
+ *
+ * @param {Array<{ kind: string, bytes: number }>} all
+ */
+function bytesWith(all) {
+  let total = Math.max(peakBytes, RESTING_BYTES);
+  for (const kind of TRANSFER_KINDS) {
+    const bytes = all.reduce((sum, it) => sum + (it.kind === kind ? it.bytes : 0), 0);
+    total += Math.max(bytes, TRANSFER_BYTES);
+  }
+  return total;
 }
 
 /** The place of one object in the isolate's memory. */
@@ -59,17 +77,19 @@ export class Resident {
   /** @param {string} id */
   constructor(id) {
     this.#id = id;
+    // An earlier object with this id has ended.
+    for (const other of transfers) if (other.resident.#id === id) transfers.delete(other);
   }
 
   /** Lists the object's member, which has just started. @param {Member} member */
   add(member) {
-    // An earlier object with this id has ended.
     const earlier = residents.get(this.#id);
     if (earlier) earlier.#evict();
-    // The members of a broken instance keep it alive. Those at work fail at their next step.
+    // The members of a broken instance would keep it alive.
     for (const other of residents.values()) {
       if (other.#member?.wasm === member.wasm) continue;
       if (other.#isDead || !other.#isAtWork) other.#evict();
+      else other.#member?.forgetInstance();
     }
     this.#member = member;
     this.touch();
@@ -111,21 +131,22 @@ export class Resident {
   }
 
   /**
-   * Waits for the memory of a transfer, which has instances of its own. One of each kind can always
-   * run, because a restore may read a backup. Returns the function that ends the transfer.
+   * Waits for the memory of a transfer, which has instances of its own. There is always room for one
+   * of each kind, because a restore may read a backup. Returns the function that ends the transfer.
    * The uploads of a store run one after the other, and so share their memory.
    *
-   * @param {'backup' | 'restore' | 'upload'} kind
+   * @param {typeof TRANSFER_KINDS[number]} kind
+   * @param {number} dataBytes the most that it transfers
    */
-  async beginTransfer(kind) {
-    const transfer = { kind, resident: this };
+  async beginTransfer(kind, dataBytes) {
+    const bytes = Math.min(INSTANCE_BYTES + DATA_COPIES * dataBytes, TRANSFER_BYTES);
+    const transfer = { kind, bytes, resident: this };
     const begin = () => {
       this.touch();
       for (const other of transfers) if (other.resident.#isDead) transfers.delete(other);
-      const bytes = Math.max(peakBytes, RESTING_BYTES) + (transfers.size + 1) * TRANSFER_BYTES;
       const alike = [...transfers].filter((other) => other.kind === kind);
       if (kind === 'upload' && alike.some((other) => other.resident === this)) return true;
-      const fits = bytes <= CEILING_BYTES || alike.length === 0;
+      const fits = alike.length === 0 || bytesWith([...transfers, transfer]) <= CEILING_BYTES;
       if (fits) transfers.add(transfer);
       return fits;
     };

@@ -10,7 +10,7 @@ import { confineAnswer, confineRequest } from './scope.js';
 import { endHost, startHost } from '../../host/lifecycle.js';
 import { Consoles } from '../object/consoles.js';
 import { SqlFiles } from '../object/files.js';
-import { isBroken, sharedInstance } from '../object/instances.js';
+import { isBroken, remainsOf, sharedInstance } from '../object/instances.js';
 import { loadMember } from '../object/modules.js';
 import { Sockets } from './sockets.js';
 import { transfer } from './transfers.js';
@@ -223,6 +223,14 @@ export class Running {
     this.sockets.abandon();
     const member = /** @type {{ free(): void } | null} */ (this.host.abandon());
     if (!isBroken(this.wasm)) member?.free();
+    // The instance may break later, while this object has no event.
+    this.forgetInstance();
+  }
+
+  /** @type {import('./memory.js').Member['forgetInstance']} */
+  forgetInstance() {
+    this.wasm = remainsOf(this.wasm);
+    this.host.forgetModule(this.wasm);
   }
 
   /** Accepts the socket of Kvorum's page, until the caller's token ends. @param {Request} request @param {Caller} caller */

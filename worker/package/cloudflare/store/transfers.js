@@ -1,13 +1,23 @@
 // Backups, restores and uploads. Each needs memory of the isolate, and alarms that renew its CPU time.
 
+import { Code } from '../../client/error.js';
+import { errorLine } from '../../http/json.js';
+
 /** @typedef {import('./running.js').Parts} Parts */
 /** @typedef {import('./running.js').Running} Running */
 /** @typedef {Parameters<import('./memory.js').Resident['beginTransfer']>[0]} Kind */
 
 /** A backup or an upload that ends within this time needs no alarm. */
 const QUIET_MS = 1000;
-/** A backup that is not read for this long gives up its share, because its reader may be gone. */
-const UNREAD_MS = 10_000;
+/** A backup that is not read for this long ends, because its reader may be gone. */
+const UNREAD_MS = 30_000;
+/** The last line of such a backup. */
+const UNREAD = new TextEncoder().encode(
+  errorLine({
+    code: Code.DeadlineExceeded,
+    message: `kvorum: the backup has ended, because it was not read for ${UNREAD_MS / 1000} s; make a new one`,
+  }),
+);
 
 /**
  * Returns the function that ends the transfer.
@@ -16,9 +26,10 @@ const UNREAD_MS = 10_000;
  * @param {Kind} kind
  * @param {() => void} pulse is called at each alarm
  */
-async function begin({ resident, upkeep }, kind, pulse) {
+async function begin({ ctx, resident, upkeep }, kind, pulse) {
   await upkeep.load();
-  const release = await resident.beginTransfer(kind);
+  const dataBytes = kind === 'restore' ? Infinity : ctx.storage.sql.databaseSize;
+  const release = await resident.beginTransfer(kind, dataBytes);
   // The alarm also removes the files of a restore that is killed.
   const end = upkeep.beginTransfer(pulse, kind === 'restore' ? 0 : QUIET_MS);
   return () => {
@@ -43,53 +54,55 @@ export async function transfer(parts, kind, work) {
 }
 
 /**
- * Answers with a backup, which is a transfer for as long as it is read.
+ * Answers with a backup, which is a transfer until it is read, canceled or left unread.
  *
  * @param {Parts} parts
  * @param {() => Promise<Running>} start starts the member, which may be evicted until there is memory
  * @param {Request} request
  */
 export async function backUp(parts, start, request) {
-  /** @type {Running | undefined} */
-  let running;
-  /** @type {(() => void) | undefined} */
-  let end;
+  /** @type {ReadableStreamDefaultReader<Uint8Array> | undefined} Until the backup is left unread. */
+  let reader;
   let readAt = Infinity;
-  const pause = () => {
-    end?.();
-    end = undefined;
-  };
-  /** @template T @param {(running: Running) => Promise<T>} read */
+  const end = await begin(parts, 'backup', () => {
+    if (Date.now() - readAt <= UNREAD_MS) return;
+    reader?.cancel().catch(() => {});
+    reader = undefined;
+    end();
+  });
+  /** @template T @param {() => Promise<T>} read */
   const step = async (read) => {
     readAt = Infinity;
+    parts.resident.touch();
     try {
-      end ??= await begin(parts, 'backup', () => Date.now() - readAt > UNREAD_MS && pause());
-      parts.resident.touch();
-      running ??= await start();
-      return await running.unlessStopped(read(running));
+      return await read();
     } catch (error) {
-      pause();
+      end();
       throw error;
     } finally {
       readAt = Date.now();
     }
   };
-  const response = await step(({ services }) => services.fetch(request));
+  const running = await step(start);
+  const response = await step(() => running.unlessStopped(running.services.fetch(request)));
   if (!response.ok) {
-    pause();
+    end();
     return response;
   }
-  const reader = /** @type {ReadableStream<Uint8Array>} */ (response.body).getReader();
+  reader = /** @type {ReadableStream<Uint8Array>} */ (response.body).getReader();
   const lines = new ReadableStream({
     async pull(stream) {
-      const { done, value } = await step(() => reader.read());
-      if (!done) return stream.enqueue(value);
-      pause();
-      return stream.close();
+      const { done, value } = await step(async () =>
+        reader ? running.unlessStopped(reader.read()) : { done: true, value: UNREAD },
+      );
+      if (value) stream.enqueue(value);
+      if (!done) return;
+      end();
+      stream.close();
     },
     cancel(reason) {
-      pause();
-      return reader.cancel(reason);
+      end();
+      return reader?.cancel(reason);
     },
   });
   return new Response(lines, { headers: response.headers });
