@@ -119,6 +119,7 @@ const actions = {
   /** Reads or restores a backup of which only the first lines arrive. */
   async cutOff(env, name, count, restoreTo) {
     const get = (id) => ({
+      kvorumCall: (...args) => env.STORES.get(id).kvorumCall(...args),
       async fetch(...args) {
         const text = await (await env.STORES.get(id).fetch(...args)).text();
         return new Response(text.split(/(?<=\n)/, count).join(''));

@@ -59,8 +59,9 @@ globalThis.setTimeout = (then, ms, ...args) =>
 
 const { serializeAttachment } = WebSocket.prototype;
 WebSocket.prototype.serializeAttachment = function (value) {
-  note('attachmentBytes', new TextEncoder().encode(JSON.stringify(value)).length);
+  // A store turns the platform's refusal into an error of its own, so only accepted ones count.
   serializeAttachment.call(this, value);
+  note('attachmentBytes', new TextEncoder().encode(JSON.stringify(value)).length);
 };
 
 const sizeOf = (value) => value?.byteLength ?? value?.length ?? 0;

@@ -81,16 +81,20 @@ scene('an archive undoes a deletion and a wrong restore', async (stage) => {
 
   // Nor that of this key, which ends with the second put.
   const c = stores.client('c');
+  await c.put('k', 'v');
+  await c.archive();
   await c.put('session', 'first', { ttl: 600 });
   await c.put('session', 'second', { ttl: 600 });
-  await restore('c', { at: 2 });
+  await restore('c', { at: 3 });
   const [{ lease }] = (await c.get('session')).kvs;
   assert.equal((await c.call('lease/timetolive', { ID: lease })).grantedTTL, '10');
 });
 
 scene('a deletion that waits for memory still uploads the last changes', async (stage) => {
   const stores = await Stores.start(stage, { main });
-  const tenants = Array.from({ length: 8 }, (_, at) => stores.client(`tenant-${at}`));
+  const names = Array.from({ length: 6 }, (_, at) => `tenant-${at}`);
+  const tenants = names.map((name) => stores.client(name));
+  for (const name of names) await stores.act('fill', name, 150, 50, 20_000);
   for (const tenant of tenants) await tenant.put('k', 'precious');
   await stores.act('stallBucket', true);
   const deletions = Promise.all(tenants.map((tenant) => tenant.destroy()));
