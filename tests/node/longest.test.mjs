@@ -59,7 +59,7 @@ scene('no call into the module works for long under load', async (stage) => {
     tries.push(await longest(members));
   } while (tries.at(-1) >= CALL_MS && tries.length < TRIES);
   assert.ok(tries.at(-1) > 0 && tries.at(-1) < CALL_MS, `calls worked for ${tries} ms`);
-}, { timeout: 400_000 });
+}, { timeout: 400_000, long: true });
 
 /** The files of a member's store. */
 function stores(member) {

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! needs      tools and builds, prepared before the first step; errors say how to install them
-//! steps      run one after the other, even if one fails; logs in target/test-logs
+//! steps      run in two lanes at once, and go on if one fails; logs in target/test-logs
 //! failures   printed again at the end
 //! summary    the tests that passed only at their second try; N passed, N failed
 //! ```
@@ -25,6 +25,7 @@ mod watchdog;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::thread;
 use std::time::Instant;
 
 use anyhow::{Result, anyhow, bail};
@@ -32,7 +33,7 @@ use clap::Args;
 
 use self::count::Counts;
 pub(crate) use self::figures::figures;
-use self::steps::{Need, STEPS, Step};
+use self::steps::{Lane, Need, STEPS, Step};
 use self::tools::Env;
 use crate::bundle::{self, package};
 use crate::compile::Kind;
@@ -50,6 +51,9 @@ pub(crate) struct Options {
     /// How long the long test runs.
     #[arg(long, value_name = "MINUTES", default_value_t = 10, requires = "long")]
     minutes: u64,
+    /// Run the steps one after the other, for a machine that is slow or busy.
+    #[arg(long, conflicts_with = "long")]
+    serial: bool,
     /// List the steps and the long tests.
     #[arg(long)]
     list: bool,
@@ -81,6 +85,9 @@ impl Prepared {
     }
 }
 
+/// The counts of a step, and its error if it has failed.
+type Outcome = (Counts, Result<()>);
+
 /// Runs the steps and prints the summary.
 pub(crate) fn test(options: &Options) -> Result<ExitCode> {
     if options.list {
@@ -93,7 +100,7 @@ pub(crate) fn test(options: &Options) -> Result<ExitCode> {
     let steps = select_steps(options.only.as_deref())?;
     let mut total = Counts::default();
     let mut failures = Vec::new();
-    let mut add = |name: &str, (counts, result): (Counts, Result<()>)| {
+    let mut add = |name: &str, (counts, result): Outcome| {
         total += counts;
         failures.extend(result.err().map(|error| format!("{name}: {error:#}")));
     };
@@ -104,8 +111,8 @@ pub(crate) fn test(options: &Options) -> Result<ExitCode> {
     }
     let prepared = prepare(steps.iter().flat_map(|step| step.needs));
     let start = Instant::now();
-    for step in &steps {
-        add(step.name, run_step(step, &prepared));
+    for (name, outcome) in run_lanes(&lanes(&steps, options.serial), &prepared) {
+        add(name, outcome);
     }
     for failure in &failures {
         println!("\nFAILED {failure}");
@@ -118,8 +125,28 @@ pub(crate) fn test(options: &Options) -> Result<ExitCode> {
     Ok(if failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
+/// Divides steps into lists that run at the same time.
+fn lanes(steps: &[&'static Step], is_serial: bool) -> Vec<Vec<&'static Step>> {
+    if is_serial {
+        return vec![steps.to_vec()];
+    }
+    let (pages, servers) = steps.iter().partition(|step| step.lane == Lane::Pages);
+    vec![pages, servers]
+}
+
+/// Runs each lane in a thread, and returns the outcome of each step.
+fn run_lanes(lanes: &[Vec<&'static Step>], prepared: &Prepared) -> Vec<(&'static str, Outcome)> {
+    let run = |lane: &[&Step]| -> Vec<_> {
+        lane.iter().map(|step| (step.name, run_step(step, prepared))).collect()
+    };
+    thread::scope(|scope| {
+        let threads: Vec<_> = lanes.iter().map(|lane| scope.spawn(move || run(lane))).collect();
+        threads.into_iter().flat_map(|lane| lane.join().expect("a step has panicked")).collect()
+    })
+}
+
 /// The outcome of a `cargo test` that has written this log and ended with this code.
-fn cargo_test(log: &Path, code: u8) -> (Counts, Result<()>) {
+fn cargo_test(log: &Path, code: u8) -> Outcome {
     let result = if code == 0 { Ok(()) } else { Err(anyhow!("it ended with the code {code}")) };
     let (counts, result) = steps::evaluate(log, result, Counts::of_cargo);
     reconcile(counts, result)
@@ -197,7 +224,7 @@ fn prepare_one(need: Need, prepared: &mut Prepared) -> Result<()> {
 }
 
 /// Runs a step and prints a line about it. A failure counts as at least one failed test.
-fn run_step(step: &Step, prepared: &Prepared) -> (Counts, Result<()>) {
+fn run_step(step: &Step, prepared: &Prepared) -> Outcome {
     let start = Instant::now();
     run::step("Testing", &format!("{}: {}", step.name, step.about));
     let missing: Vec<_> =
@@ -220,7 +247,7 @@ fn run_step(step: &Step, prepared: &Prepared) -> (Counts, Result<()>) {
 
 /// Makes a step's counts and its result consistent. The step fails if it returned an error, ran no
 /// test, or had a failed test.
-fn reconcile(mut counts: Counts, result: Result<()>) -> (Counts, Result<()>) {
+fn reconcile(mut counts: Counts, result: Result<()>) -> Outcome {
     let result = match result {
         Ok(()) if counts.failed > 0 => Err(anyhow!("{} tests failed", counts.failed)),
         Ok(()) if counts.passed == 0 => Err(anyhow!("no test ran")),
@@ -236,7 +263,7 @@ fn reconcile(mut counts: Counts, result: Result<()>) -> (Counts, Result<()>) {
 mod tests {
     use anyhow::anyhow;
 
-    use super::{Counts, cargo_test, reconcile, select_steps, summary};
+    use super::{Counts, cargo_test, lanes, reconcile, select_steps, summary};
 
     #[test]
     fn no_output_is_a_failure() {
@@ -264,6 +291,16 @@ mod tests {
         total += Counts { again: vec!["a tab: waited 5 ms".into()], ..Counts::ONE };
         let lines = "passed only at the second try: 1\n  a tab: waited 5 ms\n3 passed, 1 failed\n";
         assert_eq!(summary(&total), lines);
+    }
+
+    #[test]
+    fn steps_with_fixed_ports_share_a_lane() {
+        let steps = select_steps(None).unwrap();
+        let [parallel, serial] = [false, true].map(|is_serial| lanes(&steps, is_serial));
+        assert_eq!((parallel.concat().len(), serial[0].len()), (steps.len(), steps.len()));
+        let lane_of = |name| parallel.iter().position(|lane| lane.iter().any(|it| it.name == name));
+        assert_eq!(lane_of("etcd-suite"), lane_of("robustness"));
+        assert_ne!(lane_of("etcd-suite"), lane_of("browser"));
     }
 
     #[test]

@@ -39,11 +39,20 @@ pub(crate) enum Need {
     WasmRunner,
 }
 
+/// The steps of a lane run one after the other. Tests mostly wait, so two lanes fit on two cores.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Lane {
+    Pages,
+    /// Includes etcd's own tests, which listen on fixed ports.
+    Servers,
+}
+
 /// A step. It returns its counts even if it fails.
 pub(crate) struct Step {
     /// The step's name, for `--only`.
     pub(crate) name: &'static str,
     pub(crate) about: &'static str,
+    pub(crate) lane: Lane,
     /// The programs that the step requires.
     pub(crate) needs: &'static [Need],
     pub(crate) run: fn(&Prepared) -> (Counts, Result<()>),
@@ -56,65 +65,75 @@ pub(crate) const IN_BROWSERS: &[Need] = &[Need::Chromium, Need::Node, Need::Etcd
 const MAIN_BROWSER_TESTS: &[&str] =
     &["first_steps", "main_job", "three_tabs", "closed_tab", "terminal", "offline"];
 
-/// All steps, the fastest first.
+/// All steps. Within a lane they run in this order.
 pub(crate) const STEPS: &[Step] = &[
     Step {
         name: "native",
         about: "the Rust tests that need the real etcd, which `cargo test` ignores",
+        lane: Lane::Servers,
         needs: &[Need::Etcd],
         run: native,
     },
     Step {
         name: "etcd-suite",
         about: "some of etcd's own tests, with Kvorum instead of etcd",
+        lane: Lane::Servers,
         needs: &[Need::Etcd],
         run: etcd_suite::short,
     },
     Step {
         name: "robustness",
         about: "etcd's robustness tests, with members that are killed and partitioned",
+        lane: Lane::Servers,
         needs: &[Need::Etcd],
         run: robustness::short,
     },
     Step {
         name: "imports",
         about: "the node's wasm imports what worker/imports.txt lists",
+        lane: Lane::Pages,
         needs: &[Need::Site],
         run: |prepared| check(|| imports::check(site(prepared)?)),
     },
     Step {
         name: "size",
         about: "the first load is within its budget",
+        lane: Lane::Pages,
         needs: &[Need::Site],
         run: |prepared| check(|| site::sizes(site(prepared)?)?.check()),
     },
     Step {
         name: "wasm",
         about: "the store, the log and the node inside a browser's Worker",
+        lane: Lane::Pages,
         needs: &[Need::Chromium, Need::WasmRunner],
         run: wasm,
     },
     Step {
         name: "node",
         about: "clusters in Node and Deno, on real files, driven by the real etcdctl",
+        lane: Lane::Servers,
         needs: &[Need::Node, Need::Etcd, Need::Site],
         run: |prepared| step_tests("node", false, prepared),
     },
     Step {
         name: "package",
         about: "the npm package, installed from its tarball in an empty directory",
+        lane: Lane::Servers,
         needs: &[Need::Chromium, Need::Node, Need::Etcd, Need::Site, Need::Package, Need::Bucket],
         run: |prepared| step_tests("package", false, prepared),
     },
     Step {
         name: "mixed",
         about: "members of every kind in one cluster",
+        lane: Lane::Servers,
         needs: &[Need::Chromium, Need::Node, Need::Etcd, Need::Site, Need::Edge],
         run: |prepared| step_tests("mixed", false, prepared),
     },
     Step {
         name: "edge",
         about: "stores and clusters of Durable Objects under workerd",
+        lane: Lane::Servers,
         needs: &[
             Need::Chromium,
             Need::Node,
@@ -129,18 +148,21 @@ pub(crate) const STEPS: &[Step] = &[
     Step {
         name: "webkit",
         about: "a visitor's first steps, in WebKit",
+        lane: Lane::Pages,
         needs: &[Need::WebKit, Need::Node, Need::Etcd, Need::Site],
         run: |prepared| step_tests("webkit", false, prepared),
     },
     Step {
         name: "firefox",
         about: "the main browser tests, in Firefox",
+        lane: Lane::Pages,
         needs: &[Need::Firefox, Need::Node, Need::Etcd, Need::Site],
         run: |prepared| step_tests("firefox", false, prepared),
     },
     Step {
         name: "browser",
         about: "clusters in tabs, driven by Playwright and the real etcdctl",
+        lane: Lane::Pages,
         needs: IN_BROWSERS,
         run: |prepared| step_tests("browser", false, prepared),
     },

@@ -224,6 +224,13 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         round: RoundKind::Step("firefox"),
     },
     LongTest {
+        name: "node",
+        about: "members in Node under load: no call into the module works for long",
+        unit: "tests",
+        covers: &["crates", "tests/node", "worker"],
+        round: RoundKind::Step("node"),
+    },
+    LongTest {
         name: "package",
         about: "the npm package in Jest, Next.js, esbuild, older versions of Vite, each Node",
         unit: "tests",
