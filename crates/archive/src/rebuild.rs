@@ -60,6 +60,8 @@ pub struct Rebuild {
     unversioned: [Unversioned; 2],
     /// The revision at which `unversioned[1]` was read.
     unversioned_revision: i64,
+    /// The revision at which `unversioned[0]` was read, or 0.
+    earlier_revision: i64,
 }
 
 /// The contents of the store at the restore point, other than its rows.
@@ -86,6 +88,7 @@ impl Rebuild {
             undated: Vec::new(),
             unversioned: Default::default(),
             unversioned_revision: 0,
+            earlier_revision: 0,
         }
     }
 
@@ -99,6 +102,12 @@ impl Rebuild {
     #[must_use]
     pub fn revision(&self) -> i64 {
         self.revision
+    }
+
+    /// The highest compact revision of the added parts. Earlier revisions may lack rows.
+    #[must_use]
+    pub fn compact_revision(&self) -> i64 {
+        self.compact_revision
     }
 
     /// Adds the next part. Returns the next rows that are known not to lie after the restore point.
@@ -122,6 +131,7 @@ impl Rebuild {
             let revision = part.revision.max(part.unversioned_at);
             if revision != self.unversioned_revision || new != self.unversioned[1] {
                 self.unversioned.rotate_left(1);
+                self.earlier_revision = self.unversioned_revision;
             }
             (self.unversioned[1], self.unversioned_revision) = (new, revision);
         }
@@ -167,7 +177,12 @@ impl Rebuild {
             let leases = before.leases.into_iter().chain(unversioned.leases);
             let leases: BTreeMap<i64, GrantedLease> =
                 leases.map(|lease| (lease.id, lease)).collect();
-            unversioned = Unversioned { leases: leases.into_values().collect(), auth: before.auth };
+            // Keys since the earlier version may have been put after authentication was enabled.
+            let protects = unversioned.auth.enabled && !before.auth.enabled;
+            let takes_later =
+                self.earlier_revision == 0 || protects && last_revision > self.earlier_revision;
+            let auth = if takes_later { unversioned.auth } else { before.auth };
+            unversioned = Unversioned { leases: leases.into_values().collect(), auth };
         }
         Rebuilt {
             moment: Moment { revision: last_revision, ..self.moment },
@@ -281,6 +296,23 @@ mod tests {
             let found = rebuild.finish().unversioned.leases;
             assert_eq!(found.iter().map(|lease| lease.id).collect::<Vec<_>>(), leases);
         }
+    }
+
+    #[test]
+    fn keys_that_authentication_may_have_protected_stay_protected() {
+        let is_protected = |point, versions: [bool; 2]| {
+            let parts = [part(0, 5, &[(1000, 5)]), part(5, 9, &[(2000, 7), (3000, 9)])];
+            let mut rebuild = Rebuild::new(point, Moment::default());
+            for (mut part, enabled) in parts.into_iter().zip(versions) {
+                part.unversioned.as_mut().expect("the part has users").auth.enabled = enabled;
+                rebuild.add_part(part).expect("there is no gap");
+            }
+            rebuild.finish().unversioned.auth.enabled
+        };
+        for point in [RestorePoint::Revision(6), RestorePoint::Time(2500)] {
+            assert!(is_protected(point, [false, true]) && is_protected(point, [true, false]));
+        }
+        assert!(!is_protected(RestorePoint::Time(1500), [false, true]));
     }
 
     #[test]
