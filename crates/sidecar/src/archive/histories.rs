@@ -8,10 +8,12 @@
 //! ```
 //!
 //! Here the revision 80 is sought in the first history. The revision 50 is sought in the second,
-//! and so is a store's newest moment, because the third history has no put.
+//! and so is a store's newest moment, because the third history has no put. A store also seeks the
+//! revision 30 in the second, whose full state has it unless it is compacted: the first history
+//! could be that of a deleted store, with other keys at that revision.
 
-use anyhow::{Error, Result, bail, ensure};
-use archive::{Name, Rebuilt, RestorePoint, Retention};
+use anyhow::{Context, Error, Result, bail, ensure};
+use archive::{EndMarker, Name, Rebuilt, RestorePoint, Retention, StateName};
 
 use super::census::Census;
 use super::objects::Archive;
@@ -29,6 +31,10 @@ struct History {
     /// The reason why the last upload cannot be read. `end_ms` is then that of the last full state.
     damage: Option<Error>,
 }
+
+/// A history that a store may restore, and the later full state that has the wanted revision, if
+/// no earlier state leads to it.
+type Source = (String, Option<(StateName, EndMarker)>);
 
 impl Archive {
     /// The most recently written cluster among those whose history contains `point`.
@@ -60,11 +66,11 @@ impl Archive {
         }
         let has_several = histories.len() > 1;
         histories.retain(|history| during_ms.is_none_or(|time_ms| history.begin_ms <= time_ms));
-        let candidates = self.candidates(histories, point).await?;
-        ensure!(!candidates.is_empty(), "{} does not reach back that far", self.url);
+        let sources = self.sources(histories, point).await?;
+        ensure!(!sources.is_empty(), "{} does not reach back that far", self.url);
         let mut census = Census::new(sink);
-        for cluster in candidates {
-            let mut rebuilt = self.rebuild(&cluster, point, &mut census).await?;
+        for source in sources {
+            let mut rebuilt = self.rebuild_source(source, point, &mut census).await?;
             let revision = rebuilt.moment.revision;
             if has_several && census.count.is_blank(revision) {
                 census.restart()?;
@@ -81,6 +87,47 @@ impl Archive {
             return Ok(Some(rebuilt));
         }
         bail!("{} has no keys at that moment, so nothing was restored: give another `at`", self.url)
+    }
+
+    /// Like `candidates`, but also with the histories that have passed a revision without
+    /// archiving it.
+    async fn sources(&self, histories: Vec<History>, point: RestorePoint) -> Result<Vec<Source>> {
+        let mut sources = Vec::new();
+        if let RestorePoint::Revision(revision) = point {
+            for History { cluster, .. } in &histories {
+                if self.contains(cluster, revision).await? == Some(true) {
+                    sources.push((cluster.clone(), None));
+                    continue;
+                }
+                let mut states = self.catalog(cluster, point).await?.states.into_iter();
+                let later = states.find(|(state, _)| state.revision > revision);
+                sources.extend(later.map(|later| (cluster.clone(), Some(later))));
+            }
+        }
+        if sources.is_empty() {
+            let clusters = self.candidates(histories, point).await?;
+            sources.extend(clusters.into_iter().map(|cluster| (cluster, None)));
+        }
+        Ok(sources)
+    }
+
+    async fn rebuild_source(
+        &self,
+        (cluster, later): Source,
+        point: RestorePoint,
+        sink: &mut dyn Sink,
+    ) -> Result<Rebuilt> {
+        let (RestorePoint::Revision(revision), Some(later)) = (point, later) else {
+            return self.rebuild(&cluster, point, sink).await;
+        };
+        self.rebuild_within(&cluster, later, revision, sink).await?.with_context(|| {
+            format!(
+                "{} does not reach back to revision {revision}, which was compacted before an \
+                 upload or has expired, so nothing was restored: give a later revision, or \
+                 `during` for a history before a restore or a deletion",
+                self.url
+            )
+        })
     }
 
     /// Deletes the histories that a later one has replaced for longer than anything is kept.

@@ -106,6 +106,24 @@ impl Archive {
         Ok(rebuilt)
     }
 
+    /// Rebuilds a revision from the history within a later full state. Returns `None` if the state
+    /// has compacted that revision.
+    pub(super) async fn rebuild_within(
+        &self,
+        cluster: &str,
+        state: (StateName, EndMarker),
+        revision: i64,
+        sink: &mut dyn Sink,
+    ) -> Result<Option<Rebuilt>> {
+        let point = RestorePoint::Revision(revision);
+        let catalog = self.catalog(cluster, point).await?;
+        let mut download = Download::new(self, cluster, point, &catalog, state);
+        download.add(catalog.objects_of(state.0, state.1).collect(), sink).await?;
+        let rebuild = download.rebuild;
+        let is_whole = rebuild.is_complete() && rebuild.compact_revision() <= revision;
+        Ok(is_whole.then(|| rebuild.finish()))
+    }
+
     /// Rebuilds the store without a warning. If the point is a time that may lie in a gap, also
     /// returns a description of that gap.
     pub(super) async fn rebuild_quietly(
