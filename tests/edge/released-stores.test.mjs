@@ -68,11 +68,22 @@ scene(
   "a store that the release has written into the application's table is refused",
   async (stage) => {
     const main = await readFile(new URL('limits-worker.js', import.meta.url), 'utf8');
-    const stores = await Stores.start(stage, { main, vars: { TABLES: ['pages'] } });
+    const stores = await Stores.start(stage, { main });
     await deployVersions(stores, { object: 'released' });
-    await stores.client('a').put('k', 'v');
+    const files = '(id INTEGER PRIMARY KEY, name TEXT, size INTEGER, mime TEXT)';
+    for (const [name, tables] of Object.entries({
+      a: ['pages (slug TEXT, html TEXT)'],
+      capital: [`Files ${files}`],
+      both: [`files ${files}`, 'pages (id integer primary key, data blob)'],
+    })) {
+      for (const table of tables)
+        await stores.act('object', name, 'query', `CREATE TABLE ${table}`);
+      await stores.client(name).put('k', 'v');
+    }
     await deployVersions(stores, { object: 'today' });
     await assert.rejects(stores.client('a').get('k'), /the application's table "pages"/);
+    for (const name of ['capital', 'both'])
+      await assert.rejects(stores.client(name).get('k'), /the application's table "files"/);
     await stores.client('b').put('k', 'restored');
     await stores.act('restoreFrom', 'a', 'b');
     assert.equal((await stores.client('a').get('k')).kvs[0].value, 'restored');

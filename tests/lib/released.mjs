@@ -33,8 +33,9 @@ export async function installReleased({ project: { dir } }) {
   for (const name of SHARED)
     await cp(join(sources, `cloudflare/${name}.js`), join(target, `cloudflare/shared/${name}.js`));
   for (const [module, place] of Object.entries(MODULES)) {
-    for (const name of [`${module}.js`, `${module}_bg.wasm`])
-      await cp(join(dir, TODAY, 'generated', name), join(target, place, name));
+    const [glue, wasm] = [`${module}.js`, `${module}_bg.wasm`];
+    await cp(join(dir, TODAY, 'generated', glue), join(target, place, glue));
+    await cp(join(dir, TODAY, wasm), join(target, place, wasm));
   }
   return target;
 }

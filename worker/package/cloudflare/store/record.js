@@ -59,7 +59,9 @@ export function writeUpkeep(ctx, record) {
 
 /** The statement that has created a table. @param {ObjectState} ctx @param {string} table @returns {string | undefined} */
 export const schemaOf = (ctx, table) =>
-  ctx.storage.sql.exec('SELECT sql FROM sqlite_master WHERE name = ?', table).toArray()[0]?.sql;
+  ctx.storage.sql
+    .exec('SELECT sql FROM sqlite_master WHERE name = ? COLLATE NOCASE', table)
+    .toArray()[0]?.sql;
 
 /**
  * Renames the tables of a store of version 0.1, `files` and `pages`. It also renames the column
@@ -80,7 +82,7 @@ export function migrate(ctx) {
   const foreign = tables.find(({ isOurs }) => !isOurs);
   const hasRows = (/** @type {{ name: string }} */ { name }) =>
     sql.exec(`SELECT 1 FROM ${name} LIMIT 1`).toArray().length > 0;
-  if (foreign && ours.some(hasRows)) {
+  if (foreign && (ours.some(hasRows) || listsLog(ctx))) {
     throw new Error(
       `kvorum: version 0.1 has written this store into the application's table "${foreign.name}". ` +
         'Nothing was changed: restore the store from a backup or an archive, or destroy it',
@@ -94,6 +96,15 @@ export function migrate(ctx) {
     }
     sql.exec('ALTER TABLE kvorum_store RENAME COLUMN fields TO record');
   });
+}
+
+/** Whether version 0.1 has entered its log in the table `files`, whoever made that. @param {ObjectState} ctx */
+function listsLog({ storage: { sql } }) {
+  const has = (/** @type {string} */ query) => sql.exec(query).toArray().length > 0;
+  return (
+    has("SELECT 1 FROM pragma_table_info('files') WHERE name = 'name' COLLATE NOCASE") &&
+    has(`SELECT 1 FROM files WHERE name GLOB 'log-${'[0-9]'.repeat(8)}' LIMIT 1`)
+  );
 }
 
 /** @param {ObjectState} ctx @param {number} id */
