@@ -5,8 +5,10 @@ import { Store as Base, store } from 'kvorum/cloudflare';
 
 const objects = new Map();
 let isStalled = false;
+let lagMs = 0;
 const BUCKET = {
   async put(key, bytes, options) {
+    if (lagMs) await new Promise((resolve) => setTimeout(resolve, lagMs));
     while (isStalled) await new Promise((resolve) => setTimeout(resolve, 10));
     if (options?.onlyIf && objects.has(key)) return null;
     objects.set(key, bytes.slice());
@@ -38,7 +40,7 @@ export class Store extends Base {
   #isCounting = false;
 
   constructor(ctx, env) {
-    super(ctx, { ...env, BUCKET, STORE_ARCHIVE: 'r2://BUCKET', STORE_ARCHIVE_INTERVAL: '1h' });
+    super(ctx, { BUCKET, STORE_ARCHIVE: 'r2://BUCKET', STORE_ARCHIVE_INTERVAL: '1h', ...env });
   }
 
   /** Resolves to the most SQL statements in one event, once `endCount` is called. */
@@ -75,6 +77,23 @@ const actions = {
   call: (env, name, method, ...args) => store(env.STORES, name)[method](...args),
 
   stallBucket: (env, stalls) => void (isStalled = stalls),
+
+  /** Destroys a store while it takes puts. Returns the highest revision that it has acknowledged. */
+  async destroyBusy(env, name) {
+    const etcd = store(env.STORES, name);
+    let [highest, isDestroyed] = [0, false];
+    lagMs = 50;
+    const destroyed = etcd.destroy().finally(() => (isDestroyed = true));
+    while (!isDestroyed) {
+      const put = await etcd.put('k', 'busy').catch(() => undefined);
+      highest = Math.max(highest, put?.revision ?? 0);
+      // workerd runs no timers beside calls that follow each other without a pause.
+      await new Promise((resolve) => setTimeout(resolve, 5));
+    }
+    await destroyed;
+    lagMs = 0;
+    return highest;
+  },
 
   restoreArchive(env, name, { time, during, ...options }) {
     if (time) options.at = new Date(time);

@@ -90,6 +90,46 @@ scene('an archive undoes a deletion and a wrong restore', async (stage) => {
   assert.equal((await c.call('lease/timetolive', { ID: lease })).grantedTTL, '10');
 });
 
+scene('a deletion uploads every write that the store has acknowledged', async (stage) => {
+  const stores = await Stores.start(stage, { main, vars: { STORE_ARCHIVE: '' } });
+  const [dormant, busy] = ['dormant', 'busy'].map((name) => stores.client(name));
+  await dormant.put('k', 'from before the archive');
+  await stores.deploy({ vars: {} });
+  await dormant.destroy();
+  await dormant.restoreArchive();
+  assert.equal(await value(dormant), 'from before the archive');
+
+  await busy.put('k', 'v');
+  await busy.archive();
+  const during = await now();
+  const highest = await stores.act('destroyBusy', 'busy');
+  assert.ok((await stores.act('restoreArchive', 'busy', { during })).revision >= highest);
+});
+
+scene(
+  'a revision is never taken from a deleted store, if the present one had it',
+  async (stage) => {
+    const stores = await Stores.start(stage, { main });
+    const a = stores.client('a');
+    const fill = async (history) => {
+      for (const revision of [2, 3, 4, 5]) await a.put('k', `${history} ${revision}`);
+    };
+    await fill('deleted');
+    await a.destroy();
+    const during = await now();
+    await fill('present');
+    await a.compact(3);
+    await assert.rejects(
+      a.restoreArchive({ at: 2 }),
+      /does not reach back to revision 2.*`during`/,
+    );
+    await a.restoreArchive({ at: 4 });
+    assert.equal(await value(a), 'present 4');
+    await stores.act('restoreArchive', 'a', { at: 4, during });
+    assert.equal(await value(a), 'deleted 4');
+  },
+);
+
 scene('a deletion that waits for memory still uploads the last changes', async (stage) => {
   const stores = await Stores.start(stage, { main });
   const names = Array.from({ length: 6 }, (_, at) => `tenant-${at}`);

@@ -90,13 +90,18 @@ export class Archive {
     else this.uploadChanges();
   }
 
-  /** Uploads the changes that wait, if there are any, and logs a failure. */
+  /** Uploads the changes that wait, and logs a failure. Returns whether new ones have come meanwhile. */
   async uploadChanges() {
     const { uploadAt, name } = this.#running.fields;
-    if (uploadAt === null) return;
-    await this.upload().catch((error) =>
-      console.error(`kvorum: store ${JSON.stringify(name)} is not archived:`, error.message),
-    );
+    if (uploadAt === null) return false;
+    try {
+      await this.upload();
+      return this.#running.fields.uploadAt !== null;
+    } catch (error) {
+      const { message } = /** @type {Error} */ (error);
+      console.error(`kvorum: store ${JSON.stringify(name)} is not archived:`, message);
+      return false;
+    }
   }
 
   /** Uploads all changes so far, and returns the archived revision. */

@@ -36,6 +36,13 @@ const [IDLE_BYTES, ENTRY_BYTES] = [16 * 1024, 256];
 const GRANT = '/v3/lease/grant';
 const LEASE_EXISTS = 'etcdserver: lease already exists';
 
+/** @param {string} path @param {string} body */
+const isReadingTxn = (path, body) =>
+  path.endsWith('/txn') && !/put|delete/i.test(body) && !body.includes('\\');
+
+/** @param {string} path @param {string} body */
+export const isWrite = (path, body) => WRITES.test(path) && !isReadingTxn(path, body);
+
 /** @param {import('../object/tables.js').Tables} tables */
 export const openFiles = (tables) => new SqlFiles(tables, DATABASE_BYTES);
 
@@ -160,13 +167,11 @@ export class Running {
    */
   async ask(path, body, user) {
     if (!this.host.runs) return STOPPED;
-    const onlyReads = path.endsWith('/txn') && !/put|delete/i.test(body) && !body.includes('\\');
-    if (!this.#exists && !onlyReads && !READS.test(path)) {
+    if (!this.#exists && !isReadingTxn(path, body) && !READS.test(path)) {
       this.#idleBytes += IDLE_WRITES.test(path) ? body.length + ENTRY_BYTES : Infinity;
       if (this.#idleBytes > IDLE_BYTES) this.create();
     }
-    if (onlyReads || !WRITES.test(path) || !this.#exists)
-      return this.services.ask(path, body, user);
+    if (!isWrite(path, body) || !this.#exists) return this.services.ask(path, body, user);
     // The upload's alarm must be durable with the write; and an upload that begins meanwhile may miss it.
     this.archive?.noteChange();
     const answer = await this.services.ask(memberPath(path, body), body, user);

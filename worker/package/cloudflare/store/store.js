@@ -10,7 +10,7 @@ import { optionsOfVariables, settingsOf } from './options.js';
 import { Resident } from './memory.js';
 import { migrate, readFields, tablesOf } from './record.js';
 import { fromArchive, fromBackup, removeIncoming, replacement } from './restore.js';
-import { Running } from './running.js';
+import { Running, isWrite } from './running.js';
 import { confineRequest } from './scope.js';
 import { refuse } from './serve.js';
 import { acceptSocket, closeSocket, isWaiting } from './sockets.js';
@@ -29,6 +29,8 @@ const NO_SQLITE =
   'kvorum: the class of a store needs SQLite: list it in new_sqlite_classes of a migration in ' +
   'wrangler.jsonc. A class in new_classes cannot be changed, so give it another name';
 const RESTARTED = { code: Code.Unavailable, text: 'kvorum: the store has restarted' };
+/** The uploads while writes wait. Locks, expiry and the page may still change the store. */
+const LAST_UPLOADS = 3;
 
 /** @param {() => Promise<object>} work */
 const answered = (work) =>
@@ -60,6 +62,8 @@ export class Store extends DurableObject {
   #running;
   /** @type {Promise<unknown> | undefined} The last of the restores and deletions that run or wait. */
   #replacing;
+  /** @type {Promise<void> | undefined} What writes wait for, at the end of a history. */
+  #ending;
 
   /** @param {ObjectState} ctx @param {Record<string, any>} env */
   constructor(ctx, env) {
@@ -80,6 +84,7 @@ export class Store extends DurableObject {
     try {
       if (path === WATCH || path === OBSERVE)
         throw new EtcdError(Code.InvalidArgument, `${path} is a stream, not a call`);
+      while (this.#ending && isWrite(path, body)) await this.#ending;
       return await this.#event(async () =>
         (await this.#run(caller.store)).call(caller, path, body),
       );
@@ -119,8 +124,7 @@ export class Store extends DurableObject {
 
   kvorumDestroy() {
     return this.#inTurn(async () => {
-      await this.#uploadChanges();
-      await this.#whileStopped(DELETED, () => {
+      await this.#endHistory(DELETED, () => {
         this.#parts.tables.forget();
         return Promise.all([this.ctx.storage.deleteAlarm(), this.ctx.storage.deleteAll()]);
       });
@@ -221,16 +225,51 @@ export class Store extends DurableObject {
     this.#started = undefined;
   }
 
-  /** Tries to archive the last changes of data that is about to go. A store that cannot start can still go. */
+  /**
+   * Tries to archive all changes, and returns whether new ones have come meanwhile. A store that
+   * cannot start can still be restored or deleted, so that is no error.
+   */
   async #uploadChanges() {
-    if (!readFields(this.ctx)?.uploadAt) return;
+    if (!this.#hasArchive()) return false;
     // The memory comes first: a member that waits for it may be evicted.
-    const isLost = await transfer(this.#parts, 'upload', async () => {
+    return transfer(this.#parts, 'upload', async () => {
       const running = await this.#runIfExists().catch(() => undefined);
-      await running?.archive?.uploadChanges();
-      return running?.isLost;
+      // The store may have got its archive after its last change.
+      if (running && (await running.revision().catch(() => 0)) > 1) running.archive?.noteChange();
+      const hasMore = await running?.archive?.uploadChanges();
+      if (!running?.isLost) return Boolean(hasMore);
+      throw new EtcdError(RESTARTED.code, `${RESTARTED.text}; nothing was changed`);
     });
-    if (isLost) throw new EtcdError(RESTARTED.code, `${RESTARTED.text}; nothing was changed`);
+  }
+
+  #hasArchive() {
+    const fields = readFields(this.ctx);
+    try {
+      return Boolean(fields && settingsOf(this.options(fields.name)).archive);
+    } catch {
+      return false;
+    }
+  }
+
+  /**
+   * Archives the store's data, and then replaces or deletes it. Writes wait from the end of the
+   * first upload on, so that no acknowledged one is missing from the archive.
+   *
+   * @param {import('./calls.js').Answer} news
+   * @param {() => unknown} work
+   */
+  async #endHistory(news, work) {
+    let hasMore = await this.#uploadChanges();
+    const ending = (async () => {
+      for (let count = 0; hasMore && count < LAST_UPLOADS; count += 1)
+        hasMore = await this.#uploadChanges();
+      await this.#whileStopped(news, work);
+    })();
+    const open = () => {
+      this.#ending = undefined;
+    };
+    this.#ending = ending.then(open, open);
+    await ending;
   }
 
   /** Runs a restore or a deletion after the earlier ones. @param {() => Promise<object>} work */
@@ -251,8 +290,7 @@ export class Store extends DurableObject {
     const settings = settingsOf(this.options(name));
     await transfer(this.#parts, 'restore', async () => {
       const replace = await replacement(this.#parts, name, settings, source);
-      await this.#uploadChanges();
-      await this.#whileStopped(RESTORED, replace);
+      await this.#endHistory(RESTORED, replace);
     }).finally(() => this.#parts.upkeep.review());
     const running = await this.#run(name);
     const revision = await running.revision();
