@@ -115,13 +115,23 @@ export class Resident {
   }
 
   /**
-   * Runs a call once there is memory for it. The member is not evicted meanwhile.
+   * Runs a call once there is memory for it.
    *
    * @template T
    * @param {() => Promise<T>} call
    */
   async use(call) {
     if (!this.mayRun()) await waitFor(() => this.mayRun(), CALL_PATIENCE_MS, 'calls');
+    return this.hold(call);
+  }
+
+  /**
+   * Runs a call that must not be refused. The member is not evicted meanwhile.
+   *
+   * @template T
+   * @param {() => Promise<T>} call
+   */
+  async hold(call) {
     this.#calls += 1;
     try {
       return await call();

@@ -292,10 +292,12 @@ export class Store extends DurableObject {
       const replace = await replacement(this.#parts, name, settings, source);
       await this.#endHistory(RESTORED, replace);
     }).finally(() => this.#parts.upkeep.review());
-    const running = await this.#run(name);
-    const revision = await running.revision();
-    // From now on the newest moment in the archive is of the restored history.
-    running.archive?.noteChange();
+    const revision = await this.#parts.resident.hold(async () => {
+      const running = await this.#run(name);
+      // From now on the newest moment in the archive is of the restored history.
+      running.archive?.noteChange();
+      return running.revision();
+    });
     // The alarm repeats an upload that fails.
     await this.#uploadChanges().catch(() => {});
     return { revision };

@@ -9,6 +9,7 @@ import { WATCH, fieldOf, parseRequest } from './calls.js';
  * @property {string} id
  * @property {Record<string, unknown>} create its request, without ID and revision
  * @property {number} next
+ * @property {true} [isFragmented] is set while the client has only some fragments of an answer
  */
 
 /** The size of all requests of a socket's watches: an attachment has 16 KiB, also for the caller. */
@@ -18,6 +19,10 @@ const WATCH_BYTES = 48;
 const CREATE = ['key', 'range_end', 'progress_notify', 'filters', 'prev_kv', 'fragment'];
 /** The ID in an answer for all watches of the session. */
 const ALL = '-1';
+const CUT_OFF = {
+  code: Code.Unavailable,
+  text: 'kvorum: the store has restarted between two fragments; watch again',
+};
 
 /** @param {Watch[]} watches */
 const sizeOf = (watches) =>
@@ -71,6 +76,11 @@ export class Watches {
   }
 
   resume() {
+    // The client would join its fragments with those of the repeated answer.
+    if (this.#watches.some((watch) => watch.isFragmented)) {
+      this.#connection.close(CUT_OFF);
+      return;
+    }
     // The ID 0 asks for the next free one, so that watch is created first.
     for (const watch of this.#watches.toSorted(
       (a, b) => Number(b.id === '0') - Number(a.id === '0'),
@@ -143,9 +153,11 @@ export class Watches {
       this.#watches = this.#watches.filter((watch) => watch.id !== id);
     } else if (id === ALL) {
       messages = this.#progressed(header, text);
-    } else if (!response.fragment) {
+    } else {
       const watch = this.#watches.find((one) => one.id === id);
-      if (watch)
+      if (watch && response.fragment) watch.isFragmented = true;
+      else delete watch?.isFragmented;
+      if (watch && !response.fragment)
         watch.next = Math.max(watch.next, Number(events?.at(-1).kv.mod_revision ?? revision) + 1);
     }
     this.#connection.save(this.#watches);
