@@ -85,6 +85,8 @@ impl Prepared {
     }
 }
 
+type Steps = Vec<&'static Step>;
+
 /// The counts of a step, and its error if it has failed.
 type Outcome = (Counts, Result<()>);
 
@@ -111,8 +113,11 @@ pub(crate) fn test(options: &Options) -> Result<ExitCode> {
     }
     let prepared = prepare(steps.iter().flat_map(|step| step.needs));
     let start = Instant::now();
-    for (name, outcome) in run_lanes(&lanes(&steps, options.serial), &prepared) {
-        add(name, outcome);
+    let (parallel, alone) = lanes(&steps, options.serial);
+    for lanes in [&parallel[..], &[alone]] {
+        for (name, outcome) in run_lanes(lanes, &prepared) {
+            add(name, outcome);
+        }
     }
     for failure in &failures {
         println!("\nFAILED {failure}");
@@ -125,17 +130,15 @@ pub(crate) fn test(options: &Options) -> Result<ExitCode> {
     Ok(if failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Divides steps into lists that run at the same time.
-fn lanes(steps: &[&'static Step], is_serial: bool) -> Vec<Vec<&'static Step>> {
-    if is_serial {
-        return vec![steps.to_vec()];
-    }
-    let (pages, servers) = steps.iter().partition(|step| step.lane == Lane::Pages);
-    vec![pages, servers]
+/// Divides steps into two lists that run at the same time, and one that runs after them.
+fn lanes(steps: &[&'static Step], is_serial: bool) -> ([Steps; 2], Steps) {
+    let lane_of = |step: &Step| if is_serial { Lane::Alone } else { step.lane };
+    let steps_in = |lane| steps.iter().copied().filter(|step| lane_of(step) == lane).collect();
+    ([Lane::Pages, Lane::Servers].map(steps_in), steps_in(Lane::Alone))
 }
 
 /// Runs each lane in a thread, and returns the outcome of each step.
-fn run_lanes(lanes: &[Vec<&'static Step>], prepared: &Prepared) -> Vec<(&'static str, Outcome)> {
+fn run_lanes(lanes: &[Steps], prepared: &Prepared) -> Vec<(&'static str, Outcome)> {
     let run = |lane: &[&Step]| -> Vec<_> {
         lane.iter().map(|step| (step.name, run_step(step, prepared))).collect()
     };
@@ -296,8 +299,9 @@ mod tests {
     #[test]
     fn steps_with_fixed_ports_share_a_lane() {
         let steps = select_steps(None).unwrap();
-        let [parallel, serial] = [false, true].map(|is_serial| lanes(&steps, is_serial));
-        assert_eq!((parallel.concat().len(), serial[0].len()), (steps.len(), steps.len()));
+        let (parallel, alone) = lanes(&steps, false);
+        assert_eq!(parallel.concat().len() + alone.len(), steps.len());
+        assert_eq!(lanes(&steps, true).1.len(), steps.len());
         let lane_of = |name| parallel.iter().position(|lane| lane.iter().any(|it| it.name == name));
         assert_eq!(lane_of("etcd-suite"), lane_of("robustness"));
         assert_ne!(lane_of("etcd-suite"), lane_of("browser"));

@@ -45,6 +45,8 @@ pub(crate) enum Lane {
     Pages,
     /// Includes etcd's own tests, which listen on fixed ports.
     Servers,
+    /// Runs after the other two.
+    Alone,
 }
 
 /// A step. It returns its counts even if it fails.
@@ -64,6 +66,9 @@ pub(crate) const IN_BROWSERS: &[Need] = &[Need::Chromium, Need::Node, Need::Etcd
 /// The files in `tests/browser` that the step `firefox` runs without `--long`.
 const MAIN_BROWSER_TESTS: &[&str] =
     &["first_steps", "main_job", "three_tabs", "closed_tab", "terminal", "offline"];
+
+/// The files in `tests/browser` that the step `alone` runs, and `browser` only with `--long`.
+const ALONE_BROWSER_TESTS: &[&str] = &["opening", "quota"];
 
 /// All steps. Within a lane they run in this order.
 pub(crate) const STEPS: &[Step] = &[
@@ -101,13 +106,6 @@ pub(crate) const STEPS: &[Step] = &[
         lane: Lane::Pages,
         needs: &[Need::Site],
         run: |prepared| check(|| site::sizes(site(prepared)?)?.check()),
-    },
-    Step {
-        name: "wasm",
-        about: "the store, the log and the node inside a browser's Worker",
-        lane: Lane::Pages,
-        needs: &[Need::Chromium, Need::WasmRunner],
-        run: wasm,
     },
     Step {
         name: "node",
@@ -166,6 +164,21 @@ pub(crate) const STEPS: &[Step] = &[
         needs: IN_BROWSERS,
         run: |prepared| step_tests("browser", false, prepared),
     },
+    // Its build would keep `native` waiting for cargo's lock if it came first.
+    Step {
+        name: "wasm",
+        about: "the store, the log and the node inside a browser's Worker",
+        lane: Lane::Pages,
+        needs: &[Need::Chromium, Need::WasmRunner],
+        run: wasm,
+    },
+    Step {
+        name: "alone",
+        about: "the browser tests that miss their time limits beside other tests",
+        lane: Lane::Alone,
+        needs: IN_BROWSERS,
+        run: |prepared| step_tests("alone", false, prepared),
+    },
 ];
 
 fn site(prepared: &Prepared) -> Result<&Path> {
@@ -214,11 +227,17 @@ pub(super) fn step_tests(name: &str, long: bool, prepared: &Prepared) -> (Counts
 
 /// The test files of a step. Firefox also runs files of `tests/browser`.
 fn step_files(name: &str, long: bool) -> Result<Vec<PathBuf>> {
+    let path = |name| root::path(&format!("tests/browser/{name}.test.mjs"));
+    let alone: Vec<_> = ALONE_BROWSER_TESTS.iter().map(path).collect();
+    if name == "alone" {
+        return Ok(alone);
+    }
     let mut files = test_files(&root::path(&format!("tests/{name}")))?;
-    if name == "firefox" && long {
+    if name == "browser" && !long {
+        files.retain(|file| !alone.contains(file));
+    } else if name == "firefox" && long {
         files.extend(test_files(&root::path("tests/browser"))?);
     } else if name == "firefox" {
-        let path = |name| root::path(&format!("tests/browser/{name}.test.mjs"));
         files.extend(MAIN_BROWSER_TESTS.iter().map(path));
     }
     Ok(files)
