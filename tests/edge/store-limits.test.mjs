@@ -12,19 +12,15 @@ const main = await readFile(new URL('limits-worker.js', import.meta.url), 'utf8'
 const start = (stage, options) => Stores.start(stage, { main, ...options });
 
 /** Waits without a call that would start the member, until the object has no alarm. */
-const atRest = (stores, name, ms) =>
-  until(
-    'the end of the work',
-    async () => {
-      // An alarm also reads as null while it runs.
-      for (let look = 0; look < 3; look += 1) {
-        await sleep(150);
-        if (await stores.act('object', name, 'storage', 'getAlarm')) return false;
-      }
-      return true;
-    },
-    ms,
-  );
+const atRest = (stores, name) =>
+  until('the end of the work', async () => {
+    // An alarm also reads as null while it runs.
+    for (let look = 0; look < 3; look += 1) {
+      await sleep(150);
+      if (await stores.act('object', name, 'storage', 'getAlarm')) return false;
+    }
+    return true;
+  });
 
 const databaseBytes = (stores, name) => stores.act('object', name, 'databaseBytes');
 
@@ -81,9 +77,13 @@ scene('expiry goes on after kills, and no answer shows an expired key', async (s
   await stores.act('fill', 'killed', 25_000, 10, { ttl: 15 });
   await stores.kill();
   await sleep(15_000);
-  await stores.deploy({ vars: { STORE_HISTORY: 'all', ROWS_TO_LIVE: 6000 } });
-  await atRest(stores, 'killed', 90_000);
-  assert.ok((await stores.act('counts', 'killed')).objects > 1, 'it was killed');
+  await stores.deploy({ vars: { STORE_HISTORY: 'all', ROWS_TO_LIVE: 12_000 } });
+  await until('a kill', async () => (await stores.act('counts', 'killed')).objects > 1);
+  // An alarm reads as null while it runs, and while it waits to be repeated.
+  const attempts = "SELECT record ->> 'attempts' AS count FROM kvorum_store WHERE id = 2";
+  const isDone = async () =>
+    (await stores.act('object', 'killed', 'query', attempts))[0].count === 0;
+  await until('the end of the work', isDone, 120_000);
   await stores.act('object', 'killed', 'limitLife');
   assert.equal(await count('killed'), 0);
 });
