@@ -76,6 +76,9 @@ const WORK = {
 const actions = {
   call: (env, name, method, ...args) => store(env.STORES, name)[method](...args),
 
+  asRoot: (env, name, method, ...args) =>
+    store(env.STORES, name, { user: 'root', password: 'secret' })[method](...args),
+
   stallBucket: (env, stalls) => void (isStalled = stalls),
 
   /** Destroys a store while it takes puts. Returns the highest revision that it has acknowledged. */

@@ -127,8 +127,27 @@ scene(
     assert.equal(await value(a), 'present 4');
     await stores.act('restoreArchive', 'a', { at: 4, during });
     assert.equal(await value(a), 'deleted 4');
+    // This revision is not uploaded yet.
+    await a.put('k', 'newest 5');
+    await stores.client('copy').restoreArchive({ from: 'a', at: 5 });
+    assert.equal(await value(stores.client('copy')), 'newest 5');
   },
 );
+
+scene('a store with users is archived, and a revision of it stays protected', async (stage) => {
+  const stores = await Stores.start(stage, { main });
+  const a = stores.client('a');
+  await a.put('k', 'protected');
+  await a.archive();
+  await a.call('auth/user/add', { name: 'root', password: 'secret' });
+  await a.call('auth/role/add', { name: 'root' });
+  await a.call('auth/user/grant', { user: 'root', role: 'root' });
+  await a.call('auth/enable');
+  await stores.act('asRoot', 'a', 'delete', 'k');
+  assert.deepEqual(await a.restoreArchive({ at: 2 }), { revision: 2 });
+  await assert.rejects(a.get('k'), /user name is empty/);
+  assert.equal((await stores.act('asRoot', 'a', 'get', 'k')).kvs[0].value, 'protected');
+});
 
 scene('a deletion that waits for memory still uploads the last changes', async (stage) => {
   const stores = await Stores.start(stage, { main });

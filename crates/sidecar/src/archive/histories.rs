@@ -13,6 +13,7 @@
 //! could be that of a deleted store, with other keys at that revision.
 
 use anyhow::{Context, Error, Result, bail, ensure};
+use api::history::StoredAuth;
 use archive::{EndMarker, Name, Rebuilt, RestorePoint, Retention, StateName};
 
 use super::census::Census;
@@ -70,7 +71,7 @@ impl Archive {
         ensure!(!sources.is_empty(), "{} does not reach back that far", self.url);
         let mut census = Census::new(sink);
         for source in sources {
-            let mut rebuilt = self.rebuild_source(source, point, &mut census).await?;
+            let mut rebuilt = self.rebuild_source(&source, point, &mut census).await?;
             let revision = rebuilt.moment.revision;
             if has_several && census.count.is_blank(revision) {
                 census.restart()?;
@@ -82,6 +83,13 @@ impl Archive {
                      give a time or a revision as `at`",
                     self.url
                 );
+            }
+            // Users have no revisions, so authentication may have protected any revision.
+            if matches!(point, RestorePoint::Revision(_))
+                && !rebuilt.unversioned.auth.enabled
+                && let Some(auth) = self.newest_auth(&source.0).await?.filter(|auth| auth.enabled)
+            {
+                rebuilt.unversioned.auth = auth;
             }
             census.count.complete_leases(&mut rebuilt.unversioned.leases);
             return Ok(Some(rebuilt));
@@ -113,14 +121,14 @@ impl Archive {
 
     async fn rebuild_source(
         &self,
-        (cluster, later): Source,
+        (cluster, later): &Source,
         point: RestorePoint,
         sink: &mut dyn Sink,
     ) -> Result<Rebuilt> {
-        let (RestorePoint::Revision(revision), Some(later)) = (point, later) else {
-            return self.rebuild(&cluster, point, sink).await;
+        let (RestorePoint::Revision(revision), Some(later)) = (point, *later) else {
+            return self.rebuild(cluster, point, sink).await;
         };
-        self.rebuild_within(&cluster, later, revision, sink).await?.with_context(|| {
+        self.rebuild_within(cluster, later, revision, sink).await?.with_context(|| {
             format!(
                 "{} does not reach back to revision {revision}, which was compacted before an \
                  upload or has expired, so nothing was restored: give a later revision, or \
@@ -128,6 +136,24 @@ impl Archive {
                 self.url
             )
         })
+    }
+
+    /// The users and roles of the last upload that can be read.
+    async fn newest_auth(&self, cluster: &str) -> Result<Option<StoredAuth>> {
+        let catalog = self.catalog(cluster, RestorePoint::Newest).await?;
+        let Some(&(state, marker)) = catalog.states.last() else { return Ok(None) };
+        let changes = catalog.changes_after(state.revision).iter().copied().map(Name::Changes);
+        let names: Vec<_> = catalog.objects_of(state, marker).chain(changes).collect();
+        for name in names.into_iter().rev() {
+            match self.read(cluster, name).await {
+                Ok(part) if part.unversioned.is_some() => {
+                    return Ok(part.unversioned.map(|it| it.auth));
+                }
+                Err(error) if !is_damage(&error) => return Err(error),
+                _ => {}
+            }
+        }
+        Ok(None)
     }
 
     /// Deletes the histories that a later one has replaced for longer than anything is kept.

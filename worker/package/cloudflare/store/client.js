@@ -81,7 +81,17 @@ class StoreClient extends Client {
     const point = at instanceof Date ? at.toISOString() : String(at ?? true);
     // An object of a release without this option refuses such a moment, and does not ignore it.
     const moment = during ? `${point} during ${during.toISOString()}` : point;
+    if (typeof at === 'number' && !during) await this.#archiveSource(from);
     return resultOf(await this.#remote.call('kvorumRestoreArchive', [from, moment]));
+  }
+
+  /** A revision that is not uploaded would be taken from an earlier history. @param {string} name */
+  async #archiveSource(name) {
+    const remote = name === this.#name ? this.#remote : this.#remote.sibling(name);
+    const { code, text } = await remote.call('kvorumArchive', [true]);
+    if (code === 0) return;
+    const hint = 'nothing was restored. With `during`, a restore needs no upload first';
+    throw new EtcdError(code, `${text}; ${hint}`);
   }
 
   async destroy() {

@@ -41,6 +41,11 @@ export class Remote {
     this.#placement = { locationHint };
   }
 
+  /** The object of another store in this namespace. @param {string} store */
+  sibling(store) {
+    return new Remote(this.#stores, { ...this.#caller, store }, {});
+  }
+
   /**
    * Calls a method of `Store`.
    *

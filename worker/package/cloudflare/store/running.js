@@ -41,7 +41,12 @@ const isReadingTxn = (path, body) =>
   path.endsWith('/txn') && !/put|delete/i.test(body) && !body.includes('\\');
 
 /** @param {string} path @param {string} body */
-export const isWrite = (path, body) => WRITES.test(path) && !isReadingTxn(path, body);
+const isWrite = (path, body) => WRITES.test(path) && !isReadingTxn(path, body);
+
+/** Holds a write back while a history ends. @param {Parts} parts @param {string} path @param {string} body */
+export async function writeAdmitted(parts, path, body) {
+  while (parts.ending && isWrite(path, body)) await parts.ending;
+}
 
 /** @param {import('../object/tables.js').Tables} tables */
 export const openFiles = (tables) => new SqlFiles(tables, DATABASE_BYTES);
@@ -65,6 +70,7 @@ export const memberOptions = ({ token }, { limits, archive }) => ({
  * @property {import('../object/tables.js').Tables} tables
  * @property {import('./upkeep.js').Upkeep} upkeep
  * @property {import('./memory.js').Resident} resident
+ * @property {Promise<void>} [ending] what writes wait for, at the end of a history
  */
 
 /** The path for the member, which reads no field that etcd lacks. @param {string} path @param {string} body */
@@ -148,6 +154,7 @@ export class Running {
 
   /** Answers a call, if the caller may make it. @param {Caller} caller @param {string} path @param {string} body */
   async call(caller, path, body) {
+    await writeAdmitted(this.#parts, path, body);
     for (;;) {
       const request = await confineRequest(caller, path, body, this.fields.secret);
       const answer = await this.ask(path, request, caller.user);
@@ -181,7 +188,8 @@ export class Running {
   }
 
   async revision() {
-    return Number(resultOf(await this.ask('/v3/maintenance/status', '{}')).header.revision);
+    // No other call needs neither a login nor a write.
+    return Number(resultOf(await this.ask('/v3/auth/status', '{}')).header.revision);
   }
 
   /** Does what the alarm was set for. */

@@ -10,7 +10,7 @@ import { optionsOfVariables, settingsOf } from './options.js';
 import { Resident } from './memory.js';
 import { migrate, readFields, tablesOf } from './record.js';
 import { fromArchive, fromBackup, removeIncoming, replacement } from './restore.js';
-import { Running, isWrite } from './running.js';
+import { Running, writeAdmitted } from './running.js';
 import { confineRequest } from './scope.js';
 import { refuse } from './serve.js';
 import { acceptSocket, closeSocket, isWaiting } from './sockets.js';
@@ -31,6 +31,8 @@ const NO_SQLITE =
 const RESTARTED = { code: Code.Unavailable, text: 'kvorum: the store has restarted' };
 /** The uploads while writes wait. Locks, expiry and the page may still change the store. */
 const LAST_UPLOADS = 3;
+const WRITES_WAIT_MS = 15_000;
+const TOO_SLOW = `kvorum: the archive has not taken the last writes within ${WRITES_WAIT_MS / 1000} s; nothing was changed, try again`;
 
 /** @param {() => Promise<object>} work */
 const answered = (work) =>
@@ -62,8 +64,6 @@ export class Store extends DurableObject {
   #running;
   /** @type {Promise<unknown> | undefined} The last of the restores and deletions that run or wait. */
   #replacing;
-  /** @type {Promise<void> | undefined} What writes wait for, at the end of a history. */
-  #ending;
 
   /** @param {ObjectState} ctx @param {Record<string, any>} env */
   constructor(ctx, env) {
@@ -84,7 +84,7 @@ export class Store extends DurableObject {
     try {
       if (path === WATCH || path === OBSERVE)
         throw new EtcdError(Code.InvalidArgument, `${path} is a stream, not a call`);
-      while (this.#ending && isWrite(path, body)) await this.#ending;
+      await writeAdmitted(this.#parts, path, body);
       return await this.#event(async () =>
         (await this.#run(caller.store)).call(caller, path, body),
       );
@@ -108,10 +108,11 @@ export class Store extends DurableObject {
     });
   }
 
-  /** @param {Caller} caller */
-  kvorumArchive({ store }) {
+  /** @param {Caller} caller @param {boolean} [onlyIfExists] */
+  kvorumArchive({ store }, onlyIfExists) {
     return answered(async () => {
       if (!settingsOf(this.options(store)).archive) throw noArchive(store);
+      if (onlyIfExists && !readFields(this.ctx)) return {};
       this.#parts.upkeep.steps.noteEvent();
       return transfer(this.#parts, 'upload', async () => {
         const running = await this.#event(() => this.#run(store));
@@ -259,17 +260,32 @@ export class Store extends DurableObject {
    * @param {() => unknown} work
    */
   async #endHistory(news, work) {
-    let hasMore = await this.#uploadChanges();
+    const hasMore = await this.#uploadChanges();
     const ending = (async () => {
-      for (let count = 0; hasMore && count < LAST_UPLOADS; count += 1)
-        hasMore = await this.#uploadChanges();
+      if (hasMore) await this.#uploadLastChanges();
       await this.#whileStopped(news, work);
     })();
     const open = () => {
-      this.#ending = undefined;
+      this.#parts.ending = undefined;
     };
-    this.#ending = ending.then(open, open);
+    this.#parts.ending = ending.then(open, open);
     await ending;
+  }
+
+  /** Uploads while writes wait, and fails if that takes too long for them. */
+  async #uploadLastChanges() {
+    /** @type {any} */
+    let timer;
+    const timeout = new Promise((_, reject) => {
+      timer = setTimeout(() => reject(new EtcdError(Code.Unavailable, TOO_SLOW)), WRITES_WAIT_MS);
+    });
+    try {
+      for (let count = 0; count < LAST_UPLOADS; count += 1)
+        if (!(await Promise.race([this.#uploadChanges(), timeout]))) return;
+      console.warn('kvorum: the last changes by locks, expiry or the page are not archived');
+    } finally {
+      clearTimeout(timer);
+    }
   }
 
   /** Runs a restore or a deletion after the earlier ones. @param {() => Promise<object>} work */
