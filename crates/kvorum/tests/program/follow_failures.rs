@@ -4,7 +4,7 @@
 use crate::common::ctl::try_ctl;
 use crate::common::etcd::{CommandOutput, find_binary};
 use crate::common::server::{self, Server, free_port, put, start_all};
-use crate::common::wait::until_ok_blocking;
+use crate::common::wait::{until_ok_blocking, wait_until};
 use crate::follow::{etcd, replica, value, wait_until_loaded};
 use crate::from_etcd::{run_by_etcd, run_line};
 use crate::tls::Authority;
@@ -214,7 +214,9 @@ async fn a_replica_without_the_flag_is_unhealthy_and_says_why() {
     let mut unfed = server::members(&["default"]).remove(0).in_directory(&fed);
     unfed.start();
     until_it_says(&unfed, "endpoint status", "is fed by nobody");
-    assert!(unfed.get("/health").await.contains("runs without --follow"));
+    // Until the member leads, its health has another reason.
+    let says_why = async || unfed.get("/health").await.contains("runs without --follow");
+    wait_until(says_why, || unfed.printed()).await;
     assert_eq!(unfed.metric("kvorum_follow_unfed").await, 1);
     assert_eq!(try_ctl(&unfed, "get a --consistency=s").out, "a\n1\n");
     unfed.wait_until_printed("refuses linearizable reads").await;
