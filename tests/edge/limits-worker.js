@@ -81,8 +81,8 @@ const actions = {
   },
 
   /** Puts keys that each have a lease of their own. */
-  async sessions(env, name, count) {
-    for (let first = 0; first < count; first += 100) {
+  async sessions(env, name, from, count) {
+    for (let first = from; first < from + count; first += 100) {
       const put = (_, key) => store(env.STORES, name).put(`s/${first + key}`, '', { ttl: 86_400 });
       await Promise.all(Array.from({ length: 100 }, put));
     }

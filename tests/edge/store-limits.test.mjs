@@ -204,7 +204,12 @@ scene(
   'a store with as many keys with a ttl as fit still gives locks',
   async (stage) => {
     const stores = await start(stage);
-    await assert.rejects(stores.act('sessions', 'a', 50_100), /no more keys with a ttl/);
+    // `fetch` gives up on an answer after five minutes.
+    for (let from = 0; from < 50_000; from += 5000) {
+      await stores.act('sessions', 'a', from, 5000);
+      console.log(`${from + 5000} sessions after ${Math.round(process.uptime())} s`);
+    }
+    await assert.rejects(stores.act('sessions', 'a', 50_000, 100), /no more keys with a ttl/);
     await stores.act('object', 'a', 'crash').catch(() => {});
     const etcd = await stores.connect('a');
     assert.equal(await etcd.lock('l', () => 'done'), 'done');
