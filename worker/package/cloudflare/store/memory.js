@@ -126,7 +126,7 @@ export class Resident {
   }
 
   /**
-   * Runs a call that must not be refused. The member is not evicted meanwhile.
+   * Runs a call without waiting for memory. The member is not evicted meanwhile.
    *
    * @template T
    * @param {() => Promise<T>} call

@@ -98,7 +98,7 @@ export function migrate(ctx) {
   });
 }
 
-/** Whether version 0.1 has entered its log in the table `files`, whoever made that. @param {ObjectState} ctx */
+/** Whether version 0.1 has listed a log file in `files`, even if the application owns that table. @param {ObjectState} ctx */
 function listsLog({ storage: { sql } }) {
   const has = (/** @type {string} */ query) => sql.exec(query).toArray().length > 0;
   return (

@@ -188,7 +188,7 @@ export class Running {
   }
 
   async revision() {
-    // No other call needs neither a login nor a write.
+    // Unlike `maintenance/status`, this call needs no login when authentication is on.
     return Number(resultOf(await this.ask('/v3/auth/status', '{}')).header.revision);
   }
 

@@ -253,8 +253,8 @@ export class Store extends DurableObject {
   }
 
   /**
-   * Archives the store's data, and then replaces or deletes it. Writes wait from the end of the
-   * first upload on, so that no acknowledged one is missing from the archive.
+   * Archives the store's data, and then replaces or deletes it. Clients' writes wait from the end
+   * of the first upload on, so that further uploads can catch up with them.
    *
    * @param {import('./calls.js').Answer} news
    * @param {() => unknown} work
