@@ -24,6 +24,13 @@ const SWITCHES = [
   '--disable-background-networking',
   '--disable-component-update',
   '--disable-sync',
+  // Chromium's own pages and extensions take nearly half of the CPU time of a start.
+  '--disable-extensions',
+  '--disable-component-extensions-with-background-pages',
+  '--disable-default-apps',
+  '--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup,InitialWebUI,' +
+    'WebUIReloadButton,PreloadTopChromeWebUI,SpareRendererForSitePerProcess,OptimizationHints,' +
+    'MediaRouter,Translate',
   '--password-store=basic',
   '--window-size=1280,1000',
   '--remote-debugging-port=0',
