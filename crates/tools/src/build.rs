@@ -16,6 +16,9 @@ pub(crate) struct Options {
     /// Leave names and debug information in the wasm, and do not optimise it.
     #[arg(long)]
     pub(crate) debug_wasm: bool,
+    /// Do not optimise the wasm, as `up` does. The site is in target/site-dev.
+    #[arg(long, conflicts_with = "debug_wasm")]
+    pub(crate) quick_wasm: bool,
     /// Build only the site, not the native program.
     #[arg(long)]
     pub(crate) page_only: bool,
@@ -23,7 +26,12 @@ pub(crate) struct Options {
 
 /// Builds the site, and the program with the site embedded. Returns the site's directory.
 pub(crate) fn build(options: Options) -> Result<PathBuf> {
-    let site = site(if options.debug_wasm { Kind::Debug } else { Kind::Release })?;
+    let kind = match options {
+        Options { debug_wasm: true, .. } => Kind::Debug,
+        Options { quick_wasm: true, .. } => Kind::Quick,
+        _ => Kind::Release,
+    };
+    let site = site(kind)?;
     if !options.page_only {
         // Pass the site to the program's build script, which would otherwise build it again.
         run::run(program_with(&site).args(["--release", "--package", "kvorum"]))?;
