@@ -47,6 +47,18 @@ pub struct PeerReport {
     pub link: LinkState,
 }
 
+/// One of the last entries of a member's log.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EntryReport {
+    /// The entry's index.
+    pub index: u64,
+    /// The term of the leader that appended the entry.
+    pub term: u64,
+    /// The entry's command in a few words, such as `put key1`. Only the member's own host gets it:
+    /// it is not encoded, because the clients of a relay have not logged in.
+    pub command: String,
+}
+
 /// The status of a member.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberReport {
@@ -80,6 +92,10 @@ pub struct MemberReport {
     pub peers: Vec<PeerReport>,
     /// The names of members without a vote.
     pub observers: Vec<String>,
+    /// The names of guests: invited members that may leave at any time.
+    pub guests: Vec<String>,
+    /// The last entries of the member's log, as far as it has them in memory.
+    pub entries: Vec<EntryReport>,
 }
 
 /// The kinds of messages between members, for the page that shows them.
@@ -160,6 +176,19 @@ struct Wire {
     synced: u64,
     #[prost(string, repeated, tag = "16")]
     observers: Vec<String>,
+    #[prost(string, repeated, tag = "17")]
+    guests: Vec<String>,
+    #[prost(message, repeated, tag = "18")]
+    entries: Vec<EntryWire>,
+}
+
+/// An entry on the wire, without its command.
+#[derive(Clone, PartialEq, Message)]
+struct EntryWire {
+    #[prost(uint64, tag = "1")]
+    index: u64,
+    #[prost(uint64, tag = "2")]
+    term: u64,
 }
 
 /// A peer on the wire. `link` numbers the variants of [`LinkState`] from 1.
@@ -187,6 +216,7 @@ impl From<&MemberReport> for Wire {
             LinkState::Up => 3,
         };
         let peers = report.peers.iter();
+        let entry = |entry: &EntryReport| EntryWire { index: entry.index, term: entry.term };
         Self {
             name: report.name.clone(),
             cluster: report.cluster,
@@ -204,6 +234,8 @@ impl From<&MemberReport> for Wire {
             level: report.level,
             peers: peers.map(|p| PeerWire { name: p.name.clone(), link: link(p) }).collect(),
             observers: report.observers.clone(),
+            guests: report.guests.clone(),
+            entries: report.entries.iter().map(entry).collect(),
         }
     }
 }
@@ -224,6 +256,7 @@ impl From<Wire> for MemberReport {
             _ => LinkState::Down,
         };
         let peers = wire.peers.into_iter();
+        let entry = |EntryWire { index, term }| EntryReport { index, term, ..<_>::default() };
         Self {
             name: wire.name,
             cluster: wire.cluster,
@@ -240,6 +273,8 @@ impl From<Wire> for MemberReport {
             level: wire.level,
             peers: peers.map(|p| PeerReport { name: p.name, link: link(p.link) }).collect(),
             observers: wire.observers,
+            guests: wire.guests,
+            entries: wire.entries.into_iter().map(entry).collect(),
         }
     }
 }
@@ -249,6 +284,16 @@ message_through!(MemberReport, Wire);
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_commands_of_entries_stay_with_the_host() {
+        let report = |command: &str| MemberReport {
+            entries: vec![EntryReport { index: 7, term: 2, command: command.into() }],
+            guests: vec!["ada".into()],
+            ..<_>::default()
+        };
+        assert_eq!(MemberReport::decode(&*report("put secret").encode_to_vec()), Ok(report("")));
+    }
 
     #[test]
     fn reports_round_trip() {

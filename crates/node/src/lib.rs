@@ -49,6 +49,7 @@ mod leases;
 mod level;
 mod local;
 mod log;
+mod log_tail;
 mod member_list;
 mod membership;
 mod node;

@@ -198,7 +198,6 @@ impl RaftNode {
     }
 
     /// raft's log, including entries that the host has not received yet.
-    #[cfg(feature = "testing")]
     pub(crate) fn log(&self) -> &RaftLog {
         self.raw.store()
     }

@@ -11,7 +11,7 @@ const MIN_INTERVAL_MS: u64 = 200;
 /// The last report, and the time at which it was sent.
 #[derive(Default)]
 pub(crate) struct Reporter {
-    /// The last report, with the current counters.
+    /// The last report, with the current counters, and without guests and entries.
     last: Option<MemberReport>,
     sent_at: Time,
     /// Whether counters have changed since the last report.
@@ -30,6 +30,7 @@ impl Reporter {
     }
 
     pub(crate) fn sent(&mut self, now: Time, report: MemberReport) {
+        let report = MemberReport { guests: Vec::new(), entries: Vec::new(), ..report };
         *self = Self { last: Some(report), sent_at: now, ..Self::default() };
     }
 

@@ -353,7 +353,8 @@ impl Room {
         }
         if let Some(member) = self.members.get_mut(&conn) {
             // The relay reads only the role and the leader, so the decoded lists are not kept.
-            let report = MemberReport { peers: Vec::new(), observers: Vec::new(), ..report };
+            let (peers, observers, guests, entries) = <_>::default();
+            let report = MemberReport { peers, observers, guests, entries, ..report };
             member.report = Some((report, bytes.clone()));
             for console in self.consoles.keys() {
                 out.send_encoded(*console, bytes.clone());

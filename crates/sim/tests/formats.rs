@@ -27,7 +27,7 @@ use api::kv::{
 };
 use api::lease::{LeaseGrantRequest, LeaseRevokeRequest};
 use api::maintenance::{AlarmRequest, AlarmType};
-use api::report::{LinkState, MemberReport, PeerReport, Role};
+use api::report::{EntryReport, LinkState, MemberReport, PeerReport, Role};
 use api::session::{Answer, Call, ClientMessage, End, Hold, Request, Response, ServerMessage};
 use api::watch::{Event, WatchCreateRequest, WatchRequest, WatchResponse};
 use api::{Error, Message};
@@ -73,6 +73,12 @@ fn frames_keep_their_encoding() {
         level: 5,
         peers: vec![PeerReport { name: "b".into(), link: LinkState::Up }],
         observers: vec!["b".into()],
+        ..MemberReport::default()
+    };
+    let with_entries = MemberReport {
+        guests: vec!["b".into()],
+        entries: vec![EntryReport { index: 14, term: 1, command: "put a".into() }],
+        ..MemberReport::default()
     };
     let (body, reason) = (&b"\xff"[..], String::from("why"));
     let hosted = vec![("a".into(), boot)];
@@ -83,6 +89,7 @@ fn frames_keep_their_encoding() {
         ("Present", Frame::Present(member.clone())),
         ("Gone", Frame::Gone(member)),
         ("Report", Frame::Report(report)),
+        ("Report with guests and entries", Frame::Report(with_entries)),
         ("Peer, by names", Frame::Peer { route: names, body }),
         ("Peer, by members", Frame::Peer { route: members.clone(), body }),
         ("Sealed", Frame::Sealed { route: members, body }),

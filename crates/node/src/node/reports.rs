@@ -6,6 +6,7 @@ use api::report::{MemberReport, Role};
 
 use super::{Node, Stage};
 use crate::comparison::Outcome;
+use crate::log_tail;
 use crate::phase::Phase;
 use crate::status::Counts;
 
@@ -47,9 +48,23 @@ impl Node {
         if matches!(self.local.phase, Phase::Starting) {
             return;
         }
-        let report = self.make_report();
+        let mut report = self.make_report();
         if self.local.reporter.is_due(self.local.now(), &report) {
+            self.add_details(&mut report);
             self.local.send_report(report);
+        }
+    }
+
+    /// Adds the lists that are too costly to make for each comparison with the last report. They
+    /// change only together with its counters.
+    fn add_details(&self, report: &mut MemberReport) {
+        let rules = self.state.rules(&self.local.identity);
+        let guests = self.state.members.iter().filter(|member| rules.is_guest(member));
+        report.guests = guests.map(|member| member.name.clone()).collect();
+        if let Some(raft) = self.stage.raft() {
+            // The host's page shows the log to whoever has opened it, logged in or not.
+            let names_keys = !self.state.users.is_enabled();
+            report.entries = log_tail::describe(raft.log(), report.last, names_keys);
         }
     }
 
