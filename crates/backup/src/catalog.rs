@@ -44,6 +44,30 @@ impl Catalog {
         keys.map(|(key, versions)| (&**key, &**versions))
     }
 
+    /// The deletions of the keys in a range from a revision on: each revision with its key, in the
+    /// order of the revisions.
+    #[must_use]
+    pub fn deletions(&self, key: &[u8], range_end: &[u8], from: i64) -> Vec<(i64, &[u8])> {
+        let mut deletions = Vec::new();
+        for (key, versions) in self.keys.get(self.positions(key, range_end)).unwrap_or_default() {
+            let deleted =
+                versions.iter().filter(|change| change.version == 0 && change.main >= from);
+            deletions.extend(deleted.map(|change| (change.main, &**key)));
+        }
+        deletions.sort_unstable();
+        deletions
+    }
+
+    /// The positions in `keys` of a range.
+    fn positions(&self, key: &[u8], range_end: &[u8]) -> std::ops::Range<usize> {
+        let position = |bound: &[u8]| self.keys.partition_point(|(key, _)| **key < *bound);
+        position(key)..match range_end {
+            [] => position(&[key, &[0]].concat()),
+            [0] => self.keys.len(),
+            end => position(end),
+        }
+    }
+
     /// Answers a range in the order of the keys, without its filters. A large answer has `more`,
     /// even below its limit.
     ///
@@ -56,15 +80,10 @@ impl Catalog {
         } else if revision < self.compact_revision {
             return Err(Error::Compacted);
         }
-        let position = |bound: &[u8]| self.keys.partition_point(|(key, _)| **key < *bound);
-        let end = match &*range.range_end {
-            [] => position(&[&*range.key, &[0]].concat()),
-            [0] => self.keys.len(),
-            end => position(end),
-        };
+        let positions = self.positions(&range.key, &range.range_end);
         let header = ResponseHeader { revision: self.revision, ..<_>::default() };
         let (mut answer, mut bytes) = (RangeResponse { header, ..<_>::default() }, 0);
-        for (key, versions) in self.keys.get(position(&range.key)..end).unwrap_or_default() {
+        for (key, versions) in self.keys.get(positions).unwrap_or_default() {
             let known = &versions[..versions.partition_point(|version| version.main <= revision)];
             let Some(version) = known.last().filter(|last| last.version > 0) else { continue };
             answer.count += 1;
@@ -155,6 +174,14 @@ mod tests {
         }
         assert_eq!((get(0, 0), get(9, 5), get(KEYS, 0)), (Ok(None), Ok(None), Ok(None)));
         assert_eq!((get(0, 2), get(0, 9999)), (Err(Error::Compacted), Err(Error::FutureRev)));
+    }
+
+    #[test]
+    fn deletions_are_found_by_range_and_revision() {
+        let (catalog, deleted) = (read(file()).unwrap(), 2 * KEYS + 2);
+        assert_eq!(catalog.deletions(b"k", b"l", deleted), [(deleted, &b"k0000"[..])]);
+        assert_eq!(catalog.deletions(b"k0000", b"", deleted + 1), []);
+        assert_eq!(catalog.deletions(b"k0001", b"\0", 1), []);
     }
 
     #[test]
