@@ -75,9 +75,9 @@ class Job {
     for (const end of this.ends.splice(0)) end();
   }
 
-  /** Tells the page that a data directory was restored. */
-  restored() {
-    this.terminal.dispatchEvent(new CustomEvent('restored', { bubbles: true }));
+  /** Tells the page of something that lessons count. */
+  count(detail) {
+    this.terminal.dispatchEvent(new CustomEvent('count', { detail, bubbles: true }));
   }
 
   /** Shows the editor of etcd's manifest below the command. */
@@ -139,6 +139,14 @@ class Terminal extends HTMLElement {
     if (this.getAttribute('run')) this.enter([this.getAttribute('run')]);
     this.focus();
     this.shell().catch((error) => this.say(`The terminal has failed: ${error}\n`, 'err'));
+  }
+
+  /** The page removes the terminal at a logout, and nothing of it is left for the next user. */
+  disconnectedCallback() {
+    this.typed = [];
+    this.front?.interrupt();
+    for (const stop of this.jobs.querySelectorAll('button')) stop.click();
+    module.then(({ forget }) => forget());
   }
 
   focus() {

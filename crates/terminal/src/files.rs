@@ -1,5 +1,5 @@
-//! An in-memory file system for the terminal. Files last until the page is closed, so that
-//! `snapshot status` and `snapshot restore` can read the result of `snapshot save`.
+//! An in-memory file system for the terminal. Files last until the page is closed or its user
+//! logs out, so that `snapshot status` and `snapshot restore` can read the result of `snapshot save`.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -9,7 +9,9 @@ use api::Bytes;
 /// The limit on the total size of stored files. A file beyond it is downloaded but not stored.
 const BYTES_MAX: usize = 256 * 1024 * 1024;
 /// The working directory, and the home directory.
-const HOME: &str = "/root";
+pub(crate) const HOME: &str = "/root";
+/// The directories that every machine has, even without a file in them.
+const DIRECTORIES: [&str; 8] = ["", "/etc", "/home", "/opt", HOME, "/tmp", "/var", "/var/lib"];
 
 /// Files, by their absolute paths. A directory exists while there is a file in it.
 #[derive(Debug, Default)]
@@ -66,6 +68,15 @@ impl Files {
         let mut names: Vec<_> = paths.filter_map(|rest| rest.split_inclusive('/').next()).collect();
         names.dedup();
         names
+    }
+
+    pub(crate) fn is_directory(&self, path: &str) -> bool {
+        DIRECTORIES.contains(&&*absolute(path)) || !self.list(path).is_empty()
+    }
+
+    /// All files, by their absolute paths.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&String, &Bytes)> {
+        self.files.iter()
     }
 
     /// Fails if this is a file, or a directory with files.

@@ -55,9 +55,9 @@ extern "C" {
     #[wasm_bindgen(method)]
     fn save(this: &Io, name: &str, parts: &Array);
 
-    /// Tells the page that a data directory was restored.
+    /// Tells the page of something that lessons count.
     #[wasm_bindgen(method)]
-    fn restored(this: &Io);
+    fn count(this: &Io, fact: &str);
 
     /// Shows the editor of etcd's manifest.
     #[wasm_bindgen(method, js_name = editManifest)]
@@ -104,11 +104,13 @@ pub(crate) struct Terminal {
     variables: Vec<(String, String)>,
     /// Whether the command handles an interruption itself.
     handles_interrupt: Cell<bool>,
+    /// Whether the command has connected with a client certificate.
+    has_certificate: Cell<bool>,
 }
 
 impl Terminal {
     pub(crate) fn new(io: Io, variables: Vec<(String, String)>) -> Self {
-        Self { io, variables, handles_interrupt: Cell::default() }
+        Self { io, variables, handles_interrupt: Cell::default(), has_certificate: Cell::default() }
     }
 
     /// Resolves when the command must be aborted: at the first interrupt, or at the second if the
@@ -132,6 +134,7 @@ impl Host for Terminal {
     fn connect(&self, target: Target) -> Result<Session, String> {
         if self.io.page().is_in_browser {
             files::with(|files| control_plane::check_tls(files, &target))?;
+            self.has_certificate.set(target.certificate.is_some());
         } else if target.authority.is_some() || target.certificate.is_some() {
             return Err("a page reads no certificates, and uses its own connection: leave out \
                         --cacert, --cert and --key"
@@ -224,11 +227,11 @@ impl Host for Terminal {
     }
 
     fn create(&self, path: &str) -> Result<impl File, String> {
-        if files::with(|files| !files.list(path).is_empty()) {
+        if path.ends_with('/') || files::with(|files| files.is_directory(path)) {
             return Err(format!("{path} is a directory: name a file"));
         }
-        let (io, name) = (&self.io, path.to_owned());
-        Ok(OutputFile { io, name, parts: Array::new(), contents: Some(Vec::new()) })
+        let name = path.to_owned();
+        Ok(OutputFile { terminal: self, name, parts: Array::new(), contents: Some(Vec::new()) })
     }
 }
 
@@ -260,7 +263,7 @@ impl DataDir for OutputDir<'_> {
                     .into(),
             );
         }
-        self.io.restored();
+        self.io.count("restores");
         Ok(())
     }
 }
@@ -268,7 +271,7 @@ impl DataDir for OutputDir<'_> {
 /// A file that is being written. When finished, it is downloaded, and kept in memory for later
 /// commands.
 struct OutputFile<'t> {
-    io: &'t Io,
+    terminal: &'t Terminal,
     name: String,
     /// The chunks of the download, as blobs.
     parts: Array,
@@ -290,7 +293,11 @@ impl File for OutputFile<'_> {
     }
 
     fn finish(self) -> Result<(), String> {
-        self.io.save(self.name.rsplit('/').next().unwrap_or(&self.name), &self.parts);
+        let Terminal { io, has_certificate, .. } = self.terminal;
+        io.save(self.name.rsplit('/').next().unwrap_or(&self.name), &self.parts);
+        if has_certificate.get() {
+            io.count("backups with certificates");
+        }
         if let Some(contents) = self.contents {
             files::with(|files| files.write(&self.name, contents));
         }

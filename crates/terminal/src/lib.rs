@@ -12,10 +12,14 @@ mod control_plane;
 mod endpoints;
 mod environment;
 mod files;
+mod grep;
 mod io;
 mod line;
+mod options;
+mod saved;
 mod session;
 mod utilities;
+mod words;
 mod yaml;
 
 use std::cell::RefCell;
@@ -29,6 +33,7 @@ use futures_util::future::{Either, select};
 use wasm_bindgen::prelude::*;
 
 use crate::environment::Environment;
+use crate::files::Files;
 use crate::io::{Io, Terminal};
 use crate::line::Line;
 use crate::session::Session;
@@ -46,7 +51,38 @@ thread_local! {
 /// Runs a command line. Returns the exit code.
 #[wasm_bindgen]
 pub async fn run(line: String, io: Io) -> u8 {
-    let line = match Line::parse(&line) {
+    // Only a node in the browser keeps its files for a reload: a server's backups stay in memory.
+    let is_node = io.page().is_in_browser;
+    if is_node {
+        files::with(open_node);
+    }
+    let code = run_line(&line, io).await;
+    if is_node {
+        files::with(|files| saved::save(files));
+    }
+    code
+}
+
+/// Forgets the variables and the files, at a logout.
+#[wasm_bindgen]
+pub fn forget() {
+    ENVIRONMENT.take();
+    files::with(std::mem::take);
+    // A command that the logout has ended may have saved the files again.
+    saved::save(&Files::default());
+}
+
+fn open_node(files: &mut Files) {
+    saved::load(files);
+    control_plane::install(files);
+}
+
+fn parse(line: &str) -> Result<Line, String> {
+    ENVIRONMENT.with_borrow(|environment| Line::parse(line, &|name| environment.get(name)))
+}
+
+async fn run_line(line: &str, io: Io) -> u8 {
+    let line = match parse(line) {
         Ok(line) => line,
         Err(why) => {
             io.complain(&format!("{why}\n"));
@@ -56,13 +92,10 @@ pub async fn run(line: String, io: Io) -> u8 {
     if ENVIRONMENT.with_borrow_mut(|environment| environment.apply(&line)) {
         return 0;
     }
-    if io.page().is_in_browser {
-        files::with(control_plane::install);
-    }
     if let Some(code) = run_utility(&line, &io) {
         return code;
     }
-    if line.is_named && line.program == "etcdctl" && line.is_for_etcdutl() {
+    if line.is_named && !line.is_kvorum && line.program == "etcdctl" && line.is_for_etcdutl() {
         io.complain("Warning: since etcd 3.6 only etcdutl has this command. Use that instead.\n");
     }
     let variables = ENVIRONMENT.with_borrow(|environment| environment.with(line.variables));
@@ -85,6 +118,7 @@ fn run_utility(line: &Line, io: &Io) -> Option<u8> {
     }
     match files::with(|files| utilities::run(files, &words))? {
         Ok(Outcome::Printed(text)) => io.print(&text),
+        Ok(Outcome::FoundNothing) => return Some(1),
         Ok(Outcome::EditsManifest) => io.edit_manifest(),
         Err(why) => {
             io.complain(&format!("{why}\n"));
@@ -98,7 +132,7 @@ fn run_utility(line: &Line, io: &Io) -> Option<u8> {
 #[wasm_bindgen]
 #[must_use]
 pub fn manifest() -> String {
-    files::with(control_plane::install);
+    files::with(open_node);
     let manifest = files::with(|files| files.get(control_plane::MANIFEST));
     String::from_utf8_lossy(&manifest.unwrap_or_default()).into_owned()
 }
@@ -109,6 +143,7 @@ pub fn manifest() -> String {
 pub fn save_manifest(manifest: &str) -> Result<Vec<u8>, JsError> {
     files::with(|files| {
         files.write(control_plane::MANIFEST, manifest.into());
+        saved::save(files);
         control_plane::database(files, manifest).map(Vec::from).map_err(|why| JsError::new(&why))
     })
 }
@@ -117,7 +152,7 @@ pub fn save_manifest(manifest: &str) -> Result<Vec<u8>, JsError> {
 #[wasm_bindgen(js_name = runsOn)]
 #[must_use]
 pub fn runs_until_interrupted(line: &str) -> bool {
-    Line::parse(line).is_ok_and(|line| ctl::runs_until_interrupted(&line.words))
+    parse(line).is_ok_and(|line| ctl::runs_until_interrupted(&line.words))
 }
 
 /// Returns the completions for the last word of a line.

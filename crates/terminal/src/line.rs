@@ -1,6 +1,8 @@
-//! Parses a line like a shell: `[sudo] [NAME=VALUE …] [etcdctl|etcdutl] WORDS`.
+//! Parses a command: `[$] [sudo] [NAME=VALUE …] [PATH/etcdctl | etcdutl | kvorum ctl] WORDS`.
 
 use api::Bytes;
+
+use crate::words::{self, Lookup, assignment};
 
 /// The known programs. The first one is the default.
 const PROGRAMS: [&str; 2] = ["etcdctl", "etcdutl"];
@@ -8,8 +10,8 @@ const PROGRAMS: [&str; 2] = ["etcdctl", "etcdutl"];
 /// The options of `sudo` that people put before a command. They change nothing here.
 const SUDO_OPTIONS: [&str; 3] = ["-E", "-i", "-s"];
 
-/// Shell operators, which this terminal does not support.
-const OPERATORS: [&str; 7] = ["|", ">", ">>", "<", "&", "&&", ";"];
+/// The prompts that are copied along with commands.
+const PROMPTS: [&str; 2] = ["$", "%"];
 
 /// With more completions than this, keys are grouped by their next path segment.
 const GROUP_THRESHOLD: usize = 20;
@@ -20,42 +22,47 @@ pub(crate) struct Line {
     pub(crate) program: &'static str,
     /// Whether the line has named the program.
     pub(crate) is_named: bool,
+    /// Whether it has named `kvorum ctl`, which has the commands of both programs.
+    pub(crate) is_kvorum: bool,
     pub(crate) variables: Vec<(String, String)>,
     /// The arguments, without the name of the program.
     pub(crate) words: Vec<Bytes>,
 }
 
 impl Line {
-    /// Parses a line. So that examples from etcd's manual can be pasted, it may begin with
-    /// `sudo`, variables and the program's name, and end with a comment.
-    pub(crate) fn parse(line: &str) -> Result<Self, String> {
-        let words = shlex::split(line).ok_or("a quote is not closed")?;
-        let mut unquoted = line.split_whitespace().filter(|word| OPERATORS.contains(word));
-        if let Some(operator) = unquoted.find(|operator| words.iter().any(|word| word == operator))
-        {
-            return Err(format!(
-                "there is no shell here: leave `{operator}` out, and enter one command at a time"
-            ));
-        }
-        let mut words = words.into_iter().peekable();
+    /// Parses a line. So that examples can be pasted, it may begin with a prompt, `sudo`, variables
+    /// and the program's path.
+    pub(crate) fn parse(line: &str, lookup: Lookup<'_>) -> Result<Self, String> {
+        let mut words = words::split(line, lookup)?.into_iter().peekable();
+        words.next_if(|word| PROMPTS.contains(&&**word));
         let mut variables = Vec::new();
         let mut is_sudo = false;
         while let Some(word) = words.peek() {
-            match variable(word) {
+            match assignment(word) {
                 Some((name, value)) => variables.push((name.to_owned(), value.to_owned())),
                 None if word == "sudo" => is_sudo = true,
-                None if is_sudo && SUDO_OPTIONS.contains(&&**word) => {}
+                None if word == "env" || is_sudo && SUDO_OPTIONS.contains(&&**word) => {}
                 None => break,
             }
             words.next();
         }
-        let named = words.peek().and_then(|word| PROGRAMS.into_iter().find(|name| name == word));
-        if named.is_some() {
-            words.next();
+        let mut words: Vec<String> = words.collect();
+        // A flag such as `--cacert=/a/b` may come first, too.
+        if let Some(first) = words.first_mut().filter(|first| !first.starts_with('-')) {
+            let name = first.rsplit('/').next().filter(|name| !name.is_empty()).unwrap_or(first);
+            *first = name.trim_end_matches(".exe").to_owned();
         }
-        let program = named.unwrap_or(PROGRAMS[0]);
-        let is_named = named.is_some();
-        Ok(Self { program, is_named, variables, words: words.map(Bytes::from).collect() })
+        let (named, skipped) = match &*words {
+            [first, second, ..] if first == "kvorum" && second == "ctl" => (Some(PROGRAMS[0]), 2),
+            [first, ..] if let Some(name) = PROGRAMS.into_iter().find(|name| name == first) => {
+                (Some(name), 1)
+            }
+            _ => (None, 0),
+        };
+        let is_kvorum = skipped == 2;
+        let words = words.into_iter().skip(skipped).map(Bytes::from).collect();
+        let (program, is_named) = (named.unwrap_or(PROGRAMS[0]), named.is_some());
+        Ok(Self { program, is_named, is_kvorum, variables, words })
     }
 
     /// Whether the line has a command that works on a backup.
@@ -65,17 +72,13 @@ impl Line {
     }
 }
 
-/// Splits an assignment to one of etcdctl's variables into name and value.
-pub(crate) fn variable(word: &str) -> Option<(&str, &str)> {
-    word.split_once('=').filter(|(name, _)| name.starts_with("ETCDCTL_"))
-}
-
 /// Splits off the last word of a line, which may be incomplete. Returns the rest, and that word.
 pub(crate) fn split_last(line: &str) -> Option<(Line, String)> {
     let start = line.rfind(|c: char| c.is_ascii_whitespace()).map_or(0, |index| index + 1);
     let (before, last) = line.split_at(start);
     // Return `None` inside an open quote, where nothing is completed.
-    Some((Line::parse(before).ok()?, shlex::split(last)?.pop().unwrap_or_default()))
+    let last = words::split(last, &|_| None).ok()?.pop().unwrap_or_default();
+    Some((Line::parse(before, &|_| Some(String::new())).ok()?, last))
 }
 
 /// Shell-quotes keys for completion. If there are more than [`GROUP_THRESHOLD`], first cuts each
@@ -96,22 +99,38 @@ pub(crate) fn completions(mut names: Vec<String>, prefix_len: usize) -> Vec<Stri
 mod tests {
     use super::*;
 
+    fn parse(line: &str) -> Result<Line, String> {
+        Line::parse(line, &|_| None)
+    }
+
+    #[test]
+    fn commands_are_taken_as_tutorials_write_them() {
+        for start in
+            ["./etcdctl", "$ /usr/local/bin/etcdctl", "% ./kvorum ctl", "env A=1 etcdctl.exe"]
+        {
+            let line = parse(&format!("{start} put key1 value1")).unwrap();
+            assert!(line.is_named && line.program == "etcdctl", "{start}");
+            assert_eq!(line.words, ["put", "key1", "value1"]);
+        }
+        assert_eq!(parse("--cacert=/a/b get c").unwrap().words, ["--cacert=/a/b", "get", "c"]);
+    }
+
     #[test]
     fn lines_are_split_as_by_a_shell() {
-        let line = Line::parse("ETCDCTL_API=3 etcdctl put a 'x  y' # why").unwrap();
+        let line = parse("ETCDCTL_API=3 etcdctl put a 'x  y' # why").unwrap();
         assert_eq!(line.variables, [("ETCDCTL_API".into(), "3".into())]);
         assert_eq!(line.words, ["put", "a", "x  y"]);
         for line in ["sudo -E ETCDCTL_API=3 etcdctl get a", "ETCDCTL_API=3 sudo etcdctl get a"] {
-            let line = Line::parse(line).unwrap();
+            let line = parse(line).unwrap();
             assert_eq!((line.variables.len(), line.words), (1, vec!["get".into(), "a".into()]));
         }
-        assert_eq!(Line::parse("put a=b c").unwrap().words, ["put", "a=b", "c"]);
-        assert_eq!(Line::parse("").unwrap().words, [""; 0]);
-        let line = Line::parse("etcdutl snapshot status a.db").unwrap();
+        assert_eq!(parse("put a=b c").unwrap().words, ["put", "a=b", "c"]);
+        assert_eq!(parse("").unwrap().words, [""; 0]);
+        let line = parse("etcdutl snapshot status a.db").unwrap();
         assert_eq!((line.program, line.words.len()), ("etcdutl", 3));
-        assert_eq!(Line::parse("put 'a").unwrap_err(), "a quote is not closed");
-        assert!(Line::parse("get a | head").unwrap_err().contains("`|`"));
-        assert_eq!(Line::parse("put 'a | b' c").unwrap().words, ["put", "a | b", "c"]);
+        assert_eq!(parse("put 'a").unwrap_err(), "a quote is not closed");
+        assert!(parse("get a | head").unwrap_err().contains("`|`"));
+        assert_eq!(parse("put 'a | b' c").unwrap().words, ["put", "a | b", "c"]);
     }
 
     #[test]

@@ -1,7 +1,9 @@
 //! The few programs beside etcdctl that a backup and a restore need: they show and remove files.
 
 use crate::control_plane::{self, MANIFEST};
-use crate::files::{Files, absolute};
+use crate::files::{Files, HOME, absolute};
+use crate::grep;
+use crate::options::Options;
 
 /// The most bytes of a file that are shown.
 const SHOWN_BYTES: usize = 64 * 1024;
@@ -10,84 +12,114 @@ const SHOWN_BYTES: usize = 64 * 1024;
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
     Printed(String),
+    /// `grep` has found no line.
+    FoundNothing,
     /// The terminal is to open the manifest of etcd's pod in its editor.
     EditsManifest,
 }
 
-/// Runs a line that begins with a utility; `None` for any other line. Options are ignored.
+/// Runs a line that begins with a utility; `None` for any other line.
 pub(crate) fn run(files: &mut Files, words: &[String]) -> Option<Result<Outcome, String>> {
     let (program, rest) = words.split_first()?;
-    let operands: Vec<&str> =
-        rest.iter().map(String::as_str).filter(|word| !word.starts_with('-')).collect();
-    let printed = match (&**program, &*operands) {
-        ("ls", []) => list(files, "."),
-        ("ls", paths) => paths.iter().map(|path| list(files, path)).collect(),
-        ("cat", paths) => paths.iter().map(|path| text(files, path)).collect(),
-        // The pattern is often a flag of etcd, and begins with a dash.
-        ("grep", [.., path]) if rest.len() > 1 => {
-            text(files, path).and_then(|text| grep(&rest[rest.len() - 2], &text))
+    let parse = |known| Options::parse(rest, known);
+    let outcome = match &**program {
+        "ls" => parse("laAh1").and_then(|options| list(files, &options)),
+        "cat" | "less" | "more" => parse("").and_then(|options| {
+            let texts = operands(&options)?.iter().map(|path| text(files, path));
+            texts.collect::<Result<_, _>>().map(Outcome::Printed)
+        }),
+        "grep" => parse(grep::OPTIONS)
+            .and_then(|options| grep::run(&options, |path| text(files, path)))
+            .map(|found| found.map_or(Outcome::FoundNothing, Outcome::Printed)),
+        "rm" => parse("rRf").and_then(|options| {
+            operands(&options)?.iter().try_for_each(|path| remove(files, path, &options))?;
+            Ok(Outcome::Printed(String::new()))
+        }),
+        "pwd" => parse("").map(|_| Outcome::Printed(format!("{HOME}\n"))),
+        "echo" => match rest.first().map(String::as_str) {
+            Some(option @ ("-n" | "-e" | "-E")) => {
+                Err(format!("{option} is not known here: leave it out"))
+            }
+            _ => Ok(Outcome::Printed(rest.join(" ") + "\n")),
+        },
+        "vi" | "vim" | "nano" if matches!(rest, [path] if absolute(path) == MANIFEST) => {
+            text(files, MANIFEST).map(|_| Outcome::EditsManifest)
         }
-        ("grep", _) => Err("write grep TEXT FILE".into()),
-        ("rm", paths) => paths.iter().map(|path| remove(files, path)).collect(),
-        ("vi" | "vim" | "nano", [path]) if absolute(path) == MANIFEST => {
-            return Some(text(files, path).map(|_| Outcome::EditsManifest));
-        }
-        ("vi" | "vim" | "nano" | "sed", _) => Err(format!("only this works here: vi {MANIFEST}")),
-        ("chown" | "chmod" | "mkdir" | "cd" | "ssh" | "su", _) => Err(
-            "this is not needed here: you are root in /root, and directories are created as needed"
-                .into(),
-        ),
-        ("mv" | "cp", _) => {
-            Err("restore into a new directory, and name that in the manifest".into())
-        }
-        ("kubectl" | "systemctl" | "crictl", _) => {
-            Err(format!("only etcd runs here; it restarts when {MANIFEST} is saved"))
-        }
-        _ => return None,
+        _ => Err(refusal(program)?),
     };
-    Some(printed.map(Outcome::Printed).map_err(|why| format!("{program}: {why}")))
+    Some(outcome.map_err(|why| format!("{program}: {why}")))
 }
 
-/// The lines that contain one of the texts that `|` divides.
-fn grep(pattern: &str, text: &str) -> Result<String, String> {
-    let pattern = pattern.replace("\\|", "|");
-    if pattern.contains(['*', '+', '?', '^', '$', '(', '[', '\\']) {
-        return Err("only plain texts are searched here, such as 'cert|key'".into());
-    }
-    let has_text = |line: &&str| pattern.split('|').any(|text| line.contains(text));
-    Ok(text.split_inclusive('\n').filter(has_text).collect())
+/// Why a program that tutorials use is not here; `None` if it is not one of them.
+fn refusal(program: &str) -> Option<String> {
+    Some(match program {
+        "vi" | "vim" | "nano" | "sed" => format!("only this works here: vi {MANIFEST}"),
+        "chown" | "chmod" | "mkdir" | "cd" | "ssh" | "su" => {
+            "this is not needed here: you are root in /root, and directories are created as needed"
+                .into()
+        }
+        "mv" | "cp" => "restore into a new directory, and name that in the manifest".into(),
+        "head" | "tail" => "use cat, or grep".into(),
+        "kubectl" | "systemctl" | "crictl" => {
+            format!("only etcd runs here; it restarts when {MANIFEST} is saved")
+        }
+        "etcd" | "kvorum" | "docker" | "curl" | "wget" | "tar" | "apt" | "apt-get" | "brew" => {
+            "this is not needed here: the cluster runs already, and etcdctl reaches it".into()
+        }
+        _ => return None,
+    })
+}
+
+fn operands<'a>(options: &'a Options<'_>) -> Result<&'a [&'a str], String> {
+    Some(&*options.operands).filter(|paths| !paths.is_empty()).ok_or_else(|| "name a file".into())
 }
 
 fn missing(path: &str) -> String {
     format!("{path}: No such file or directory")
 }
 
-fn list(files: &Files, path: &str) -> Result<String, String> {
-    let names = files.list(path);
-    match files.get(path) {
-        Some(_) => Ok(format!("{path}\n")),
-        None if names.is_empty() && absolute(path) != absolute(".") => Err(missing(path)),
-        None => Ok(names.iter().flat_map(|name| [name, "\n"]).collect()),
-    }
+/// Lists one name in each line, with `-l` after its size.
+fn list(files: &Files, options: &Options<'_>) -> Result<Outcome, String> {
+    let line = |name: &str, path: &str| match files.get(path).map(|file| file.len() as u64) {
+        _ if !options.has('l') => format!("{name}\n"),
+        Some(bytes) if options.has('h') => format!("{:>9} {name}\n", progress::size(bytes)),
+        bytes => format!("{:>9} {name}\n", bytes.map_or("-".into(), |bytes| bytes.to_string())),
+    };
+    let is_shown = |name: &&str| !name.starts_with('.') || options.has('a') || options.has('A');
+    let listing = |path: &&str| match files.list(path).into_iter().filter(is_shown) {
+        _ if files.get(path).is_some() => Ok(line(path, path)),
+        _ if !files.is_directory(path) => Err(missing(path)),
+        names => Ok(names.map(|name| line(name, &format!("{path}/{name}"))).collect::<String>()),
+    };
+    operands(options)
+        .unwrap_or(&["."])
+        .iter()
+        .map(listing)
+        .collect::<Result<_, _>>()
+        .map(Outcome::Printed)
 }
 
 fn text(files: &Files, path: &str) -> Result<String, String> {
-    let bytes = files.get(path).ok_or_else(|| match files.list(path).is_empty() {
-        true => missing(path),
-        false => format!("{path}: Is a directory"),
+    let bytes = files.get(path).ok_or_else(|| match files.is_directory(path) {
+        true => format!("{path}: Is a directory"),
+        false => missing(path),
     })?;
     let text = str::from_utf8(&bytes).ok().filter(|text| text.len() <= SHOWN_BYTES);
     text.map(Into::into).ok_or(format!("{path} is not text: try etcdutl snapshot status {path}"))
 }
 
-fn remove(files: &mut Files, path: &str) -> Result<String, String> {
+fn remove(files: &mut Files, path: &str, options: &Options<'_>) -> Result<(), String> {
     if control_plane::is_own(path) {
         return Err(format!(
             "{path} belongs to the node: keep it, and restore into a new directory"
         ));
+    } else if files.is_directory(path) && !options.has('r') && !options.has('R') {
+        return Err(format!("{path}: Is a directory"));
+    } else if !files.is_directory(path) && files.get(path).is_none() && !options.has('f') {
+        return Err(missing(path));
     }
     files.remove(path);
-    Ok(String::new())
+    Ok(())
 }
 
 #[cfg(test)]
@@ -100,7 +132,7 @@ mod tests {
         control_plane::install(&mut files);
         let mut run = |line: &str| run(&mut files, &shlex::split(line).unwrap());
         let printed = |text: &str| Some(Ok(Outcome::Printed(text.into())));
-        assert_eq!(run("ls -l /etc/kubernetes/"), printed("manifests/\npki/\n"));
+        assert_eq!(run("ls -1 /etc/kubernetes/"), printed("manifests/\npki/\n"));
         assert_eq!(run("ls"), printed(""));
         let flag = printed("    - --data-dir=/var/lib/etcd\n");
         assert_eq!(run(&format!("grep -- --data-dir {MANIFEST}")), flag);
@@ -108,7 +140,12 @@ mod tests {
         assert!(run(&format!("grep '^a' {MANIFEST}")).unwrap().is_err());
         assert_eq!(run(&format!("vi {MANIFEST}")), Some(Ok(Outcome::EditsManifest)));
         assert_eq!(run("cat /etc"), Some(Err("cat: /etc: Is a directory".into())));
-        assert!(run("rm -rf /var/lib").unwrap().is_err() && run("ls /opt").unwrap().is_err());
+        assert!(run("rm -rf /var/lib").unwrap().is_err() && run("ls /mnt").unwrap().is_err());
         assert_eq!((run("rm -rf /var/lib/etcd-new"), run("get ls")), (printed(""), None));
+        assert_eq!(run("ls -l /var/lib/etcd/member/snap"), printed("        0 db\n"));
+        assert_eq!((run("pwd"), run("echo a  b")), (printed("/root\n"), printed("a b\n")));
+        for line in ["ls -R", "cat -n /etc", "rm -i a", "rm a", "rm /opt", "echo -e a", "pwd -P"] {
+            assert!(run(line).unwrap().is_err(), "{line}");
+        }
     }
 }

@@ -78,7 +78,7 @@ const EDGES: &[(&str, &[&str])] = &[
         "worker",
         &["api", "client", "disk", "etcdpb", "gateway", "node", "recipes", "relay", "storage"],
     ),
-    ("terminal", &["api", "backup", "ctl", "port"]),
+    ("terminal", &["api", "backup", "ctl", "port", "progress"]),
     ("protobuf", &[]),
     ("raft-proto", &[]),
     ("tools", &[]),

@@ -1,0 +1,72 @@
+//! Keeps the terminal's files in the tab's session storage, so that a lesson goes on after a reload.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use wasm_bindgen::prelude::*;
+
+use crate::files::Files;
+
+/// The page removes this item at a logout.
+const STORAGE_KEY: &str = "kvorum/terminal-files";
+
+/// The most bytes of files that are kept. Browsers allow a site about 5 MB of text.
+const BYTES_MAX: usize = 2 << 20;
+
+#[wasm_bindgen(js_namespace = sessionStorage)]
+extern "C" {
+    #[wasm_bindgen(catch, js_name = getItem)]
+    fn get_item(name: &str) -> Result<Option<String>, JsValue>;
+
+    #[wasm_bindgen(catch, js_name = setItem)]
+    fn set_item(name: &str, text: &str) -> Result<(), JsValue>;
+}
+
+/// Adds the files from before a reload, if there are no files yet.
+pub(crate) fn load(files: &mut Files) {
+    if files.iter().next().is_none() {
+        decode(&get_item(STORAGE_KEY).ok().flatten().unwrap_or_default(), files);
+    }
+}
+
+pub(crate) fn save(files: &Files) {
+    // A browser that refuses loses the files at a reload, and must not bring older ones back.
+    let _ = set_item(STORAGE_KEY, &encode(files)).or_else(|_| set_item(STORAGE_KEY, ""));
+}
+
+/// A line for each file that fits, the small ones first: its path and its content, in base64.
+fn encode(files: &Files) -> String {
+    let (mut all, mut bytes): (Vec<_>, _) = (files.iter().collect(), 0);
+    all.sort_by_key(|(_, content)| content.len());
+    let fitting = all.into_iter().take_while(|(_, content)| {
+        bytes += content.len();
+        bytes <= BYTES_MAX
+    });
+    let line = |(path, content)| [STANDARD.encode(path), STANDARD.encode(content)].join(" ");
+    fitting.map(line).collect::<Vec<_>>().join("\n")
+}
+
+fn decode(text: &str, files: &mut Files) {
+    for (path, content) in text.lines().filter_map(|line| line.split_once(' ')) {
+        if let (Ok(path), Ok(content)) = (STANDARD.decode(path), STANDARD.decode(content)) {
+            files.write(&String::from_utf8_lossy(&path), content);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_files_that_fit_come_back() {
+        let (mut files, mut loaded) = (Files::default(), Files::default());
+        files.write("/a b.db", vec![0xff]);
+        files.write("/empty", Vec::new());
+        files.write("/large.db", vec![0; BYTES_MAX]);
+        decode(&encode(&files), &mut loaded);
+        assert_eq!(
+            (loaded.list("/"), loaded.get("/a b.db")),
+            (vec!["a b.db", "empty"], Some(vec![0xff].into()))
+        );
+    }
+}

@@ -1,0 +1,134 @@
+//! Splits a line into words as a shell does: with quotes, backslashes, variables and a comment.
+
+use std::iter::Peekable;
+use std::str::Chars;
+
+/// The value of a variable, if it is set.
+pub(crate) type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+/// Splits a line. What only a shell can do is refused, and so is a variable that is not set, which
+/// a shell would drop in silence.
+pub(crate) fn split(line: &str, lookup: Lookup<'_>) -> Result<Vec<String>, String> {
+    let (mut letters, mut words) = (line.chars().peekable(), Vec::new());
+    let mut word = None::<String>;
+    while let Some(letter) = letters.next() {
+        match letter {
+            ' ' | '\t' | '\n' | '\r' => words.extend(word.take()),
+            '#' if word.is_none() => break,
+            '\\' => word.get_or_insert_default().extend(letters.next()),
+            '\'' | '"' => quoted(letter, &mut letters, word.get_or_insert_default(), lookup)?,
+            '$' => {
+                let value = variable(&mut letters, lookup)?;
+                // The value of an assignment stays one word.
+                let is_assigned = word.as_deref().and_then(assignment).is_some();
+                for letter in value.chars() {
+                    match letter.is_ascii_whitespace() && !is_assigned {
+                        true => words.extend(word.take()),
+                        false => word.get_or_insert_default().push(letter),
+                    }
+                }
+            }
+            '|' | '&' | ';' | '<' | '>' | '`' => return Err(no_shell(letter)),
+            letter => word.get_or_insert_default().push(letter),
+        }
+    }
+    words.extend(word);
+    Ok(words)
+}
+
+/// Splits an assignment into name and value.
+pub(crate) fn assignment(word: &str) -> Option<(&str, &str)> {
+    word.split_once('=')
+        .filter(|(name, _)| name.starts_with(begins_name) && name.chars().all(is_in_name))
+}
+
+fn begins_name(letter: char) -> bool {
+    letter.is_ascii_alphabetic() || letter == '_'
+}
+
+fn is_in_name(letter: char) -> bool {
+    begins_name(letter) || letter.is_ascii_digit()
+}
+
+/// Reads up to the closing `quote`.
+fn quoted(
+    quote: char,
+    letters: &mut Peekable<Chars<'_>>,
+    word: &mut String,
+    lookup: Lookup<'_>,
+) -> Result<(), String> {
+    loop {
+        match letters.next().ok_or("a quote is not closed")? {
+            letter if letter == quote => return Ok(()),
+            letter if quote == '\'' => word.push(letter),
+            '\\' => word.push(letters.next_if(|next| "\"\\$`".contains(*next)).unwrap_or('\\')),
+            '$' => *word += &variable(letters, lookup)?,
+            '`' => return Err(no_shell('`')),
+            letter => word.push(letter),
+        }
+    }
+}
+
+/// Reads what follows a dollar sign, and returns the text that both stand for.
+fn variable(letters: &mut Peekable<Chars<'_>>, lookup: Lookup<'_>) -> Result<String, String> {
+    let has_braces = letters.next_if_eq(&'{').is_some();
+    match letters.peek() {
+        Some('(') => return Err(no_shell('(')),
+        Some(first) if begins_name(*first) => {}
+        _ if has_braces => return Err("only ${NAME} is expanded here".into()),
+        _ => return Ok("$".into()),
+    }
+    let name: String = std::iter::from_fn(|| letters.next_if(|next| is_in_name(*next))).collect();
+    if has_braces && letters.next() != Some('}') {
+        return Err("only ${NAME} is expanded here".into());
+    }
+    lookup(&name).ok_or_else(|| {
+        format!("the variable {name} is not set: export it, or put the text in single quotes")
+    })
+}
+
+fn no_shell(operator: char) -> String {
+    let advice = match operator {
+        '|' => "there are no pipes: write grep TEXT FILE, or run the first command alone",
+        '<' | '>' => "nothing is redirected, and a <placeholder> needs its value",
+        '`' | '(' => "the output of a command cannot be inserted: run it, and paste the result",
+        _ => "enter one command at a time",
+    };
+    format!("`{operator}` needs a shell, and {advice}. As text, it needs single quotes")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn words(line: &str) -> Result<Vec<String>, String> {
+        split(line, &|name| (name == "FLAGS").then(|| "-a  -b".into()))
+    }
+
+    #[test]
+    fn quotes_and_variables_work_as_in_a_shell() {
+        assert_eq!(
+            words(r#"a\ b 'c "$d' "e\"\n" '' x#y # z"#).unwrap(),
+            ["a b", "c \"$d", "e\"\\n", "", "x#y"]
+        );
+        assert_eq!(
+            words(r#"$FLAGS "${FLAGS}" A=$FLAGS $ $5"#).unwrap(),
+            ["-a", "-b", "-a  -b", "A=-a  -b", "$", "$5"]
+        );
+    }
+
+    #[test]
+    fn what_needs_a_shell_is_refused() {
+        for (line, cause) in [
+            ("get a|head", "no pipes"),
+            ("get a >file", "redirected"),
+            ("lease revoke <ID>", "placeholder"),
+            ("put a 1;get a", "one command at a time"),
+            ("put a \"$(date)\"", "cannot be inserted"),
+            ("put a pa$word", "the variable word is not set"),
+            ("put 'a", "not closed"),
+        ] {
+            assert!(words(line).unwrap_err().contains(cause), "{line}");
+        }
+    }
+}
