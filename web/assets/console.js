@@ -23,10 +23,11 @@ const views = new Map();
 /**
  * Draws a section, or tells it that it is shown again.
  * @param {{element: HTMLElement, section: string, serve: (port: MessagePort) => void,
- *   cluster?: string, user?: string, isBackup: boolean}} view
+ *   cluster?: string, user?: string, isBackup: boolean, isGuest: boolean}} view
  */
-export async function show({ element, section, serve, cluster, user, isBackup }) {
+export async function show({ element, section, serve, cluster, user, isBackup, isGuest }) {
   const { View } = await consoleModule();
+  if (!element.isConnected) return;
   const connect = () => {
     const { port1, port2 } = new MessageChannel();
     serve(port2);
@@ -34,7 +35,14 @@ export async function show({ element, section, serve, cluster, user, isBackup })
   };
   if (!views.has(element))
     views.set(element, new View(section, element, { connect, usageOfBackup }));
-  views.get(element).show(cluster, user, isBackup);
+  views.get(element).show(cluster, user, isBackup, isGuest);
+}
+
+/** Ends the sections whose elements the page has removed, at a logout. */
+export function closeRemoved() {
+  for (const [element, view] of views) {
+    if (!element.isConnected && views.delete(element)) view.free();
+  }
 }
 
 /**

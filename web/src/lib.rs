@@ -10,13 +10,16 @@ pub mod rules;
 
 mod browser;
 mod page;
+mod reactive;
 mod ui;
 
 /// Components and helpers that the Lab (`crates/lab`) and the console (`crates/console`) share.
 pub mod parts {
     pub use crate::browser::clipboard::copy;
+    pub use crate::browser::task::spawn_while;
     pub use crate::browser::time::{now_ms, sleep};
     pub use crate::browser::visit::prefers_reduced_motion;
+    pub use crate::reactive::follow;
     pub use crate::ui::move_focus_after_render;
     pub use crate::ui::{Diagram, LessonPanel, Lessons, Logo, NavLinks, Part, prose};
 }
@@ -73,8 +76,8 @@ async fn runs_member(address: &Address) -> bool {
 }
 
 /// Fills in the member and cluster names that the URL lacks. An invited member reuses the name with
-/// which this browser has joined before, or gets a new one. On a public hub, an unnamed cluster
-/// gets a random name.
+/// which this browser has joined before, or gets a new one, unless its user is to be asked. On a
+/// public hub, an unnamed cluster gets a random name.
 async fn complete_address(mut address: Address, source: Source) -> Address {
     if source == Source::UntrustedHub && browser::visit::parameter("cluster").is_none() {
         let random_name = || format!("c-{:.16}", browser::time::secret());
@@ -83,15 +86,11 @@ async fn complete_address(mut address: Address, source: Source) -> Address {
     }
     if address.join.is_some() && address.member.is_none() {
         let directories = browser::storage::list(&address.cluster).await.unwrap_or_default();
-        let name = rules::plan::joined(&address.initial, &directories);
-        let name = name.unwrap_or_else(|| {
-            let question = "Your name, which the other members see (letters a to z, and digits):";
-            let asks = browser::visit::parameter("ask");
-            let entered = asks.and_then(|_| window().prompt_with_message(question).ok()?);
-            rules::address::guest_name(&entered.unwrap_or_default(), &browser::time::secret())
-        });
-        browser::visit::add_parameter("member", &name);
-        address.member = Some(name);
+        let asks = browser::visit::parameter("ask").is_some();
+        let nameless = || (!asks).then(|| rules::name::of_guest("", &browser::time::secret()));
+        if let Some(name) = rules::plan::joined(&address.initial, &directories).or_else(nameless) {
+            address = ui::with_member(address, name);
+        }
     }
     address
 }

@@ -11,11 +11,11 @@ use api::auth::{
 use api::session::{Request, Response};
 use api::{Bytes, Error, Result, prefix_end, prefix_range};
 use futures_util::future::try_join_all;
-use kvorum_web::rules::bytes::readable_key;
+use kvorum_web::parts::follow;
+use kvorum_web::rules::bytes::with_signs;
 use kvorum_web::rules::link;
 use kvorum_web::rules::section::keys_address;
 use leptos::prelude::*;
-use wasm_bindgen_futures::spawn_local;
 use web_sys::SubmitEvent;
 
 use crate::action::{Actions, Outcome};
@@ -73,7 +73,7 @@ async fn read(page: PageHandle, own: Option<String>, filter: &str) -> Result<Dir
 
 /// The keys of a permission in words, and the address at which they are shown.
 fn describe(Permission { key, range_end, .. }: &Permission) -> (String, Option<String>) {
-    let [name, end] = [key, range_end].map(|key| readable_key(key).text);
+    let [name, end] = [key, range_end].map(|key| with_signs(key));
     match (&**key, &**range_end) {
         ([] | [0], [0]) => ("all keys".into(), Some(keys_address(b"", b""))),
         (_, []) => (format!("the key {name}"), Some(link::to(key, None))),
@@ -83,6 +83,11 @@ fn describe(Permission { key, range_end, .. }: &Permission) -> (String, Option<S
         (_, [0]) => (format!("all keys from {name} on"), None),
         _ => (format!("the keys from {name} to before {end}"), None),
     }
+}
+
+/// The name of a user or a role, with signs for what would be invisible.
+fn shown(name: &str) -> String {
+    with_signs(name.as_bytes())
 }
 
 /// The state of the section. Copies share it.
@@ -131,11 +136,19 @@ pub(crate) fn Access(page: PageHandle) -> impl IntoView {
     let state = State { page, actions: Actions::new(page), directory: RwSignal::default() };
     let (directory, filter) = (state.directory, RwSignal::new(String::new()));
     let (error, reads) = (RwSignal::new(Some("Reading…".to_owned())), StoredValue::new(0));
+    // Other clients, such as the terminal, change users too. Each change has a new auth revision.
+    let seen = RwSignal::new(None);
+    let changed = Memo::new(move |_| seen.get());
+    page.poll(async move || {
+        let status = page.call::<AuthStatusResponse>(AuthStatusRequest {}).await.ok();
+        seen.set(status.map(|status| (status.enabled, status.auth_revision)));
+    });
     Effect::new(move |_| {
         state.actions.ended.track();
+        follow(changed);
         let (own, filter, number) = (page.subject.get().user, filter.get(), reads.get_value() + 1);
         reads.set_value(number);
-        spawn_local(async move {
+        page.spawn(async move {
             let found = read(page, own, &filter).await;
             if reads.get_value() == number {
                 error.set(found.as_ref().err().map(explain));
@@ -210,18 +223,21 @@ fn user_row(state: State, (name, roles): (String, Vec<String>)) -> impl IntoView
     let role = |role: String| {
         let whose = format!("{role} from {name}");
         let request = AuthUserRevokeRoleRequest { name: name.clone(), role: role.clone() };
-        let revoke =
-            move || state.change(vec![request.clone().into()], "The role is revoked.".into());
-        view! { <li>{role} {state.button("Revoke", whose, revoke)}</li> }
+        let consequences =
+            format!("{} loses what the role {} permits.", shown(&name), shown(&role));
+        let revoke = move || {
+            state.ask(consequences.clone(), "Revoke the role".into(), request.clone().into())
+        };
+        view! { <li>{shown(&role)} {state.button("Revoke", whose, revoke)}</li> }
     };
     let request = AuthUserDeleteRequest { name: name.clone() };
     let delete = move || {
-        let consequences = format!("{} cannot log in any more.", request.name);
+        let consequences = format!("{} cannot log in any more.", shown(&request.name));
         state.ask(consequences, "Delete the user".into(), request.clone().into());
     };
     view! {
         <li data-user=name.clone()>
-            <strong>{name.clone()}</strong>
+            <strong>{shown(&name)}</strong>
             {state.button("Delete", format!("the user {name}"), delete)}
             <ul>{roles.into_iter().map(role).collect_view()}</ul>
         </li>
@@ -234,20 +250,22 @@ fn role_row(state: State, (name, permissions): (String, Vec<Permission>)) -> imp
         let right = RIGHTS.get(permission.perm_type as usize).copied();
         let Permission { key, range_end, .. } = permission;
         let request = AuthRoleRevokePermissionRequest { role: name.clone(), key, range_end };
-        let revoke =
-            move || state.change(vec![request.clone().into()], "The permission is revoked.".into());
+        let consequences = format!("The role {} no longer permits {keys}.", shown(&name));
+        let revoke = move || {
+            state.ask(consequences.clone(), "Revoke the permission".into(), request.clone().into());
+        };
         let button =
             (name != ROOT).then(|| state.button("Revoke", format!("{keys} from {name}"), revoke));
         view! { <li><span>{right} " " <a href=address>{keys}</a></span> {button}</li> }
     };
     let request = AuthRoleDeleteRequest { role: name.clone() };
     let delete = move || {
-        let consequences = format!("All users lose the role {}.", request.role);
+        let consequences = format!("All users lose the role {}.", shown(&request.role));
         state.ask(consequences, "Delete the role".into(), request.clone().into());
     };
     view! {
         <li data-access-role=name.clone()>
-            <strong>{name.clone()}</strong>
+            <strong>{shown(&name)}</strong>
             {state.button("Delete", format!("the role {name}"), delete)}
             <ul>{permissions.into_iter().map(permission).collect_view()}</ul>
         </li>

@@ -4,10 +4,9 @@ use std::pin::Pin;
 use std::rc::Rc;
 
 use api::{Code, Result};
-use kvorum_web::parts::move_focus_after_render;
+use kvorum_web::parts::{follow, move_focus_after_render};
 use kvorum_web::rules::progress::Progress;
 use leptos::prelude::*;
-use wasm_bindgen_futures::spawn_local;
 
 use crate::page::{PageHandle, explain};
 
@@ -16,6 +15,7 @@ type Work = Rc<dyn Fn() -> Pin<Box<dyn Future<Output = Result<String>>>>>;
 /// The change that waits for its confirmation, and the outcome of the last one.
 #[derive(Clone, Copy)]
 pub(crate) struct Actions {
+    page: PageHandle,
     /// The consequences, the label of the button, and the work.
     asked: RwSignal<Option<(String, String, Work)>, LocalStorage>,
     progress: RwSignal<Progress>,
@@ -26,14 +26,14 @@ pub(crate) struct Actions {
 impl Actions {
     pub(crate) fn new(page: PageHandle) -> Self {
         let (asked, progress) = (RwSignal::new_local(None), RwSignal::new(Progress::Idle));
-        // Questions and outcomes are not shown to the next user.
+        // A question or a refusal from before the login does not hold after it.
         let user = Memo::new(move |_| page.subject.get().user);
         Effect::new(move |_| {
-            user.track();
+            follow(user);
             asked.set(None);
             progress.set(Progress::Idle);
         });
-        Self { asked, progress, ended: Trigger::new() }
+        Self { page, asked, progress, ended: Trigger::new() }
     }
 
     /// Asks before `work` runs. That returns the text of its success.
@@ -56,7 +56,7 @@ impl Actions {
         }
         self.asked.set(None);
         self.progress.set(Progress::Busy("Waiting for the cluster…".into()));
-        spawn_local(async move {
+        self.page.spawn(async move {
             self.progress.set(match work.await {
                 Ok(text) => Progress::Done(text),
                 Err(error @ api::Error::Unhealthy) => Progress::Failed(format!(

@@ -18,16 +18,20 @@ mod qr;
 mod space;
 mod viewer;
 
-use leptos::mount::mount_to;
+use leptos::mount::{UnmountHandle, mount_to};
 use leptos::prelude::*;
+use leptos::tachys::view::any_view::AnyViewState;
 use wasm_bindgen::prelude::*;
 use web_sys::HtmlElement;
 
 use crate::page::{Host, PageHandle, Subject};
 
-/// A section in an element of the page. It stays there for as long as the page is open.
+/// A section in an element of the page. It ends when it is freed.
 #[wasm_bindgen]
-pub struct View(PageHandle);
+pub struct View {
+    page: PageHandle,
+    _mounted: UnmountHandle<AnyViewState>,
+}
 
 #[wasm_bindgen]
 impl View {
@@ -41,12 +45,23 @@ impl View {
             "space" => view! { <space::Space page/> }.into_any(),
             _ => view! { <access::Access page/> }.into_any(),
         };
-        mount_to(element, view).forget();
-        Self(page)
+        Self { page, _mounted: mount_to(element, view) }
     }
 
     /// Tells the section that it is shown again, or that its cluster or its user has changed.
-    pub fn show(&self, cluster: Option<String>, user: Option<String>, is_backup: bool) {
-        self.0.subject.set(Subject { cluster, user, is_backup });
+    pub fn show(
+        &self,
+        cluster: Option<String>,
+        user: Option<String>,
+        is_backup: bool,
+        is_guest: bool,
+    ) {
+        self.page.subject.set(Subject { cluster, user, is_backup, is_guest });
+    }
+}
+
+impl Drop for View {
+    fn drop(&mut self) {
+        self.page.close();
     }
 }

@@ -9,7 +9,7 @@ use api::session::{Request, Response};
 use api::{Error, Result};
 use futures_util::future::{Either, select};
 use js_sys::Promise;
-use kvorum_web::parts::sleep;
+use kvorum_web::parts::{sleep, spawn_while};
 use leptos::prelude::*;
 use port::Connection;
 use wasm_bindgen::prelude::*;
@@ -17,6 +17,12 @@ use web_sys::{HtmlElement, MessagePort};
 
 /// The time in which the page renews a token that has ended.
 const RENEWAL_MS: u32 = 700;
+
+/// The steps in which a timeout is counted.
+const TICK_MS: u32 = 250;
+
+/// How often a visible section looks for changes by other clients.
+const POLL_INTERVAL_MS: u32 = 1000;
 
 #[wasm_bindgen]
 extern "C" {
@@ -43,6 +49,8 @@ pub(crate) struct Subject {
     pub(crate) cluster: Option<String>,
     pub(crate) user: Option<String>,
     pub(crate) is_backup: bool,
+    /// Whether the user has come by an invitation, and does not run the cluster.
+    pub(crate) is_guest: bool,
 }
 
 /// A section's handle to the page. Copies share the same state.
@@ -63,6 +71,28 @@ impl PageHandle {
             host: StoredValue::new_local(host),
             element: StoredValue::new_local(element),
         }
+    }
+
+    /// Ends the section's tasks and its session.
+    pub(crate) fn close(self) {
+        drop((self.connection.into_inner(), self.element.into_inner(), self.host.into_inner()));
+    }
+
+    /// Runs a task that ends with the section.
+    pub(crate) fn spawn(self, task: impl Future<Output = ()> + 'static) {
+        spawn_while(move || !self.connection.is_disposed(), Box::pin(task));
+    }
+
+    /// Repeats `look` while the section is visible.
+    pub(crate) fn poll(self, look: impl AsyncFn() + 'static) {
+        self.spawn(async move {
+            loop {
+                sleep(POLL_INTERVAL_MS).await;
+                if self.is_visible() {
+                    look().await;
+                }
+            }
+        });
     }
 
     pub(crate) fn is_visible(self) -> bool {
@@ -100,9 +130,14 @@ pub(crate) fn now() -> Duration {
     Duration::from_secs_f64(performance_now() / 1000.0)
 }
 
-/// Gives up on a call after this time.
+/// Gives up on a call after this time. A stall of the page counts as one tick, however long it is.
 pub(crate) async fn with_timeout<T>(ms: u32, call: impl Future<Output = Result<T>>) -> Result<T> {
-    match select(pin!(call), pin!(sleep(ms))).await {
+    let timeout = async {
+        for _ in 0..ms.div_ceil(TICK_MS) {
+            sleep(TICK_MS).await;
+        }
+    };
+    match select(pin!(call), pin!(timeout)).await {
         Either::Left((result, _)) => result,
         Either::Right(_) => Err(Error::Timeout),
     }

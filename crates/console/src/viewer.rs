@@ -1,11 +1,12 @@
 //! Answers the page's reads from a backup, as a member would. It runs in a Worker
 //! (`web/assets/viewer.js`), because only there can a file be read synchronously.
 
-use api::kv::{RangeRequest, ResponseHeader};
+use api::kv::{KeyValue, RangeRequest, ResponseHeader};
 use api::session::{Answer, ClientMessage, RangePartResponse, Request, Response, ServerMessage};
-use api::watch::{WatchRequest, WatchResponse};
+use api::watch::{Event, EventType, FilterType, WatchCreateRequest, WatchRequest, WatchResponse};
 use api::{Error, Message};
 use backup::{Catalog, Import, Scan};
+use kvorum_web::rules::deletions::DELETIONS_MAX;
 use kvorum_web::rules::text;
 use paging::key_after;
 use port::SyncFile;
@@ -84,16 +85,42 @@ impl Viewer {
             ClientMessage::Request(call) => {
                 ServerMessage::Response(Answer { id: call.id, result: self.serve(call.request) })
             }
-            // Nothing ever changes, so a watch is only confirmed.
-            ClientMessage::Watch(call) => {
-                let WatchRequest::Create(create) = call.request else { return None };
-                let header = ResponseHeader { revision: self.catalog.revision, ..<_>::default() };
-                let (watch_id, created) = (create.watch_id, true);
-                ServerMessage::Watch(WatchResponse { header, watch_id, created, ..<_>::default() })
-            }
+            ClientMessage::Watch(call) => ServerMessage::Watch(match call.request {
+                WatchRequest::Create(create) => self.watch(&create),
+                WatchRequest::Progress(_) => self.progress(),
+                _ => return None,
+            }),
             _ => return None,
         };
         Some(message.encode_to_vec())
+    }
+
+    /// Confirms a watch. Nothing ever changes, so the only events are those of a watch that asks for
+    /// past deletions.
+    fn watch(&self, create: &WatchCreateRequest) -> WatchResponse {
+        let mut response =
+            WatchResponse { watch_id: create.watch_id, created: true, ..self.progress() };
+        if !create.has_filter(FilterType::NoPut) {
+            return response;
+        } else if create.start_revision < self.catalog.compact_revision {
+            (response.canceled, response.compact_revision) = (true, self.catalog.compact_revision);
+            return response;
+        }
+        let all = self.catalog.deletions(&create.key, &create.range_end, create.start_revision);
+        let event = |&(mod_revision, key): &(i64, &[u8])| Event {
+            kind: EventType::Delete as i32,
+            kv: KeyValue { key: key.to_vec().into(), mod_revision, ..<_>::default() },
+            prev_kv: None,
+        };
+        // One more than the page keeps tells it that some are missing.
+        response.events =
+            all[all.len().saturating_sub(DELETIONS_MAX + 1)..].iter().map(event).collect();
+        response
+    }
+
+    fn progress(&self) -> WatchResponse {
+        let header = ResponseHeader { revision: self.catalog.revision, ..<_>::default() };
+        WatchResponse { header, watch_id: -1, ..<_>::default() }
     }
 
     fn serve(&mut self, request: Request) -> api::Result<Response> {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use api::Bytes;
 use api::frame::{Frame, PeerBody};
 use api::kv::{DeleteRangeRequest, PutRequest, RangeRequest};
-use api::report::{self, MessageKind};
+use api::report::{self, EntryReport, MessageKind};
 use api::session::{Answer, Call, ClientMessage, Request, ServerMessage};
 use kvorum_web::rules::scene::{Fault, FaultKind, Log, Member, Message, ProcessState, Role};
 use node::testing;
@@ -292,7 +292,7 @@ impl World {
                 name: name.into(),
                 process_state: ProcessState::Down,
                 term: known.member.term,
-                log: Log { last, synced: last, terms: terms(&detail.entries), ..Log::default() },
+                log: Log { last, synced: last, entries: drawn(&detail.entries), ..Log::default() },
                 ..Member::default()
             };
             return MemberSample { member, detail };
@@ -333,7 +333,7 @@ impl World {
                 synced: self.cluster.durable_index(name).min(view.last),
                 committed: view.committed,
                 applied: view.applied,
-                terms: terms(&entries),
+                entries: drawn(&entries),
             },
         };
         MemberSample {
@@ -343,8 +343,19 @@ impl World {
     }
 }
 
-fn terms(entries: &[Entry]) -> Vec<u64> {
-    entries.iter().map(|entry| entry.term).collect()
+/// The entries as the diagram shows them.
+fn drawn(entries: &[Entry]) -> Vec<EntryReport> {
+    let mut term_before = None;
+    let entry = |&Entry { index, term, ref text }: &Entry| {
+        let begins_term = term_before.replace(term) != Some(term);
+        let command = match text.split_once('=') {
+            Some((key, _)) => format!("put {key}"),
+            None if text.is_empty() => if begins_term { "new leader" } else { "setup" }.into(),
+            None => text.clone(),
+        };
+        EntryReport { index, term, command }
+    };
+    entries.iter().map(entry).collect()
 }
 
 /// The kind as which a frame is drawn: that of its most important raft message.

@@ -31,6 +31,13 @@ impl Download {
         Ok(())
     }
 
+    pub(crate) fn push_bytes(&self, bytes: &[u8]) -> Result<(), String> {
+        let part = Blob::new_with_u8_array_sequence(&Array::of1(&Uint8Array::from(bytes)));
+        let part = part.map_err(|e| js::error_text(&e))?;
+        self.parts.push(&part);
+        Ok(())
+    }
+
     pub(crate) fn save(self, name: &str) -> Result<(), String> {
         let save = || -> Result<(), JsValue> {
             let blob = Blob::new_with_blob_sequence(&self.parts)?;

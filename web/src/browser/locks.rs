@@ -8,7 +8,7 @@ use js_sys::{Array, Function, Promise, Reflect};
 use leptos::prelude::window;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
-use web_sys::AbortSignal;
+use web_sys::{AbortController, AbortSignal};
 
 use super::{js, time};
 
@@ -35,26 +35,30 @@ fn method(object: &JsValue, name: &str) -> Result<Function, JsValue> {
 }
 
 /// Acquires a lock, or returns `None` if another page still holds it after `wait_ms`. The request
-/// is made immediately, not on the first poll. A busy browser may time out even though the lock is
-/// free; the request is then retried.
+/// is made immediately, not on the first poll.
 pub(crate) fn acquire(name: &str, wait_ms: u32) -> impl Future<Output = Option<LockGuard>> + use<> {
     let name = name.to_owned();
-    let mut pending = request(&name, wait_ms);
+    let requested = AbortController::new()
+        .and_then(|controller| Ok((request(&name, &controller.signal())?, controller)));
     async move {
+        let (granted, controller) = requested.ok()?;
+        // On a busy page the timer can fire before a grant that is on its way. So the request is
+        // withdrawn only if the browser says that it waits behind a holder.
         loop {
-            if let Ok(release) = JsFuture::from(pending.ok()?).await {
-                return Some(LockGuard { release: release.dyn_into().ok()? });
+            let first = Promise::race(&Array::of2(&granted, &time::after(wait_ms)));
+            if JsFuture::from(first).await.ok()?.is_function() {
+                break;
+            } else if names("pending").await.ok()?.contains(&name) {
+                controller.abort();
+                break;
             }
-            if names("held").await.ok()?.contains(&name) {
-                return None;
-            }
-            pending = request(&name, wait_ms);
         }
+        Some(LockGuard { release: JsFuture::from(granted).await.ok()?.dyn_into().ok()? })
     }
 }
 
 /// Requests a lock. The promise resolves to the function that releases it.
-fn request(name: &str, wait_ms: u32) -> Result<Promise, JsValue> {
+fn request(name: &str, signal: &AbortSignal) -> Result<Promise, JsValue> {
     let locks = manager()?;
     let mut on_granted = None;
     let granted = Promise::new(&mut |resolve: Function, _| {
@@ -66,8 +70,7 @@ fn request(name: &str, wait_ms: u32) -> Result<Promise, JsValue> {
         }));
     });
     let callback = on_granted.ok_or("the executor runs synchronously")?;
-    let timeout = AbortSignal::timeout_with_u32(wait_ms);
-    let options = js::object(&[("signal", timeout.into())]);
+    let options = js::object(&[("signal", signal.into())]);
     // `settled` rejects if the request fails. After a success it resolves only on release, so
     // `granted` wins the race.
     let settled = method(&locks, "request")?.call3(&locks, &name.into(), &options, &callback)?;

@@ -14,6 +14,7 @@ pub(crate) mod script;
 pub(crate) mod shared;
 pub(crate) mod socket;
 pub(crate) mod storage;
+pub(crate) mod task;
 pub(crate) mod text;
 pub(crate) mod time;
 pub(crate) mod visit;

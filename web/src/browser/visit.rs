@@ -8,9 +8,16 @@ use super::js;
 /// Whether the page was loaded by the back or forward button (and not restored from the
 /// back/forward cache).
 pub(crate) fn is_history_navigation() -> bool {
-    let entries = window().performance().map(|p| p.get_entries_by_type("navigation"));
-    let kind = entries.and_then(|entries| js::get_string(&entries.get(0), "type"));
-    kind.as_deref() == Some("back_forward")
+    navigation_type().as_deref() == Some("back_forward")
+}
+
+/// Whether the page was loaded by a reload.
+pub(crate) fn is_reload() -> bool {
+    navigation_type().as_deref() == Some("reload")
+}
+
+fn navigation_type() -> Option<String> {
+    js::get_string(&window().performance()?.get_entries_by_type("navigation").get(0), "type")
 }
 
 /// Adds `name=value` to the page's URL, without a reload.

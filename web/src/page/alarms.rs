@@ -37,6 +37,11 @@ impl Alarms {
     /// Reads the alarms regularly, as long as the page is open.
     pub(super) fn watch(self) {
         Effect::new(move |_| {
+            self.connection.login.number.track();
+            self.raised.set(Vec::new());
+            self.lines.set(Vec::new());
+        });
+        Effect::new(move |_| {
             self.connection.reroutes.track();
             self.connection.has_leader.track();
             spawn_local(self.refresh());

@@ -3,38 +3,62 @@
 
 use leptos::prelude::*;
 
-use super::Page;
-use crate::browser::channel::TabMessage;
+use super::alarms::Alarms;
+use super::hosting::Hosting;
+use crate::browser::channel::{Channel, TabMessage};
 use crate::browser::worker::ToWorker;
 use crate::browser::{script, storage};
+use crate::rules::address::Address;
 
-impl Page {
-    fn folder_storage_key(self) -> String {
-        format!("kvorum/{}/archive", self.address().cluster)
+/// The folder into which this browser's members archive. Copies share the same state.
+#[derive(Clone, Copy)]
+pub(crate) struct ArchiveFolder {
+    /// The folder's name; empty if there is none.
+    pub(crate) name: RwSignal<String>,
+    address: StoredValue<Address>,
+    hosting: Hosting,
+    alarms: Alarms,
+    channel: StoredValue<Option<Channel>, LocalStorage>,
+}
+
+impl ArchiveFolder {
+    pub(super) fn new(
+        address: StoredValue<Address>,
+        hosting: Hosting,
+        alarms: Alarms,
+        channel: StoredValue<Option<Channel>, LocalStorage>,
+    ) -> Self {
+        Self { name: RwSignal::default(), address, hosting, alarms, channel }
+    }
+
+    fn storage_key(self) -> String {
+        format!("kvorum/{}/archive", self.address.read_value().cluster)
     }
 
     /// Calls `choose`, `allow` or `forget` of `folder.js`, and notifies all members in this
     /// browser.
-    pub(crate) async fn change_folder(self, function: &str) -> Result<(), String> {
-        let cluster = self.address().cluster.into();
+    pub(crate) async fn change(self, function: &str) -> Result<(), String> {
+        let cluster = self.address.get_value().cluster.into();
         if let Some(name) = script::call(script::FOLDER, function, cluster).await?.as_string() {
-            storage::set_local(&self.folder_storage_key(), &name);
-            self.broadcast(&TabMessage::Archive);
-            self.folder_changed();
+            storage::set_local(&self.storage_key(), &name);
+            if let Some(channel) = &*self.channel.read_value() {
+                channel.send(&TabMessage::Archive);
+            }
+            self.reload();
         }
         Ok(())
     }
 
-    pub(super) fn is_archiving(self) -> bool {
-        !self.archive_folder.with_untracked(String::is_empty)
+    pub(super) fn is_chosen(self) -> bool {
+        !self.name.with_untracked(String::is_empty)
     }
 
     /// Loads the chosen folder from local storage, and updates the members of this page.
-    pub(super) fn folder_changed(self) {
-        self.archive_folder.set(storage::get_local(&self.folder_storage_key()).unwrap_or_default());
+    pub(super) fn reload(self) {
+        self.name.set(storage::get_local(&self.storage_key()).unwrap_or_default());
         self.alarms.lines.set(Vec::new());
-        for name in self.hosting.lifecycles.get_untracked().keys() {
-            self.send_to_worker(name, &ToWorker::Archive(self.is_archiving()));
+        for name in self.hosting.hosted() {
+            self.hosting.send_to_worker(&name, &ToWorker::Archive(self.is_chosen()));
         }
     }
 }

@@ -129,7 +129,8 @@ impl Branch {
         let page = self.page;
         page.start_branch(MEMBER, backup, !in_files);
         while !page.connection.has_leader.get_untracked() {
-            let (lifecycle, card) = untrack(|| (page.lifecycle(MEMBER), page.card(MEMBER)));
+            let (lifecycle, card) =
+                untrack(|| (page.roster.lifecycle(MEMBER), page.roster.card(MEMBER)));
             if !lifecycle.is_some_and(|lifecycle| lifecycle.is_starting() || lifecycle.runs()) {
                 page.release_member(MEMBER);
                 let why = card.note.unwrap_or(card.text);
@@ -138,7 +139,7 @@ impl Branch {
             time::sleep(START_POLL_MS).await;
         }
         // A member that is behind the copied revision has started empty: its files are gone.
-        if untrack(|| page.revision()) < Some(self.record.get_untracked().revision) {
+        if untrack(|| page.roster.revision()) < Some(self.record.get_untracked().revision) {
             return Err(MISSING_BRANCH.into());
         }
         self.is_open.set(true);
@@ -154,9 +155,9 @@ impl Branch {
         self.changes.set(Changes::default());
         let Record { revision, sent, .. } = self.record.get_untracked();
         let create = WatchCreateRequest { prev_kv: true, ..Scope::default().watch(revision + 1) };
-        self.watch.set_value(Some(self.page.connection.watch(create, move |response| {
+        self.watch.set_value(self.page.connection.watch(create, move |response| {
             self.changes.update(|changes| changes.add(&response.events, &sent));
-        })));
+        }));
     }
 
     /// Reverts one change in the branch.
@@ -223,7 +224,7 @@ impl Branch {
             if self.start(Some(&backup), true).await.is_err() {
                 self.start(Some(&backup), false).await?;
             }
-            if untrack(|| self.page.in_memory()).is_some() {
+            if untrack(|| self.page.roster.in_memory()).is_some() {
                 return Err("This browser cannot store the branch. It stays in memory.".into());
             }
             self.is_saved.set(true);
@@ -262,6 +263,16 @@ impl Branch {
             self.origin.connection.navigate("?");
             Ok(String::new())
         });
+    }
+
+    /// Closes the branch when the login that has copied it ends. One that was kept stays stored.
+    pub(crate) fn close(self) {
+        self.page.connection.end_login();
+        self.page.release_member(MEMBER);
+        self.is_open.set(false);
+        self.changes.set(Changes::default());
+        // This fails only if the page is being closed.
+        let _ = window().location().replace("?");
     }
 
     fn save_record(self) {

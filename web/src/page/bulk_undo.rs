@@ -7,7 +7,6 @@ use api::Error;
 use api::kv::{KeyValue, RangeRequest, ResponseOp, TxnRequest, TxnResponse};
 use api::session::{Request, Response};
 use leptos::prelude::*;
-use wasm_bindgen_futures::spawn_local;
 
 use super::connection::unexpected_response;
 use super::pager::RangePager;
@@ -21,8 +20,21 @@ use crate::rules::undo::{self, Step};
 pub(crate) enum BulkChange {
     /// The keys with a prefix were deleted, at a revision.
     Deleted(String, i64),
-    /// Keys were put, at these revisions.
-    Put(BTreeSet<i64>),
+    /// The keys of a file with this name were put, at these revisions.
+    Put(String, BTreeSet<i64>),
+}
+
+impl BulkChange {
+    /// The change in words, to follow "Undo".
+    pub(crate) fn describe(&self) -> String {
+        match self {
+            Self::Deleted(prefix, _) => {
+                let scope = Scope { prefix: prefix.clone(), ..Scope::default() };
+                format!("deleting {}", scope.describe_keys())
+            }
+            Self::Put(file, _) => format!("the import of {}", text::short(file)),
+        }
+    }
 }
 
 /// The last change, which can be undone. Copies share the same state.
@@ -54,7 +66,7 @@ impl BulkUndo {
 
     /// Records the revision of an import transaction. If the transaction was a retry and found its
     /// keys already written, records their `mod_revision`s instead.
-    pub(crate) fn remember_puts(self, answer: &TxnResponse) {
+    pub(crate) fn remember_puts(self, file: String, answer: &TxnResponse) {
         let found = answer.responses.iter().filter_map(|response| match response {
             ResponseOp::Range(found) => found.kvs.first().map(|kv| kv.mod_revision),
             _ => None,
@@ -62,11 +74,11 @@ impl BulkUndo {
         let done = answer.succeeded.then_some(answer.header.revision);
         self.change.update(|change| {
             let mut revisions = match change.take() {
-                Some(BulkChange::Put(revisions)) => revisions,
+                Some(BulkChange::Put(_, revisions)) => revisions,
                 _ => BTreeSet::new(),
             };
             revisions.extend(found.chain(done));
-            *change = Some(BulkChange::Put(revisions));
+            *change = Some(BulkChange::Put(file, revisions));
         });
     }
 
@@ -82,7 +94,11 @@ impl BulkUndo {
             self.change.set(None);
             Ok(describe_counts(count))
         };
-        spawn_local(progress::run(self.progress, "Reading the old values…", Box::pin(action)));
+        self.connection.spawn(progress::run(
+            self.progress,
+            "Reading the old values…",
+            Box::pin(action),
+        ));
     }
 
     async fn revert(self, change: &BulkChange) -> Result<Counts, Error> {
@@ -96,7 +112,7 @@ impl BulkUndo {
                 };
                 RangeRequest { keys_only: false, ..scope.range(0) }
             }
-            BulkChange::Put(revisions) => RangeRequest {
+            BulkChange::Put(_, revisions) => RangeRequest {
                 min_mod_revision: revisions.first().copied().unwrap_or_default(),
                 max_mod_revision: revisions.last().copied().unwrap_or_default(),
                 ..Scope::default().range(0)
@@ -106,7 +122,7 @@ impl BulkUndo {
         while let Some(part) = pager.next().await? {
             let mut steps = match change {
                 BulkChange::Deleted(..) => part.kvs.into_iter().map(Step::restore).collect(),
-                BulkChange::Put(revisions) => self.steps_for_puts(part.kvs, revisions).await?,
+                BulkChange::Put(_, revisions) => self.steps_for_puts(part.kvs, revisions).await?,
             };
             while !steps.is_empty() {
                 self.apply_steps(undo::next(&mut steps), &mut count).await?;

@@ -4,39 +4,40 @@ use api::Error;
 use api::kv::{CompactionRequest, RangeRequest};
 use api::session::Request;
 use leptos::prelude::*;
-use wasm_bindgen_futures::spawn_local;
 
-use super::{Page, progress};
+use super::alarms::Alarms;
+use super::{Connection, progress};
 use crate::rules::compact;
 use crate::rules::progress::Progress;
 
 /// A compaction at the newest revision. Copies share the same state.
 #[derive(Clone, Copy)]
 pub(crate) struct Compact {
-    page: Page,
+    connection: Connection,
+    alarms: Alarms,
     pub(crate) progress: RwSignal<Progress>,
 }
 
 impl Compact {
-    pub(crate) fn new(page: Page) -> Self {
-        Self { page, progress: RwSignal::default() }
+    pub(crate) fn new(connection: Connection, alarms: Alarms) -> Self {
+        Self { connection, alarms, progress: RwSignal::default() }
     }
 
     pub(crate) fn start(self) {
-        spawn_local(progress::run(self.progress, "Compacting…", Box::pin(self.run())));
+        self.connection.spawn(progress::run(self.progress, "Compacting…", Box::pin(self.run())));
     }
 
     async fn run(self) -> Result<String, String> {
         // Read an arbitrary key, only to get the newest revision from the response header.
         let probe = RangeRequest { key: [0].as_slice().into(), ..RangeRequest::default() };
-        let newest = self.page.connection.request(&Request::Range(probe)).await.result;
+        let newest = self.connection.request(&Request::Range(probe)).await.result;
         let revision = newest.map_err(|error| format!("Compact: {}", error.text()))?;
         let revision = revision.header().revision;
         let mut result = self.compact(revision).await;
         if compact::is_unknown(result.as_ref().copied()) {
             result = self.compact(revision).await;
         }
-        self.page.alarms.refresh().await;
+        self.alarms.refresh().await;
         compact::text(revision, result.as_ref().copied())
     }
 
@@ -44,6 +45,6 @@ impl Compact {
     /// `etcdctl compact --physical` does.
     async fn compact(self, revision: i64) -> Result<(), Error> {
         let request = CompactionRequest { revision, physical: true };
-        self.page.connection.request(&Request::Compact(request)).await.result.map(drop)
+        self.connection.request(&Request::Compact(request)).await.result.map(drop)
     }
 }

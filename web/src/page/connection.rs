@@ -18,15 +18,19 @@ use wasm_bindgen::JsValue;
 use wasm_bindgen_futures::JsFuture;
 
 use super::login::Login;
-use crate::browser::time;
+use crate::browser::{task, time};
+use crate::rules::clock::Clock;
 use crate::rules::notice::Notice;
 use crate::rules::outcome::Answered;
 use crate::rules::request_kind;
 use crate::rules::route::Route;
 
 /// The default timeouts. `total` is a little longer than etcd's request timeout, so that the
-/// member's own error arrives first. `wait` (for a reachable member) covers a member's restart.
+/// member's own error arrives first. `connect` (for a reachable member) covers a member's restart.
 pub(crate) const TIMEOUTS: Timeouts = Timeouts { total: 10_000, connect: 1500 };
+
+/// How long an answer may take that does not come through a relay.
+const LOCAL_TIMEOUT_MS: u64 = 120_000;
 
 pub(crate) struct Answer {
     pub(crate) result: Result<Response, Error>,
@@ -38,16 +42,37 @@ type OnAnswer = Box<dyn FnOnce(Answer)>;
 type OnWatch = Rc<dyn Fn(WatchResponse)>;
 type OnStream = Rc<dyn Fn(Result<WatchResponse, Error>)>;
 
+/// A call in flight.
+struct PendingCall {
+    sent_ms: f64,
+    /// The kind that lessons count.
+    kind: &'static str,
+    /// Whether the call ends with the login.
+    is_of_login: bool,
+    on_answer: OnAnswer,
+}
+
 /// The requests, watches and streams in flight.
 #[derive(Default)]
 struct Requests {
     client: Client,
     route: Option<Route>,
-    /// The pending calls: the start time, the kind that lessons count, and the callback.
-    calls: LiteMap<CallId, (f64, &'static str, OnAnswer)>,
+    calls: LiteMap<CallId, PendingCall>,
     watches: LiteMap<WatchId, OnWatch>,
     streams: LiteMap<StreamId, OnStream>,
     timer: Option<TimeoutHandle>,
+    clock: Clock,
+}
+
+impl Requests {
+    fn now(&mut self) -> u64 {
+        self.clock.read(now(), self.client.wake_at())
+    }
+
+    fn handle(&mut self, input: Input<'_>) {
+        let now = self.now();
+        self.client.handle(now, input);
+    }
 }
 
 /// The way by which a connection's messages travel, and what is known about its other end.
@@ -60,6 +85,12 @@ pub(super) trait Carrier {
     /// Runs after the caller has handled its answer.
     fn settle(&self) {}
 
+    /// The name of the cluster or the backup, for the names of files.
+    fn name(&self) -> String;
+
+    /// The cluster or the backup in words, such as `the cluster “default”`.
+    fn describe(&self) -> String;
+
     /// The name of the member with this raft id.
     fn member_name(&self, id: u64) -> String;
 
@@ -69,8 +100,11 @@ pub(super) trait Carrier {
     }
 }
 
-/// A client of a cluster. It is all that the sections know of the page, except *Cluster* and
-/// *Data*. Copies share the same state.
+/// A client of a cluster. It is all that most sections know of the page. Copies share the same
+/// state.
+///
+/// Sections get a handle that is [tied to the current login](Self::of_login). When that ends, so do
+/// the handle's calls, watches, tasks and timers, without a callback, and it starts no new ones.
 #[derive(Clone, Copy)]
 pub(crate) struct Connection {
     requests: StoredValue<Requests, LocalStorage>,
@@ -86,6 +120,8 @@ pub(crate) struct Connection {
     /// The etcdctl command that is equivalent to the user's last action, without `etcdctl`.
     pub(crate) command: RwSignal<String>,
     pub(crate) login: Login,
+    /// The number of the login to which this handle is tied, if any.
+    tied_to: Option<u32>,
 }
 
 impl Connection {
@@ -100,7 +136,49 @@ impl Connection {
             reroutes: RwSignal::default(),
             command: RwSignal::default(),
             login: Login::default(),
+            tied_to: None,
         }
+    }
+
+    /// A handle that ends with the current login.
+    pub(crate) fn of_login(self) -> Self {
+        Self { tied_to: Some(self.login.number.get_untracked()), ..self }
+    }
+
+    /// Whether the login to which this handle is tied has ended.
+    pub(crate) fn has_ended(self) -> bool {
+        self.tied_to.is_some_and(|number| number != self.login.number.get_untracked())
+    }
+
+    /// Ends all that was begun by the handles of the current login, and every watch.
+    pub(super) fn end_login(self) {
+        self.login.number.update(|number| *number += 1);
+        self.command.set(String::new());
+        self.requests.update_value(|r| {
+            for (id, call) in std::mem::take(&mut r.calls) {
+                match call.is_of_login {
+                    true => r.client.abandon(id),
+                    false => drop(r.calls.insert(id, call)),
+                }
+            }
+            std::mem::take(&mut r.watches).keys().for_each(|watch| r.client.unwatch(*watch));
+            std::mem::take(&mut r.streams).keys().for_each(|stream| r.client.close(*stream));
+        });
+        self.drive();
+    }
+
+    /// Runs a task that ends with this handle.
+    pub(crate) fn spawn(self, task: impl Future<Output = ()> + 'static) {
+        task::spawn_while(move || !self.has_ended(), Box::pin(task));
+    }
+
+    /// Sets a timer that ends with this handle.
+    pub(crate) fn after(
+        self,
+        pause: Duration,
+        run: impl FnOnce() + 'static,
+    ) -> Option<TimeoutHandle> {
+        set_timeout_with_handle(move || (!self.has_ended()).then(run).unwrap_or(()), pause).ok()
     }
 
     pub(super) fn set_carrier(self, carrier: impl Carrier + 'static) {
@@ -111,18 +189,28 @@ impl Connection {
         self.carrier.get_value().expect("the carrier is set before the first request")
     }
 
+    /// The name of the cluster or the backup, for the names of files.
+    pub(crate) fn name(self) -> String {
+        self.carrier().name()
+    }
+
+    /// The cluster or the backup in words, such as `the cluster “default”`.
+    pub(crate) fn describe(self) -> String {
+        self.carrier().describe()
+    }
+
     /// The problems that may keep requests waiting.
     pub(crate) fn problems(self) -> Vec<Notice> {
         self.carrier().problems()
     }
 
-    /// Sends a request. `on_answer` is called exactly once.
+    /// Sends a request. `on_answer` is called exactly once, unless this handle ends.
     pub(crate) fn call(
         self,
         request: &Request,
         timeouts: Timeouts,
         on_answer: impl FnOnce(Answer) + 'static,
-    ) -> CallId {
+    ) -> Option<CallId> {
         self.call_as(self.credentials(), request, timeouts, on_answer)
     }
 
@@ -132,15 +220,37 @@ impl Connection {
         request: &Request,
         timeouts: Timeouts,
         on_answer: impl FnOnce(Answer) + 'static,
-    ) -> CallId {
-        let call = self.requests.try_update_value(|r| {
-            let call = r.client.call_as(now(), user, request, timeouts);
-            r.calls
-                .insert(call, (time::now_ms(), request_kind::name(request), Box::new(on_answer)));
+    ) -> Option<CallId> {
+        let (kind, is_of_login) = (request_kind::name(request), self.tied_to.is_some());
+        let on_answer = Box::new(on_answer);
+        self.start(|r, now| {
+            // A member of this page times its requests out itself, and the page sees it end. So a
+            // late answer only means that the device is slow.
+            let total = match r.route {
+                Some(Route::Hub) => timeouts.total,
+                _ => timeouts.total.max(LOCAL_TIMEOUT_MS),
+            };
+            let timeouts = Timeouts { total, ..timeouts };
+            let call = r.client.call_as(now, user, request, timeouts);
+            r.calls.insert(
+                call,
+                PendingCall { sent_ms: time::now_ms(), kind, is_of_login, on_answer },
+            );
             call
+        })
+    }
+
+    /// Starts a call, a watch or a stream, unless this handle has ended.
+    fn start<T>(self, start: impl FnOnce(&mut Requests, u64) -> T) -> Option<T> {
+        if self.has_ended() {
+            return None;
+        }
+        let started = self.requests.try_update_value(|r| {
+            let now = r.now();
+            start(r, now)
         });
         self.drive();
-        call.expect("the page's state is never disposed of")
+        started
     }
 
     pub(crate) async fn request(self, request: &Request) -> Answer {
@@ -186,14 +296,12 @@ impl Connection {
         self,
         create: WatchCreateRequest,
         callback: impl Fn(WatchResponse) + 'static,
-    ) -> WatchId {
-        let watch = self.requests.try_update_value(|r| {
-            let watch = r.client.watch(now(), create);
+    ) -> Option<WatchId> {
+        self.start(|r, now| {
+            let watch = r.client.watch(now, create);
             r.watches.insert(watch, Rc::new(callback));
             watch
-        });
-        self.drive();
-        watch.expect("the page's state is never disposed of")
+        })
     }
 
     pub(crate) fn unwatch(self, watch: WatchId) {
@@ -209,13 +317,12 @@ impl Connection {
     pub(super) fn open_stream(
         self,
         callback: impl Fn(Result<WatchResponse, Error>) + 'static,
-    ) -> StreamId {
-        let stream = self.requests.try_update_value(|r| {
+    ) -> Option<StreamId> {
+        self.start(|r, _| {
             let stream = r.client.open();
             r.streams.insert(stream, Rc::new(callback));
             stream
-        });
-        stream.expect("the page's state is never disposed of")
+        })
     }
 
     /// Sends a message on a stream. A stream that has ended ignores it.
@@ -250,6 +357,14 @@ impl Connection {
         self.requests.with_value(|r| !r.calls.is_empty())
     }
 
+    /// Stops the timeouts of requests while their way is being prepared, however long that takes.
+    pub(super) fn set_opening(self, is_opening: bool) {
+        self.requests.update_value(|r| {
+            r.now();
+            r.clock.set_paused(is_opening);
+        });
+    }
+
     /// Sends later requests by another route.
     pub(super) fn set_route(self, chosen: Option<Route>) {
         if self.requests.with_value(|r| r.route == chosen) {
@@ -259,12 +374,12 @@ impl Connection {
         // running and would keep them open.
         if self.requests.with_value(|r| r.route.is_some()) {
             let reason = "the member that held the request does not serve any more";
-            self.requests.update_value(|r| r.client.handle(now(), Input::Leave { reason }));
+            self.requests.update_value(|r| r.handle(Input::Leave { reason }));
             self.drive();
         }
         self.requests.update_value(|r| {
             if chosen.is_some() {
-                r.client.handle(now(), Input::Up);
+                r.handle(Input::Up);
             }
             r.route = chosen;
         });
@@ -276,7 +391,7 @@ impl Connection {
     pub(super) fn handle_answer(self, from: &Route, answer: Input<'_>) {
         self.requests.update_value(|r| {
             if r.route.as_ref() == Some(from) {
-                r.client.handle(now(), answer);
+                r.handle(answer);
             }
         });
         self.drive();
@@ -306,7 +421,7 @@ impl Connection {
                 if let Err(error) = &result {
                     self.check_login(error);
                 }
-                if let Some((sent_ms, kind, on_answer)) = call {
+                if let Some(PendingCall { sent_ms, kind, on_answer, .. }) = call {
                     self.carrier().answered(kind, &result);
                     on_answer(Answer { result, millis: time::now_ms() - sent_ms });
                     self.carrier().settle();
@@ -336,9 +451,9 @@ impl Connection {
                 timer.clear();
             }
             let Some(at) = r.client.wake_at() else { return };
-            let pause = Duration::from_millis(at.saturating_sub(now()));
+            let pause = Duration::from_millis(at.saturating_sub(r.now()));
             let wake = move || {
-                self.requests.update_value(|r| r.client.handle(now(), Input::Wake));
+                self.requests.update_value(|r| r.handle(Input::Wake));
                 self.drive();
             };
             r.timer = set_timeout_with_handle(wake, pause).ok();

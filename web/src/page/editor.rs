@@ -3,13 +3,13 @@
 use api::kv::{KeyValue, RangeRequest, RangeResponse};
 use api::session::{Request, Response};
 use api::watch::{EventType, WatchCreateRequest, WatchResponse};
-use api::{Bytes, Error};
+use api::{Bytes, Code, Error};
 use client::WatchId;
 use leptos::prelude::*;
-use wasm_bindgen_futures::spawn_local;
 
 use super::{Connection, Keys, TIMEOUTS};
 use crate::browser::time;
+use crate::reactive::follow;
 use crate::rules::basis::{self, Basis};
 use crate::rules::draft::{Draft, DraftError, Field};
 use crate::rules::outcome::{Outcome, PendingRequest};
@@ -17,6 +17,14 @@ use crate::rules::{bytes, command, outcome, text};
 
 /// The interval between reads that determine the outcome of an unanswered put.
 const OUTCOME_POLL_MS: u32 = 1000;
+
+/// A key as it was at a revision.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Past {
+    /// The key's version then, which is 0 if it did not exist.
+    pub(crate) kv: KeyValue,
+    pub(crate) revision: i64,
+}
 
 /// The editor's state. Copies share it.
 #[derive(Clone, Copy)]
@@ -28,6 +36,8 @@ pub(crate) struct Editor {
     pub(crate) escapes: RwSignal<bool>,
     /// The version of the key on which the fields are based; `None` until a key is opened or put.
     pub(crate) basis: RwSignal<Option<Basis>>,
+    /// What the fields show, if that is not the newest version. They cannot be edited then.
+    pub(crate) past: RwSignal<Option<Past>>,
     pub(crate) field_error: RwSignal<Option<DraftError>>,
     /// The outcome of the last put or read.
     pub(crate) outcome: RwSignal<Option<Outcome>>,
@@ -40,19 +50,44 @@ pub(crate) struct Editor {
 
 impl Editor {
     pub(crate) fn new(connection: Connection, keys: Keys) -> Self {
-        Self {
+        let editor = Self {
             connection,
             keys,
             key: RwSignal::default(),
             value: RwSignal::default(),
             escapes: RwSignal::default(),
             basis: RwSignal::default(),
+            past: RwSignal::default(),
             field_error: RwSignal::default(),
             outcome: RwSignal::default(),
             in_front: RwSignal::default(),
             last_action: StoredValue::default(),
             watch: StoredValue::new_local(None),
-        }
+        };
+        editor.follow_revision();
+        editor
+    }
+
+    /// Opens the key again when the list goes to another revision, unless the user has edited it.
+    fn follow_revision(self) {
+        let revision = Memo::new(move |before: Option<&Option<i64>>| {
+            let shown = self.keys.table.with(|table| table.scope().map(|scope| scope.revision));
+            shown.unwrap_or(before.copied().flatten())
+        });
+        Effect::new(move |before: Option<()>| {
+            follow(revision);
+            let shown = untrack(|| self.shown()).filter(|kv| Draft::of(kv) == self.draft());
+            if let Some(kv) = shown.filter(|_| before.is_some() && !self.is_busy()) {
+                let in_front = self.in_front.get_untracked();
+                self.open(kv.key);
+                self.in_front.set(in_front);
+            }
+        });
+    }
+
+    /// The version of the key that was put into the fields.
+    pub(crate) fn shown(self) -> Option<KeyValue> {
+        self.past.get().map(|past| past.kv).or_else(|| Some(self.basis.get()?.seen))
     }
 
     /// Empties the fields, for a new key.
@@ -61,6 +96,7 @@ impl Editor {
         self.unwatch_key();
         self.set_draft(Draft::default());
         self.basis.set(None);
+        self.past.set(None);
         self.field_error.set(None);
         self.outcome.set(None);
         self.in_front.set(true);
@@ -73,7 +109,7 @@ impl Editor {
         self.open_at(key, scope.revision, scope.serializable);
     }
 
-    /// Opens a key at a revision. A put is still based on the newest version.
+    /// Opens a key at a revision, or else at the newest one.
     pub(crate) fn open_at(self, key: Bytes, revision: Option<i64>, serializable: bool) {
         let action = self.begin_action();
         self.connection.command.set(command::get(&key, revision, serializable));
@@ -81,7 +117,7 @@ impl Editor {
         self.field_error.set(None);
         let name = bytes::readable_key(&key).text;
         self.set_pending(format!("Read “{}”", text::short(&name)));
-        spawn_local(async move {
+        self.connection.spawn(async move {
             let latest = self.read(key.clone(), 0, serializable).await;
             let shown = match revision {
                 Some(revision) => self.read(key, revision, serializable).await,
@@ -94,12 +130,16 @@ impl Editor {
                 (Ok((latest, newest_revision)), Ok((shown, _))) => {
                     self.outcome.set(None);
                     self.set_draft(Draft::of(&shown));
+                    self.past.set(revision.map(|revision| Past { kv: shown, revision }));
                     self.watch_key(&latest.key, newest_revision + 1);
                     self.basis.set(Some(Basis::of(latest)));
                 }
                 (Err(error), _) | (_, Err(error)) => {
+                    // The fields must not go on showing another key, or another revision of it.
+                    self.clear();
                     let why = format!("Read “{}”: {}", text::short(&name), error.text());
-                    self.outcome.set(Some(Outcome::Failed { why, is_transient: true }));
+                    let is_transient = error.code() == Code::Unavailable;
+                    self.outcome.set(Some(Outcome::Failed { why, is_transient }));
                 }
             }
         });
@@ -143,7 +183,7 @@ impl Editor {
         let create = WatchCreateRequest { key: key.clone(), start_revision, ..<_>::default() };
         let watch =
             self.connection.watch(create, move |response| self.handle_watch_response(response));
-        self.watch.set_value(Some(watch));
+        self.watch.set_value(watch);
     }
 
     fn unwatch_key(self) {
@@ -157,6 +197,10 @@ impl Editor {
             let is_deleted = event.kind() == EventType::Delete;
             let KeyValue { key, mod_revision, .. } = event.kv.clone();
             let kv = if is_deleted { basis::absent(key, mod_revision) } else { event.kv };
+            if self.past.with_untracked(Option::is_some) {
+                self.basis.set(Some(Basis::of(kv)));
+                continue;
+            }
             let fields = self.draft();
             let shows = self
                 .basis
@@ -297,7 +341,7 @@ impl Editor {
 
     /// Determines the outcome of an unanswered put, as soon as its key can be read.
     fn resolve_put(self, action: u64, description: String, seen: KeyValue, value: Bytes) {
-        spawn_local(async move {
+        self.connection.spawn(async move {
             loop {
                 time::sleep(OUTCOME_POLL_MS).await;
                 if self.is_superseded(action) {

@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 use api::report::MessageKind;
 use leptos::prelude::*;
 
-use super::Page;
+use super::hosting::Hosting;
+use super::roster::Roster;
 use crate::browser::worker::ToWorker;
 use crate::rules::flight::RecordedMessage;
 use crate::rules::scene::{Fault, FaultKind};
@@ -15,43 +16,49 @@ use crate::rules::scene::{Fault, FaultKind};
 type OnMessage = Box<dyn Fn(RecordedMessage)>;
 
 /// The frozen members of this page, and the faults of links. Copies share the same state.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 pub(crate) struct Experiments {
+    hosting: Hosting,
+    roster: Roster,
     pub(crate) frozen: RwSignal<BTreeSet<String>>,
     pub(crate) faults: RwSignal<Vec<Fault>>,
     /// Receives the messages of this page's members. Without a listener, Workers report none.
     listener: StoredValue<Option<OnMessage>, LocalStorage>,
 }
 
-impl Page {
+impl Experiments {
+    pub(super) fn new(hosting: Hosting, roster: Roster) -> Self {
+        let (frozen, faults, listener) = <_>::default();
+        Self { hosting, roster, frozen, faults, listener }
+    }
+
     /// Sets or removes the listener for messages that this page's members send or receive.
     pub(crate) fn watch_messages(self, on_message: Option<OnMessage>) {
         let on = on_message.is_some();
-        self.experiments.listener.set_value(on_message);
-        for name in self.hosted() {
-            self.send_to_worker(&name, &ToWorker::Watch(on));
+        self.listener.set_value(on_message);
+        for name in self.hosting.hosted() {
+            self.hosting.send_to_worker(&name, &ToWorker::Watch(on));
         }
     }
 
     pub(crate) fn freeze(self, name: &str, frozen: bool) {
-        self.send_to_worker(name, if frozen { &ToWorker::Freeze } else { &ToWorker::Thaw });
-        self.experiments.frozen.update(|all| {
+        self.hosting.send_to_worker(name, if frozen { &ToWorker::Freeze } else { &ToWorker::Thaw });
+        self.frozen.update(|all| {
             if frozen {
                 all.insert(name.into());
             } else {
                 all.remove(name);
             }
         });
-        self.reroute();
     }
 
     pub(super) fn is_frozen(self, name: &str) -> bool {
-        self.experiments.frozen.with_untracked(|frozen| frozen.contains(name))
+        self.frozen.with_untracked(|frozen| frozen.contains(name))
     }
 
     /// Sets the fault of the link between two members, or removes it.
     pub(crate) fn set_fault(self, a: &str, b: &str, kind: Option<FaultKind>) {
-        self.experiments.faults.update(|faults| {
+        self.faults.update(|faults| {
             let is_same_link = |fault: &Fault| {
                 let (x, y) = &fault.between;
                 (x == a && y == b) || (x == b && y == a)
@@ -64,18 +71,13 @@ impl Page {
         }
     }
 
-    /// Removes all faults of links, and thaws and restarts all members of this page.
-    pub(crate) fn heal_all(self) {
-        for fault in self.experiments.faults.get_untracked() {
+    /// Removes all faults of links, and thaws all members of this page.
+    pub(crate) fn heal(self) {
+        for fault in self.faults.get_untracked() {
             self.set_fault(&fault.between.0, &fault.between.1, None);
         }
-        for name in self.experiments.frozen.get_untracked() {
+        for name in self.frozen.get_untracked() {
             self.freeze(&name, false);
-        }
-        for name in self.hosted() {
-            if self.card(&name).can_restart {
-                self.restart(&name);
-            }
         }
     }
 
@@ -88,12 +90,12 @@ impl Page {
 
     /// Sends the current recording and fault settings to a newly started member, and marks it as
     /// not frozen.
-    pub(super) fn apply_experiments(self, name: &str) {
-        self.experiments.frozen.update(|frozen| frozen.retain(|other| other != name));
-        if self.experiments.listener.with_value(Option::is_some) {
-            self.send_to_worker(name, &ToWorker::Watch(true));
+    pub(super) fn apply_to(self, name: &str) {
+        self.frozen.update(|frozen| frozen.retain(|other| other != name));
+        if self.listener.with_value(Option::is_some) {
+            self.hosting.send_to_worker(name, &ToWorker::Watch(true));
         }
-        if self.experiments.faults.with_untracked(|faults| !faults.is_empty()) {
+        if self.faults.with_untracked(|faults| !faults.is_empty()) {
             self.send_faults(name);
         }
     }
@@ -101,28 +103,22 @@ impl Page {
     /// Sends a member the faults that it has to inject. Only one end of a link injects a fault, in
     /// both directions: the first end of `between` that runs in this page.
     fn send_faults(self, name: &str) {
-        let hosted = self.hosted();
+        let hosted = self.hosting.hosted();
         let own = |fault: &Fault| {
             let (a, b) = &fault.between;
             let (first, other) = if hosted.contains(a) { (a, b) } else { (b, a) };
             (first == name).then(|| (self.frame_names(other), fault.kind))
         };
-        let faults =
-            self.experiments.faults.with_untracked(|all| all.iter().filter_map(own).collect());
-        self.send_to_worker(name, &ToWorker::SetFaults(faults));
+        let faults = self.faults.with_untracked(|all| all.iter().filter_map(own).collect());
+        self.hosting.send_to_worker(name, &ToWorker::SetFaults(faults));
     }
 
     /// The addresses by which peers refer to a member: its name before their handshake, and `#<raft
     /// id>` afterwards.
     fn frame_names(self, name: &str) -> Vec<String> {
         let mut names = vec![name.to_owned()];
-        names.extend(self.raft_id_of(name).map(|id| format!("#{id}")));
+        names.extend(self.roster.raft_id_of(name).map(|id| format!("#{id}")));
         names
-    }
-
-    /// The names of the members of this page.
-    pub(crate) fn hosted(self) -> Vec<String> {
-        self.hosting.lifecycles.with_untracked(|lifecycles| lifecycles.keys().cloned().collect())
     }
 
     /// Passes the messages that `reporter` has recorded to the listener.
@@ -131,9 +127,9 @@ impl Page {
         reporter: &str,
         messages: Vec<(String, String, MessageKind, f64)>,
     ) {
-        let hosted = self.hosted();
+        let hosted = self.hosting.hosted();
         let name = |frame_name: &str| match frame_name.strip_prefix('#') {
-            Some(id) => id.parse().ok().and_then(|id| self.name_of(id)),
+            Some(id) => id.parse().ok().and_then(|id| self.roster.name_of(id)),
             None => Some(frame_name.to_owned()),
         };
         for (from, to, kind, at) in messages {
@@ -142,7 +138,7 @@ impl Page {
             // copy.
             if from == reporter || !hosted.contains(&from) {
                 let recorded = RecordedMessage { from, to, kind, at };
-                self.experiments.listener.with_value(|on_message| {
+                self.listener.with_value(|on_message| {
                     if let Some(on_message) = on_message {
                         on_message(recorded);
                     }

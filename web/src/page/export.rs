@@ -1,22 +1,20 @@
-//! Saves all keys of the cluster, or of a folder, at one revision as a file.
+//! Saves all keys of a cluster or a backup, or of a folder, at one revision as a file.
 
 use api::Error;
 use api::kv::RangeRequest;
 use leptos::prelude::*;
-use wasm_bindgen_futures::spawn_local;
 
 use super::pager::RangePager;
-use super::{Page, progress};
+use super::{Connection, progress};
 use crate::browser::files::Download;
 use crate::rules::export::Writer;
 use crate::rules::progress::Progress;
 use crate::rules::scope::Scope;
-use crate::rules::{readable, text};
+use crate::rules::{bytes, readable, text};
 
 /// The export of this page. Copies share the same state.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub(crate) struct Export {
-    page: Page,
     pub(crate) progress: RwSignal<Progress>,
     /// The prefix of the keys to export, as it was typed.
     pub(crate) prefix: RwSignal<String>,
@@ -25,28 +23,36 @@ pub(crate) struct Export {
 }
 
 impl Export {
-    pub(crate) fn new(page: Page) -> Self {
-        let (progress, prefix) = (RwSignal::default(), RwSignal::default());
-        Self { page, progress, prefix, readable: RwSignal::default() }
+    /// Exports the keys of the cluster, or else of a backup, which has no id.
+    pub(crate) fn start(self, source: Connection, is_backup: bool) {
+        source.spawn(progress::run(
+            self.progress,
+            "Reading…",
+            Box::pin(self.run(source, is_backup)),
+        ));
     }
 
-    pub(crate) fn start(self) {
-        spawn_local(progress::run(self.progress, "Reading…", Box::pin(self.run())));
-    }
-
-    async fn run(self) -> Result<String, String> {
-        let cluster = self.page.address().cluster;
-        let id = self.page.cluster_id().map(|id| id.to_string()).unwrap_or_default();
+    async fn run(self, source: Connection, is_backup: bool) -> Result<String, String> {
+        let (cluster, id) = (source.name(), source.cluster.get_untracked().filter(|_| !is_backup));
+        let id = id.map(|id| id.to_string()).unwrap_or_default();
+        let title = if is_backup {
+            format!("Backup {cluster}")
+        } else {
+            format!("Cluster {cluster} ({id})")
+        };
         let (mut writer, download) = (Writer::default(), Download::new());
         let (readable, mut keys) = (self.readable.get_untracked(), 0);
         let scope = Scope { prefix: self.prefix.get_untracked(), ..Scope::default() };
         let range = RangeRequest { keys_only: false, ..scope.range(0) };
-        let (mut pager, mut revision) = (RangePager::new(self.page.connection, range), 0);
+        let (mut pager, mut revision) = (RangePager::new(source, range), 0);
         while let Some(part) = pager.next().await.map_err(|error| error_text(&error))? {
             if revision == 0 {
                 revision = part.header.revision;
                 download.push(&match readable {
-                    true => format!("# Cluster {cluster} ({id}) at revision {revision}\n"),
+                    true => format!(
+                        "# {} at revision {revision}\n",
+                        bytes::with_signs(title.as_bytes())
+                    ),
                     false => writer.head(&cluster, &id, revision),
                 })?;
             }

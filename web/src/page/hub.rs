@@ -130,7 +130,10 @@ impl Page {
                 self.reroute();
             }
         });
-        let Some(shared) = shared else { return self.relay.link.set(Link::Alone) };
+        let Some(shared) = shared else {
+            self.relay.link.set(Link::Alone);
+            return self.reroute();
+        };
         self.set_transport(Transport::Shared(shared));
         self.register();
     }
@@ -245,7 +248,7 @@ impl Page {
         });
         self.forget_remote();
         if self.relay.link.get_untracked() == Link::OldBuild {
-            return;
+            return self.reroute();
         }
         if failures >= FAILURES_BEFORE_NOTICE {
             self.relay.link.set(Link::Down);

@@ -1,21 +1,21 @@
 //! Imports a file of keys, into a new cluster or into one that has keys.
 //!
 //! The file is read twice: first to check that it is complete, then to put its keys. A file
-//! that is not an export is turned into one by the module `console`, and shown first.
+//! that is not an export is turned into one by the module `console`, and shown first. So is an
+//! export that would overwrite keys.
 
 use api::kv::RangeRequest;
 use api::session::{Request, Response};
 use api::{Bytes, Code};
 use leptos::prelude::*;
 use wasm_bindgen::JsCast;
-use wasm_bindgen_futures::spawn_local;
 use web_sys::File;
 
-use super::{BulkUndo, Page, progress};
+use super::{BulkUndo, Connection, progress};
 use crate::browser::script::{self, CONSOLE};
 use crate::browser::{files, js, time};
 use crate::rules::export::Reader;
-use crate::rules::import::{self, Batcher, Pair};
+use crate::rules::import::{self, Batcher, Overwritten, Pair};
 use crate::rules::progress::Progress;
 use crate::rules::text;
 
@@ -37,12 +37,14 @@ pub(crate) struct Preview {
     pub(crate) summary: String,
     /// The first keys with their values, one in a line.
     pub(crate) sample: String,
+    /// A sentence about the keys that would be overwritten.
+    pub(crate) overwritten: String,
 }
 
 /// The import of this page. Copies share the same state.
 #[derive(Clone, Copy)]
 pub(crate) struct Import {
-    page: Page,
+    connection: Connection,
     pub(crate) progress: RwSignal<Progress>,
     /// Whether to import into a cluster that is not new, overwriting its keys.
     pub(crate) overwrite: RwSignal<bool>,
@@ -53,18 +55,24 @@ pub(crate) struct Import {
     pub(crate) previewed: RwSignal<Option<Preview>, LocalStorage>,
     /// The text that is put before each key of a previewed file.
     pub(crate) prefix: RwSignal<String>,
+    /// Incremented for each preview, so that an older one is dropped.
+    previews: StoredValue<u64>,
+    /// Whether the preview is of another file or prefix than the one that was chosen last.
+    pub(crate) is_outdated: RwSignal<bool>,
 }
 
 impl Import {
-    pub(crate) fn new(page: Page) -> Self {
+    pub(crate) fn new(connection: Connection) -> Self {
         let import = Self {
-            page,
+            connection,
             progress: RwSignal::default(),
             overwrite: RwSignal::default(),
             unfinished_file: StoredValue::new(None),
-            undo: BulkUndo::new(page.connection),
+            undo: BulkUndo::new(connection),
             previewed: RwSignal::new_local(None),
             prefix: RwSignal::default(),
+            previews: StoredValue::default(),
+            is_outdated: RwSignal::default(),
         };
         Effect::new(move |_| {
             import.prefix.track();
@@ -75,45 +83,125 @@ impl Import {
         import
     }
 
-    /// Imports an export at once, and previews any other file.
+    /// Imports an export at once if it overwrites nothing, and previews any other file.
     pub(crate) fn choose(self, file: File) {
-        spawn_local(async move {
+        self.connection.spawn(async move {
             match files::read(&file, 0.0, EXPORT_HEAD.len() as f64).await {
-                Ok(head) if head == EXPORT_HEAD => self.start(file),
+                Ok(head) if head == EXPORT_HEAD => self.check_export(file).await,
                 _ => self.preview(file),
             }
         });
     }
 
+    async fn check_export(self, file: File) {
+        self.cancel();
+        let is_resumed = self.unfinished_file.get_value() == Some((file.name(), file.size()));
+        if is_resumed || !self.overwrite.get_untracked() {
+            return self.start(file);
+        }
+        self.progress.set(Progress::Busy("Checking the file…".into()));
+        let found = self.overwritten(&file, || true).await;
+        self.progress.set(found.clone().map_or_else(Progress::Failed, |_| Progress::Idle));
+        match found {
+            Ok((_, overwritten)) if overwritten.count == 0 => self.start(file),
+            Ok((keys, overwritten)) => self.previewed.set(Some(Preview {
+                summary: format!("{}, read as an export, has {}.", file.name(), text::keys(keys)),
+                sample: String::new(),
+                overwritten: overwritten.text(&self.connection.describe()),
+                source: file.clone(),
+                export: file,
+            })),
+            Err(_) => {}
+        }
+    }
+
     pub(crate) fn preview(self, source: File) {
-        let prefix = self.prefix.get_untracked();
-        let job = js::object(&[("file", source.clone().into()), ("prefix", (&prefix).into())]);
-        spawn_local(async move {
-            let read = script::call(CONSOLE, "readImport", job).await;
-            if self.prefix.get_untracked() != prefix || self.progress.read_untracked().is_busy() {
-                return;
+        if self.progress.read_untracked().is_busy() {
+            return;
+        }
+        self.previews.update_value(|previews| *previews += 1);
+        let number = self.previews.get_value();
+        let is_wanted = move || self.previews.get_value() == number;
+        self.is_outdated.set(true);
+        self.connection.spawn(async move {
+            let preview = self.read_preview(source, is_wanted).await;
+            if is_wanted() {
+                self.progress
+                    .set(preview.clone().map_or_else(Progress::Failed, |_| Progress::Idle));
+                self.undo.progress.set(Progress::Idle);
+                self.previewed.set(preview.ok());
+                self.is_outdated.set(false);
             }
-            self.progress.set(read.clone().map_or_else(Progress::Failed, |_| Progress::Idle));
-            self.undo.progress.set(Progress::Idle);
-            self.previewed.set(read.ok().map(|read| Preview {
-                source,
-                export: js::get(&read, "file").unchecked_into(),
-                summary: js::get_string(&read, "summary").unwrap_or_default(),
-                sample: js::get_string(&read, "sample").unwrap_or_default(),
-            }));
         });
+    }
+
+    async fn read_preview(
+        self,
+        source: File,
+        is_wanted: impl Fn() -> bool,
+    ) -> Result<Preview, String> {
+        let prefix = self.prefix.get_untracked();
+        let job = js::object(&[("file", source.clone().into()), ("prefix", prefix.into())]);
+        let read = script::call(CONSOLE, "readImport", job).await?;
+        let export: File = js::get(&read, "file").unchecked_into();
+        let overwritten = match self.overwritten(&export, is_wanted).await {
+            Ok((_, overwritten)) => overwritten.text(&self.connection.describe()),
+            Err(why) => format!("It is unknown which keys would be overwritten. {why}"),
+        };
+        let text = |name| js::get_string(&read, name).unwrap_or_default();
+        Ok(Preview {
+            source,
+            export,
+            summary: text("summary"),
+            sample: text("sample"),
+            overwritten,
+        })
+    }
+
+    /// Counts the keys of an export, and finds those that the cluster has.
+    async fn overwritten(
+        self,
+        file: &File,
+        is_wanted: impl Fn() -> bool,
+    ) -> Result<(u64, Overwritten), String> {
+        let (mut batcher, mut overwritten) = (Batcher::default(), Overwritten::default());
+        let look_up = async |pairs: Option<Vec<Pair>>| {
+            let is_last = pairs.is_none();
+            batcher.push(pairs.into_iter().flatten().map(|(key, _)| (key, Bytes::new())).collect());
+            while let Some(batch) = batcher.next(is_last).filter(|_| is_wanted()) {
+                let answer = self.connection.request(&Overwritten::txn(&batch).into()).await.result;
+                match answer.map_err(|error| format!("The cluster says: {}.", error.text()))? {
+                    Response::Txn(answer) => overwritten.add(answer),
+                    _ => return Err("The response has an unexpected type.".into()),
+                }
+            }
+            Ok(())
+        };
+        Ok((self.read(file, look_up).await?, overwritten))
+    }
+
+    /// Closes the preview.
+    pub(crate) fn cancel(self) {
+        self.previews.update_value(|previews| *previews += 1);
+        self.previewed.set(None);
+        self.is_outdated.set(false);
     }
 
     /// Puts the keys of the preview.
     pub(crate) fn confirm(self) {
-        if let Some(preview) = self.previewed.get_untracked() {
+        let is_outdated = self.is_outdated.get_untracked();
+        if let Some(preview) = self.previewed.get_untracked().filter(|_| !is_outdated) {
             self.start(preview.export);
         }
     }
 
     /// Puts the keys of an export, if the cluster is new or `overwrite` is set.
     fn start(self, file: File) {
-        spawn_local(progress::run(self.progress, "Checking the file…", Box::pin(self.run(file))));
+        self.connection.spawn(progress::run(
+            self.progress,
+            "Checking the file…",
+            Box::pin(self.run(file)),
+        ));
     }
 
     async fn run(self, file: File) -> Result<String, String> {
@@ -131,7 +219,7 @@ impl Import {
             let is_last = pairs.is_none();
             batcher.push(pairs.unwrap_or_default());
             while let Some(batch) = batcher.next(is_last) {
-                self.put(&batch).await.map_err(|why| {
+                self.put(&file, &batch).await.map_err(|why| {
                     format!(
                         "{why} {done} of {total} keys imported. Choose the same file to resume."
                     )
@@ -143,7 +231,7 @@ impl Import {
         };
         let keys = self.read(&file, put).await?;
         self.unfinished_file.set_value(None);
-        self.previewed.set(None);
+        self.cancel();
         Ok(format!("{} imported.", text::keys(keys)))
     }
 
@@ -182,12 +270,12 @@ impl Import {
         }
     }
 
-    async fn put(self, pairs: &[Pair]) -> Result<(), String> {
+    async fn put(self, file: &File, pairs: &[Pair]) -> Result<(), String> {
         let txn = import::txn(pairs, self.overwrite.get_untracked());
         match self.request_with_retries(&Request::Txn(txn)).await? {
             Response::Txn(answer) => {
                 import::check_imported(pairs, &answer)?;
-                self.undo.remember_puts(&answer);
+                self.undo.remember_puts(file.name(), &answer);
                 Ok(())
             }
             _ => Err("The response has an unexpected type.".into()),
@@ -197,7 +285,7 @@ impl Import {
     async fn request_with_retries(self, request: &Request) -> Result<Response, String> {
         let mut attempts = 1;
         loop {
-            match self.page.connection.request(request).await.result {
+            match self.connection.request(request).await.result {
                 Ok(response) => return Ok(response),
                 Err(error) if attempts < ATTEMPTS && error.code() == Code::Unavailable => {
                     attempts += 1;

@@ -18,7 +18,6 @@ use api::{Bytes, Error};
 use client::{CallId, WatchId};
 use leptos::leptos_dom::helpers::TimeoutHandle;
 use leptos::prelude::*;
-use wasm_bindgen_futures::spawn_local;
 
 use super::pager::RangePager;
 use super::rows::DRAW_INTERVAL_MS;
@@ -137,7 +136,7 @@ impl Keys {
             self.viewport.track();
             self.schedule_value_reads();
         });
-        // Another user may not read the same keys.
+        // What was read before the first login may be more than the user may read.
         Effect::new(move |before: Option<Option<String>>| {
             let user = self.connection.login.user.get();
             if before.is_some_and(|before| before != user) {
@@ -181,7 +180,7 @@ impl Keys {
     pub(super) fn read_after(self, pause: Duration) {
         self.tasks.update_value(|tasks| {
             clear(&mut tasks.read_timer);
-            tasks.read_timer = set_timeout_with_handle(move || self.read(), pause).ok();
+            tasks.read_timer = self.connection.after(pause, move || self.read());
         });
     }
 
@@ -213,7 +212,7 @@ impl Keys {
                 Err(error) => self.handle_read_error(&error),
             }
         });
-        self.tasks.update_value(|tasks| tasks.call = Some(call));
+        self.tasks.update_value(|tasks| tasks.call = call);
     }
 
     fn cancel_read(self) {
@@ -236,7 +235,7 @@ impl Keys {
         if scope.revision.is_none() {
             let on_response = move |response| self.handle_watch_response(response);
             let watch = self.connection.watch(scope.watch(next), on_response);
-            self.tasks.update_value(|tasks| tasks.watch = Some(watch));
+            self.tasks.update_value(|tasks| tasks.watch = watch);
         }
         self.read_next();
         self.search_values();
@@ -254,7 +253,7 @@ impl Keys {
             return;
         }
         let is_latest = move || self.tasks.with_value(|tasks| Some(tasks.search_number) == search);
-        spawn_local(async move {
+        self.connection.spawn(async move {
             time::sleep(DEBOUNCE.as_millis() as u32).await;
             let scope = self.table.with_untracked(|table| table.scope().cloned());
             let Some(scope) = scope.filter(|_| is_latest()) else { return };

@@ -6,7 +6,6 @@ use api::lease::{
 };
 use api::session::{Request, Response};
 use leptos::prelude::*;
-use wasm_bindgen_futures::spawn_local;
 
 use super::Connection;
 use crate::browser::time;
@@ -43,7 +42,7 @@ impl Leases {
             count: RwSignal::default(),
             error: RwSignal::default(),
         };
-        spawn_local(async move { while leases.poll().await.is_some() {} });
+        connection.spawn(async move { while leases.poll().await.is_some() {} });
         leases
     }
 
@@ -84,7 +83,7 @@ impl Leases {
     }
 
     fn send(self, request: Request) {
-        spawn_local(async move {
+        self.connection.spawn(async move {
             let result = self.connection.request(&request).await.result;
             let why = result.err().map(|error| error.text().to_string());
             self.error.try_set(why);

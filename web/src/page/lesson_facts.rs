@@ -11,16 +11,19 @@ use client::WatchId;
 use leptos::prelude::*;
 
 use super::{Connection, TIMEOUTS};
+use crate::browser::{storage, visit};
 use crate::rules::lesson::Facts;
 use crate::rules::live;
 
 /// The lesson facts that the page collects itself; the others come from the members' status
 /// reports. Copies share the same state.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 pub(crate) struct LessonFacts {
     keys: RwSignal<LiteMap<Vec<u8>, KeyValue>>,
     /// How many requests of each kind were made from this page.
-    request_counts: RwSignal<LiteMap<&'static str, u64>>,
+    request_counts: RwSignal<Facts>,
+    /// The number of watched keys that have not been read yet.
+    unread_keys: RwSignal<usize>,
     watches: StoredValue<Vec<WatchId>>,
     /// Incremented for each lesson, so that answers about the keys of an older one are ignored.
     lesson: StoredValue<u64>,
@@ -28,13 +31,33 @@ pub(crate) struct LessonFacts {
 
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
+/// The key in session storage under which the counts outlast a reload.
+const STORAGE_KEY: &str = "kvorum/lesson-counts";
+
 impl LessonFacts {
-    pub(crate) fn count(self, kind: &'static str) {
-        self.request_counts.update(|request_counts| *request_counts.entry(kind).or_default() += 1);
+    pub(super) fn new() -> Self {
+        let saved = storage::get_session(STORAGE_KEY).filter(|_| visit::is_reload());
+        let saved = saved.and_then(|saved| serde_json::from_str(&saved).ok());
+        let request_counts = RwSignal::<Facts>::new(saved.unwrap_or_default());
+        drop(window_event_listener_untyped("pagehide", move |_| {
+            let counts = serde_json::to_string(&request_counts.get_untracked()).ok();
+            storage::set_session(STORAGE_KEY, counts.as_deref());
+        }));
+        let (keys, unread_keys, watches, lesson) = <_>::default();
+        Self { keys, request_counts, unread_keys, watches, lesson }
+    }
+
+    pub(crate) fn count(self, kind: &str) {
+        self.request_counts.update(|counts| counts.count(kind));
+    }
+
+    /// Whether the facts about these keys are known.
+    pub(crate) fn has_read(self) -> bool {
+        self.unread_keys.get() == 0
     }
 
     pub(crate) fn add_to(self, facts: &mut Facts) {
-        self.request_counts.read().iter().for_each(|(name, count)| facts.set(*name, count));
+        facts.extend(&self.request_counts.read());
         self.keys.with(|keys| keys.values().for_each(|kv| live::add_key(facts, kv)));
     }
 
@@ -44,6 +67,7 @@ impl LessonFacts {
             connection.unwatch(watch);
         }
         self.keys.update(LiteMap::clear);
+        self.unread_keys.set(keys.len());
         self.lesson.update_value(|lesson| *lesson += 1);
         for key in keys {
             self.watch_key(connection, key.into_bytes(), self.lesson.get_value());
@@ -57,7 +81,8 @@ impl LessonFacts {
                 return;
             }
             let Ok(Response::Range(found)) = answer.result else {
-                return set_timeout(move || self.watch_key(connection, key, lesson), RETRY_DELAY);
+                connection.after(RETRY_DELAY, move || self.watch_key(connection, key, lesson));
+                return;
             };
             let start_revision = found.header.revision + 1;
             self.keys.update(|keys| {
@@ -65,7 +90,8 @@ impl LessonFacts {
             });
             let create = WatchCreateRequest { key: key.into(), start_revision, ..<_>::default() };
             let watch = connection.watch(create, move |response| self.key_changed(response));
-            self.watches.update_value(|watches| watches.push(watch));
+            self.watches.update_value(|watches| watches.extend(watch));
+            self.unread_keys.update(|unread| *unread -= 1);
         });
     }
 

@@ -7,7 +7,6 @@ use super::Page;
 use super::members::LOCK_WAIT_MS;
 use crate::browser::locks;
 use crate::browser::time;
-use crate::rules::lifecycle::Lifecycle;
 use crate::rules::plan;
 
 /// How often the page queries the locks of other tabs. The browser does not report changes.
@@ -47,26 +46,20 @@ impl Page {
 
     /// Acquires or releases the lock that marks a member as active for other tabs.
     pub(super) fn update_active_lock(self, name: &str, was_active: bool) {
-        let is_active = self.is_active(name);
+        let is_active = self.hosting.is_active(name);
         if was_active && !is_active {
-            self.update_host(name, |host| host.active_lock = None);
+            self.hosting.update_host(name, |host| host.active_lock = None);
         }
         if is_active && !was_active {
             let name = name.to_owned();
             spawn_local(async move {
                 let lock = locks::acquire(&self.active_lock_name(&name), LOCK_WAIT_MS).await;
                 // Keep the lock only if the member has not stopped meanwhile.
-                if lock.is_some() && self.is_active(&name) {
-                    self.update_host(&name, |host| host.active_lock = lock);
+                if lock.is_some() && self.hosting.is_active(&name) {
+                    self.hosting.update_host(&name, |host| host.active_lock = lock);
                 }
             });
         }
-    }
-
-    fn is_active(self, name: &str) -> bool {
-        self.hosting
-            .lifecycles
-            .with_untracked(|lifecycles| lifecycles.get(name).is_some_and(Lifecycle::is_active))
     }
 
     /// An error message if other tabs run members, because the cluster's name then cannot be given

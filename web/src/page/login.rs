@@ -1,12 +1,16 @@
 //! The login of the page's user, for clusters that have users.
+//!
+//! A login owns all that is read or opened during it. The sections are drawn anew for each one
+//! (`ui::login::PerLogin`), with a [`Connection`] that is tied to it. The time before the first
+//! login counts as a part of it.
 
-use api::Error;
 use api::auth::AuthenticateRequest;
 use api::session::{Credentials, Response};
+use api::{Code, Error};
 use leptos::prelude::*;
-use wasm_bindgen_futures::spawn_local;
 
 use super::Connection;
+use super::connection::unexpected_response;
 use crate::browser::storage;
 
 /// The key in session storage by which a page passes its login to the next page.
@@ -17,6 +21,10 @@ const STORAGE_KEY: &str = "kvorum-login";
 pub(crate) struct Login {
     pub(crate) required: RwSignal<bool>,
     pub(crate) user: RwSignal<Option<String>>,
+    /// Incremented when a login ends.
+    pub(crate) number: RwSignal<u32>,
+    /// The question that a logout asks first, if it would lose something.
+    pub(crate) question: RwSignal<Option<&'static str>>,
     password: StoredValue<Option<String>>,
 }
 
@@ -31,10 +39,10 @@ impl Connection {
                 let user = login.user.get_untracked();
                 match user.zip(login.password.get_value()) {
                     // Set `required` first, so that only one renewal runs. If the password is
-                    // refused, it stays set and the user has to log in again.
+                    // refused, the user has to log in again.
                     Some((user, password)) if !login.required.get_untracked() => {
                         login.required.set(true);
-                        spawn_local(async move { drop(self.log_in(user, password).await) });
+                        self.of_login().spawn(self.renew(user, password));
                     }
                     _ => login.required.set(true),
                 }
@@ -43,20 +51,38 @@ impl Connection {
         }
     }
 
+    async fn renew(self, user: String, password: String) {
+        if self.authenticate(user, password).await == Err(Error::AuthFailed) {
+            self.log_out();
+        }
+    }
+
+    /// Logs a user in, and thereby another one out. The error is for the user.
     pub(crate) async fn log_in(self, user: String, password: String) -> Result<(), String> {
+        self.authenticate(user, password).await.map_err(|error| match error.code() {
+            Code::Unavailable => format!(
+                "{}. A login needs a majority of the members. The drawing shows without one which \
+                 are missing.",
+                error.text()
+            ),
+            _ => error.text().to_string(),
+        })
+    }
+
+    async fn authenticate(self, user: String, password: String) -> Result<(), Error> {
         let (name, secret) = (user.clone(), password.clone());
         let request = AuthenticateRequest { name, password: secret, ..<_>::default() };
-        match self.request(&request.into()).await.result {
-            Ok(Response::Authenticate(answer)) => {
-                self.set_credentials(Some(Credentials::token(answer.token)));
-                self.login.password.set_value(Some(password));
-                self.login.user.set(Some(user));
-                self.login.required.set(false);
-                Ok(())
-            }
-            Ok(_) => Err("The response has an unexpected type.".into()),
-            Err(error) => Err(error.text().to_string()),
+        let Response::Authenticate(answer) = self.request(&request.into()).await.result? else {
+            return Err(unexpected_response());
+        };
+        if self.login.user.get_untracked().is_some_and(|before| before != user) {
+            self.log_out();
         }
+        self.set_credentials(Some(Credentials::token(answer.token)));
+        self.login.password.set_value(Some(password));
+        self.login.user.set(Some(user));
+        self.login.required.set(false);
+        Ok(())
     }
 
     /// Opens another page of this server in this tab, and hands the user's token over to it.
@@ -78,8 +104,9 @@ impl Connection {
         }
     }
 
-    /// Logs the user out. Later requests are made without a user.
+    /// Logs the user out, and ends all that the login has begun.
     pub(crate) fn log_out(self) {
+        self.end_login();
         self.login.password.set_value(None);
         self.login.user.set(None);
         self.set_credentials(None);

@@ -25,12 +25,15 @@ impl Page {
         self.lost_cluster.set_value(lost.map(ClusterId));
         Effect::new(move |_| {
             let is_in_memory = |name: &String| {
-                self.lifecycle(name).is_some_and(|lifecycle| Lifecycle::in_memory(&lifecycle))
+                self.roster
+                    .lifecycle(name)
+                    .is_some_and(|lifecycle| Lifecycle::in_memory(&lifecycle))
             };
             // Keep the stored id if there are no members: the page drops them when it is unloaded,
             // and the next page needs the id.
             if self.hosting.lifecycles.with(|lifecycles| !lifecycles.is_empty()) {
-                let ends = self.cluster_id().filter(|_| self.names().iter().all(is_in_memory));
+                let ends =
+                    self.cluster_id().filter(|_| self.roster.names().iter().all(is_in_memory));
                 storage::set_session(&name, ends.map(|id| id.0.to_string()).as_deref());
             }
         });

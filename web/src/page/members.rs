@@ -3,74 +3,24 @@
 
 use litemap::LiteMap;
 
-use std::collections::BTreeSet;
-
-use api::report::MemberReport;
 use js_sys::Uint8Array;
 use leptos::prelude::*;
 use wasm_bindgen::JsValue;
 use wasm_bindgen_futures::spawn_local;
 
 use super::Page;
+use super::hosting::Host;
 use crate::browser::channel::TabMessage;
-use crate::browser::drop_signal::DropSignal;
 use crate::browser::locks::{self, LockGuard};
 use crate::browser::worker::{FromWorker, Start, ToWorker, Worker};
 use crate::browser::{shared, storage, time, visit};
 use crate::rules::lifecycle::{Lifecycle, MemberEvent, Phase, Reaction, Storage};
-use crate::rules::plan::{self, Binding, Directories, Membership, Verdict};
+use crate::rules::plan::{self, Binding, Membership, Verdict};
 use crate::rules::source::Source;
 
 /// How long a page waits for a lock that is about to be released, by a tab that is closing or
 /// handing the member over.
 pub(super) const LOCK_WAIT_MS: u32 = 2000;
-
-/// How long a member may take to shut down gracefully. This is less than [`LOCK_WAIT_MS`], so that
-/// a page that waits for the lock still gets it if the Worker hangs.
-const LEAVE_TIMEOUT_MS: u32 = 1500;
-
-/// The members that this page runs, and what it knows of this browser. Copies share the same state.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Hosting {
-    pub(super) hosts: StoredValue<LiteMap<String, Host>, LocalStorage>,
-    pub(super) lifecycles: RwSignal<LiteMap<String, Lifecycle>>,
-    pub(super) reports: RwSignal<LiteMap<String, MemberReport>>,
-    pub(super) pending_locks: StoredValue<u32>,
-    /// Members whose lock any page of this browser holds.
-    pub(super) locked: RwSignal<BTreeSet<String>>,
-    /// Members that this page has seen running in this browser.
-    pub(super) seen_here: StoredValue<BTreeSet<String>>,
-    /// The directories in this browser under the cluster's name.
-    pub(super) directories: RwSignal<Directories>,
-    /// Whether the browser denies the page access to files.
-    pub(super) is_storage_denied: RwSignal<bool>,
-    /// Why this page may not run members.
-    pub(super) cannot_host: RwSignal<Option<String>>,
-    /// The invitation keys with which this page's members join, by member name.
-    pub(super) invitation_keys: StoredValue<LiteMap<String, String>>,
-    /// Whether members that start here are to keep their data in memory.
-    force_memory: StoredValue<bool>,
-    /// The key that hides the cluster's messages from a public hub. All tabs of this browser share
-    /// it.
-    cluster_key: StoredValue<String>,
-}
-
-/// A member's Worker and locks. Dropping this terminates the Worker, then releases the locks.
-pub(crate) struct Host {
-    // Fields are dropped in this order.
-    worker: Option<Worker>,
-    /// Whether [`ToWorker::Start`] was sent to the Worker.
-    is_started: bool,
-    /// The member's Web Lock. A branch (a local copy of a server's keys) and a cluster without a
-    /// hub must also work in insecure contexts, which have no Web Locks.
-    _lock: Option<LockGuard>,
-    /// The lock that marks the member as active for other tabs.
-    pub(super) active_lock: Option<LockGuard>,
-    /// Fires when the member has left.
-    leaving: Option<DropSignal>,
-    /// Incremented for each Worker, so that messages of an older one are ignored.
-    worker_id: u32,
-}
 
 impl Page {
     /// Acquires the members that the URL selects, or sets `cannot_host` in an insecure context.
@@ -180,7 +130,7 @@ impl Page {
         }
         let (binding, directories) =
             (self.relay.binding.get_untracked(), self.hosting.directories.get_untracked());
-        for name in self.members_in_phase(&Phase::WaitingForHub) {
+        for name in self.hosting.members_in_phase(&Phase::WaitingForHub) {
             let address = self.address();
             let is_requested = address.member.as_ref() == Some(&name) && address.joins(&name);
             let invited = self.hosting.invitation_keys.with_value(|keys| keys.contains_key(&name));
@@ -195,7 +145,7 @@ impl Page {
                 Verdict::Release => self.release_member(&name),
             }
         }
-        for name in self.hosted() {
+        for name in self.hosting.hosted() {
             if plan::is_of_other_cluster(&name, binding, &directories) {
                 self.release_member(&name);
             }
@@ -211,7 +161,8 @@ impl Page {
     /// absent when the cluster formed.
     pub(super) fn start_absent_member(self) {
         let Some(name) = self.address().member else { return };
-        let is_busy = self.hosting.pending_locks.get_value() > 0 || self.phase(&name).is_some();
+        let is_busy =
+            self.hosting.pending_locks.get_value() > 0 || self.hosting.phase(&name).is_some();
         if is_busy || self.membership_of(&name) != Membership::Free {
             return;
         }
@@ -229,13 +180,6 @@ impl Page {
         if self.hosting.directories.get_untracked() != listed {
             self.hosting.directories.set(listed);
         }
-    }
-
-    fn members_in_phase(self, phase: &Phase) -> Vec<String> {
-        self.hosting.lifecycles.with_untracked(|lifecycles| {
-            let found = lifecycles.iter().filter(|(_, lifecycle)| lifecycle.phase == *phase);
-            found.map(|(name, _)| name.clone()).collect()
-        })
     }
 
     /// Stores a member's lock, and creates its Worker. The Worker loads its module while the page
@@ -257,12 +201,12 @@ impl Page {
     }
 
     fn load_worker(self, name: &str) {
-        self.terminate_worker(name);
-        let Some(worker_id) = self.worker_id(name) else { return };
+        self.hosting.terminate_worker(name);
+        let Some(worker_id) = self.hosting.worker_id(name) else { return };
         let (page, owner) = (self, name.to_owned());
         let on_message = move |message| page.handle_worker_message(&owner, worker_id, message);
         match Worker::new(&format!("{} {name}", self.address().cluster), on_message) {
-            Ok(worker) => self.update_host(name, |host| host.worker = Some(worker)),
+            Ok(worker) => self.hosting.update_host(name, |host| host.worker = Some(worker)),
             Err(reason) => self.apply_event(name, MemberEvent::Crashed(reason)),
         }
     }
@@ -291,7 +235,7 @@ impl Page {
             relay: if is_browser_only { String::new() } else { self.relay_url() },
             build: self.build(),
             backup: if joins { JsValue::UNDEFINED } else { self.restoring.backup.get_value() },
-            is_archiving: self.is_archiving(),
+            is_archiving: self.archive_folder.is_chosen(),
             is_branch: self.source == Source::Branch,
             in_memory: self.hosting.force_memory.get_value(),
         });
@@ -304,7 +248,7 @@ impl Page {
         if started.flatten().is_some() {
             self.give_ports(name);
             self.apply_event(name, MemberEvent::Started);
-            self.apply_experiments(name);
+            self.experiments.apply_to(name);
         }
     }
 
@@ -330,7 +274,7 @@ impl Page {
     }
 
     fn handle_worker_message(self, name: &str, worker_id: u32, message: FromWorker) {
-        if self.worker_id(name) != Some(worker_id) {
+        if self.hosting.worker_id(name) != Some(worker_id) {
             return;
         }
         if let FromWorker::Halted(why)
@@ -352,8 +296,8 @@ impl Page {
                 self.restoring.end(None);
                 self.bind_if_free(Some(cluster));
                 spawn_local(self.list_directories());
-                if self.is_archiving() {
-                    self.send_to_worker(name, &ToWorker::Archive(true));
+                if self.archive_folder.is_chosen() {
+                    self.hosting.send_to_worker(name, &ToWorker::Archive(true));
                 }
             }
             FromWorker::Storage(storage) => {
@@ -362,7 +306,9 @@ impl Page {
                 }
                 self.apply_event(name, MemberEvent::StorageReported(storage));
             }
-            FromWorker::RecordedMessages(messages) => self.handle_recorded_messages(name, messages),
+            FromWorker::RecordedMessages(messages) => {
+                self.experiments.handle_recorded_messages(name, messages)
+            }
             FromWorker::Left => self.apply_event(name, MemberEvent::Left),
             FromWorker::Paused => {
                 self.hosting.reports.update(|reports| drop(reports.remove(name)));
@@ -378,7 +324,7 @@ impl Page {
 
     /// Applies an event to the member's lifecycle, and carries out the reaction.
     fn apply_event(self, name: &str, event: MemberEvent) {
-        let Some(mut lifecycle) = self.lifecycle_untracked(name) else { return };
+        let Some(mut lifecycle) = self.hosting.lifecycle_untracked(name) else { return };
         let before = lifecycle.clone();
         let reaction = lifecycle.apply(time::now_ms() as u64, event);
         if lifecycle != before {
@@ -387,15 +333,15 @@ impl Page {
                 .update(|lifecycles| drop(lifecycles.insert(name.into(), lifecycle)));
         }
         self.update_active_lock(name, before.is_active());
-        if before.phase == Phase::Leaving && self.phase(name) != Some(Phase::Leaving) {
+        if before.phase == Phase::Leaving && self.hosting.phase(name) != Some(Phase::Leaving) {
             // Dropping the signal wakes the tasks that wait for the member to leave.
-            self.update_host(name, |host| host.leaving = None);
+            self.hosting.update_host(name, |host| host.leaving = None);
         }
         match reaction {
             Reaction::None => {}
-            Reaction::Terminate => self.terminate_worker(name),
+            Reaction::Terminate => self.hosting.terminate_worker(name),
             Reaction::StartAfter(pause_ms) => {
-                self.terminate_worker(name);
+                self.hosting.terminate_worker(name);
                 self.start_after(name.to_owned(), pause_ms);
             }
         }
@@ -403,39 +349,14 @@ impl Page {
     }
 
     fn start_after(self, name: String, pause_ms: u32) {
-        let worker_id = self.worker_id(&name);
+        let worker_id = self.hosting.worker_id(&name);
         spawn_local(async move {
             time::sleep(pause_ms).await;
-            let crashed = matches!(self.phase(&name), Some(Phase::Crashed { .. }));
-            if crashed && self.worker_id(&name) == worker_id {
+            let crashed = matches!(self.hosting.phase(&name), Some(Phase::Crashed { .. }));
+            if crashed && self.hosting.worker_id(&name) == worker_id {
                 self.start_worker(&name);
             }
         });
-    }
-
-    fn worker_id(self, name: &str) -> Option<u32> {
-        self.hosting.hosts.with_value(|hosts| hosts.get(name).map(|host| host.worker_id))
-    }
-
-    fn phase(self, name: &str) -> Option<Phase> {
-        self.lifecycle_untracked(name).map(|lifecycle| lifecycle.phase)
-    }
-
-    pub(super) fn update_host(self, name: &str, update: impl FnOnce(&mut Host)) {
-        self.hosting.hosts.update_value(|hosts| {
-            if let Some(host) = hosts.get_mut(name) {
-                update(host);
-            }
-        });
-    }
-
-    fn terminate_worker(self, name: &str) {
-        self.update_host(name, |host| {
-            host.worker = None;
-            host.is_started = false;
-            host.worker_id += 1;
-        });
-        self.hosting.reports.update(|reports| drop(reports.remove(name)));
     }
 
     /// Terminates a member's Worker, and releases its lock.
@@ -459,8 +380,8 @@ impl Page {
     /// the Worker holds the data in memory.
     pub(crate) fn crash(self, name: &str) {
         self.lesson_facts.count("crashes");
-        if self.lifecycle_untracked(name).is_some_and(|lifecycle| lifecycle.in_memory()) {
-            self.send_to_worker(name, &ToWorker::Crash);
+        if self.hosting.lifecycle_untracked(name).is_some_and(|lifecycle| lifecycle.in_memory()) {
+            self.hosting.send_to_worker(name, &ToWorker::Crash);
         } else {
             self.apply_event(name, MemberEvent::Killed);
         }
@@ -468,12 +389,12 @@ impl Page {
 
     /// The button `Restart`: resumes a member that is paused, and starts others again.
     pub(crate) fn restart(self, name: &str) {
-        if self.phase(name) == Some(Phase::Paused) {
+        if self.hosting.phase(name) == Some(Phase::Paused) {
             // Give it new ports, because pausing has closed the old ones.
             self.give_ports(name);
-            self.send_to_worker(name, &ToWorker::Resume);
+            self.hosting.send_to_worker(name, &ToWorker::Resume);
             self.apply_event(name, MemberEvent::Resumed);
-            self.apply_experiments(name);
+            self.experiments.apply_to(name);
         } else {
             self.start_worker(name);
         }
@@ -481,17 +402,19 @@ impl Page {
 
     /// Asks a member to shut down gracefully, and waits for that or for a timeout.
     async fn leave(self, name: &str) {
-        let Some(lifecycle) = self.lifecycle_untracked(name) else { return };
+        let Some(lifecycle) = self.hosting.lifecycle_untracked(name) else { return };
         if !lifecycle.runs() {
             self.apply_event(name, MemberEvent::Left);
             return;
         }
-        let worker_id = self.worker_id(name);
+        let worker_id = self.hosting.worker_id(name);
         let message = if lifecycle.in_memory() { ToWorker::Pause } else { ToWorker::Stop };
-        self.send_to_worker(name, &message);
+        self.hosting.send_to_worker(name, &message);
         self.apply_event(name, MemberEvent::LeaveRequested);
-        self.wait_until_left(name).await;
-        if self.phase(name) == Some(Phase::Leaving) && self.worker_id(name) == worker_id {
+        self.hosting.wait_until_left(name).await;
+        if self.hosting.phase(name) == Some(Phase::Leaving)
+            && self.hosting.worker_id(name) == worker_id
+        {
             // The shutdown has timed out. Terminate the Worker anyway, since the log is crash-safe.
             // But keep an in-memory member running, because it would lose its data.
             let event =
@@ -500,34 +423,11 @@ impl Page {
         }
     }
 
-    /// Waits until a member has left, but at most [`LEAVE_TIMEOUT_MS`].
-    async fn wait_until_left(self, name: &str) {
-        let left = self.hosting.hosts.try_update_value(|hosts| {
-            let left_signal = hosts.get_mut(name)?.leaving.get_or_insert_with(DropSignal::new);
-            Some(left_signal.wait_timeout(LEAVE_TIMEOUT_MS))
-        });
-        if let Some(left) = left.flatten() {
-            left.await;
-        }
-    }
-
-    fn lifecycle_untracked(self, name: &str) -> Option<Lifecycle> {
-        self.hosting.lifecycles.with_untracked(|lifecycles| lifecycles.get(name).cloned())
-    }
-
-    pub(super) fn send_to_worker(self, name: &str, message: &ToWorker) {
-        self.hosting.hosts.with_value(|hosts| {
-            if let Some(worker) = hosts.get(name).and_then(|host| host.worker.as_ref()) {
-                worker.send(message);
-            }
-        });
-    }
-
     /// Hands a member over to another tab: shuts it down, terminates its Worker, and releases its
     /// lock.
     pub(super) fn hand_over(self, name: String) {
         // Keep an in-memory member, because its data cannot move to another tab.
-        if self.lifecycle_untracked(&name).is_none_or(|lifecycle| lifecycle.in_memory()) {
+        if self.hosting.lifecycle_untracked(&name).is_none_or(|lifecycle| lifecycle.in_memory()) {
             return;
         }
         spawn_local(async move {
@@ -536,7 +436,7 @@ impl Page {
             if !locks::is_awaited(&self.lock_name(&name)).await {
                 return;
             }
-            if self.lifecycle_untracked(&name).is_some_and(|lifecycle| lifecycle.runs()) {
+            if self.hosting.lifecycle_untracked(&name).is_some_and(|lifecycle| lifecycle.runs()) {
                 self.leave(&name).await;
             }
             self.release_member(&name);
@@ -568,14 +468,6 @@ impl Page {
                 self.reconcile_members().await;
             });
         }
-    }
-
-    /// The name and boot id (the id of the current run) of each member in this page. The hub uses
-    /// them to tell these members from those that run elsewhere.
-    pub(super) fn hosted_boots(self) -> Vec<(String, api::identity::Boot)> {
-        self.hosting.reports.with_untracked(|reports| {
-            reports.iter().map(|(name, report)| (name.clone(), report.boot)).collect()
-        })
     }
 
     /// Records that no cluster owns the name any more.

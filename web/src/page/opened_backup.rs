@@ -10,14 +10,15 @@ use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 use web_sys::File;
 
-use super::connection::{Carrier, Connection};
+use super::connection::{Carrier, Connection, now};
 use crate::browser::js;
 use crate::browser::script::{self, CONSOLE};
 use crate::rules::progress::Progress;
 use crate::rules::route::Route;
 use crate::rules::text;
 
-/// The backup that *Keys* and *Space* show in place of the cluster. Copies share the same state.
+/// The backup that *Keys* and *Space* show in place of the cluster, and *Export* saves. Copies share
+/// the same state.
 #[derive(Clone, Copy)]
 pub(crate) struct OpenedBackup {
     pub(crate) connection: Connection,
@@ -25,32 +26,31 @@ pub(crate) struct OpenedBackup {
     pub(crate) file: RwSignal<Option<Rc<File>>, LocalStorage>,
     /// `Done` describes the backup, once it can be read.
     pub(crate) progress: RwSignal<Progress>,
-    /// Incremented for each file, so that it counts as another cluster.
-    number: RwSignal<u64>,
     /// The function that sends a message to the Worker.
     send: StoredValue<Option<Function>, LocalStorage>,
 }
 
 impl OpenedBackup {
     pub(crate) fn new() -> Self {
-        let (progress, number) = (RwSignal::new(Progress::Idle), RwSignal::new(0));
+        let progress = RwSignal::new(Progress::Idle);
         let is_read = Memo::new(move |_| progress.with(|state| matches!(state, Progress::Done(_))));
-        let cluster = Memo::new(move |_| is_read.get().then(|| ClusterId(number.get())));
+        // Each file counts as another cluster.
+        let cluster = Memo::new(move |_| is_read.get().then(|| ClusterId(now())));
         let (connection, file) = (Connection::new(cluster, is_read), RwSignal::new_local(None));
-        let backup = Self { connection, file, progress, number, send: StoredValue::default() };
+        let backup = Self { connection, file, progress, send: StoredValue::default() };
         connection.set_carrier(backup);
         backup
     }
 
-    pub(crate) fn name(self) -> Option<String> {
+    pub(crate) fn file_name(self) -> Option<String> {
         self.file.with(|file| file.as_ref().map(|file| file.name()))
     }
 
     /// Reads a file, in place of the one before.
     pub(crate) fn open(self, file: File) {
         self.forget();
-        let number = self.number.get_untracked();
-        let is_current = move || self.number.get_untracked() == number;
+        let connection = self.connection.of_login();
+        let is_current = move || !connection.has_ended();
         self.file.set(Some(Rc::new(file.clone())));
         self.progress.set(Progress::Busy("Reading…".into()));
         let show = Closure::<dyn Fn(String)>::new(move |line| {
@@ -83,13 +83,17 @@ impl OpenedBackup {
 
     /// Goes back to the cluster.
     pub(crate) fn close(self) {
+        if self.file.with_untracked(Option::is_none) {
+            return;
+        }
         self.forget();
         spawn_local(async { drop(script::call(CONSOLE, "closeBackup", JsValue::UNDEFINED).await) });
     }
 
     fn forget(self) {
+        // What was read from a file ends with it, as what was read from a cluster does with a login.
+        self.connection.end_login();
         self.connection.set_route(None);
-        self.number.update(|number| *number += 1);
         self.file.set(None);
         self.progress.set(Progress::Idle);
     }
@@ -102,7 +106,15 @@ impl Carrier for OpenedBackup {
         let _ = self.send.get_value().map(|send| send.call2(&JsValue::UNDEFINED, &session, &body));
     }
 
+    fn name(&self) -> String {
+        self.member_name(0).trim_end_matches(".db").into()
+    }
+
+    fn describe(&self) -> String {
+        format!("the backup {}", self.member_name(0))
+    }
+
     fn member_name(&self, _: u64) -> String {
-        untrack(|| self.name()).unwrap_or_default()
+        untrack(|| self.file_name()).unwrap_or_default()
     }
 }

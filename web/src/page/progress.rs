@@ -7,17 +7,18 @@ use leptos::prelude::*;
 
 use crate::rules::progress::Progress;
 
-/// Runs an action, unless `progress` is busy. `progress` shows `initial_text`, then the result.
+/// Runs an action, unless `progress` is busy or gone. `progress` shows `initial_text`, then
+/// the result.
 pub(super) async fn run(
     progress: RwSignal<Progress>,
     initial_text: &str,
     action: Pin<Box<dyn Future<Output = Result<String, String>>>>,
 ) {
-    if progress.with_untracked(Progress::is_busy) {
+    if progress.try_with_untracked(Progress::is_busy) != Some(false) {
         return;
     }
     progress.set(Progress::Busy(initial_text.into()));
-    progress.set(match action.await {
+    progress.try_set(match action.await {
         Ok(text) => Progress::Done(text),
         Err(why) => Progress::Failed(why),
     });

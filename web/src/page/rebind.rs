@@ -73,7 +73,7 @@ impl Page {
         }
         let answer =
             Promise::new(&mut |resolve, _| self.relay.pending_rebind.set_value(Some(resolve)));
-        self.relay.send(&Frame::Rebind { hosted: self.hosted_boots() });
+        self.relay.send(&Frame::Rebind { hosted: self.hosting.hosted_boots() });
         let answer = JsFuture::from(answer).await.map_err(|e| js::error_text(&e))?;
         answer.as_string().map_or(Ok(()), Err)
     }

@@ -44,7 +44,8 @@ impl Page {
         source: JsValue,
         progress: RwSignal<Progress>,
     ) -> Result<Option<String>, String> {
-        let show = Closure::<dyn Fn(String)>::new(move |line| progress.set(Progress::Busy(line)));
+        let show = move |line| drop(progress.try_set(Progress::Busy(line)));
+        let show = Closure::<dyn Fn(String)>::new(show);
         let address = self.address();
         let job = js::object(&[
             ("cluster", address.cluster.into()),

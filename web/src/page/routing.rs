@@ -2,6 +2,7 @@
 
 use api::Error;
 use api::frame::Frame;
+use api::report::Role;
 use api::session::Response;
 use client::Input;
 use leptos::prelude::*;
@@ -38,13 +39,23 @@ impl Page {
             self.hosting.lifecycles.with_untracked(|lifecycles| {
                 let running = reports.values().filter(|report| {
                     let serves = lifecycles.get(&report.name).is_some_and(Lifecycle::is_serving);
-                    serves && !self.is_frozen(&report.name)
+                    serves && !self.experiments.is_frozen(&report.name)
                 });
                 let (route, is_busy) = (connection.route(), connection.has_pending_calls());
                 route::choose(route.as_ref(), is_busy, running, hub_up)
             })
         });
+        let link = self.relay.link.get_untracked();
+        let is_awaited = link == Link::Opening || is_starting && link != Link::Down;
+        connection.set_opening(chosen.is_none() && is_awaited || self.is_forming_here());
         connection.set_route(chosen);
+    }
+
+    /// Whether a majority of the initial members runs in this page, and is forming the cluster.
+    fn is_forming_here(self) -> bool {
+        let reports = self.hosting.reports.read_untracked();
+        let waiting = reports.values().filter(|report| matches!(report.role, Role::Waiting { .. }));
+        waiting.count() > self.address.read_value().initial.len() / 2
     }
 
     /// Handles an answer from a member of this page.
@@ -60,7 +71,9 @@ impl Page {
 impl Carrier for Page {
     fn send(&self, route: &Route, session: u64, body: Vec<u8>) {
         match route {
-            Route::Local(name) => self.send_to_worker(name, &ToWorker::Client { session, body }),
+            Route::Local(name) => {
+                self.hosting.send_to_worker(name, &ToWorker::Client { session, body })
+            }
             Route::Hub => self.relay.send(&Frame::Client { session, body: &body }),
             Route::Backup => {}
         }
@@ -78,8 +91,22 @@ impl Carrier for Page {
         self.reroute();
     }
 
+    fn name(&self) -> String {
+        self.address().cluster
+    }
+
+    fn describe(&self) -> String {
+        match self.source {
+            Source::Branch => "this branch".into(),
+            Source::Server => {
+                format!("the cluster at {}", window().location().host().unwrap_or_default())
+            }
+            _ => format!("the cluster “{}”", self.name()),
+        }
+    }
+
     fn member_name(&self, id: u64) -> String {
-        self.name_of(id).unwrap_or_else(|| format!("{id:x}"))
+        self.roster.name_of(id).unwrap_or_else(|| format!("{id:x}"))
     }
 
     fn problems(&self) -> Vec<Notice> {

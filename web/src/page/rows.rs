@@ -45,7 +45,7 @@ impl Keys {
         } else {
             self.tasks.update_value(|tasks| {
                 let pause = Duration::from_millis(wait);
-                let timer = || set_timeout_with_handle(move || self.draw_on_timer(), pause).ok();
+                let timer = || self.connection.after(pause, move || self.draw_on_timer());
                 tasks.draw_timer = tasks.draw_timer.take().or_else(timer);
             });
         }
@@ -100,7 +100,7 @@ impl Keys {
                 self.tasks.update_value(|tasks| tasks.value_timer = None);
                 self.read_visible_values();
             };
-            let timer = || set_timeout_with_handle(on_timer, VALUE_READ_DELAY).ok();
+            let timer = || self.connection.after(VALUE_READ_DELAY, on_timer);
             tasks.value_timer = tasks.value_timer.take().or_else(timer);
         });
     }

@@ -35,7 +35,7 @@ impl Page {
                 // This fails only if the page is being closed.
                 let _ = window().location().reload();
             }
-            TabMessage::Archive => self.folder_changed(),
+            TabMessage::Archive => self.archive_folder.reload(),
             TabMessage::Changed => spawn_local(self.refresh_locks()),
         }
     }

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use api::cluster::Invitation;
 use api::limits::{NAME_CHARS, VOTERS as MEMBERS_MAX};
 
-use super::link;
+use super::{link, name};
 
 /// The initial members of a cluster whose members are all in tabs.
 pub const MEMBERS: [&str; 3] = ["1", "2", "3"];
@@ -169,21 +169,14 @@ impl Address {
     }
 }
 
-/// Validates a cluster or member name. Only a few characters are allowed, because names become
-/// parts of paths, lock names and URLs.
-/// The name of a guest's member: the letters and digits of what its user has entered, and a suffix
-/// that sets it apart from namesakes.
-pub fn guest_name(entered: &str, suffix: &str) -> String {
-    let name: String = entered.chars().filter(char::is_ascii_alphanumeric).take(16).collect();
-    format!("{}-{suffix:.4}", if name.is_empty() { "guest" } else { &name })
-}
-
+/// Validates a cluster or member name. Only some characters are allowed, because names become parts
+/// of paths, lock names and URLs. Those of members may be in any script.
 fn validate_name(kind: &str, name: &str) -> Result<String, String> {
-    let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
+    let plain = |c: char| name::is_allowed(c) && (c.is_ascii() || kind == "member");
     if name.is_empty() || !name.chars().all(plain) || name.chars().all(|c| c == '.') {
         return Err(format!("A {kind}'s name has letters, digits, '-', '_' and '.' only."));
     }
-    if name.len() > NAME_CHARS {
+    if name.chars().count() > NAME_CHARS {
         return Err(format!("A {kind}'s name has at most {NAME_CHARS} characters."));
     }
     Ok(name.into())

@@ -61,6 +61,28 @@ pub fn head(value: &[u8]) -> Readable {
     shown
 }
 
+/// Shows every byte of a key or a value, for a reader who checks it: line ends, tabs, the spaces at
+/// its ends and other invisible characters become signs. Backslashes stay as they are.
+pub fn with_signs(bytes: &[u8]) -> String {
+    let mut text = String::new();
+    for chunk in bytes.utf8_chunks() {
+        for c in chunk.valid().chars() {
+            match c {
+                '\n' => text.push('⏎'),
+                '\r' => text.push('␍'),
+                '\t' => text.push('⇥'),
+                c if is_invisible(c) || c == '\u{ad}' || c.is_whitespace() && c != ' ' => {
+                    text += &format!("⟨U+{:04X}⟩", u32::from(c));
+                }
+                c => text.push(c),
+            }
+        }
+        text.extend(chunk.invalid().iter().map(|byte| format!("⟨{byte:02x}⟩")));
+    }
+    let (before, middle, after) = blanks(&text);
+    "␣".repeat(before.len()) + middle + &"␣".repeat(after.len())
+}
+
 /// Splits a text into leading spaces, content and trailing spaces.
 pub fn blanks(text: &str) -> (&str, &str, &str) {
     let rest = text.trim_start_matches(' ');
@@ -70,7 +92,7 @@ pub fn blanks(text: &str) -> (&str, &str, &str) {
 
 /// Whether a character is invisible: a control character other than a line end or a tab, a
 /// character without width, or one that changes the direction of the text.
-fn is_invisible(c: char) -> bool {
+pub(super) fn is_invisible(c: char) -> bool {
     let changes_direction = matches!(
         c,
         '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}'
@@ -146,6 +168,12 @@ fn invalid_escape_error(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn signs_show_what_cannot_be_seen() {
+        let bytes = [" a b\r\n\tC:\\new\u{a0}\u{200b}".as_bytes(), b"\xff "].concat();
+        assert_eq!(with_signs(&bytes), "␣a b␍⏎⇥C:\\new⟨U+00A0⟩⟨U+200B⟩⟨ff⟩␣");
+    }
 
     #[test]
     fn text_is_shown_as_it_is_and_bytes_as_escapes() {

@@ -49,6 +49,8 @@ pub enum State {
     Lost,
     /// The member's data is not in this browser.
     Away,
+    /// The member is a guest that does not run, which is no fault.
+    Left,
 }
 
 /// Where a member runs.
@@ -123,7 +125,12 @@ impl State {
             Self::Leader => "leader",
             Self::Follower => "follower",
             Self::Candidate => "candidate",
-            Self::Stopped | Self::Waiting | Self::Refused | Self::Lost | Self::Away => "stopped",
+            Self::Stopped
+            | Self::Waiting
+            | Self::Refused
+            | Self::Lost
+            | Self::Away
+            | Self::Left => "stopped",
         }
     }
 
@@ -135,6 +142,7 @@ impl State {
             Self::Refused => Some("refused"),
             Self::Lost => Some("lost"),
             Self::Away => Some("away"),
+            Self::Left => Some("left"),
         }
     }
 
@@ -176,6 +184,18 @@ pub fn card(facts: &Facts) -> Card {
         text,
         note,
         location,
+    }
+}
+
+/// Adapts the card of a member without a vote, which is a guest or a learner.
+pub fn without_vote(card: Card, is_guest: bool) -> Card {
+    let is_elsewhere = !matches!(card.location, Location::Here | Location::OtherTab);
+    match card.state {
+        State::Follower => Card { text: if is_guest { "guest" } else { "learner" }.into(), ..card },
+        State::Stopped | State::Away | State::Lost if is_guest && is_elsewhere => {
+            Card { state: State::Left, text: "left".into(), note: None, ..card }
+        }
+        _ => card,
     }
 }
 
@@ -306,6 +326,19 @@ pub fn cluster_id<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_guest_that_does_not_run_has_left_and_a_learner_is_missing() {
+        let text = |state, is_guest| {
+            let card = Card::read_only(state_text(state, "before", None), Location::Nowhere);
+            without_vote(card, is_guest).text
+        };
+        assert_eq!(
+            [text(State::Follower, true), text(State::Follower, false)],
+            ["guest", "learner"]
+        );
+        assert_eq!([text(State::Away, true), text(State::Away, false)], ["left", "before"]);
+    }
 
     const OURS: ClusterId = ClusterId(7);
 

@@ -34,7 +34,30 @@ pub enum Step {
     Failed(String),
 }
 
+/// The idea that the drawing explains at the moment.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Topic {
+    /// A cluster at rest, with its heartbeats.
+    #[default]
+    Rest,
+    /// How an entry gets into all logs.
+    Replication,
+    /// How a leader is elected.
+    Election,
+    /// Everything at once.
+    All,
+}
+
 impl Step {
+    /// What the visitor has just seen happen.
+    pub fn topic(&self) -> Topic {
+        match self {
+            Self::Put | Self::Failed(_) => Topic::Rest,
+            Self::Stored { .. } | Self::Joining | Self::Done => Topic::Replication,
+            Self::Electing | Self::Survived { .. } => Topic::Election,
+        }
+    }
+
     /// The text for the visitor.
     pub fn text(&self) -> String {
         match self {

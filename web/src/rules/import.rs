@@ -87,13 +87,55 @@ pub fn check_imported(pairs: &[Pair], answer: &TxnResponse) -> Result<(), String
     Ok(())
 }
 
+/// The keys of a file that the cluster has already.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Overwritten {
+    /// The number of these keys.
+    pub count: u64,
+    first: Vec<Bytes>,
+}
+
+impl Overwritten {
+    /// The number of keys that are named.
+    const NAMED: usize = 20;
+
+    /// A transaction that finds out which of the keys exist.
+    pub fn txn(pairs: &[Pair]) -> TxnRequest {
+        let read = |(key, _): &Pair| {
+            RequestOp::Range(RangeRequest { key: key.clone(), keys_only: true, ..<_>::default() })
+        };
+        TxnRequest { success: pairs.iter().map(read).collect(), ..TxnRequest::default() }
+    }
+
+    /// Adds the answer to a [`txn`](Self::txn).
+    pub fn add(&mut self, answer: TxnResponse) {
+        for response in answer.responses {
+            let ResponseOp::Range(found) = response else { continue };
+            self.count += found.kvs.len() as u64;
+            self.first.extend(found.kvs.into_iter().map(|kv| kv.key));
+            self.first.truncate(Self::NAMED);
+        }
+    }
+
+    /// Names the keys, for the preview. `cluster` describes the cluster.
+    pub fn text(&self, cluster: &str) -> String {
+        let names: Vec<_> = self.first.iter().map(|key| bytes::with_signs(key)).collect();
+        let more = match self.count - names.len() as u64 {
+            _ if self.count == 0 => return format!("No key of {cluster} would be overwritten."),
+            0 => String::new(),
+            more => format!(" and {} more", text::number(more)),
+        };
+        let keys = text::keys(self.count);
+        format!("{keys} of {cluster} would be overwritten: {}{more}.", names.join(", "))
+    }
+}
+
 /// Whether the name of a dropped file says that it has keys as text, and is not a backup.
 pub fn is_text_file(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
+    const SUFFIXES: &str = "json jsonl jsonc yaml yml env txt properties ini toml conf cfg csv tsv";
     let mut suffixes = name.split('.').skip(1);
-    !name.ends_with(".db")
-        && suffixes
-            .any(|suffix| matches!(suffix, "json" | "jsonl" | "yaml" | "yml" | "env" | "txt"))
+    !name.ends_with(".db") && suffixes.any(|suffix| SUFFIXES.split(' ').any(|text| text == suffix))
 }
 
 #[cfg(test)]

@@ -298,7 +298,7 @@ impl KeyTable {
             return None;
         }
         Some(match (listing.is_search(), scope.revision, scope.prefix.is_empty()) {
-            (true, ..) => "No key contains this.",
+            (true, ..) => "No key contains this. Deleted keys have a list of their own.",
             (false, Some(_), true) => "There were no keys then.",
             (false, Some(_), false) => "No key started with this prefix then.",
             (false, None, true) => "There are no keys yet. Put the first one.",
@@ -426,7 +426,10 @@ mod tests {
         empty.show(scope("", ""), page(&["a"], true), answered());
         assert_eq!((empty.empty_text(), empty.count().as_deref()), (None, Some("1 of 2 keys")));
         empty.set_search("b", false);
-        assert_eq!(empty.empty_text(), Some("No key contains this."));
+        assert_eq!(
+            empty.empty_text(),
+            Some("No key contains this. Deleted keys have a list of their own.")
+        );
         empty.add_part(page(&["b"], false).kvs, None);
         assert_eq!((empty.empty_text(), empty.count().as_deref()), (None, Some("1 of 2 keys")));
     }

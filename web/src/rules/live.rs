@@ -39,7 +39,10 @@ pub fn member(
         let log = Log { last, ..was.log };
         return Member {
             name: name.into(),
-            process_state: ProcessState::Down,
+            process_state: match card.state {
+                State::Waiting => ProcessState::Starting,
+                _ => ProcessState::Down,
+            },
             role: Role::Follower,
             log,
             ..was
@@ -56,7 +59,7 @@ pub fn member(
             synced: report.synced,
             committed: report.commit,
             applied: report.applied,
-            terms: Vec::new(),
+            entries: report.entries.clone(),
         },
     }
 }

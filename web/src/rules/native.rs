@@ -56,7 +56,7 @@ fn peer(name: &str, report: &MemberReport) -> StateText {
         Role::Waiting { awaited } => awaited.iter().any(|other| other == name),
         _ => false,
     };
-    let note = Some(format!("As member {} sees it. Its figures are unknown here.", report.name));
+    let note = Some(format!("As member {} sees it. Health has its figures.", report.name));
     match link.unwrap_or(LinkState::Down) {
         _ if awaited => state_text(State::Stopped, "awaited", None),
         LinkState::Up if report.leader.as_deref() == Some(name) => {

@@ -88,8 +88,8 @@ pub fn notices(situation: &Situation) -> Vec<Notice> {
         notices.push(Notice::AsksForHub);
     }
     let here = |card: &Card| card.state.runs() && card.location == Location::Here;
-    let has_local_majority =
-        situation.cards.iter().filter(|(_, card)| here(card)).count() > situation.cards.len() / 2;
+    let voters = || situation.cards.iter().filter(|(name, _)| !situation.observers.contains(name));
+    let has_local_majority = voters().filter(|(_, card)| here(card)).count() > voters().count() / 2;
     if situation.is_hub_down && !situation.is_old_build {
         notices.push(Notice::HubDown { has_local_majority });
     }
@@ -116,7 +116,8 @@ fn members_notice(situation: &Situation) -> Option<Notice> {
         return Some(Notice::OtherTab);
     }
     let missing = |predicate: &dyn Fn(&Card) -> bool| -> Vec<String> {
-        all.iter().filter(|(_, card)| predicate(card)).map(|(name, _)| name.clone()).collect()
+        let voters = all.iter().filter(|(name, _)| !situation.observers.contains(name));
+        voters.filter(|(_, card)| predicate(card)).map(|(name, _)| name.clone()).collect()
     };
     if !situation.has_formed {
         // Members that are starting do not count as missing, because they will report soon.

@@ -35,7 +35,10 @@ impl Quorum {
 
     /// The note on the card of a member that does not run: how many more may fail, and what to do.
     pub fn absence_note(self, card: &Card, is_observer: bool) -> Option<String> {
-        let is_away = card.location == Location::Nowhere && !card.state.runs() && card.can_remove;
+        let is_away = card.location == Location::Nowhere
+            && !card.state.runs()
+            && card.state != State::Left
+            && card.can_remove;
         let spare = self.running.checked_sub(self.voters / 2 + 1).filter(|_| is_away)?;
         let others = match spare {
             _ if is_observer => "It has no vote, so writes do not wait for it.".into(),

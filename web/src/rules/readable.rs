@@ -4,27 +4,45 @@ use api::kv::KeyValue;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
+/// YAML wants a question mark before a key of more than 1024 characters.
+const IMPLICIT_KEY_BYTES: usize = 1000;
+
 /// A key and its value, as an entry of a YAML map.
 pub fn entry(kv: &KeyValue) -> String {
     let value = match std::str::from_utf8(&kv.value) {
         Ok(text) if fits_block_scalar(text) => block_scalar(text),
         _ => scalar(&kv.value),
     };
-    format!("{}: {value}\n", scalar(&kv.key))
+    match scalar(&kv.key) {
+        key if key.len() > IMPLICIT_KEY_BYTES => format!("? {key}\n: {value}\n"),
+        key => format!("{key}: {value}\n"),
+    }
 }
 
 /// Formats text in quotes, and other bytes in base64.
 fn scalar(bytes: &[u8]) -> String {
     match std::str::from_utf8(bytes) {
-        // JSON strings are valid in YAML.
-        Ok(text) => serde_json::to_string(text).expect("a string is always JSON"),
+        Ok(text) => {
+            // A JSON string is valid YAML, but for the characters that only YAML wants escaped.
+            let quoted = serde_json::to_string(text).expect("a string is always JSON");
+            let escape = |c: char| match is_printable(c) {
+                true => c.to_string(),
+                false => format!("\\u{:04x}", u32::from(c)),
+            };
+            quoted.chars().map(escape).collect()
+        }
         Err(_) => format!("!!binary \"{}\"", STANDARD.encode(bytes)),
     }
 }
 
+/// Whether every version of YAML takes a character as it is.
+fn is_printable(c: char) -> bool {
+    !c.is_control() && !"\u{feff}\u{fffe}\u{ffff}\u{2028}\u{2029}".contains(c)
+}
+
 /// Whether a text can be written as a block of lines without quotes.
 fn fits_block_scalar(text: &str) -> bool {
-    let plain = |c: char| c == '\n' || !c.is_control() && !"\u{feff}\u{2028}\u{2029}".contains(c);
+    let plain = |c: char| c == '\n' || is_printable(c);
     text.contains('\n') && text.chars().all(plain) && !text.starts_with([' ', '\n'])
 }
 

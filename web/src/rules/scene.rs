@@ -3,7 +3,7 @@
 
 use std::ops::RangeInclusive;
 
-pub use api::report::MessageKind as Kind;
+pub use api::report::{EntryReport as Entry, MessageKind as Kind};
 use serde::Serialize;
 
 /// The state of a cluster at one moment.
@@ -46,6 +46,8 @@ pub enum Role {
     Follower,
     /// The member receives the log, but has no vote.
     Learner,
+    /// The member is a learner that may leave at any time.
+    Guest,
 }
 
 /// The state of a member's process.
@@ -54,6 +56,8 @@ pub enum ProcessState {
     /// The member runs.
     #[default]
     Up,
+    /// The member is about to run.
+    Starting,
     /// The member is suspended: it neither sends nor receives.
     Frozen,
     /// The member has crashed or was stopped.
@@ -82,8 +86,8 @@ pub struct Log {
     pub committed: u64,
     /// The last entry that is applied to the store.
     pub applied: u64,
-    /// The terms of the last entries, up to `last`. There may be fewer than the diagram shows.
-    pub terms: Vec<u64>,
+    /// The last entries. There may be fewer than the diagram shows, and they may lack commands.
+    pub entries: Vec<Entry>,
 }
 
 /// The progress of an entry on one member.
@@ -112,11 +116,20 @@ impl Log {
         }
     }
 
-    /// The term of an entry, if it is known.
-    pub fn term(&self, index: u64) -> Option<u64> {
-        let back = usize::try_from(self.last.checked_sub(index)?).ok()?;
-        self.terms.iter().rev().nth(back).copied()
+    fn entry(&self, index: u64) -> Option<&Entry> {
+        self.entries.iter().find(|entry| entry.index == index && index <= self.last)
     }
+}
+
+/// How well a cluster is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Condition {
+    /// All voters are up, and no link is cut.
+    Whole,
+    /// A majority is up, but something is wrong, as the text says.
+    Degraded(String),
+    /// No majority is up.
+    Unavailable(String),
 }
 
 /// A link with a fault, in both directions.
@@ -161,6 +174,44 @@ impl Scene {
         last.saturating_sub(count.saturating_sub(1)).max(1)..=last
     }
 
+    /// An entry of one of the members' logs. What that member has not reported is taken from others:
+    /// all have the same committed entries, and the same command for an index and a term.
+    pub fn entry<'a>(&'a self, log: &'a Log, index: u64) -> Option<&'a Entry> {
+        let committed = || self.committed(index).filter(|_| index <= log.committed);
+        let own = log.entry(index).or_else(committed)?;
+        let mut all = self.members.iter().filter_map(|member| member.log.entry(index));
+        Some(all.find(|entry| entry.term == own.term && !entry.command.is_empty()).unwrap_or(own))
+    }
+
+    /// Whether another entry is committed at the index of this one, and will replace it.
+    pub fn is_superseded(&self, entry: &Entry) -> bool {
+        self.committed(entry.index).is_some_and(|committed| committed.term != entry.term)
+    }
+
+    fn committed(&self, index: u64) -> Option<&Entry> {
+        let logs = self.members.iter().map(|member| &member.log);
+        logs.filter(|log| index <= log.committed).find_map(|log| log.entry(index))
+    }
+
+    /// Sums up the voters and the links between them.
+    pub fn condition(&self) -> Condition {
+        use ProcessState::{Reachable, Starting, Up};
+        let voters =
+            || self.members.iter().filter(|m| !matches!(m.role, Role::Learner | Role::Guest));
+        let is_up = |member: &&Member| matches!(member.process_state, Up | Starting | Reachable);
+        let (all, up) = (voters().count(), voters().filter(is_up).count());
+        let cut = self.faults.iter().filter(|fault| fault.kind == FaultKind::Cut).count();
+        let count = format!("{up} of {all} voters {} up", if up == 1 { "is" } else { "are" });
+        match up.checked_sub(all / 2 + 1) {
+            _ if up == all && cut == 0 => Condition::Whole,
+            None => Condition::Unavailable(format!("{count}: nothing can be written.")),
+            _ if cut == 1 => Condition::Degraded(format!("{count}, and a link is cut.")),
+            _ if cut > 1 => Condition::Degraded(format!("{count}, and {cut} links are cut.")),
+            Some(0) => Condition::Degraded(format!("{count}: no other may fail.")),
+            Some(spare) => Condition::Degraded(format!("{count}: {spare} more may fail.")),
+        }
+    }
+
     /// The fault of the link between two members.
     pub fn fault(&self, a: &str, b: &str) -> Option<FaultKind> {
         let ends = |(x, y): &(String, String)| (x == a && y == b) || (x == b && y == a);
@@ -192,18 +243,6 @@ pub fn size(count: usize) -> f64 {
     (9.0 / count.max(1) as f64).min(1.0)
 }
 
-/// Shortens a name to `max_chars` characters. The end is kept, because names with the same
-/// beginning often differ there.
-pub fn short_name(name: &str, max_chars: usize) -> String {
-    match name.chars().count() {
-        count if count > max_chars => {
-            let end = name.chars().skip(count + 1 - max_chars);
-            std::iter::once('…').chain(end).collect()
-        }
-        _ => name.to_owned(),
-    }
-}
-
 /// Approximates sin(2π × `turns`), with an error below 1/600. `f64::sin` would add kilobytes to the
 /// wasm module.
 fn sine(turns: f64) -> f64 {
@@ -231,14 +270,8 @@ mod tests {
         }
     }
 
-    #[test]
-    fn a_long_name_keeps_its_end() {
-        assert_eq!(short_name("guest-8ac3", 5), "…8ac3");
-        assert_eq!(short_name("alice", 5), "alice");
-    }
-
     fn log() -> Log {
-        Log { last: 9, synced: 8, committed: 7, applied: 5, terms: vec![2, 3, 3] }
+        Log { last: 9, synced: 8, committed: 7, applied: 5, entries: Vec::new() }
     }
 
     #[test]
@@ -250,10 +283,38 @@ mod tests {
         assert_eq!(stages[4..], rest);
     }
 
+    /// A member whose log ends with an entry at the index 5.
+    fn holding(term: u64, command: &str, committed: u64) -> Member {
+        let entries = vec![Entry { index: 5, term, command: command.into() }];
+        Member { log: Log { last: 5, committed, entries, ..Log::default() }, ..Member::default() }
+    }
+
     #[test]
-    fn terms_are_counted_from_the_end() {
-        let terms: Vec<_> = (6..=10).map(|index| log().term(index)).collect();
-        assert_eq!(terms, [None, Some(2), Some(3), Some(3), None]);
+    fn the_entry_of_a_lost_leader_is_told_from_the_one_that_replaces_it() {
+        let restarted =
+            Member { log: Log { last: 5, committed: 5, ..<_>::default() }, ..<_>::default() };
+        let members =
+            vec![holding(2, "put a", 4), holding(3, "new leader", 5), holding(3, "", 4), restarted];
+        let scene = Scene { members, ..Scene::default() };
+        let shown = scene.members.iter().map(|member| {
+            let entry = scene.entry(&member.log, 5).unwrap();
+            (&*entry.command, scene.is_superseded(entry))
+        });
+        let new = ("new leader", false);
+        assert_eq!(shown.collect::<Vec<_>>(), [("put a", true), new, new, new]);
+    }
+
+    #[test]
+    fn only_voters_count_for_the_condition() {
+        let down = |role| Member { role, process_state: ProcessState::Down, ..Member::default() };
+        let mut scene = Scene { members: vec![Member::default(); 3], ..Scene::default() };
+        scene.members.extend([down(Role::Guest), down(Role::Guest), down(Role::Learner)]);
+        assert_eq!(scene.condition(), Condition::Whole);
+        scene.members[0] = down(Role::Follower);
+        let text = "2 of 3 voters are up: no other may fail.".into();
+        assert_eq!(scene.condition(), Condition::Degraded(text));
+        scene.members[1].process_state = ProcessState::Frozen;
+        assert!(matches!(scene.condition(), Condition::Unavailable(_)));
     }
 
     #[test]

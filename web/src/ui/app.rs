@@ -6,15 +6,19 @@ use wasm_bindgen::JsCast;
 
 use super::backup::{BackupOffer, Backups};
 use super::branch::BranchPage;
+use super::confirm;
 use super::console::Console;
+use super::context::{connection, page};
+use super::course::Lessons;
 use super::data::Data;
 use super::dialog::{RebindDialog, RebindPrompt};
 use super::first_commands::FirstCommands;
+use super::guest::NameForm;
 use super::header::Header;
 use super::learn::Learn;
-use super::lessons::{LessonPanel, Lessons, PracticeOffer};
+use super::lessons::{LessonPanel, PracticeOffer};
 use super::live::Live;
-use super::login::LoginForm;
+use super::login::{LoginForm, PerLogin};
 use super::members::{ClusterBar, Members};
 use super::notices::Notices;
 use super::opened_backup::{BackupBanner, KeysOfClusterOrBackup, accept_drops};
@@ -23,7 +27,9 @@ use super::sections::{Sections, Shown};
 use super::terminal::{self, Terminal};
 use crate::browser::visit;
 use crate::page::{Import, OpenedBackup, Page};
+use crate::reactive::follow;
 use crate::rules::address::Address;
+use crate::rules::card::State;
 use crate::rules::lesson::Stage;
 use crate::rules::live;
 use crate::rules::progress::Progress;
@@ -35,10 +41,19 @@ use crate::rules::title;
 #[component]
 pub(crate) fn App(address: Result<Address, String>, source: Source) -> impl IntoView {
     provide_context(RebindPrompt::default());
-    provide_context(terminal::TerminalInput::default());
+    confirm::ignore_repeats();
     match address {
         Ok(address) if source == Source::Server && visit::parameter("branch").is_some() => {
+            provide_context(terminal::TerminalInput::default());
             view! { <BranchPage address/> }.into_any()
+        }
+        Ok(address) if address.join.is_some() && address.member.is_none() => {
+            let address = RwSignal::new(address);
+            let page = move || match address.get() {
+                Address { member: None, .. } => view! { <NameForm address/> }.into_any(),
+                address => view! { <Cluster address source/> }.into_any(),
+            };
+            page.into_any()
         }
         Ok(address) => view! { <Cluster address source/> }.into_any(),
         Err(error) => view! { <InvalidAddress error/> }.into_any(),
@@ -49,19 +64,20 @@ pub(crate) fn App(address: Result<Address, String>, source: Source) -> impl Into
 fn Cluster(address: Address, source: Source) -> impl IntoView {
     let cluster = address.cluster.clone();
     let page = Page::open(address, source);
-    let title = Memo::new(move |_| title::title(&cluster, &page.local_members()));
+    let title = Memo::new(move |_| title::title(&cluster, &page.roster.local_members()));
     Effect::new(move |_| title.with(|title| document().set_title(title)));
     provide_context(page);
-    provide_context(page.connection);
+    provide_context(terminal::TerminalInput::default());
     let live = Live::open(page);
-    let is_in_browser = Memo::new(move |_| page.is_in_browser());
+    let is_in_browser = Memo::new(move |_| page.roster.is_in_browser());
     let lessons = lessons(page, live, is_in_browser);
     provide_context(Backups::new(page));
+    let connection = page.connection;
     if terminal::is_standalone() {
         return view! {
             <main>
                 <h1 class="unseen">"Terminal"</h1>
-                <Terminal alone=true/>
+                <PerLogin connection><Terminal alone=true/></PerLogin>
             </main>
         }
         .into_any();
@@ -70,11 +86,15 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
     let lists_lessons = visit::parameter("lesson").is_some_and(|name| name.is_empty());
     let first = if lists_lessons { Section::Learn } else { cluster_view };
     provide_context(Sections::new(first, cluster_view));
-    let (backup, import) = (OpenedBackup::new(), Import::new(page));
+    let backup = OpenedBackup::new();
     provide_context(backup);
-    provide_context(import);
-    accept_drops(backup, import);
-    let progress = restore_from_manifest(page);
+    Effect::new(move |before: Option<()>| {
+        connection.login.number.track();
+        if before.is_some() {
+            backup.close();
+            lessons.close();
+        }
+    });
     view! {
         <Header has_sections=true/>
         <div class="workspace">
@@ -82,16 +102,7 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
                 <LoginForm/>
                 <Notices/>
                 <BackupOffer/>
-                <BackupBanner/>
-                <div class="restoring"><ProgressLines progress/></div>
-                <ClusterBar/>
-                <Shown section=Section::Cluster><Members live/><FirstCommands/></Shown>
-                <Shown section=Section::Health><Console section=Section::Health/></Shown>
-                <Shown section=Section::Keys><KeysOfClusterOrBackup/></Shown>
-                <Shown section=Section::Space><Console section=Section::Space/></Shown>
-                <Shown section=Section::Access><Console section=Section::Access/></Shown>
-                <Shown section=Section::Data><Data/></Shown>
-                <Shown section=Section::Learn><Learn lessons is_in_browser/></Shown>
+                <PerLogin connection><AllSections live lessons is_in_browser/></PerLogin>
             </main>
             <Show
                 when=move || is_in_browser.get()
@@ -100,12 +111,34 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
                 <LessonPanel lessons/>
             </Show>
         </div>
-        <Show when=move || source.runs_members()>
-            <RebindDialog/>
-        </Show>
-        <Terminal alone=false/>
+        <PerLogin connection>
+            {source.runs_members().then(|| view! { <RebindDialog/> })}
+            <Terminal alone=false/>
+        </PerLogin>
     }
     .into_any()
+}
+
+/// The sections, for one login.
+#[component]
+fn AllSections(live: Live, lessons: Lessons, is_in_browser: Memo<bool>) -> impl IntoView {
+    let import = Import::new(connection());
+    provide_context(import);
+    accept_drops(expect_context(), import);
+    let progress = restore_from_manifest(page());
+    let has_lesson = Signal::derive(move || lessons.open.read().is_some());
+    view! {
+        <BackupBanner/>
+        <div class="restoring"><ProgressLines progress/></div>
+        <ClusterBar/>
+        <Shown section=Section::Cluster><Members live has_lesson/><FirstCommands/></Shown>
+        <Shown section=Section::Health><Console section=Section::Health/></Shown>
+        <Shown section=Section::Keys><KeysOfClusterOrBackup/></Shown>
+        <Shown section=Section::Space><Console section=Section::Space/></Shown>
+        <Shown section=Section::Access><Console section=Section::Access/></Shown>
+        <Shown section=Section::Data><Data/></Shown>
+        <Shown section=Section::Learn><Learn lessons is_in_browser/></Shown>
+    }
 }
 
 /// Restores the cluster when the manifest of etcd's pod, in a lesson or the terminal, is saved with
@@ -123,7 +156,7 @@ fn lessons(page: Page, live: Live, is_in_browser: Memo<bool>) -> Lessons {
     let facts = Signal::derive(move || {
         let mut facts = live.static_scene.with(live::facts);
         page.lesson_facts.add_to(&mut facts);
-        let roster = Some(page.roster()).filter(|roster| !roster.is_empty());
+        let roster = Some(page.roster.votes()).filter(|roster| !roster.is_empty());
         for (name, votes) in [("voters", true), ("learners", false)] {
             facts.set_if(
                 name,
@@ -132,7 +165,13 @@ fn lessons(page: Page, live: Live, is_in_browser: Memo<bool>) -> Lessons {
         }
         facts
     });
-    let lessons = Lessons::new(Stage::Live, facts);
+    let is_settled = Signal::derive(move || {
+        let is_starting = |name: &String| page.roster.card(name).state == State::Waiting;
+        page.connection.has_leader.get()
+            && !page.roster.names().iter().any(is_starting)
+            && page.lesson_facts.has_read()
+    });
+    let lessons = Lessons::new(Stage::Live, facts, is_settled);
     let keys = Memo::new(move |_| {
         let lesson = lessons.lesson().filter(|_| is_in_browser.get());
         lesson.map(|lesson| lesson.keys()).unwrap_or_default()
@@ -140,13 +179,17 @@ fn lessons(page: Page, live: Live, is_in_browser: Memo<bool>) -> Lessons {
     let cluster = Memo::new(move |_| page.cluster_id());
     Effect::new(move |_| {
         // Restart the watches when the cluster changes, because its revisions start at 1 again.
-        cluster.track();
-        page.lesson_facts.watch_keys(page.connection, keys.get());
+        follow(cluster);
+        page.connection.login.number.track();
+        page.lesson_facts.watch_keys(page.connection.of_login(), keys.get());
     });
     // Remove all faults when a lesson is opened, because lessons assume a healthy cluster.
     Effect::new(move |_| {
         if lessons.open.get().is_some() && is_in_browser.get_untracked() {
-            untrack(|| page.heal_all());
+            page.experiments.heal();
+            let can_restart = |name: &String| untrack(|| page.roster.card(name)).can_restart;
+            let names = untrack(|| page.roster.names());
+            names.into_iter().filter(can_restart).for_each(|name| page.restart(&name));
         }
     });
     lessons.show_if_requested();

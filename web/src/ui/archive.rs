@@ -47,11 +47,11 @@ pub(super) fn FolderRow() -> impl IntoView {
     let (page, progress) = (page(), RwSignal::new(Progress::Idle));
     let change = move |function: &'static str| {
         spawn_local(async move {
-            let result = page.change_folder(function).await;
-            progress.set(result.map_or_else(Progress::Failed, |()| Progress::Idle));
+            let result = page.archive_folder.change(function).await;
+            progress.try_set(result.map_or_else(Progress::Failed, |()| Progress::Idle));
         });
     };
-    let location = move || match &*page.archive_folder.get() {
+    let location = move || match &*page.archive_folder.name.get() {
         "" => "an empty folder of your choice".into(),
         name => format!("the folder “{name}”"),
     };
@@ -64,7 +64,7 @@ pub(super) fn FolderRow() -> impl IntoView {
                 <ProgressButton progress name="Allow again" start=move || change("allow")/>
             </Show>
             <ProgressButton progress name="Choose a folder" start=move || change("choose")/>
-            <Show when=move || !page.archive_folder.with(String::is_empty)>
+            <Show when=move || !page.archive_folder.name.with(String::is_empty)>
                 <ProgressButton progress name="Stop archiving" start=move || change("forget")/>
             </Show>
             <ProgressLines progress/>

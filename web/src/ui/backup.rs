@@ -41,7 +41,10 @@ impl Backups {
         let (cluster, now) = (self.page.address().cluster, Date::new_0().to_iso_string());
         self.terminal.run(format!("etcdctl snapshot save {cluster}-{:.10}.db", String::from(now)));
         if !untrack(|| self.last_offer()).is_empty() {
-            self.remember(archive::encode_offer(Date::now(), self.page.revision().unwrap_or(0)));
+            self.remember(archive::encode_offer(
+                Date::now(),
+                self.page.roster.revision().unwrap_or(0),
+            ));
         }
     }
 }
@@ -91,6 +94,7 @@ pub(super) fn BackupOffer() -> impl IntoView {
             .is_some_and(|line| !line.contains(';'));
         let revision = backups
             .page
+            .roster
             .revision()
             .filter(|_| backups.page.connection.has_leader.get() && !is_archived);
         revision.is_some_and(|rev| archive::is_offer_due(&backups.last_offer(), Date::now(), rev))

@@ -10,7 +10,7 @@ use super::difference::Difference;
 use super::focus;
 use super::header::Header;
 use super::keys::KeysPanel;
-use super::login::LoginForm;
+use super::login::{LoginForm, PerLogin};
 use super::notices::Notices;
 use super::progress::{ProgressButton, ProgressLines};
 use super::terminal::Terminal;
@@ -30,11 +30,23 @@ pub(super) fn BranchPage(address: Address) -> impl IntoView {
     let branch = Branch::open(address);
     document().set_title("Branch · Kvorum");
     provide_context(branch.page);
-    provide_context(branch.page.connection);
+    let (connection, login) = (branch.page.connection.of_login(), branch.origin.connection.login);
+    provide_context(connection);
+    let has_unsaved_changes = Memo::new(move |_| {
+        branch.changes.with(|changes| changes.iter().next().is_some()) && !branch.is_saved.get()
+    });
+    Effect::new(move |_| {
+        login.question.set(has_unsaved_changes.get().then_some("Log out, and lose the changes?"));
+    });
+    Effect::new(move |before: Option<()>| {
+        login.number.track();
+        if before.is_some() {
+            branch.close();
+        }
+    });
     // Makes the browser ask for confirmation before unsaved changes are lost.
     let unload = window_event_listener_untyped("beforeunload", move |event| {
-        let has_changes = branch.changes.with_untracked(|changes| changes.iter().next().is_some());
-        if has_changes && !branch.is_saved.get_untracked() {
+        if has_unsaved_changes.get_untracked() {
             event.prevent_default();
         }
     });
@@ -45,11 +57,11 @@ pub(super) fn BranchPage(address: Address) -> impl IntoView {
             <Provider value=branch.origin><LoginForm/><Notices/></Provider>
             <ChangesPanel branch/>
             <Show when=move || branch.is_open.get()>
-                <KeysPanel/>
+                <KeysPanel cluster=connection/>
                 <section class="panel data"><h2>"Data"</h2><ExportRow/></section>
             </Show>
         </main></div>
-        <Terminal alone=false/>
+        <PerLogin connection><Terminal alone=false/></PerLogin>
     }
 }
 

@@ -3,7 +3,6 @@
 use api::kv::RangeResponse;
 use api::session::{Request, Response};
 use leptos::prelude::*;
-use wasm_bindgen_futures::spawn_local;
 
 use super::context::connection;
 use super::deleted::UndoMany;
@@ -27,7 +26,7 @@ pub(super) fn DeleteMany() -> impl IntoView {
         result.set(None);
         preview.set(None);
         let requested = prefix.get_untracked();
-        spawn_local(async move {
+        connection.spawn(async move {
             match connection
                 .request(&Request::Range(bulk::preview_request(&requested)))
                 .await
@@ -47,7 +46,7 @@ pub(super) fn DeleteMany() -> impl IntoView {
         preview.set(None);
         connection.command.set(command::delete(prefix.as_bytes(), true));
         let request = Request::Txn(bulk::delete(&prefix, found.header.revision));
-        spawn_local(async move {
+        connection.spawn(async move {
             show(match connection.request(&request).await.result {
                 Ok(Response::Txn(txn)) if txn.succeeded => {
                     let change = BulkChange::Deleted(prefix, txn.header.revision);

@@ -7,18 +7,26 @@ use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 use web_sys::MessagePort;
 
-use super::context::page;
+use super::context::{connection, page};
 use super::sections::sections;
 use crate::browser::js;
 use crate::browser::script::{self, CONSOLE};
-use crate::page::OpenedBackup;
+use crate::page::{OpenedBackup, Ports};
 use crate::rules::section::Section;
 
 #[component]
 pub(super) fn Console(section: Section) -> impl IntoView {
     let (page, sections, backup) = (page(), sections(), expect_context::<OpenedBackup>());
     let (node, error) = (NodeRef::<html::Div>::new(), RwSignal::new(None));
-    let serve = Closure::<dyn Fn(MessagePort)>::new(move |port| page.serve(port)).into_js_value();
+    let (of_login, ports) = (connection(), Ports::new(page, connection()));
+    let serve = Closure::<dyn Fn(MessagePort)>::new(move |port| ports.serve(port)).into_js_value();
+    let (is_guest, is_drawn) =
+        (Memo::new(move |_| page.roster.is_page_of_guest()), StoredValue::new(false));
+    on_cleanup(move || {
+        if is_drawn.get_value() {
+            spawn_local(async { drop(script::call(CONSOLE, "closeRemoved", JsValue::NULL).await) });
+        }
+    });
     let is_shown = Memo::new(move |_| sections.shows(section));
     Effect::new(move |_| {
         let Some(element) = node.get().filter(|_| is_shown.get()) else { return };
@@ -32,8 +40,10 @@ pub(super) fn Console(section: Section) -> impl IntoView {
             ("cluster", cluster.into()),
             ("user", connection.login.user.get().into()),
             ("isBackup", is_backup.into()),
+            ("isGuest", is_guest.get().into()),
         ]);
-        spawn_local(async move { error.set(script::call(CONSOLE, "show", view).await.err()) });
+        is_drawn.set_value(true);
+        of_login.spawn(async move { error.set(script::call(CONSOLE, "show", view).await.err()) });
     });
     let failure = |why| format!("This section could not be loaded ({why}). Reload the page.");
     view! {

@@ -9,7 +9,8 @@ pub(super) fn page() -> Page {
     expect_context::<Page>()
 }
 
-/// The client of the cluster, or of the backup, whose keys a component shows.
+/// The client of the cluster, or of the backup, whose keys a component shows. It ends with the
+/// login.
 pub(super) fn connection() -> Connection {
     expect_context::<Connection>()
 }

@@ -8,7 +8,8 @@ use web_sys::File;
 use super::archive::{FolderRow, RewindRow, SidecarStatus};
 use super::backup::BackupRow;
 use super::branch_row::BranchRow;
-use super::context::page;
+use super::confirm::ConfirmButton;
+use super::context::{connection, page};
 use super::dialog::RebindPrompt;
 use super::field::Field;
 use super::import::ImportRow;
@@ -28,15 +29,25 @@ pub(super) fn Data() -> impl IntoView {
         <section class="panel data">
             <h2 tabindex="-1">"Data"</h2>
             <SidecarStatus/>
-            {(!hosts_members).then(|| view! { <BranchRow/> })}
-            <BackupRow/>
-            <LookRow/>
-            {hosts_members.then(|| view! { <RestoreRow/> })}
-            {can_archive.then(|| view! { <FolderRow/><RewindRow/> })}
-            <ExportRow/>
-            <ImportRow/>
-            <CompactRow/>
-            {hosts_members.then(|| view! { <WipeRow/> })}
+            <section>
+                <h3>"Keep a copy"</h3>
+                <BackupRow/>
+                {can_archive.then(|| view! { <FolderRow/> })}
+                <ExportRow/>
+            </section>
+            <section>
+                <h3>"Get data back, or in"</h3>
+                <LookRow/>
+                {hosts_members.then(|| view! { <RestoreRow/> })}
+                {can_archive.then(|| view! { <RewindRow/> })}
+                <ImportRow/>
+                {(!hosts_members).then(|| view! { <BranchRow/> })}
+            </section>
+            <section>
+                <h3>"Remove for good"</h3>
+                <CompactRow/>
+                {hosts_members.then(|| view! { <WipeRow/> })}
+            </section>
             <Show when=move || page.quota.text().is_some()>
                 <p class="soft" data-field="room">{move || page.quota.text()}</p>
             </Show>
@@ -124,19 +135,35 @@ pub(super) fn FileButton(
 
 #[component]
 pub(super) fn ExportRow() -> impl IntoView {
-    let export = Export::new(page());
+    let (export, cluster, backup) =
+        (Export::default(), connection(), use_context::<OpenedBackup>());
+    let opened = move || backup.filter(|backup| backup.connection.has_leader.get());
+    let source = move || opened().map_or(cluster, |backup| backup.connection.of_login());
+    // An export of a backup ends without a result if that is closed.
+    let is_of_backup = StoredValue::new(false);
+    Effect::new(move |_| {
+        if opened().is_none() && is_of_backup.get_value() {
+            export.progress.set(Progress::Idle);
+        }
+    });
+    let start = move || {
+        if !export.progress.read_untracked().is_busy() {
+            is_of_backup.set_value(untrack(opened).is_some());
+            export.start(untrack(source), is_of_backup.get_value());
+        }
+    };
     view! {
         <div class="deed" data-deed="export">
             <p>
                 <strong>"Export"</strong>
-                " all keys at one revision, as a file of JSON lines."
+                " the keys of " {move || source().describe()} " at one revision, as JSON lines."
             </p>
             <label class="check">
                 <input type="checkbox" bind:checked=export.readable/>
                 <span>"Readable, as YAML, without a checksum"</span>
             </label>
             <Field label="Only keys that start with " placeholder="all" value=export.prefix/>
-            <ProgressButton progress=export.progress name="Export" start=move || export.start()/>
+            <ProgressButton progress=export.progress name="Export" start/>
             <ProgressLines progress=export.progress/>
         </div>
     }
@@ -144,13 +171,7 @@ pub(super) fn ExportRow() -> impl IntoView {
 
 #[component]
 fn CompactRow() -> impl IntoView {
-    let (compact, is_asked) = (Compact::new(page()), RwSignal::new(false));
-    let press = move |_| {
-        is_asked.update(|is_asked| *is_asked = !*is_asked);
-        if !is_asked.get_untracked() {
-            compact.start();
-        }
-    };
+    let compact = Compact::new(connection(), page().alarms);
     view! {
         <div class="deed" data-deed="compact">
             <p>
@@ -158,13 +179,16 @@ fn CompactRow() -> impl IntoView {
                 " the history: old versions and deleted keys are dropped. Older revisions cannot \
                 be read any more."
             </p>
-            <button type="button" class:danger=is_asked on:click=press
-                on:blur=move |_| is_asked.set(false)>
-                {move || if is_asked.get() { "Drop the history for good?" } else { "Compact" }}
-            </button>
+            <CompactButton compact/>
             <ProgressLines progress=compact.progress/>
         </div>
     }
+}
+
+#[component]
+pub(super) fn CompactButton(compact: Compact) -> impl IntoView {
+    let question = Some("Drop the history for good?".to_owned());
+    view! { <ConfirmButton name="Compact" question confirmed=move || compact.start()/> }
 }
 
 #[component]

@@ -3,9 +3,9 @@
 use leptos::prelude::*;
 
 use super::focus;
-use super::progress::{ProgressButton, ProgressLines};
+use super::progress::ProgressLines;
 use super::waiting::Waiting;
-use crate::page::{BulkUndo, Deleted};
+use crate::page::{BulkChange, BulkUndo, Deleted};
 use crate::rules::outcome::Outcome;
 use crate::rules::{bytes, text};
 
@@ -48,7 +48,7 @@ pub(super) fn Undo() -> impl IntoView {
                     <Show when=move || last.with(Option::is_some)>
                         <button id="undo" type="button" on:click=move |_| deleted.undo()>
                             "Undo"
-                            <span class="unseen">{undo_label}</span>
+                            {undo_label}
                         </button>
                     </Show>
                     <button type="button" class="quiet" on:click=move |_| {
@@ -76,7 +76,10 @@ pub(super) fn UndoMany(undo: BulkUndo, next: &'static [&'static str]) -> impl In
     view! {
         <Show when=move || has_change.get()>
             <span class="many">
-                <ProgressButton progress=undo.progress name="Undo" start=move || undo.undo()/>
+                <button type="button" on:click=move |_| undo.undo()
+                    aria-disabled=move || undo.progress.read().is_busy().to_string()>
+                    "Undo " {move || undo.change.read().as_ref().map(BulkChange::describe)}
+                </button>
             </span>
         </Show>
         <ProgressLines progress=undo.progress/>

@@ -4,8 +4,11 @@
 use leptos::prelude::*;
 use web_sys::KeyboardEvent;
 
+use super::legend::{Legend, mark};
 use super::strips::Strips;
-use crate::rules::scene::{self, FaultKind, Kind, Member, ProcessState, Role, Scene};
+use crate::rules::first_steps::Topic;
+use crate::rules::name;
+use crate::rules::scene::{self, Condition, FaultKind, Member, ProcessState, Role, Scene};
 
 /// The size of the drawing, in its own units.
 const SIZE: (f64, f64) = (480.0, 270.0);
@@ -16,21 +19,16 @@ const MEMBER_RADIUS: f64 = 27.0;
 const LANE_OFFSET: f64 = 8.0;
 /// The space below the lowest member, for its caption.
 const LABEL_SPACE: f64 = 27.0;
-/// With more members than this, captions are omitted and only the leader's links are drawn, to
+/// With more members than this, captions have only names, and only the leader's links are drawn, to
 /// avoid overlap.
 const DETAILED_MEMBERS_MAX: usize = 7;
-/// The longest name that is drawn within a member.
-const NAME_CHARS: usize = 5;
-
-/// The messages that the legend explains.
-const SHAPES: [(Kind, &str); 6] = [
-    (Kind::Heartbeat, "heartbeat"),
-    (Kind::Append, "entries"),
-    (Kind::AppendAnswer, "stored"),
-    (Kind::Vote, "vote for me?"),
-    (Kind::VoteGranted, "yes"),
-    (Kind::VoteRefused, "no"),
-];
+/// The radii for more members than that.
+const CROWDED_RADIUS_X: f64 = 120.0;
+const CROWDED_RADIUS_Y: f64 = 150.0;
+/// With more members than this, only their initials are drawn.
+const LABELLED_MEMBERS_MAX: usize = 20;
+/// The longest name that is drawn beside a member.
+const LABEL_CHARS: usize = 14;
 
 /// A part of the diagram that can be selected.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,7 +41,13 @@ pub enum Part {
 
 /// Draws a scene. A click, Enter or Space on a part changes `picked`.
 #[component]
-pub fn Diagram(scene: Signal<Scene>, picked: RwSignal<Option<Part>>) -> impl IntoView {
+pub fn Diagram(
+    scene: Signal<Scene>,
+    picked: RwSignal<Option<Part>>,
+    /// What the legend explains.
+    #[prop(default = Signal::stored(Topic::All))]
+    topic: Signal<Topic>,
+) -> impl IntoView {
     // Memoize the scene without its messages, so that only the messages are redrawn in every frame.
     let static_scene = Memo::new(move |_| {
         let copy = |s: &Scene| Scene {
@@ -72,11 +76,17 @@ pub fn Diagram(scene: Signal<Scene>, picked: RwSignal<Option<Part>>) -> impl Int
     let height = move || {
         let count = names.with(Vec::len);
         let low = (0..count).map(|index| scene::coordinates(index, count).1).fold(0.0, f64::max);
-        (CENTRE.1 + low * RADIUS.1 + MEMBER_RADIUS + LABEL_SPACE).max(SIZE.1)
+        let (centre_y, radius) = ellipse(count);
+        (centre_y + low * radius.1 + MEMBER_RADIUS + LABEL_SPACE).max(SIZE.1)
     };
+    let condition = Memo::new(move |_| match static_scene.read().condition() {
+        Condition::Whole => ("whole", String::new()),
+        Condition::Degraded(text) => ("degraded", text),
+        Condition::Unavailable(text) => ("unavailable", text),
+    });
     let message_ids = move || scene.with(|s| s.messages.iter().map(|m| m.id).collect::<Vec<_>>());
     view! {
-        <figure class="diagram">
+        <figure class="diagram" data-condition=move || condition.read().0>
             <svg
                 viewBox=move || format!("0 0 {} {}", SIZE.0, height())
                 role="group"
@@ -91,29 +101,32 @@ pub fn Diagram(scene: Signal<Scene>, picked: RwSignal<Option<Part>>) -> impl Int
                     </For>
                 </g>
                 <For each=move || names.get() key=Clone::clone let(name)>
-                    <Node name static_scene picked/>
+                    <Node name names static_scene picked/>
                 </For>
             </svg>
-            <Strips scene=static_scene/>
-            <ul class="shapes" aria-label="The messages">{SHAPES.map(shape)}</ul>
+            <Strips scene=static_scene names/>
+            <figcaption>
+                <p class="condition" role="status">{move || condition.get().1}</p>
+                <Legend topic/>
+            </figcaption>
         </figure>
     }
 }
 
-fn shape((kind, meaning): (Kind, &'static str)) -> impl IntoView {
-    let (kind, mark) = mark(kind);
-    view! {
-        <li>
-            <svg viewBox="-8 -8 16 16" aria-hidden="true" data-kind=kind><path d=mark/></svg>
-            {meaning}
-        </li>
-    }
+fn position(scene: &Scene, name: &str) -> (f64, f64) {
+    let (index, count) = (scene.position_of(name).unwrap_or_default(), scene.members.len());
+    let (x, y) = scene::coordinates(index, count);
+    let (centre_y, radius) = ellipse(count);
+    (CENTRE.0 + x * radius.0, centre_y + y * radius.1)
 }
 
-fn position(scene: &Scene, name: &str) -> (f64, f64) {
-    let index = scene.position_of(name).unwrap_or_default();
-    let (x, y) = scene::coordinates(index, scene.members.len());
-    (CENTRE.0 + x * RADIUS.0, CENTRE.1 + y * RADIUS.1)
+/// The height of the centre, and the radii, of the ellipse on which `count` members stand. A crowd
+/// has its names at the sides.
+fn ellipse(count: usize) -> (f64, (f64, f64)) {
+    match count {
+        ..=DETAILED_MEMBERS_MAX => (CENTRE.1, RADIUS),
+        _ => (CENTRE.1 - RADIUS.1 + CROWDED_RADIUS_Y, (CROWDED_RADIUS_X, CROWDED_RADIUS_Y)),
+    }
 }
 
 /// Selects a part, or deselects it.
@@ -130,27 +143,50 @@ fn press(event: &KeyboardEvent, picked: RwSignal<Option<Part>>, part: &Part) {
 }
 
 #[component]
-fn Node(name: String, static_scene: Memo<Scene>, picked: RwSignal<Option<Part>>) -> impl IntoView {
+fn Node(
+    name: String,
+    names: Memo<Vec<String>>,
+    static_scene: Memo<Scene>,
+    picked: RwSignal<Option<Part>>,
+) -> impl IntoView {
     let part = StoredValue::new(Part::Member(name.clone()));
-    let (stored_name, shown) =
-        (StoredValue::new(name.clone()), scene::short_name(&name, NAME_CHARS));
-    let is_long = shown != name;
+    let stored_name = StoredValue::new(name.clone());
+    let label = Memo::new(move |_| name::label(&stored_name.read_value(), &names.read()));
+    let badge = Memo::new(move |_| name::badge(&label.read()));
     let member = Memo::new(move |_| {
         let name = stored_name.read_value();
         static_scene
             .with(|s| s.members.iter().find(|m| m.name == *name).cloned().unwrap_or_default())
     });
     let centre = Memo::new(move |_| static_scene.with(|s| position(s, &stored_name.read_value())));
-    let is_high = move || centre.get().1 < CENTRE.1;
-    let caption_y = move || if is_high() { -MEMBER_RADIUS - 10.0 } else { MEMBER_RADIUS + 20.0 };
-    let count = Memo::new(move |_| static_scene.with(|s| s.members.len()));
+    let count = Memo::new(move |_| names.read().len());
     let radius = move || MEMBER_RADIUS * scene::size(count.get());
-    let chars = shown.chars().count().max(1) as f64;
+    // The caption is outside of the ellipse: above, below, or in a crowd at a side.
+    let place = Memo::new(move |_| {
+        let ((x, y), count) = (centre.get(), count.get());
+        match x - CENTRE.0 {
+            side if count > DETAILED_MEMBERS_MAX && side.abs() > 1.0 => {
+                (side.signum() * (radius() + 6.0), 4.0, if side < 0.0 { "end" } else { "start" })
+            }
+            _ if y < ellipse(count).0 => (0.0, -radius() - 10.0, "middle"),
+            _ => (0.0, radius() + 20.0, "middle"),
+        }
+    });
     // Scale the font so that the name fits the circle. A letter is about 3/4 as wide as it is high.
-    let font = move || format!("font-size: {:.1}px", (2.4 * radius() / chars).min(0.63 * radius()));
-    let caption = move || match count.get() {
-        ..=DETAILED_MEMBERS_MAX => member.with(|m| if is_long { long_text(m) } else { text(m) }),
-        _ => String::new(),
+    let font = move || {
+        let width: f64 = badge.read().chars().map(|c| if c.is_ascii() { 1.0 } else { 1.4 }).sum();
+        format!("font-size: {:.1}px", (2.4 * radius() / width.max(1.0)).min(0.63 * radius()))
+    };
+    let caption = move || {
+        let (text, label) = (member.with(text), name::shortened(&label.read(), LABEL_CHARS));
+        match (count.get(), *badge.read() == label) {
+            (..=DETAILED_MEMBERS_MAX, true) => text,
+            (..=DETAILED_MEMBERS_MAX, false) => {
+                format!("{label} · {}", text.split(" · ").next().unwrap_or_default())
+            }
+            (..=LABELLED_MEMBERS_MAX, false) => label,
+            _ => String::new(),
+        }
     };
     view! {
         <g
@@ -159,7 +195,7 @@ fn Node(name: String, static_scene: Memo<Scene>, picked: RwSignal<Option<Part>>)
             tabindex="0"
             data-node=name
             data-role=move || member.with(role)
-            aria-label=move || member.with(|m| format!("Member {} {}", m.name, text(m)))
+            aria-label=move || member.with(|m| format!("Member {} {}", label.read(), text(m)))
             aria-pressed=move || {
                 picked.with(|p| p.as_ref() == Some(&*part.read_value())).to_string()
             }
@@ -169,8 +205,9 @@ fn Node(name: String, static_scene: Memo<Scene>, picked: RwSignal<Option<Part>>)
         >
             <circle class="halo" r=move || radius() + 6.0/>
             <circle class="body" r=radius/>
-            <text class="name" dy="0.36em" style=font>{shown} " "</text>
-            <text class="about" y=caption_y>{caption}</text>
+            <text class="name" dy="0.36em" style=font>{badge} " "</text>
+            <text class="about" x=move || place.get().0 y=move || place.get().1
+                style=move || format!("text-anchor: {}", place.get().2)>{caption}</text>
         </g>
     }
 }
@@ -178,24 +215,22 @@ fn Node(name: String, static_scene: Memo<Scene>, picked: RwSignal<Option<Part>>)
 /// The name of a member's state in the style sheet.
 fn role(member: &Member) -> &'static str {
     match (member.process_state, member.role) {
+        (ProcessState::Down | ProcessState::Unreachable, Role::Guest) => "left",
         (ProcessState::Down | ProcessState::Unreachable, _) => "down",
+        (ProcessState::Starting, _) => "starting",
         (ProcessState::Frozen, _) => "frozen",
         (_, Role::Leader) => "leader",
         (_, Role::Candidate) => "candidate",
-        (_, Role::Follower | Role::Learner) => "follower",
+        (_, Role::Follower) => "follower",
+        (_, Role::Learner | Role::Guest) => "observer",
     }
-}
-
-/// The text beside a member whose name is too long for its circle.
-fn long_text(member: &Member) -> String {
-    let text = text(member);
-    let role = text.split(" · ").next().unwrap_or_default();
-    format!("{} · {role}", scene::short_name(&member.name, 10))
 }
 
 fn text(member: &Member) -> String {
     let role = match (member.process_state, member.role) {
+        (ProcessState::Down | ProcessState::Unreachable, Role::Guest) => return "left".into(),
         (ProcessState::Down, _) => return "not running".into(),
+        (ProcessState::Starting, _) => return "waiting".into(),
         (ProcessState::Unreachable, _) => return "unreachable".into(),
         (ProcessState::Reachable, Role::Leader) => return "leader".into(),
         (ProcessState::Reachable, _) => return "reachable".into(),
@@ -204,6 +239,7 @@ fn text(member: &Member) -> String {
         (_, Role::Candidate) => "candidate",
         (_, Role::Follower) => "follower",
         (_, Role::Learner) => "learner",
+        (_, Role::Guest) => "guest",
     };
     format!("{role} · term {}", member.term)
 }
@@ -231,7 +267,9 @@ fn Link(
             let ends = || s.members.iter().filter(|m| m.name == pair.0 || m.name == pair.1);
             match ends().all(|m| m.process_state.is_unreported()) {
                 true => Some("unknown"),
-                false => ends().any(|m| role(m) == "down").then_some("down"),
+                false => ends()
+                    .any(|m| matches!(role(m), "down" | "left" | "starting"))
+                    .then_some("down"),
             }
         })
     });
@@ -302,24 +340,4 @@ fn message_position(from: (f64, f64), to: (f64, f64), radius: f64, progress: f64
     let (ux, uy) = (dx / length, dy / length);
     let along = radius + (length - 2.0 * radius) * progress.clamp(0.0, 1.0);
     (from.0 + ux * along - uy * LANE_OFFSET, from.1 + uy * along + ux * LANE_OFFSET)
-}
-
-/// The `data-kind` of a message, and its SVG path around (0, 0).
-pub(super) fn mark(kind: Kind) -> (&'static str, &'static str) {
-    const DOT: &str = "M-2.5 0a2.5 2.5 0 1 0 5 0a2.5 2.5 0 1 0-5 0";
-    const BOX: &str = "M-5-5H5V5H-5Z";
-    const TICK: &str = "M-5 0L-1.5 4L5-4";
-    const CROSS: &str = "M-4-4L4 4M4-4L-4 4";
-    const QUESTION: &str = "M-3.5-3.5a3.5 3.5 0 1 1 5 3.2Q0 .5 0 2.5M0 6V6.2";
-    match kind {
-        Kind::Heartbeat => ("heartbeat", DOT),
-        Kind::HeartbeatAnswer => ("heartbeat-answer", DOT),
-        Kind::Append => ("append", BOX),
-        Kind::AppendAnswer => ("append-answer", TICK),
-        Kind::Vote => ("vote", QUESTION),
-        Kind::VoteGranted => ("granted", TICK),
-        Kind::VoteRefused => ("refused", CROSS),
-        Kind::Snapshot => ("snapshot", BOX),
-        Kind::Other => ("other", DOT),
-    }
 }

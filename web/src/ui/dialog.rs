@@ -7,9 +7,9 @@ use leptos::prelude::*;
 use wasm_bindgen::JsValue;
 use wasm_bindgen_futures::spawn_local;
 
-use super::context::page;
+use super::context::{connection, page};
 use super::focus;
-use crate::page::{Page, TIMEOUTS};
+use crate::page::{Connection, Page, TIMEOUTS};
 use crate::rules::progress::Progress;
 use crate::rules::rebind::{self, Rebind};
 use crate::rules::text;
@@ -20,6 +20,8 @@ pub(super) struct RebindPrompt {
     asked: RwSignal<Option<Rebind>>,
     /// A sentence about the data that a restore has prepared.
     prepared: RwSignal<Option<String>>,
+    /// The number of restores that have succeeded.
+    pub(super) restores: RwSignal<u32>,
 }
 
 impl RebindPrompt {
@@ -35,8 +37,10 @@ impl RebindPrompt {
         progress.set(Progress::Busy("Reading…".into()));
         spawn_local(async move {
             let prepared = page.prepare_restore(source, progress).await;
-            progress.set(match prepared {
+            progress.try_set(match prepared {
                 Ok(None) => Progress::Idle,
+                // The user has logged out meanwhile.
+                Ok(_) if progress.is_disposed() => return page.cancel_restore().await,
                 Ok(summary) => {
                     self.prepared.set(summary);
                     self.ask(Rebind::Restore);
@@ -50,9 +54,9 @@ impl RebindPrompt {
 
 #[component]
 pub(super) fn RebindDialog() -> impl IntoView {
-    let page = page();
+    let (page, connection) = (page(), connection());
     let cluster = StoredValue::new(page.address().cluster);
-    let RebindPrompt { asked, prepared } = expect_context();
+    let RebindPrompt { asked, prepared, restores } = expect_context();
     let action = Memo::new(move |before: Option<&Rebind>| {
         asked.get().or(before.copied()).unwrap_or_default()
     });
@@ -63,7 +67,7 @@ pub(super) fn RebindDialog() -> impl IntoView {
     Effect::new(move |_| {
         if let (true, Some(dialog)) = (asked.get().is_some(), dialog.get_untracked()) {
             set_error.set(None);
-            count_keys(page, key_count);
+            count_keys(connection, key_count);
             // This fails only if the dialog is already open.
             let _ = dialog.show_modal();
         }
@@ -84,7 +88,9 @@ pub(super) fn RebindDialog() -> impl IntoView {
         let action = action.get_untracked();
         spawn_local(async move {
             match page.rebind(action).await {
+                _ if connection.has_ended() => return,
                 Ok(()) => {
+                    restores.update(|count| *count += u32::from(action == Rebind::Restore));
                     close();
                     // Restore the focus, because the button that opened the dialog may be gone now.
                     focus::restore_after_render(&["#members"]);
@@ -123,7 +129,7 @@ pub(super) fn RebindDialog() -> impl IntoView {
 }
 
 /// Counts the keys that would be lost, if a member can answer.
-fn count_keys(page: Page, key_count: RwSignal<Option<i64>>) {
+fn count_keys(connection: Connection, key_count: RwSignal<Option<i64>>) {
     key_count.set(None);
     let all = RangeRequest {
         key: [0].as_slice().into(),
@@ -132,7 +138,7 @@ fn count_keys(page: Page, key_count: RwSignal<Option<i64>>) {
         serializable: true,
         ..RangeRequest::default()
     };
-    page.connection.call(&Request::Range(all), TIMEOUTS, move |answer| {
+    connection.call(&Request::Range(all), TIMEOUTS, move |answer| {
         if let Ok(Response::Range(RangeResponse { count, .. })) = answer.result {
             key_count.set(Some(count));
         }

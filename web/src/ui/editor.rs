@@ -1,20 +1,25 @@
 //! The editor for a key. It is next to the list, or covers it if there is little space.
 
 use leptos::prelude::*;
-use wasm_bindgen_futures::spawn_local;
 use web_sys::KeyboardEvent;
 
 use super::difference::Difference;
 use super::focus;
 use super::fold::Fold;
 use super::history::KeyHistory;
+use super::past::PastVersion;
+use super::value::{Decoded, TakeAlong, Value};
 use super::waiting::Waiting;
 use crate::browser::{reader, visit};
 use crate::page::{Connection, Deleted, Editor};
 use crate::rules::basis::Basis;
 use crate::rules::draft::{Draft, Field};
 use crate::rules::outcome::{Outcome, PendingRequest};
-use crate::rules::{json, kube, link, yaml};
+use crate::rules::{json, link, yaml};
+
+/// The lines of the value's field, in browsers that do not size it to its content.
+const ROWS_MIN: usize = 4;
+const ROWS_MAX: usize = 24;
 
 /// Clears a failure that was caused by unavailability, once the cluster has a leader again.
 fn clear_transient_failure(connection: Connection, outcome: RwSignal<Option<Outcome>>) {
@@ -46,22 +51,23 @@ pub(super) fn KeyEditor(read_only: bool) -> impl IntoView {
         <div class="editor" data-front=move || editor.in_front.get().to_string()
             on:keydown=move |event| if event.key() == "Escape" { close(()) }>
             <button type="button" class="back" on:click=move |_| close(())>"← All keys"</button>
-            <Kubernetes/>
-            <Fields read_only/>
+            <PastVersion is_backup=read_only/>
+            <Fields read_only=Signal::derive(move || read_only || editor.past.read().is_some())/>
             <Conflict/>
             <Metadata/>
-            <Show when=move || {
-                editor.basis.with(|basis| basis.as_ref().is_some_and(|b| !b.is_gone()))
-            }>
-                <Fold name="History"><KeyHistory/></Fold>
+            <Show when=move || editor.basis.with(Option::is_some)>
+                <Fold name="History"><KeyHistory read_only/></Fold>
             </Show>
         </div>
     }
 }
 
 #[component]
-fn Fields(read_only: bool) -> impl IntoView {
+fn Fields(read_only: Signal<bool>) -> impl IntoView {
     let editor = expect_context::<Editor>();
+    let value = Value::of(editor);
+    let rows =
+        move || editor.value.with(|value| value.lines().take(ROWS_MAX).count().max(ROWS_MIN));
     let pending =
         Signal::derive(move || editor.outcome.with(|outcome| outcome.as_ref()?.pending().cloned()));
     let is_invalid =
@@ -73,15 +79,18 @@ fn Fields(read_only: bool) -> impl IntoView {
         let one_line = !editor.value.with_untracked(|value| value.contains('\n'));
         let is_plain_enter =
             !event.shift_key() && !event.is_composing() && !visit::is_touch_device() && one_line;
-        if event.key() == "Enter" && (is_plain_enter || command) && !read_only {
+        if event.key() == "Enter" && (is_plain_enter || command) && !read_only.get_untracked() {
             event.prevent_default();
             put(editor);
         }
     };
     view! {
-        <form class="entry" on:submit=move |event| {
+        <form class="entry" class:fixed=read_only
+            class:decoded=move || value.decoded.read().is_some() on:submit=move |event| {
             event.prevent_default();
-            put(editor);
+            if !read_only.get_untracked() {
+                put(editor);
+            }
         }>
             <div class="field">
                 <label for="key">"Key"</label>
@@ -93,9 +102,13 @@ fn Fields(read_only: bool) -> impl IntoView {
                         editor.clear_messages();
                     }/>
             </div>
-            <div class="field">
-                <label for="value">"Value"</label>
-                <textarea id="value" class="mono" rows="4" autocomplete="off" spellcheck="false"
+            <div class="field value">
+                <header>
+                    <label for="value">"Value"</label>
+                    <TakeAlong value/>
+                </header>
+                <Decoded value/>
+                <textarea id="value" class="mono" rows=rows autocomplete="off" spellcheck="false"
                     autocapitalize="off" aria-describedby="put-hint put-error"
                     aria-invalid=move || is_invalid(Field::Value).to_string()
                     prop:value=editor.value readonly=read_only
@@ -112,7 +125,7 @@ fn Fields(read_only: bool) -> impl IntoView {
                     aria-busy=move || pending.with(Option::is_some).to_string()>
                     "Put"
                 </button>
-                <button type="button" on:click=move |_| {
+                <button type="button" class="new" on:click=move |_| {
                     editor.clear();
                     focus::move_to("#key");
                 }>"New"</button>
@@ -161,7 +174,7 @@ fn Yaml() -> impl IntoView {
     let is_yaml = Memo::new(move |_| editor.value.with(|value| yaml::is_likely(value)));
     let is_checked = move || checked.with(|(last, _)| editor.value.with(|value| last == value));
     let check = move |_| {
-        spawn_local(async move {
+        editor.connection.spawn(async move {
             let value = editor.value.get_untracked();
             let read = reader::yaml(&value).await;
             if editor.value.with_untracked(|current| *current != value) {
@@ -288,31 +301,15 @@ fn Conflict() -> impl IntoView {
     }
 }
 
-/// Shows a binary object of Kubernetes as text.
-#[component]
-fn Kubernetes() -> impl IntoView {
-    let editor = expect_context::<Editor>();
-    let object = Memo::new(move |_| {
-        editor
-            .basis
-            .with(|basis| basis.as_ref().and_then(|basis| kube::readable(&basis.latest.value)))
-    });
-    view! {
-        <Show when=move || object.with(Option::is_some)>
-            <pre class="object mono" role="region" tabindex="0" aria-label="The object">
-                {move || object.get()}
-            </pre>
-        </Show>
-    }
-}
-
 #[component]
 fn Metadata() -> impl IntoView {
     let editor = expect_context::<Editor>();
     let facts = move || {
-        let current = editor.basis.get()?.latest;
+        let past = editor.past.get().map(|past| past.kv);
+        let (is_past, current) = (past.is_some(), past.or(editor.basis.get().map(|b| b.latest))?);
         if current.version == 0 {
-            return Some(view! { <p class="soft">"This key does not exist."</p> }.into_any());
+            let text = "This key does not exist. If it was deleted, History has its values.";
+            return (!is_past).then(|| view! { <p class="soft">{text}</p> }.into_any());
         }
         let latest_link = link::to(&current.key, None);
         let revision_link = link::to(&current.key, Some(current.mod_revision));

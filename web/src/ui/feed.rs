@@ -41,8 +41,10 @@ pub(super) fn Feed() -> impl IntoView {
     };
     Effect::new(move |_| {
         unwatch();
+        // The watch may have been refused before the login.
+        connection.login.user.track();
         let scope = Scope { prefix: keys.prefix.get(), ..Scope::default() };
-        watch.set_value(Some(connection.watch(scope.watch(0), on_message)));
+        watch.set_value(connection.watch(scope.watch(0), on_message));
     });
     on_cleanup(unwatch);
     let toggle = move |_| {

@@ -10,7 +10,11 @@ use crate::rules::source::Source;
 #[component]
 pub(super) fn FirstCommands() -> impl IntoView {
     let (source, is_reached) = (page().source, is_reached_by_shells());
-    let commands = ["put key1 value1", "get key1"];
+    // A server's data may be in production, so its page suggests no write.
+    let commands = match source {
+        Source::Server => ["member list", "endpoint status --cluster"],
+        _ => ["put key1 value1", "get key1"],
+    };
     let commands = commands.map(|command| view! { <Command command=command.to_owned()/> });
     view! {
         <section class="first-minute">
@@ -19,6 +23,7 @@ pub(super) fn FirstCommands() -> impl IntoView {
             <Show when=move || !is_reached>
                 <ShellUnreachable source/>
             </Show>
+            <p>"Have a backup of etcd? Drop it on this page to look inside."</p>
         </section>
     }
 }

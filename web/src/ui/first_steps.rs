@@ -4,32 +4,28 @@ use api::kv::{PutRequest, RangeRequest};
 use api::report::Role;
 use api::session::Response;
 use leptos::prelude::*;
-use wasm_bindgen_futures::spawn_local;
 
-use super::context::page;
+use super::context::{connection, page};
 use crate::browser::time;
-use crate::page::Page;
+use crate::page::{Connection, Page};
+use crate::rules::card::State;
 use crate::rules::first_steps::Step;
-
-/// How long to wait for enough voters, and for a new leader. Each usually takes under two seconds.
-const ELECTION_TIMEOUT_MS: f64 = 15_000.0;
 
 const POLL_INTERVAL_MS: u32 = 20;
 
 /// Shows one task at a time: put a key, crash the leader, restart it.
 #[component]
-pub(super) fn FirstSteps() -> impl IntoView {
-    let page = page();
-    let step = RwSignal::new(Step::default());
+pub(super) fn FirstSteps(step: RwSignal<Step>) -> impl IntoView {
+    let (page, connection) = (page(), connection());
     let (key, value) = (RwSignal::new("key1".to_owned()), RwSignal::new("value1".to_owned()));
     let put = move |event: web_sys::SubmitEvent| {
         event.prevent_default();
-        spawn_local(async move {
-            step.try_set(put(page, key.get_untracked(), value.get_untracked()).await);
+        connection.spawn(async move {
+            step.try_set(put(page, connection, key.get_untracked(), value.get_untracked()).await);
         });
     };
     let crash = move |_| {
-        spawn_local(async move { crash_leader(page, key.get_untracked(), step).await });
+        connection.spawn(crash_leader(page, connection, key.get_untracked(), step));
     };
     let controls = move || match step.get() {
         Step::Put | Step::Failed(_) => view! {
@@ -72,49 +68,56 @@ pub(super) fn FirstSteps() -> impl IntoView {
     }
 }
 
-async fn put(page: Page, key: String, value: String) -> Step {
+async fn put(page: Page, connection: Connection, key: String, value: String) -> Step {
     let request =
         PutRequest { key: key.clone().into(), value: value.into(), ..PutRequest::default() };
-    match page.connection.request(&request.into()).await.result {
-        Ok(_) => Step::Stored { key, in_memory: untrack(|| page.in_memory()).is_some() },
+    match connection.request(&request.into()).await.result {
+        Ok(_) => Step::Stored { key, in_memory: untrack(|| page.roster.in_memory()).is_some() },
         Err(error) => Step::Failed(format!("Not put: {}", error.text())),
     }
 }
 
 /// Kills the leader. Then shows how long the election took, and that the key still exists.
-async fn crash_leader(page: Page, key: String, step: RwSignal<Step>) {
+async fn crash_leader(page: Page, connection: Connection, key: String, step: RwSignal<Step>) {
     let leader = || {
-        let leads =
-            |name: &String| page.report(name).is_some_and(|report| report.role == Role::Leader);
-        untrack(|| page.names().into_iter().find(leads))
+        let reports = untrack(|| page.roster.names()).into_iter();
+        let reports = reports.filter_map(|name| untrack(|| page.roster.report(&name)));
+        let leader = reports.filter(|report| report.role == Role::Leader).max_by_key(|r| r.term);
+        leader.map(|report| (report.name, report.term))
     };
-    let can_crash_here = |name: &String| {
-        untrack(|| page.lifecycle(name)).is_some_and(|lifecycle| lifecycle.can_crash())
+    let can_crash_here = |(name, _): &(String, u64)| {
+        untrack(|| page.roster.lifecycle(name)).is_some_and(|lifecycle| lifecycle.can_crash())
     };
     // Wait until the cluster can survive a crash: just after it has formed, the last member may
     // still be catching up without a vote.
-    let survives = || untrack(|| page.quorum()).survives_a_crash();
+    let survives = || untrack(|| page.roster.quorum()).survives_a_crash();
     if !survives() {
         step.set(Step::Joining);
     }
-    if !wait_until(survives).await {
+    let is_coming = |name: &String| {
+        let (state, is_initial) = (page.roster.card(name).state, !page.address().joins(name));
+        state == State::Waiting || state.runs() && is_initial && page.roster.is_observer(name)
+    };
+    if !wait_until(survives, || untrack(|| page.roster.names().iter().any(is_coming))).await {
         let text = "There would be no majority without the leader: start the others first.";
         return step.set(Step::Failed(text.into()));
     }
-    let Some(crashed) = leader().filter(can_crash_here) else {
+    let has_majority = || untrack(|| page.roster.quorum()).holds();
+    wait_until(|| leader().is_some(), has_majority).await;
+    let Some((crashed, old_term)) = leader().filter(can_crash_here) else {
         let text = "The leader does not run in this tab: crash it where it does.";
         return step.set(Step::Failed(text.into()));
     };
     page.crash(&crashed);
     let crashed_ms = time::now_ms();
     step.set(Step::Electing);
-    if !wait_until(|| leader().is_some_and(|name| name != crashed)).await {
+    if !wait_until(|| leader().is_some_and(|(_, term)| term > old_term), has_majority).await {
         let text = "There is no majority without it: restart it on its card.";
         return step.set(Step::Failed(text.into()));
     }
     let ms = (time::now_ms() - crashed_ms) as u64;
     let range = RangeRequest { key: key.clone().into(), ..RangeRequest::default() };
-    let value = match page.connection.request(&range.into()).await.result {
+    let value = match connection.request(&range.into()).await.result {
         Ok(Response::Range(range)) => {
             range.kvs.first().map(|pair| String::from_utf8_lossy(&pair.value).into_owned())
         }
@@ -123,11 +126,11 @@ async fn crash_leader(page: Page, key: String, step: RwSignal<Step>) {
     step.try_set(Step::Survived { ms, key, value, crashed });
 }
 
-/// Polls until `condition` holds. Returns false after [`ELECTION_TIMEOUT_MS`].
-async fn wait_until(condition: impl Fn() -> bool) -> bool {
-    let deadline = time::now_ms() + ELECTION_TIMEOUT_MS;
+/// Polls until `condition` holds, however slow the device is. Returns false once it cannot come
+/// about any more.
+async fn wait_until(condition: impl Fn() -> bool, is_possible: impl Fn() -> bool) -> bool {
     while !condition() {
-        if time::now_ms() > deadline {
+        if !is_possible() {
             return false;
         }
         time::sleep(POLL_INTERVAL_MS).await;

@@ -6,6 +6,7 @@ use super::context::page;
 use super::login::User;
 use super::sections::Navigation;
 use crate::page::Link;
+use crate::rules::section::Section;
 use crate::rules::source::Source;
 
 #[component]
@@ -13,7 +14,7 @@ pub(super) fn Header(#[prop(optional)] has_sections: bool) -> impl IntoView {
     let page = page();
     let cluster = page.address().cluster;
     let id = move || page.cluster_id().map(|id| id.to_string());
-    let revision = move || page.revision().map(|revision| revision.to_string());
+    let revision = move || page.roster.revision().map(|revision| revision.to_string());
     view! {
         <header class="top">
             <h1>
@@ -57,15 +58,18 @@ pub(super) fn Header(#[prop(optional)] has_sections: bool) -> impl IntoView {
     }
 }
 
-/// The Lab's links: to the cluster of this page, to itself, and to the manual.
+/// The navigation of the Lab, which is that of the page that it belongs to.
 #[component]
 pub fn NavLinks() -> impl IntoView {
+    let link = |section: Section| {
+        view! { <a href=format!("?{}", section.address())>{section.title()}</a> }
+    };
     view! {
-        <nav aria-label="Clusters">
-            <a href="?">"Live"</a>
+        <nav class="sections" aria-label="Sections">{Section::LISTED.map(link)}</nav>
+        <p class="elsewhere">
             <a href="?lab" aria-current="page">"Lab"</a>
             <a href="docs/index.html">"Manual"</a>
-        </nav>
+        </p>
     }
 }
 

@@ -1,4 +1,4 @@
-//! The earlier versions of the key in the editor, with a button to restore each.
+//! The earlier versions of the key in the editor, which can be shown, compared and restored.
 
 use api::kv::KeyValue;
 use leptos::prelude::*;
@@ -9,12 +9,14 @@ use crate::rules::bytes;
 use crate::rules::draft::Draft;
 
 #[component]
-pub(super) fn KeyHistory() -> impl IntoView {
+pub(super) fn KeyHistory(read_only: bool) -> impl IntoView {
     let editor = expect_context::<Editor>();
     let history = History::new(editor.connection);
     let chosen = RwSignal::new(None::<KeyValue>);
+    // A key that does not exist has the revision of the read, which is no reason to read again.
     let latest = Memo::new(move |_| {
-        editor.basis.with(|basis| basis.as_ref().filter(|b| !b.is_gone()).map(|b| b.latest.clone()))
+        let latest = editor.basis.get()?.latest;
+        Some(if latest.version == 0 { KeyValue { mod_revision: 0, ..latest } } else { latest })
     });
     Effect::new(move |_| {
         chosen.set(None);
@@ -22,15 +24,24 @@ pub(super) fn KeyHistory() -> impl IntoView {
             history.reset(latest);
         }
     });
+    let can_restore = move || {
+        !read_only && editor.past.read().is_none() && latest.get().is_some_and(|kv| kv.version > 0)
+    };
     let version = move |kv: KeyValue| {
         let text = format!("r{}", kv.mod_revision);
-        let (head, revision) = (bytes::head(&kv.value).text, kv.mod_revision);
-        let is_chosen =
-            move || chosen.with(|c| c.as_ref().is_some_and(|c| c.mod_revision == revision));
-        let choose = move |_| chosen.set(Some(kv.clone()).filter(|_| !is_chosen()));
+        let (revision, is_deletion) = (kv.mod_revision, kv.version == 0);
+        let head = if is_deletion { "deleted".into() } else { bytes::head(&kv.value).text };
+        let is_chosen = move || {
+            let shown = editor.past.get().map(|past| past.kv).or_else(|| chosen.get());
+            shown.is_some_and(|kv| kv.mod_revision == revision)
+        };
+        let choose = move |_| match untrack(can_restore) {
+            true => chosen.set(Some(kv.clone()).filter(|_| !is_chosen())),
+            false => editor.open_at(kv.key.clone(), Some(revision), false),
+        };
         view! {
             <li>
-                <button type="button" data-version=revision.to_string()
+                <button type="button" data-version=revision.to_string() disabled=is_deletion
                     aria-pressed=move || is_chosen().to_string() on:click=choose>
                     <span class="mono">{text}</span>
                     <span class="value mono">{head}</span>
@@ -46,6 +57,11 @@ pub(super) fn KeyHistory() -> impl IntoView {
             let _ = editor.put();
         }
     };
+    let open = move |_| {
+        if let Some(old) = chosen.get_untracked() {
+            editor.open_at(old.key, Some(old.mod_revision), false);
+        }
+    };
     view! {
         <ol class="versions">
             <For
@@ -57,16 +73,24 @@ pub(super) fn KeyHistory() -> impl IntoView {
             </For>
         </ol>
         <p class="soft">{move || history.end_reason.get()}</p>
-        <Show when=move || history.end_reason.with(Option::is_none)>
-            <button type="button" class="more" on:click=move |_| history.read_older()>
+        <Show when=move || history.end_reason.with(Option::is_none) && !history.versions.read().is_empty()>
+            <button type="button" class="more" on:click=move |_| history.read_older(false)>
                 "Older versions"
             </button>
         </Show>
-        <Show when=move || chosen.with(Option::is_some)>
-            <Difference values=lines old="Then" new="Now"/>
-            <button type="button" data-deed="restore" on:click=restore>
-                "Restore this version"
+        <Show when=move || history.may_have_deletions()>
+            <button type="button" class="more" on:click=move |_| history.read_older(true)>
+                "Was it deleted before?"
             </button>
+        </Show>
+        <Show when=move || chosen.with(Option::is_some) && can_restore()>
+            <Difference values=lines old="Then" new="Now"/>
+            <div class="actions">
+                <button type="button" data-deed="restore" on:click=restore>
+                    "Restore this version"
+                </button>
+                <button type="button" on:click=open>"Show it"</button>
+            </div>
         </Show>
     }
 }

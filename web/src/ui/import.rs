@@ -6,7 +6,7 @@ use super::context::page;
 use super::data::FileButton;
 use super::deleted::UndoMany;
 use super::field::Field;
-use super::progress::{ProgressButton, ProgressLines};
+use super::progress::ProgressLines;
 use crate::page::{Import, Preview};
 use crate::rules::address::Address;
 use crate::rules::progress::Progress;
@@ -15,14 +15,14 @@ use crate::rules::source::Source;
 #[component]
 pub(super) fn ImportRow() -> impl IntoView {
     let (page, import) = (page(), expect_context::<Import>());
-    let is_new = Memo::new(move |_| page.revision().is_none_or(|revision| revision == 1));
+    let is_new = Memo::new(move |_| page.roster.revision().is_none_or(|revision| revision == 1));
     let has_started = move || import.progress.with(|progress| *progress != Progress::Idle);
     let imports_here = move || is_new.get() || import.overwrite.get() || has_started();
     view! {
         <div class="deed" data-deed="import">
             <p>
                 <strong>"Import"</strong>
-                " an export, JSON, YAML, a .env file, or the output of "
+                " an export, JSON, YAML, a .env or .properties file, or the output of "
                 <code>"etcdctl get -w json"</code> "."
             </p>
             <Show when=move || !is_new.get()>
@@ -52,15 +52,21 @@ fn PreviewBox(import: Import) -> impl IntoView {
     let part = move |select: fn(&Preview) -> &String| {
         move || import.previewed.with(|preview| preview.as_ref().map(select).cloned())
     };
+    let sample = part(|preview| &preview.sample);
     view! {
-        <div class="whole preview" data-field="preview">
+        <div class="whole preview" data-field="preview"
+            aria-busy=move || import.is_outdated.get().to_string()>
             <p role="status">{part(|preview| &preview.summary)}</p>
-            <pre class="mono" tabindex="0">{part(|preview| &preview.sample)}</pre>
+            <pre class="mono" tabindex="0" hidden=move || sample().is_none_or(|s| s.is_empty())>
+                {sample}
+            </pre>
+            <p role="status" data-field="overwritten">{part(|preview| &preview.overwritten)}</p>
             <div class="actions">
                 <Field label="Put before each key " placeholder="nothing" value=import.prefix/>
-                <ProgressButton progress=import.progress name="Put these keys"
-                    start=move || import.confirm()/>
-                <button type="button" on:click=move |_| import.previewed.set(None)>"Cancel"</button>
+                <button type="button" on:click=move |_| import.confirm() aria-disabled=move || {
+                    (import.is_outdated.get() || import.progress.read().is_busy()).to_string()
+                }>"Put these keys"</button>
+                <button type="button" on:click=move |_| import.cancel()>"Cancel"</button>
             </div>
         </div>
     }

@@ -3,31 +3,45 @@
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
-use super::context::page;
+use super::confirm::ConfirmButton;
+use super::context::{connection, page};
 use crate::browser::script::{self, CONSOLE};
-use crate::browser::{clipboard, js, visit};
-use crate::page::{InvitationOptions, OpenInvitation};
+use crate::browser::{clipboard, js, time, visit};
+use crate::page::{InvitationOptions, Membership, OpenInvitation};
 
 const HOUR: i64 = 3600;
 const DAY: i64 = 24 * HOUR;
 
+/// How often the open invitations are read. They change when people join, and when they expire.
+const POLL_INTERVAL_MS: u32 = 1000;
+
 #[component]
 pub(super) fn Invite() -> impl IntoView {
-    let page = page();
+    let (connection, membership) = (connection(), Membership::new(page(), connection()));
     let (uses, seconds, votes) =
         (RwSignal::new("1".to_owned()), RwSignal::new(DAY.to_string()), RwSignal::new(false));
     let (from, asks_name) = (RwSignal::new(String::new()), RwSignal::new(false));
     let link = RwSignal::new(None::<String>);
     let error = RwSignal::new(None::<String>);
     let open = RwSignal::new(Vec::<OpenInvitation>::new());
-    let list = move || {
-        spawn_local(async move {
-            if let Ok(invitations) = page.open_invitations().await {
-                open.try_set(invitations);
+    let (link_id, has_ended) = (StoredValue::new(None::<u64>), RwSignal::new(false));
+    let list = move || async move {
+        let shown = link_id.try_get_value().flatten();
+        if let Ok(invitations) = membership.open_invitations().await {
+            let is_gone = shown.is_some_and(|id| invitations.iter().all(|open| open.id != id));
+            if link_id.try_get_value() == Some(shown) {
+                has_ended.set(is_gone);
+                link.maybe_update(|link| link.take_if(|_| is_gone).is_some());
+                open.set(invitations);
             }
-        });
+        }
     };
-    list();
+    connection.spawn(async move {
+        while !open.is_disposed() {
+            list().await;
+            time::sleep(POLL_INTERVAL_MS).await;
+        }
+    });
     let make = move |event: web_sys::SubmitEvent| {
         event.prevent_default();
         let options = InvitationOptions {
@@ -37,22 +51,21 @@ pub(super) fn Invite() -> impl IntoView {
             is_learner: false,
         };
         let (from, asks_name) = (from.get_untracked(), asks_name.get_untracked());
-        spawn_local(async move {
-            let (made, why) = match page.invite(options, &from).await {
-                Ok(made) if asks_name => (Some(made.replacen('#', "&ask#", 1)), None),
-                Ok(made) => (Some(made), None),
-                Err(why) => (None, Some(why)),
-            };
-            link.try_set(made);
-            error.try_set(why);
-            list();
+        connection.spawn(async move {
+            let made = membership.invite(options, &from).await;
+            error.try_set(made.clone().err());
+            let (id, url) = made.ok().unzip();
+            link.try_set(
+                url.map(|url| if asks_name { url.replacen('#', "&ask#", 1) } else { url }),
+            );
+            link_id.try_set_value(id);
+            list().await;
         });
     };
     let revoke = move |id: u64| {
-        spawn_local(async move {
-            error.try_set(page.revoke_invitation(id).await.err());
-            link.try_set(None);
-            list();
+        connection.spawn(async move {
+            error.try_set(membership.revoke_invitation(id).await.err());
+            list().await;
         });
     };
     view! {
@@ -72,7 +85,8 @@ pub(super) fn Invite() -> impl IntoView {
             <form on:submit=make>
                 <label>
                     "For "
-                    <select bind:value=uses aria-label="How many">
+                    <select bind:value=uses aria-label="How many"
+                        on:input=move |event| asks_name.set(event_target_value(&event) != "1")>
                         <option value="1">"one person"</option>
                         <option value="5">"5 people"</option>
                         <option value="30">"30 people"</option>
@@ -102,6 +116,9 @@ pub(super) fn Invite() -> impl IntoView {
                 <button type="submit" class="primary">"Make a link"</button>
             </form>
             <p class="error" role="alert">{move || error.get()}</p>
+            <p role="status" data-field="ended">
+                {move || has_ended.get().then_some("The link admits nobody any more.")}
+            </p>
             <Show when=move || link.with(Option::is_some)>
                 <Link link/>
             </Show>
@@ -111,9 +128,9 @@ pub(super) fn Invite() -> impl IntoView {
                         <li data-invitation=format!("{:x}", item.id)>
                             {text(&item)}
                             " "
-                            <button type="button" class="quiet" on:click=move |_| revoke(item.id)>
-                                "Revoke"
-                            </button>
+                            <ConfirmButton name="Revoke" is_quiet=true
+                                question=Some("End this link for good?".to_owned())
+                                confirmed=move || revoke(item.id)/>
                         </li>
                     </For>
                 </ul>

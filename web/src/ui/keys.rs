@@ -10,6 +10,7 @@ use super::bulk::DeleteMany;
 use super::command::Command;
 use super::context::connection;
 use super::deleted::Undo;
+use super::deleted_keys::DeletedList;
 use super::editor::KeyEditor;
 use super::feed::Feed;
 use super::leases::LeaseList;
@@ -18,7 +19,9 @@ use super::sections::{Sections, go_to};
 use super::tabs::{Tab, Tabs};
 use super::waiting::Waiting;
 use crate::browser::visit;
-use crate::page::{BulkUndo, Deleted, Editor, Keys, OpenedBackup};
+use crate::page::{
+    BulkUndo, Connection, Deleted, DeletedKeys, Editor, Keys, OpenedBackup, PutBack,
+};
 use crate::rules::key_table::{Caption, Freshness, KeyTable};
 use crate::rules::link;
 use crate::rules::section::{self, Section};
@@ -35,6 +38,8 @@ const TABS: &[Tab] = &[
 
 #[component]
 pub(super) fn KeysPanel(
+    /// The cluster into which keys are put back.
+    cluster: Connection,
     /// Whether the keys are those of a backup.
     #[prop(optional)]
     read_only: bool,
@@ -45,9 +50,13 @@ pub(super) fn KeysPanel(
     provide_context(keys);
     provide_context(deleted);
     // Create the undo state here, so that it outlives the *Delete many* form.
-    provide_context(BulkUndo::new(connection));
+    let bulk_undo = BulkUndo::new(connection);
+    provide_context(bulk_undo);
     let editor = Editor::new(connection, keys);
     provide_context(editor);
+    provide_context(PutBack::new(cluster));
+    let deleted_keys = DeletedKeys::new(keys, deleted.count);
+    let shows_deleted = deleted_keys.is_shown;
     open_linked(editor, keys, read_only);
     let has_sections = use_context::<Sections>().is_some();
     let on_slash = window_event_listener(ev::keydown, move |event| {
@@ -69,11 +78,7 @@ pub(super) fn KeysPanel(
         let now = cluster.get();
         if before.flatten().is_some_and(|before| now != Some(before)) {
             deleted.dismiss();
-            if read_only {
-                editor.clear();
-                editor.in_front.set(false);
-                [keys.prefix, keys.search, keys.revision].iter().for_each(|f| f.set(String::new()));
-            }
+            bulk_undo.remember(None);
         }
         now
     });
@@ -84,13 +89,18 @@ pub(super) fn KeysPanel(
             <Filters/>
             <ListHeader/>
             <div class="console">
-                <div class="browse">
+                <div class="browse" class:shows-deleted=shows_deleted>
                     <div class="headings" aria-hidden="true">
                         <span>"Key"</span><span>"Value"</span><span>"Revision"</span>
                     </div>
                     <KeyList/>
+                    <Show when=move || shows_deleted.get()><DeletedList deleted_keys/></Show>
                     <div class="below">
                         <p class="count" data-field="count">{move || count.get()}</p>
+                        <button type="button" aria-pressed=move || shows_deleted.get().to_string()
+                            on:click=move |_| shows_deleted.update(|shows| *shows = !*shows)>
+                            "Deleted keys"
+                        </button>
                         <button type="button" class="new" on:click=move |_| {
                             editor.clear();
                             super::focus::move_after_render(&["#key"]);
@@ -137,6 +147,13 @@ fn open_linked(editor: Editor, keys: Keys, read_only: bool) {
         }
     };
     open();
+    // A key that could not be read without a login is opened after it.
+    Effect::new(move |before: Option<()>| {
+        editor.connection.login.user.track();
+        if before.is_some() && editor.basis.read_untracked().is_none() {
+            open();
+        }
+    });
     let on_hash = window_event_listener(ev::hashchange, move |_| open());
     on_cleanup(move || on_hash.remove());
 }

@@ -1,9 +1,12 @@
-//! The section *Learn*: the lessons, and the way to the manual.
+//! The section *Learn*, and the list of lessons.
 
 use leptos::prelude::*;
 
-use super::lessons::{LessonList, Lessons, PracticeLink};
+use super::course::Lessons;
+use super::lessons::{PracticeLink, prose};
 use super::sections::sections;
+use crate::rules::address::PRACTICE;
+use crate::rules::lesson::{Lesson, Stage};
 use crate::rules::section::Section;
 
 #[component]
@@ -14,14 +17,98 @@ pub(super) fn Learn(lessons: Lessons, is_in_browser: Memo<bool>) -> impl IntoVie
             lessons.load();
         }
     });
+    let course = move || match is_in_browser.get() {
+        true => view! { <LessonList lessons/> }.into_any(),
+        false => {
+            view! { <PracticeLink lessons/><LessonList lessons is_elsewhere=true/> }.into_any()
+        }
+    };
     view! {
         <section class="panel learn">
             <h2 tabindex="-1">"Learn"</h2>
-            <Show when=move || is_in_browser.get()
-                fallback=move || view! { <PracticeLink lessons/> }>
-                <LessonList lessons/>
-            </Show>
+            {course}
             <p class="soft"><a href="docs/index.html">"The manual"</a> " has all the rest."</p>
         </section>
     }
+}
+
+/// All lessons, those of the Lab too, and how far the learner is.
+#[component]
+pub(super) fn LessonList(
+    lessons: Lessons,
+    /// Whether they open in a new tab, on a cluster of their own.
+    #[prop(optional)]
+    is_elsewhere: bool,
+) -> impl IntoView {
+    let entry = move |(file, lesson): (String, Result<Lesson, String>)| match lesson {
+        Ok(Lesson { title, stage, about, minutes, .. }) => {
+            let is_done = lessons.finished.read().contains(&file);
+            let notes = [
+                minutes.map(|minutes| format!("{minutes} min")),
+                (stage == Stage::Lab).then(|| "in the Lab".into()),
+                is_done.then(|| "done".into()),
+            ];
+            let notes = notes.into_iter().flatten().collect::<Vec<_>>().join(" · ");
+            view! {
+                <li data-done=is_done.to_string()>
+                    <Opener lessons file stage is_elsewhere class="plain">{title}</Opener>
+                    <p>{prose(&about)}</p>
+                    <small>{notes}</small>
+                </li>
+            }
+            .into_any()
+        }
+        Err(why) => view! { <li class="error">{file} ": " {why}</li> }.into_any(),
+    };
+    let done = move || {
+        let finished = lessons.finished.read();
+        lessons.all.read().iter().filter(|(file, _)| finished.contains(file)).count()
+    };
+    let next = move || {
+        let (file, Lesson { stage, .. }) = lessons.next()?;
+        let number = lessons.all.read().iter().position(|(other, _)| *other == file)? + 1;
+        let text = if done() == 0 {
+            "Start the course".into()
+        } else {
+            format!("Go on with lesson {number}")
+        };
+        Some(view! { <Opener lessons file stage is_elsewhere class="primary">{text}</Opener> })
+    };
+    view! {
+        <div class="course">
+            <p data-field="course">
+                {move || format!("{} of {} lessons done.", done(), lessons.all.read().len())}
+                " They watch the cluster: what you do there ticks off their steps."
+            </p>
+            {next}
+        </div>
+        <ol class="lesson-list">
+            {move || lessons.all.get().into_iter().map(entry).collect_view()}
+        </ol>
+    }
+}
+
+/// A button that opens a lesson, or a link to the page on which it runs.
+#[component]
+pub(super) fn Opener(
+    lessons: Lessons,
+    file: String,
+    stage: Stage,
+    #[prop(optional)] is_elsewhere: bool,
+    class: &'static str,
+    children: Children,
+) -> impl IntoView {
+    if stage == lessons.stage && !is_elsewhere {
+        let begin = move |_| lessons.begin(file.clone());
+        return view! { <button type="button" class=class on:click=begin>{children()}</button> }
+            .into_any();
+    }
+    let page = match stage {
+        Stage::Lab => "lab&".into(),
+        Stage::Live if is_elsewhere => format!("{PRACTICE}&"),
+        Stage::Live => String::new(),
+    };
+    let href = format!("?{page}lesson={}", file.trim_end_matches(".md"));
+    let target = is_elsewhere.then_some("_blank");
+    view! { <a class=format!("button {class}") href=href target=target>{children()}</a> }.into_any()
 }

@@ -2,9 +2,10 @@
 
 use leptos::prelude::*;
 
+use super::confirm::ConfirmButton;
 use super::context::connection;
 use crate::page::{Editor, Lease, Leases};
-use crate::rules::bytes;
+use crate::rules::{bytes, text};
 
 /// How many keys of a lease are listed.
 const LISTED_KEYS: usize = 5;
@@ -58,6 +59,10 @@ fn LeaseItem(lease: Lease, leases: Leases) -> impl IntoView {
     let editor = expect_context::<Editor>();
     let Lease { id, granted, keys, .. } = lease;
     let more = keys.len().saturating_sub(LISTED_KEYS);
+    let question = Some(match keys.len() {
+        0 => "Revoke it for good?".into(),
+        count => format!("Revoke it, and delete {}?", text::keys(count as u64)),
+    });
     let left = Memo::new(move |_| {
         leases.all.with(|all| all.iter().find(|lease| lease.id == id).map_or(0, |l| l.left))
     });
@@ -71,9 +76,7 @@ fn LeaseItem(lease: Lease, leases: Leases) -> impl IntoView {
             <span class="mono">{format!("{id:x}")}</span>
             <progress max=granted.to_string() value=move || left.get().to_string()></progress>
             <span class="number">{move || format!("{} of {granted} s", left.get())}</span>
-            <button type="button" class="quiet" on:click=move |_| leases.revoke(id)>
-                "Revoke"
-            </button>
+            <ConfirmButton name="Revoke" question is_quiet=true confirmed=move || leases.revoke(id)/>
             <span class="its-keys">
                 {keys.into_iter().take(LISTED_KEYS).map(key).collect_view()}
                 {(more > 0).then(|| format!("and {more} more"))}

@@ -6,151 +6,13 @@ use wasm_bindgen::JsValue;
 use wasm_bindgen_futures::spawn_local;
 
 use super::command::Command;
-use super::sections::go_to;
+use super::course::Lessons;
+use super::learn::{LessonList, Opener};
 use super::word::Word;
 use super::{focus, highlight};
-use crate::browser::{self, script, storage, visit};
+use crate::browser::script;
 use crate::rules::address::PRACTICE;
-use crate::rules::lesson::{Facts, Guess, Lesson, LessonProgress, Run, Stage, Step, runs};
-use crate::rules::section::Section;
-
-/// The file with the names of all lesson files in order, one per line.
-const LIST_FILE: &str = "lessons/list.txt";
-
-const FINISHED_STORAGE_KEY: &str = "kvorum/lessons";
-
-/// The state of the lessons. Copies share it.
-#[derive(Clone, Copy)]
-pub struct Lessons {
-    /// The cluster that the lessons are about.
-    stage: Stage,
-    /// Whether the panel is visible.
-    pub shown: RwSignal<bool>,
-    /// The file of the open lesson.
-    pub(super) open: RwSignal<Option<String>>,
-    /// All lessons by file, or the errors in them.
-    all: RwSignal<Vec<(String, Result<Lesson, String>)>>,
-    finished: RwSignal<Vec<String>>,
-    /// Notified when a lesson is chosen, so that the open one begins again, too.
-    begun: Trigger,
-    facts: Signal<Facts>,
-}
-
-impl Lessons {
-    /// Creates the lessons about this cluster, which use these facts.
-    pub fn new(stage: Stage, facts: Signal<Facts>) -> Self {
-        let finished = storage::get_local(FINISHED_STORAGE_KEY).unwrap_or_default();
-        Self {
-            stage,
-            shown: RwSignal::default(),
-            open: RwSignal::default(),
-            all: RwSignal::default(),
-            finished: RwSignal::new(finished.lines().map(String::from).collect()),
-            begun: Trigger::new(),
-            facts,
-        }
-    }
-
-    /// Shows the lessons if the page's address contains `lesson` or `lesson=NAME`.
-    pub fn show_if_requested(self) {
-        match visit::parameter("lesson").as_deref() {
-            Some("") if self.stage == Stage::Lab => self.show(None),
-            None | Some("") => {}
-            name => self.show(name),
-        }
-    }
-
-    /// Shows the lessons, or the one in the file `NAME.md`.
-    pub(super) fn show(self, name: Option<&str>) {
-        self.shown.set(true);
-        self.open.set(name.map(|name| format!("{name}.md")));
-        self.load();
-    }
-
-    /// Reads the files of the lessons, once.
-    pub(super) fn load(self) {
-        if self.all.with_untracked(Vec::is_empty) {
-            spawn_local(self.read());
-        }
-    }
-
-    /// Opens a lesson from its first step, beside the cluster.
-    fn begin(self, file: String) {
-        self.open.set(Some(file));
-        self.begun.notify();
-        self.shown.set(true);
-        if self.stage == Stage::Live {
-            go_to(Section::Cluster);
-        }
-        focus::move_after_render(&["#lesson-title"]);
-    }
-
-    /// Goes from a lesson to the list, which is a section of its own outside of the Lab.
-    fn list(self) {
-        self.open.set(None);
-        if self.stage == Stage::Live {
-            self.shown.set(false);
-            go_to(Section::Learn);
-        }
-    }
-
-    /// Shows or hides the lessons.
-    pub fn toggle(self) {
-        if self.shown.get_untracked() { self.shown.set(false) } else { self.show(None) }
-    }
-
-    pub(super) fn lesson(self) -> Option<Lesson> {
-        let open = self.open.get()?;
-        let found = |(file, lesson): &(String, Result<Lesson, String>)| {
-            lesson.as_ref().ok().filter(|_| *file == open).cloned()
-        };
-        self.all.with(|all| all.iter().find_map(found))
-    }
-
-    /// Records that a lesson was finished, also for later visits.
-    fn finish(self, file: String) {
-        self.finished.update(|finished| {
-            if !finished.contains(&file) {
-                finished.push(file);
-                storage::set_local(FINISHED_STORAGE_KEY, &finished.join("\n"));
-            }
-        });
-    }
-
-    /// The file and the title of the next unfinished lesson after the open one.
-    fn next(self) -> Option<(String, String)> {
-        let open = self.open.get()?;
-        let finished = self.finished.get();
-        self.all.with(|all| {
-            let mut following = all.iter().skip_while(|(file, _)| *file != open).skip(1);
-            following.find_map(|(file, lesson)| {
-                let lesson = lesson.as_ref().ok().filter(|lesson| lesson.stage == self.stage)?;
-                (!finished.contains(file)).then(|| (file.clone(), lesson.title.clone()))
-            })
-        })
-    }
-
-    async fn read(self) {
-        let mut files: Vec<String> = match browser::text::read(LIST_FILE).await {
-            Ok(list) => list.lines().map(str::trim).map(String::from).collect(),
-            Err(why) => return self.all.set(vec![(LIST_FILE.into(), Err(why))]),
-        };
-        files.retain(|file| !file.is_empty());
-        // Also load the requested lesson if it is not listed, so that authors can test a draft.
-        if let Some(open) = self.open.get_untracked().filter(|open| !files.contains(open)) {
-            files.push(open);
-        }
-        let unread = || Err("loading".to_owned());
-        self.all.set(files.iter().map(|file| (file.clone(), unread())).collect());
-        for (index, file) in files.into_iter().enumerate() {
-            spawn_local(async move {
-                let text = browser::text::read(&format!("lessons/{file}")).await;
-                let lesson = text.and_then(|text| Lesson::parse(&text));
-                self.all.update(|all| all[index].1 = lesson);
-            });
-        }
-    }
-}
+use crate::rules::lesson::{Guess, Lesson, LessonProgress, Run, Stage, Step, runs};
 
 /// The panel of lessons, if it is visible.
 #[component]
@@ -213,8 +75,7 @@ fn ListHeader(lessons: Lessons) -> impl IntoView {
 #[component]
 fn CloseButton(lessons: Lessons) -> impl IntoView {
     let close = move |_| {
-        lessons.shown.set(false);
-        lessons.open.set(None);
+        lessons.close();
         focus::move_after_render(&["#lessons", ".sections [aria-current]"]);
     };
     view! {
@@ -225,58 +86,26 @@ fn CloseButton(lessons: Lessons) -> impl IntoView {
 }
 
 #[component]
-pub(super) fn LessonList(lessons: Lessons) -> impl IntoView {
-    let entry = move |(file, lesson): (String, Result<Lesson, String>)| match lesson {
-        Ok(lesson) if lesson.stage != lessons.stage => ().into_any(),
-        Ok(lesson) => {
-            let done = lessons.finished.with(|finished| finished.contains(&file));
-            view! {
-                <li data-done=done.to_string()>
-                    <button type="button" on:click=move |_| lessons.begin(file.clone())>
-                        {lesson.title}
-                    </button>
-                </li>
-            }
-            .into_any()
-        }
-        Err(why) => view! { <li class="error">{file} ": " {why}</li> }.into_any(),
-    };
-    view! {
-        <p class="soft">
-            "Each takes some minutes. They watch the cluster: what you do there ticks off their \
-            steps."
-        </p>
-        <ol class="lesson-list">
-            {move || lessons.all.get().into_iter().map(entry).collect_view()}
-        </ol>
-        <p class="soft">
-            {match lessons.stage {
-                Stage::Live => view! {
-                    "More lessons use a simulated cluster: "
-                    <a href="?lab&lesson">"in the Lab"</a>
-                    "."
-                }
-                .into_any(),
-                Stage::Lab => view! {
-                    "More lessons use real members: "
-                    <a href="?lesson">"on the page"</a>
-                    "."
-                }
-                .into_any(),
-            }}
-        </p>
-    }
-}
-
-#[component]
 fn LessonView(lessons: Lessons, lesson: Lesson) -> impl IntoView {
-    let progress = RwSignal::new(LessonProgress::default());
+    let resumed = lessons.resumed.try_update_value(Option::take).flatten();
+    let is_resumed = resumed.is_some();
+    let progress = RwSignal::new(
+        resumed.filter(|saved| saved.current_step <= lesson.steps.len()).unwrap_or_default(),
+    );
+    Effect::new(move |_| lessons.save(&progress.read()));
+    // While the members start again, the facts would complete steps such as "crash two members".
+    let is_ready = Memo::new(move |was: Option<&bool>| {
+        !is_resumed || was == Some(&true) || lessons.is_settled.get()
+    });
     let title = lesson.title.clone();
     let intro = lesson.intro.iter().map(|text| view! { <p>{prose(text)}</p> }).collect_view();
     let steps = lesson.steps.clone();
     let step_count = steps.len();
     let stored_lesson = StoredValue::new(lesson);
     Effect::new(move |_| {
+        if !is_ready.get() {
+            return;
+        }
         let facts = lessons.facts.get();
         let mut advanced = progress.get();
         advanced.advance(&stored_lesson.read_value(), &facts);
@@ -291,6 +120,10 @@ fn LessonView(lessons: Lessons, lesson: Lesson) -> impl IntoView {
             lessons.finish(open);
         }
     });
+    let next = move || {
+        let (file, Lesson { stage, title, .. }) = lessons.next()?;
+        Some(view! { <Opener lessons file stage class="primary">"Next: " {title}</Opener> })
+    };
     let step =
         |(step_index, step)| view! { <StepItem step_index step progress stored_lesson lessons/> };
     view! {
@@ -305,19 +138,13 @@ fn LessonView(lessons: Lessons, lesson: Lesson) -> impl IntoView {
         <footer>
             <Show when=move || is_complete.get()>
                 <p class="over">"Lesson complete."</p>
-                {move || lessons.next().map(|next| view! { <NextButton next lessons/> })}
+                {next}
+            </Show>
+            <Show when=move || is_resumed && !is_complete.get()>
+                <button type="button" on:click=move |_| lessons.begun.notify()>"Start over"</button>
             </Show>
             <button type="button" on:click=move |_| lessons.list()>"All lessons"</button>
         </footer>
-    }
-}
-
-#[component]
-fn NextButton(next: (String, String), lessons: Lessons) -> impl IntoView {
-    let (file, title) = next;
-    let open = move |_| lessons.begin(file.clone());
-    view! {
-        <button type="button" class="primary" on:click=open>{format!("Next: {title}")}</button>
     }
 }
 

@@ -8,10 +8,11 @@ use super::diagram::{Diagram, Part};
 use super::first_steps::FirstSteps;
 use crate::browser::{time, visit};
 use crate::page::Page;
+use crate::rules::first_steps::{Step, Topic};
 use crate::rules::flight::{Flights, RecordedMessage};
+use crate::rules::live;
 use crate::rules::replay::{Recorder, Replay};
 use crate::rules::scene::{FaultKind, Member, Message, Role, Scene};
-use crate::rules::{live, plan};
 
 /// The delay before an election's replay is offered. Workers report its last messages only after
 /// the new leader is known.
@@ -65,15 +66,19 @@ impl Live {
         let frozen = self.page.experiments.frozen.get();
         let member = |name: String| {
             let before = before.and_then(|all| all.iter().find(|member| member.name == name));
-            let (card, report) = (self.page.card(&name), self.page.report(&name));
+            let (card, report) = (self.page.roster.card(&name), self.page.roster.report(&name));
             let member =
                 live::member(&name, &card, report.as_ref(), frozen.contains(&name), before);
-            let is_learner = member.role == Role::Follower && self.page.is_observer(&name);
-            let role =
-                if is_learner && plan::is_added(&name) { Role::Learner } else { member.role };
+            let role = match (self.page.roster.is_observer(&name), self.page.roster.is_guest(&name))
+            {
+                (true, true) => Role::Guest,
+                (true, false) => Role::Learner,
+                (false, _) if matches!(member.role, Role::Guest | Role::Learner) => Role::Follower,
+                (false, _) => member.role,
+            };
             Member { role, ..member }
         };
-        self.page.names().into_iter().map(member).collect()
+        self.page.roster.names().into_iter().map(member).collect()
     }
 
     fn changed(self, members: Vec<Member>) {
@@ -91,6 +96,7 @@ impl Live {
 
     fn set_recording(self, enabled: bool) {
         self.page
+            .experiments
             .watch_messages(enabled.then(|| Box::new(move |message| self.record(message)) as _));
     }
 
@@ -145,12 +151,19 @@ impl Live {
 }
 
 #[component]
-pub(super) fn LiveDiagram(live: Live) -> impl IntoView {
+pub(super) fn LiveDiagram(live: Live, has_details: Memo<bool>) -> impl IntoView {
     let picked = RwSignal::new(None::<Part>);
     let is_replaying = Memo::new(move |_| live.replay.read().is_some());
     let page = page();
     // The first steps are not shown in a tab for a single member.
     let is_first = move || page.source.runs_members() && page.address().member.is_none();
+    let step = RwSignal::new(Step::default());
+    let topic = Signal::derive(move || match has_details.get() {
+        true => Topic::All,
+        false if is_replaying.get() => Topic::Election,
+        false if is_first() => step.read().topic(),
+        false => Topic::Replication,
+    });
     let controls = move || match picked.get() {
         _ if !page.source.runs_members() => view! {
             <p class="hint-line">"This page sees the log and the links of its own server only."</p>
@@ -166,9 +179,9 @@ pub(super) fn LiveDiagram(live: Live) -> impl IntoView {
     view! {
         <div class="panel live" data-replays=move || is_replaying.get().to_string()>
             <Show when=is_first>
-                <FirstSteps/>
+                <FirstSteps step/>
             </Show>
-            <Diagram scene=Signal::derive(move || live.shown()) picked/>
+            <Diagram scene=Memo::new(move |_| live.shown()).into() picked topic/>
             <div class="controls">
                 {controls}
                 <ReplayButton live is_replaying/>
@@ -197,8 +210,8 @@ fn ReplayButton(live: Live, is_replaying: Memo<bool>) -> impl IntoView {
 fn MemberControls(name: String) -> impl IntoView {
     let page = page();
     let stored_name = StoredValue::new(name.clone());
-    let card = Memo::new(move |_| page.card(&stored_name.read_value()));
-    let lifecycle = move || page.lifecycle(&stored_name.read_value());
+    let card = Memo::new(move |_| page.roster.card(&stored_name.read_value()));
+    let lifecycle = move || page.roster.lifecycle(&stored_name.read_value());
     let can_crash = move || lifecycle().is_some_and(|lifecycle| lifecycle.can_crash());
     let frozen =
         move || page.experiments.frozen.with(|all| all.contains(&*stored_name.read_value()));
@@ -214,7 +227,7 @@ fn MemberControls(name: String) -> impl IntoView {
     });
     view! {
         <div class="actions" role="group" aria-label=format!("Member {name}")>
-            <strong>{format!("Member {name}")}</strong>
+            <strong>{format!("Member {}", untrack(|| page.roster.label(&name)))}</strong>
             // A single button, so that it keeps the focus.
             <Show when=move || action_label.get().is_some()>
                 <button
@@ -233,7 +246,7 @@ fn MemberControls(name: String) -> impl IntoView {
                 <button
                     type="button"
                     aria-pressed=move || frozen().to_string()
-                    on:click=move |_| page.freeze(&stored_name.read_value(), !frozen())
+                    on:click=move |_| page.experiments.freeze(&stored_name.read_value(), !frozen())
                 >
                     {move || if frozen() { "Resume" } else { "Freeze" }}
                 </button>
@@ -252,7 +265,7 @@ fn LinkControls(a: String, b: String) -> impl IntoView {
     let page = page();
     let is_controllable = {
         let (a, b) = (a.clone(), b.clone());
-        move || page.can_inject_fault(&a, &b)
+        move || page.experiments.can_inject_fault(&a, &b)
     };
     let ends = StoredValue::new((a.clone(), b.clone()));
     let fault = Memo::new(move |_| {
@@ -264,7 +277,7 @@ fn LinkControls(a: String, b: String) -> impl IntoView {
     let choice = move |(text, kind): (&'static str, Option<FaultKind>)| {
         let choose = move |_| {
             let ends = ends.read_value();
-            page.set_fault(&ends.0, &ends.1, kind);
+            page.experiments.set_fault(&ends.0, &ends.1, kind);
         };
         let pressed = move || (fault.get() == kind).to_string();
         view! { <button type="button" aria-pressed=pressed on:click=choose>{text}</button> }

@@ -3,7 +3,21 @@
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
+use super::confirm::ConfirmButton;
 use super::context::page;
+use crate::page::Connection;
+
+/// Draws its children anew for each login, so that nothing of one is left for the next. They get a
+/// [`Connection`] that ends with the login.
+#[component]
+pub(super) fn PerLogin(connection: Connection, children: ChildrenFn) -> impl IntoView {
+    let of_login = move |_| {
+        provide_context(connection.of_login());
+        children()
+    };
+    // Unlike a closure, a keyed list does not reuse the old elements.
+    view! { <For each=move || [connection.login.number.get()] key=|number| *number children=of_login/> }
+}
 
 #[component]
 pub(super) fn LoginForm() -> impl IntoView {
@@ -22,6 +36,7 @@ pub(super) fn LoginForm() -> impl IntoView {
             let result = page.connection.log_in(name, secret).await;
             busy.set(false);
             if result.is_ok() {
+                user.set(String::new());
                 password.set(String::new());
             }
             error.set(result.err());
@@ -58,7 +73,9 @@ pub(super) fn LoginForm() -> impl IntoView {
 #[component]
 pub(super) fn User() -> impl IntoView {
     let page = page();
-    let name = move || page.connection.login.user.get();
+    let login = page.connection.login;
+    let name = move || login.user.get();
+    let question = Signal::derive(move || login.question.get().map(String::from));
     view! {
         <Show when=move || name().is_some()>
             <div>
@@ -66,9 +83,8 @@ pub(super) fn User() -> impl IntoView {
                 <dd data-field="user">
                     {name}
                     " "
-                    <button type="button" class="quiet" on:click=move |_| page.connection.log_out()>
-                        "Log out"
-                    </button>
+                    <ConfirmButton name="Log out" question is_quiet=true
+                        confirmed=move || page.connection.log_out()/>
                 </dd>
             </div>
         </Show>

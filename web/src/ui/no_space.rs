@@ -3,6 +3,7 @@
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
+use super::data::CompactButton;
 use super::focus;
 use super::progress::{ProgressButton, ProgressLines};
 use crate::page::{Compact, Disarm, Page};
@@ -18,7 +19,10 @@ pub(super) struct NoSpaceActions {
 
 impl NoSpaceActions {
     pub(super) fn new(page: Page) -> Self {
-        Self { compact: Compact::new(page), disarm: Disarm::new(page.alarms) }
+        Self {
+            compact: Compact::new(page.connection, page.alarms),
+            disarm: Disarm::new(page.alarms),
+        }
     }
 
     /// Clears the results shown for an earlier alarm. Actions that still run are left alone.
@@ -43,7 +47,7 @@ pub(super) fn NoSpaceButtons() -> impl IntoView {
     };
     view! {
         <div class="actions">
-            <ProgressButton progress=compact.progress name="Compact" start=move || compact.start()/>
+            <CompactButton compact/>
             <ProgressButton progress=disarm.progress name="Disarm" start=start_disarm/>
         </div>
         <ProgressLines progress=compact.progress/>

@@ -8,12 +8,14 @@ use leptos::prelude::*;
 use wasm_bindgen::JsCast;
 use web_sys::{File, HtmlElement};
 
-use super::context::page;
+use super::context::{connection, page};
 use super::dialog::RebindPrompt;
 use super::keys::KeysPanel;
+use super::login::PerLogin;
 use super::progress::{ProgressButton, ProgressLines};
 use super::sections::{go_to, sections};
-use crate::page::{Connection, Import, OpenedBackup};
+use crate::page::{Import, OpenedBackup};
+use crate::reactive::follow;
 use crate::rules::import;
 use crate::rules::progress::Progress;
 use crate::rules::section::Section;
@@ -60,16 +62,35 @@ pub(super) fn BackupBanner() -> impl IntoView {
             prompt.restore(page, (*file).clone().into(), progress);
         }
     };
-    let is_shown = move || sections.shows(Section::Keys) || sections.shows(Section::Space);
+    // A backup that was restored has become the cluster.
+    let restores = Memo::new(move |_| prompt.restores.get());
+    Effect::new(move |before: Option<()>| {
+        follow(restores);
+        if before.is_some() {
+            backup.close();
+        }
+    });
+    let text = move || {
+        let cluster = page.connection.describe();
+        match (backup.progress.read().failed(), sections.current.get()) {
+            (Some(_), _) => " cannot be opened. Close it to see the cluster again.".into(),
+            (_, Section::Keys | Section::Space) => {
+                " is shown, read-only, and not the cluster. Nothing is uploaded.".into()
+            }
+            (_, Section::Data) => {
+                format!(" is open. Export saves its keys; all else here acts on {cluster}.")
+            }
+            _ => {
+                format!(" is open under Keys and Space. This section shows and changes {cluster}.")
+            }
+        }
+    };
     view! {
-        <Show when=move || backup.file.with(Option::is_some) && is_shown()>
+        <Show when=move || backup.file.with(Option::is_some)>
             <div class="notice" data-notice="opened-backup">
                 <p>
-                    <strong>{move || backup.name()}</strong>
-                    {move || match backup.progress.read().failed() {
-                        None => " is shown, read-only, and not the cluster. Nothing is uploaded.",
-                        Some(_) => " cannot be opened. Close it to see the cluster again.",
-                    }}
+                    <strong>{move || backup.file_name()}</strong>
+                    {text}
                 </p>
                 <div class="actions">
                     <Show when=move || {
@@ -86,32 +107,28 @@ pub(super) fn BackupBanner() -> impl IntoView {
     }
 }
 
-/// The keys of the open backup, or else those of the cluster. The other panel keeps its state
-/// outside of the document, where its ids do not collide.
+/// The keys of the open backup, or else those of the cluster. The cluster's panel keeps its state
+/// outside of the document meanwhile, where its ids do not collide.
 #[component]
 pub(super) fn KeysOfClusterOrBackup() -> impl IntoView {
-    let (backup, node) = (expect_context::<OpenedBackup>(), NodeRef::<html::Div>::new());
-    let owner = Owner::current().unwrap_or_default();
-    let panel = move |connection: Connection, read_only| {
-        let element = document().create_element("div").expect("`div` is a valid tag name");
-        let element: HtmlElement = element.unchecked_into();
-        let view = move || {
-            provide_context(connection);
-            view! { <KeysPanel read_only/> }
-        };
-        owner.with(|| mount_to(element.clone(), view).forget());
-        element
-    };
-    let (of_cluster, mut of_backup) = (panel(page().connection, false), None);
-    Effect::new(move |_| {
-        let Some(node) = node.get() else { return };
-        match (backup.file.with(Option::is_some), backup.connection.has_leader.get()) {
-            (false, _) => node.replace_children_with_node_1(&of_cluster),
-            (true, false) => node.replace_children_with_node_0(),
-            (true, true) => node.replace_children_with_node_1(
-                of_backup.get_or_insert_with(|| panel(backup.connection, true)),
-            ),
-        }
+    let (backup, cluster) = (expect_context::<OpenedBackup>(), connection());
+    let element = document().create_element("div").expect("`div` is a valid tag name");
+    let element: HtmlElement = element.unchecked_into();
+    let mounted = mount_to(element.clone(), move || view! { <KeysPanel cluster/> }.into_any());
+    let mounted = StoredValue::new_local(Some(mounted));
+    on_cleanup(move || drop(mounted.try_update_value(Option::take)));
+    let (node, has_backup) =
+        (NodeRef::<html::Div>::new(), move || backup.file.with(Option::is_some));
+    Effect::new(move |_| match node.get() {
+        Some(node) if has_backup() => node.replace_children_with_node_0(),
+        Some(node) => node.replace_children_with_node_1(&element),
+        None => {}
     });
-    view! { <div class="keys-of" node_ref=node></div> }
+    let is_read = backup.connection.has_leader;
+    view! {
+        <div class="keys-of" hidden=has_backup node_ref=node></div>
+        <PerLogin connection=backup.connection>
+            <Show when=move || is_read.get()><KeysPanel cluster read_only=true/></Show>
+        </PerLogin>
+    }
 }

@@ -4,75 +4,89 @@ use std::ops::RangeInclusive;
 
 use leptos::prelude::*;
 
-use crate::rules::scene::{Log, ProcessState, Scene, Stage};
+use super::word::Word;
+use crate::rules::name;
+use crate::rules::scene::{Log, Member, ProcessState, Role, Scene, Stage};
 
-/// The number of entries that fit on a phone's screen.
-const SHOWN_ENTRIES: u64 = 16;
+/// The number of entries in a strip. A narrow screen hides the first of them.
+const SHOWN_ENTRIES: u64 = 6;
+
+/// The number of colours that terms take in turn.
+const TERM_COLOURS: u64 = 5;
 
 /// Draws the logs of all members, over the same indexes.
 #[component]
-pub(super) fn Strips(scene: Memo<Scene>) -> impl IntoView {
+pub(super) fn Strips(scene: Memo<Scene>, names: Memo<Vec<String>>) -> impl IntoView {
     let rows = move || {
-        scene.with(|s| {
-            let window = s.window(SHOWN_ENTRIES);
-            let row = |m: &crate::rules::scene::Member| {
-                let is_down = m.process_state == ProcessState::Down;
-                match m.process_state.is_unreported() {
-                    true => unknown_row(&m.name).into_any(),
-                    false => row(&m.name, is_down, &m.log, &window).into_any(),
-                }
-            };
-            s.members.iter().map(row).collect_view()
-        })
+        let (scene, names) = (scene.read(), names.read());
+        let window = scene.window(SHOWN_ENTRIES);
+        let has_left = |member: &&Member| {
+            let is_gone =
+                matches!(member.process_state, ProcessState::Down | ProcessState::Unreachable);
+            member.role == Role::Guest && is_gone
+        };
+        let row = |member: &Member| row(&scene, member, name::label(&member.name, &names), &window);
+        scene.members.iter().filter(|member| !has_left(member)).map(row).collect_view()
     };
     view! {
         <table class="strips">
             <caption>
-                <span>"Last entries of the logs"</span>
-                <Legend/>
+                "The end of each member’s " <Word word="log".into() written="log".into()/>
+                ". Each " <Word word="term".into() written="term".into()/> " has a colour."
             </caption>
             <tbody>{rows}</tbody>
         </table>
     }
 }
 
-fn row(name: &str, down: bool, log: &Log, window: &RangeInclusive<u64>) -> impl IntoView + use<> {
-    let cells = window.clone().map(|index| cell(log, index)).collect_view();
+fn row(scene: &Scene, member: &Member, label: String, window: &RangeInclusive<u64>) -> AnyView {
+    let log = &member.log;
+    let cells = match log.last {
+        _ if member.process_state.is_unreported() => {
+            view! { <span class="unknown">"unknown"</span> }.into_any()
+        }
+        0 => view! { <span class="unknown">"empty"</span> }.into_any(),
+        last if last < *window.start() => {
+            view! { <span class="unknown">{format!("behind: ends at entry {last}")}</span> }
+                .into_any()
+        }
+        _ => {
+            let cells = window.clone().map(|index| cell(scene, log, index)).collect_view();
+            view! { <span class="cells">{cells}</span> }.into_any()
+        }
+    };
+    let is_down = member.process_state == ProcessState::Down;
     view! {
-        <tr data-log=name.to_owned() class:down=down>
-            <th scope="row">{name.to_owned()}</th>
-            <td>
-                <span class="cells" aria-hidden="true">{cells}</span>
-                <span class="unseen">{summary(log)}</span>
-            </td>
-            <td class="last">{log.last}</td>
+        <tr data-log=member.name.clone() data-last=log.last class:down=is_down>
+            <th scope="row">{label}</th>
+            <td>{cells}</td>
         </tr>
     }
+    .into_any()
 }
 
-fn unknown_row(name: &str) -> impl IntoView + use<> {
+fn cell(scene: &Scene, log: &Log, index: u64) -> AnyView {
+    let Some(stage) = log.stage(index).map(stage_label) else {
+        return view! { <i></i> }.into_any();
+    };
+    let entry = scene.entry(log, index);
+    let (term, is_superseded) =
+        (entry.map(|e| e.term), entry.is_some_and(|e| scene.is_superseded(e)));
+    let command = entry.map(|entry| entry.command.clone()).unwrap_or_default();
+    let title = format!(
+        "Entry {index}{}{}{command}: {}",
+        term.map(|term| format!(" of term {term}")).unwrap_or_default(),
+        if command.is_empty() { "" } else { ", " },
+        if is_superseded { "never committed, and to be replaced" } else { stage },
+    );
     view! {
-        <tr data-log=name.to_owned()>
-            <th scope="row">{name.to_owned()}</th>
-            <td class="unknown" colspan="2">"unknown"</td>
-        </tr>
+        <i role="img" aria-label=title.clone() title=title.clone() data-stage=stage data-index=index
+            data-colour=term.map(|term| term % TERM_COLOURS) class:superseded=is_superseded>
+            <span><b>"#" {index}</b> <small>{term.map(|term| format!("term {term}"))}</small></span>
+            <span class="command">{command}</span>
+        </i>
     }
-}
-
-fn cell(log: &Log, index: u64) -> impl IntoView + use<> {
-    let stage = log.stage(index);
-    let term = log.term(index);
-    let title = stage.map(|stage| {
-        let term = term.map_or_else(String::new, |term| format!(" of term {term}"));
-        format!("Entry {index}{term}: {}", stage_label(stage))
-    });
-    // A cell contains its term, so that entries of different terms look different.
-    view! { <i data-stage=stage.map(stage_label) title=title>{term}</i> }
-}
-
-fn summary(log: &Log) -> String {
-    let Log { last, synced, committed, applied, .. } = log;
-    format!("up to {last}: synced {synced}, committed {committed}, applied {applied}")
+    .into_any()
 }
 
 fn stage_label(stage: Stage) -> &'static str {
@@ -82,14 +96,4 @@ fn stage_label(stage: Stage) -> &'static str {
         Stage::Committed => "committed",
         Stage::Applied => "applied",
     }
-}
-
-#[component]
-fn Legend() -> impl IntoView {
-    let stages = [Stage::Written, Stage::Synced, Stage::Committed, Stage::Applied];
-    let entry = |stage| {
-        let label = stage_label(stage);
-        view! { <li><i data-stage=label></i>{label}</li> }
-    };
-    view! { <ul class="legend">{stages.map(entry).collect_view()}</ul> }
 }

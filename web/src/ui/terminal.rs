@@ -6,16 +6,19 @@ use wasm_bindgen::{JsCast, JsValue};
 use web_sys::{HtmlElement, MessagePort};
 
 use super::command::server_url;
-use super::context::page;
+use super::context::{connection, page};
 use super::focus;
-use crate::browser::{js, visit};
-use crate::page::Page;
+use crate::browser::{js, storage, visit};
+use crate::page::{OpenedBackup, Page, Ports};
 use crate::rules::address::DEFAULT_CLUSTER;
 use crate::rules::source::Source;
 
 /// The key that opens and closes the terminal, unless the user is typing in a field.
 const KEY: &str = "`";
 const SCRIPT: &str = "assets/terminal.js";
+
+/// The terminal's keys in session storage.
+const STORAGE_KEYS: [&str; 2] = ["kvorum/terminal", "kvorum/terminal-files"];
 
 /// Whether the page's address requests only the terminal.
 pub(super) fn is_standalone() -> bool {
@@ -36,14 +39,25 @@ impl TerminalInput {
 
 #[component]
 pub(super) fn Terminal(alone: bool) -> impl IntoView {
-    let page = page();
+    let (page, ports) = (page(), Ports::new(page(), connection()));
     let open = RwSignal::new(false);
     let input = expect_context::<TerminalInput>().0;
+    // The next user gets neither this user's last command, nor the commands and files that the
+    // terminal keeps for a reload.
+    on_cleanup(move || {
+        input.set(None);
+        STORAGE_KEYS.iter().for_each(|key| storage::set_session(key, None));
+    });
+    let backup = use_context::<OpenedBackup>();
+    let target = move || {
+        let name = backup?.file_name()?;
+        Some(format!("Commands go to {}, not to {name}.", page.connection.describe()))
+    };
     let loaded = RwSignal::new(false);
     let (failed, set_failed) = signal(false);
     let toggle = move || {
         if !loaded.get_untracked() {
-            load(move || set_failed.set(true));
+            load(move || _ = set_failed.try_set(true));
             loaded.set(true);
         }
         open.update(|open| *open = !*open);
@@ -51,7 +65,7 @@ pub(super) fn Terminal(alone: bool) -> impl IntoView {
             // Wait a frame, because the terminal cannot be focused until it is visible.
             request_animation_frame(|| focus::move_to("kvorum-terminal"));
         } else {
-            focus::move_to(".dock > button");
+            focus::move_to(".dock .opener");
         }
     };
     Effect::new(move |_| {
@@ -66,7 +80,9 @@ pub(super) fn Terminal(alone: bool) -> impl IntoView {
         toggle();
     } else {
         let on_key = window_event_listener(ev::keydown, move |event| {
-            let is_inside = is_target_within(&event, "kvorum-terminal");
+            // People who know vi press Escape in the editor of the manifest.
+            let is_inside = is_target_within(&event, "kvorum-terminal")
+                && !is_target_within(&event, "kvorum-manifest");
             let is_escape = event.key() == "Escape" && open.get_untracked() && is_inside;
             if is_escape || event.key() == KEY && !is_shortcut_or_input(&event) {
                 event.prevent_default();
@@ -79,26 +95,33 @@ pub(super) fn Terminal(alone: bool) -> impl IntoView {
         let detail = event.detail();
         let Ok(port) = js::get(&detail, "port").dyn_into::<MessagePort>() else { return };
         match js::get_string(&detail, "member") {
-            Some(name) => page.serve_by(name, port),
-            None => page.serve(port),
+            Some(name) => ports.serve_by(name, port),
+            None => ports.serve(port),
         }
+    };
+    let count = move |event: CustomEvent| {
+        page.lesson_facts.count(&event.detail().as_string().unwrap_or_default());
     };
     let describe = move |event: CustomEvent| untrack(|| describe(page, &event.detail()));
     view! {
         <aside class="dock" class:alone=alone aria-label="Terminal">
             <Show when=move || !alone>
-                <button
-                    type="button"
-                    aria-expanded=move || open.get().to_string()
-                    on:click=move |_| toggle()
-                >
-                    "Terminal"
-                    <kbd aria-hidden="true">{KEY}</kbd>
-                </button>
+                <header>
+                    <button type="button" class="opener" on:click=move |_| toggle()
+                        aria-expanded=move || open.get().to_string()>
+                        "Terminal"
+                        <kbd aria-hidden="true">{KEY}</kbd>
+                    </button>
+                    <p hidden=move || !open.get() data-field="target">{target}</p>
+                    <button type="button" class="quiet" hidden=move || !open.get()
+                        on:click=move |_| toggle()>
+                        "Hide"
+                    </button>
+                </header>
             </Show>
             <Show when=move || loaded.get()>
                 <kvorum-terminal hidden=move || !open.get() on:session=serve on:describe=describe
-                    on:restored=move |_: CustomEvent| page.lesson_facts.count("restores")>
+                    on:count=count>
                     {move || match failed.get() {
                         true => "The terminal could not be loaded. Reload the page.",
                         false => "Loading…",
@@ -120,11 +143,11 @@ fn describe(page: Page, description: &JsValue) {
         Source::Server | Source::UntrustedHub => false,
     };
     let url = (!is_url_of_another_cluster).then(|| server_url(page));
-    let hosted: js_sys::Array = page.hosted().into_iter().map(JsValue::from).collect();
+    let hosted: js_sys::Array = page.hosting.hosted().into_iter().map(JsValue::from).collect();
     let properties = [
         ("url", url.into()),
         ("isServer", (page.source == Source::Server).into()),
-        ("isInBrowser", (page.source == Source::Branch || page.is_in_browser()).into()),
+        ("isInBrowser", (page.source == Source::Branch || page.roster.is_in_browser()).into()),
         ("hosted", hosted.into()),
     ];
     js::assign(description, &properties);

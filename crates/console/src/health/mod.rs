@@ -4,7 +4,7 @@ mod operations;
 mod plot;
 mod survey;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use api::auth::AuthRoleListRequest;
 use api::cluster::{Member, MemberListRequest, MemberListResponse};
@@ -14,9 +14,9 @@ use api::session::Response;
 use api::{Code, Error, Result};
 use futures_util::future::{join, join_all};
 use kvorum_web::parts::{now_ms, sleep};
+use kvorum_web::rules::name;
 use leptos::prelude::*;
 use progress::size;
-use wasm_bindgen_futures::spawn_local;
 
 use self::operations::{AddServer, Operation};
 use self::plot::{Plot, Sample};
@@ -37,12 +37,14 @@ pub(crate) fn Health(page: PageHandle) -> impl IntoView {
     // What an operation means is taken from a survey, which has to be newer than the last one.
     let (is_root, is_fresh, ended_ms) =
         (RwSignal::new(false), RwSignal::new(true), StoredValue::new(0.0));
+    // The time of each member's last answer, by its id.
+    let answered_ms = RwSignal::new(BTreeMap::new());
     Effect::new(move |_| {
         actions.ended.track();
         ended_ms.set_value(now_ms());
         is_fresh.set(false);
     });
-    spawn_local(async move {
+    page.spawn(async move {
         let (mut before_ms, mut checked) = (None, None);
         loop {
             let (subject, at_ms) = (page.subject.get_untracked(), now_ms());
@@ -58,12 +60,14 @@ pub(crate) fn Health(page: PageHandle) -> impl IntoView {
                 // Listing the roles needs the same permission as the operations.
                 let roles =
                     with_timeout(ANSWER_MS, page.call::<Response>(AuthRoleListRequest {})).await;
-                is_root.set(roles.is_ok());
+                is_root.set(roles.is_ok() && !subject.is_guest);
                 checked = matches!(roles, Ok(_) | Err(Error::PermissionDenied)).then_some(subject);
             }
             if summary.get_untracked() != text {
                 summary.set(text);
             }
+            let answering = now.rows.iter().filter(|row| row.answer.is_ok());
+            answered_ms.update(|all| all.extend(answering.map(|row| (row.member.id, now_ms()))));
             survey.set(now);
             is_fresh.set(at_ms >= ended_ms.get_value());
             for _ in 0..HIDDEN_INTERVALS {
@@ -77,18 +81,19 @@ pub(crate) fn Health(page: PageHandle) -> impl IntoView {
     let ids = move || survey.read().rows.iter().map(|row| row.member.id).collect::<Vec<_>>();
     view! {
         <section class="panel health" aria-label="Health">
-            <p class="summary" role="status" data-field="majority">{summary}</p>
+            <p class="summary" role="status" data-field="majority"
+                data-condition=move || survey.read().condition()>{summary}</p>
             <table class="figures-of">
                 <thead>
                     <tr>
                         <th>"Member"</th><th>"Role"</th><th>"Lag"</th><th>"Data"</th>
-                        <th>"File"</th><th>"Alarms"</th>
+                        <th>"File"</th><th>"Version"</th><th>"Alarms"</th>
                         <th><span class="unseen">"Operations"</span></th>
                     </tr>
                 </thead>
                 <tbody>
                     <For each=ids key=|id| *id let(id)>
-                        <MemberRow id survey page actions is_root is_fresh/>
+                        <MemberRow id survey answered_ms page actions is_root is_fresh/>
                     </For>
                 </tbody>
             </table>
@@ -101,7 +106,7 @@ pub(crate) fn Health(page: PageHandle) -> impl IntoView {
                 <Plot name="Latency of a read, in ms" samples value=|sample| sample.latency_ms/>
                 <Plot name="Revisions a second" samples value=|sample| sample.revisions/>
             </div>
-            <p class="soft">"The last five minutes, since this view was first opened."</p>
+            <p class="soft">"The plots begin when this view is first opened."</p>
         </section>
     }
 }
@@ -153,6 +158,7 @@ async fn time_read(page: PageHandle, known: &Survey) -> Option<f64> {
 fn MemberRow(
     id: u64,
     survey: RwSignal<Survey>,
+    answered_ms: RwSignal<BTreeMap<u64, f64>>,
     page: PageHandle,
     actions: Actions,
     is_root: RwSignal<bool>,
@@ -164,7 +170,21 @@ fn MemberRow(
     };
     let name = cell(|_, row| Some(row.name()));
     let role = cell(|survey, row| Some(survey.role(row).into()));
-    let why = move || row()?.problem();
+    let label = cell(|survey, row| {
+        let all: Vec<String> = survey.rows.iter().map(Row::name).collect();
+        Some(if row.member.is_guest { name::label(&row.name(), &all) } else { row.name() })
+    });
+    let urls = move || row().map(|row| row.member.client_urls.join(" "));
+    let version = cell(|_, row| Some(row.status()?.version.clone()));
+    let has_left = move || role() == "left";
+    let why = move || row().filter(|_| !has_left())?.problem();
+    let silence = move || {
+        row().filter(|row| row.answer.is_err())?;
+        Some(match answered_ms.read().get(&id) {
+            Some(at_ms) => format!("Last answer {:.0} s ago.", (now_ms() - at_ms) / 1000.0),
+            None => "No answer since this view was opened.".into(),
+        })
+    };
     let key = move || {
         let text = "No key yet: others can pose as it until it has one, or is removed.";
         row()?.member.lacks_key.then(|| view! { <small class="error keyless">{text}</small> })
@@ -200,11 +220,19 @@ fn MemberRow(
     };
     view! {
         <tr data-health=name data-role=role>
-            <th scope="row">{name}</th>
-            <td><span class="role">{role}</span> {key} <small class="error">{why}</small></td>
+            <th scope="row">
+                {label}
+                <small class="mono" data-field="id">{format!("{id:x}")}</small>
+                <small class="mono" data-field="urls">{urls}</small>
+            </th>
+            <td>
+                <span class="role">{role}</span> {key} <small class="error">{why}</small> " "
+                <small data-field="silence">{silence}</small>
+            </td>
             <td data-label="Lag">{lag}</td>
             <td data-label="Data">{data} {meter}</td>
             <td data-label="File">{file}</td>
+            <td data-label="Version">{version}</td>
             <td data-label="Alarms" data-alarms=alarms>{alarms}</td>
             <td class="operations">
                 <For each=possible key=|operation| operation.label() let(operation)>

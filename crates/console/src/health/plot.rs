@@ -49,14 +49,21 @@ impl Sample {
     }
 }
 
-/// The path of a plot in a box of 300 by 60, and its highest value.
+/// The end of an axis that has room for a value: 1, 2 or 5 times a power of ten.
+fn axis_end(value: f64) -> f64 {
+    let powers = std::iter::successors(Some(1.0), |power| Some(power * 10.0)).take(20);
+    let mut ends = powers.flat_map(|power| [power, 2.0 * power, 5.0 * power]);
+    ends.find(|end| *end >= value).unwrap_or(value)
+}
+
+/// The path of a plot in a box of 300 by 60, and the end of its vertical axis.
 fn path(samples: &VecDeque<Sample>, value: fn(&Sample) -> Option<f64>) -> (String, f64) {
-    let highest = samples.iter().filter_map(value).fold(0.0, f64::max);
+    let highest = axis_end(samples.iter().filter_map(value).fold(0.0, f64::max));
     let (end, mut path, mut last) = (samples.back().map_or(0.0, |s| s.at_ms), String::new(), None);
     for sample in samples {
         if let Some(value) = value(sample) {
             let x = 300.0 * (1.0 - (end - sample.at_ms) / SPAN_MS);
-            let y = 58.0 - 56.0 * value / highest.max(1.0);
+            let y = 58.0 - 56.0 * value / highest;
             let is_joined = last.is_some_and(|last| sample.at_ms - last < GAP_MS);
             path += &format!("{}{x:.1} {y:.1}h0", if is_joined { 'L' } else { 'M' });
         }
@@ -81,13 +88,13 @@ pub(super) fn Plot(
         <figure class="plot">
             <figcaption>
                 {name} <strong>{last}</strong>
-                <small hidden=move || drawn.read().0.is_empty()>
-                    "peak " {move || rounded(drawn.read().1)}
-                </small>
             </figcaption>
+            <div class="axis values"><span>{move || drawn.read().1}</span> <span>"0"</span></div>
             <svg viewBox="0 0 300 60" preserveAspectRatio="none" aria-hidden="true">
+                <path class="grid" d="M0 2H300M0 30H300M0 58H300"/>
                 <path d=move || drawn.get().0/>
             </svg>
+            <div class="axis times"><span>"5 min ago"</span> <span>"now"</span></div>
         </figure>
     }
 }
@@ -115,6 +122,11 @@ mod tests {
         assert_eq!(Sample::between((&before, 0.0), (&now, 2000.0), None).requests, Some(10.0));
         let silent = survey([None; 3]);
         assert_eq!(Sample::between((&now, 0.0), (&silent, 2000.0), None).requests, None);
+    }
+
+    #[test]
+    fn an_axis_ends_at_a_round_number() {
+        assert_eq!([0.0, 1.2, 37.0, 5000.0].map(axis_end), [1.0, 2.0, 50.0, 5000.0]);
     }
 
     #[test]

@@ -76,7 +76,10 @@ impl Survey {
     }
 
     pub(super) fn role(&self, row: &Row) -> &'static str {
-        let Some(status) = row.status() else { return "unknown" };
+        let Some(status) = row.status() else {
+            let has_left = row.member.is_guest && self.newest().is_some() && !self.votes(row);
+            return if has_left && !row.is_silent() { "left" } else { "unknown" };
+        };
         match status.leader {
             _ if self.leader() == Some(status) => "leader",
             leader if leader == row.member.id => "former leader",
@@ -102,6 +105,21 @@ impl Survey {
     pub(super) fn voters(&self) -> (usize, usize) {
         let voters = || self.rows.iter().filter(|row| self.votes(row));
         (voters().count(), voters().filter(|row| row.answer.is_ok()).count())
+    }
+
+    /// `whole`, `degraded` or `unavailable`; `None` before the first survey. Guests do not count.
+    pub(super) fn condition(&self) -> Option<&'static str> {
+        let (all, up) = self.voters();
+        let is_troubled = |row: &Row| {
+            let is_missing = row.problem().is_some() && !row.member.is_guest;
+            is_missing || self.alarms(row).is_some_and(|alarms| !alarms.is_empty())
+        };
+        match self.leader() {
+            _ if self.rows.is_empty() => None,
+            Some(_) if up == all && !self.rows.iter().any(is_troubled) => Some("whole"),
+            Some(_) if up > all / 2 => Some("degraded"),
+            _ => Some("unavailable"),
+        }
     }
 
     pub(super) fn summary(&self) -> String {
@@ -186,6 +204,17 @@ mod tests {
         assert!(after(1).ends_with("would be no majority, so the leader refuses it."));
         assert!(after(2).starts_with("Then 2 of 2") && after(3).contains("no vote"));
         assert!(survey.with_another_voter().starts_with("Then 3 of 4 voters answer, and a write"));
+    }
+
+    #[test]
+    fn a_missing_voter_degrades_the_cluster_and_a_guest_that_has_left_does_not() {
+        let up = Some((2, 1, 9));
+        let mut class = survey([up, up, up, None]);
+        assert_eq!(class.condition(), Some("degraded"));
+        class.rows[3].member.is_guest = true;
+        assert_eq!((class.condition(), class.role(&class.rows[3])), (Some("whole"), "left"));
+        assert_eq!(survey([up, up, None, up]).condition(), Some("degraded"));
+        assert_eq!(survey([up, None, None, up]).condition(), Some("unavailable"));
     }
 
     #[test]

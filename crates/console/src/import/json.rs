@@ -1,15 +1,14 @@
-//! Reads JSON: the output of `etcdctl get -w json`, a list of keys and values, or any object.
+//! Parses JSON, with its numbers as they are written.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
-use super::{Found, Pairs, join};
+use super::tree::Node;
 
-pub(super) fn read(text: &str) -> Result<Found, String> {
+/// The documents of a text, which may have one in each line.
+pub(super) fn parse(text: &str) -> Result<Vec<Node>, String> {
     let documents = |text: &str| {
         let all = serde_json::Deserializer::from_str(text).into_iter::<Value>();
-        all.collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())
+        all.collect::<Result<Vec<_>, _>>().map_err(|error| explain(text, &error))
     };
     // The text is parsed as it is first, so that an error has the right position.
     let fields: usize = documents(text)?.iter().map(count_fields).sum();
@@ -17,48 +16,30 @@ pub(super) fn read(text: &str) -> Result<Found, String> {
     if colons > fields {
         return Err("a name occurs twice in one object".into());
     }
-    let mut found = Found::new("JSON", Pairs::new());
-    for document in documents(&text)? {
-        let list = document.as_array().map_or(std::slice::from_ref(&document), |list| list);
-        let is_of_etcd = |pair: &Value| pair["key"].is_string() && pair["mod_revision"].is_string();
-        let is_answer = document["header"]["revision"].is_string()
-            && document["header"]["cluster_id"].is_string()
-            || document["kvs"][0]["key"].is_string();
-        if is_answer || list.iter().all(is_of_etcd) {
-            found.format = "the output of etcdctl";
-            if document["more"] == true {
-                found.warnings.push("It was cut off by --limit: the cluster had more keys.".into());
-            }
-            let kvs = document["kvs"].as_array().map_or(&[][..], |kvs| kvs);
-            for pair in if is_answer { kvs } else { list } {
-                found.pairs.push((decode(&pair["key"])?, decode(&pair["value"])?));
-            }
-        } else if list.iter().all(is_pair) {
-            let is_nested = |pair: &&Value| pair["value"].is_object() || pair["value"].is_array();
-            if let Some(pair) = list.iter().find(is_nested) {
-                return Err(format!("the value of {} is not text: put it in quotes", pair["key"]));
-            }
-            for pair in list {
-                // Consul's export has flags, and its values are in base64.
-                let has_flags = pair.get("flags").is_some();
-                let value =
-                    if has_flags { decode(&pair["value"])? } else { scalar(&pair["value"]) };
-                found.pairs.push((scalar(&pair["key"]), value));
-            }
-        } else {
-            let mut pairs = Pairs::new();
-            flatten("", &document, &mut pairs);
-            pairs.sort();
-            if let Some(twice) = pairs.windows(2).find(|pair| pair[0].0 == pair[1].0) {
-                return Err(format!(
-                    "two names give the key {}",
-                    String::from_utf8_lossy(&twice[0].0)
-                ));
-            }
-            found.pairs.extend(pairs);
+    Ok(documents(&text)?.into_iter().map(node).collect())
+}
+
+fn explain(text: &str, error: &serde_json::Error) -> String {
+    let line = text.lines().nth(error.line().saturating_sub(1)).unwrap_or_default();
+    let rest = line.as_bytes().get(error.column().saturating_sub(1)..).unwrap_or_default();
+    match rest {
+        [b'/', b'/' | b'*', ..] | [b'#', ..] => {
+            format!("line {} has a comment, which JSON does not allow. Remove it", error.line())
         }
+        _ => format!("it is not valid JSON: {error}"),
     }
-    Ok(found)
+}
+
+fn node(value: Value) -> Node {
+    match value {
+        Value::Null => Node::Null,
+        Value::String(text) => Node::Scalar(text.into()),
+        Value::Array(items) => Node::List(items.into_iter().map(node).collect()),
+        Value::Object(fields) => {
+            Node::Map(fields.into_iter().map(|(name, value)| (name.into(), node(value))).collect())
+        }
+        other => Node::Scalar(other.to_string().into()),
+    }
 }
 
 fn count_fields(value: &Value) -> usize {
@@ -66,44 +47,6 @@ fn count_fields(value: &Value) -> usize {
         Value::Object(fields) => fields.len() + fields.values().map(count_fields).sum::<usize>(),
         Value::Array(items) => items.iter().map(count_fields).sum(),
         _ => 0,
-    }
-}
-
-fn is_pair(value: &Value) -> bool {
-    let has_only_pair = |fields: &serde_json::Map<_, _>| {
-        fields.keys().all(|name| matches!(&**name, "key" | "value" | "flags"))
-    };
-    value["key"].is_string()
-        && value.get("value").is_some()
-        && value.as_object().is_some_and(has_only_pair)
-}
-
-fn decode(value: &Value) -> Result<Vec<u8>, String> {
-    let text = value.as_str().unwrap_or_default();
-    STANDARD
-        .decode(text)
-        .map_err(|_| format!("“{text:.40}” is not in base64, as etcdctl writes it"))
-}
-
-fn scalar(value: &Value) -> Vec<u8> {
-    match value {
-        Value::String(text) => text.clone().into(),
-        Value::Null => Vec::new(),
-        other => other.to_string().into(),
-    }
-}
-
-fn flatten(path: &str, value: &Value, pairs: &mut Pairs) {
-    match value {
-        Value::Object(fields) if !fields.is_empty() || path.is_empty() => {
-            fields.iter().for_each(|(name, value)| flatten(&join(path, name), value, pairs));
-        }
-        Value::Array(items) if !items.is_empty() => {
-            for (index, item) in items.iter().enumerate() {
-                flatten(&join(path, &index.to_string()), item, pairs);
-            }
-        }
-        value => pairs.push((path.into(), scalar(value))),
     }
 }
 

@@ -1,107 +1,165 @@
-//! Reads YAML. It is parsed twice: once for its shape, and once for its scalars as they are
-//! written, so that `1.10` does not become `1.1`.
+//! Parses YAML, with its scalars as they are written, so that `1.10` does not become `1.1`.
 
-use std::collections::BTreeSet;
-use std::fmt;
+use std::collections::{BTreeMap, BTreeSet};
 
-use serde::Deserialize;
-use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
-use serde_yaml_ng::Value;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use saphyr_parser::{Event, Parser, ScalarStyle, ScanError, StrInput, Tag};
 
-use super::{Pairs, join};
+use super::quoted;
+use super::tree::Node;
 
-pub(super) fn read(text: &str) -> Result<Pairs, String> {
-    // The parser would drop this tag, and leave the value in base64.
-    if text.contains("!!binary") {
-        return Err("it has !!binary values: export the keys as JSON instead".into());
-    }
-    let (documents, mut pairs) = (serde_yaml_ng::Deserializer::from_str, Pairs::new());
-    for (first, second) in documents(text).zip(documents(text)) {
-        match &Value::deserialize(first).map_err(|error| error.to_string())? {
-            Value::Null => {}
-            shape @ (Value::Mapping(_) | Value::Sequence(_)) => {
-                let node = Node { path: String::new(), shape };
-                pairs.extend(node.deserialize(second).map_err(|error| error.to_string())?);
-            }
-            _ => return Err("it has no names with values. For etcdctl, add -w json".into()),
-        }
-    }
-    Ok(pairs)
-}
+/// The deepest nesting that is read.
+const DEPTH_MAX: usize = 128;
 
-/// A node whose shape is known.
-struct Node<'a> {
-    path: String,
-    shape: &'a Value,
-}
+/// The most bytes that anchors and aliases may copy in one file. A few lines can ask for gigabytes.
+const COPIED_BYTES_MAX: usize = 64 << 20;
 
-impl<'de> DeserializeSeed<'de> for Node<'_> {
-    type Value = Pairs;
+/// What a node takes besides its text.
+const NODE_BYTES: usize = 32;
 
-    fn deserialize<D: Deserializer<'de>>(self, node: D) -> Result<Pairs, D::Error> {
-        match self.shape {
-            Value::Tagged(tagged) => {
-                Err(serde::de::Error::custom(format!("the tag {} is not understood", tagged.tag)))
-            }
-            Value::Mapping(_) => node.deserialize_map(self),
-            Value::Sequence(_) => node.deserialize_seq(self),
-            shape => {
-                let text = Some(String::deserialize(node)?).filter(|_| !shape.is_null());
-                Ok(vec![(self.path.into(), text.unwrap_or_default().into())])
-            }
+/// The documents of a text.
+pub(super) fn parse(text: &str) -> Result<Vec<Node>, String> {
+    let (anchors, line, copied_bytes) = <_>::default();
+    let mut reader = Reader { parser: Parser::new_from_str(text), anchors, line, copied_bytes };
+    let mut documents = Vec::new();
+    loop {
+        match reader.event()? {
+            Event::StreamEnd => return Ok(documents),
+            Event::StreamStart | Event::DocumentStart(_) | Event::DocumentEnd | Event::Nothing => {}
+            event => documents.push(reader.node(event, 0)?),
         }
     }
 }
 
-impl Node<'_> {
-    /// The pairs of a collection. An empty one is a value itself.
-    fn or_empty(self, pairs: Pairs, empty: &str) -> Pairs {
-        let is_value = pairs.is_empty() && !self.path.is_empty();
-        if is_value { vec![(self.path.into(), empty.into())] } else { pairs }
-    }
+struct Reader<'a> {
+    parser: Parser<'a, StrInput<'a>>,
+    anchors: BTreeMap<usize, Node>,
+    /// The line of the last event.
+    line: usize,
+    copied_bytes: usize,
 }
 
-impl<'de> Visitor<'de> for Node<'_> {
-    type Value = Pairs;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a mapping or a list")
+impl<'a> Reader<'a> {
+    fn event(&mut self) -> Result<Event<'a>, String> {
+        let explain = |error: ScanError| {
+            format!("it is not valid YAML: {} in line {}", error.info(), error.marker().line())
+        };
+        let Some(next) = self.parser.next_event() else { return Ok(Event::StreamEnd) };
+        let (event, span) = next.map_err(explain)?;
+        self.line = span.start.line();
+        Ok(event)
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Pairs, A::Error> {
-        let mut pairs = Pairs::new();
-        for (index, shape) in self.shape.as_sequence().into_iter().flatten().enumerate() {
-            let path = join(&self.path, &index.to_string());
-            pairs.extend(items.next_element_seed(Node { path, shape })?.unwrap_or_default());
-        }
-        Ok(self.or_empty(pairs, "[]"))
+    fn error(&self, what: &str) -> String {
+        format!("line {} {what}", self.line)
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Pairs, A::Error> {
-        let (mut pairs, mut merged, mut names) = (Pairs::new(), Vec::new(), BTreeSet::new());
-        for shape in self.shape.as_mapping().into_iter().flat_map(|fields| fields.values()) {
-            let name: String = fields.next_key()?.unwrap_or_default();
-            if name == "<<" {
-                merged = fields.next_value_seed(Node { path: String::new(), shape })?;
-                if shape.is_sequence() {
-                    return Err(serde::de::Error::custom(
-                        "a merge of several mappings is not read",
-                    ));
+    /// Reads the node that begins with `event`.
+    fn node(&mut self, event: Event<'a>, depth: usize) -> Result<Node, String> {
+        let (node, anchor) = match event {
+            _ if depth > DEPTH_MAX => return Err(self.error("is nested too deeply")),
+            Event::Alias(anchor) => {
+                let node =
+                    self.anchors.get(&anchor).ok_or_else(|| self.error("refers to itself"))?;
+                let node = node.clone();
+                self.count_copy(&node, depth)?;
+                return Ok(node);
+            }
+            Event::Scalar(text, style, anchor, tag) => {
+                (self.scalar(&text, style, tag.as_deref())?, anchor)
+            }
+            Event::SequenceStart(anchor, tag) => {
+                self.check_tag(tag.as_deref())?;
+                let mut items = Vec::new();
+                loop {
+                    match self.event()? {
+                        Event::SequenceEnd => break (Node::List(items), anchor),
+                        event => items.push(self.node(event, depth + 1)?),
+                    }
                 }
-            } else {
-                pairs
-                    .extend(fields.next_value_seed(Node { path: join(&self.path, &name), shape })?);
-                names.insert(name);
+            }
+            Event::MappingStart(anchor, tag) => {
+                self.check_tag(tag.as_deref())?;
+                (self.mapping(depth + 1)?, anchor)
+            }
+            _ => return Err(self.error("ends too early")),
+        };
+        if anchor > 0 {
+            self.count_copy(&node, depth)?;
+            self.anchors.insert(anchor, node.clone());
+        }
+        Ok(node)
+    }
+
+    fn count_copy(&mut self, node: &Node, depth: usize) -> Result<(), String> {
+        self.copied_bytes +=
+            NODE_BYTES + if let Node::Scalar(text) = node { text.len() } else { 0 };
+        match node {
+            _ if self.copied_bytes > COPIED_BYTES_MAX || depth > DEPTH_MAX => {
+                Err(self.error("has an alias that makes the file too large"))
+            }
+            Node::List(items) => items.iter().try_for_each(|item| self.count_copy(item, depth + 1)),
+            Node::Map(fields) => fields.iter().try_for_each(|(name, node)| {
+                self.copied_bytes += name.len();
+                self.count_copy(node, depth + 1)
+            }),
+            Node::Null | Node::Scalar(_) => Ok(()),
+        }
+    }
+
+    fn check_tag(&self, tag: Option<&Tag>) -> Result<(), String> {
+        match tag.filter(|tag| !tag.is_yaml_core_schema()) {
+            Some(Tag { handle, suffix }) => {
+                Err(self.error(&format!("has the tag {handle}{suffix}, which is not understood")))
+            }
+            None => Ok(()),
+        }
+    }
+
+    fn scalar(&self, text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Result<Node, String> {
+        self.check_tag(tag)?;
+        match (tag.map(|tag| &*tag.suffix), style, text) {
+            (Some("binary"), ..) => {
+                let decoded = STANDARD.decode(text.split_whitespace().collect::<String>());
+                decoded.map(Node::Scalar).map_err(|_| self.error("has !!binary that is not base64"))
+            }
+            (None, ScalarStyle::Plain, "" | "~" | "null" | "Null" | "NULL")
+            | (Some("null"), ..) => Ok(Node::Null),
+            _ => Ok(Node::Scalar(text.into())),
+        }
+    }
+
+    fn mapping(&mut self, depth: usize) -> Result<Node, String> {
+        let (mut fields, mut merged, mut names) = (Vec::new(), Vec::new(), BTreeSet::new());
+        loop {
+            let name = match self.event()? {
+                Event::MappingEnd => break,
+                Event::Scalar(text, ScalarStyle::Plain, _, None) if text == "<<" => None,
+                // A name such as `null` is text.
+                Event::Scalar(text, _, 0, None) => Some(text.as_bytes().to_vec()),
+                event => match self.node(event, depth)? {
+                    Node::Scalar(name) => Some(name),
+                    _ => return Err(self.error("has a name that is not text")),
+                },
+            };
+            if let Some(name) = name.as_ref().filter(|name| !names.insert((*name).clone())) {
+                return Err(self.error(&format!("has the name {} again", quoted(name))));
+            }
+            let event = self.event()?;
+            match (name, self.node(event, depth)?) {
+                (Some(name), node) => fields.push((name, node)),
+                (None, Node::List(mappings)) => merged.extend(mappings),
+                (None, mapping) => merged.push(mapping),
             }
         }
-        // The mapping's own fields replace those that it merges.
-        for (key, value) in merged {
-            let key = String::from_utf8_lossy(&key);
-            let mut ends = key.match_indices('/').map(|(end, _)| end).chain([key.len()]);
-            if !ends.any(|end| names.contains(&key[..end])) {
-                pairs.push((join(&self.path, &key).into(), value));
-            }
+        // The mapping's own fields replace those that it merges, and earlier ones later ones.
+        for mapping in merged {
+            let Node::Map(more) = mapping else {
+                return Err(self.error("merges what is no mapping"));
+            };
+            fields.extend(more.into_iter().filter(|(name, _)| names.insert(name.clone())));
         }
-        Ok(self.or_empty(pairs, "{}"))
+        Ok(Node::Map(fields))
     }
 }

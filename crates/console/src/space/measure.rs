@@ -14,7 +14,7 @@ use leptos::prelude::*;
 use port::{Connection, WatchResult};
 use progress::{Amount, Meter, Output};
 use usage::{Ledger, Report};
-use wasm_bindgen_futures::{JsFuture, spawn_local};
+use wasm_bindgen_futures::JsFuture;
 
 use crate::page::{PageHandle, Subject, explain, now, with_timeout};
 
@@ -61,7 +61,25 @@ impl Measure {
             measure.start(scan.get_value().is_some_and(|scan| scan.took_ms < QUICK_MS));
             subject
         });
+        page.poll(async move || measure.check_compaction().await);
         measure
+    }
+
+    /// Measures again if a compaction has dropped old versions that the report counts.
+    async fn check_compaction(self) {
+        let oldest = || self.report.with_untracked(|report| report.as_ref()?.compact_revision);
+        let is_idle = || self.progress.read_untracked().is_none();
+        let Some(revision) =
+            oldest().filter(|_| is_idle() && !self.page.subject.get_untracked().is_backup)
+        else {
+            return;
+        };
+        let (key, revision) = ([0].as_slice().into(), revision.max(1));
+        let probe =
+            RangeRequest { key, revision, count_only: true, serializable: true, ..<_>::default() };
+        if self.page.call::<RangeResponse>(probe).await == Err(Error::Compacted) && is_idle() {
+            self.start(true);
+        }
     }
 
     /// Reports on the prefix: from the last scan, unless it has to be `anew`.
@@ -74,7 +92,7 @@ impl Measure {
             return;
         }
         let prefix = self.prefix.get_untracked();
-        spawn_local(async move {
+        self.page.spawn(async move {
             let report = match subject.is_backup {
                 true => self.of_backup(&prefix).await,
                 false => self.of_cluster(subject, prefix, anew, number).await,

@@ -20,7 +20,7 @@ use web_sys::{Element, HtmlElement};
 
 use actions::Actions;
 use client::Client;
-use kvorum_web::parts::{Diagram, LessonPanel, Lessons, Logo, NavLinks, Part};
+use kvorum_web::parts::{Diagram, LessonPanel, Lessons, Logo, NavLinks, Part, follow};
 use kvorum_web::rules::lesson::{Facts, Stage};
 use kvorum_web::rules::live;
 use player::Player;
@@ -68,7 +68,7 @@ fn LabPage() -> impl IntoView {
     document().set_title("Lab · Kvorum");
     let player = Player::open(&hash());
     provide_context(player);
-    let lessons = Lessons::new(Stage::Lab, facts(player));
+    let lessons = Lessons::new(Stage::Lab, facts(player), Signal::stored(true));
     lessons.show_if_requested();
     let on_key = window_event_listener(ev::keydown, move |event| handle_key(player, &event));
     let on_hash = window_event_listener(ev::hashchange, move |_| player.open_link(&hash()));
@@ -143,7 +143,7 @@ fn Workspace(lessons: Lessons) -> impl IntoView {
     let picked = RwSignal::new(None::<Part>);
     let size = Memo::new(move |_| player.view.with(|view| view.scene.members.len()));
     Effect::new(move |_| {
-        size.track();
+        follow(size);
         picked.set(None);
     });
     let scene = Signal::derive(move || player.view.with(|view| view.scene.clone()));

@@ -3,9 +3,24 @@
 use litemap::LiteMap;
 use std::cmp::Ordering;
 
+use serde::{Deserialize, Serialize};
+
 /// Values by name: `revision` is `17`, `leader` is `2`. An unknown value is `none`.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Vec<(String, String)>", into = "Vec<(String, String)>")]
 pub struct Facts(LiteMap<String, String>);
+
+impl From<Vec<(String, String)>> for Facts {
+    fn from(pairs: Vec<(String, String)>) -> Self {
+        Self(pairs.into_iter().collect())
+    }
+}
+
+impl From<Facts> for Vec<(String, String)> {
+    fn from(facts: Facts) -> Self {
+        facts.0.into_iter().collect()
+    }
+}
 
 /// The value of an unknown fact, or of something that does not exist.
 const NONE: &str = "none";
@@ -34,6 +49,11 @@ impl Facts {
     /// The value of a fact, or `none`.
     pub fn get(&self, name: &str) -> &str {
         self.0.get(name).map_or(NONE, String::as_str)
+    }
+
+    /// Adds one to a counter.
+    pub fn count(&mut self, name: &str) {
+        self.set(name, number(self.get(name)).unwrap_or(0) + 1);
     }
 
     /// Adds all facts of another set, which replace existing ones.

@@ -31,6 +31,10 @@ pub struct Lesson {
     pub title: String,
     /// The cluster that the lesson uses.
     pub stage: Stage,
+    /// What the learner will see, for the list of lessons.
+    pub about: String,
+    /// About how many minutes the lesson takes.
+    pub minutes: Option<u32>,
     /// Paragraphs before the first step.
     pub intro: Vec<String>,
     /// The steps, in order.
@@ -99,6 +103,10 @@ mod tests {
         for file in list.lines() {
             let text = fs::read_to_string(format!("{dir}{file}")).expect(file);
             let lesson = Lesson::parse(&text).unwrap_or_else(|error| panic!("{file}: {error}"));
+            assert!(
+                !lesson.about.is_empty() && lesson.minutes.is_some(),
+                "{file} is not described"
+            );
             let steps = lesson.steps.iter().flat_map(|step| step.text.iter().chain(&step.done));
             for run in lesson.intro.iter().chain(steps).flat_map(|text| runs(text)) {
                 if let Run::Word(_, word) = run {

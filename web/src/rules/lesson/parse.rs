@@ -3,6 +3,8 @@
 //! ```text
 //! # Title
 //! stage: live
+//! about: What one will see.
+//! minutes: 3
 //!
 //! A paragraph.
 //!
@@ -54,11 +56,17 @@ impl Lesson {
 
     fn set(&mut self, name: &str, value: &str) -> Result<(), String> {
         let Some(step) = self.steps.last_mut() else {
-            self.stage = match (name, value) {
-                ("stage", "live") => Stage::Live,
-                ("stage", "lab") => Stage::Lab,
-                _ => return Err("a lesson has `stage: live` or `stage: lab`".into()),
-            };
+            match (name, value) {
+                ("stage", "live") => self.stage = Stage::Live,
+                ("stage", "lab") => self.stage = Stage::Lab,
+                ("about", _) => self.about = value.into(),
+                ("minutes", _) => self.minutes = Some(value.parse().or(Err("write `minutes: 3`"))?),
+                _ => {
+                    return Err(
+                        "a lesson has `stage: live` or `stage: lab`, about and minutes".into()
+                    );
+                }
+            }
             return Ok(());
         };
         match name {

@@ -1,15 +1,19 @@
 //! Tracks a learner's progress through a lesson.
 
+use serde::{Deserialize, Serialize};
+
 use super::{Facts, Guess, Lesson};
 
 /// The progress of a learner in a lesson. A completed step stays completed.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct LessonProgress {
     /// The index of the current step. At the end it is the number of steps.
     pub current_step: usize,
     /// The chosen answer to the question of each step.
     chosen: Vec<Option<String>>,
-    /// The facts at the beginning of the current step, once they are known.
+    /// The facts at the beginning of the current step, once they are known. They are not saved,
+    /// because a reload changes facts, such as the leader, that the learner is to change.
+    #[serde(skip)]
     before: Option<Facts>,
     /// The facts at the end of each step.
     after: Vec<Facts>,
@@ -110,6 +114,21 @@ until: leader != none
         facts.set("revision", revision);
         facts.set("leader", leader);
         facts
+    }
+
+    #[test]
+    fn saved_progress_goes_on_and_a_reload_completes_no_step() {
+        let lesson = Lesson::parse(LESSON).unwrap();
+        let mut progress = LessonProgress::default();
+        progress.advance(&lesson, &facts(5, "1"));
+        progress.advance(&lesson, &facts(6, "1"));
+        progress.guess("2");
+        progress.advance(&lesson, &facts(6, "1"));
+        let saved = serde_json::to_string(&progress).unwrap();
+        let mut progress: LessonProgress = serde_json::from_str(&saved).unwrap();
+        progress.advance(&lesson, &facts(6, "3"));
+        assert_eq!((progress.current_step, progress.chosen(1)), (1, Some("2")));
+        assert_eq!(progress.fill(1, "{old}", &facts(9, "3")), "6");
     }
 
     #[test]

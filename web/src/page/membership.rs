@@ -9,7 +9,7 @@ use api::session::{Request, Response};
 
 use leptos::prelude::*;
 
-use super::Page;
+use super::{Connection, Page};
 use crate::browser::{storage, visit};
 use crate::rules::plan;
 
@@ -34,27 +34,33 @@ pub(crate) struct OpenInvitation {
     pub(crate) votes: bool,
 }
 
-impl Page {
-    /// Creates an invitation, and returns its URL. `from` is the inviter's name, or empty.
+/// Changes the members of the cluster, on behalf of the page's user.
+#[derive(Clone, Copy)]
+pub(crate) struct Membership {
+    page: Page,
+    connection: Connection,
+}
+
+impl Membership {
+    pub(crate) fn new(page: Page, connection: Connection) -> Self {
+        Self { page, connection }
+    }
+
+    /// Creates an invitation, and returns its id and its URL. `from` is the inviter's name, or empty.
     pub(crate) async fn invite(
         self,
         options: InvitationOptions,
         from: &str,
-    ) -> Result<String, String> {
-        let key = self.invitation(options).await?;
-        Ok(visit::base_url() + &self.address().invitation_url(&key, from))
+    ) -> Result<(u64, String), String> {
+        let (id, key) = self.invitation(options).await?;
+        Ok((id, visit::base_url() + &self.page.address().invitation_url(&key, from)))
     }
 
-    /// The greeting for a user who has followed an invitation.
-    pub(crate) fn welcome(self) -> Option<String> {
-        self.address.with_value(|address| address.welcome(&visit::base_url()))
-    }
-
-    /// Creates an invitation, and returns its key.
+    /// Creates an invitation, and returns its id and its key.
     async fn invitation(
         self,
         InvitationOptions { uses, seconds, votes, is_learner }: InvitationOptions,
-    ) -> Result<String, String> {
+    ) -> Result<(u64, String), String> {
         let grant = LeaseGrantRequest::new(0, seconds);
         let Response::LeaseGrant(lease) = self.response(grant).await? else {
             return Err(unexpected_answer());
@@ -65,14 +71,17 @@ impl Page {
             MemberAddRequest { invitation: Some(invitation_terms), ..MemberAddRequest::default() };
         match self.response(add).await? {
             Response::MemberAdd(added) => {
-                Ok(Invitation::text(&added.invitation.unwrap_or_default().key))
+                let Invitation { id, key, .. } = added.invitation.unwrap_or_default();
+                Ok((id, Invitation::text(&key)))
             }
             _ => Err(unexpected_answer()),
         }
     }
 
     pub(crate) async fn open_invitations(self) -> Result<Vec<OpenInvitation>, String> {
-        let Response::MemberList(list) = self.response(MemberListRequest::default()).await? else {
+        // A member that is behind would lack an invitation that was just made.
+        let request = MemberListRequest { linearizable: true };
+        let Response::MemberList(list) = self.response(request).await? else {
             return Err(unexpected_answer());
         };
         let open =
@@ -102,7 +111,7 @@ impl Page {
     async fn lookup_raft_id(self, name: &str) -> Result<Option<u64>, String> {
         // Prefer the id from the member's status report, because the member list may show a server
         // under a different, display name.
-        if let Some(id) = untrack(|| self.report(name)).and_then(|report| report.raft) {
+        if let Some(id) = untrack(|| self.page.roster.report(name)).and_then(|report| report.raft) {
             return Ok(Some(id.0));
         }
         let Response::MemberList(list) =
@@ -122,7 +131,8 @@ impl Page {
 
     /// Adds a learner that runs in this page, under the first free number.
     pub(crate) async fn add_member(self) -> Result<(), String> {
-        let taken: Vec<String> = untrack(|| self.roster()).into_iter().map(|m| m.0).collect();
+        let taken: Vec<String> =
+            untrack(|| self.page.roster.votes()).into_iter().map(|m| m.0).collect();
         if taken.is_empty() {
             return Err("Only a cluster with a leader can add a member.".into());
         }
@@ -134,11 +144,11 @@ impl Page {
     async fn join_here(self, name: String, is_learner: bool) -> Result<(), String> {
         let seconds = OWN_INVITATION_SECONDS;
         let options = InvitationOptions { uses: 1, seconds, votes: false, is_learner };
-        let key = self.invitation(options).await?;
-        self.release_member(&name);
-        storage::remove_member(&self.address().cluster, &name).await?;
-        self.hosting.invitation_keys.update_value(|keys| drop(keys.insert(name.clone(), key)));
-        self.acquire_member(name, false).await;
+        let (_, key) = self.invitation(options).await?;
+        self.page.release_member(&name);
+        storage::remove_member(&self.page.address().cluster, &name).await?;
+        self.page.hosting.invitation_keys.update_value(|keys| drop(keys.insert(name.clone(), key)));
+        self.page.acquire_member(name, false).await;
         Ok(())
     }
 

@@ -9,7 +9,7 @@ use leptos::prelude::*;
 use litemap::LiteMap;
 use web_sys::MessagePort;
 
-use super::{Page, TIMEOUTS};
+use super::{Connection, Page, TIMEOUTS};
 use crate::browser::port::Port;
 use crate::browser::worker::ToWorker;
 use crate::rules::branch;
@@ -29,25 +29,37 @@ pub(super) struct MemberSessions {
 }
 
 impl MemberSessions {
-    /// The port of a session that [`Page::serve_by`] has opened.
+    /// The port of a session that [`Ports::serve_by`] has opened.
     pub(super) fn port(self, session: u64) -> Option<Port> {
         self.ports.with_value(|ports| ports.get(&session).cloned())
     }
 }
 
-impl Page {
+/// Serves the ports of embedded clients, until the login of `connection` ends.
+#[derive(Clone, Copy)]
+pub(crate) struct Ports {
+    page: Page,
+    connection: Connection,
+}
+
+impl Ports {
+    pub(crate) fn new(page: Page, connection: Connection) -> Self {
+        Self { page, connection }
+    }
+
     /// Connects this port to one member of this page. No other member answers in its place.
     pub(crate) fn serve_by(self, name: String, port: MessagePort) {
         // A branch has only one member, and must refuse some requests.
-        if self.source == Source::Branch {
+        if self.page.source == Source::Branch {
             return self.serve(port);
         }
-        let MemberSessions { ports, opened } = self.member_sessions;
+        let MemberSessions { ports, opened } = self.page.member_sessions;
         opened.update_value(|opened| *opened += 1);
         let session = FIRST_MEMBER_SESSION + opened.get_value();
         Port::open(port, move |port, body| {
             let Some(message) = self.decode_as_user(&body) else { return };
-            let runs = untrack(|| self.lifecycle(&name)).is_some_and(|state| state.is_serving());
+            let runs = untrack(|| self.page.roster.lifecycle(&name))
+                .is_some_and(|state| state.is_serving());
             ports.update_value(|ports| drop(ports.insert(session, port.clone())));
             match message {
                 ClientMessage::Request(Call { id, .. }) if !runs => {
@@ -62,15 +74,18 @@ impl Page {
             }
             if runs {
                 let body = message.encode_to_vec();
-                self.send_to_worker(&name, &ToWorker::Client { session, body });
+                self.page.hosting.send_to_worker(&name, &ToWorker::Client { session, body });
             }
         });
     }
 
-    /// Decodes a client's message. One without a login of its own gets the page's.
+    /// Decodes a client's message. One without a login of its own gets the page's. After a logout,
+    /// a client can only end its session.
     fn decode_as_user(self, body: &[u8]) -> Option<ClientMessage> {
         let mut message = ClientMessage::decode(body).ok()?;
-        if let Some(credentials @ None) = message.credentials_mut() {
+        if self.connection.has_ended() && !matches!(message, ClientMessage::End(_)) {
+            return None;
+        } else if let Some(credentials @ None) = message.credentials_mut() {
             *credentials = self.connection.credentials();
         }
         Some(message)
@@ -85,7 +100,8 @@ impl Page {
                 let reply = move |result| {
                     port.send(&ServerMessage::Response(Answer { id, result }).encode_to_vec());
                 };
-                match branch::refusal(&call.request).filter(|_| self.source == Source::Branch) {
+                match branch::refusal(&call.request).filter(|_| self.page.source == Source::Branch)
+                {
                     Some(error) => reply(Err(error)),
                     None => {
                         let Call { credentials, request, .. } = call;
@@ -96,7 +112,7 @@ impl Page {
                 }
             }
             Some(ClientMessage::Watch(call)) => {
-                let stream = *stream.get_or_insert_with(|| {
+                stream = stream.or_else(|| {
                     let port = port.clone();
                     self.connection.open_stream(move |result| {
                         let message = match result {
@@ -106,7 +122,9 @@ impl Page {
                         port.send(&message.encode_to_vec());
                     })
                 });
-                self.connection.send_on_stream(stream, call);
+                if let Some(stream) = stream {
+                    self.connection.send_on_stream(stream, call);
+                }
             }
             Some(ClientMessage::End(_)) => {
                 if let Some(stream) = stream.take() {
