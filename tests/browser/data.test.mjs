@@ -87,6 +87,8 @@ scene('a cluster is exported at one revision and imported as a new one', async (
   await copy.section('Data');
   await deed(copy, 'import').getByLabel(/overwriting existing keys/).check();
   await choose(copy, file);
+  await copy.says('[data-field=overwritten]', new RegExp(`^${count + 1} keys of .* overwritten`));
+  await deed(copy, 'import').getByRole('button', { name: 'Put these keys' }).click();
   await copy.says('[data-deed=import] [role=status]', new RegExp(`${count + 1} keys imported`));
   await copy.row('many/00042', 'value 42');
 

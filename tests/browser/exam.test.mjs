@@ -96,7 +96,7 @@ scene('a member is removed, added and promoted in its lesson', async (stage) => 
   await tab.page.reload();
   await tab.leader({ running: 4 });
   await tab.row('key', 'kept');
-  await tab.says('[data-step=now] h3', /Lose a member/);
+  await tab.says('.lessons .over', /Lesson complete/);
 });
 
 scene('four members of the Lab survive no more failures than three, and five do', async (stage) => {

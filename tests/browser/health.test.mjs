@@ -20,9 +20,8 @@ scene('each server answers for itself, and one that is down is unknown', async (
   for (const { name } of servers) await tab.says(row(name), /0 entries.* of 2\.1 GB.*none/);
   await until('requests in the plot', async () => {
     await ctl(servers[2], 'put', 'key', 'value');
-    return (await tab.page.locator('.plot small').allTextContents()).every(
-      (peak) => peak !== 'peak 0.0',
-    );
+    const figures = await tab.page.locator('.plot strong').allTextContents();
+    return figures.every((figure) => Number(figure) > 0);
   });
 
   // The page's own server need not lead, nor be the one that is meant.
@@ -52,7 +51,7 @@ scene('each server answers for itself, and one that is down is unknown', async (
   await tab.says(MAJORITY, /^2 of 3 voters answer.* If one of them fails, nothing can be written/);
   await tab.says(
     row('c'),
-    /^cunknownThe member is unreachable\.unknownunknownunknownnoneRemove c$/,
+    /^c\w+http:\S+unknownThe member is unreachable\. Last answer \d+ s ago\.(unknown){4}noneRemove c$/,
   );
   assert.equal(await tab.page.getByRole('button', { name: /^Add$/ }).count(), 0);
   await operate(tab, 'Remove b', /would be no majority, so the leader refuses it/);
@@ -133,6 +132,7 @@ scene('users, roles and permissions are managed on the page', async (stage) => {
   await tab.section('Access');
   await logIn(tab, 'root', 'secret');
   await press(tab, 'Revoke the prefix team/ from team');
+  await press(tab, 'Revoke the permission');
   await tab.says('[data-access-role=team] li', /^$/);
   await press(tab, 'Delete the user <i>ann');
   await press(tab, 'Delete the user');

@@ -239,6 +239,7 @@ scene('many things at once: events, leases, transactions and deletions', async (
   await tab.says('.feed', /put.*held.*by a lease/s);
   await tab.says('.leases', /held/);
   await page.getByRole('button', { name: 'Revoke' }).click();
+  await page.getByRole('button', { name: 'Revoke it, and delete 1 key?' }).click();
   await tab.says('.feed', /delete.*held/s);
 
   await opens('Transaction');
@@ -262,7 +263,7 @@ scene('many things at once: events, leases, transactions and deletions', async (
 
   // They come back, except for what was put since.
   await etcdctl.run('put', 'x/1', 'newer');
-  await page.getByRole('button', { name: 'Undo', exact: true }).click();
+  await page.getByRole('button', { name: 'Undo deleting keys that start with' }).click();
   await until('one to be back', async () => (await etcdctl.value('x/2')) === 'v');
   await tab.says('[role=tabpanel] [role=status]', /1 key restored\. 1 key skipped/);
   assert.equal(await etcdctl.value('x/1'), 'newer');

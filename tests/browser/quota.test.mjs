@@ -63,6 +63,7 @@ scene('a full quota refuses writes, and is left by deleting and compacting', asy
   assert.equal(await etcdctl.run('del', '--prefix', 'large/'), `${kept.length}\n`);
   const notice = tab.page.locator('[data-notice=no-space]');
   await notice.getByRole('button', { name: 'Compact' }).press('Enter');
+  await notice.getByRole('button', { name: 'Drop the history' }).press('Enter');
   await tab.noticeSays(/Compacted at revision \d+/);
   await until('the store to be written anew', async () => {
     const now = await used();

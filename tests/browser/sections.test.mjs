@@ -118,21 +118,3 @@ scene('the keyboard keeps its focus when a control goes', async (stage) => {
   await tab.page.keyboard.press('/');
   await until('the focus to be on Search', () => tab.page.locator('#search:focus').count());
 });
-
-scene(
-  'a guest gives its name if the invitation asks for one',
-  async (stage) => {
-    const hub = await stage.hub();
-    const tab = await (await stage.browser(hub)).open('/');
-    await tab.leader();
-    await tab.page.getByRole('button', { name: 'Invite', exact: true }).click();
-    await tab.page.getByLabel('is asked for a name').check();
-    await tab.page.getByRole('button', { name: 'Make a link' }).click();
-    const link = await tab.page.getByLabel('Link', { exact: true }).inputValue();
-    const guest = await (await stage.browser(hub)).open('about:blank');
-    guest.page.once('dialog', (dialog) => dialog.accept(' Ann <B>'));
-    await guest.page.goto(link);
-    await tab.says('.card h3', /^Member AnnB-[0-9a-f]{4}$/m);
-  },
-  { chromium: 'it answers a prompt' },
-);

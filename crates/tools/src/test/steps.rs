@@ -64,7 +64,7 @@ pub(crate) struct Step {
 pub(crate) const IN_BROWSERS: &[Need] = &[Need::Chromium, Need::Node, Need::Etcd, Need::Site];
 
 /// The files in `tests/browser` that the step `firefox` runs without `--long`.
-const MAIN_BROWSER_TESTS: &[&str] = &["first_steps", "main_job"];
+const MAIN_BROWSER_TESTS: &[&str] = &["first_steps", "logout", "main_job", "slow"];
 
 /// The files in `tests/browser` that the step `alone` runs, and `browser` only with `--long`.
 const ALONE_BROWSER_TESTS: &[&str] = &["opening", "quota"];

@@ -1,0 +1,82 @@
+// A logout ends everything that the login began.
+
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
+import { logIn } from './lib/login.mjs';
+import { press, serverWithPage, wholeText } from './lib/page.mjs';
+import { openTerminal } from './lib/terminal.mjs';
+
+const ROOT = ['--user', 'root:pw'];
+
+async function addUsers(etcdctl) {
+  for (const line of [
+    'put hush/db hush-first',
+    'user add root:pw',
+    'user grant-role root root',
+    'user add hush-user:pw',
+    'role add team',
+    'role grant-permission team readwrite team/ --prefix',
+    'user add ann:pw',
+    'user grant-role ann team',
+    'auth enable',
+  ]) {
+    await etcdctl.run(...line.split(' '));
+  }
+}
+
+scene('nothing that root has read or opened is left for the next user', async (stage) => {
+  const { etcdctl, tab } = await serverWithPage(stage, addUsers);
+  await logIn(tab, 'root', 'pw');
+  await tab.edit('hush/db');
+  await press(tab, 'History');
+  await tab.page.getByRole('tab', { name: 'Events' }).click();
+  let run = await openTerminal(tab);
+  await run('export ETCDCTL_USER=root:pw', 'watch hush/db', 'snapshot save hush.db');
+  await etcdctl.run(...ROOT, 'put', 'hush/db', 'hush-second');
+  await tab.says('.feed', /hush-second/);
+  await tab.says('kvorum-terminal', /hush-second/);
+  await tab.section('Space');
+  await tab.says('.lists', /hush/);
+  await tab.section('Access');
+  await tab.says('.access', /hush-user/);
+  await tab.section('Health');
+  await tab.says('[data-field=majority]', /1 of 1 voters/);
+
+  await press(tab, 'Log out');
+  await tab.says('[data-notice=login]', /has users/);
+  assert.doesNotMatch(await wholeText(tab), /hush/);
+  assert.doesNotMatch(await tab.page.evaluate(() => JSON.stringify(sessionStorage)), /hush/);
+
+  await logIn(tab, 'ann', 'pw');
+  await tab.section('Keys');
+  await tab.page.getByLabel('Prefix', { exact: true }).fill('team/');
+  await etcdctl.run(...ROOT, 'put', 'hush/db', 'hush-third');
+  await etcdctl.run(...ROOT, 'put', 'team/a', 'later');
+  await tab.row('team/a', 'later');
+  assert.doesNotMatch(await wholeText(tab), /hush/);
+  run = await openTerminal(tab);
+  assert.match(await run('get hush/db'), /permission denied/);
+  assert.equal(await run('ls'), '');
+});
+
+scene('a logout ends the watches at the server, and closes an opened backup', async (stage) => {
+  const { server, etcdctl, tab } = await serverWithPage(stage, addUsers);
+  const watchers = async () => {
+    const metrics = await (await fetch(`${server.url}/metrics`)).text();
+    return Number(/^etcd_debugging_mvcc_watcher_total (\d+)/m.exec(metrics)[1]);
+  };
+  await logIn(tab, 'root', 'pw');
+  await tab.edit('hush/db');
+  await until('the list and the editor to watch', async () => (await watchers()) === 2);
+  const file = join(stage.dir, 'all.db');
+  await etcdctl.run(...ROOT, 'snapshot', 'save', file);
+  await tab.page.getByLabel('File to look inside').setInputFiles(file);
+  await tab.says('[data-notice=opened-backup]', /checksum is right/);
+  await tab.row('hush/db', 'hush-first');
+  await press(tab, 'Log out');
+  await until('no watch to be left', async () => (await watchers()) === 0);
+  assert.doesNotMatch(await wholeText(tab), /hush|all\.db/);
+});

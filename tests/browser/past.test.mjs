@@ -1,0 +1,95 @@
+// Old values and deleted keys, in a cluster and in a backup.
+
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+
+import { scene } from '../lib/scene.mjs';
+import { downloads, press, serverWithPage } from './lib/page.mjs';
+import { openTerminal } from './lib/terminal.mjs';
+
+const PAST = '[data-field=past]';
+const DELETIONS = '[data-field=deletions]';
+const BANNER = '[data-notice=opened-backup]';
+
+const field = (number, text) => String.fromCharCode(8 * number + 2, text.length) + text;
+const secret = (password) =>
+  'k8s\0' +
+  field(1, field(1, 'v1') + field(2, 'Secret')) +
+  field(2, field(2, field(1, 'password') + field(2, password)));
+
+/** Revisions 2 and 3 put `secret`, 4 and 5 put `gone`, and 6 deletes that. */
+async function fill(etcdctl) {
+  for (const password of ['older', 'newer']) await etcdctl.feed(secret(password), 'put', 'secret');
+  for (const value of ['first', 'last']) await etcdctl.run('put', 'gone', value);
+  await etcdctl.run('del', 'gone');
+}
+
+const putBack = (tab) => tab.page.getByRole('button', { name: /^Put back into the cluster at 127/ }).click();
+
+scene('a value is shown at the chosen revision, and a deleted key is put back', async (stage) => {
+  const { etcdctl, tab } = await serverWithPage(stage, fill);
+  const download = await downloads(tab);
+  await tab.edit('secret');
+  await tab.says('.object', /password: newer/);
+  const cut = await tab.page.locator('.object').evaluate((pre) => pre.scrollHeight - pre.clientHeight);
+  assert.equal(cut, 0);
+  await tab.page.getByLabel('Read at revision').fill('2');
+  await tab.says('.object', /password: older/);
+  await etcdctl.feed(secret('newest'), 'put', 'secret');
+  await tab.says(PAST, /value at revision 2\. It was last changed at revision 7/);
+  await tab.says('.object', /password: older/);
+  await press(tab, 'Download');
+  assert.equal(await download(), secret('older'));
+
+  await putBack(tab);
+  await tab.says('[data-field=overwrite]', /has another value[^]*newest[^]*older/);
+  assert.equal(await etcdctl.value('secret'), secret('newest'));
+  await press(tab, 'Overwrite it');
+  await tab.says(PAST, /“secret” is back in the cluster at .* at revision 8/);
+  assert.equal(await etcdctl.value('secret'), secret('older'));
+
+  await press(tab, 'Back to now');
+  await tab.page.getByLabel('Search').fill('GON');
+  await press(tab, 'Deleted keys');
+  await tab.page.locator('[data-deleted=gone]').click();
+  await tab.says(PAST, /value at revision 5\. It was deleted later/);
+  await press(tab, 'History');
+  await tab.says('.versions li', /^r6deleted\nr5last\nr4first$/);
+  await putBack(tab);
+  await tab.says('[data-deleted=gone]', /deleted at 6, exists again/);
+  assert.equal(await etcdctl.value('gone'), 'last');
+
+  await etcdctl.run('compact', '7');
+  await tab.page.getByLabel('Prefix', { exact: true }).fill('g');
+  await tab.says(DELETIONS, /^No key .* A compaction has dropped what was deleted up to revision 7/);
+});
+
+scene('the keys of a backup are exported and put back, and no section hides it', async (stage) => {
+  const { etcdctl, tab } = await serverWithPage(stage, fill);
+  const file = join(stage.dir, 'old.db');
+  await etcdctl.run('snapshot', 'save', file);
+  await etcdctl.run('del', 'secret');
+  await etcdctl.run('compact', '7');
+  const download = await downloads(tab);
+  await tab.page.getByLabel('File to look inside').setInputFiles(file);
+  await tab.edit('secret');
+  await putBack(tab);
+  await tab.says(PAST, /“secret” is back/);
+  assert.equal(await etcdctl.value('secret'), secret('newer'));
+  await press(tab, 'Deleted keys');
+  await tab.page.locator('[data-deleted=gone]').click();
+  await tab.says(PAST, /It was deleted later/);
+  await press(tab, 'Download');
+  assert.equal(await download(), 'last');
+
+  await etcdctl.run('put', 'only in the cluster', '');
+  await tab.section('Data');
+  await tab.says(BANNER, /Export saves its keys; all else here acts on the cluster at 127/);
+  await press(tab, 'Export');
+  await tab.says('[data-deed=export]', /1 key at revision 6 saved as kvorum-old-6\.jsonl/);
+  assert.match(await download(), /"key":"c2VjcmV0".*\n\{"keys":"1"/);
+  await tab.section('Access');
+  await tab.says(BANNER, /This section shows and changes the cluster at 127/);
+  await openTerminal(tab);
+  await tab.says('[data-field=target]', /^Commands go to the cluster at .*, not to old\.db/);
+});
