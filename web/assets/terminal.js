@@ -4,6 +4,7 @@
 // member would.
 
 import { define } from './manifest.js';
+import { continues, dropRestOfPaste, withPaste } from './paste.js';
 import { loadModule } from '../scripts/wasm.js';
 
 const module = loadModule('terminal');
@@ -22,9 +23,7 @@ const REMEMBERED = 'kvorum/terminal';
 const INTERRUPTED = 130;
 /** What may follow is shown up to this many words. */
 const OFFERS = 60;
-/** Matches a line that ends with an odd number of backslashes. */
-const CONTINUES = /(^|[^\\])(\\\\)*\\\s*$/;
-/** The prompt for the rest of such a line. */
+/** The prompt for the rest of a line that ends with a backslash. */
 const MORE = '> ';
 
 /** One command that runs: what it needs of its terminal. */
@@ -157,9 +156,10 @@ class Terminal extends HTMLElement {
   async shell() {
     await module;
     for (;;) {
+      if (this.typed.length === 0) this.pastedLast = undefined;
       let line = await this.read({ prompt: '$ ' });
       // A line that ends with a backslash continues: its `--endpoints` apply to the next one.
-      while (CONTINUES.test(line ?? '')) {
+      while (continues(line ?? '')) {
         const rest = await this.read({ prompt: MORE });
         line = rest === undefined ? '' : line.trimEnd().slice(0, -1) + rest;
       }
@@ -175,6 +175,7 @@ class Terminal extends HTMLElement {
     const job = new Job(this, line);
     const ended = run(line, job).then((code) => {
       if (code !== 0 && code !== INTERRUPTED) this.say(`exit code ${code}\n`, 'code', job);
+      if (code !== 0 && !job.isBehind) dropRestOfPaste(this);
     });
     if (!runsOn(line)) {
       this.front = job;
@@ -342,8 +343,9 @@ class Terminal extends HTMLElement {
     const text = event.clipboardData.getData('text');
     if (!text.includes('\n')) return;
     event.preventDefault();
-    const lines = (this.input.value + text).split(/\r?\n/);
+    const lines = withPaste(this.input, text).split(/\r?\n/);
     this.input.value = lines.pop();
+    this.pastedLast = this.input.value;
     this.enter(lines);
   }
 }

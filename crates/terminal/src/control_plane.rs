@@ -44,6 +44,13 @@ pub(crate) fn is_own(path: &str) -> bool {
     ["/etc/kubernetes", DATA_DIR].iter().any(|own| overlaps(format!("{own}/")))
 }
 
+/// Whether a file is one of those that the node has from the beginning.
+pub(crate) fn is_installed(files: &Files, path: &str) -> bool {
+    let mut node = Files::default();
+    install(&mut node);
+    node.get(path).and(files.get(path)).is_some()
+}
+
 /// Refuses the settings with which etcdctl would not get through to this node's etcd, in etcdctl's
 /// words. A command without any settings for TLS is accepted.
 pub(crate) fn check_tls(files: &Files, target: &Target) -> Result<(), String> {

@@ -31,6 +31,11 @@ impl Environment {
         true
     }
 
+    /// All variables, one in a line.
+    pub(crate) fn list(&self) -> String {
+        self.0.iter().flat_map(|(name, value)| [name, "=", value, "\n"]).collect()
+    }
+
     pub(crate) fn get(&self, name: &str) -> Option<String> {
         self.0.get(name).cloned().or_else(|| matches!(name, "HOME" | "PWD").then(|| HOME.into()))
     }

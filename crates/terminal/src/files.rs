@@ -1,5 +1,6 @@
 //! An in-memory file system for the terminal. Files last until the page is closed or its user
-//! logs out, so that `snapshot status` and `snapshot restore` can read the result of `snapshot save`.
+//! logs out, so that `snapshot status` and `snapshot restore` can read the result of `snapshot
+//! save`.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -74,6 +75,19 @@ impl Files {
         DIRECTORIES.contains(&&*absolute(path)) || !self.list(path).is_empty()
     }
 
+    /// Fails if no file can be created at a path.
+    pub(crate) fn check_creatable(&self, path: &str) -> Result<(), String> {
+        let absolute = absolute(path);
+        let mut parents = absolute.match_indices('/').map(|(end, _)| &absolute[..end]);
+        if path.ends_with('/') || self.is_directory(path) {
+            Err(format!("{path} is a directory: name a file"))
+        } else if let Some(file) = parents.find(|parent| self.files.contains_key(*parent)) {
+            Err(format!("open {path}: {file} is not a directory"))
+        } else {
+            Ok(())
+        }
+    }
+
     /// All files, by their absolute paths.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&String, &Bytes)> {
         self.files.iter()
@@ -130,6 +144,9 @@ mod tests {
         files.write("new/member/db", Vec::new());
         assert!(files.check_empty("new/").is_err() && files.check_empty("ne").is_ok());
         assert_eq!(files.list(""), ["a.db", "new/"]);
+        let creatable =
+            ["/opt/b.db", "/opt", "b/", "a.db/b.db"].map(|p| files.check_creatable(p).is_ok());
+        assert_eq!(creatable, [true, false, false, false]);
         files.remove("new");
         assert_eq!(files.list("/root"), ["a.db"]);
     }

@@ -227,8 +227,9 @@ impl Host for Terminal {
     }
 
     fn create(&self, path: &str) -> Result<impl File, String> {
-        if path.ends_with('/') || files::with(|files| files.is_directory(path)) {
-            return Err(format!("{path} is a directory: name a file"));
+        files::with(|files| files.check_creatable(path))?;
+        if files::with(|files| control_plane::is_installed(files, path)) {
+            return Err(format!("{path} belongs to the node: name a new file"));
         }
         let name = path.to_owned();
         Ok(OutputFile { terminal: self, name, parts: Array::new(), contents: Some(Vec::new()) })

@@ -82,6 +82,15 @@ fn parse(line: &str) -> Result<Line, String> {
 }
 
 async fn run_line(line: &str, io: Io) -> u8 {
+    let text = line.trim();
+    if ["env", "export", "printenv"].contains(&text) {
+        io.print(&ENVIRONMENT.with_borrow(Environment::list));
+        return 0;
+    } else if text.strip_prefix('#').is_some_and(|rest| parse(rest).is_ok_and(|line| line.is_named))
+    {
+        io.complain("This line is a comment. If its # is a prompt, leave that out.\n");
+        return 0;
+    }
     let line = match parse(line) {
         Ok(line) => line,
         Err(why) => {

@@ -2,16 +2,13 @@
 
 use api::Bytes;
 
-use crate::words::{self, Lookup, assignment};
+use crate::words::{self, Lookup, assignment, is_name};
 
 /// The known programs. The first one is the default.
 const PROGRAMS: [&str; 2] = ["etcdctl", "etcdutl"];
 
 /// The options of `sudo` that people put before a command. They change nothing here.
 const SUDO_OPTIONS: [&str; 3] = ["-E", "-i", "-s"];
-
-/// The prompts that are copied along with commands.
-const PROMPTS: [&str; 2] = ["$", "%"];
 
 /// With more completions than this, keys are grouped by their next path segment.
 const GROUP_THRESHOLD: usize = 20;
@@ -33,20 +30,32 @@ impl Line {
     /// Parses a line. So that examples can be pasted, it may begin with a prompt, `sudo`, variables
     /// and the program's path.
     pub(crate) fn parse(line: &str, lookup: Lookup<'_>) -> Result<Self, String> {
-        let mut words = words::split(line, lookup)?.into_iter().peekable();
-        words.next_if(|word| PROMPTS.contains(&&**word));
+        let mut words = words::split(without_prompt(line), lookup)?.into_iter().peekable();
         let mut variables = Vec::new();
         let mut is_sudo = false;
         while let Some(word) = words.peek() {
             match assignment(word) {
                 Some((name, value)) => variables.push((name.to_owned(), value.to_owned())),
                 None if word == "sudo" => is_sudo = true,
+                None if is_sudo && word == "-u" => {
+                    words.next();
+                    if words.peek().is_none_or(|user| user != "root") {
+                        return Err("the only user here is root".into());
+                    }
+                }
                 None if word == "env" || is_sudo && SUDO_OPTIONS.contains(&&**word) => {}
                 None => break,
             }
             words.next();
         }
         let mut words: Vec<String> = words.collect();
+        if let [first, rest @ ..] = &*words
+            && (first == "export" || first == "unset")
+            && let Some(word) =
+                rest.iter().find(|word| assignment(word).is_none() && !is_name(word))
+        {
+            return Err(format!("{first} takes only names and NAME=VALUE here, and not `{word}`"));
+        }
         // A flag such as `--cacert=/a/b` may come first, too.
         if let Some(first) = words.first_mut().filter(|first| !first.starts_with('-')) {
             let name = first.rsplit('/').next().filter(|name| !name.is_empty()).unwrap_or(first);
@@ -70,6 +79,17 @@ impl Line {
         let mut commands = self.words.windows(2);
         commands.any(|pair| pair[0] == "snapshot" && (pair[1] == "restore" || pair[1] == "status"))
     }
+}
+
+/// Removes a prompt that was copied along: `$`, `%`, `root@host:~#` or `controlplane $`. A `#`
+/// alone begins a comment.
+fn without_prompt(line: &str) -> &str {
+    let line = line.trim_start();
+    let end = ["$ ", "% ", "# "].iter().filter_map(|sign| line.find(sign)).min();
+    let Some((before, rest)) = end.map(|end| (&line[..end], &line[end + 1..])) else { return line };
+    let first = before.split(' ').next().unwrap_or_default();
+    let is_host = first.contains('@') && !first.contains('=') || first.starts_with("controlplane");
+    if is_host || before.is_empty() && !line.starts_with('#') { rest } else { line }
 }
 
 /// Splits off the last word of a line, which may be incomplete. Returns the rest, and that word.
@@ -112,6 +132,12 @@ mod tests {
             assert!(line.is_named && line.program == "etcdctl", "{start}");
             assert_eq!(line.words, ["put", "key1", "value1"]);
         }
+        for prompt in ["root@node:~#", "[ann@node ~]$", "controlplane $", "$ sudo -u root"] {
+            assert_eq!(parse(&format!("{prompt} etcdctl get a")).unwrap().words, ["get", "a"]);
+        }
+        assert_eq!(parse("put ann@host $ b # c").unwrap().words, ["put", "ann@host", "$", "b"]);
+        assert!(parse("export Q+=/tmp").unwrap_err().contains("not `Q+=/tmp`"));
+        assert_eq!(parse("# etcdctl del a").unwrap().words, [""; 0]);
         assert_eq!(parse("--cacert=/a/b get c").unwrap().words, ["--cacert=/a/b", "get", "c"]);
     }
 

@@ -1,4 +1,5 @@
-//! Parses the options of the utilities as getopt does. One that a utility does not have is an error.
+//! Parses the options of the utilities as getopt does. One that a utility does not have is an
+//! error.
 
 /// The options and the operands of a command.
 #[derive(Debug, Default)]

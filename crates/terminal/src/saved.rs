@@ -1,4 +1,5 @@
-//! Keeps the terminal's files in the tab's session storage, so that a lesson goes on after a reload.
+//! Keeps the terminal's files in the tab's session storage, so that a lesson goes on after a
+//! reload.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

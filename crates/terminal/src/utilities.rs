@@ -21,7 +21,17 @@ pub(crate) enum Outcome {
 /// Runs a line that begins with a utility; `None` for any other line.
 pub(crate) fn run(files: &mut Files, words: &[String]) -> Option<Result<Outcome, String>> {
     let (program, rest) = words.split_first()?;
-    let parse = |known| Options::parse(rest, known);
+    let parse = |known| {
+        let options = Options::parse(rest, known)?;
+        let is_pattern = |path: &&str| path.contains(['*', '?']);
+        // The first operand of grep is no path.
+        match options.operands.iter().skip(usize::from(program == "grep")).any(is_pattern) {
+            true => {
+                Err("* and ? are not expanded here: name each file, or its directory".to_owned())
+            }
+            false => Ok(options),
+        }
+    };
     let outcome = match &**program {
         "ls" => parse("laAh1").and_then(|options| list(files, &options)),
         "cat" | "less" | "more" => parse("").and_then(|options| {
@@ -60,7 +70,10 @@ fn refusal(program: &str) -> Option<String> {
         }
         "mv" | "cp" => "restore into a new directory, and name that in the manifest".into(),
         "head" | "tail" => "use cat, or grep".into(),
-        "kubectl" | "systemctl" | "crictl" => {
+        "alias" | "time" | "which" | "for" | "source" | "bash" | "sh" => {
+            "there is no shell here: enter etcdctl and etcdutl by their names".into()
+        }
+        "kubectl" | "k" | "systemctl" | "service" | "crictl" | "ps" => {
             format!("only etcd runs here; it restarts when {MANIFEST} is saved")
         }
         "etcd" | "kvorum" | "docker" | "curl" | "wget" | "tar" | "apt" | "apt-get" | "brew" => {
@@ -144,7 +157,16 @@ mod tests {
         assert_eq!((run("rm -rf /var/lib/etcd-new"), run("get ls")), (printed(""), None));
         assert_eq!(run("ls -l /var/lib/etcd/member/snap"), printed("        0 db\n"));
         assert_eq!((run("pwd"), run("echo a  b")), (printed("/root\n"), printed("a b\n")));
-        for line in ["ls -R", "cat -n /etc", "rm -i a", "rm a", "rm /opt", "echo -e a", "pwd -P"] {
+        for line in [
+            "ls -R",
+            "cat -n /etc",
+            "rm -i a",
+            "rm a",
+            "rm -f /tmp/*",
+            "rm /opt",
+            "echo -e a",
+            "pwd -P",
+        ] {
             assert!(run(line).unwrap().is_err(), "{line}");
         }
     }

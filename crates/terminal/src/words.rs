@@ -3,24 +3,46 @@
 use std::iter::Peekable;
 use std::str::Chars;
 
+use crate::files::HOME;
+
 /// The value of a variable, if it is set.
 pub(crate) type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// Splits a line. What only a shell can do is refused, and so is a variable that is not set, which
 /// a shell would drop in silence.
 pub(crate) fn split(line: &str, lookup: Lookup<'_>) -> Result<Vec<String>, String> {
-    let (mut letters, mut words) = (line.chars().peekable(), Vec::new());
+    let (mut letters, mut words) = (line.chars().peekable(), Vec::<String>::new());
     let mut word = None::<String>;
+    // The letters of the word that are not quoted.
+    let mut bare = String::new();
     while let Some(letter) = letters.next() {
+        if letter.is_ascii_whitespace() {
+            bare.clear();
+        }
+        bare.push(letter);
+        let is_assigned = word.as_deref().and_then(assignment).is_some();
+        // An assignment at the start of a line sees those before it.
+        let lookup = |name: &str| {
+            let earlier: Option<Vec<_>> = words.iter().map(|word| assignment(word)).collect();
+            let mut earlier = earlier.filter(|_| is_assigned).into_iter().flatten();
+            let own = earlier.rfind(|(other, _)| *other == name);
+            own.map(|(_, value)| value.to_owned()).or_else(|| lookup(name))
+        };
         match letter {
+            '}' if is_brace_expansion(&bare) => return Err(no_shell('{')),
+            '$' if let Some(quote) = letters.next_if(|next| "'\"".contains(*next)) => {
+                return Err(format!("${quote}…{quote} is not understood here"));
+            }
+            '~' if word.is_none() && letters.peek().is_none_or(|next| "/ ".contains(*next)) => {
+                word = Some(HOME.into());
+            }
             ' ' | '\t' | '\n' | '\r' => words.extend(word.take()),
             '#' if word.is_none() => break,
             '\\' => word.get_or_insert_default().extend(letters.next()),
-            '\'' | '"' => quoted(letter, &mut letters, word.get_or_insert_default(), lookup)?,
+            '\'' | '"' => quoted(letter, &mut letters, word.get_or_insert_default(), &lookup)?,
             '$' => {
-                let value = variable(&mut letters, lookup)?;
+                let value = variable(&mut letters, &lookup)?;
                 // The value of an assignment stays one word.
-                let is_assigned = word.as_deref().and_then(assignment).is_some();
                 for letter in value.chars() {
                     match letter.is_ascii_whitespace() && !is_assigned {
                         true => words.extend(word.take()),
@@ -38,8 +60,17 @@ pub(crate) fn split(line: &str, lookup: Lookup<'_>) -> Result<Vec<String>, Strin
 
 /// Splits an assignment into name and value.
 pub(crate) fn assignment(word: &str) -> Option<(&str, &str)> {
-    word.split_once('=')
-        .filter(|(name, _)| name.starts_with(begins_name) && name.chars().all(is_in_name))
+    word.split_once('=').filter(|(name, _)| is_name(name))
+}
+
+/// Whether a variable can have this name.
+pub(crate) fn is_name(word: &str) -> bool {
+    word.starts_with(begins_name) && word.chars().all(is_in_name)
+}
+
+/// Whether a shell would make several words of one with these unquoted letters.
+fn is_brace_expansion(bare: &str) -> bool {
+    bare.split_once('{').is_some_and(|(_, inside)| inside.contains(',') || inside.contains(".."))
 }
 
 fn begins_name(letter: char) -> bool {
@@ -76,6 +107,9 @@ fn variable(letters: &mut Peekable<Chars<'_>>, lookup: Lookup<'_>) -> Result<Str
         Some('(') => return Err(no_shell('(')),
         Some(first) if begins_name(*first) => {}
         _ if has_braces => return Err("only ${NAME} is expanded here".into()),
+        Some(special) if special.is_ascii_digit() || "$?!#*@-".contains(*special) => {
+            return Err(format!("a shell expands ${special}. As text, it needs single quotes"));
+        }
         _ => return Ok("$".into()),
     }
     let name: String = std::iter::from_fn(|| letters.next_if(|next| is_in_name(*next))).collect();
@@ -90,7 +124,11 @@ fn variable(letters: &mut Peekable<Chars<'_>>, lookup: Lookup<'_>) -> Result<Str
 fn no_shell(operator: char) -> String {
     let advice = match operator {
         '|' => "there are no pipes: write grep TEXT FILE, or run the first command alone",
-        '<' | '>' => "nothing is redirected, and a <placeholder> needs its value",
+        '<' | '>' => {
+            "nothing is redirected: type a command's input after it, and give a <placeholder> \
+             its value"
+        }
+        '{' => "braces are not expanded",
         '`' | '(' => "the output of a command cannot be inserted: run it, and paste the result",
         _ => "enter one command at a time",
     };
@@ -112,9 +150,10 @@ mod tests {
             ["a b", "c \"$d", "e\"\\n", "", "x#y"]
         );
         assert_eq!(
-            words(r#"$FLAGS "${FLAGS}" A=$FLAGS $ $5"#).unwrap(),
-            ["-a", "-b", "-a  -b", "A=-a  -b", "$", "$5"]
+            words(r#"$FLAGS "${FLAGS}" A=$FLAGS $ a~"#).unwrap(),
+            ["-a", "-b", "-a  -b", "A=-a  -b", "$", "a~"]
         );
+        assert_eq!(words("P=a K=$P/k ~/b").unwrap(), ["P=a", "K=a/k", &format!("{HOME}/b")]);
     }
 
     #[test]
@@ -127,6 +166,10 @@ mod tests {
             ("put a \"$(date)\"", "cannot be inserted"),
             ("put a pa$word", "the variable word is not set"),
             ("put 'a", "not closed"),
+            ("put a{1..3} b", "braces"),
+            (r#"put a {"x":1,"y":{"z":2}}"#, "braces"),
+            ("put a \"$5\"", "a shell expands $5"),
+            (r"put a $'b\n'", "not understood"),
         ] {
             assert!(words(line).unwrap_err().contains(cause), "{line}");
         }
