@@ -51,7 +51,7 @@ scene('each server answers for itself, and one that is down is unknown', async (
   await tab.says(MAJORITY, /^2 of 3 voters answer.* If one of them fails, nothing can be written/);
   await tab.says(
     row('c'),
-    /^c\w+http:\S+unknownThe member is unreachable\. Last answer \d+ s ago\.(unknown){4}noneRemove c$/,
+    /^c\w+http:\S+unknownThe member is unreachable\.Last answer \d+ s ago\.(unknown){4}noneRemove c$/,
   );
   assert.equal(await tab.page.getByRole('button', { name: /^Add$/ }).count(), 0);
   await operate(tab, 'Remove b', /would be no majority, so the leader refuses it/);

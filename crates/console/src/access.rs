@@ -226,7 +226,7 @@ fn user_row(state: State, (name, roles): (String, Vec<String>)) -> impl IntoView
         let consequences =
             format!("{} loses what the role {} permits.", shown(&name), shown(&role));
         let revoke = move || {
-            state.ask(consequences.clone(), "Revoke the role".into(), request.clone().into())
+            state.ask(consequences.clone(), "Revoke the role".into(), request.clone().into());
         };
         view! { <li>{shown(&role)} {state.button("Revoke", whose, revoke)}</li> }
     };

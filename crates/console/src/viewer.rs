@@ -95,8 +95,8 @@ impl Viewer {
         Some(message.encode_to_vec())
     }
 
-    /// Confirms a watch. Nothing ever changes, so the only events are those of a watch that asks for
-    /// past deletions.
+    /// Confirms a watch. Nothing ever changes, so the only events are those of a watch that asks
+    /// for past deletions.
     fn watch(&self, create: &WatchCreateRequest) -> WatchResponse {
         let mut response =
             WatchResponse { watch_id: create.watch_id, created: true, ..self.progress() };

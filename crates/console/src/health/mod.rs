@@ -226,7 +226,7 @@ fn MemberRow(
                 <small class="mono" data-field="urls">{urls}</small>
             </th>
             <td>
-                <span class="role">{role}</span> {key} <small class="error">{why}</small> " "
+                <span class="role">{role}</span> {key} <small class="error">{why}</small>
                 <small data-field="silence">{silence}</small>
             </td>
             <td data-label="Lag">{lag}</td>

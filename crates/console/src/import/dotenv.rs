@@ -27,9 +27,10 @@ pub(super) fn read(text: &str) -> Result<Found, String> {
         if !rest.starts_with('#') {
             is_export |= rest.starts_with("export ");
             let (name, after) = assignment(rest).ok_or_else(|| error("is not NAME=value"))?;
+            let is_literal = after.trim_start().starts_with('\'');
             let (value, note, after) =
                 value(after, is_export).ok_or_else(|| error("has a quote that is not closed"))?;
-            let has_variable = value.contains("${").then_some(Note::Variable);
+            let has_variable = (!is_literal && has_variable(&value)).then_some(Note::Variable);
             notes.extend(note.into_iter().chain(has_variable).map(|note| (note, name)));
             found.pairs.push((name.into(), value.into()));
             rest = after.trim_start_matches([' ', '\t']);
@@ -55,17 +56,24 @@ enum Note {
     Verbatim,
     Assignment,
     Variable,
+    Shell,
 }
 
-const NOTES: [(Note, &str); 4] = [
+const NOTES: [(Note, &str); 5] = [
     (Note::Unescaped, "Backslashes were read as escapes, which single quotes prevent, in"),
     (Note::Verbatim, "Backslashes were kept, as in a path, in"),
     (Note::Assignment, "What looks like another assignment is a part of the value of"),
-    (Note::Variable, "Variables are not expanded in"),
+    (Note::Variable, "Variables and commands are not expanded in"),
+    (Note::Shell, "Quotes, backslashes and semicolons that a shell would remove were kept in"),
 ];
 
 fn line_of(text: &str) -> &str {
     text.split('\n').next().unwrap_or_default()
+}
+
+fn has_variable(value: &str) -> bool {
+    let begins = |c: char| c.is_ascii_alphabetic() || "_{(".contains(c);
+    value.split('$').skip(1).any(|rest| rest.starts_with(begins))
 }
 
 /// Whether a text begins with an assignment as a shell has it.
@@ -79,7 +87,20 @@ fn begins_assignment(text: &str) -> bool {
 fn value(text: &str, is_export: bool) -> Option<(String, Option<Note>, &str)> {
     let quoted = text.trim_start_matches([' ', '\t']);
     if let Some(quoted) = quoted.strip_prefix('\'') {
-        return quoted.split_once('\'').map(|(value, rest)| (value.into(), None, rest));
+        // A shell writes a single quote within such a value as `'\''`.
+        let (mut value, mut rest) = (String::new(), quoted);
+        loop {
+            let (part, after) = rest.split_once('\'')?;
+            value += part;
+            let Some(more) = after.strip_prefix(r"\''") else { return Some((value, None, after)) };
+            value.push('\'');
+            rest = more;
+        }
+    } else if let Some(quoted) = quoted.strip_prefix('`') {
+        // dotenv has a third kind of quotes, where a shell has a command.
+        return quoted
+            .split_once('`')
+            .map(|(value, rest)| (value.into(), Some(Note::Variable), rest));
     } else if let Some(quoted) = quoted.strip_prefix('"') {
         return double_quoted(quoted);
     }
@@ -91,7 +112,9 @@ fn value(text: &str, is_export: bool) -> Option<(String, Option<Note>, &str)> {
         Some(next) if is_export => (next, None),
         next => (end, next.map(|_| Note::Assignment)),
     };
-    Some((line[..end].trim().into(), note, &text[end..]))
+    let value = line[..end].trim();
+    let is_for_shell = is_export && value.contains(['\\', ';', '"', '\'']);
+    Some((value.into(), note.or(is_for_shell.then_some(Note::Shell)), &text[end..]))
 }
 
 /// Reads a value after its opening quote. Its backslashes are escapes only if all of them can be,

@@ -24,6 +24,8 @@ const SAMPLE_CHARS: usize = 200;
 /// The names that a warning lists.
 const WARNED_NAMES: usize = 5;
 
+const SUFFIXES: &str = "yaml yml properties json jsonl jsonc csv tsv ini toml env";
+
 const FORMATS: &str = "Convert it to JSON, YAML or lines of NAME=value";
 
 type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
@@ -129,10 +131,20 @@ fn read(name: &str, file: &[u8]) -> Result<Found, String> {
     if backup::has_bbolt_magic(file) {
         return Err("it is a backup. Use Look inside, or Restore".into());
     }
-    let text = decode(file)?.replace("\r\n", "\n").replace('\r', "\n");
-    let (name, start) = (name.to_ascii_lowercase(), text.trim_start());
-    let (suffix, is_env) =
-        (name.rsplit('.').next(), name.split('.').skip(1).any(|part| part == "env"));
+    // The last suffix that is known counts, as in `a.properties.example`.
+    let name = name.to_ascii_lowercase();
+    let suffixes = || name.split('.').skip(1);
+    let suffix =
+        suffixes().filter(|suffix| SUFFIXES.split(' ').any(|known| known == *suffix)).last();
+    let (text, is_env) = (decode(file), suffixes().any(|suffix| suffix == "env"));
+    if text.is_err() && suffix == Some("properties") {
+        let text: String = file.iter().copied().map(char::from).collect();
+        let mut found = properties::read(&text.replace("\r\n", "\n").replace('\r', "\n"))?;
+        found.warn("It is not in UTF-8, and was read as Latin-1.".into());
+        return Ok(found);
+    }
+    let text = text?.replace("\r\n", "\n").replace('\r', "\n");
+    let start = text.trim_start();
     let yaml = || tree::read("YAML", yaml::parse(&text)?, false);
     match suffix.unwrap_or_default() {
         _ if start.starts_with(r#"{"kvorum":"#) => {
@@ -145,7 +157,7 @@ fn read(name: &str, file: &[u8]) -> Result<Found, String> {
             ))
         }
         "yaml" | "yml" => yaml(),
-        "properties" => Ok(Found::new("Java properties", properties::read(&text)?)),
+        "properties" => properties::read(&text),
         "json" | "jsonl" | "jsonc" => tree::read("JSON", json::parse(&text)?, true),
         "csv" | "tsv" => Err(format!("it is a table, and CSV is not read. {FORMATS}")),
         "ini" | "toml" => Err(format!("INI and TOML are not read. {FORMATS}")),

@@ -1,10 +1,11 @@
 //! Reads Java's `.properties` files.
 
-use super::Pairs;
+use super::{Found, Pairs};
 
 const BLANKS: [char; 3] = [' ', '\t', '\x0c'];
 
-pub(super) fn read(text: &str) -> Result<Pairs, String> {
+pub(super) fn read(text: &str) -> Result<Found, String> {
+    let mut escaped = Vec::new();
     let (mut pairs, mut lines) = (Pairs::new(), (1..).zip(text.lines()));
     while let Some((number, line)) = lines.next() {
         let mut line = line.trim_start_matches(BLANKS).to_owned();
@@ -20,8 +21,15 @@ pub(super) fn read(text: &str) -> Result<Pairs, String> {
         let invalid =
             || format!("line {number} has a \\u without a valid character in four hex digits");
         pairs.push((unescape(name).ok_or_else(invalid)?, unescape(value).ok_or_else(invalid)?));
+        let mut rests = value.split(r"\\").flat_map(|part| part.split('\\').skip(1));
+        if rests.any(|rest| !rest.starts_with(['u', ':', '=', ' ', '#', '!'])) {
+            escaped.push(name.to_owned());
+        }
     }
-    Ok(pairs)
+    let mut found = Found::new("Java properties", pairs);
+    let warning = "Backslashes were read as escapes, as in Java, where a path needs two, in";
+    found.warn_of(warning, escaped.iter().map(String::as_bytes));
+    Ok(found)
 }
 
 /// Splits a line at its first `=`, `:` or blank that is not escaped.

@@ -125,6 +125,22 @@ fn lists_of_pairs_are_read_in_base64_only_if_their_keys_are() {
 }
 
 #[test]
+fn what_other_programs_read_otherwise_is_named() {
+    for (name, file, keys, warning) in [
+        ("a.properties.example", r"d=C:\data\u00fc #y", "d = C:dataü #y\n", "needs two, in “d”"),
+        (".env", "A=$HOME/x\nB='$HOME'", "A = $HOME/x\nB = $HOME\n", "not expanded in “A”."),
+        (".env", "B=`a # c`\nC='it'\\''s'", "B = a # c\nC = it's\n", "not expanded in “B”."),
+        (".env", "export F=1;", "F = 1;\n", "were kept in “F”"),
+        ("a.json", r#"[{"key":"b","value":"true","flags":"x"}]"#, "b = true\n", "and not “flags”"),
+        ("a.yaml", "- {name: a, value: 1}\n- {name: b, valueFrom: c}", "a = 1\n", "found for “b”"),
+    ] {
+        assert_eq!(sample(name, file), keys, "{file}");
+        assert!(summary(name, file).contains(warning), "{}", summary(name, file));
+    }
+    assert_eq!(sample("a.properties", b"a=gr\xfcn"), "a = grün\n");
+}
+
+#[test]
 fn aliases_cannot_fill_the_memory() {
     let level = |n| format!("a{}: &a{} [{}]\n", n + 1, n + 1, format!("*a{n}, ").repeat(9));
     let file = "a0: &a0 x\n".to_owned() + &(0..12).map(level).collect::<String>();

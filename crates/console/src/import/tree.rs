@@ -16,14 +16,17 @@ const KEY_NAMES: [&str; 2] = ["key", "name"];
 const REVISIONS: [&str; 2] = ["mod_revision", "create_revision"];
 const OF_ETCD: [&str; 4] = ["mod_revision", "create_revision", "version", "lease"];
 
+/// The fields of what `etcdctl get -w json` prints.
+const ANSWER_FIELDS: [&str; 4] = ["header", "kvs", "more", "count"];
+
 /// A value in a document.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Node {
     Null,
     /// A text or a number, as it is written.
     Scalar(Vec<u8>),
-    List(Vec<Node>),
-    Map(Vec<(Vec<u8>, Node)>),
+    List(Vec<Self>),
+    Map(Vec<(Vec<u8>, Self)>),
 }
 
 impl Node {
@@ -80,11 +83,11 @@ pub(super) fn read(
                 if document.field("more").and_then(Node::text) == Some(b"true") {
                     found.warn("It was cut off by --limit: the cluster had more keys.".into());
                 }
-                let others = other_fields([document], &["header", "kvs", "more", "count"]);
-                warn_of_fields(&mut found, &others);
+                let known = if is_answer { &ANSWER_FIELDS[..] } else { &["kvs"] };
+                warn_of_fields(&mut found, &other_fields([document], known));
                 read_pairs(list, is_answer, &mut found)?;
             }
-            _ if is_answer => {}
+            _ if is_answer => warn_of_fields(&mut found, &other_fields([document], &ANSWER_FIELDS)),
             (Node::List(list), _) if is_list_of_pairs(list) => read_pairs(list, false, &mut found)?,
             _ => found.pairs.extend(nested_names(document)?),
         }
@@ -93,20 +96,25 @@ pub(super) fn read(
 }
 
 fn is_list_of_pairs(list: &[Node]) -> bool {
-    let is_pair = |item: &Node| match item.key() {
-        Some(("key", _)) => true,
-        Some(_) => item.field("value").is_some(),
-        None => false,
-    };
+    let is_pair = |item: &Node| item.key().is_some();
     let has_value = |item: &Node| item.field("value").is_some() || item.has_revision();
     list.iter().all(is_pair) && list.iter().any(has_value)
 }
 
 /// Reads a list of pairs. Those of etcd are in base64, and so are the values of Consul.
 fn read_pairs(list: &[Node], is_answer: bool, found: &mut Found) -> Result<(), String> {
-    let mut pairs = Pairs::new();
+    let (mut pairs, mut valueless) = (Pairs::new(), Vec::new());
     for item in list {
         let (_, key) = item.key().ok_or("one of its kvs has no key")?;
+        // etcd leaves an empty value out. Others have another field in its place.
+        let is_of_etcd = is_answer || item.has_revision();
+        if item.field("value").is_none()
+            && !is_of_etcd
+            && !other_fields([item], &["key"]).is_empty()
+        {
+            valueless.push(key);
+            continue;
+        }
         let value = item.field("value").unwrap_or(&Node::Null).text();
         let nested = || format!("the value of {} is not text: put it in quotes", quoted(key));
         pairs.push((key.into(), value.ok_or_else(nested)?.into()));
@@ -123,8 +131,12 @@ fn read_pairs(list: &[Node], is_answer: bool, found: &mut Found) -> Result<(), S
     if is_answer || list.iter().all(Node::has_revision) {
         (found.format, pairs) = ("the output of etcdctl", decoded?);
         known.extend(OF_ETCD);
-    } else if list.iter().all(|item| item.field("flags").is_some()) {
+    } else if list
+        .iter()
+        .all(|item| item.field("flags").and_then(Node::text).is_some_and(is_number))
+    {
         found.format = "an export of Consul";
+        found.warn("Its values were decoded from base64.".into());
         known.push("flags");
         pairs = pairs
             .into_iter()
@@ -138,9 +150,14 @@ fn read_pairs(list: &[Node], is_answer: bool, found: &mut Found) -> Result<(), S
         });
         pairs = if is_encoded { decoded } else { pairs };
     }
+    found.warn_of("No value, and so no key, was found for", valueless.into_iter());
     warn_of_fields(found, &other_fields(list, &known));
     found.pairs.extend(pairs);
     Ok(())
+}
+
+fn is_number(text: &[u8]) -> bool {
+    !text.is_empty() && text.iter().all(u8::is_ascii_digit)
 }
 
 /// The names of the fields of these mappings that are not `known`.
