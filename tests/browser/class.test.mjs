@@ -35,6 +35,7 @@ scene('a class joins under its own names, and leaves without harm', async (stage
 
   const late = await follow(stage, hub, link, 'Late');
   await late.says('[data-field=welcome]', /You could not join\. .*used up/);
+  await late.says('[data-condition=whole] .node', /leader/);
   await late.close();
 
   await jose.close();
@@ -46,14 +47,19 @@ scene('a class joins under its own names, and leaves without harm', async (stage
   await teacher.says('.health [data-condition=whole]', /^3 of 3 voters/);
   await li.section('Health');
   await li.says('.health [data-condition=whole]', /^3 of 3 voters/);
-  assert.equal(await li.page.getByRole('button', { name: /^Remove/, includeHidden: true }).count(), 0);
+  assert.equal(
+    await li.page.getByRole('button', { name: /^Remove/, includeHidden: true }).count(),
+    0,
+  );
 });
 
 scene('a removed member of the tab has no card, and does not count', async (stage) => {
   const hub = await stage.hub();
   const tab = await (await stage.browser(hub)).open('/');
   const name = (await tab.leader()) === '3' ? '2' : '3';
-  const [id] = new RegExp(`^\\w+(?=, started, ${name},)`, 'm').exec(await ctl(hub, 'member', 'list'));
+  const [id] = new RegExp(`^\\w+(?=, started, ${name},)`, 'm').exec(
+    await ctl(hub, 'member', 'list'),
+  );
   await until('the removal', () => ctl(hub, 'member', 'remove', id));
   await until('its card to be gone', async () => !(await tab.card(name)));
   await tab.press('1', 'Stop');

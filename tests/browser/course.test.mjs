@@ -10,61 +10,75 @@ import { openTerminal } from './lib/terminal.mjs';
 const visible = ({ page }, selector) =>
   page.locator(`${selector}:visible`).evaluateAll((all) => all.map((one) => one.innerText.trim()));
 
-scene('each entry says what it is, and counters and legends come when they matter', async (stage) => {
-  const hub = await stage.hub();
-  const tab = await (await stage.browser(hub)).open('/');
-  const leader = await tab.leader();
-  const legend = () => visible(tab, '.legend [role=button]');
-  assert.deepEqual([await legend(), await visible(tab, '.figures')], [['heartbeat'], []]);
-  await press(tab, 'Put it');
-  await tab.says('.cells [data-stage=applied]:last-child', /^(#\d+ ?term \d+put key1\n?){3}$/);
-  assert.deepEqual(await legend(), ['entries', 'stored', 'synced', 'applied']);
+scene(
+  'each entry says what it is, and counters and legends come when they matter',
+  async (stage) => {
+    const hub = await stage.hub();
+    const tab = await (await stage.browser(hub)).open('/');
+    const leader = await tab.leader();
+    const legend = () => visible(tab, '.legend [role=button]');
+    assert.deepEqual([await legend(), await visible(tab, '.figures')], [['heartbeat'], []]);
+    await press(tab, 'Put it');
+    await tab.says('.cells [data-stage=applied]:last-child', /^(#\d+ ?term \d+put key1\n?){3}$/);
+    assert.deepEqual(await legend(), ['entries', 'stored', 'synced', 'applied']);
 
-  await press(tab, 'Crash the leader');
-  await tab.says('[data-condition=degraded] .condition', /^2 of 3 voters are up/);
-  await tab.says('.cells [data-stage]:last-child', /new leader/);
-  const colour = (selector) => tab.page.locator(selector).last().getAttribute('data-colour');
-  assert.notEqual(await colour(`[data-log="${leader}"] [data-stage]`), await colour('.cells [data-stage]:last-child'));
-  await press(tab, 'Show the counters');
-  assert.equal((await visible(tab, '.figures')).length, 3);
-  await tab.section('Health');
-  await tab.says('.health [data-condition=degraded]', /^2 of 3 voters answer/);
-  await tab.says('[data-field=silence]', /No answer since/);
+    await press(tab, 'Crash the leader');
+    await tab.says('[data-condition=degraded] .condition', /^2 of 3 voters are up/);
+    await tab.says('.cells [data-stage]:last-child', /new leader/);
+    const colour = (selector) => tab.page.locator(selector).last().getAttribute('data-colour');
+    assert.notEqual(
+      await colour(`[data-log="${leader}"] [data-stage]`),
+      await colour('.cells [data-stage]:last-child'),
+    );
+    await press(tab, 'Show the counters');
+    assert.equal((await visible(tab, '.figures')).length, 3);
+    await tab.section('Health');
+    await tab.says('.health [data-condition=degraded]', /^2 of 3 voters answer/);
+    await tab.says('[data-field=silence]', /No answer since/);
 
-  // Keys are not named in the logs once reading them needs a login.
-  await hub.etcdctl.run('user', 'add', 'root:pw');
-  await hub.etcdctl.run('user', 'grant-role', 'root', 'root');
-  await hub.etcdctl.run('auth', 'enable');
-  await hub.etcdctl.run('--user', 'root:pw', 'put', 'hush', '1');
-  await tab.says('.cells [data-stage]:last-child .command', /^put\nput$/);
-});
+    // Keys are not named in the logs once reading them needs a login.
+    await hub.etcdctl.run('user', 'add', 'root:pw');
+    await hub.etcdctl.run('user', 'grant-role', 'root', 'root');
+    await hub.etcdctl.run('auth', 'enable');
+    await hub.etcdctl.run('--user', 'root:pw', 'put', 'hush', '1');
+    await tab.says('.cells [data-stage]:last-child .command', /^put\nput$/);
+  },
+);
 
-scene("a lesson and the terminal's files outlast a reload, and the course goes on", async (stage) => {
-  const hub = await stage.hub();
-  const browser = await stage.browser(hub);
-  const tab = await browser.open('/#/learn');
-  await browser.saves(stage.dir);
-  await tab.leader();
-  await tab.says('.lesson-list li', /What etcd is for.+3 min[^]*message by message.+min · in the Lab/);
-  await press(tab, 'Backup and restore, as in the exam');
-  let run = await openTerminal(tab);
-  await run('./etcdctl put exam passed', 'etcdctl snapshot save /opt/plain.db');
-  await tab.says('[data-step=now] h3', /Save it/);
+scene(
+  "a lesson and the terminal's files outlast a reload, and the course goes on",
+  async (stage) => {
+    const hub = await stage.hub();
+    const browser = await stage.browser(hub);
+    const tab = await browser.open('/#/learn');
+    await browser.saves(stage.dir);
+    await tab.leader();
+    await tab.says(
+      '.lesson-list li',
+      /What etcd is for.+3 min[^]*message by message.+min · in the Lab/,
+    );
+    await press(tab, 'Backup and restore, as in the exam');
+    let run = await openTerminal(tab);
+    await run('./etcdctl put exam passed', 'etcdctl snapshot save /opt/plain.db');
+    await tab.says('[data-step=now] h3', /Save it/);
 
-  await tab.page.reload();
-  await tab.leader();
-  await tab.says('[data-step=now] h3', /Save it/);
-  run = await openTerminal(tab);
-  assert.equal(await run('ls /opt'), 'plain.db\n');
-  await tab.page.getByRole('button', { name: /^Run sudo/ }).click();
-  await tab.says('[data-step=now] h3', /Lose it/);
-  await run('vi /etc/kubernetes/manifests/etcd.yaml');
-  await tab.page.locator('kvorum-manifest textarea').press('Escape');
-  assert.ok(await tab.page.locator('kvorum-terminal').isVisible());
+    await tab.page.reload();
+    await tab.leader();
+    await tab.says('[data-step=now] h3', /Save it/);
+    run = await openTerminal(tab);
+    assert.equal(await run('ls /opt'), 'plain.db\n');
+    await tab.page.getByRole('button', { name: /^Run sudo/ }).click();
+    await tab.says('[data-step=now] h3', /Lose it/);
+    await run('vi /etc/kubernetes/manifests/etcd.yaml');
+    await tab.page.locator('kvorum-manifest textarea').press('Escape');
+    assert.ok(await tab.page.locator('kvorum-terminal').isVisible());
 
-  await press(tab, 'All lessons');
-  await tab.page.getByRole('link', { name: 'A leader in the minority' }).click();
-  await tab.says('#lesson-title', /A leader in the minority/);
-  await tab.page.getByRole('link', { name: 'Learn', exact: true }).click();
-  await until('the course', () => tab.page.getByRole('button', { name: 'Start the course' }).isVisible());
-});
+    await press(tab, 'All lessons');
+    await tab.page.getByRole('link', { name: 'A leader in the minority' }).click();
+    await tab.says('#lesson-title', /A leader in the minority/);
+    await tab.page.getByRole('link', { name: 'Learn', exact: true }).click();
+    await until('the course', () =>
+      tab.page.getByRole('button', { name: 'Start the course' }).isVisible(),
+    );
+  },
+);

@@ -230,17 +230,19 @@ scene('a lesson in the Lab follows a leader into the minority', async (stage) =>
   for (let faster = 0; faster < 4; faster += 1) await press('Faster');
   const old = await drawnLeader(page);
   await done('Wait for a leader');
-  await press('One of the others');
+  await press('Nothing yet');
+  await press('Pause');
   await pick(page, old);
   await press('Cut off');
-  await drawnLeader(page, old);
-  await done('Cut it off');
-  await press('Nothing, or an error');
-  await page.locator('#asked').selectOption(old);
   await press('Put');
-  await done('Write where nobody hears');
+  await done('Cut it off, and write');
+  await press('One of the others');
+  await press('Play');
+  await done('Let the others go on');
+  await tab.says(`[data-log="${old}"] .superseded`, /^#2 ?term 1put a$/);
   await press('Restore all links');
   await done('Bring them together');
+  await tab.says(`[data-log="${old}"] [data-index="2"]`, /^#2 ?term \d+new leader$/);
   await tab.says('.lessons .over', /Lesson complete/);
 });
 

@@ -1,9 +1,10 @@
 // A logout ends everything that the login began.
 
 import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { scene } from '../lib/scene.mjs';
+import { HUB_GONE, scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { logIn } from './lib/login.mjs';
 import { press, serverWithPage, wholeText } from './lib/page.mjs';
@@ -60,6 +61,11 @@ scene('nothing that root has read or opened is left for the next user', async (s
   run = await openTerminal(tab);
   assert.match(await run('get hush/db'), /permission denied/);
   assert.equal(await run('ls'), '');
+
+  // A reload is a logout, too.
+  await tab.page.reload();
+  await tab.says('[data-notice=login]', /has users/);
+  assert.doesNotMatch(await tab.page.evaluate(() => JSON.stringify(sessionStorage)), /hush/);
 });
 
 scene('a logout ends the watches at the server, and closes an opened backup', async (stage) => {
@@ -79,4 +85,75 @@ scene('a logout ends the watches at the server, and closes an opened backup', as
   await press(tab, 'Log out');
   await until('no watch to be left', async () => (await watchers()) === 0);
   assert.doesNotMatch(await wholeText(tab), /hush|all\.db/);
+});
+
+scene(
+  'a branch keeps its changes from the next user, and Back does not undo a logout',
+  async (stage) => {
+    const { etcdctl, tab } = await serverWithPage(stage, addUsers);
+    await logIn(tab, 'root', 'pw');
+    await tab.edit('hush/db');
+    await tab.section('Data');
+    await press(tab, 'Try it here');
+    await tab.says('[data-field=branch]', /A copy of/);
+    await tab.put('team/new', 'work');
+    // A new password ends the user's tokens.
+    await etcdctl.feed('pw\n', ...ROOT, 'user', 'passwd', 'root', '--interactive=false');
+    await press(tab, 'Send back');
+    await tab.page.getByLabel('User', { exact: true }).fill('ann');
+    await tab.page.getByLabel('Password', { exact: true }).fill('pw');
+    await press(tab, 'Log in');
+    await tab.says('[data-notice=login]', /would lose the changes of root/);
+    await press(tab, 'Log out');
+    await press(tab, 'Log out, and lose the changes?');
+    await tab.page.waitForURL((url) => !url.search.includes('branch'));
+    await tab.says('[data-notice=login]', /has users/);
+
+    await tab.page.evaluate(() => history.back());
+    const isReloaded = () => performance.getEntriesByType('navigation')[0].type !== 'navigate';
+    await until('the first page to load anew', () => tab.page.evaluate(isReloaded));
+    await tab.says('[data-notice=login]', /has users/);
+    assert.doesNotMatch(await wholeText(tab), /hush/);
+  },
+);
+
+scene('the first login inherits no watch from the time without users', async (stage) => {
+  const fill = (etcdctl) => etcdctl.run('put', 'hush/db', 'hush-zero');
+  const { etcdctl, tab } = await serverWithPage(stage, fill);
+  await tab.edit('hush/db');
+  await addUsers(etcdctl);
+  await tab.page.getByLabel('Prefix', { exact: true }).fill('team/');
+  await logIn(tab, 'ann', 'pw');
+  await etcdctl.run(...ROOT, 'put', 'hush/db', 'hush-second');
+  await etcdctl.run(...ROOT, 'put', 'team/a', 'later');
+  await tab.page.getByLabel('Prefix', { exact: true }).fill('team/');
+  await tab.row('team/a', 'later');
+  assert.doesNotMatch(await wholeText(tab), /hush/);
+
+  // She can undo an import, although she may not read all keys.
+  const file = join(stage.dir, 'a.yaml');
+  await writeFile(file, 'team:\n  a: imported\n');
+  await tab.section('Data');
+  await tab.page.getByLabel('overwriting existing keys').check();
+  await tab.page.getByLabel('File to import').setInputFiles(file);
+  await press(tab, 'Put these keys');
+  await tab.says('[data-deed=import]', /1 key imported/);
+  await press(tab, 'Undo the import of a.yaml');
+  await tab.says('[data-deed=import]', /1 key restored/);
+  assert.equal(await etcdctl.value('team/a', ...ROOT), 'later');
+});
+
+scene('the editor and Events go on when a restart has ended the token', async (stage) => {
+  const { server, etcdctl, tab } = await serverWithPage(stage, addUsers);
+  await logIn(tab, 'root', 'pw');
+  await tab.edit('hush/db');
+  await tab.page.getByRole('tab', { name: 'Events' }).click();
+  await etcdctl.run(...ROOT, 'put', 'hush/db', 'hush-second');
+  await tab.says('.feed', /hush-second/);
+  stage.expects(...HUB_GONE);
+  await server.kill();
+  await server.start();
+  await until('a put', () => etcdctl.run(...ROOT, 'put', 'hush/db', 'hush-third'));
+  await tab.says('.feed', /hush-third/);
+  await until('the new value', async () => (await tab.page.inputValue('#value')) === 'hush-third');
 });

@@ -24,14 +24,17 @@ async function fill(etcdctl) {
   await etcdctl.run('del', 'gone');
 }
 
-const putBack = (tab) => tab.page.getByRole('button', { name: /^Put back into the cluster at 127/ }).click();
+const putBack = (tab) =>
+  tab.page.getByRole('button', { name: /^Put back into the cluster at 127/ }).click();
 
 scene('a value is shown at the chosen revision, and a deleted key is put back', async (stage) => {
   const { etcdctl, tab } = await serverWithPage(stage, fill);
   const download = await downloads(tab);
   await tab.edit('secret');
   await tab.says('.object', /password: newer/);
-  const cut = await tab.page.locator('.object').evaluate((pre) => pre.scrollHeight - pre.clientHeight);
+  const cut = await tab.page
+    .locator('.object')
+    .evaluate((pre) => pre.scrollHeight - pre.clientHeight);
   assert.equal(cut, 0);
   await tab.page.getByLabel('Read at revision').fill('2');
   await tab.says('.object', /password: older/);
@@ -61,7 +64,17 @@ scene('a value is shown at the chosen revision, and a deleted key is put back', 
 
   await etcdctl.run('compact', '7');
   await tab.page.getByLabel('Prefix', { exact: true }).fill('g');
-  await tab.says(DELETIONS, /^No key .* A compaction has dropped what was deleted up to revision 7/);
+  await tab.says(
+    DELETIONS,
+    /^No key .* A compaction has dropped what was deleted up to revision 7/,
+  );
+  await press(tab, 'Deleted keys');
+  await tab.edit('gone');
+  await tab.page.getByLabel('Read at revision').fill('4');
+  await tab.says('.editor', /has been compacted/);
+  assert.equal(await tab.page.inputValue('#value'), '');
+  await tab.page.getByLabel('Read at revision').fill('9');
+  await tab.says(PAST, /value at revision 9/);
 });
 
 scene('the keys of a backup are exported and put back, and no section hides it', async (stage) => {
@@ -92,4 +105,36 @@ scene('the keys of a backup are exported and put back, and no section hides it',
   await tab.says(BANNER, /This section shows and changes the cluster at 127/);
   await openTerminal(tab);
   await tab.says('[data-field=target]', /^Commands go to the cluster at .*, not to old\.db/);
+});
+
+scene('a value that is put back does not end with the lease of the newer one', async (stage) => {
+  const { etcdctl, tab } = await serverWithPage(stage, fill);
+  const lease = (await etcdctl.run('lease', 'grant', '600')).split(' ')[1];
+  await etcdctl.run('put', 'gone', 'leased', '--lease', lease);
+  await tab.edit('gone');
+  await tab.page.getByLabel('Read at revision').fill('5');
+  await tab.says(PAST, /value at revision 5/);
+  await putBack(tab);
+  await press(tab, 'Overwrite it');
+  await tab.says(PAST, /at revision 8\./);
+  await etcdctl.run('lease', 'revoke', lease);
+  assert.equal(await etcdctl.value('gone'), 'last');
+});
+
+scene('a late answer raises no question about a key that is not shown', async (stage) => {
+  const { server, etcdctl, tab } = await serverWithPage(stage, fill);
+  const file = join(stage.dir, 'old.db');
+  await etcdctl.run('put', 'other', 'saved');
+  await etcdctl.run('snapshot', 'save', file);
+  await etcdctl.run('put', 'other', 'later');
+  await tab.page.getByLabel('File to look inside').setInputFiles(file);
+  await tab.says(BANNER, /checksum is right/);
+  await tab.edit('other');
+  server.child.kill('SIGSTOP');
+  await putBack(tab);
+  await tab.edit('secret');
+  await tab.says('.object', /password: newer/);
+  server.child.kill('SIGCONT');
+  await tab.says(PAST, /“other” was not put back/);
+  assert.equal(await tab.page.locator('[data-field=overwrite]').count(), 0);
 });

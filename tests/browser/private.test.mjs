@@ -41,6 +41,7 @@ scene('members of a private cluster share it through a hub that reads, changes a
     document.querySelector('[data-field=invitation]')?.value));
   assert.match(new URL(link).hash, /^#join=[0-9a-f]{64}$/, 'no server is told the keys');
   const guest = await (await browser()).open(link.slice(url.length));
+  await guest.page.getByRole('button', { name: 'Join', exact: true }).click();
   await guest.row('secret', SECRET, HEALTHY_MS);
   await guest.put('answer', SECRET.toUpperCase());
   await home.row('answer', SECRET.toUpperCase());

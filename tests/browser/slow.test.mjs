@@ -16,7 +16,7 @@ async function takeFirstSteps(tab) {
 // Runs in the page: it stalls after asking for its first lock, and after the first click.
 function stall(ms) {
   const busy = () => {
-    for (const end = performance.now() + ms; performance.now() < end; );
+    for (const end = performance.now() + ms; performance.now() < end;);
   };
   const { locks } = navigator;
   const request = locks.request.bind(locks);

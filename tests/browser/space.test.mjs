@@ -81,7 +81,7 @@ scene('a backup that is dropped on a static page is read where it is', async (st
   await tab.says(BANNER, /a backup\.db .* 3 keys at revision 6/);
   await tab.row('/registry/minions/n1', 'Node (v1)');
   await tab.edit('/registry/minions/n1');
-  await tab.says('.editor > :nth-child(2)', /^apiVersion: v1\nkind: Node\nmetadata:\n {2}name: n1/);
+  await tab.says('.editor .object', /^apiVersion: v1\nkind: Node\nmetadata:\n {2}name: n1/);
   await tab.edit(POD);
   assert.equal(await tab.page.getByRole('button', { name: /^(Put|Delete)$/ }).count(), 0);
   await press(tab, 'History');

@@ -59,6 +59,7 @@ scene('the page saves the data of Durable Objects, and puts it back', async (sta
   await workerd.ask('/v3/kv/put', { key: btoa('k'), value: btoa('changed') });
   await deed('import').getByLabel(/overwriting existing keys/).check();
   await tab.page.setInputFiles('[data-deed=import] input[type=file]', await saved('.jsonl'));
+  await deed('import').getByRole('button', { name: 'Put these keys' }).click();
   await tab.says('[data-deed=import] [role=status]', /1 key imported/);
   const { kvs } = await workerd.serves('2', 'k');
   assert.equal(atob(kvs[0].value), 'saved');

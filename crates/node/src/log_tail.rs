@@ -56,7 +56,7 @@ fn operation(request: &Request) -> (&'static str, Option<&[u8]>) {
         Request::Follow(_) => ("follow", None),
         request if request.changes_members() => ("members", None),
         request if request.is_change() => ("auth", None),
-        _ => ("version", None),
+        _ => ("setup", None),
     }
 }
 

@@ -29,7 +29,9 @@ export async function downloads({ page }) {
 /** A running server, and a tab with its page. `fill` gets its etcdctl first. */
 export async function serverWithPage(stage, fill, path = '/#/keys') {
   const [server] = await stage.servers(['a']);
-  await until('the server to serve', () => server.etcdctl.run('endpoint', 'health').then(() => true));
+  await until('the server to serve', () =>
+    server.etcdctl.run('endpoint', 'health').then(() => true),
+  );
   await fill(server.etcdctl);
   const tab = await (await stage.browser(server)).open(path);
   return { server, etcdctl: server.etcdctl, tab };

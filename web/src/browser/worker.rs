@@ -58,7 +58,7 @@ pub(crate) enum ToWorker {
 
 pub(crate) enum FromWorker {
     Storage(Storage),
-    Report(MemberReport),
+    Report(Box<MemberReport>),
     Server {
         session: u64,
         body: Vec<u8>,

@@ -271,6 +271,7 @@ impl Branch {
         self.page.release_member(MEMBER);
         self.is_open.set(false);
         self.changes.set(Changes::default());
+        self.origin.connection.hand_over_login();
         // This fails only if the page is being closed.
         let _ = window().location().replace("?");
     }

@@ -3,14 +3,15 @@
 
 use std::collections::BTreeSet;
 
-use api::Error;
 use api::kv::{KeyValue, RangeRequest, ResponseOp, TxnRequest, TxnResponse};
 use api::session::{Request, Response};
+use api::{Bytes, Error};
 use leptos::prelude::*;
 
 use super::connection::unexpected_response;
 use super::pager::RangePager;
 use super::{Connection, progress};
+use crate::rules::import::Pair;
 use crate::rules::progress::Progress;
 use crate::rules::scope::Scope;
 use crate::rules::text;
@@ -42,6 +43,10 @@ impl BulkChange {
 pub(crate) struct BulkUndo {
     connection: Connection,
     pub(crate) change: RwSignal<Option<BulkChange>>,
+    /// The number of keys that an import has put, if it is known.
+    pub(super) keys: StoredValue<Option<u64>>,
+    /// The first and the last key of an import. Its user may not be allowed to read beyond them.
+    span: StoredValue<Option<(Bytes, Bytes)>>,
     pub(crate) progress: RwSignal<Progress>,
 }
 
@@ -54,19 +59,30 @@ struct Counts {
 
 impl BulkUndo {
     pub(crate) fn new(connection: Connection) -> Self {
-        Self { connection, change: RwSignal::default(), progress: RwSignal::default() }
+        let (change, keys, span, progress) = <_>::default();
+        let undo = Self { connection, change, keys, span, progress };
+        connection.on_replaced(move || undo.remember(None));
+        undo
     }
 
     /// Replaces the change that can be undone.
     pub(crate) fn remember(self, change: Option<BulkChange>) {
         // Use `try_set`, because the form may have been closed before the answer arrived.
         self.change.try_set(change);
+        self.keys.try_set_value(None);
+        self.span.try_set_value(None);
         self.progress.try_set(Progress::Idle);
     }
 
     /// Records the revision of an import transaction. If the transaction was a retry and found its
     /// keys already written, records their `mod_revision`s instead.
-    pub(crate) fn remember_puts(self, file: String, answer: &TxnResponse) {
+    pub(crate) fn remember_puts(self, file: String, pairs: &[Pair], answer: &TxnResponse) {
+        self.span.update_value(|span| {
+            for (key, _) in pairs {
+                let (first, last) = span.take().unwrap_or_else(|| (key.clone(), key.clone()));
+                *span = Some((first.min(key.clone()), last.max(key.clone())));
+            }
+        });
         let found = answer.responses.iter().filter_map(|response| match response {
             ResponseOp::Range(found) => found.kvs.first().map(|kv| kv.mod_revision),
             _ => None,
@@ -85,12 +101,15 @@ impl BulkUndo {
     pub(crate) fn undo(self) {
         let Some(change) = self.change.get_untracked() else { return };
         let action = async move {
-            let count = self.revert(&change).await.map_err(|error| match error {
+            let keys = self.keys.try_update_value(Option::take).flatten();
+            let mut count = self.revert(&change).await.map_err(|error| match error {
                 Error::Compacted => {
                     "The history was compacted: the previous values are lost.".to_owned()
                 }
                 error => format!("It stopped: {}. Undo again to continue.", error.text()),
             })?;
+            // Keys that have changed since an import are not found, and so were not counted.
+            count.skipped = keys.map_or(count.skipped, |keys| keys.saturating_sub(count.restored));
             self.change.set(None);
             Ok(describe_counts(count))
         };
@@ -112,11 +131,16 @@ impl BulkUndo {
                 };
                 RangeRequest { keys_only: false, ..scope.range(0) }
             }
-            BulkChange::Put(_, revisions) => RangeRequest {
-                min_mod_revision: revisions.first().copied().unwrap_or_default(),
-                max_mod_revision: revisions.last().copied().unwrap_or_default(),
-                ..Scope::default().range(0)
-            },
+            BulkChange::Put(_, revisions) => {
+                let (key, last) = self.span.get_value().unwrap_or_default();
+                RangeRequest {
+                    key,
+                    range_end: [&last[..], &[0]].concat().into(),
+                    min_mod_revision: revisions.first().copied().unwrap_or_default(),
+                    max_mod_revision: revisions.last().copied().unwrap_or_default(),
+                    ..Scope::default().range(0)
+                }
+            }
         };
         let mut pager = RangePager::new(self.connection, range);
         while let Some(part) = pager.next().await? {
@@ -132,7 +156,7 @@ impl BulkUndo {
         Ok(count)
     }
 
-    /// The steps that restore keys to their state before the first of `revisions`. Keys that were
+    /// The steps that restore keys to their state before their puts at `revisions`. Keys that were
     /// last changed at any other revision are left out.
     async fn steps_for_puts(
         self,
@@ -140,18 +164,30 @@ impl BulkUndo {
         revisions: &BTreeSet<i64>,
     ) -> Result<Vec<Step>, Error> {
         kvs.retain(|kv| revisions.contains(&kv.mod_revision));
-        let base_revision = revisions.first().map_or(1, |first| first - 1);
+        // Each key, with the earliest of those puts that is known.
+        let mut open: Vec<_> = kvs.into_iter().map(|kv| (kv.mod_revision, kv)).collect();
         let (mut steps, mut batch_size) = (Vec::new(), undo::READS_PER_TXN);
-        while steps.len() < kvs.len() {
-            let batch = &kvs[steps.len()..kvs.len().min(steps.len() + batch_size)];
-            match self.txn(undo::read(batch, base_revision)).await {
-                Ok((_, read)) => steps.extend(batch.iter().zip(read).map(|(kv, read)| {
-                    let ResponseOp::Range(read) = read else { return Step::undo_put(kv, None) };
-                    Step::undo_put(kv, read.kvs.into_iter().next())
-                })),
+        while !open.is_empty() {
+            let start = open.len().saturating_sub(batch_size);
+            let reads = open[start..].iter().map(|(put, kv)| (kv.key.clone(), put - 1));
+            let answers = match self.txn(undo::read(reads)).await {
+                Ok((_, answers)) => answers,
                 // The response is too large for one message, so retry with fewer keys.
-                Err(Error::Invalid(_)) if batch_size > 1 => batch_size = (batch_size / 4).max(1),
+                Err(Error::Invalid(_)) if batch_size > 1 => {
+                    batch_size = (batch_size / 4).max(1);
+                    continue;
+                }
                 Err(error) => return Err(error),
+            };
+            for ((_, kv), answer) in open.split_off(start).into_iter().zip(answers) {
+                let ResponseOp::Range(answer) = answer else { return Err(unexpected_response()) };
+                match answer.kvs.into_iter().next() {
+                    // A resumed import has put this key twice.
+                    Some(old) if revisions.contains(&old.mod_revision) => {
+                        open.push((old.mod_revision, kv));
+                    }
+                    old => steps.push(Step::undo_put(&kv, old)),
+                }
             }
         }
         Ok(steps)

@@ -167,6 +167,18 @@ impl Connection {
         self.drive();
     }
 
+    /// Runs `forget` whenever a wipe or a restore has replaced the cluster, whose revisions then
+    /// mean something else.
+    pub(crate) fn on_replaced(self, forget: impl Fn() + 'static) {
+        Effect::new(move |before: Option<Option<ClusterId>>| {
+            let now = self.cluster.get();
+            if before.flatten().is_some_and(|before| now != Some(before)) {
+                untrack(&forget);
+            }
+            now
+        });
+    }
+
     /// Runs a task that ends with this handle.
     pub(crate) fn spawn(self, task: impl Future<Output = ()> + 'static) {
         task::spawn_while(move || !self.has_ended(), Box::pin(task));
@@ -353,6 +365,10 @@ impl Connection {
         self.requests.with_value(|r| r.route.clone())
     }
 
+    pub(super) fn has_watches(self) -> bool {
+        self.requests.with_value(|r| !r.watches.is_empty() || !r.streams.is_empty())
+    }
+
     pub(super) fn has_pending_calls(self) -> bool {
         self.requests.with_value(|r| !r.calls.is_empty())
     }
@@ -429,6 +445,9 @@ impl Connection {
             }
             Output::Watch { watch, response } => {
                 let callback = self.requests.with_value(|r| r.watches.get(&watch).cloned());
+                if response.canceled {
+                    self.requests.update_value(|r| drop(r.watches.remove(&watch)));
+                }
                 if let Some(callback) = callback {
                     callback(response);
                 }

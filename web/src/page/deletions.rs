@@ -11,11 +11,12 @@ use api::watch::{
 use client::StreamId;
 use leptos::prelude::*;
 
-use super::keys::DEBOUNCE;
+use super::keys::{DEBOUNCE, describe_error};
 use super::{Connection, Keys};
 use crate::browser::time;
 use crate::reactive::follow;
 use crate::rules::deletions::Deletions;
+use crate::rules::outcome;
 use crate::rules::progress::Progress;
 use crate::rules::scope::Scope;
 
@@ -59,7 +60,7 @@ impl DeletedKeys {
                         deleted.progress.set(Progress::Idle);
                     }
                     Err(error) => {
-                        let why = format!("The history cannot be read: {}", error.text());
+                        let why = format!("The history cannot be read: {}", describe_error(&error));
                         deleted.progress.set(Progress::Failed(why));
                     }
                 }
@@ -94,7 +95,9 @@ pub(super) async fn read(
                 replay = Replay::open(connection, &create, compact_revision + 1)?;
                 break;
             } else if response.canceled {
-                return Err(Error::Invalid(response.cancel_reason));
+                let error = outcome::cancel_error(&response);
+                connection.check_login(&error);
+                return Err(error);
             } else if response.events.is_empty() && !response.created {
                 return Ok(found);
             }

@@ -15,8 +15,8 @@ use crate::rules::draft::{Draft, DraftError, Field};
 use crate::rules::outcome::{Outcome, PendingRequest};
 use crate::rules::{bytes, command, outcome, text};
 
-/// The interval between reads that determine the outcome of an unanswered put.
-const OUTCOME_POLL_MS: u32 = 1000;
+/// The interval between reads of a key whose put is unanswered, or whose watch was canceled.
+const POLL_MS: u32 = 1000;
 
 /// A key as it was at a revision.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,6 +46,8 @@ pub(crate) struct Editor {
     /// Incremented for each open, put or clear, so that answers to earlier actions are ignored.
     last_action: StoredValue<u64>,
     watch: StoredValue<Option<WatchId>, LocalStorage>,
+    /// The key that could not be read. It is tried again at the next revision that is chosen.
+    unread: StoredValue<Option<Bytes>>,
 }
 
 impl Editor {
@@ -63,26 +65,41 @@ impl Editor {
             in_front: RwSignal::default(),
             last_action: StoredValue::default(),
             watch: StoredValue::new_local(None),
+            unread: StoredValue::default(),
         };
         editor.follow_revision();
+        connection.on_replaced(move || editor.forget_stored());
         editor
     }
 
     /// Opens the key again when the list goes to another revision, unless the user has edited it.
     fn follow_revision(self) {
         let revision = Memo::new(move |before: Option<&Option<i64>>| {
-            let shown = self.keys.table.with(|table| table.scope().map(|scope| scope.revision));
+            let shown = self.keys.table.with(|table| Some(table.answered_scope()?.revision));
             shown.unwrap_or(before.copied().flatten())
         });
         Effect::new(move |before: Option<()>| {
             follow(revision);
             let shown = untrack(|| self.shown()).filter(|kv| Draft::of(kv) == self.draft());
-            if let Some(kv) = shown.filter(|_| before.is_some() && !self.is_busy()) {
+            let unread = || self.unread.get_value().filter(|_| self.draft() == Draft::default());
+            let key = shown.map(|kv| kv.key).or_else(unread);
+            if let Some(key) = key.filter(|_| before.is_some() && !self.is_busy()) {
                 let in_front = self.in_front.get_untracked();
-                self.open(kv.key);
+                self.open(key);
                 self.in_front.set(in_front);
             }
         });
+    }
+
+    /// Forgets all that was read, and keeps only what the user has typed.
+    fn forget_stored(self) {
+        let (draft, in_front) = (self.draft(), self.in_front.get_untracked());
+        let is_typed = self.shown().is_none_or(|kv| Draft::of(&kv) != draft);
+        self.clear();
+        self.in_front.set(in_front && is_typed);
+        if is_typed {
+            self.set_draft(draft);
+        }
     }
 
     /// The version of the key that was put into the fields.
@@ -94,6 +111,7 @@ impl Editor {
     pub(crate) fn clear(self) {
         self.begin_action();
         self.unwatch_key();
+        self.unread.set_value(None);
         self.set_draft(Draft::default());
         self.basis.set(None);
         self.past.set(None);
@@ -104,7 +122,7 @@ impl Editor {
 
     /// Opens a key at the revision that the list shows.
     pub(crate) fn open(self, key: Bytes) {
-        let scope = self.keys.table.with_untracked(|table| table.scope().cloned());
+        let scope = self.keys.table.with_untracked(|table| table.answered_scope().cloned());
         let scope = scope.unwrap_or_default();
         self.open_at(key, scope.revision, scope.serializable);
     }
@@ -120,7 +138,7 @@ impl Editor {
         self.connection.spawn(async move {
             let latest = self.read(key.clone(), 0, serializable).await;
             let shown = match revision {
-                Some(revision) => self.read(key, revision, serializable).await,
+                Some(revision) => self.read(key.clone(), revision, serializable).await,
                 None => latest.clone(),
             };
             if self.is_superseded(action) {
@@ -136,7 +154,10 @@ impl Editor {
                 }
                 (Err(error), _) | (_, Err(error)) => {
                     // The fields must not go on showing another key, or another revision of it.
+                    let in_front = self.in_front.get_untracked();
                     self.clear();
+                    self.in_front.set(in_front);
+                    self.unread.set_value(Some(key));
                     let why = format!("Read “{}”: {}", text::short(&name), error.text());
                     let is_transient = error.code() == Code::Unavailable;
                     self.outcome.set(Some(Outcome::Failed { why, is_transient }));
@@ -193,22 +214,52 @@ impl Editor {
     }
 
     fn handle_watch_response(self, response: WatchResponse) {
+        if response.canceled {
+            self.connection.spawn(self.resume_watch(self.watch.get_value()));
+        }
         for event in response.events {
             let is_deleted = event.kind() == EventType::Delete;
             let KeyValue { key, mod_revision, .. } = event.kv.clone();
-            let kv = if is_deleted { basis::absent(key, mod_revision) } else { event.kv };
-            if self.past.with_untracked(Option::is_some) {
-                self.basis.set(Some(Basis::of(kv)));
-                continue;
+            self.show_change(if is_deleted { basis::absent(key, mod_revision) } else { event.kv });
+        }
+    }
+
+    /// Reads the key and watches it anew, after a compaction or an ended token has canceled its
+    /// watch. A failed read renews the token.
+    async fn resume_watch(self, canceled: Option<WatchId>) {
+        let is_wanted = || self.watch.get_value() == canceled;
+        loop {
+            time::sleep(POLL_MS).await;
+            let known = self.basis.get_untracked().filter(|_| is_wanted());
+            let Some(Basis { latest: known, .. }) = known else { return };
+            match self.read(known.key.clone(), 0, false).await {
+                _ if !is_wanted() => return,
+                Ok((latest, revision)) => {
+                    self.watch_key(&latest.key, revision + 1);
+                    if latest != known && latest.version + known.version > 0 {
+                        self.show_change(latest);
+                    }
+                    return;
+                }
+                Err(error @ Error::PermissionDenied) => {
+                    let why = format!("Changes of this key are not shown: {}", error.text());
+                    return self.outcome.set(Some(Outcome::Failed { why, is_transient: false }));
+                }
+                Err(_) => {}
             }
-            let fields = self.draft();
-            let shows = self
-                .basis
-                .try_update(|basis| basis.as_mut()?.merge(kv.clone(), &fields).then_some(()));
-            // Leave the fields alone while a put is in flight: its answer decides what is shown.
-            if shows.flatten().is_some() && !self.is_busy() {
-                self.set_draft(Draft::of(&kv));
-            }
+        }
+    }
+
+    fn show_change(self, kv: KeyValue) {
+        if self.past.with_untracked(Option::is_some) {
+            return self.basis.set(Some(Basis::of(kv)));
+        }
+        let fields = self.draft();
+        let shows =
+            self.basis.try_update(|basis| basis.as_mut()?.merge(kv.clone(), &fields).then_some(()));
+        // Leave the fields alone while a put is in flight: its answer decides what is shown.
+        if shows.flatten().is_some() && !self.is_busy() {
+            self.set_draft(Draft::of(&kv));
         }
     }
 
@@ -343,7 +394,7 @@ impl Editor {
     fn resolve_put(self, action: u64, description: String, seen: KeyValue, value: Bytes) {
         self.connection.spawn(async move {
             loop {
-                time::sleep(OUTCOME_POLL_MS).await;
+                time::sleep(POLL_MS).await;
                 if self.is_superseded(action) {
                     return;
                 }

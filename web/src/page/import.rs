@@ -80,6 +80,12 @@ impl Import {
                 import.preview(preview.source);
             }
         });
+        connection.on_replaced(move || {
+            import.unfinished_file.set_value(None);
+            if !import.progress.read().is_busy() {
+                import.progress.set(Progress::Idle);
+            }
+        });
         import
     }
 
@@ -95,8 +101,7 @@ impl Import {
 
     async fn check_export(self, file: File) {
         self.cancel();
-        let is_resumed = self.unfinished_file.get_value() == Some((file.name(), file.size()));
-        if is_resumed || !self.overwrite.get_untracked() {
+        if !self.overwrite.get_untracked() {
             return self.start(file);
         }
         self.progress.set(Progress::Busy("Checking the file…".into()));
@@ -144,10 +149,7 @@ impl Import {
         let job = js::object(&[("file", source.clone().into()), ("prefix", prefix.into())]);
         let read = script::call(CONSOLE, "readImport", job).await?;
         let export: File = js::get(&read, "file").unchecked_into();
-        let overwritten = match self.overwritten(&export, is_wanted).await {
-            Ok((_, overwritten)) => overwritten.text(&self.connection.describe()),
-            Err(why) => format!("It is unknown which keys would be overwritten. {why}"),
-        };
+        let overwritten = self.describe_overwritten(&export, is_wanted).await;
         let text = |name| js::get_string(&read, name).unwrap_or_default();
         Ok(Preview {
             source,
@@ -156,6 +158,13 @@ impl Import {
             sample: text("sample"),
             overwritten,
         })
+    }
+
+    async fn describe_overwritten(self, export: &File, is_wanted: impl Fn() -> bool) -> String {
+        match self.overwritten(export, is_wanted).await {
+            Ok((_, overwritten)) => overwritten.text(&self.connection.describe()),
+            Err(why) => format!("It is unknown which keys would be overwritten. {why}"),
+        }
     }
 
     /// Counts the keys of an export, and finds those that the cluster has.
@@ -180,19 +189,39 @@ impl Import {
         Ok((self.read(file, look_up).await?, overwritten))
     }
 
-    /// Closes the preview.
+    /// Closes the preview. Its prefix does not apply to the next file.
     pub(crate) fn cancel(self) {
         self.previews.update_value(|previews| *previews += 1);
         self.previewed.set(None);
+        self.prefix.set(String::new());
         self.is_outdated.set(false);
     }
 
-    /// Puts the keys of the preview.
+    /// Puts the keys of the preview, if that is still true.
     pub(crate) fn confirm(self) {
-        let is_outdated = self.is_outdated.get_untracked();
-        if let Some(preview) = self.previewed.get_untracked().filter(|_| !is_outdated) {
-            self.start(preview.export);
+        let is_ready =
+            !self.is_outdated.get_untracked() && !self.progress.read_untracked().is_busy();
+        let Some(preview) = self.previewed.get_untracked().filter(|_| is_ready) else { return };
+        if self.is_unfinished(&preview.export) && !self.overwrite.get_untracked() {
+            return self.start(preview.export);
         }
+        let check_and_run = async move {
+            let overwritten = self.describe_overwritten(&preview.export, || true).await;
+            if overwritten == preview.overwritten {
+                return self.run(preview.export).await;
+            }
+            self.previewed.set(Some(Preview { overwritten, ..preview }));
+            Err("Nothing was put: the cluster has changed since the preview. Read it again.".into())
+        };
+        self.connection.spawn(progress::run(
+            self.progress,
+            "Checking the file…",
+            Box::pin(check_and_run),
+        ));
+    }
+
+    fn is_unfinished(self, file: &File) -> bool {
+        self.unfinished_file.get_value() == Some((file.name(), file.size()))
     }
 
     /// Puts the keys of an export, if the cluster is new or `overwrite` is set.
@@ -231,6 +260,7 @@ impl Import {
         };
         let keys = self.read(&file, put).await?;
         self.unfinished_file.set_value(None);
+        self.undo.keys.set_value(Some(keys));
         self.cancel();
         Ok(format!("{} imported.", text::keys(keys)))
     }
@@ -275,7 +305,7 @@ impl Import {
         match self.request_with_retries(&Request::Txn(txn)).await? {
             Response::Txn(answer) => {
                 import::check_imported(pairs, &answer)?;
-                self.undo.remember_puts(file.name(), &answer);
+                self.undo.remember_puts(file.name(), pairs, &answer);
                 Ok(())
             }
             _ => Err("The response has an unexpected type.".into()),

@@ -11,7 +11,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use api::identity::ClusterId;
 use api::kv::{RangeRequest, RangeResponse};
 use api::session::{Request, Response};
 use api::{Bytes, Error};
@@ -144,14 +143,7 @@ impl Keys {
             }
             user
         });
-        let cluster = Memo::new(move |_| self.connection.cluster.get());
-        Effect::new(move |before: Option<Option<ClusterId>>| {
-            let now = cluster.get();
-            if before.flatten().is_some_and(|before| now != Some(before)) {
-                self.reset();
-            }
-            now
-        });
+        self.connection.on_replaced(move || self.reset());
         Effect::new(move |_| {
             self.connection.reroutes.track();
             self.connection.has_leader.track();
@@ -280,11 +272,7 @@ impl Keys {
 
     /// Shows that a read has failed, and tries again if the error is temporary.
     pub(super) fn handle_read_error(self, error: &Error) {
-        let hint = match error {
-            Error::PermissionDenied => ". Enter a Prefix that you may read: Access lists yours.",
-            _ => "",
-        };
-        self.table.update(|table| table.failed(&format!("{}{hint}", error.text())));
+        self.table.update(|table| table.failed(&describe_error(error)));
         if self.table.with_untracked(|table| !table.has_read()) {
             self.unwatch();
         }
@@ -294,6 +282,15 @@ impl Keys {
             self.read_after(RETRY_DELAY);
         }
     }
+}
+
+/// The error of a read of the keys with a prefix, with what the user can do.
+pub(super) fn describe_error(error: &Error) -> String {
+    let hint = match error {
+        Error::PermissionDenied => ". Enter a Prefix that you may read: Access lists yours.",
+        _ => "",
+    };
+    format!("{}{hint}", error.text())
 }
 
 pub(super) fn clear(timer: &mut Option<TimeoutHandle>) {

@@ -2,7 +2,7 @@
 //!
 //! A login owns all that is read or opened during it. The sections are drawn anew for each one
 //! (`ui::login::PerLogin`), with a [`Connection`] that is tied to it. The time before the first
-//! login counts as a part of it.
+//! login counts as a part of it, unless the user would inherit watches.
 
 use api::auth::AuthenticateRequest;
 use api::session::{Credentials, Response};
@@ -52,13 +52,20 @@ impl Connection {
     }
 
     async fn renew(self, user: String, password: String) {
-        if self.authenticate(user, password).await == Err(Error::AuthFailed) {
+        let is_refused = self.authenticate(user, password).await == Err(Error::AuthFailed);
+        if is_refused && self.login.question.get_untracked().is_none() {
             self.log_out();
         }
     }
 
     /// Logs a user in, and thereby another one out. The error is for the user.
     pub(crate) async fn log_in(self, user: String, password: String) -> Result<(), String> {
+        let other = self.login.user.get_untracked().filter(|before| *before != user);
+        if let Some(other) = other.filter(|_| self.login.question.get_untracked().is_some()) {
+            return Err(format!(
+                "This would lose the changes of {other}. Log in as {other}, or log out first."
+            ));
+        }
         self.authenticate(user, password).await.map_err(|error| match error.code() {
             Code::Unavailable => format!(
                 "{}. A login needs a majority of the members. The drawing shows without one which \
@@ -75,7 +82,9 @@ impl Connection {
         let Response::Authenticate(answer) = self.request(&request.into()).await.result? else {
             return Err(unexpected_response());
         };
-        if self.login.user.get_untracked().is_some_and(|before| before != user) {
+        // Watches from before the cluster had users go on, and show what only root may read.
+        let inherits_too_much = user != "root" && self.has_watches();
+        if self.login.user.get_untracked().map_or(inherits_too_much, |before| before != user) {
             self.log_out();
         }
         self.set_credentials(Some(Credentials::token(answer.token)));
@@ -87,11 +96,16 @@ impl Connection {
 
     /// Opens another page of this server in this tab, and hands the user's token over to it.
     pub(crate) fn navigate(self, address: &str) {
+        self.hand_over_login();
+        // This fails only if the page is being closed.
+        let _ = window().location().set_href(address);
+    }
+
+    /// Leaves the user's token for the next page of this tab.
+    pub(super) fn hand_over_login(self) {
         let login = self.credentials().zip(self.login.user.get_untracked());
         let login = login.map(|(credentials, user)| format!("{} {user}", credentials.token));
         storage::set_session(STORAGE_KEY, login.as_deref());
-        // This fails only if the page is being closed.
-        let _ = window().location().set_href(address);
     }
 
     /// Takes the token that the previous page has handed over, and removes it from the storage.
@@ -107,6 +121,7 @@ impl Connection {
     /// Logs the user out, and ends all that the login has begun.
     pub(crate) fn log_out(self) {
         self.end_login();
+        storage::set_session(STORAGE_KEY, None);
         self.login.password.set_value(None);
         self.login.user.set(None);
         self.set_credentials(None);

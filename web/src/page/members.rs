@@ -285,6 +285,7 @@ impl Page {
         }
         match message {
             FromWorker::Report(report) => {
+                let report = *report;
                 self.bind_if_free(report.cluster);
                 self.hosting.reports.update(|reports| drop(reports.insert(name.into(), report)));
                 self.apply_event(name, MemberEvent::Reported);
@@ -307,7 +308,7 @@ impl Page {
                 self.apply_event(name, MemberEvent::StorageReported(storage));
             }
             FromWorker::RecordedMessages(messages) => {
-                self.experiments.handle_recorded_messages(name, messages)
+                self.experiments.handle_recorded_messages(name, messages);
             }
             FromWorker::Left => self.apply_event(name, MemberEvent::Left),
             FromWorker::Paused => {

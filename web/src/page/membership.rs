@@ -46,7 +46,8 @@ impl Membership {
         Self { page, connection }
     }
 
-    /// Creates an invitation, and returns its id and its URL. `from` is the inviter's name, or empty.
+    /// Creates an invitation, and returns its id and its URL. `from` is the inviter's name, or
+    /// empty.
     pub(crate) async fn invite(
         self,
         options: InvitationOptions,

@@ -17,8 +17,8 @@ use crate::rules::progress::Progress;
 use crate::rules::route::Route;
 use crate::rules::text;
 
-/// The backup that *Keys* and *Space* show in place of the cluster, and *Export* saves. Copies share
-/// the same state.
+/// The backup that *Keys* and *Space* show in place of the cluster, and *Export* saves. Copies
+/// share the same state.
 #[derive(Clone, Copy)]
 pub(crate) struct OpenedBackup {
     pub(crate) connection: Connection,
@@ -91,7 +91,8 @@ impl OpenedBackup {
     }
 
     fn forget(self) {
-        // What was read from a file ends with it, as what was read from a cluster does with a login.
+        // What was read from a file ends with it, as what was read from a cluster does with a
+        // login.
         self.connection.end_login();
         self.connection.set_route(None);
         self.file.set(None);

@@ -1,6 +1,6 @@
 //! Puts an old version of a key, or a key of a backup, back into the cluster.
 
-use api::kv::KeyValue;
+use api::kv::{KeyValue, RequestOp};
 use api::session::Response;
 use leptos::prelude::*;
 
@@ -16,11 +16,16 @@ pub(crate) struct PutBack {
     pub(crate) progress: RwSignal<Progress>,
     /// The version in the cluster that is in the way, and the one that was to be put back.
     pub(crate) conflict: RwSignal<Option<(KeyValue, KeyValue)>>,
+    /// Whether the key of the running put is still the one that is shown.
+    is_shown: StoredValue<bool>,
 }
 
 impl PutBack {
     pub(crate) fn new(cluster: Connection) -> Self {
-        Self { cluster, progress: RwSignal::default(), conflict: RwSignal::default() }
+        let (progress, conflict, is_shown) = <_>::default();
+        let put_back = Self { cluster, progress, conflict, is_shown };
+        cluster.on_replaced(move || put_back.dismiss());
+        put_back
     }
 
     /// Puts the key if the cluster does not have it.
@@ -37,6 +42,7 @@ impl PutBack {
 
     /// Withdraws the question, and the last result.
     pub(crate) fn dismiss(self) {
+        self.is_shown.set_value(false);
         self.conflict.set(None);
         if !self.progress.read_untracked().is_busy() {
             self.progress.set(Progress::Idle);
@@ -44,17 +50,27 @@ impl PutBack {
     }
 
     fn replace(self, seen: KeyValue, old: KeyValue) {
+        if self.progress.read_untracked().is_busy() {
+            return;
+        }
+        self.is_shown.set_value(true);
         let (name, cluster) = (text::short(&bytes::with_signs(&old.key)), self.cluster.describe());
         let put = async move {
-            let request = basis::put(&seen, old.value.clone()).into();
-            let answer = self.cluster.request(&request).await.result;
+            let mut txn = basis::put(&seen, old.value.clone());
+            // The old value must not end with a lease that only the newer one had.
+            let keeps_lease = old.lease == seen.lease;
+            if let [RequestOp::Put(put)] = &mut txn.success[..] {
+                put.ignore_lease &= keeps_lease;
+            }
+            let answer = self.cluster.request(&txn.into()).await.result;
             let failed = |error| outcome::of_failed_write(&format!("Put “{name}” back"), &error);
             let Response::Txn(answer) = answer.map_err(failed)? else {
                 return Err("The response has an unexpected type.".into());
             };
             let present = basis::after(&seen, old.value.clone(), &answer);
             if answer.succeeded {
-                let lease = if old.lease == present.lease { "" } else { ", without its old lease" };
+                let lease =
+                    if keeps_lease || old.lease == 0 { "" } else { ", without its old lease" };
                 Ok(format!(
                     "“{name}” is back in {cluster} at revision {}{lease}.",
                     present.mod_revision
@@ -63,6 +79,8 @@ impl PutBack {
                 Err(format!("“{name}” was deleted meanwhile. Put it back again."))
             } else if present.value == old.value {
                 Ok(format!("“{name}” has this value in {cluster} already."))
+            } else if !self.is_shown.get_value() {
+                Err(format!("“{name}” was not put back: it has another value in {cluster}."))
             } else {
                 self.conflict.set(Some((present, old)));
                 Ok(String::new())

@@ -1,5 +1,6 @@
-//! Who belongs to the cluster, and the state of each member. All of it is derived from the *reports*
-//! (the status that a member sends about itself) of this page's members and of those behind the hub.
+//! Who belongs to the cluster, and the state of each member. All of it is derived from the
+//! *reports* (the status that a member sends about itself) of this page's members and of those
+//! behind the hub.
 
 use api::report::MemberReport;
 use leptos::prelude::*;
@@ -163,8 +164,12 @@ impl Roster {
     /// this page that the cluster does not list.
     pub(super) fn non_voters(self) -> Vec<String> {
         let mut names = self.names();
-        names.retain(|name| self.is_observer(name) || !self.listed.read().contains(name));
+        names.retain(|name| !self.is_voter(name));
         names
+    }
+
+    pub(crate) fn is_voter(self, name: &str) -> bool {
+        !self.is_observer(name) && self.listed.read().iter().any(|listed| listed == name)
     }
 
     /// The members according to a leader, each with whether it votes; none without a leader.

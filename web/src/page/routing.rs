@@ -72,7 +72,7 @@ impl Carrier for Page {
     fn send(&self, route: &Route, session: u64, body: Vec<u8>) {
         match route {
             Route::Local(name) => {
-                self.hosting.send_to_worker(name, &ToWorker::Client { session, body })
+                self.hosting.send_to_worker(name, &ToWorker::Client { session, body });
             }
             Route::Hub => self.relay.send(&Frame::Client { session, body: &body }),
             Route::Backup => {}

@@ -45,16 +45,26 @@ impl Page {
     /// the channel to other tabs, because browsers do not cache a page that a message could wake.
     pub(super) fn handle_page_transitions(self) {
         let before: StoredValue<LiteMap<String, Lifecycle>> = StoredValue::new(LiteMap::new());
+        let has_user = move || self.connection.login.user.read_untracked().is_some();
         let left = window_event_listener_untyped("pagehide", move |_| {
             before.set_value(self.release_all_members());
             self.disconnect();
             self.channel.set_value(None);
+            // Leaving the page ends its login, so the Back button must show nothing of it.
+            if has_user()
+                && let Some(body) = document().body()
+            {
+                let _ = body.set_attribute("style", "display: none");
+            }
         });
         let shown = window_event_listener_untyped("pageshow", move |event| {
             use wasm_bindgen::JsCast;
             let is_restored =
                 event.dyn_ref::<PageTransitionEvent>().is_some_and(PageTransitionEvent::persisted);
-            if is_restored {
+            if is_restored && has_user() {
+                // This fails only if the page is being closed.
+                let _ = window().location().reload();
+            } else if is_restored {
                 // Ask the hub again which cluster owns the name: that may have changed meanwhile.
                 self.relay.binding.set(Binding::Unknown);
                 self.connect();

@@ -13,6 +13,8 @@ pub enum Step {
         /// Whether the members store the key in memory, because the browser denies files.
         in_memory: bool,
     },
+    /// A request is repeated, because the members have not answered yet.
+    Waiting,
     /// Waiting until enough members are voters for the cluster to survive the leader's crash.
     Joining,
     /// The leader has crashed, and the other members elect a new one.
@@ -52,7 +54,7 @@ impl Step {
     /// What the visitor has just seen happen.
     pub fn topic(&self) -> Topic {
         match self {
-            Self::Put | Self::Failed(_) => Topic::Rest,
+            Self::Put | Self::Waiting | Self::Failed(_) => Topic::Rest,
             Self::Stored { .. } | Self::Joining | Self::Done => Topic::Replication,
             Self::Electing | Self::Survived { .. } => Topic::Election,
         }
@@ -71,6 +73,7 @@ impl Step {
                 let location = if *in_memory { "in the memory of" } else { "on disk on" };
                 format!("{key} is {location} a majority of the members. Now crash the leader.")
             }
+            Self::Waiting => "Waiting for the members to answer…".into(),
             Self::Joining => "A member is about to get its vote. Then the leader crashes.".into(),
             Self::Electing => "The leader is gone. The others vote for a new one.".into(),
             Self::Survived { ms, key, value: Some(value), .. } => {

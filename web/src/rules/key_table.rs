@@ -182,6 +182,11 @@ impl KeyTable {
         self.shown.as_ref().map(|shown| &shown.scope)
     }
 
+    /// The scope whose keys are shown, or else the one that could not be read.
+    pub fn answered_scope(&self) -> Option<&Scope> {
+        self.scope().or(self.requested.as_ref().ok().filter(|_| self.error.is_some()))
+    }
+
     /// The reason why the requested scope is not shown.
     pub fn error(&self) -> Option<&str> {
         self.error.as_deref()

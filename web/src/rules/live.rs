@@ -80,6 +80,11 @@ pub fn facts(scene: &Scene) -> Facts {
     facts.set("troubled links", scene.faults.len());
     let frozen = scene.members.iter().filter(|member| member.process_state == ProcessState::Frozen);
     facts.set("frozen", frozen.count());
+    let logs = || scene.members.iter().map(|member| &member.log);
+    let uncommitted = up().map(|member| member.log.last.saturating_sub(member.log.committed));
+    facts.set("uncommitted entries", uncommitted.max().unwrap_or(0));
+    let superseded = logs().flat_map(|log| &log.entries).filter(|entry| scene.is_superseded(entry));
+    facts.set("superseded entries", superseded.count());
     facts
 }
 

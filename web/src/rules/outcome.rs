@@ -1,6 +1,7 @@
 //! The outcomes of requests, as text for the page. The text always names the request.
 
 use api::kv::KeyValue;
+use api::watch::WatchResponse;
 use api::{Code, Error};
 
 use crate::rules::notice::Notice;
@@ -163,6 +164,17 @@ pub fn awaited(notices: &[Notice], is_reachable: bool, has_leader: bool) -> Stri
         (true, true) => "the answer",
     };
     target.into()
+}
+
+/// The error for which a watch was canceled.
+pub fn cancel_error(response: &WatchResponse) -> Error {
+    if response.compact_revision > 0 {
+        return Error::Compacted;
+    }
+    // A refusal has the form `rpc error: code = … desc = …`.
+    let reason = &response.cancel_reason;
+    let text = reason.split_once(" desc = ").map_or(reason.as_str(), |(_, text)| text);
+    Error::of(Code::InvalidArgument, text.into())
 }
 
 #[cfg(test)]

@@ -174,8 +174,8 @@ impl Scene {
         last.saturating_sub(count.saturating_sub(1)).max(1)..=last
     }
 
-    /// An entry of one of the members' logs. What that member has not reported is taken from others:
-    /// all have the same committed entries, and the same command for an index and a term.
+    /// An entry of one of the members' logs. What that member has not reported is taken from
+    /// others: all have the same committed entries, and the same command for an index and a term.
     pub fn entry<'a>(&'a self, log: &'a Log, index: u64) -> Option<&'a Entry> {
         let committed = || self.committed(index).filter(|_| index <= log.committed);
         let own = log.entry(index).or_else(committed)?;

@@ -73,12 +73,10 @@ pub fn next(steps: &mut Vec<Step>) -> Vec<Step> {
     steps.drain(..import::batch_len(steps.iter().map(size)).max(1)).collect()
 }
 
-/// Reads the state of these keys at a revision.
-pub fn read(kvs: &[KeyValue], revision: i64) -> TxnRequest {
-    let read = |kv: &KeyValue| {
-        RequestOp::Range(RangeRequest { key: kv.key.clone(), revision, ..RangeRequest::default() })
-    };
-    TxnRequest { success: kvs.iter().map(read).collect(), ..TxnRequest::default() }
+/// Reads each key at its revision.
+pub fn read(keys: impl Iterator<Item = (Bytes, i64)>) -> TxnRequest {
+    let read = |(key, revision)| RequestOp::Range(RangeRequest { key, revision, ..<_>::default() });
+    TxnRequest { success: keys.map(read).collect(), ..TxnRequest::default() }
 }
 
 #[cfg(test)]

@@ -70,8 +70,11 @@ fn ChangesPanel(branch: Branch) -> impl IntoView {
     let Branch { progress, changes, is_saved, is_open, .. } = branch;
     let description = move || {
         let copied = branch.record.with(Record::describe);
-        let location =
-            if is_saved.get() { "kept in this browser" } else { "in the memory of this tab" };
+        let location = match (is_saved.get(), branch.origin.connection.login.user.get()) {
+            (true, Some(_)) => "kept in this browser, where it opens without a login",
+            (true, None) => "kept in this browser",
+            (false, _) => "in the memory of this tab",
+        };
         format!("A copy of {copied}, {location}. The cluster changes only when you send back.")
     };
     let count = move || match changes.with(|changes| changes.iter().count()) {

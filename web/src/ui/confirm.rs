@@ -7,10 +7,10 @@ use web_sys::{Element, Event};
 use crate::browser::js;
 
 /// The buttons that can appear under the pointer, or get the focus, because of a click.
-const ANSWERS: &str = ":is(dialog, .question, .conflict, .guess, .first-steps, .deleted) button, \
-                       button.danger";
+const ANSWERS: &str = ":is(dialog, .question, .conflict, .guess, .first-steps, .deleted, .past) \
+                       button, button.danger";
 
-/// Keeps a double click, or a key that is held down, from answering the question that it has raised.
+/// Keeps a double click, or a held key, from answering the question that it has raised.
 pub(super) fn ignore_repeats() {
     let ignore = |event: Event| {
         let is_second_click = js::get(&event, "detail").as_f64().is_some_and(|count| count > 1.0);
@@ -53,7 +53,8 @@ pub(super) fn ConfirmButton(
         }
     };
     view! {
-        <button type="button" class:danger=is_asking class:quiet=move || is_quiet && !is_asking.get()
+        <button type="button" class:danger=is_asking
+            class:quiet=move || is_quiet && !is_asking.get()
             on:blur=move |_| _ = is_asking.try_set(false) on:click=press>
             {move || question.get().filter(|_| is_asking.get()).unwrap_or_else(|| name.get())}
         </button>

@@ -49,11 +49,13 @@ fn deleted_key((key, revision): (Bytes, i64)) -> impl IntoView {
     };
     view! {
         <li>
-            <button type="button" data-deleted=name.clone() aria-pressed=move || is_open().to_string()
+            <button type="button" data-deleted=name.clone()
+                aria-pressed=move || is_open().to_string()
                 on:click=move |_| editor.open_at(key.get_value(), Some(revision - 1), false)>
                 <span class="name mono">{name.clone()}</span>
                 <span class="soft">
-                    "deleted at " {revision} {move || exists_again.get().then_some(", exists again")}
+                    "deleted at " {revision}
+                    {move || exists_again.get().then_some(", exists again")}
                 </span>
             </button>
         </li>

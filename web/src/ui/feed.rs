@@ -9,6 +9,7 @@ use leptos::prelude::*;
 use super::context::connection;
 use crate::page::{Editor, Keys};
 use crate::rules::bytes;
+use crate::rules::outcome::cancel_error;
 use crate::rules::scope::Scope;
 
 const EVENTS_MAX: usize = 300;
@@ -26,7 +27,19 @@ pub(super) fn Feed() -> impl IntoView {
             connection.unwatch(watch);
         }
     };
+    // The revision at which a canceled watch goes on, and why it was canceled.
+    let (next_revision, canceled) = (StoredValue::new(0), RwSignal::new(None::<String>));
     let on_message = move |response: WatchResponse| {
+        if response.canceled {
+            if response.compact_revision > 0 {
+                next_revision.set_value(0);
+            }
+            return canceled.set(Some(cancel_error(&response).text().into()));
+        } else if let Some(last) = response.events.last() {
+            next_revision.set_value(last.kv.mod_revision + 1);
+        } else if next_revision.get_value() == 0 {
+            next_revision.set_value(response.header.revision + 1);
+        }
         let count = response.events.len();
         let add_events = |all: &mut VecDeque<Event>| {
             response.events.into_iter().for_each(|event| all.push_front(event));
@@ -39,13 +52,28 @@ pub(super) fn Feed() -> impl IntoView {
             events.update(add_events);
         }
     };
-    Effect::new(move |_| {
+    let resume = move || {
         unwatch();
-        // The watch may have been refused before the login.
+        canceled.set(None);
+        let scope = Scope { prefix: keys.prefix.get_untracked(), ..Scope::default() };
+        watch.set_value(connection.watch(scope.watch(next_revision.get_value()), on_message));
+    };
+    let restart = move || {
+        next_revision.set_value(0);
+        resume();
+    };
+    Effect::new(move |before: Option<String>| {
+        // The watch may have been refused before a login or a new token.
         connection.login.user.track();
-        let scope = Scope { prefix: keys.prefix.get(), ..Scope::default() };
-        watch.set_value(connection.watch(scope.watch(0), on_message));
+        let prefix = keys.prefix.get();
+        if before.as_ref() == Some(&prefix) {
+            resume();
+        } else {
+            restart();
+        }
+        prefix
     });
+    connection.on_replaced(restart);
     on_cleanup(unwatch);
     let toggle = move |_| {
         paused.update(|paused| *paused = !*paused);
@@ -68,7 +96,13 @@ pub(super) fn Feed() -> impl IntoView {
                 "Clear"
             </button>
         </div>
-        <Show when=move || events.with(VecDeque::is_empty)>
+        <Show when=move || canceled.read().is_some()>
+            <p class="error" role="alert">
+                "Events have stopped: " {canceled} " "
+                <button type="button" on:click=move |_| resume()>"Watch again"</button>
+            </p>
+        </Show>
+        <Show when=move || events.with(VecDeque::is_empty) && canceled.read().is_none()>
             <p class="soft">"Nothing has happened since this was opened."</p>
         </Show>
         <ol class="feed" aria-label="Events">

@@ -2,7 +2,8 @@
 
 use api::kv::{PutRequest, RangeRequest};
 use api::report::Role;
-use api::session::Response;
+use api::session::{Request, Response};
+use api::{Code, Error};
 use leptos::prelude::*;
 
 use super::context::{connection, page};
@@ -12,6 +13,7 @@ use crate::rules::card::State;
 use crate::rules::first_steps::Step;
 
 const POLL_INTERVAL_MS: u32 = 20;
+const RETRY_INTERVAL_MS: u32 = 500;
 
 /// Shows one task at a time: put a key, crash the leader, restart it.
 #[component]
@@ -21,7 +23,8 @@ pub(super) fn FirstSteps(step: RwSignal<Step>) -> impl IntoView {
     let put = move |event: web_sys::SubmitEvent| {
         event.prevent_default();
         connection.spawn(async move {
-            step.try_set(put(page, connection, key.get_untracked(), value.get_untracked()).await);
+            let (key, value) = (key.get_untracked(), value.get_untracked());
+            step.try_set(put(page, connection, key, value, step).await);
         });
     };
     let crash = move |_| {
@@ -40,7 +43,7 @@ pub(super) fn FirstSteps(step: RwSignal<Step>) -> impl IntoView {
             <button type="button" class="primary" on:click=crash>"Crash the leader"</button>
         }
         .into_any(),
-        Step::Joining | Step::Electing => ().into_any(),
+        Step::Waiting | Step::Joining | Step::Electing => ().into_any(),
         Step::Done => view! {
             <a class="button primary" href="#/learn">"To the lessons"</a>
             <button type="button" on:click=move |_| step.set(Step::Put)>"Once more"</button>
@@ -68,10 +71,16 @@ pub(super) fn FirstSteps(step: RwSignal<Step>) -> impl IntoView {
     }
 }
 
-async fn put(page: Page, connection: Connection, key: String, value: String) -> Step {
+async fn put(
+    page: Page,
+    connection: Connection,
+    key: String,
+    value: String,
+    step: RwSignal<Step>,
+) -> Step {
     let request =
         PutRequest { key: key.clone().into(), value: value.into(), ..PutRequest::default() };
-    match connection.request(&request.into()).await.result {
+    match request_patiently(page, connection, &request.into(), step).await {
         Ok(_) => Step::Stored { key, in_memory: untrack(|| page.roster.in_memory()).is_some() },
         Err(error) => Step::Failed(format!("Not put: {}", error.text())),
     }
@@ -117,13 +126,35 @@ async fn crash_leader(page: Page, connection: Connection, key: String, step: RwS
     }
     let ms = (time::now_ms() - crashed_ms) as u64;
     let range = RangeRequest { key: key.clone().into(), ..RangeRequest::default() };
-    let value = match connection.request(&range.into()).await.result {
+    let value = match request_patiently(page, connection, &range.into(), step).await {
         Ok(Response::Range(range)) => {
             range.kvs.first().map(|pair| String::from_utf8_lossy(&pair.value).into_owned())
         }
-        _ => None,
+        Ok(_) => None,
+        Err(error) => return step.set(Step::Failed(format!("Not read: {}", error.text()))),
     };
     step.try_set(Step::Survived { ms, key, value, crashed });
+}
+
+/// Repeats a request while members start or a majority runs: then it has failed only because the
+/// device is slow.
+async fn request_patiently(
+    page: Page,
+    connection: Connection,
+    request: &Request,
+    step: RwSignal<Step>,
+) -> Result<Response, Error> {
+    let is_starting = |name: &String| page.roster.card(name).state == State::Waiting;
+    let can_answer = || page.roster.quorum().holds() || page.roster.names().iter().any(is_starting);
+    loop {
+        match connection.request(request).await.result {
+            Err(error) if error.code() == Code::Unavailable && untrack(can_answer) => {
+                step.try_set(Step::Waiting);
+                time::sleep(RETRY_INTERVAL_MS).await;
+            }
+            result => return result,
+        }
+    }
 }
 
 /// Polls until `condition` holds, however slow the device is. Returns false once it cannot come

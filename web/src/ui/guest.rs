@@ -49,10 +49,7 @@ pub(super) fn Welcome() -> impl IntoView {
     let card = Memo::new(move |_| page.roster.card(&member));
     let is_refused = move || card.read().state == State::Refused;
     let text = move || match card.read().state {
-        State::Refused => format!(
-            " You could not join. {} Ask for a new link.",
-            card.get().note.unwrap_or_default()
-        ),
+        State::Refused => format!(" You could not join. {}", card.get().note.unwrap_or_default()),
         State::Waiting => " Your browser is joining it.".into(),
         state if state.runs() => " Your browser runs a member of it: you read and write the same \
                                   keys as everybody there, and may leave at any time."

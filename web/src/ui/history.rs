@@ -73,7 +73,9 @@ pub(super) fn KeyHistory(read_only: bool) -> impl IntoView {
             </For>
         </ol>
         <p class="soft">{move || history.end_reason.get()}</p>
-        <Show when=move || history.end_reason.with(Option::is_none) && !history.versions.read().is_empty()>
+        <Show when=move || {
+            history.end_reason.read().is_none() && !history.versions.read().is_empty()
+        }>
             <button type="button" class="more" on:click=move |_| history.read_older(false)>
                 "Older versions"
             </button>

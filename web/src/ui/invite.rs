@@ -8,6 +8,7 @@ use super::context::{connection, page};
 use crate::browser::script::{self, CONSOLE};
 use crate::browser::{clipboard, js, time, visit};
 use crate::page::{InvitationOptions, Membership, OpenInvitation};
+use crate::rules::source::Source;
 
 const HOUR: i64 = 3600;
 const DAY: i64 = 24 * HOUR;
@@ -76,6 +77,10 @@ pub(super) fn Invite() -> impl IntoView {
                 guest: it has all data, reads and writes, and nothing stops when it leaves. If \
                 the cluster has users, a guest is trusted like root: it holds all values, password \
                 hashes and tokens. "
+                {(page().source != Source::UntrustedHub).then_some(
+                    "Without users, whoever reaches this page reads and writes even without a \
+                     link. ",
+                )}
                 {visit::is_local()
                     .then_some(
                         "This page is at an address of this machine: others need one that they can \

@@ -71,17 +71,7 @@ pub(super) fn KeysPanel(
         }
     });
     on_cleanup(move || on_slash.remove());
-    // Drop the undo history when the cluster changes, so that keys are not restored into another
-    // one.
-    let cluster = Memo::new(move |_| connection.cluster.get());
-    Effect::new(move |before: Option<_>| {
-        let now = cluster.get();
-        if before.flatten().is_some_and(|before| now != Some(before)) {
-            deleted.dismiss();
-            bulk_undo.remember(None);
-        }
-        now
-    });
+    connection.on_replaced(move || deleted.dismiss());
     let count = Memo::new(move |_| keys.table.with(KeyTable::count));
     view! {
         <section class="panel keys" class:read-only=read_only>

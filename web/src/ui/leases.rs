@@ -76,7 +76,8 @@ fn LeaseItem(lease: Lease, leases: Leases) -> impl IntoView {
             <span class="mono">{format!("{id:x}")}</span>
             <progress max=granted.to_string() value=move || left.get().to_string()></progress>
             <span class="number">{move || format!("{} of {granted} s", left.get())}</span>
-            <ConfirmButton name="Revoke" question is_quiet=true confirmed=move || leases.revoke(id)/>
+            <ConfirmButton name="Revoke" question is_quiet=true
+                confirmed=move || leases.revoke(id)/>
             <span class="its-keys">
                 {keys.into_iter().take(LISTED_KEYS).map(key).collect_view()}
                 {(more > 0).then(|| format!("and {more} more"))}

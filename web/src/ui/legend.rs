@@ -43,7 +43,11 @@ pub(super) fn Legend(topic: Signal<Topic>) -> impl IntoView {
             </li>
         }
     };
-    view! { <ul class="shapes legend" aria-label="Legend">{MESSAGES.map(message)} {STAGES.map(stage)}</ul> }
+    view! {
+        <ul class="shapes legend" aria-label="Legend">
+            {MESSAGES.map(message)} {STAGES.map(stage)}
+        </ul>
+    }
 }
 
 /// The `data-kind` of a message, and its SVG path around (0, 0).

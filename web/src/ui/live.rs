@@ -69,8 +69,7 @@ impl Live {
             let (card, report) = (self.page.roster.card(&name), self.page.roster.report(&name));
             let member =
                 live::member(&name, &card, report.as_ref(), frozen.contains(&name), before);
-            let role = match (self.page.roster.is_observer(&name), self.page.roster.is_guest(&name))
-            {
+            let role = match (!self.page.roster.is_voter(&name), self.page.roster.is_guest(&name)) {
                 (true, true) => Role::Guest,
                 (true, false) => Role::Learner,
                 (false, _) if matches!(member.role, Role::Guest | Role::Learner) => Role::Follower,

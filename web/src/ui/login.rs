@@ -16,7 +16,8 @@ pub(super) fn PerLogin(connection: Connection, children: ChildrenFn) -> impl Int
         children()
     };
     // Unlike a closure, a keyed list does not reuse the old elements.
-    view! { <For each=move || [connection.login.number.get()] key=|number| *number children=of_login/> }
+    let each = move || [connection.login.number.get()];
+    view! { <For each key=|number| *number children=of_login/> }
 }
 
 #[component]

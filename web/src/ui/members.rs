@@ -75,7 +75,8 @@ pub(super) fn ClusterBar() -> impl IntoView {
 pub(super) fn Members(live: Live, has_lesson: Signal<bool>) -> impl IntoView {
     let page = page();
     let quorum = Memo::new(move |_| page.roster.quorum());
-    // The counters and the legends are for who has asked for them, is in a lesson, or operates servers.
+    // The counters and the legends are for who has asked for them, is in a lesson, or operates
+    // servers.
     let chosen = storage::get_local(DETAILS_STORAGE_KEY).map(|chosen| chosen == "true");
     let wants_details = RwSignal::new(chosen.unwrap_or(page.source == Source::Server));
     let has_details = Memo::new(move |_| wants_details.get() || has_lesson.get());
@@ -114,12 +115,16 @@ pub(super) fn Members(live: Live, has_lesson: Signal<bool>) -> impl IntoView {
                     <p class="counters">
                         <button type="button" hidden=has_lesson on:click=toggle
                             aria-expanded=move || wants_details.get().to_string()>
-                            {move || if wants_details.get() { "Hide" } else { "Show" }} " the counters"
+                            {move || if wants_details.get() { "Hide" } else { "Show" }}
+                            " the counters"
                         </button>
                         <span hidden=move || !has_details.get()>
-                            {term("term", "Term")} " counts elections. " {term("committed", "Commit")}
-                            " is the last entry that a majority has, and " {term("applied", "Applied")}
-                            " the last one in the store, whose changes " {term("revision", "Revision")}
+                            {term("term", "Term")} " counts elections. "
+                            {term("committed", "Commit")}
+                            " is the last entry that a majority has, and "
+                            {term("applied", "Applied")}
+                            " the last one in the store, whose changes "
+                            {term("revision", "Revision")}
                             " counts."
                         </span>
                     </p>

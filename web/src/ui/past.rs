@@ -41,7 +41,8 @@ pub(super) fn PastVersion(is_backup: bool) -> impl IntoView {
                 <p role="status">{text}</p>
                 <div class="actions">
                     <button type="button" hidden=move || old.read().is_none()
-                        on:click=move |_| old.get_untracked().into_iter().for_each(|kv| put_back.start(kv))>
+                        aria-disabled=move || put_back.progress.read().is_busy().to_string()
+                        on:click=move |_| _ = old.get_untracked().map(|kv| put_back.start(kv))>
                         "Put back into " {put_back.cluster.describe()}
                     </button>
                     <button type="button" hidden=move || !has_newer() on:click=show_newest>

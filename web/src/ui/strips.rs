@@ -8,7 +8,7 @@ use super::word::Word;
 use crate::rules::name;
 use crate::rules::scene::{Log, Member, ProcessState, Role, Scene, Stage};
 
-/// The number of entries in a strip. A narrow screen hides the first of them.
+/// The number of entries in a strip. A narrow strip hides the first of them.
 const SHOWN_ENTRIES: u64 = 6;
 
 /// The number of colours that terms take in turn.
@@ -59,7 +59,7 @@ fn row(scene: &Scene, member: &Member, label: String, window: &RangeInclusive<u6
     view! {
         <tr data-log=member.name.clone() data-last=log.last class:down=is_down>
             <th scope="row">{label}</th>
-            <td>{cells}</td>
+            <td><div class="strip">{cells}</div></td>
         </tr>
     }
     .into_any()

@@ -43,10 +43,17 @@ pub(super) fn Terminal(alone: bool) -> impl IntoView {
     let open = RwSignal::new(false);
     let input = expect_context::<TerminalInput>().0;
     // The next user gets neither this user's last command, nor the commands and files that the
-    // terminal keeps for a reload.
+    // terminal keeps for a reload. A reload ends a login, too.
+    let clear_storage = || STORAGE_KEYS.iter().for_each(|key| storage::set_session(key, None));
+    let on_leave = window_event_listener_untyped("pagehide", move |_| {
+        if page.connection.login.user.read_untracked().is_some() {
+            clear_storage();
+        }
+    });
     on_cleanup(move || {
+        on_leave.remove();
         input.set(None);
-        STORAGE_KEYS.iter().for_each(|key| storage::set_session(key, None));
+        clear_storage();
     });
     let backup = use_context::<OpenedBackup>();
     let target = move || {

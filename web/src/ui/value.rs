@@ -1,6 +1,6 @@
 //! The value of the open key: in its readable form, and the ways to take it along.
 
-use api::Bytes;
+use api::kv::KeyValue;
 use leptos::prelude::*;
 
 use crate::browser::clipboard;
@@ -13,17 +13,12 @@ use crate::rules::{bytes, decoded};
 /// The key and the value in the editor's fields, and the value's readable form.
 #[derive(Clone, Copy)]
 pub(super) struct Value {
-    pair: Memo<Option<(Bytes, Bytes)>>,
+    stored: Memo<Option<KeyValue>>,
     pub(super) decoded: Memo<Option<String>>,
 }
 
 impl Value {
     pub(super) fn of(editor: Editor) -> Self {
-        let pair = Memo::new(move |_| {
-            let (key, value, escapes) =
-                (editor.key.get(), editor.value.get(), editor.escapes.get());
-            Draft { key, value, escapes }.pair().ok()
-        });
         // Only a stored value is decoded, so that the fields do not move while the user types.
         let stored = Memo::new(move |_| editor.shown().filter(|kv| kv.version > 0));
         let decoded = Memo::new(move |_| {
@@ -31,7 +26,7 @@ impl Value {
                 stored.get().filter(|kv| editor.key.with(|key| *key == Draft::of(kv).key))?;
             decoded::text(&stored.value)
         });
-        Self { pair, decoded }
+        Self { stored, decoded }
     }
 }
 
@@ -51,11 +46,11 @@ pub(super) fn Decoded(value: Value) -> impl IntoView {
 pub(super) fn TakeAlong(value: Value) -> impl IntoView {
     let (editor, said) = (expect_context::<Editor>(), RwSignal::new(String::new()));
     Effect::new(move |_| {
-        follow(value.pair);
+        follow(value.stored);
         said.set(String::new());
     });
     let copy = move |_| {
-        let Some((_, stored)) = value.pair.get_untracked() else { return };
+        let Some(KeyValue { value: stored, .. }) = value.stored.get_untracked() else { return };
         let plain = str::from_utf8(&stored).ok().map(String::from);
         let (text, done) = match (plain, value.decoded.get_untracked()) {
             (Some(text), _) => (text, "Copied."),
@@ -68,14 +63,13 @@ pub(super) fn TakeAlong(value: Value) -> impl IntoView {
         });
     };
     let download = move |_| {
-        let Some((key, stored)) = value.pair.get_untracked() else { return };
-        let (download, name) = (Download::new(), decoded::file_name(&key));
-        let saved = download.push_bytes(&stored).and_then(|()| download.save(&name));
+        let Some(stored) = value.stored.get_untracked() else { return };
+        let (download, name) = (Download::new(), decoded::file_name(&stored.key));
+        let saved = download.push_bytes(&stored.value).and_then(|()| download.save(&name));
         said.set(saved.err().unwrap_or_default());
     };
-    let exists = move || editor.shown().is_some_and(|kv| kv.version > 0);
     view! {
-        <div class="take-along" hidden=move || !exists()>
+        <div class="take-along" hidden=move || value.stored.read().is_none()>
             <span class="soft" role="status">{said}</span>
             <button type="button" hidden=!clipboard::is_available() on:click=copy>"Copy"</button>
             <button type="button" on:click=download>"Download"</button>
