@@ -75,7 +75,7 @@ scene('an import names what it overwrites, and its undo names the import', async
   assert.equal(await etcdctl.value('DIR'), 'before');
 });
 
-scene('a restore withdraws the undo of an import, and empties the editor', async (stage) => {
+scene('a restore withdraws an undo and a preview, and empties the editor', async (stage) => {
   const hub = await stage.hub();
   const tab = await (await stage.browser(hub)).open('/');
   await tab.leader();
@@ -87,8 +87,40 @@ scene('a restore withdraws the undo of an import, and empties the editor', async
   await press(tab, 'Put these keys');
   await tab.says('[data-deed=import]', /Undo the import/);
   await tab.edit('A');
+  await tab.page.getByRole('tab', { name: 'Delete many' }).click();
+  await press(tab, 'Preview');
+  const deleteAll = tab.page.getByRole('button', { name: 'Delete 1 key', includeHidden: true });
+  await deleteAll.waitFor();
   await tab.section('Data');
   await tab.page.getByLabel('File to restore').setInputFiles(backup);
   await press(tab, 'Restore it');
   await tab.page.getByRole('button', { name: /^Undo the import/ }).waitFor({ state: 'hidden' });
+  assert.equal(await deleteAll.count(), 0);
+});
+
+// Runs in the page: the answer to the first put is lost with its connection.
+function loseAnswer() {
+  const { send } = WebSocket.prototype;
+  WebSocket.prototype.send = function (data) {
+    send.call(this, data);
+    if (!new TextDecoder().decode(data).includes('imported')) return;
+    WebSocket.prototype.send = send;
+    this.close();
+  };
+}
+
+scene('an undo takes back a put that the import has repeated', async (stage) => {
+  const fill = (etcdctl) => etcdctl.run('put', 'A', 'before');
+  const { etcdctl, tab } = await serverWithPage(stage, fill, '/#/data');
+  const file = join(stage.dir, 'a.env');
+  await writeFile(file, 'A=imported\n');
+  await tab.page.getByLabel('overwriting existing keys').check();
+  await tab.page.getByLabel('File to import').setInputFiles(file);
+  await tab.page.evaluate(loseAnswer);
+  await press(tab, 'Put these keys');
+  await tab.says('[data-deed=import]', /1 key imported/);
+  assert.match(await etcdctl.run('get', 'A', '-w', 'json'), /"version":3/);
+  await press(tab, 'Undo the import of a.env');
+  await tab.says('[data-deed=import]', /1 key restored/);
+  assert.equal(await etcdctl.value('A'), 'before');
 });

@@ -38,15 +38,25 @@ impl BulkChange {
     }
 }
 
+/// What is known about an import, besides the revisions of its answered puts.
+#[derive(Default)]
+pub(super) struct ImportRecord {
+    /// The cluster's revision before the first put.
+    pub(super) base_revision: Option<i64>,
+    /// The number of keys, once all are put.
+    pub(super) keys: Option<u64>,
+    /// Whether the last put has failed, and may have been applied all the same.
+    pub(super) is_in_doubt: bool,
+    /// The first and the last key. The user may not be allowed to read beyond them.
+    span: Option<(Bytes, Bytes)>,
+}
+
 /// The last change, which can be undone. Copies share the same state.
 #[derive(Clone, Copy)]
 pub(crate) struct BulkUndo {
     connection: Connection,
     pub(crate) change: RwSignal<Option<BulkChange>>,
-    /// The number of keys that an import has put, if it is known.
-    pub(super) keys: StoredValue<Option<u64>>,
-    /// The first and the last key of an import. Its user may not be allowed to read beyond them.
-    span: StoredValue<Option<(Bytes, Bytes)>>,
+    pub(super) import: StoredValue<ImportRecord>,
     pub(crate) progress: RwSignal<Progress>,
 }
 
@@ -59,8 +69,8 @@ struct Counts {
 
 impl BulkUndo {
     pub(crate) fn new(connection: Connection) -> Self {
-        let (change, keys, span, progress) = <_>::default();
-        let undo = Self { connection, change, keys, span, progress };
+        let (change, import, progress) = <_>::default();
+        let undo = Self { connection, change, import, progress };
         connection.on_replaced(move || undo.remember(None));
         undo
     }
@@ -69,15 +79,14 @@ impl BulkUndo {
     pub(crate) fn remember(self, change: Option<BulkChange>) {
         // Use `try_set`, because the form may have been closed before the answer arrived.
         self.change.try_set(change);
-        self.keys.try_set_value(None);
-        self.span.try_set_value(None);
+        self.import.try_set_value(ImportRecord::default());
         self.progress.try_set(Progress::Idle);
     }
 
     /// Records the revision of an import transaction. If the transaction was a retry and found its
     /// keys already written, records their `mod_revision`s instead.
     pub(crate) fn remember_puts(self, file: String, pairs: &[Pair], answer: &TxnResponse) {
-        self.span.update_value(|span| {
+        self.import.update_value(|ImportRecord { span, .. }| {
             for (key, _) in pairs {
                 let (first, last) = span.take().unwrap_or_else(|| (key.clone(), key.clone()));
                 *span = Some((first.min(key.clone()), last.max(key.clone())));
@@ -101,17 +110,24 @@ impl BulkUndo {
     pub(crate) fn undo(self) {
         let Some(change) = self.change.get_untracked() else { return };
         let action = async move {
-            let keys = self.keys.try_update_value(Option::take).flatten();
+            let keys = self.import.try_update_value(|import| import.keys.take()).flatten();
             let mut count = self.revert(&change).await.map_err(|error| match error {
                 Error::Compacted => {
                     "The history was compacted: the previous values are lost.".to_owned()
                 }
+                Error::PermissionDenied => "It stopped: this needs the permission to read all \
+                                            keys from the first to the last of the change."
+                    .to_owned(),
                 error => format!("It stopped: {}. Undo again to continue.", error.text()),
             })?;
             // Keys that have changed since an import are not found, and so were not counted.
             count.skipped = keys.map_or(count.skipped, |keys| keys.saturating_sub(count.restored));
             self.change.set(None);
-            Ok(describe_counts(count))
+            let doubt = match self.import.with_value(|import| import.is_in_doubt) {
+                true => " The import’s last put has failed: its keys may have stayed.",
+                false => "",
+            };
+            Ok(describe_counts(count) + doubt)
         };
         self.connection.spawn(progress::run(
             self.progress,
@@ -132,10 +148,12 @@ impl BulkUndo {
                 RangeRequest { keys_only: false, ..scope.range(0) }
             }
             BulkChange::Put(_, revisions) => {
-                let (key, last) = self.span.get_value().unwrap_or_default();
+                let (key, last) =
+                    self.import.with_value(|import| import.span.clone()).unwrap_or_default();
                 RangeRequest {
                     key,
                     range_end: [&last[..], &[0]].concat().into(),
+                    keys_only: false,
                     min_mod_revision: revisions.first().copied().unwrap_or_default(),
                     max_mod_revision: revisions.last().copied().unwrap_or_default(),
                     ..Scope::default().range(0)
@@ -164,6 +182,12 @@ impl BulkUndo {
         revisions: &BTreeSet<i64>,
     ) -> Result<Vec<Step>, Error> {
         kvs.retain(|kv| revisions.contains(&kv.mod_revision));
+        // A put that was repeated may have been applied without an answer, at an unknown revision.
+        let base_revision = self.import.with_value(|import| import.base_revision);
+        let is_own = |old: &KeyValue, put: &KeyValue| {
+            let is_later = base_revision.is_some_and(|base| old.mod_revision > base);
+            revisions.contains(&old.mod_revision) || is_later && old.value == put.value
+        };
         // Each key, with the earliest of those puts that is known.
         let mut open: Vec<_> = kvs.into_iter().map(|kv| (kv.mod_revision, kv)).collect();
         let (mut steps, mut batch_size) = (Vec::new(), undo::READS_PER_TXN);
@@ -182,8 +206,7 @@ impl BulkUndo {
             for ((_, kv), answer) in open.split_off(start).into_iter().zip(answers) {
                 let ResponseOp::Range(answer) = answer else { return Err(unexpected_response()) };
                 match answer.kvs.into_iter().next() {
-                    // A resumed import has put this key twice.
-                    Some(old) if revisions.contains(&old.mod_revision) => {
+                    Some(old) if is_own(&old, &kv) => {
                         open.push((old.mod_revision, kv));
                     }
                     old => steps.push(Step::undo_put(&kv, old)),

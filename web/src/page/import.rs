@@ -260,7 +260,7 @@ impl Import {
         };
         let keys = self.read(&file, put).await?;
         self.unfinished_file.set_value(None);
-        self.undo.keys.set_value(Some(keys));
+        self.undo.import.update_value(|import| import.keys = Some(keys));
         self.cancel();
         Ok(format!("{} imported.", text::keys(keys)))
     }
@@ -302,7 +302,17 @@ impl Import {
 
     async fn put(self, file: &File, pairs: &[Pair]) -> Result<(), String> {
         let txn = import::txn(pairs, self.overwrite.get_untracked());
-        match self.request_with_retries(&Request::Txn(txn)).await? {
+        if self.undo.import.with_value(|import| import.base_revision.is_none()) {
+            let key = pairs.first().map(|(key, _)| key.clone()).unwrap_or_default();
+            let read = RangeRequest { key, count_only: true, ..RangeRequest::default() };
+            // A user who may only write is refused, and cannot undo anyway.
+            let answer = self.request_with_retries(&read.into()).await;
+            let revision = answer.ok().map(|answer| answer.header().revision);
+            self.undo.import.update_value(|import| import.base_revision = revision);
+        }
+        let answer = self.request_with_retries(&Request::Txn(txn)).await;
+        self.undo.import.update_value(|import| import.is_in_doubt = answer.is_err());
+        match answer? {
             Response::Txn(answer) => {
                 import::check_imported(pairs, &answer)?;
                 self.undo.remember_puts(file.name(), pairs, &answer);

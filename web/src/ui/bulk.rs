@@ -1,6 +1,6 @@
 //! Deletes all keys with a prefix, after showing them.
 
-use api::kv::RangeResponse;
+use api::kv::{RangeResponse, ResponseOp};
 use api::session::{Request, Response};
 use leptos::prelude::*;
 
@@ -19,6 +19,7 @@ pub(super) fn DeleteMany() -> impl IntoView {
     let prefix = RwSignal::new(keys.prefix.get_untracked());
     let preview = RwSignal::new(Preview::None);
     let result = RwSignal::new(None::<Result<String, String>>);
+    connection.on_replaced(move || preview.set(None));
     // Use `try_set`, because the form may be closed before the answer arrives.
     let show = move |text| drop(result.try_set(Some(text)));
     let load_preview = move |event: web_sys::SubmitEvent| {
@@ -51,7 +52,11 @@ pub(super) fn DeleteMany() -> impl IntoView {
                 Ok(Response::Txn(txn)) if txn.succeeded => {
                     let change = BulkChange::Deleted(prefix, txn.header.revision);
                     undo.remember(Some(change));
-                    Ok(format!("Deleted {}.", text::keys(found.count as u64)))
+                    let count = match &txn.responses[..] {
+                        [ResponseOp::DeleteRange(answer)] => answer.deleted,
+                        _ => found.count,
+                    };
+                    Ok(format!("Deleted {}.", text::keys(count as u64)))
                 }
                 Ok(_) => Err("Some of these keys have changed: preview again.".into()),
                 Err(error) => Err(format!("Delete: {}", error.text())),

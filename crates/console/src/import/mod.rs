@@ -208,5 +208,7 @@ fn decode(file: &[u8]) -> Result<String, String> {
     Ok(text.trim_start_matches('\u{feff}').into())
 }
 
+// proptest does not build for wasm.
 #[cfg(test)]
+#[cfg(not(target_arch = "wasm32"))]
 mod tests;
