@@ -48,6 +48,7 @@ scene(
     await tab.page.locator('kvorum-terminal').waitFor({ state: 'hidden' });
     assert.equal(await tab.page.inputValue('#value'), '');
   },
+  { chromium: 'the driver of Firefox sends a double click as two single ones' },
 );
 
 scene('an import names what it overwrites, and its undo names the import', async (stage) => {
