@@ -52,6 +52,11 @@ export class Tabs {
     return tabs;
   }
 
+  // Another tab may run an earlier release.
+  get takesProtobuf() {
+    return this.#cluster !== null;
+  }
+
   call(path, request, signal, token) {
     if (this.#cluster) return this.#cluster.call(path, request, signal, token);
     return new Promise((resolve, reject) => {

@@ -6,6 +6,8 @@
 //   hold(n)                                   so many more wait for something: the process lives on
 //   close()
 
+import { decode } from './decode.js';
+import { encode } from './encode.js';
 import { Code, EtcdError } from './error.js';
 import { Lease } from './lease.js';
 import { Listing, readWhole } from './list.js';
@@ -57,6 +59,11 @@ export class Client {
   }
 
   async put(key, value, options = {}) {
+    const encoded = this.#way.takesProtobuf && encode('put', [key, value, options]);
+    if (encoded) {
+      const answer = await this.#ask(encoded.path, encoded.message, options.signal, false);
+      return typedAnswer(decode('put', answer, options.bytes), options.as);
+    }
     const request = putRequest(key, value, options);
     const send = () => this.call('kv/put', request, options);
     const response = await (hasTtl(request) ? withLeases(this, request, send, options) : send());
@@ -64,9 +71,12 @@ export class Client {
   }
 
   async get(key, options = {}) {
-    const response = await this.#read('kv/range', getRequest(key, options), options);
+    const encoded = this.#way.takesProtobuf && encode('get', [key, options]);
+    const answer = encoded
+      ? decode('get', await this.#ask(encoded.path, encoded.message, options.signal, true), options.bytes)
+      : getResponse(await this.#read('kv/range', getRequest(key, options), options), options.bytes);
     // Where there are only keys there is nothing to be read.
-    return typedAnswer(getResponse(response, options.bytes), options.keysOnly ? null : options.as);
+    return typedAnswer(answer, options.keysOnly ? null : options.as);
   }
 
   list(key = '', options = {}) {
@@ -74,11 +84,21 @@ export class Client {
   }
 
   async delete(key, options = {}) {
+    const encoded = this.#way.takesProtobuf && encode('delete', [key, options]);
+    if (encoded) {
+      const answer = await this.#ask(encoded.path, encoded.message, options.signal, false);
+      return typedAnswer(decode('delete', answer, options.bytes), options.as);
+    }
     const response = await this.call('kv/deleterange', deleteRequest(key, options), options);
     return typedAnswer(deleteResponse(response, options.bytes), options.as);
   }
 
   async txn(txn, options = {}) {
+    const encoded = this.#way.takesProtobuf && encode('txn', [txn]);
+    if (encoded) {
+      const answer = await this.#ask(encoded.path, encoded.message, options.signal, onlyReads(txn));
+      return decode('txn', answer, options.bytes);
+    }
     const request = txnRequest(txn);
     const ask = onlyReads(txn) ? this.#read : this.call;
     const send = () => ask.call(this, 'kv/txn', request, options);
@@ -181,7 +201,7 @@ export class Client {
 
   /** Any call of etcd's gateway: `path` is what follows `/v3/`, both messages are in its JSON. */
   async call(path, request = {}, { signal } = {}) {
-    return this.#ask(path, request, signal, false);
+    return this.#ask(`/v3/${path}`, request, signal, false);
   }
 
   async close() {
@@ -197,7 +217,7 @@ export class Client {
 
   // What changes nothing may be asked twice.
   #read(path, request, { signal } = {}) {
-    return this.#ask(path, request, signal, true);
+    return this.#ask(`/v3/${path}`, request, signal, true);
   }
 
   async #ask(path, request, signal, again) {
@@ -208,7 +228,7 @@ export class Client {
       signal?.throwIfAborted();
       if (this.#closed) throw new EtcdError(Code.Canceled, 'this client is closed');
       try {
-        return await this.#way.call(`/v3/${path}`, request, signal);
+        return await this.#way.call(path, request, signal);
       } catch (error) {
         const may = error.unsent || (again && error.code === Code.Unavailable);
         if (!may || time.now() >= until) throw error;

@@ -54,6 +54,10 @@ class Login {
     return this.#transport.url;
   }
 
+  get takesProtobuf() {
+    return this.#transport.takesProtobuf;
+  }
+
   /** @type {Way['call']} */
   async call(path, request, signal) {
     const token = this.#token;

@@ -3,10 +3,18 @@
  */
 export interface Way {
   readonly url?: string;
+  /** Whether `call` also takes a path of gRPC with a message in protobuf, and answers in kind. */
+  readonly takesProtobuf?: boolean;
   call(path: string, request: object, signal?: AbortSignal, token?: string): Promise<any>;
   stream(path: string, request: object, heard: Heard, token?: string): { end(): unknown };
   hold(more: number): void;
   close(): Promise<void>;
+}
+
+/** A call in protobuf, with its path in gRPC. */
+export interface Encoded {
+  path: string;
+  message: Uint8Array;
 }
 
 export interface Heard {

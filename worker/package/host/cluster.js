@@ -11,6 +11,7 @@ const CALLS = 1;
 const LOST = 'etcdserver: request timed out, possibly due to connection lost';
 
 export class Cluster {
+  takesProtobuf = true;
   #members; // those that run, the leader first
   #calls = new Map(); // without an answer, by number
   #streams = new Map(); // by session
