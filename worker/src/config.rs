@@ -90,7 +90,7 @@ extern "C" {
 
     /// Whether the member may take only 32 MiB; by default false. It replaces `hostBytes`.
     #[wasm_bindgen(method, getter, js_name = lowMemory)]
-    fn low_memory(this: &Options) -> Option<bool>;
+    pub(crate) fn low_memory(this: &Options) -> Option<bool>;
 
     /// Whether the member sleeps: see [`node::Node::sleeping`]. By default false.
     #[wasm_bindgen(method, getter)]

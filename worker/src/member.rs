@@ -16,8 +16,8 @@ use crate::callers::Callers;
 use crate::config::Options;
 use crate::host::Host;
 use crate::local_client::LocalClient;
-use crate::panic;
 use crate::recipes::Recipes;
+use crate::{heap, panic};
 
 /// The rows per step of a background job, and the steps per store transaction. Both are small, so
 /// that no call blocks the host for more than 50 ms.
@@ -58,6 +58,7 @@ pub struct Member {
     synced_batch: u64,
     finished_jobs: u32,
     torn: Option<String>,
+    has_low_memory: bool,
 }
 
 #[wasm_bindgen]
@@ -104,6 +105,7 @@ impl Member {
             synced_batch: last_batch,
             finished_jobs: 0,
             torn,
+            has_low_memory: options.low_memory() == Some(true),
         };
         member.drain(now);
         Ok(member)
@@ -158,6 +160,9 @@ impl Member {
     /// Runs the node with all inputs since the last turn, and handles its outputs.
     pub fn turn(&mut self, now: f64) {
         self.drain(now);
+        if !self.has_low_memory {
+            heap::keep_headroom();
+        }
     }
 
     /// Reports that time has passed.

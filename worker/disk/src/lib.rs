@@ -3,12 +3,16 @@
 //! The store requires files to be `Send`, and JavaScript handles are not. So the handles are kept
 //! in a thread-local table, and a file holds only an index into it.
 
+mod memory;
+
 use std::cell::RefCell;
 
 use js_sys::Reflect;
-use storage::{Directory, File, FileError, MemDirectory, MemFile};
+use storage::{Directory, File, FileError};
 use wasm_bindgen::prelude::*;
 use web_sys::{FileSystemReadWriteOptions, FileSystemSyncAccessHandle};
+
+use crate::memory::{SparseDirectory, SparseFile};
 
 #[wasm_bindgen]
 extern "C" {
@@ -41,7 +45,7 @@ enum Kind {
     /// OPFS in a browser's Worker, or a directory elsewhere.
     Files(Files),
     /// Memory, which is lost with the module.
-    Memory(MemDirectory),
+    Memory(SparseDirectory),
 }
 
 #[wasm_bindgen]
@@ -55,7 +59,7 @@ impl Disk {
     /// A directory in memory.
     #[wasm_bindgen(js_name = inMemory)]
     pub fn in_memory() -> Self {
-        Self(Kind::Memory(MemDirectory::new()))
+        Self(Kind::Memory(SparseDirectory::default()))
     }
 
     /// The host's files; `undefined` for a directory in memory.
@@ -150,7 +154,7 @@ pub enum DiskFile {
     /// A file of the host.
     Handle(HandleIndex),
     /// A file in memory.
-    Memory(MemFile),
+    Memory(SparseFile),
 }
 
 /// An index into the thread's table of handles. Dropping it closes the handle.
