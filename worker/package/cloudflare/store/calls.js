@@ -43,10 +43,14 @@ export function checkExpiry({ expires = Infinity }) {
   if (Date.now() >= expires) throw invalidToken('it has expired');
 }
 
+/** A code unit takes at most three bytes, so most texts need not be encoded. @param {string} text @param {number} bytes */
+const isLonger = (text, bytes) =>
+  3 * text.length > bytes && new TextEncoder().encode(text).length > bytes;
+
 /** @param {unknown} name @returns {asserts name is string} */
 export function checkName(name) {
   const isText = typeof name === 'string' && !/\p{Surrogate}/u.test(name);
-  if (!isText || name === '' || new TextEncoder().encode(name).length > NAME_BYTES) {
+  if (!isText || name === '' || isLonger(name, NAME_BYTES)) {
     const given = isText && name ? 'a longer one' : shown(name);
     throw new TypeError(
       `the name of a store is a text of 1 to ${NAME_BYTES} bytes, and not ${given}`,
