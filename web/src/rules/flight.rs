@@ -1,5 +1,6 @@
 //! Animates the messages between members. A real message takes less than a millisecond, so it is
-//! drawn for a longer time.
+//! drawn for a longer time. In a *flood* of messages no single one can be followed, so the marks
+//! stand still, and the page leaves the processor to its members.
 
 use std::collections::VecDeque;
 
@@ -12,6 +13,10 @@ pub const FLIGHT_MS: f64 = 550.0;
 const HEARTBEAT_INTERVAL_MS: f64 = 1100.0;
 /// The maximum number of messages that are drawn at the same time.
 const IN_FLIGHT_MAX: usize = 60;
+/// A flood is more than this many messages, heartbeats aside, within the window. It lasts for one
+/// more window.
+const FLOOD_MESSAGES: usize = 60;
+const FLOOD_WINDOW_MS: f64 = 2000.0;
 
 /// A recorded message.
 #[derive(Clone, Debug, PartialEq)]
@@ -35,6 +40,9 @@ pub struct Flights {
     /// The time of the last drawn heartbeat, by sender and receiver.
     heartbeats: Vec<(String, String, f64)>,
     reduced_motion: bool,
+    /// The times of the last messages that count for a flood, oldest first.
+    recent: VecDeque<f64>,
+    flooded_until: f64,
 }
 
 fn is_heartbeat(kind: Kind) -> bool {
@@ -50,6 +58,21 @@ impl Flights {
 
     /// Handles a recorded message. Returns false if it is not drawn.
     pub fn add(&mut self, now: f64, recorded: RecordedMessage) -> bool {
+        if !is_heartbeat(recorded.kind) {
+            self.count(now);
+        }
+        if self.is_flooded(now) {
+            let is_alike = |message: &RecordedMessage| {
+                message.from == recorded.from
+                    && message.to == recorded.to
+                    && message.kind == recorded.kind
+            };
+            if let Some((_, started, _)) = self.in_flight.iter_mut().find(|mark| is_alike(&mark.2))
+            {
+                *started = now;
+                return true;
+            }
+        }
         let is_full = self.in_flight.len() >= IN_FLIGHT_MAX;
         if is_full || (is_heartbeat(recorded.kind) && !self.is_due(now, &recorded)) {
             return false;
@@ -57,6 +80,19 @@ impl Flights {
         self.last_id += 1;
         self.in_flight.push_back((self.last_id, now, recorded));
         true
+    }
+
+    /// Whether there are too many messages to animate.
+    pub fn is_flooded(&self, now: f64) -> bool {
+        now < self.flooded_until
+    }
+
+    fn count(&mut self, now: f64) {
+        self.recent.push_back(now);
+        let oldest = (self.recent.len() > FLOOD_MESSAGES).then(|| self.recent.pop_front());
+        if oldest.flatten().is_some_and(|oldest| now < oldest + FLOOD_WINDOW_MS) {
+            self.flooded_until = now + FLOOD_WINDOW_MS;
+        }
     }
 
     fn is_due(&mut self, now: f64, recorded: &RecordedMessage) -> bool {
@@ -77,13 +113,14 @@ impl Flights {
     /// The current positions of the messages. Messages that have arrived are removed.
     pub fn messages(&mut self, now: f64) -> Vec<Message> {
         self.in_flight.retain(|(_, started, _)| now < started + FLIGHT_MS);
+        let is_still = self.reduced_motion || self.is_flooded(now);
         let progress = |started: f64| ((now - started) / FLIGHT_MS).clamp(0.0, 1.0);
         let message = |(id, started, recorded): &(u64, f64, RecordedMessage)| Message {
             id: *id,
             from: recorded.from.clone(),
             to: recorded.to.clone(),
             kind: recorded.kind,
-            progress: if self.reduced_motion { 0.5 } else { progress(*started) },
+            progress: if is_still { 0.5 } else { progress(*started) },
         };
         self.in_flight.iter().map(message).collect()
     }
@@ -112,8 +149,26 @@ mod tests {
         assert!(flights.add(0.0, recorded(Kind::Heartbeat)));
         assert!(!flights.add(100.0, recorded(Kind::Heartbeat)));
         assert!(flights.add(HEARTBEAT_INTERVAL_MS, recorded(Kind::Heartbeat)));
-        let drawn =
-            (0..2 * IN_FLIGHT_MAX).filter(|_| flights.add(1.0, recorded(Kind::Append))).count();
+        let to = |to: usize| RecordedMessage { to: to.to_string(), ..recorded(Kind::Append) };
+        let drawn = (0..2 * IN_FLIGHT_MAX).filter(|number| flights.add(1.0, to(*number))).count();
         assert_eq!(drawn, IN_FLIGHT_MAX - 2);
+    }
+
+    #[test]
+    fn a_flood_is_one_still_mark_on_each_path_until_it_ends() {
+        let mut flights = Flights::default();
+        let mut send = |times: std::ops::Range<u32>, step| {
+            for now in times.clone().step_by(step) {
+                flights.add(now.into(), recorded(Kind::Append));
+                flights.messages(now.into());
+            }
+            let marks = flights.messages(times.end.into());
+            marks.iter().map(|mark| (mark.id, mark.progress)).collect::<Vec<_>>()
+        };
+        assert_eq!(send(0..5000, 100).len(), 5);
+        let flood = send(5000..8000, 10);
+        assert!(matches!(flood[..], [(_, 0.5)]), "{flood:?}");
+        assert_eq!(send(8000..9000, 10), flood);
+        assert_eq!(send(9000..15_000, 100).len(), 5);
     }
 }

@@ -1,6 +1,8 @@
 //! The live diagram of this page's cluster, and the actions on its members and on the links
 //! (connections) between them.
 
+use std::time::Duration;
+
 use leptos::prelude::*;
 
 use super::context::page;
@@ -17,6 +19,8 @@ use crate::rules::scene::{FaultKind, Member, Message, Role, Scene};
 /// The delay before an election's replay is offered. Workers report its last messages only after
 /// the new leader is known.
 const REPLAY_DELAY_MS: u32 = 400;
+/// The time between two frames during a flood of messages.
+const FLOOD_FRAME: Duration = Duration::from_millis(400);
 
 /// The state of the diagram, and its recording. Copies share the same state.
 #[derive(Clone, Copy)]
@@ -24,6 +28,8 @@ pub(super) struct Live {
     page: Page,
     /// The current state of the cluster, without messages.
     pub(super) static_scene: RwSignal<Scene>,
+    /// The newest state of the members, if it waits for the next frame.
+    undrawn: StoredValue<Option<Vec<Member>>>,
     in_flight: RwSignal<Vec<Message>>,
     flights: StoredValue<Flights>,
     recorder: StoredValue<Recorder>,
@@ -41,6 +47,7 @@ impl Live {
         let live = Self {
             page,
             static_scene: RwSignal::default(),
+            undrawn: StoredValue::default(),
             in_flight: RwSignal::default(),
             flights: StoredValue::new(Flights::new(visit::prefers_reduced_motion())),
             recorder: StoredValue::default(),
@@ -83,13 +90,18 @@ impl Live {
     fn changed(self, members: Vec<Member>) {
         let elected =
             self.recorder.try_update_value(|r| r.record_members(time::epoch_ms(), &members));
-        self.static_scene.update(|scene| scene.members = members);
+        self.undrawn.set_value(Some(members));
+        if self.is_flooded() {
+            self.animate();
+        } else {
+            self.draw_members();
+        }
         if elected == Some(true) {
             let offer = move || {
                 let election = self.recorder.with_value(Recorder::election);
                 self.election.set(election);
             };
-            set_timeout(offer, std::time::Duration::from_millis(REPLAY_DELAY_MS.into()));
+            set_timeout(offer, Duration::from_millis(REPLAY_DELAY_MS.into()));
         }
     }
 
@@ -107,16 +119,31 @@ impl Live {
         }
     }
 
+    fn is_flooded(self) -> bool {
+        self.flights.with_value(|flights| flights.is_flooded(time::epoch_ms()))
+    }
+
     /// Draws frames while something moves.
     fn animate(self) {
-        if !self.is_frame_requested.get_value() {
-            self.is_frame_requested.set_value(true);
-            request_animation_frame(move || self.draw());
+        if self.is_frame_requested.get_value() {
+            return;
+        }
+        self.is_frame_requested.set_value(true);
+        match self.is_flooded() && self.replay.with_untracked(Option::is_none) {
+            true => set_timeout(move || self.draw(), FLOOD_FRAME),
+            false => request_animation_frame(move || self.draw()),
+        }
+    }
+
+    fn draw_members(self) {
+        if let Some(members) = self.undrawn.try_update_value(Option::take).flatten() {
+            self.static_scene.update(|scene| scene.members = members);
         }
     }
 
     fn draw(self) {
         self.is_frame_requested.set_value(false);
+        self.draw_members();
         let now = time::epoch_ms();
         let in_flight = self.flights.try_update_value(|flights| flights.messages(now));
         let in_flight = in_flight.unwrap_or_default();
