@@ -140,3 +140,17 @@ for (const threads of [false, true]) {
     assert.equal((await etcd.get('inner')).kvs[0].version, 100);
   });
 }
+
+test("a type's encoder runs once for each value, whichever way the call goes", async (t) => {
+  const etcd = await open(t);
+  let count = 0;
+  const as = { encode: () => `${(count += 1)}` };
+  const asBuffer = { encode: () => new TextEncoder().encode(as.encode()).slice().buffer };
+  await etcd.put('a', 0, { as: asBuffer });
+  await etcd.txn({ then: [{ put: ['b', 0, { as }] }, { put: ['x', '', { ttl: 60 }] }] });
+  await etcd.txn({ then: [{ put: ['c', 0, { as }] }, { put: ['d', 0, { as: asBuffer }] }] });
+  await etcd.put('e', 0, { as, ttl: 60 });
+  await assert.rejects(etcd.put('f', 0, { as: { encode: () => (count += 1) } }), TypeError);
+  const { kvs } = await etcd.get('a', { rangeEnd: 'x' });
+  assert.deepEqual([kvs.map(({ value }) => value).join(), count], ['1,2,3,4,5', 6]);
+});

@@ -3,7 +3,7 @@
 // Only arguments of the usual types are encoded. For all others each function returns undefined, and
 // the call goes as JSON (messages.js). So there is one place that converts or refuses odd arguments.
 
-import { endOfPrefix } from './bytes.js';
+import { endOfPrefix, toBytes } from './bytes.js';
 import { Writer } from './wire.js';
 
 /** @typedef {import('./way.js').Encoded} Encoded */
@@ -37,15 +37,41 @@ const PATHS = {
  * @returns {Encoded | undefined}
  */
 export function encode(name, args) {
-  const writer = new Writer();
-  const isUsual = name === 'txn' ? txn(writer, args[0], 1) : simple(writer, name, args);
-  const message = writer.finish();
-  return isUsual ? { path: PATHS[name], message } : undefined;
+  // A caller's encoder must run only once. So in a transaction, encoders wait for a second pass, when
+  // all arguments are known to be usual.
+  for (let runsEncoders = name !== 'txn'; ; runsEncoders = true) {
+    const writer = new RequestWriter(runsEncoders);
+    const isUsual = name === 'txn' ? txn(writer, args[0], 1) : simple(writer, name, args);
+    const message = writer.finish();
+    if (!isUsual) return undefined;
+    if (!writer.lacksValues) return { path: PATHS[name], message };
+  }
+}
+
+class RequestWriter extends Writer {
+  #runsEncoders;
+  lacksValues = false;
+
+  /** @param {boolean} runsEncoders */
+  constructor(runsEncoders) {
+    super();
+    this.#runsEncoders = runsEncoders;
+  }
+
+  /** @param {number} field @param {import('../index.js').ValueType<unknown>} type @param {unknown} value */
+  typed(field, type, value) {
+    if (this.#runsEncoders) {
+      const encoded = type.encode(value);
+      this.bytes(field, typeof encoded === 'string' ? encoded : toBytes(encoded));
+    } else {
+      this.lacksValues = true;
+    }
+  }
 }
 
 // Each of the following functions writes fields, and returns whether its arguments were usual.
 
-/** @param {Writer} writer @param {string} name @param {any[]} args */
+/** @param {RequestWriter} writer @param {string} name @param {any[]} args */
 function simple(writer, name, args) {
   const given = args[name === 'put' ? 2 : 1];
   const options = given === undefined ? {} : given;
@@ -55,21 +81,22 @@ function simple(writer, name, args) {
   return range(writer, 1, 2, args[0], options) && flag(writer, 3, options.prevKv);
 }
 
-/** @param {Writer} writer @param {unknown} key @param {unknown} value @param {any} options */
+/** @param {RequestWriter} writer @param {unknown} key @param {unknown} value @param {any} options */
 function put(writer, key, value, options) {
-  const hasValue = value !== undefined || !options.ignoreValue;
-  return (
+  const isUsual =
     options.ttl === undefined &&
     data(writer, 1, key) &&
     lease(writer, 3, options.lease) &&
     flag(writer, 4, options.prevKv) &&
     flag(writer, 5, options.ignoreValue) &&
-    flag(writer, 6, options.ignoreLease) &&
-    (!hasValue || data(writer, 2, options.as ? options.as.encode(value) : value))
-  );
+    flag(writer, 6, options.ignoreLease);
+  if (!isUsual || (value === undefined && options.ignoreValue)) return isUsual;
+  if (!options.as) return data(writer, 2, value);
+  writer.typed(2, options.as, value);
+  return true;
 }
 
-/** @param {Writer} writer @param {unknown} key @param {any} options */
+/** @param {RequestWriter} writer @param {unknown} key @param {any} options */
 const get = (writer, key, options) =>
   range(writer, 1, 2, key, options) &&
   integer(writer, 3, options.limit) &&
@@ -84,7 +111,7 @@ const get = (writer, key, options) =>
   integer(writer, 12, options.minCreateRevision) &&
   integer(writer, 13, options.maxCreateRevision);
 
-/** @param {Writer} writer @param {any} parts @param {number} depth @returns {boolean} */
+/** @param {RequestWriter} writer @param {any} parts @param {number} depth @returns {boolean} */
 function txn(writer, parts, depth) {
   if (!isObject(parts) || depth > DEPTH_MAX) return false;
   if (!Object.keys(parts).every((name) => TXN_PARTS.includes(name))) return false;
@@ -101,7 +128,7 @@ function txn(writer, parts, depth) {
   });
 }
 
-/** @param {Writer} writer @param {any} condition */
+/** @param {RequestWriter} writer @param {any} condition */
 function compare(writer, condition) {
   const [target, other] = COMPARE_TARGETS.filter((name) => condition[name] !== undefined);
   if (target === undefined || other !== undefined) return false;
@@ -114,7 +141,7 @@ function compare(writer, condition) {
   );
 }
 
-/** @param {Writer} writer @param {any} item @param {number} depth */
+/** @param {RequestWriter} writer @param {any} item @param {number} depth */
 function operation(writer, item, depth) {
   const names = Object.keys(item);
   const name = names[0];
@@ -133,7 +160,7 @@ function operation(writer, item, depth) {
 }
 
 /**
- * @param {Writer} writer
+ * @param {RequestWriter} writer
  * @param {number} keyField
  * @param {number} endField
  * @param {any} key
@@ -147,31 +174,31 @@ function range(writer, keyField, endField, key, { prefix, fromKey, rangeEnd }) {
   return rangeEnd === undefined || data(writer, endField, rangeEnd);
 }
 
-/** @param {Writer} writer @param {number} field @param {unknown} value */
+/** @param {RequestWriter} writer @param {number} field @param {unknown} value */
 function data(writer, field, value) {
   if (typeof value !== 'string' && !(value instanceof Uint8Array)) return false;
   writer.bytes(field, value);
   return true;
 }
 
-/** @param {Writer} writer @param {number} field @param {any} value */
+/** @param {RequestWriter} writer @param {number} field @param {any} value */
 function integer(writer, field, value) {
   if (!Number.isSafeInteger(value) || value < 0) return value === undefined;
   writer.integer(field, value);
   return true;
 }
 
-/** @param {Writer} writer @param {number} field @param {unknown} value */
+/** @param {RequestWriter} writer @param {number} field @param {unknown} value */
 function flag(writer, field, value) {
   if (value === true) writer.integer(field, 1);
   return value === undefined || typeof value === 'boolean';
 }
 
-/** @param {Writer} writer @param {number} field @param {unknown[]} names @param {unknown} name */
+/** @param {RequestWriter} writer @param {number} field @param {unknown[]} names @param {unknown} name */
 const choice = (writer, field, names, name) =>
   name === undefined || integer(writer, field, names.indexOf(name));
 
-/** @param {Writer} writer @param {number} field @param {any} value a lease, or its ID */
+/** @param {RequestWriter} writer @param {number} field @param {any} value a lease, or its ID */
 function lease(writer, field, value) {
   if (value === undefined) return true;
   const id = isObject(value) ? value.id : value;
