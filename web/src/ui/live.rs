@@ -90,8 +90,12 @@ impl Live {
     fn changed(self, members: Vec<Member>) {
         let elected =
             self.recorder.try_update_value(|r| r.record_members(time::epoch_ms(), &members));
+        // Only logs wait for a frame: a lesson may look for a role that lasts a moment.
+        let state = |member: &Member| (member.process_state, member.role, member.term);
+        let is_same = |scene: &Scene| scene.members.iter().map(state).eq(members.iter().map(state));
+        let may_wait = self.is_flooded() && self.static_scene.with_untracked(is_same);
         self.undrawn.set_value(Some(members));
-        if self.is_flooded() {
+        if may_wait {
             self.animate();
         } else {
             self.draw_members();
