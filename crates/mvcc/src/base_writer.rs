@@ -234,12 +234,22 @@ pub fn fill(
 ) -> Result<()> {
     for (at, bytes) in rows {
         writer.insert_row(at, &bytes)?;
-        let len = bytes.len();
-        let row = encode::read_row(at, bytes)?;
-        let version = KeyVersion::of(at, &row);
-        summary.bytes += encode::stored_bytes(len, version);
+        let (row, version) = index_entry(summary, at, bytes)?;
         writer.insert_version(&row.key, version)?;
         attach(writer, at, &row)?;
     }
     Ok(())
+}
+
+/// Decodes a row of another base for the index, and counts its bytes. Fails if it is invalid.
+pub fn index_entry(
+    summary: &mut Summary,
+    at: Revision,
+    bytes: Bytes,
+) -> Result<(KeyValue, KeyVersion)> {
+    let len = bytes.len();
+    let row = encode::read_row(at, bytes)?;
+    let version = KeyVersion::of(at, &row);
+    summary.bytes += encode::stored_bytes(len, version);
+    Ok((row, version))
 }

@@ -3,6 +3,8 @@
 //! with them) is written last, and marks it as complete. The file can also hold a *reserve*: a
 //! table of zeros that is deleted to free space when the disk is full.
 
+mod load;
+
 use std::fmt;
 use std::ops::Bound;
 use std::sync::Arc;

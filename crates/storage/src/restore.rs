@@ -14,6 +14,7 @@ use mvcc::history::{self, decode_row_key};
 use thiserror::Error;
 use wal::{Batch, Record, Recovered};
 
+use crate::IS_NATIVE;
 use crate::directory::Directory;
 use crate::file::{File as _, FileError, FileErrorKind};
 use crate::generation::{Change, Generation};
@@ -135,7 +136,10 @@ impl Restore {
             decoded.push((at, value));
         }
         let mut change = self.change()?;
-        change.writer(|writer| base_writer::fill(writer, &mut self.summary, decoded))?;
+        change.writer(|writer| match IS_NATIVE {
+            true => writer.load(&mut self.summary, decoded),
+            false => base_writer::fill(writer, &mut self.summary, decoded),
+        })?;
         if !change.is_full(self.summary.bytes - self.committed_bytes, self.cache_bytes) {
             self.change = Some(change);
             return Ok(());

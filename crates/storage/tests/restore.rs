@@ -1,5 +1,7 @@
 //! A restore that a crash or a full disk interrupts at any point leaves a directory that is new.
 
+use std::collections::BTreeMap;
+
 use api::history::HistoryRow;
 use api::kv::KeyValue;
 use api::{Bytes, Message as _};
@@ -7,7 +9,7 @@ use mvcc::Revision;
 use mvcc::history::history_row;
 use storage::{
     Crash, Directory, Fault, Faults, FaultyDirectory, Log, LogOptions, MemDirectory, Opened,
-    Record, Recovered, Restore, RestoreError, StoreWorkerOptions, begin_log,
+    Record, Recovered, Restore, RestoreError, SharedBase, StoreWorkerOptions, begin_log,
 };
 
 /// The rows fill more than one transaction.
@@ -44,8 +46,7 @@ fn with_empty_log() -> MemDirectory {
     directory
 }
 
-/// Whether the directory has the whole history. Otherwise it must have none of it.
-fn is_restored(directory: &MemDirectory) -> bool {
+fn base_of(directory: &MemDirectory) -> Option<SharedBase> {
     let options = StoreWorkerOptions {
         cache_bytes: CACHE_BYTES,
         step_rows: 1,
@@ -55,7 +56,12 @@ fn is_restored(directory: &MemDirectory) -> bool {
     };
     let generation = |log: &Recovered| Ok::<_, String>((!log.slots.is_empty()).then_some(1));
     let opened = Opened::open(directory.clone(), LogOptions::new(2, 0), options, generation);
-    let Some(base) = opened.expect("the directory opens").base else { return false };
+    opened.expect("the directory opens").base
+}
+
+/// Whether the directory has the whole history. Otherwise it must have none of it.
+fn is_restored(directory: &MemDirectory) -> bool {
+    let Some(base) = base_of(directory) else { return false };
     let summary = base.summary();
     assert_eq!((summary.revision, summary.compact_revision), (REVISIONS, 5));
     assert_eq!(summary.applied_state, "applied");
@@ -93,6 +99,55 @@ fn a_full_disk_is_named() {
         let error = restore(&directory).unwrap_err().to_string();
         assert!(error.contains("full") || error.contains("no space"), "{error}");
         assert!(!is_restored(directory.inner()));
+    }
+}
+
+/// Restores 6,000 small rows in parts. Their keys first ascend, and then jump and repeat.
+fn restore_mixed<D>(directory: &D) -> Result<Vec<KeyValue>, RestoreError>
+where
+    D: Directory + Clone,
+    D::File: Send + Sync + 'static,
+{
+    let mixed = |main: i64| {
+        let key = format!("{}", if main < 900 { main } else { main * 7919 % 2000 }).into();
+        KeyValue { key, value: vec![1; (main % 900) as usize].into(), lease: main % 2, ..pair(2) }
+    };
+    let pairs: Vec<_> =
+        (2..6002).map(|main| KeyValue { mod_revision: main, ..mixed(main) }).collect();
+    let log = Log::open(directory.clone(), LogOptions::new(1, 0))?;
+    let mut store = Restore::begin(directory, CACHE_BYTES / 16)?;
+    for part in pairs.chunks(700) {
+        let rows = part.iter().map(|pair| history_row(Revision::first(pair.mod_revision), pair));
+        store.add(rows.map(|row| (row.key, row.value)))?;
+    }
+    store.finish(0, vec![(1, 60)], Bytes::new())?;
+    begin_log(log, vec![Record::Set { slot: 1, value: "generation 1".into() }])?;
+    Ok(pairs)
+}
+
+#[test]
+fn the_index_has_every_version_whatever_the_order_of_keys() {
+    let directory = MemDirectory::new();
+    let pairs = restore_mixed(&directory).unwrap();
+    let base = base_of(&directory).expect("a store");
+    let rows = base.rows(Revision::first(0)).map(|row| KeyValue::decode(row.unwrap().1).unwrap());
+    assert!(rows.eq(pairs.iter().cloned()));
+    let mut revisions = BTreeMap::<_, Vec<_>>::new();
+    pairs.iter().for_each(|pair| revisions.entry(&pair.key).or_default().push(pair.mod_revision));
+    for (key, expected) in revisions {
+        let found = base.versions(key, Revision::first(0)).map(|version| version.unwrap().at.main);
+        assert_eq!(found.collect::<Vec<_>>(), expected, "{key:?}");
+    }
+}
+
+#[test]
+fn a_disk_that_fills_within_a_part_is_named() {
+    for capacity in (1..12).map(|step| step * 250_000) {
+        let faults = Faults { capacity: Some(capacity), ..Faults::default() };
+        let directory = FaultyDirectory::new(MemDirectory::new(), faults);
+        let error = restore_mixed(&directory).unwrap_err().to_string();
+        assert!(error.contains("full") || error.contains("no space"), "{capacity}: {error}");
+        assert!(base_of(directory.inner()).is_none());
     }
 }
 
