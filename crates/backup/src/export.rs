@@ -2,8 +2,8 @@
 
 use api::history::{GrantedLease, HistoryPartRequest, HistoryPartResponse, StoredAuth};
 use api::{ETCD_CLUSTER_VERSION, Error, Message, Result};
-use sha2::{Digest, Sha256};
 
+use crate::hash::FileHash;
 use crate::pages::{Pages, Tree};
 use crate::{
     ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, KEY, LEASE, MEMBERS, META, ROLES,
@@ -29,7 +29,7 @@ pub struct Export {
     /// The id of the last page, which is the root; `None` during the first pass.
     root_page: Option<u64>,
     file: File,
-    hash: Sha256,
+    hash: FileHash,
 }
 
 struct File {
@@ -54,7 +54,7 @@ impl Export {
             auth: StoredAuth::default(),
             root_page: None,
             file: File::new(0),
-            hash: Sha256::new(),
+            hash: FileHash::default(),
         }
     }
 
@@ -97,7 +97,7 @@ impl Export {
             return Ok(Vec::new());
         }
         self.hash.update(&bytes);
-        Ok([&bytes, &*self.hash.finalize_reset()].concat())
+        Ok([bytes, std::mem::take(&mut self.hash).finish()].concat())
     }
 
     fn drain_output(&mut self) -> Vec<u8> {
@@ -106,7 +106,7 @@ impl Export {
             out.clear();
             return Vec::new();
         }
-        self.hash.update(&out);
+        self.hash.update(out);
         // The next part has about the same size.
         let next = Vec::with_capacity(out.len() + out.len() / 8);
         std::mem::replace(out, next)

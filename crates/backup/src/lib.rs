@@ -11,6 +11,7 @@
 
 mod catalog;
 mod export;
+mod hash;
 mod import;
 mod pages;
 mod parts;

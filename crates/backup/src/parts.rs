@@ -7,10 +7,10 @@ use std::sync::Arc;
 use api::Message as _;
 use api::history::HistoryRow;
 use api::kv::KeyValue;
-use sha2::{Digest, Sha256};
 
 use crate::KEY;
 use crate::export::HASH_BYTES;
+use crate::hash::FileHash;
 use crate::import::{Import, Invalid, Item, Pairs, Result};
 use crate::source::{BLOCK_BYTES, Source};
 
@@ -35,7 +35,7 @@ pub struct Parts {
 /// The SHA-256 of the beginning of a file.
 struct Checksum {
     source: Arc<dyn Source>,
-    hash: Sha256,
+    hash: FileHash,
     hashed: u64,
 }
 
@@ -58,7 +58,8 @@ impl Import {
     /// has one.
     #[must_use]
     pub fn parts(&self, verify: bool) -> Parts {
-        let checksum = Checksum { source: self.source.clone(), hash: Sha256::new(), hashed: 0 };
+        let checksum =
+            Checksum { source: self.source.clone(), hash: FileHash::default(), hashed: 0 };
         Parts {
             pairs: Some(self.bucket(KEY.as_bytes())),
             checksum: (verify && self.has_hash()).then_some(checksum),
@@ -112,12 +113,12 @@ impl Parts {
         let read = |offset, count| checksum.source.read(offset, count).map_err(Invalid::Unreadable);
         while checksum.hashed < self.read.min(end) {
             let count = (end - checksum.hashed).min(BLOCK_BYTES as u64);
-            checksum.hash.update(read(checksum.hashed, count as usize)?);
+            checksum.hash.update(&read(checksum.hashed, count as usize)?);
             checksum.hashed += count;
         }
         if checksum.hashed < end {
             self.checksum = Some(checksum);
-        } else if *read(end, HASH_BYTES as usize)? != *checksum.hash.finalize() {
+        } else if *read(end, HASH_BYTES as usize)? != *checksum.hash.finish() {
             return Err(Invalid::Changed);
         }
         Ok(())

@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 
 use api::kv::KeyValue;
 use api::{Bytes, Message};
-use sha2::{Digest, Sha256};
 
 use crate::KEY;
 use crate::catalog::{Catalog, Version};
 use crate::export::HASH_BYTES;
+use crate::hash::FileHash;
 use crate::import::{Branches, Import, Invalid, Pairs, Result};
 use crate::parts::revision;
 use crate::source::BLOCK_BYTES;
@@ -54,7 +54,7 @@ pub struct Scan {
     leaf_end: u64,
     /// The bytes that were added.
     done: u64,
-    hash: Sha256,
+    hash: FileHash,
     found: Found,
 }
 
@@ -75,7 +75,7 @@ impl Scan {
                 row.and_then(|row| found.add(&row.key, row.value))?;
             }
         }
-        Ok(Self { backup, rows, leaves, leaf_end: 0, done: 0, hash: Sha256::new(), found })
+        Ok(Self { backup, rows, leaves, leaf_end: 0, done: 0, hash: FileHash::default(), found })
     }
 
     /// Adds the next bytes of the file.
@@ -116,7 +116,7 @@ impl Scan {
         }
         if backup.has_hash() {
             let stored = backup.source.read(self.done - HASH_BYTES, HASH_BYTES as usize);
-            if *stored.map_err(Invalid::Unreadable)? != *self.hash.finalize() {
+            if *stored.map_err(Invalid::Unreadable)? != *self.hash.finish() {
                 return Err(Invalid::Changed);
             }
         }

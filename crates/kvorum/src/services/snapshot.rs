@@ -1,11 +1,13 @@
-//! Streams a backup. The member reads the next part of its history while another thread turns the
-//! previous part into pages and hashes them. It reads no further ahead, however slow the client is.
+//! Streams a backup. Three steps overlap: the member reads a part of its history, another thread
+//! turns the part before it into pages and hashes them, and the one before that is sent. Nothing
+//! runs further ahead, however slow the client is.
 
 use api::Bytes;
 use api::history::{HistoryPartRequest, HistoryPartResponse};
 use backup::Export;
 use etcdpb::etcdserverpb as pb;
 use futures_util::stream::try_unfold;
+use tokio::sync::mpsc;
 use tokio::task::{JoinError, JoinHandle, spawn_blocking};
 use tonic::codegen::BoxStream;
 use tonic::metadata::MetadataMap;
@@ -19,61 +21,93 @@ const BLOB_BYTES: usize = 32 * 1024;
 /// How often a snapshot is restarted if history is compacted while it is being read.
 const RETRIES: u32 = 5;
 
+const INTERRUPTED: &str = "kvorum: the backup was interrupted";
+
 type Reading = JoinHandle<Result<HistoryPartResponse>>;
 
-struct Snapshot {
-    services: Services,
-    metadata: MetadataMap,
-    extensions: Extensions,
-    export: Export,
-    /// The read of the part that `export` needs next, if it has begun.
-    reading: Option<Reading>,
-    unsent: Bytes,
-    sent_bytes: u64,
-    retries: u32,
-}
+/// Bytes of the file, and the length of the whole file.
+type Pages = (Bytes, u64);
 
 pub(super) fn stream(
     services: Services,
     request: Request<pb::SnapshotRequest>,
 ) -> BoxStream<pb::SnapshotResponse> {
     let (metadata, extensions, _) = request.into_parts();
-    let snapshot = Snapshot {
-        services,
-        metadata,
-        extensions,
-        export: Export::new(),
-        reading: None,
-        unsent: Bytes::new(),
-        sent_bytes: 0,
-        retries: RETRIES,
-    };
-    Box::pin(try_unfold(snapshot, Snapshot::next_blob))
+    let (sender, pages) = mpsc::channel(1);
+    let (export, retries) = (Export::new(), RETRIES);
+    let exporter = Exporter { services, metadata, extensions, export, reading: None, retries };
+    tokio::spawn(exporter.run(sender));
+    let blobs = Blobs { pages, unsent: Bytes::new(), sent_bytes: 0, length: None };
+    Box::pin(try_unfold(blobs, Blobs::next))
 }
 
-impl Snapshot {
-    async fn next_blob(mut self) -> Result<Option<(pb::SnapshotResponse, Self)>> {
-        while self.unsent.is_empty() {
-            let Some(request) = self.export.next() else { return Ok(None) };
-            let reading = self.reading.take().unwrap_or_else(|| self.read(request));
-            match reading.await.map_err(interrupted)? {
-                // The store has removed compacted history during the read. No bytes were sent yet,
-                // so restart. Later removals wait for this read.
-                Err(status)
-                    if status.code() == Code::Unavailable
-                        && self.retries > 0
-                        && self.export.length().is_none() =>
-                {
-                    (self.export, self.retries) = (Export::new(), self.retries - 1);
-                }
-                part => self.add(part?).await?,
-            }
+/// Cuts the file into the messages of the stream.
+struct Blobs {
+    pages: mpsc::Receiver<Result<Pages>>,
+    unsent: Bytes,
+    sent_bytes: u64,
+    length: Option<u64>,
+}
+
+impl Blobs {
+    async fn next(mut self) -> Result<Option<(pb::SnapshotResponse, Self)>> {
+        if self.length == Some(self.sent_bytes) {
+            return Ok(None);
+        }
+        if self.unsent.is_empty() {
+            let pages = self.pages.recv().await;
+            let (bytes, length) = pages.ok_or_else(|| Status::internal(INTERRUPTED))??;
+            (self.unsent, self.length) = (bytes, Some(length));
         }
         let blob = self.unsent.split_to(self.unsent.len().min(BLOB_BYTES));
         self.sent_bytes += blob.len() as u64;
-        let remaining_bytes = self.export.length().unwrap_or_default() - self.sent_bytes;
+        let remaining_bytes = self.length.unwrap_or_default() - self.sent_bytes;
         let version = api::ETCD_CLUSTER_VERSION.to_owned();
         Ok(Some((pb::SnapshotResponse { remaining_bytes, blob, version, ..<_>::default() }, self)))
+    }
+}
+
+/// Makes the file from the member's history.
+struct Exporter {
+    services: Services,
+    metadata: MetadataMap,
+    extensions: Extensions,
+    export: Export,
+    /// The read of the part that `export` needs next, if it has begun.
+    reading: Option<Reading>,
+    retries: u32,
+}
+
+impl Exporter {
+    /// Runs until the file is complete, a step fails, or the client has gone.
+    async fn run(mut self, sender: mpsc::Sender<Result<Pages>>) {
+        while let Some(request) = self.export.next()
+            && let Ok(permit) = sender.reserve().await
+        {
+            match self.step(request).await {
+                Ok(bytes) if bytes.is_empty() => {}
+                Ok(bytes) => permit.send(Ok((bytes, self.export.length().unwrap_or_default()))),
+                Err(status) => return permit.send(Err(status)),
+            }
+        }
+    }
+
+    /// Returns the next bytes of the file. There are none during the first pass.
+    async fn step(&mut self, request: HistoryPartRequest) -> Result<Bytes> {
+        let reading = self.reading.take().unwrap_or_else(|| self.read(request));
+        match reading.await.map_err(interrupted)? {
+            // The store has removed compacted history during the read. No bytes were sent yet, so
+            // restart. Later removals wait for this read.
+            Err(status)
+                if status.code() == Code::Unavailable
+                    && self.retries > 0
+                    && self.export.length().is_none() =>
+            {
+                (self.export, self.retries) = (Export::new(), self.retries - 1);
+                Ok(Bytes::new())
+            }
+            part => self.add(part?).await,
+        }
     }
 
     fn read(&self, request: HistoryPartRequest) -> Reading {
@@ -82,17 +116,16 @@ impl Snapshot {
         tokio::spawn(async move { Ok(services.answer(request).await?.into_inner()) })
     }
 
-    async fn add(&mut self, part: HistoryPartResponse) -> Result<()> {
+    async fn add(&mut self, part: HistoryPartResponse) -> Result<Bytes> {
         self.reading = part.next.map(|request| self.read(request));
         let mut export = std::mem::take(&mut self.export);
         let added = spawn_blocking(move || (export.take(part), export));
         let (bytes, export) = added.await.map_err(interrupted)?;
         self.export = export;
-        self.unsent = bytes.map_err(|error| etcdpb::to_status(&error))?.into();
-        Ok(())
+        Ok(bytes.map_err(|error| etcdpb::to_status(&error))?.into())
     }
 }
 
 fn interrupted(error: JoinError) -> Status {
-    Status::internal(format!("kvorum: the backup was interrupted: {error}"))
+    Status::internal(format!("{INTERRUPTED}: {error}"))
 }
