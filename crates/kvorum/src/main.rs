@@ -4,6 +4,8 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use mimalloc::MiMalloc;
+// Linking this crate replaces the slow memory functions of musl.
+use musl_mem as _;
 use storage::std_fs::StdDirectory;
 
 /// Replaces the system's allocator, which would take a fifth of a server's CPU time: a request
