@@ -64,6 +64,8 @@ pub(crate) type Modules = Vec<(&'static Module, PathBuf)>;
 pub(crate) enum Kind {
     /// Optimised for size, for releases.
     Release,
+    /// Optimised for speed, for releases of the node's module outside of the page.
+    Fast,
     /// Compiled in seconds, with cargo's development profile.
     Quick,
     /// Like [`Quick`](Self::Quick), with names and debug information.
@@ -75,18 +77,26 @@ impl Kind {
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Release => "release",
+            Self::Fast => "fast",
             Self::Quick => "quick",
             Self::Debug => "debug",
+        }
+    }
+
+    fn profile(self) -> &'static str {
+        match self {
+            Self::Release => "wasm",
+            Self::Fast => "wasm-fast",
+            Self::Quick | Self::Debug => "dev",
         }
     }
 }
 
 pub(crate) fn modules(modules: &'static [Module], kind: Kind) -> Result<Modules> {
     add_wasm_target()?;
-    let profile = if kind == Kind::Release { "wasm" } else { "dev" };
     let mut wasm = Vec::new();
     for group in groups(modules, kind) {
-        let mut args = vec!["--profile", profile, "--target", WASM];
+        let mut args = vec!["--profile", kind.profile(), "--target", WASM];
         for module in group {
             args.extend(["--package", module.package]);
         }
@@ -104,7 +114,7 @@ pub(crate) fn modules(modules: &'static [Module], kind: Kind) -> Result<Modules>
 /// Release builds have two groups, because cargo unifies features within a command. The Lab enables
 /// features of `node` for the simulator, which the node's own module must not have. So the node,
 /// its sidecar, the relay and the converter (which also needs `node`) form a separate group. The
-/// npm package and Durable Objects reuse that build.
+/// npm package and Durable Objects take the sidecar and the relay from that build.
 pub(crate) fn groups(modules: &'static [Module], kind: Kind) -> Vec<Vec<&'static Module>> {
     let is_object = |module: &Module| {
         let mut objects = OBJECT_MODULES.iter().chain([&CONVERT]);

@@ -24,6 +24,7 @@ const SITE_WORKER: &str = "site.js";
 pub(crate) fn build(kind: Kind) -> Result<PathBuf> {
     let modules = generated::modules(compile::OBJECT_MODULES, kind)?;
     generated::save(&modules)?;
+    let modules = if kind == Kind::Release { generated::with_fast_node(modules)? } else { modules };
     let sources = generated::package_with(&modules)?;
     let files = link::link(&sources, |path| path.starts_with(CLUSTER), link::file_name)?;
     let (project, dir) = (root::path(PROJECT), root::target().join("edge"));

@@ -34,6 +34,12 @@ pub(crate) fn modules(modules: &'static [Module], kind: Kind) -> Result<Files> {
     Ok(files)
 }
 
+/// Replaces the node's module by the one that is compiled for speed.
+pub(crate) fn with_fast_node(mut files: Files) -> Result<Files> {
+    files.extend(modules(&[compile::NODE_MODULE], Kind::Fast)?);
+    Ok(files)
+}
+
 /// Whether a path in the repository is that of a module or of its glue code.
 pub(crate) fn is_module(path: &str) -> bool {
     let site =

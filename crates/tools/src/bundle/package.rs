@@ -54,6 +54,7 @@ fn gzip(bytes: &[u8]) -> Result<Vec<u8>> {
 
 fn files() -> Result<Files> {
     let modules = generated::modules(compile::OBJECT_MODULES, Kind::Release)?;
+    let modules = generated::with_fast_node(modules)?;
     let is_shipped = |path: &str| !path.starts_with(generated::SITE_DIR);
     let mut files = link::link(&generated::package_with(&modules)?, is_shipped, place)?;
     files.insert("LICENSE".into(), fs::read(root::path("LICENSE"))?);
