@@ -1,5 +1,7 @@
 //! `cargo xtask dist`: builds a release for this machine's system.
 
+use std::path::{Path, PathBuf};
+
 use anyhow::Result;
 
 use crate::bundle::{dist, package};
@@ -14,7 +16,14 @@ pub(crate) fn dist() -> Result<()> {
     run::step("Step 2/4", "the npm package");
     let package = package::package()?;
     run::step("Step 3/4", "the program, with the page in it");
-    let mut cargo = build::program_with(&site);
+    let program = program(&site)?;
+    run::step("Step 4/4", "archives and checksums");
+    dist::dist(&program, &site, &package)
+}
+
+/// Builds the program as it is released, with this site in it. Returns its path.
+pub(crate) fn program(site: &Path) -> Result<PathBuf> {
+    let mut cargo = build::program_with(site);
     cargo.args(["--release", "--package", "kvorum"]);
     let target = target();
     if let Some(target) = &target {
@@ -23,9 +32,7 @@ pub(crate) fn dist() -> Result<()> {
         cargo.args(["--target", target]);
     }
     run::run(&mut cargo)?;
-    run::step("Step 4/4", "archives and checksums");
-    let program = root::target().join(target.unwrap_or_default()).join("release/kvorum");
-    dist::dist(&program, &site, &package)
+    Ok(root::target().join(target.unwrap_or_default()).join("release/kvorum"))
 }
 
 /// The compilation target. On Linux the program is linked with musl, because the C library of

@@ -6,8 +6,9 @@ use std::process::ExitCode;
 use anyhow::{Result, ensure};
 
 use super::prepare;
-use super::steps::{IN_BROWSERS, Need, logged, node_tests, test_files};
-use crate::root;
+use super::steps::{Need, logged, node_tests, test_files};
+use crate::compile::Kind;
+use crate::{build, dist, root};
 
 /// Runs the benchmarks, or the one with this name, and prints their tables.
 pub(crate) fn figures(name: Option<&str>) -> Result<ExitCode> {
@@ -16,8 +17,12 @@ pub(crate) fn figures(name: Option<&str>) -> Result<ExitCode> {
         files.retain(|file| file.ends_with(format!("{name}.test.mjs")));
         ensure!(!files.is_empty(), "there is no tests/figures/{name}.test.mjs");
     }
-    let prepared = prepare(IN_BROWSERS.iter().chain(&[Need::Edge, Need::Package]));
+    let mut prepared =
+        prepare(&[Need::Chromium, Need::Node, Need::Etcd, Need::Edge, Need::Package]);
     prepared.ensure_complete()?;
+    // Tests take a debug build of the program, which would be the slowest part behind a hub.
+    let site = build::site(Kind::Release)?;
+    prepared.env.extend([("KVORUM_BIN", dist::program(&site)?), ("KVORUM_SITE", site)]);
     let (tables, result) = logged("figures", &mut node_tests(&prepared, &files), tables);
     result?;
     print!("{tables}");
