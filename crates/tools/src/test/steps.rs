@@ -163,11 +163,10 @@ pub(crate) const STEPS: &[Step] = &[
         needs: IN_BROWSERS,
         run: |prepared| step_tests("browser", false, prepared),
     },
-    // Its build would keep `native` waiting for cargo's lock if it came first.
     Step {
         name: "wasm",
         about: "the store, the log and the node inside a browser's Worker",
-        lane: Lane::Pages,
+        lane: Lane::Servers,
         needs: &[Need::Chromium, Need::WasmRunner],
         run: wasm,
     },
@@ -201,7 +200,8 @@ fn native(prepared: &Prepared) -> (Counts, Result<()>) {
 fn wasm(prepared: &Prepared) -> (Counts, Result<()>) {
     let mut cargo = run::cargo();
     cargo.args(["test", "--no-fail-fast", "--target", compile::WASM]);
-    cargo.args(["--package", "kvorum-worker"]);
+    // The build leaves a core to the other lane.
+    cargo.args(["--package", "kvorum-worker", "--jobs", "1"]);
     cargo.env("WASM_BINDGEN_TEST_WEBDRIVER_JSON", root::path("tests/webdriver.json"));
     // Raise the timeouts (in seconds), because a debug build in a browser is slow on two busy
     // cores.
