@@ -34,6 +34,7 @@ use super::{bindgen, generated, link, manual};
 pub(crate) type Files = BTreeMap<String, Vec<u8>>;
 
 /// A file as it is served.
+#[derive(PartialEq)]
 pub(crate) struct File {
     pub(crate) bytes: Vec<u8>,
     /// The brotli-compressed bytes, if they are smaller.
@@ -221,6 +222,10 @@ fn packed(bytes: Vec<u8>, params: &BrotliEncoderParams) -> Result<File> {
 
 /// Replaces the whole site atomically, so that a hub serves either the old or the new one.
 fn write(files: &BTreeMap<String, File>, dir: &Path) -> Result<()> {
+    // An unchanged site keeps its times, or the program that embeds it would be compiled again.
+    if read(dir).is_ok_and(|existing| existing == *files) {
+        return Ok(());
+    }
     let (next, previous) = (dir.with_extension("next"), dir.with_extension("last"));
     bindgen::remove_dir(&next)?;
     bindgen::remove_dir(&previous)?;
@@ -317,6 +322,11 @@ mod tests {
         assert!(packed["a/b.js"].sent().len() < 100 && packed["c"].sent() == [1]);
         write(&packed, &dir).unwrap();
         assert_eq!(std::fs::read(dir.join("a/b.js.br")).unwrap(), packed["a/b.js"].sent());
+        let modified = || std::fs::metadata(dir.join("c")).unwrap().modified().unwrap();
+        let file = std::fs::File::open(dir.join("c")).unwrap();
+        file.set_modified(std::time::UNIX_EPOCH).unwrap();
+        write(&packed, &dir).unwrap();
+        assert_eq!(modified(), std::time::UNIX_EPOCH, "an unchanged site is not written");
         // Plant a marker in the compressed file. It must survive while the source is unchanged.
         std::fs::write(dir.join("a/b.js.br"), b"as it was").unwrap();
         assert_eq!(read(&dir).unwrap().len(), 2);
