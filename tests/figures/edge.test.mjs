@@ -45,11 +45,11 @@ scene('puts to Durable Objects', async (stage) => {
 // cost of it.
 scene('rows and messages of Durable Objects', async (stage) => {
   const workerd = stage.ends(await Workerd.start({}, {
-    'files.js': ['this.#sql = sql;', `this.#sql = { exec(...query) {
-      const cursor = sql.exec(...query);
+    'tables.js': ['this.#storage = storage;', `this.#storage = { sql: { exec(...query) {
+      const cursor = storage.sql.exec(...query);
       count.rows += cursor.rowsWritten;
       return cursor;
-    } };`],
+    } } };`],
     'links.js': ['if (frame) this', 'if (frame) count.messages += 1;\n    if (frame) this'],
     'index.js': ['', 'globalThis.count = { rows: 0, messages: 0 };\n'],
   }));

@@ -39,7 +39,7 @@ scene('puts in a browser', async (stage) => {
   const alone = async (puts) => {
     await browser.playwright.close();
     const done = await puts();
-    [page] = await browser.connectAnew();
+    page = (await browser.connectAnew()).find((tab) => tab.page.url().startsWith(hub.url));
     return done;
   };
   const session = connect(hub.url);
