@@ -507,7 +507,10 @@ export interface OpenOptions {
    * include it.
    */
   thread?: string | URL;
-  /** The quota: the size of all versions of all keys in bytes, above which writes are refused. */
+  /**
+   * The quota: the size of all versions of all keys in bytes, above which writes are refused. In
+   * memory, keep it below 500 MB: a member whose memory is full first cannot be compacted.
+   */
   quotaBytes?: number;
   /**
    * In Node: the address at which to serve etcdctl and other clients of etcd, by gRPC and JSON.
