@@ -1,5 +1,6 @@
 // The client: etcd's calls, whoever answers them. A "way" carries them in etcd's JSON: to members
-// in this process (cluster.js), or to a server's gateway (gateway.js).
+// in this process (cluster.js), or to a server's gateway (gateway.js). One that `takesProtobuf` gets
+// the usual calls for keys in protobuf instead (encode.js).
 //
 //   call(path, request, signal)               one answer
 //   stream(path, request, { hear, lost })     any number of them, until end() or lost

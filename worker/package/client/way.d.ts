@@ -1,5 +1,6 @@
 /**
- * The transport of a client, which carries calls in etcd's JSON. client.js describes its methods.
+ * The transport of a client, which carries calls in etcd's JSON, and maybe in protobuf. client.js
+ * describes its methods.
  */
 export interface Way {
   readonly url?: string;
