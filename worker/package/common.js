@@ -3,7 +3,7 @@
 import { accessTo } from './client/access.js';
 import { Client } from './client/client.js';
 import { Gateway } from './client/gateway.js';
-import { loggedIn } from './client/login.js';
+import { loggedIn, renewing } from './client/login.js';
 
 export { Clock } from './host/clock.js';
 export { Code, EtcdError } from './client/error.js';
@@ -14,6 +14,6 @@ export { json, number } from './client/values.js';
  * a `fetch` of certificates.
  */
 export function connect(urls, options = {}, secured = undefined) {
-  const { servers, login, means } = accessTo(urls, options, secured);
-  return new Client(loggedIn(new Gateway(servers, means), login));
+  const { servers, login, tokenSource, means } = accessTo(urls, options, secured);
+  return new Client(loggedIn(renewing(new Gateway(servers, means), tokenSource), login));
 }

@@ -370,7 +370,10 @@ type Given<V> = [V][V extends unknown ? 0 : never];
  * `never` in a call, which leaves `M` at its default. It is `T` where all type parameters are open:
  * in `ReturnType` and `Parameters`, and when a wrapper or a fake is compared with the method.
  */
-type IfOpen<M extends 'open', T> = { open: T }[Given<M>];
+export type IfOpen<M extends 'open', T> = { open: T }[Given<M>];
+
+/** The reverse, for functions with overloads: `T` in a call, and `never` where `M` is open. */
+type IfCalled<M extends 'open', T> = [M] extends [never] ? T : never;
 
 /** The keys of an answer: `K` in a call. */
 type Key<K, M extends 'open'> = K | IfOpen<M, string | Uint8Array>;
@@ -480,6 +483,78 @@ export interface Client extends AsyncDisposable {
   close(): Promise<void>;
 }
 
+export interface IncrementOptions extends CallOptions {
+  /** The whole number to add, which may be negative; by default 1. */
+  by?: number;
+  /** The whole seconds after which the counter is deleted, if this increment creates it. */
+  ttl?: number;
+}
+
+export interface TakeOptions<Bytes extends boolean = false, V = Shown<Bytes>>
+  extends AnswerOptions<Bytes> {
+  /** The type of the value. A value that is of another type is deleted all the same. */
+  as?: ValueType<V>;
+}
+
+export interface PresenceOptions<V = Data> {
+  /** Cancels the wait for the key. Later it has no effect: call `leave`. */
+  signal?: AbortSignal;
+  /** The type of the value. */
+  as?: ValueType<V>;
+  /** The seconds of the lease, where the key needs one; by default 15, and in a page 120. */
+  ttl?: number;
+}
+
+/** A key that lasts as long as its client. */
+export interface Presence {
+  /** Is aborted when the key is no longer kept: after `leave`, `close`, or an error that is its reason. */
+  readonly signal: AbortSignal;
+  /** Deletes the key now, unless another client keeps it, too. */
+  leave(): Promise<void>;
+}
+
+export interface ResumeOptions extends CallOptions {
+  /** Go on renewing the lease until `revoke()` or the end of this process; by default true. */
+  keepAlive?: boolean;
+}
+
+/** A lock that nobody renews. It is held for `ttl` seconds from `acquire` or the last `resumeLock`. */
+export interface Lock {
+  /** The ID of its lease, which `resumeLock` takes. */
+  readonly id: string;
+  readonly ttl: number;
+  /** Is true as long as the lock is held: `txn({ if: [lock.held], then: … })`. */
+  readonly held: Condition;
+  release(): Promise<void>;
+}
+
+/** What `open` and `connect` return: a `Client` with counters, presence, and locks that outlive it. */
+export interface ExtendedClient extends Client {
+  /**
+   * Adds to a counter in decimal text, which begins at 0, and returns the sum. It is applied at most
+   * once. A value that is no whole number fails with the code 9, and a sum beyond
+   * `Number.MAX_SAFE_INTEGER` with 11.
+   */
+  increment(key: Data, options?: IncrementOptions): Promise<number>;
+  /** Deletes a key, and returns its value to at most one caller; `undefined` if there is none. */
+  take<B extends boolean = false, V = Shown<B>>(
+    key: Data, options?: TakeOptions<B, V>,
+  ): Promise<Given<V> | undefined>;
+  /**
+   * Puts a key that lasts as long as this client, and puts it again whenever it is lost. It keeps the
+   * process alive. Resolves when the key is there.
+   */
+  present<V>(key: Data, value: V, options: PresenceOptions<V> & { as: ValueType<V> }): Promise<Presence>;
+  present(key: Data, value: Data, options?: PresenceOptions): Promise<Presence>;
+  /** Takes up a lease by its ID, and renews it. One that has ended fails with the code 5. */
+  resumeLease(id: string, options?: ResumeOptions): Promise<Lease>;
+  /** Waits for a lock, in one queue with `lock`, and leaves it to the caller to release it. */
+  acquire(name: string, options?: QueueOptions): Promise<Lock>;
+  /** Takes up a lock by its ID, and renews it once. One that is not held fails with the code 5. */
+  resumeLock(name: string, id: string, options?: CallOptions): Promise<Lock>;
+  namespace(prefix: Data): ExtendedClient;
+}
+
 export interface OpenOptions {
   /** The number of members, from 1 to 9; by default 1. */
   members?: number;
@@ -574,16 +649,32 @@ export interface ConnectOptions {
   key?: string | Uint8Array;
 }
 
+/** Returns a token. It is called before the first request, and again whenever a token is refused. */
+export type TokenSource = () => string | PromiseLike<string>;
+
+export interface ExtendedConnectOptions<Source = TokenSource> extends Omit<ConnectOptions, 'token'> {
+  /** A token that is sent as `Authorization: Bearer TOKEN`, or a function that returns one. */
+  token?: string | Source;
+}
+
+// With `M`, a replacement of these functions may still return a plain `Client`.
+
 /** Starts a cluster in this process. Resolves when it accepts writes. */
-export function open(options?: OpenOptions): Promise<Client>;
+export function open<M extends 'open' = never>(
+  options?: OpenOptions,
+): Promise<ExtendedClient | IfOpen<M, Client>>;
 
 /**
  * Returns a client for a server, which can also be etcd itself: `connect('http://127.0.0.1:2379')`.
  * If there are several addresses, they must belong to one cluster, and the client uses one that it
  * can reach.
  */
-export function connect(urls: string | string[]): Client;
-export function connect(urls: string | string[], options?: ConnectOptions): Client;
+export function connect<M extends 'open' = never>(
+  urls: string | string[],
+): ExtendedClient | IfOpen<M, Client>;
+export function connect<M extends 'open' = never>(
+  urls: string | string[], options?: ExtendedConnectOptions<IfCalled<M, TokenSource>>,
+): ExtendedClient | IfOpen<M, Client>;
 
 /** A clock that advances only on request. */
 export class Clock {

@@ -1,6 +1,6 @@
 /// <reference lib="esnext.disposable" />
 
-import type { Client, Clock, Data, Lease, OpenOptions } from './index.js';
+import type { Client, Clock, Data, ExtendedClient, IfOpen, Lease, OpenOptions } from './index.js';
 
 export { Clock } from './index.js';
 
@@ -109,5 +109,19 @@ export interface TestCluster extends AsyncDisposable {
   close(): Promise<void>;
 }
 
+export interface ExtendedTestMember extends TestMember {
+  readonly client: ExtendedClient;
+}
+
+/** What `cluster` returns: a `TestCluster` whose clients are extended. */
+export interface ExtendedTestCluster extends TestCluster {
+  readonly client: ExtendedClient;
+  readonly members: readonly ExtendedTestMember[];
+  connect(options?: TestClientOptions): ExtendedClient;
+  member(member: MemberName): Promise<ExtendedTestMember>;
+}
+
 /** Starts a cluster for a test. Resolves when all members serve. */
-export function cluster(options?: ClusterOptions): Promise<TestCluster>;
+export function cluster<M extends 'open' = never>(
+  options?: ClusterOptions,
+): Promise<ExtendedTestCluster | IfOpen<M, TestCluster>>;

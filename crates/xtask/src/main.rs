@@ -26,7 +26,7 @@ It installs what is missing of these:
   with apt-get, if it is root    Chromium and its driver, Firefox, WebKitGTK's driver, Xvfb,
                                  Node.js, npm, Go (otherwise it says how to install them)
   with rustup                    the target wasm32-unknown-unknown
-  with npm, in the repository    Playwright, Deno, workerd and other packages for the tests
+  with npm, in the repository    Playwright, Deno, Bun, workerd and other packages for the tests
   with Go, in target             etcd and its tests (the sources go to Go's module cache)
 `--list` shows the steps; `--only STEP` runs one, and installs only what that needs.
 ";

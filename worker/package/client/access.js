@@ -3,7 +3,7 @@
 
 import { checkOptions } from './options.js';
 
-/** @typedef {import('../index.js').ConnectOptions} ConnectOptions */
+/** @typedef {import('../index.js').ExtendedConnectOptions} ConnectOptions */
 /** @typedef {{ ca?: any, cert?: any, key?: any }} Certificates */
 /** @typedef {(certificates: Certificates) => typeof fetch} Secured */
 
@@ -26,7 +26,12 @@ export function accessTo(urls, optionsOrIndex, secured) {
   return {
     servers: addresses.map(withoutLogin),
     login: loginOf(addresses, options),
-    means: { token, headers, fetch: fetchOf(addresses, options, secured) },
+    tokenSource: typeof token === 'function' ? token : undefined,
+    means: {
+      token: typeof token === 'function' ? undefined : token,
+      headers,
+      fetch: fetchOf(addresses, options, secured),
+    },
   };
 }
 

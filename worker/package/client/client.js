@@ -7,6 +7,7 @@
 //   hold(n)                                   so many more wait for something: the process lives on
 //   close()
 
+import { increment } from './counter.js';
 import { decode } from './decode.js';
 import { encode } from './encode.js';
 import { Code, EtcdError } from './error.js';
@@ -20,10 +21,14 @@ import {
 import { Namespace } from './namespace.js';
 import { checkOptions } from './options.js';
 import { pauses, sleep } from './pauses.js';
+import { present } from './presence.js';
 import { campaign, leader, lock, observe } from './recipes.js';
+import { acquire, resumeLease, resumeLock } from './resume.js';
 import { stm } from './stm.js';
+import { take } from './take.js';
 import { REAL_TIME } from './time.js';
 import { hasTtl, withLeases } from './ttl.js';
+import { Turns } from './turns.js';
 import { typedAnswer, typedWatch } from './values.js';
 import { Watch } from './watch.js';
 
@@ -40,6 +45,7 @@ export class Client {
   #time;
   #ownsTime;
   #closed;
+  #counters = new Turns();
   #over = new AbortController();
   #ended; // aborted when this client is closed, or the one that it was made of
 
@@ -128,6 +134,19 @@ export class Client {
     return stm(this, work, options, this.#time);
   }
 
+  increment(key, options = {}) {
+    return increment(this, key, options, this.#time, this.#counters);
+  }
+
+  take(key, options = {}) {
+    return take(this, key, options);
+  }
+
+  present(key, value, options = {}) {
+    const parts = { etcd: this, way: this.#way, time: this.#time, closed: this.#ended };
+    return present(parts, key, value, options);
+  }
+
   namespace(prefix) {
     return new Client(new Namespace(this.#way, prefix), undefined, this.#time, this.#ended);
   }
@@ -139,6 +158,18 @@ export class Client {
 
   async lease(seconds, options = {}) {
     return Lease.grant(this, this.#time, seconds, options);
+  }
+
+  resumeLease(id, options = {}) {
+    return resumeLease(this, id, options, this.#time);
+  }
+
+  acquire(name, options = {}) {
+    return acquire(this, name, options, this.#time);
+  }
+
+  resumeLock(name, id, options = {}) {
+    return resumeLock(this, name, id, options, this.#time);
   }
 
   lock(name, work, options = {}) {

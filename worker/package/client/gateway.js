@@ -2,6 +2,7 @@
 // when that one cannot be reached, or has stalled.
 
 import { Code, EtcdError } from './error.js';
+import { PRESENT } from './presence.js';
 import { ALIVE, HEARTBEAT, PING, Pulse } from './pulse.js';
 import { Watchdog, isRepeatable } from './stalls.js';
 
@@ -52,6 +53,11 @@ export class Gateway {
     return this.#urls[0];
   }
 
+  /** Replaces the token of the options. */
+  useToken(token) {
+    this.#token = token;
+  }
+
   /** `token` is a user's, as etcd gave it. */
   async call(path, request, signal, token) {
     if (!this.#watchdog || !isRepeatable(path)) return this.#call(path, request, signal, token);
@@ -91,7 +97,8 @@ export class Gateway {
     const pulse = new Pulse((error) => abort(this.#lost(server, error)));
     over.signal.addEventListener('abort', () => pulse.stop());
     // A browser lets six answers of one server be under way at a time, but many sockets.
-    const protocols = globalThis.document && globalThis.WebSocket && this.#protocols(token);
+    const wantsSocket = globalThis.document || path === PRESENT;
+    const protocols = wantsSocket && globalThis.WebSocket && this.#protocols(token);
     const answers = protocols
       ? this.#listen(path, request, say, over.signal, protocols, pulse)
       : this.#lines(path, request, say, over.signal, token, pulse);
@@ -214,7 +221,10 @@ export class Gateway {
         pulse.hear();
       };
       const closed = new Error('the connection was closed');
-      socket.onclose = () => reject(this.#lost(server, closed, signal));
+      socket.onclose = () => {
+        this.#open.signal.removeEventListener('abort', close);
+        reject(this.#lost(server, closed, signal));
+      };
     });
   }
 

@@ -30,12 +30,22 @@ export class Lease {
   }
 
   static async grant(etcd, time, seconds, { keepAlive = true, id, signal } = {}) {
+    const ask = () => etcd.call('lease/grant', { TTL: seconds, ID: id }, { signal });
+    return Lease.begin(etcd, time, ask, { keepAlive, id });
+  }
+
+  /** The lease that `ask` grants or renews. */
+  static async begin(etcd, time, ask, { keepAlive, id }) {
     const sent = time.now();
-    const answer = await etcd.call('lease/grant', { TTL: seconds, ID: id }, { signal });
-    const lease = new Lease(etcd, time, answer);
+    const lease = new Lease(etcd, time, await ask());
     lease.#hasChosenId = Boolean(Number(id));
     if (keepAlive) lease.#keepAlive(sent, Math.max(0, sent + 1000 * lease.ttl / 3 - time.now()));
     return lease;
+  }
+
+  /** Ends the renewals of a lease, and leaves it to expire. */
+  static abandon(lease) {
+    lease.#lost('the lease is no longer renewed');
   }
 
   /** Aborted once the lease has ended, or may have. */

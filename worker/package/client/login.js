@@ -1,13 +1,17 @@
-// Wraps a transport (the type `Way`) and adds the user's token to each call. Clusters without users
-// need no token, so it logs in only when a call is refused for lack of a valid token.
+// Wraps a transport (the type `Way`), and gets a new token when one is refused. Clusters without users
+// need no token, so a user logs in only when a call is refused for lack of a valid token.
 //
-//   call ──► send it ──► refused ──► log in ──► send the same call again
+//   call ──► send it ──► refused ──► get a token ──► send the same call again
 //
 // A refused call had no effect, so any call can be repeated.
 
+import { abortable } from './abortable.js';
+import { bearerOf, passwordOf } from './credentials.js';
 import { Code, EtcdError } from './error.js';
+import { REAL_TIME } from './time.js';
 
 /** @typedef {import('./way.js').Way} Way */
+/** @typedef {import('./credentials.js').Credentials} Credentials */
 
 // etcd's errors for a token that has expired, is missing, or predates a change to users or roles.
 const REFUSED = [
@@ -15,9 +19,10 @@ const REFUSED = [
   'etcdserver: user name is empty',
   'etcdserver: revision of auth store is old',
 ];
-
-/** @param {string | undefined} message */
-const isRefused = (message) => REFUSED.some((refused) => message?.includes(refused));
+/** A stream ends when so many of a function's tokens in a row were refused, … */
+const REFUSED_TOKENS = 3;
+/** … for this long if one was ever accepted: the function's server may be restarting. */
+const PATIENCE_MS = 30_000;
 
 /**
  * Adds a login or a token to a transport. Without either, returns the transport unchanged.
@@ -28,26 +33,41 @@ const isRefused = (message) => REFUSED.some((refused) => message?.includes(refus
  * @returns {Way}
  */
 export const loggedIn = (transport, user, token) =>
-  user || token !== undefined ? new Login(transport, user, token) : transport;
+  user || token !== undefined
+    ? new Login(transport, user && passwordOf(transport, user), token)
+    : transport;
+
+/**
+ * Lets a gateway get its bearer tokens from a function, if there is one.
+ *
+ * @param {Way & { useToken(token: string): void }} gateway
+ * @param {import('../index.js').TokenSource | undefined} source
+ * @returns {Way}
+ */
+export const renewing = (gateway, source) =>
+  source ? new Login(gateway, bearerOf(gateway, source), undefined) : gateway;
 
 /** @implements {Way} */
 class Login {
   #transport;
-  #user;
-  /** @type {string | undefined} */
-  #token;
-  /** @type {Promise<void> | undefined} The login in flight. */
-  #pendingLogin;
+  #credentials;
+  /** @type {{ token?: string }} A new object after each renewal, even if the token is the same. */
+  #current;
+  /** @type {Promise<void> | undefined} The renewal in flight. */
+  #pending;
+  /** The renewals since a token was last accepted, and the time of the first of them. */
+  #unaccepted = { count: 0, since: 0 };
+  #wasAccepted = false;
 
   /**
    * @param {Way} transport
-   * @param {{ user: string, password: string } | undefined} user
+   * @param {Credentials | undefined} credentials
    * @param {string | undefined} token the initial token
    */
-  constructor(transport, user, token) {
+  constructor(transport, credentials, token) {
     this.#transport = transport;
-    this.#user = user;
-    this.#token = token;
+    this.#credentials = credentials;
+    this.#current = { token };
   }
 
   get url() {
@@ -59,41 +79,54 @@ class Login {
   }
 
   /** @type {Way['call']} */
-  async call(path, request, signal) {
-    const token = this.#token;
+  async call(path, request, signal, user) {
+    if (this.#lacksToken) await abortable(this.#renew(this.#current), signal);
+    const used = this.#current;
+    let answer;
     try {
-      return await this.#transport.call(path, request, signal, token);
+      answer = await this.#transport.call(path, request, signal, this.#userToken(user));
     } catch (error) {
-      if (!this.#user || !(error instanceof Error) || !isRefused(error.message)) throw error;
+      if (!this.#isRefusal(error)) throw error;
+      await abortable(this.#renew(used), signal);
+      answer = await this.#transport.call(path, request, signal, this.#userToken(user));
     }
-    await this.#logIn(token);
-    return this.#transport.call(path, request, signal, this.#token);
+    this.#noteAccepted();
+    return answer;
   }
 
   /** @type {Way['stream']} */
-  stream(path, request, { hear, lost }) {
-    const token = this.#token;
-    // Reporting the stream as lost makes the watch reopen it, with the new token.
-    const refused = () =>
-      this.#logIn(token).then(
-        () => lost(new EtcdError(Code.Unavailable, 'the user had to log in')),
-        lost,
-      );
-    return this.#transport.stream(
-      path,
-      request,
-      {
-        hear: (response) => {
-          if (this.#user && response.canceled && isRefused(response.cancel_reason)) refused();
-          else hear(response);
-        },
-        lost: (error) => {
-          if (this.#user && isRefused(error.message)) refused();
-          else lost(error);
-        },
+  stream(path, request, { hear, lost }, user) {
+    const used = this.#current;
+    // Reporting the stream as lost makes its owner reopen it, with the new token.
+    const again = () => lost(new EtcdError(Code.Unavailable, 'the client needed a new token'));
+    const failed = (/** @type {any} */ error) =>
+      error.code === Code.Unauthenticated && !this.#givesUp ? again() : lost(error);
+    const refused = (/** @type {Error} */ error) => {
+      if (!this.#givesUp) return void this.#renew(used).then(again, failed);
+      // A later call or stream asks the function again.
+      if (this.#current === used) this.#current = {};
+      return lost(new EtcdError(Code.Unauthenticated, error.message));
+    };
+    const heard = {
+      hear: (/** @type {any} */ response) => {
+        const reason = response.canceled && new Error(response.cancel_reason);
+        if (reason && this.#isRefusal(reason)) return refused(reason);
+        this.#noteAccepted();
+        return hear(response);
       },
-      token,
-    );
+      lost: (/** @type {Error} */ error) => (this.#isRefusal(error) ? refused(error) : lost(error)),
+    };
+    const open = () => this.#transport.stream(path, request, heard, this.#userToken(user));
+    if (!this.#lacksToken) return open();
+    let isOver = false;
+    const opened = this.#renew(used).then(() => (isOver ? undefined : open()));
+    opened.catch(failed);
+    return {
+      end() {
+        isOver = true;
+        opened.then((stream) => stream?.end()).catch(() => {});
+      },
+    };
   }
 
   /** @param {number} delta */
@@ -105,29 +138,61 @@ class Login {
     return this.#transport.close();
   }
 
+  get #lacksToken() {
+    return Boolean(this.#credentials?.isBearer) && this.#current.token === undefined;
+  }
+
+  /** A wrong password fails at the login itself, but a function's wrong token only when it is used. */
+  get #givesUp() {
+    if (!this.#credentials?.isBearer) return false;
+    const { count, since } = this.#unaccepted;
+    const isPatient = this.#wasAccepted && REAL_TIME.now() - since < PATIENCE_MS;
+    return count >= REFUSED_TOKENS && !isPatient;
+  }
+
+  /** @param {string | undefined} outer the token of a login that wraps this one */
+  #userToken(outer) {
+    return this.#credentials?.isBearer ? outer : this.#current.token;
+  }
+
+  /** @param {any} error */
+  #isRefusal(error) {
+    if (!this.#credentials || !(error instanceof Error)) return false;
+    // A proxy refuses a bearer in its own words.
+    if (this.#credentials.isBearer && Object(error).code === Code.Unauthenticated) return true;
+    return REFUSED.some((refused) => error.message.includes(refused));
+  }
+
+  #noteAccepted() {
+    this.#wasAccepted = true;
+    this.#unaccepted.count = 0;
+  }
+
   /**
    * Gets a new token, unless the old one was already replaced.
    *
-   * @param {string | undefined} staleToken
+   * @param {{ token?: string }} stale
    */
-  async #logIn(staleToken) {
-    if (this.#token !== staleToken) return;
-    this.#pendingLogin ??= this.#authenticate().finally(() => {
-      this.#pendingLogin = undefined;
+  async #renew(stale) {
+    if (this.#current !== stale) return;
+    this.#pending ??= this.#obtain().finally(() => {
+      this.#pending = undefined;
     });
-    await this.#pendingLogin;
+    await this.#pending;
   }
 
-  async #authenticate() {
-    const { user: name, password } = this.#user ?? {};
+  async #obtain() {
+    const count = () => {
+      const { count: before, since } = this.#unaccepted;
+      this.#unaccepted = { count: before + 1, since: before > 0 ? since : REAL_TIME.now() };
+    };
     try {
-      const { token } = await this.#transport.call('/v3/auth/authenticate', { name, password });
-      this.#token = token;
+      this.#current = { token: await this.#credentials?.obtain() };
+      count();
     } catch (error) {
-      if (!(error instanceof EtcdError) || error.code !== Code.Unavailable) throw error;
-      // Mark the error as `unsent`: the call that needs this login had no effect, so it can be retried.
-      const more = { unsent: true, cause: error };
-      throw new EtcdError(error.code, error.message, more);
+      // An outage is no refusal, however long it lasts.
+      if (Object(error).code === Code.Unauthenticated) count();
+      throw error;
     }
   }
 }

@@ -11,7 +11,7 @@ import { REPEAT_MS, repeat } from './repeat.js';
 const LEASE_SECONDS = 10;
 
 // Takes a place in the queue, and waits until it is the first.
-async function queue(etcd, name, value, { ttl = LEASE_SECONDS, signal }, time) {
+export async function queue(etcd, name, value, { ttl = LEASE_SECONDS, signal }, time) {
   const place = await repeat(() => enter(etcd, name, value, { ttl, signal }, time), time, { signal });
   const { revision, lease } = place;
   try {
@@ -43,7 +43,7 @@ async function enter(etcd, name, value, { ttl, signal }, time) {
 const whileLeased = (read, signal, time) => repeat(read, time, { signal, withinMs: Infinity });
 
 // Revokes a lease, but neither fails nor hangs: one that is not revoked expires.
-async function release(lease, time) {
+export async function release(lease, time) {
   const done = new AbortController();
   await Promise.race([lease.revoke().catch(() => {}), sleep(REPEAT_MS, time, done.signal)]);
   done.abort();
@@ -63,7 +63,7 @@ async function firstOf(etcd, prefix, revision, signal) {
 }
 
 // Waits until a key that exists at this revision is deleted, or its history is compacted.
-async function deleted(etcd, key, revision, signal) {
+export async function deleted(etcd, key, revision, signal) {
   try {
     // One event is enough: the key is gone.
     for await (const _ of etcd.watch(key, { revision: revision + 1, noPut: true, signal })) break;

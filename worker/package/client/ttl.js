@@ -8,7 +8,7 @@ import { shown } from './options.js';
 /**
  * A put or a transaction in etcd's JSON. A put has the field `ttl` until it gets its lease.
  *
- * @typedef {{ ttl?: number, lease?: string, success?: Operation[], failure?: Operation[] }} Request
+ * @typedef {{ key?: string, ttl?: number, lease?: string, success?: Operation[], failure?: Operation[] }} Request
  * @typedef {{ request_put?: Request, request_txn?: Request }} Operation
  */
 
@@ -97,7 +97,7 @@ const isRefusal = (error) =>
  * @returns {Request[]}
  */
 function puts(request, response) {
-  if ('key' in request) return [request];
+  if (request.key !== undefined) return [request];
   const { success = [], failure = [] } = request;
   const taken = response?.succeeded ? success : failure;
   return (response ? taken : [...success, ...failure]).flatMap((operation, index) => {

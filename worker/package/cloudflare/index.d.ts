@@ -2,7 +2,7 @@
 
 import { DurableObject } from 'cloudflare:workers';
 
-import type { Client } from '../index.js';
+import type { Client, ExtendedClient, IfOpen } from '../index.js';
 
 export { Code, EtcdError, json, number } from '../index.js';
 export type {
@@ -10,6 +10,9 @@ export type {
   GetResponse, Held, KeysOptions, KeyValue, Leadership, Lease, LeaseOptions, Listing, ListOptions,
   Live, LiveOptions, Operation, PutOptions, PutResponse, QueueOptions, Status, Stm,
   StmPutOptions, Txn, TxnResponse, ValueType, Watch, WatchEvent, WatchOptions,
+} from '../index.js';
+export type {
+  ExtendedClient, IncrementOptions, Lock, Presence, PresenceOptions, ResumeOptions, TakeOptions,
 } from '../index.js';
 
 /** The binding of `Store`, or of a subclass. */
@@ -70,10 +73,21 @@ export interface StoreClient extends Client {
   destroy(): Promise<void>;
 }
 
+/** What `store` returns: a `StoreClient` with counters, presence, and locks that outlive a request. */
+export interface ExtendedStoreClient extends ExtendedClient, Omit<StoreClient, keyof Client> {}
+
 /** The client of the store with this name, which its first write or watch creates. */
-export function store(
+export function store<M extends 'open' = never>(
   stores: Stores, name: string, options?: Placement & { user?: string; password?: string },
-): StoreClient;
+): ExtendedStoreClient | IfOpen<M, StoreClient>;
+
+/**
+ * The client of a store for the methods of its own class: `ownStore(this)`. It needs no RPC. `name`
+ * is needed only for a store that does not exist yet, in a runtime whose `ctx.id` has no name.
+ */
+export function ownStore(
+  object: Store<any>, options?: { name?: string; user?: string; password?: string },
+): ExtendedStoreClient;
 
 /** `write` includes `read`, leases, locks and elections. `admin` is all of etcd's API, and has no prefix. */
 export type Access = 'read' | 'write' | 'admin';
@@ -81,9 +95,20 @@ export type Access = 'read' | 'write' | 'admin';
 /** At least 32 characters. */
 export type Secret = string;
 
+/** Limits of a token for `write`. A call past one fails with the code 8, and has no effect. */
+export interface TokenLimits {
+  /** The most bytes in one value. */
+  valueBytes?: number;
+  /** The writes a second, which may all come at once. A transaction is one write. */
+  writesPerSecond?: number;
+  /** Tokens with the same holder, such as a user's ID, share their writes. By default each has its own. */
+  holder?: string;
+}
+
 /** Signs a token with which its holder reaches the keys below `prefix` in one store, for `ttl` seconds. */
 export function signToken(
-  secret: Secret, scope: { store: string; prefix?: string; access: Access; ttl: number },
+  secret: Secret,
+  scope: { store: string; prefix?: string; access: Access; ttl: number; limits?: TokenLimits },
 ): Promise<string>;
 
 /** Callers need a token that is signed with this secret, or with one of these. It names the store. */

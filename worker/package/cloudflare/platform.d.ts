@@ -30,6 +30,7 @@ interface ObjectState {
   acceptWebSocket(socket: WebSocket): void;
   getWebSockets(): WebSocket[];
   getWebSocketAutoResponse(): { request: string } | null;
+  getWebSocketAutoResponseTimestamp(socket: WebSocket): Date | null;
   setWebSocketAutoResponse(pair: object): void;
   blockConcurrencyWhile<T>(work: () => Promise<T>): Promise<T>;
   abort(reason: string): void;

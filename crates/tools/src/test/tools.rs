@@ -6,7 +6,7 @@
 //! Firefox                  a Debian package, or FIREFOX
 //! WebKitWebDriver, Xvfb    Debian packages, or WEBKIT_DRIVER and XVFB
 //! Node.js, npm             Debian packages (20 or newer), then `npm ci` in tests/
-//! Deno                     one of the packages from npm
+//! Deno, Bun                packages from npm
 //! etcd, etcdctl, etcdutl   built by Go from tests/go.mod into target/etcd
 //! ```
 
@@ -63,7 +63,8 @@ pub(crate) fn node() -> Result<Env> {
     let tests = root::path("tests");
     let npm = packages(&tests, "playwright-core")?;
     let deno = platform_program(&tests.join("node_modules/@deno"), "deno")?;
-    Ok(vec![("NODE", node), ("NPM", npm), ("DENO", deno)])
+    let bun = platform_program(&tests.join("node_modules/@oven"), "bin/bun")?;
+    Ok(vec![("NODE", node), ("NPM", npm), ("DENO", deno), ("BUN", bun)])
 }
 
 /// Runs `npm ci` in `dir`, unless the lock file is unchanged and the package `name` is installed.

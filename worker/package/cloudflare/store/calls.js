@@ -12,6 +12,7 @@ import { REQUEST_BYTES } from '../../http/routes.js';
  * @property {import('../index.js').Access} access
  * @property {string} [prefix]
  * @property {number} [expires] the end of the caller's token, as by `Date.now`
+ * @property {import('../index.js').TokenLimits} [limits] those of the caller's token
  * @property {string} [user] the token of a user of etcd's
  */
 

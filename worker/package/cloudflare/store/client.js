@@ -16,7 +16,7 @@ export function store(stores, name, options = {}) {
   checkOptions('store', options, ['locationHint', 'user', 'password']);
   const remote = new Remote(stores, { store: name, access: 'admin' }, options);
   const client = new StoreClient(remote, name, checkLogin(options));
-  return /** @type {StoreClient & import('../index.js').StoreClient} */ (client);
+  return /** @type {StoreClient & import('../index.js').ExtendedStoreClient} */ (client);
 }
 
 class StoreClient extends Client {

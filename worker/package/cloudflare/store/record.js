@@ -5,7 +5,8 @@ import { FILES_COLUMNS, PAGES_COLUMNS, Tables } from '../object/tables.js';
 
 const PREFIX = 'kvorum_';
 /** The ids of the rows. */
-const [FIELDS, UPKEEP] = [1, 2];
+const [FIELDS, UPKEEP, MEMBER_ALARM, RENEWAL] = [1, 2, 3, 4];
+export const PRESENCE_TABLE = `${PREFIX}presence`;
 
 /**
  * @typedef {object} Fields
@@ -43,9 +44,10 @@ export function writeFields(ctx, fields) {
   writeRow(ctx, FIELDS, fields);
 }
 
-/** Replaces all that the table has, whatever its format. @param {ObjectState} ctx @param {Fields} fields */
+/** Replaces all that the table has, whatever its format, and forgets who is present. @param {ObjectState} ctx @param {Fields} fields */
 export function replaceFields(ctx, fields) {
   ctx.storage.sql.exec('DROP TABLE IF EXISTS kvorum_store');
+  ctx.storage.sql.exec(`DROP TABLE IF EXISTS ${PRESENCE_TABLE}`);
   writeFields(ctx, fields);
 }
 
@@ -56,6 +58,21 @@ export const readUpkeep = (ctx) => readRow(ctx, UPKEEP) ?? { attempts: 0, reques
 export function writeUpkeep(ctx, record) {
   if (readFields(ctx)) writeRow(ctx, UPKEEP, record);
 }
+
+/** The row of a shared alarm. @param {ObjectState} ctx @returns {{ at: number | null } | undefined} */
+export const readMemberAlarm = (ctx) => readRow(ctx, MEMBER_ALARM);
+
+/** @param {ObjectState} ctx @param {{ at: number | null } | null} record */
+export function writeMemberAlarm(ctx, record) {
+  if (record) writeRow(ctx, MEMBER_ALARM, record);
+  else ctx.storage.sql.exec('DELETE FROM kvorum_store WHERE id = ?', MEMBER_ALARM);
+}
+
+/** The next renewal of the lease of presence. @param {ObjectState} ctx @returns {{ at: number } | undefined} */
+export const readRenewal = (ctx) => readRow(ctx, RENEWAL);
+
+/** @param {ObjectState} ctx @param {{ at: number }} record */
+export const writeRenewal = (ctx, record) => writeRow(ctx, RENEWAL, record);
 
 /** The statement that has created a table. @param {ObjectState} ctx @param {string} table @returns {string | undefined} */
 export const schemaOf = (ctx, table) =>

@@ -1,10 +1,14 @@
 // A store while it is awake: its member, with the sockets and the archive that depend on it.
 
+import { INCREMENT } from '../../client/counter.js';
 import { Code, EtcdError } from '../../client/error.js';
+import { HAS_PRESENCE, LEAVE } from '../../client/presence.js';
 import { hostWithServices } from '../object/hosting.js';
 import { ENDS_WITH_KEYS } from '../../client/ttl.js';
 import { Archive } from './archive.js';
 import { parseRequest, resultOf } from './calls.js';
+import { Counters } from './counters.js';
+import { Presences } from './presence.js';
 import { newFields, readFields, tablesOf, writeFields } from './record.js';
 import { confineAnswer, confineRequest } from './scope.js';
 import { endHost, startHost } from '../../host/lifecycle.js';
@@ -33,12 +37,12 @@ const READS = /^\/(health|version)$|\/(range|status|leases|timetolive|leader|lis
 const IDLE_WRITES = /\/(deleterange|keepalive|revoke|unlock|resign)$/;
 /** What such writes may add to the log of a store that is only in memory. It must stay one file. */
 const [IDLE_BYTES, ENTRY_BYTES] = [16 * 1024, 256];
-const GRANT = '/v3/lease/grant';
+const [GRANT, TXN] = ['/v3/lease/grant', '/v3/kv/txn'];
 const LEASE_EXISTS = 'etcdserver: lease already exists';
 
 /** @param {string} path @param {string} body */
 const isReadingTxn = (path, body) =>
-  path.endsWith('/txn') && !/put|delete/i.test(body) && !body.includes('\\');
+  path.endsWith('/txn') && !/put|delete|increment/i.test(body) && !body.includes('\\');
 
 /** @param {string} path @param {string} body */
 const isWrite = (path, body) => WRITES.test(path) && !isReadingTxn(path, body);
@@ -70,6 +74,8 @@ export const memberOptions = ({ token }, { limits, archive }) => ({
  * @property {import('../object/tables.js').Tables} tables
  * @property {import('./upkeep.js').Upkeep} upkeep
  * @property {import('./memory.js').Resident} resident
+ * @property {import('./roster.js').Roster} roster
+ * @property {import('./limits.js').Rates} rates
  * @property {Promise<void>} [ending] what writes wait for, at the end of a history
  */
 
@@ -88,6 +94,7 @@ export class Running {
   /** Whether the object has the store's record. Until then the store is only in memory. */
   #exists;
   #idleBytes = 0;
+  #counters = new Counters(this);
   /** @type {Promise<Consoles> | undefined} */
   #consoles;
   /** @type {Set<(error: Error) => void>} Who must hear if the member stops. */
@@ -129,6 +136,8 @@ export class Running {
     const { host, services } = hostWithServices(wasm, options, (message) => this.#tell(message));
     this.host = host;
     this.services = services;
+    /** @type {Presences} */
+    this.presences = new Presences(this, parts.roster);
     /** @type {Sockets} */
     this.sockets = new Sockets(this);
     upkeep.member = this;
@@ -152,11 +161,34 @@ export class Running {
     writeFields(this.ctx, this.fields);
   }
 
-  /** Answers a call, if the caller may make it. @param {Caller} caller @param {string} path @param {string} body */
+  /** Returns the request that the member gets, or throws if the caller may not make it. @param {Caller} caller @param {string} path @param {string} body */
+  admit(caller, path, body) {
+    return confineRequest(caller, path, body, this.fields.secret, this.#parts.rates);
+  }
+
+  /** Runs the store's own writes, unless its history ends first. @template T @param {() => Promise<T>} work */
+  async whenWritable(work) {
+    await writeAdmitted(this.#parts, GRANT, '');
+    if (!this.host.runs) throw new EtcdError(STOPPED.code, STOPPED.text);
+    return work();
+  }
+
+  /**
+   * Answers a call, if the caller may make it.
+   *
+   * @param {Caller} caller
+   * @param {string} path
+   * @param {string} body
+   * @returns {Promise<import('./calls.js').Answer>}
+   */
   async call(caller, path, body) {
     await writeAdmitted(this.#parts, path, body);
+    if (path === LEAVE) return this.presences.leave(await this.admit(caller, path, body));
+    const marked = path === TXN && body.includes('"kvorum_') ? parseRequest(body) : {};
+    if (marked[INCREMENT]) return this.#counters.increment(caller, marked[INCREMENT]);
+    if (marked[HAS_PRESENCE]) return { code: 0, text: JSON.stringify({ [HAS_PRESENCE]: true }) };
     for (;;) {
-      const request = await confineRequest(caller, path, body, this.fields.secret);
+      const request = await this.admit(caller, path, body);
       const answer = await this.ask(path, request, caller.user);
       // The ID of a token's lease has only 31 random bits.
       const isTaken = caller.access !== 'admin' && path === GRANT && answer.text === LEASE_EXISTS;

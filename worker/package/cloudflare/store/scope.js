@@ -1,4 +1,4 @@
-// Confines a caller to its access and its prefix.
+// Confines a caller to its access, its prefix and its limits.
 //
 // The member gets a request that is built anew from the fields listed here, never the caller's text.
 // So no other spelling of a field, and no field of a later etcd, passes unchecked.
@@ -8,10 +8,12 @@
 
 import { compare, endOfPrefix, toBase64, toBytes } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
+import { LEAVE, PRESENT } from '../../client/presence.js';
 import { concat } from '../../client/protobuf.js';
 import { PROBES } from '../../http/routes.js';
 import { ENDS_WITH_KEYS } from '../../client/ttl.js';
 import { bytesOf, checkExpiry, fieldOf, leaseId, parseRequest } from './calls.js';
+import { checkSize } from './limits.js';
 
 /** One more than the nesting that a member takes, so that the refusal is the member's. */
 const DEPTH_MAX = 34;
@@ -42,6 +44,7 @@ const COMPARE = [
   'value',
   'lease',
 ];
+const PRESENCE = ['value', 'id', 'resumes'];
 const WATCH = ['start_revision', 'progress_notify', 'filters', 'prev_kv', 'watch_id', 'fragment'];
 
 /** @param {string} reason */
@@ -69,13 +72,16 @@ const list = (message, name, rebuild) =>
 class Rebuilder {
   /** @type {Set<bigint>} */
   leases = new Set();
+  writes = false;
   #prefix;
   #mayWrite;
+  #limits;
 
-  /** @param {Uint8Array} prefix @param {boolean} mayWrite */
-  constructor(prefix, mayWrite) {
-    this.#prefix = prefix;
-    this.#mayWrite = mayWrite;
+  /** @param {import('./calls.js').Caller} caller */
+  constructor({ prefix = '', access, limits }) {
+    this.#prefix = toBytes(prefix);
+    this.#mayWrite = access === 'write';
+    this.#limits = limits;
   }
 
   /** @param {string} path @param {any} message @returns {Record<string, unknown>} */
@@ -128,6 +134,9 @@ class Rebuilder {
       case '/v3/election/leader':
       case '/v3/election/observe':
         return { name: this.#name(message) };
+      case PRESENT:
+      case LEAVE:
+        return this.#written({ key: this.#key(message), ...pick(message, PRESENCE) });
       default:
         throw denied("this call needs the access 'admin'");
     }
@@ -172,6 +181,8 @@ class Rebuilder {
   /** @param {Record<string, unknown>} request */
   #written(request) {
     if (!this.#mayWrite) throw denied('the token is for reading');
+    checkSize(this.#limits, request);
+    this.writes = true;
     return request;
   }
 
@@ -237,18 +248,20 @@ async function ownedLease(upper, prefix, secret) {
  * @param {string} path
  * @param {string} body
  * @param {string} secret
+ * @param {import('./limits.js').Rates} rates
  */
-export async function confineRequest(caller, path, body, secret) {
+export async function confineRequest(caller, path, body, secret, rates) {
   checkExpiry(caller);
   if (caller.access === 'admin') return body;
   if (PROBES.includes(path)) return '';
   const { prefix = '' } = caller;
-  const rebuilder = new Rebuilder(toBytes(prefix), caller.access === 'write');
+  const rebuilder = new Rebuilder(caller);
   const request = rebuilder.request(path, parseRequest(body));
   for (const id of rebuilder.leases) {
     if (id !== (await ownedLease(id >> 32n, prefix, secret)))
       throw denied('the lease was not granted for this prefix');
   }
+  if (rebuilder.writes) rates.charge(caller.limits, path);
   if (path === '/v3/lease/grant') {
     const [random] = crypto.getRandomValues(new Uint32Array(1));
     request.ID = `${await ownedLease(BigInt(random >>> 1), prefix, secret)}`;

@@ -6,6 +6,7 @@
 import { toBytes } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { checkOptions } from '../../client/options.js';
+import { PRESENT } from '../../client/presence.js';
 import { BEAT_MS, HEARTBEAT } from '../../client/pulse.js';
 import { REAL_TIME } from '../../client/time.js';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../generated/constants.js';
@@ -127,7 +128,8 @@ function refusingSocket(error) {
  * @param {string} path
  */
 async function connectSocket(request, remote, path) {
-  if (new URL(request.url).searchParams.has('acknowledges')) {
+  // The Worker's own pings would keep a silent client present.
+  if (path === PRESENT || new URL(request.url).searchParams.has('acknowledges')) {
     const response = await remote.fetch(path, { Upgrade: 'websocket' });
     if (!response.webSocket) throw await errorOf(response);
     return response;

@@ -10,6 +10,7 @@
 /* global WebSocketPair, WebSocketRequestResponsePair */
 
 import { Code, EtcdError } from '../../client/error.js';
+import { PRESENT } from '../../client/presence.js';
 import { ALIVE, HEARTBEAT, PING } from '../../client/pulse.js';
 import { line, values } from '../../http/json.js';
 import { REQUEST_BYTES } from '../../http/routes.js';
@@ -24,7 +25,7 @@ import {
   waits,
 } from './calls.js';
 import { Observer } from './observer.js';
-import { confineRequest } from './scope.js';
+import { Presence } from './presence.js';
 import { Waiter } from './waiter.js';
 import { Watches } from './watches.js';
 
@@ -72,7 +73,7 @@ export function acceptSocket(ctx, caller, path) {
   if (sockets.length >= SOCKETS_MAX && sockets.filter(keepUnlessExpired).length >= SOCKETS_MAX) {
     throw new EtcdError(
       Code.ResourceExhausted,
-      `kvorum: a store has at most ${SOCKETS_MAX} open watch streams and waiters`,
+      `kvorum: a store has at most ${SOCKETS_MAX} open watch streams, waiters and presences`,
     );
   }
   const { 0: theirs, 1: ours } = new WebSocketPair();
@@ -277,6 +278,11 @@ export class Connection {
     if (path === WATCH) this.task = new Watches(this, state);
     else if (path === OBSERVE) this.task = new Observer(this, state);
     else if (waits(path)) this.task = new Waiter(this, state);
+    else if (path === PRESENT) this.task = new Presence(this, state);
+  }
+
+  get isOpen() {
+    return !this.isClosed && this.#socket.readyState === WebSocket.OPEN;
   }
 
   /** The characters that may wait in the socket, beyond the few that need no marker. */
@@ -304,7 +310,10 @@ export class Connection {
     if (bytes > REQUEST_BYTES) return this.close(refusal(tooLarge()));
     const text = typeof message === 'string' ? message : new TextDecoder().decode(message);
     // A ping gets here if a subclass has replaced the auto-response since the socket was accepted.
-    if (text === PING) return this.#socket.send(ALIVE);
+    if (text === PING) {
+      if (this.task instanceof Presence) this.task.hearPing();
+      return this.#socket.send(ALIVE);
+    }
     if (text.startsWith(MARKER)) return this.#acknowledge(text);
     const queued = this.#queued;
     if (queued.requests >= QUEUED_REQUESTS || queued.bytes + bytes > QUEUED_BYTES) {
@@ -383,7 +392,7 @@ export class Connection {
     for (const request of values(text)) {
       if (this.isClosed) return;
       if (task) {
-        const confined = await confineRequest(caller, path, request, running.fields.secret);
+        const confined = await running.admit(caller, path, request);
         if (!this.isClosed) await task.say(confined);
         continue;
       }

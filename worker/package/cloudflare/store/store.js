@@ -4,14 +4,18 @@
 import { DurableObject } from 'cloudflare:workers';
 
 import { Code, EtcdError } from '../../client/error.js';
+import { PRESENT } from '../../client/presence.js';
+import { Alarm } from './alarm.js';
 import { noArchive } from './archive.js';
 import { CALLER_HEADER, OBSERVE, RELAY, SNAPSHOT, WATCH, refusal } from './calls.js';
+import { Rates } from './limits.js';
 import { optionsOfVariables, settingsOf } from './options.js';
 import { Resident } from './memory.js';
+import { needsLease } from './presence.js';
 import { migrate, readFields, tablesOf } from './record.js';
 import { fromArchive, fromBackup, removeIncoming, replacement } from './restore.js';
+import { Roster, presentKey } from './roster.js';
 import { Running, writeAdmitted } from './running.js';
-import { confineRequest } from './scope.js';
 import { refuse } from './serve.js';
 import { acceptSocket, closeSocket, isWaiting } from './sockets.js';
 import { backUp, transfer } from './transfers.js';
@@ -56,6 +60,7 @@ function prepare(ctx) {
 export class Store extends DurableObject {
   /** @type {import('./running.js').Parts} */
   #parts;
+  #alarm;
   /** @type {Error | undefined} */
   #defect;
   /** @type {Promise<Running> | undefined} */
@@ -71,7 +76,10 @@ export class Store extends DurableObject {
     // The constructor of a subclass may create a table with one of the old names.
     this.#defect = prepare(ctx);
     const [tables, resident] = [tablesOf(ctx), new Resident(ctx.id.toString())];
-    this.#parts = { ctx, env, tables, resident, upkeep: new Upkeep(ctx, tables, resident) };
+    this.#alarm = new Alarm(ctx);
+    const upkeep = new Upkeep(ctx, tables, resident, this.#alarm);
+    const roster = new Roster(ctx, this.#alarm);
+    this.#parts = { ctx, env, tables, resident, upkeep, roster, rates: new Rates() };
   }
 
   /** @type {import('../index.js').Store['options']} */
@@ -84,6 +92,7 @@ export class Store extends DurableObject {
     try {
       if (path === WATCH || path === OBSERVE)
         throw new EtcdError(Code.InvalidArgument, `${path} is a stream, not a call`);
+      if (path === PRESENT) throw needsLease('presence needs a WebSocket from the client itself');
       await writeAdmitted(this.#parts, path, body);
       return await this.#event(async () =>
         (await this.#run(caller.store)).call(caller, path, body),
@@ -150,7 +159,7 @@ export class Store extends DurableObject {
       if (pathname === RELAY && caller.access === 'admin')
         return await running.acceptConsole(request, caller);
       if (request.headers.has('Upgrade')) return acceptSocket(this.ctx, caller, pathname);
-      await confineRequest(caller, SNAPSHOT, '', running.fields.secret);
+      await running.admit(caller, SNAPSHOT, '');
       const headers = { 'Grpc-Metadata-Token': caller.user ?? '' };
       const snapshot = new Request(new URL(SNAPSHOT, request.url), { method: 'POST', headers });
       return await backUp(this.#parts, () => this.#run(caller.store), snapshot);
@@ -161,12 +170,22 @@ export class Store extends DurableObject {
 
   /** @param {{ isRetry?: boolean }} [info] */
   async alarm(info) {
-    const { upkeep, resident } = this.#parts;
+    const { upkeep, resident, roster } = this.#parts;
+    const isRetry = Boolean(info?.isRetry);
     upkeep.steps.noteEvent();
     resident.touch();
-    await upkeep.alarm(Boolean(info?.isRetry), async () => {
+    const isForMember = this.#alarm.noteRing(isRetry);
+    // The check has set the next alarm, which tries again.
+    const tidied =
+      roster.check() &&
+      this.#event(async () => (await this.#runIfExists())?.presences.tidy()).catch((error) =>
+        console.warn('kvorum: a store deletes the keys of presence later:', error.message),
+      );
+    if (!isForMember) return void (await tidied);
+    return upkeep.alarm(isRetry, async () => {
       if (!this.#replacing && !readFields(this.ctx)) removeIncoming(this.#parts);
       await (await this.#event(() => this.#runIfExists()))?.alarm();
+      await tidied;
     });
   }
 
@@ -182,9 +201,14 @@ export class Store extends DurableObject {
   /** @param {WebSocket} socket */
   async webSocketClose(socket) {
     closeSocket(socket);
-    // A watcher that leaves does not wake the member.
-    if ((this.#started && !this.#running?.isLost) || isWaiting(socket))
+    const key = presentKey(socket);
+    // Only a waiter that leaves wakes the member.
+    if ((this.#started && !this.#running?.isLost) || isWaiting(socket)) {
       await this.#event(async () => (await this.#runIfExists())?.sockets.end(socket));
+    } else if (key) {
+      await this.#alarm.load();
+      this.#parts.roster.noteClose(key);
+    }
   }
 
   /** @param {WebSocket} socket */
@@ -312,7 +336,10 @@ export class Store extends DurableObject {
       const running = await this.#run(name);
       // From now on the newest moment in the archive is of the restored history.
       running.archive?.noteChange();
-      return running.revision();
+      const restored = await running.revision();
+      // After a failure, the keys of presence go with the next arrival, or with their lease.
+      await running.presences.dropRestored().catch(() => {});
+      return restored;
     });
     // The alarm repeats an upload that fails.
     await this.#uploadChanges().catch(() => {});

@@ -1,11 +1,14 @@
 // Signed tokens, and who a request comes from. A token is a JSON Web Token with HS256:
 //
 //   { "aud": "kvorum", "sub": STORE, "prefix": "board/", "access": "write", "exp": SECONDS }
+//
+// One with limits has them in the claim `kvorum_limits`.
 
 import { toBase64, toBytes } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { checkOptions, shown } from '../../client/options.js';
 import { bytesOf, checkExpiry, checkName, invalidToken } from './calls.js';
+import { checkLimits } from './limits.js';
 
 /** @typedef {import('./calls.js').Caller} Caller */
 
@@ -61,7 +64,7 @@ function checkPrefixIsMeant(scope) {
 /** @type {typeof import('../index.js').signToken} */
 export async function signToken(secret, scope) {
   checkSecret(secret);
-  checkOptions('signToken', scope, ['store', 'prefix', 'access', 'ttl']);
+  checkOptions('signToken', scope, ['store', 'prefix', 'access', 'ttl', 'limits']);
   checkPrefixIsMeant(scope);
   const { store, access, prefix } = checkScope(scope);
   if (!Number.isFinite(scope.ttl) || scope.ttl <= 0) {
@@ -75,6 +78,11 @@ export async function signToken(secret, scope) {
     prefix,
     access,
     exp: Math.ceil(Date.now() / 1000 + scope.ttl),
+    // Two tokens that are signed in one second must not share their count of writes.
+    ...(scope.limits !== undefined && {
+      kvorum_limits: checkLimits(scope.limits, access),
+      jti: crypto.randomUUID(),
+    }),
   };
   const signed = [{ alg: 'HS256', typ: 'JWT' }, claims]
     .map((part) => base64url(JSON.stringify(part)))
@@ -109,12 +117,18 @@ async function verify(secrets, token) {
       access,
       exp,
       nbf = 0,
+      kvorum_limits: given,
     } = JSON.parse(new TextDecoder().decode(bytesOf(claims)));
     if (![aud].flat().includes(AUDIENCE) || !Number.isFinite(exp * 1000))
       throw new TypeError(`it needs exp, and the aud ${AUDIENCE}`);
     if (!Number.isFinite(nbf)) throw new TypeError('its nbf is not a number');
     if (nbf * 1000 > Date.now() + SKEW_MS) throw new TypeError('it is not valid yet');
-    return { ...checkScope({ store: sub, access, prefix }), expires: exp * 1000 };
+    const caller = { ...checkScope({ store: sub, access, prefix }), expires: exp * 1000 };
+    if (given === undefined) return caller;
+    const limits = checkLimits(given, access);
+    // The last character of a signature has spare bits, so its text is no identity.
+    limits.holder ??= toBase64(bytesOf(signature));
+    return { ...caller, limits };
   } catch (error) {
     throw invalidToken(/** @type {Error} */ (error).message);
   }

@@ -24,8 +24,7 @@ export class Upkeep {
   steps;
   #ctx;
   #tables;
-  /** @type {number | null | undefined} The time of the object's alarm, once it is read. */
-  #alarmAt;
+  #alarm;
   /** @type {import('./record.js').UpkeepRecord | undefined} */
   #record;
   #finishedJobs = 0;
@@ -40,9 +39,11 @@ export class Upkeep {
    * @param {ObjectState} ctx
    * @param {import('../object/tables.js').Tables} tables
    * @param {import('./memory.js').Resident} resident
+   * @param {import('./alarm.js').Alarm} alarm
    */
-  constructor(ctx, tables, resident) {
+  constructor(ctx, tables, resident, alarm) {
     this.#ctx = ctx;
+    this.#alarm = alarm;
     this.#tables = tables;
     this.steps = new Steps(resident, {
       review: (isLong) => this.review(isLong),
@@ -73,16 +74,14 @@ export class Upkeep {
   }
 
   /** Reads the object's alarm, which the other methods need. */
-  async load() {
-    if (this.#alarmAt !== undefined) return;
-    const at = await this.#ctx.storage.getAlarm();
-    this.#alarmAt ??= at;
+  load() {
+    return this.#alarm.load();
   }
 
   /** Forgets the record and the alarm, after a restore or a deletion has changed them. */
   reset() {
     this.#record = undefined;
-    this.#alarmAt = undefined;
+    this.#alarm.reset();
   }
 
   /** Guards the long work that there is, and notes its progress. */
@@ -100,9 +99,8 @@ export class Upkeep {
     const at = this.member?.alarmAt();
     if (typeof at === 'number') {
       this.#alarmBy(at);
-    } else if (at === null && this.#alarmAt && !this.isGuarded && !this.hasTransfers) {
-      this.#alarmAt = null;
-      this.#ctx.storage.deleteAlarm();
+    } else if (at === null && this.#alarm.memberAt && !this.isGuarded && !this.hasTransfers) {
+      this.#alarm.wakeAt(null);
     }
   }
 
@@ -124,13 +122,12 @@ export class Upkeep {
   }
 
   /**
-   * Handles an alarm.
+   * Handles an alarm that has rung for the member.
    *
    * @param {boolean} isRetry whether this alarm has failed before
    * @param {() => Promise<unknown>} wake starts the member, and resolves when it has no more steps
    */
   async alarm(isRetry, wake) {
-    this.#alarmAt = null;
     for (const pulse of this.#transfers) pulse();
     if (this.hasTransfers) this.#alarmBy(Date.now() + PULSE_MS);
     const { attempts } = this.#saved;
@@ -186,9 +183,7 @@ export class Upkeep {
 
   /** @param {number} at */
   #alarmBy(at) {
-    if (at >= (this.#alarmAt ?? Infinity)) return;
-    this.#alarmAt = at;
-    this.#ctx.storage.setAlarm(at);
+    if (at < (this.#alarm.memberAt ?? Infinity)) this.#alarm.wakeAt(at);
   }
 
   /** @param {Partial<import('./record.js').UpkeepRecord>} changes */

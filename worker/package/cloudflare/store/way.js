@@ -1,6 +1,7 @@
 // The transport of a client in a Worker. Calls go by RPC. Whatever waits goes by a WebSocket, since
 // an open call would keep the object awake.
 
+import { abortable } from '../../client/abortable.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { REQUEST_BYTES } from '../../http/routes.js';
 import { resultOf, tooLarge, waits } from './calls.js';
@@ -25,7 +26,7 @@ export class StoreWay {
     const body = JSON.stringify(request);
     if (body.length > REQUEST_BYTES) throw tooLarge();
     const answer = this.#remote.call('kvorumCall', [path, body], user).then(resultOf);
-    return signal ? abortable(answer, signal) : answer;
+    return abortable(answer, signal);
   }
 
   /** @type {Way['stream']} */
@@ -72,21 +73,9 @@ export class StoreWay {
     const answer = new Promise((hear, lost) => {
       stream = this.stream(path, request, { hear, lost }, user);
     });
-    return (signal ? abortable(answer, signal) : answer).finally(() => stream.end());
+    return abortable(answer, signal).finally(() => stream.end());
   }
 }
 
 // A watch ends for good with this code.
 const closed = () => new EtcdError(Code.Aborted, 'this client is closed');
-
-/**
- * @param {Promise<unknown>} answer
- * @param {AbortSignal} signal
- */
-function abortable(answer, signal) {
-  return new Promise((resolve, reject) => {
-    const abort = () => reject(signal.reason);
-    signal.addEventListener('abort', abort);
-    answer.then(resolve, reject).finally(() => signal.removeEventListener('abort', abort));
-  });
-}

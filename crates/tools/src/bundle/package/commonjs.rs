@@ -25,7 +25,10 @@ const BUILT_IN: [(&str, &str); 8] = [
 ];
 
 /// The entry points for `require`, each with the name of its type declarations.
-const ENTRIES: [(&str, &str); 5] = [
+const ENTRIES: [(&str, &str); 8] = [
+    ("adapters/better-auth", "adapters/better-auth"),
+    ("adapters/rate-limit", "adapters/rate-limit"),
+    ("adapters/unstorage", "adapters/unstorage"),
     ("node/index", "index"),
     ("node/testing", "testing"),
     ("react", "react"),
@@ -39,7 +42,7 @@ pub(super) fn add_package(files: &mut Files) -> Result<()> {
         add(files, &format!("{entry}.js"))?;
         let text =
             files.get(&format!("{types}.d.ts")).with_context(|| format!("no {types}.d.ts"))?;
-        let text = str::from_utf8(text)?.replace("'./index.js'", "'./index.cjs'");
+        let text = str::from_utf8(text)?.replace("./index.js'", "./index.cjs'");
         files.insert(format!("{types}.d.cts"), text.into_bytes());
     }
     Ok(())

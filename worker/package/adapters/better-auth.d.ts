@@ -1,0 +1,13 @@
+import type { ExtendedClient } from '../index.js';
+
+/** What Better Auth takes as its option `secondaryStorage`. Times are in seconds. */
+export interface SecondaryStorage {
+  get(key: string): Promise<string | null>;
+  getAndDelete(key: string): Promise<string | null>;
+  increment(key: string, ttl: number): Promise<number>;
+  set(key: string, value: string, ttl?: number): Promise<void>;
+  delete(key: string): Promise<void>;
+}
+
+/** Keeps Better Auth's sessions, codes and rate limits below `prefix`; by default `auth/`. */
+export function secondaryStorage(etcd: ExtendedClient, options?: { prefix?: string }): SecondaryStorage;

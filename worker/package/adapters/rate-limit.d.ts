@@ -1,0 +1,25 @@
+import type { ExtendedClient } from '../index.js';
+
+export interface Hits {
+  totalHits: number;
+  /** The end of the window. */
+  resetTime: Date;
+}
+
+/** What hono-rate-limiter and express-rate-limit take as their option `store`. */
+export interface RateLimitStore {
+  localKeys: boolean;
+  prefix: string;
+  init(limiter: { windowMs: number }): void;
+  get(key: string): Promise<Hits | undefined>;
+  increment(key: string): Promise<Hits>;
+  decrement(key: string): Promise<void>;
+  resetKey(key: string): Promise<void>;
+  resetAll(): Promise<void>;
+}
+
+/**
+ * Counts hits below `prefix`; by default `rate/`. Rate limiters with the same prefix and the same
+ * `windowMs` share their counters.
+ */
+export function rateLimitStore(etcd: ExtendedClient, options?: { prefix?: string }): RateLimitStore;

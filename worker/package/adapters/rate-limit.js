@@ -1,0 +1,59 @@
+// `kvorum/rate-limit`: a store for hono-rate-limiter and express-rate-limit.
+//
+// Windows begin at multiples of their length, and each has its own counters: PREFIX LENGTH/NUMBER/KEY.
+// So a hit is one increment, and knows when its window ends without asking.
+
+import { shown } from '../client/options.js';
+import { keysBelow } from './keys.js';
+
+const PREFIX = 'rate/';
+/** How far the clocks of two callers may differ before a counter expires within its window. */
+const SKEW_SECONDS = 2;
+
+/** @type {typeof import('./rate-limit.js').rateLimitStore} */
+export function rateLimitStore(etcd, options = {}) {
+  const keys = keysBelow('rateLimitStore', etcd, options, PREFIX);
+  let windowMs = 0;
+
+  /** The counter of a key in the present window. @param {string} key */
+  function counterOf(key) {
+    if (!windowMs) throw new TypeError('a rateLimitStore works once a rate limiter has got it');
+    const now = Date.now();
+    const number = Math.floor(now / windowMs);
+    const end = (number + 1) * windowMs;
+    const ttl = Math.ceil((end - now) / 1000) + SKEW_SECONDS;
+    return { name: `${windowMs}/${number}/${key}`, ttl, resetTime: new Date(end) };
+  }
+
+  return {
+    localKeys: false,
+    prefix: options.prefix ?? PREFIX,
+    init(limiter) {
+      if (!Number.isFinite(limiter.windowMs) || limiter.windowMs < 1)
+        throw new RangeError(`windowMs is at least 1, and not ${shown(limiter.windowMs)}`);
+      if (windowMs && windowMs !== limiter.windowMs)
+        throw new TypeError('give each rate limiter a rateLimitStore of its own');
+      ({ windowMs } = limiter);
+    },
+    async get(key) {
+      const { name, resetTime } = counterOf(key);
+      const [kv] = (await keys.get(name)).kvs;
+      return kv && { totalHits: Math.max(Number(kv.value), 0), resetTime };
+    },
+    async increment(key) {
+      const { name, ttl, resetTime } = counterOf(key);
+      return { totalHits: Math.max(await keys.increment(name, { ttl }), 1), resetTime };
+    },
+    async decrement(key) {
+      const { name, ttl } = counterOf(key);
+      // A hit of the window before must not become a credit in this one.
+      if ((await keys.increment(name, { by: -1, ttl })) < 0) await keys.increment(name, { ttl });
+    },
+    async resetKey(key) {
+      await keys.delete(counterOf(key).name);
+    },
+    async resetAll() {
+      await keys.delete(`${windowMs}/`, { prefix: true });
+    },
+  };
+}

@@ -1,0 +1,32 @@
+import type { Data, ExtendedClient } from '../index.js';
+
+export interface DriverOptions {
+  /** What all keys begin with; by default `storage/`. `clear()` deletes all keys below it. */
+  prefix?: string;
+  /** The seconds after which an item is deleted, unless `setItem` has a `ttl` of its own. */
+  ttl?: number;
+  /** Hears that a watch has missed changes, or has ended. By default the error is logged. */
+  onError?(error: unknown): void;
+}
+
+/** What unstorage takes as a driver. */
+export interface Driver {
+  name: string;
+  flags: { ttl: boolean };
+  options: DriverOptions;
+  getInstance(): ExtendedClient;
+  hasItem(key: string): Promise<boolean>;
+  getItem(key: string): Promise<string | null>;
+  getItemRaw(key: string): Promise<Uint8Array | null>;
+  setItem(key: string, value: string, options?: { ttl?: number }): Promise<void>;
+  setItemRaw(key: string, value: Data, options?: { ttl?: number }): Promise<void>;
+  removeItem(key: string): Promise<void>;
+  getKeys(base?: string): Promise<string[]>;
+  clear(base?: string): Promise<void>;
+  watch(hear: (event: 'update' | 'remove', key: string) => unknown): Promise<() => void>;
+  /** Ends the watches, and leaves the client open. */
+  dispose(): void;
+}
+
+/** A driver for `createStorage({ driver })` or `mount`. */
+export function driver(etcd: ExtendedClient, options?: DriverOptions): Driver;

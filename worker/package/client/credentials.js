@@ -1,0 +1,83 @@
+// Where a client gets its tokens: from a user's password, or from a function of the application.
+
+import { abortable } from './abortable.js';
+import { Code, EtcdError } from './error.js';
+import { REAL_TIME } from './time.js';
+
+/**
+ * @typedef {object} Credentials
+ * @property {() => Promise<string>} obtain gets a new token
+ * @property {boolean} isBearer whether `obtain` gives the token to the transport, which needs one for
+ *   its first call. A user's token goes with each call, once one has been refused without it.
+ */
+
+/** The time after which a function that has not returned a token is called again. */
+const PATIENCE_MS = 10_000;
+const TOKEN = /^[!-~]+$/;
+
+/**
+ * @param {import('./way.js').Way} transport
+ * @param {{ user: string, password: string }} login
+ * @returns {Credentials}
+ */
+export const passwordOf = (transport, { user: name, password }) => ({
+  isBearer: false,
+  async obtain() {
+    try {
+      return (await transport.call('/v3/auth/authenticate', { name, password })).token;
+    } catch (error) {
+      if (!(error instanceof EtcdError) || error.code !== Code.Unavailable) throw error;
+      throw unsent(error.message, error);
+    }
+  },
+});
+
+/**
+ * @param {{ useToken(token: string): void }} gateway
+ * @param {import('../index.js').TokenSource} source
+ * @returns {Credentials}
+ */
+export const bearerOf = (gateway, source) => ({
+  isBearer: true,
+  async obtain() {
+    const token = await ask(source);
+    if (typeof token !== 'string') {
+      const words = `the function token must return a text, and has returned the type ${typeof token}`;
+      throw new EtcdError(Code.InvalidArgument, words);
+    }
+    // The text is not quoted, because it may contain a secret.
+    if (!TOKEN.test(token.trim())) {
+      const words = 'the function token has returned no token, but perhaps the text of an error';
+      throw new EtcdError(Code.Unauthenticated, words);
+    }
+    gateway.useToken(token.trim());
+    return token;
+  },
+});
+
+/** @param {import('../index.js').TokenSource} source */
+async function ask(source) {
+  const late = new AbortController();
+  const timeout = () => late.abort(new Error(`no result within ${PATIENCE_MS / 1000} s`));
+  const timer = REAL_TIME.setTimeout(timeout, PATIENCE_MS);
+  timer.unref?.();
+  try {
+    return await abortable(Promise.resolve(source()), late.signal);
+  } catch (error) {
+    const reason = /** @type {any} */ (error)?.message ?? error;
+    throw unsent(`the function token has failed: ${reason}`, error);
+  } finally {
+    REAL_TIME.clearTimeout(timer);
+  }
+}
+
+/**
+ * The call that needs the token had no effect, so it can be repeated.
+ *
+ * @param {string} message
+ * @param {unknown} cause
+ */
+function unsent(message, cause) {
+  const more = { unsent: true, cause };
+  return new EtcdError(Code.Unavailable, message, more);
+}

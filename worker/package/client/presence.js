@@ -1,0 +1,160 @@
+// A key that lasts as long as its client. Whenever it is lost, it is put again.
+//
+//   a store           keeps the key while a socket is open: cloudflare/store/presence.js
+//   all other hosts   keep it by a lease that this client renews
+
+import { abortable } from './abortable.js';
+import { toBase64 } from './bytes.js';
+import { Code, EtcdError } from './error.js';
+import { checkOptions } from './options.js';
+import { pauses, sleep } from './pauses.js';
+import { deleted, release } from './recipes.js';
+import { repeat } from './repeat.js';
+import { ttlField } from './ttl.js';
+
+/**
+ * @typedef {import('../index.js').Data} Data
+ *
+ * @typedef {object} Parts what presence needs of a client
+ * @property {import('../index.js').Client} etcd
+ * @property {import('./way.js').Way} way
+ * @property {import('./time.js').Time} time
+ * @property {AbortSignal} closed
+ */
+
+/** The paths of a store's socket, and of the call that ends it at once. */
+export const PRESENT = '/v3/kvorum/present';
+export const LEAVE = '/v3/kvorum/leave';
+/** The field of an empty transaction that only a store with these paths sends back. */
+export const HAS_PRESENCE = 'kvorum_presence';
+
+/** The TTL of the lease. A hidden tab runs its timers only once a minute. */
+const [LEASE_SECONDS, PAGE_LEASE_SECONDS] = [15, 120];
+const NO_LEASE = 'etcdserver: requested lease not found';
+/** @type {unknown[]} The codes after which the key is put again. 11 is that of a restored store. */
+const TEMPORARY = [Code.Unavailable, Code.DeadlineExceeded, Code.OutOfRange];
+
+/**
+ * @param {Parts} parts
+ * @param {Data} key
+ * @param {any} value
+ * @param {import('../index.js').PresenceOptions<any>} options
+ * @returns {Promise<import('../index.js').Presence>}
+ */
+export async function present(parts, key, value, options) {
+  checkOptions('present', options, ['as', 'ttl', 'signal']);
+  const { as, signal, ttl = globalThis.document ? PAGE_LEASE_SECONDS : LEASE_SECONDS } = options;
+  ttlField({ ttl });
+  const keeper = new Keeper(parts, key, as ? as.encode(value) : value, ttl);
+  await abortable(keeper.start(signal), signal).catch((error) => {
+    keeper.leave().catch(() => {});
+    throw error;
+  });
+  return { signal: keeper.signal, leave: () => keeper.leave() };
+}
+
+class Keeper {
+  #parts;
+  #key;
+  #value;
+  #ttl;
+  /** The request for a store. By its ID a new socket replaces the one before it. */
+  #request;
+  #usesSocket = false;
+  #hasArrived = false;
+  #over = new AbortController();
+  #pauses;
+  #resolve = () => {};
+  /** @type {Promise<void> | undefined} */
+  #running;
+
+  /** @param {Parts} parts @param {Data} key @param {Data} value @param {number} ttl */
+  constructor(parts, key, value, ttl) {
+    this.#parts = parts;
+    this.#key = key;
+    this.#value = value;
+    this.#ttl = ttl;
+    const id = `${parts.time.random()}`.slice(2);
+    this.#request = { key: toBase64(key), value: toBase64(value), id };
+    this.#pauses = pauses(parts.time);
+    this.signal = AbortSignal.any([this.#over.signal, parts.closed]);
+  }
+
+  /** Resolves when the key is there. @param {AbortSignal} [signal] */
+  async start(signal) {
+    const { etcd, time } = this.#parts;
+    const probe = () => etcd.call('kv/txn', { [HAS_PRESENCE]: true }, { signal });
+    this.#usesSocket = HAS_PRESENCE in (await repeat(probe, time, { signal }));
+    const arrived = new Promise((resolve) => {
+      this.#resolve = () => resolve(undefined);
+    });
+    this.#running = this.#keep();
+    await abortable(arrived, this.signal);
+  }
+
+  async leave() {
+    if (this.signal.aborted) return;
+    this.#over.abort(new EtcdError(Code.Canceled, 'this presence has left'));
+    await this.#running;
+    const { etcd, time } = this.#parts;
+    const { key, id } = this.#request;
+    if (this.#usesSocket)
+      await repeat(() => etcd.call(LEAVE.slice('/v3/'.length), { key, id }), time);
+  }
+
+  async #keep() {
+    const { time, way } = this.#parts;
+    way.hold(1);
+    while (!this.signal.aborted) {
+      try {
+        await (this.#usesSocket ? this.#bySocket() : this.#byLease());
+      } catch (error) {
+        const { code } = /** @type {any} */ (error) ?? {};
+        if (this.#usesSocket && code === Code.Unimplemented) this.#usesSocket = false;
+        else if (!this.#isTemporary(code)) this.#over.abort(error);
+      }
+      if (!this.signal.aborted)
+        await sleep(time.isManual ? 0 : this.#pauses.next(), time, this.signal);
+    }
+    way.hold(-1);
+  }
+
+  /** A limit refuses a newcomer, but ends nobody who is present. @param {unknown} code */
+  #isTemporary(code) {
+    return TEMPORARY.includes(code) || (code === Code.ResourceExhausted && this.#hasArrived);
+  }
+
+  #noteArrival() {
+    this.#hasArrived = true;
+    this.#pauses.reset();
+    this.#resolve();
+  }
+
+  /** Rejects when the socket is lost. */
+  async #bySocket() {
+    const request = { ...this.#request, resumes: this.#hasArrived };
+    /** @type {{ end(): unknown } | undefined} */
+    let stream;
+    const isLost = new Promise((_, lost) => {
+      stream = this.#parts.way.stream(PRESENT, request, { hear: () => this.#noteArrival(), lost });
+    });
+    await abortable(isLost, this.signal).finally(() => stream?.end());
+  }
+
+  /** Resolves when the key or its lease is lost. */
+  async #byLease() {
+    const { etcd, time } = this.#parts;
+    const lease = await etcd.lease(this.#ttl, { signal: this.signal });
+    const signal = AbortSignal.any([this.signal, lease.signal]);
+    try {
+      const { revision } = await etcd.put(this.#key, this.#value, { lease, signal });
+      this.#noteArrival();
+      await deleted(etcd, this.#key, revision, signal);
+    } catch (error) {
+      if (!signal.aborted && Object(error).message !== NO_LEASE) throw error;
+    } finally {
+      // A lease that is only presumed lost may still have the key, which the next put takes over.
+      if (!lease.signal.aborted) await release(lease, time);
+    }
+  }
+}

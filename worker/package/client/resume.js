@@ -1,0 +1,106 @@
+// Leases and locks that outlive their client: another one takes them up by their ID.
+
+import { Code, EtcdError } from './error.js';
+import { Lease } from './lease.js';
+import { checkOptions, shown } from './options.js';
+import { leader, queue } from './recipes.js';
+import { repeat } from './repeat.js';
+
+/**
+ * @typedef {import('../index.js').Client} Client
+ * @typedef {import('../index.js').CallOptions} CallOptions
+ * @typedef {import('./time.js').Time} Time
+ */
+
+/** @param {unknown} id */
+function checkId(id) {
+  const isDecimal = typeof id === 'string' && /^-?[1-9]\d{0,18}$/.test(id);
+  if (!isDecimal || BigInt.asIntN(64, BigInt(id)) !== BigInt(id))
+    throw new TypeError(`an ID is the text in the id of a lease or a lock, and not ${shown(id)}`);
+}
+
+/**
+ * Renews a lease once, and throws if it has ended.
+ *
+ * @param {Client} etcd
+ * @param {string} ID
+ * @param {CallOptions} options
+ * @param {Time} time
+ */
+async function renew(etcd, ID, { signal }, time) {
+  const attempt = () => etcd.call('lease/keepalive', { ID }, { signal });
+  const { TTL } = await repeat(attempt, time, { signal });
+  if (Number(TTL) > 0) return { ID, TTL };
+  throw new EtcdError(Code.NotFound, 'etcdserver: requested lease not found');
+}
+
+/**
+ * @param {Client} etcd
+ * @param {string} id
+ * @param {import('../index.js').ResumeOptions} options
+ * @param {Time} time
+ */
+export async function resumeLease(etcd, id, options, time) {
+  checkOptions('resumeLease', options, ['keepAlive', 'signal']);
+  checkId(id);
+  const { keepAlive = true } = options;
+  return Lease.begin(etcd, time, () => renew(etcd, id, options, time), { keepAlive, id });
+}
+
+/**
+ * Waits for a lock as `lock` does, and then leaves it to its lease.
+ *
+ * @param {Client} etcd
+ * @param {string} name
+ * @param {import('../index.js').QueueOptions} options
+ * @param {Time} time
+ */
+export async function acquire(etcd, name, options, time) {
+  checkOptions('acquire', options, ['ttl', 'signal']);
+  const { ttl, signal } = options;
+  const { key, revision, lease } = await queue(etcd, name, '', { ttl, signal }, time);
+  Lease.abandon(lease);
+  const lock = lockOf(etcd, { key, revision }, { ID: lease.id, TTL: lease.ttl }, time);
+  try {
+    // The wait may have used up a part of the lease's time.
+    await renew(etcd, lease.id, options, time);
+  } catch (error) {
+    await lock.release().catch(() => {});
+    throw error;
+  }
+  return lock;
+}
+
+/**
+ * @param {Client} etcd
+ * @param {string} name
+ * @param {string} id
+ * @param {CallOptions} options
+ * @param {Time} time
+ */
+export async function resumeLock(etcd, name, id, options, time) {
+  checkOptions('resumeLock', options, ['signal']);
+  checkId(id);
+  const holder = await leader(etcd, name, options);
+  if (holder?.lease !== id)
+    throw new EtcdError(Code.NotFound, `kvorum: ${id} does not hold the lock ${name}`);
+  const place = { key: holder.key, revision: holder.createRevision };
+  return lockOf(etcd, place, await renew(etcd, id, options, time), time);
+}
+
+/**
+ * @param {Client} etcd
+ * @param {{ key: string, revision: number }} place
+ * @param {{ ID: string, TTL: unknown }} granted
+ * @param {Time} time
+ * @returns {import('../index.js').Lock}
+ */
+function lockOf(etcd, { key, revision }, granted, time) {
+  const lease = new Lease(etcd, time, granted);
+  return {
+    id: lease.id,
+    ttl: lease.ttl,
+    held: { key, createRevision: revision },
+    release: () => lease.revoke(),
+  };
+}

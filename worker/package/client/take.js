@@ -1,0 +1,14 @@
+// Takes a value. A deletion returns what it has deleted, so at most one caller gets that.
+
+import { checkOptions } from './options.js';
+
+/**
+ * @param {import('../index.js').Client} etcd
+ * @param {import('../index.js').Data} key
+ * @param {import('../index.js').TakeOptions<boolean, any>} options
+ */
+export async function take(etcd, key, options) {
+  checkOptions('take', options, ['as', 'bytes', 'signal']);
+  const { prevKvs } = await etcd.delete(key, { ...options, prevKv: true });
+  return prevKvs[0]?.value;
+}

@@ -1,0 +1,97 @@
+// The one alarm of a store's object. Usually it is the member's. While somebody is present it is
+// *shared*: a row then has the member's time, so that a check of the sockets need not start the member.
+
+import { readMemberAlarm, writeMemberAlarm } from './record.js';
+
+export class Alarm {
+  #ctx;
+  /** @type {number | null | undefined} The time of the object's alarm, once it is read. */
+  #at;
+  /** @type {{ at: number | null } | null | undefined} The row once it is read; null unless shared. */
+  #row;
+
+  /** @param {ObjectState} ctx */
+  constructor(ctx) {
+    this.#ctx = ctx;
+  }
+
+  get isShared() {
+    return Boolean(this.#saved);
+  }
+
+  /** The time at which the member is woken. */
+  get memberAt() {
+    return (this.#saved ? this.#saved.at : this.#at) ?? null;
+  }
+
+  get #saved() {
+    if (this.#row === undefined) this.#row = readMemberAlarm(this.#ctx) ?? null;
+    return this.#row;
+  }
+
+  /** Reads the object's alarm, which the other methods need. */
+  async load() {
+    if (this.#at !== undefined) return;
+    const at = await this.#ctx.storage.getAlarm();
+    this.#at ??= at;
+    // The platform gives up an alarm that fails too often.
+    if (this.#at === null && this.isShared) this.ringBy(Date.now());
+  }
+
+  /** Forgets all that was read, after a restore or a deletion has changed it. */
+  reset() {
+    this.#at = undefined;
+    this.#row = undefined;
+  }
+
+  /** Sets the time at which the member is woken. @param {number | null} at */
+  wakeAt(at) {
+    if (!this.isShared) return this.#set(at);
+    this.#save({ at });
+    return at === null ? undefined : this.ringBy(at);
+  }
+
+  /** Brings the alarm forward to this time, which does not wake the member. @param {number} at */
+  ringBy(at) {
+    if (at < (this.#at ?? Infinity)) this.#set(at);
+  }
+
+  share() {
+    if (!this.isShared) this.#save({ at: this.memberAt });
+  }
+
+  unshare() {
+    const { memberAt } = this;
+    this.#save(null);
+    this.#set(memberAt);
+  }
+
+  /**
+   * Notes that the alarm has rung. Returns whether it has rung for the member.
+   *
+   * @param {boolean} isRetry whether this alarm has failed before, perhaps in the member's work
+   */
+  noteRing(isRetry) {
+    this.#at = null;
+    if (!this.isShared) return true;
+    const at = this.memberAt ?? Infinity;
+    const isDue = isRetry || at <= Date.now();
+    if (isDue) this.#save({ at: null });
+    else this.ringBy(at);
+    return isDue;
+  }
+
+  /** @param {number | null} at */
+  #set(at) {
+    if (at === this.#at) return;
+    this.#at = at;
+    if (at === null) this.#ctx.storage.deleteAlarm();
+    else this.#ctx.storage.setAlarm(at);
+  }
+
+  /** @param {{ at: number | null } | null} row */
+  #save(row) {
+    this.#row = row;
+    writeMemberAlarm(this.#ctx, row);
+  }
+}

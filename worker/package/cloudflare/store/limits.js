@@ -1,0 +1,85 @@
+// The limits of a token: the size of a value, and its writes a second.
+
+import { Code, EtcdError } from '../../client/error.js';
+import { checkOptions, shown } from '../../client/options.js';
+
+/** @typedef {import('../index.js').TokenLimits} TokenLimits */
+
+const HOLDER_CHARACTERS = 256;
+/** A key would otherwise carry what a value may not. */
+const KEY_BYTES = 4096;
+/** The calls that keep or free something. Writes must not crowd them out, so they have a count of their own. */
+const UPKEEP = /\/(grant|keepalive|timetolive|revoke|unlock|resign|leave)$/;
+/** Their rate: a put with a `ttl` takes a grant, and perhaps a revocation. */
+const [UPKEEP_PER_WRITE, UPKEEP_MIN] = [2, 10];
+/** A bucket fills within a second. */
+const FILL_MS = 1000;
+
+/** @param {string} name @param {number} limit @param {string} excess */
+const exceeded = (name, limit, excess) =>
+  new EtcdError(Code.ResourceExhausted, `kvorum: the token's ${name} is ${limit}, and ${excess}`);
+
+/** @param {any} limits @param {unknown} access @returns {TokenLimits} */
+export function checkLimits(limits, access) {
+  checkOptions('limits', limits, ['valueBytes', 'writesPerSecond', 'holder']);
+  if (access === 'admin') throw new TypeError("the access 'admin' has no limits");
+  const { valueBytes, writesPerSecond, holder } = limits;
+  for (const [name, least] of Object.entries({ valueBytes: 0, writesPerSecond: 1 })) {
+    if (name in limits && !(Number.isSafeInteger(limits[name]) && limits[name] >= least)) {
+      const given = shown(limits[name]);
+      throw new TypeError(`${name} is a whole number, at least ${least}, and not ${given}`);
+    }
+  }
+  if ('holder' in limits && (typeof holder !== 'string' || holder.length > HOLDER_CHARACTERS))
+    throw new TypeError(`holder is a text of at most ${HOLDER_CHARACTERS} characters`);
+  return { valueBytes, writesPerSecond, holder };
+}
+
+/** The bytes in a field of base64, which may have line breaks and padding. @param {unknown} field */
+function sizeOf(field = '') {
+  if (typeof field !== 'string')
+    throw new EtcdError(Code.InvalidArgument, 'a value in the request is not in base64');
+  return Math.floor((field.replace(/[\s=]/g, '').length * 3) / 4);
+}
+
+/**
+ * Throws if a write is larger than its token allows.
+ *
+ * @param {TokenLimits | undefined} limits
+ * @param {{ key?: unknown, name?: unknown, value?: unknown }} write its fields in base64
+ */
+export function checkSize(limits, { key, name, value }) {
+  const limit = limits?.valueBytes;
+  if (limit === undefined) return;
+  const [keyBytes, valueBytes] = [sizeOf(key ?? name), sizeOf(value)];
+  if (valueBytes > limit) throw exceeded('valueBytes', limit, `a value has ${valueBytes} bytes`);
+  if (keyBytes > Math.max(limit, KEY_BYTES))
+    throw exceeded('valueBytes', limit, `a key has ${keyBytes} bytes`);
+}
+
+/** A token bucket for each holder that has written within the last second. */
+export class Rates {
+  /** @type {Map<string, { left: number, at: number }>} The least recently used first. */
+  #buckets = new Map();
+
+  /** Counts a write, or throws if its holder has none left. @param {TokenLimits | undefined} limits @param {string} path */
+  charge(limits, path) {
+    const limit = limits?.writesPerSecond;
+    if (limit === undefined) return;
+    const isUpkeep = UPKEEP.test(path);
+    const rate = isUpkeep ? Math.max(UPKEEP_PER_WRITE * limit, UPKEEP_MIN) : limit;
+    const [name, now] = [`${isUpkeep} ${rate} ${limits?.holder}`, Date.now()];
+    for (const [other, { at }] of this.#buckets) {
+      if (now - at < FILL_MS) break;
+      this.#buckets.delete(other);
+    }
+    const { left, at } = this.#buckets.get(name) ?? { left: rate, at: now };
+    const filled = Math.min(rate, left + (Math.max(now - at, 0) * rate) / FILL_MS);
+    if (filled < 1) {
+      const calls = isUpkeep ? `its ${rate} calls a second for leases are` : 'they are';
+      throw exceeded('writesPerSecond', limit, `${calls} used up; nothing was written`);
+    }
+    this.#buckets.delete(name);
+    this.#buckets.set(name, { left: filled - 1, at: now });
+  }
+}

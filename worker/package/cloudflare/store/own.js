@@ -1,0 +1,32 @@
+// The client of a store within its own object. The object stands in for its stub, so this client takes
+// the paths of any other one, without RPC.
+
+import { checkOptions } from '../../client/options.js';
+import { store } from './client.js';
+import { readFields } from './record.js';
+import { Store } from './store.js';
+
+/** @type {typeof import('../index.js').ownStore} */
+export function ownStore(object, options = {}) {
+  if (!(object instanceof Store))
+    throw new TypeError('ownStore takes `this` of a class that extends Store');
+  checkOptions('ownStore', options, ['name', 'user', 'password']);
+  const { name: given, ...login } = options;
+  const { ctx } = /** @type {any} */ (object);
+  const name = ctx.id.name ?? readFields(ctx)?.name ?? given;
+  if (name === undefined)
+    throw new TypeError('this object does not know the name of its store: give ownStore { name }');
+  if (given !== undefined && given !== name)
+    throw new TypeError(`this is the store ${JSON.stringify(name)}, not ${JSON.stringify(given)}`);
+  const stub = new Proxy(/** @type {any} */ (object), {
+    get: (target, method) =>
+      method === 'fetch'
+        ? (/** @type {URL} */ url, /** @type {RequestInit} */ init) =>
+            target.fetch(new Request(url, init))
+        : target[method].bind(target),
+  });
+  const idFromName = (/** @type {string} */ wanted) => {
+    if (wanted !== name) throw new TypeError('ownStore reaches no other store: use store()');
+  };
+  return store({ idFromName, get: () => stub }, name, login);
+}

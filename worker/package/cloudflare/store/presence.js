@@ -1,0 +1,275 @@
+// Puts and deletes the keys of those who are present. roster.js knows who that is.
+//
+// All these keys share one lease, which the store renews twice in its time. So they end by themselves
+// wherever a backup is restored, and a key that somebody has overwritten is not deleted.
+
+import { toBase64 } from '../../client/bytes.js';
+import { Code, EtcdError } from '../../client/error.js';
+import { PING } from '../../client/pulse.js';
+import { Turns } from '../../client/turns.js';
+import { WATCH, bytesOf, parseRequest, resultOf } from './calls.js';
+
+/** @typedef {{ key: string, id: string, heardAt: number }} State */
+
+/** The word "presence" in ASCII. */
+const LEASE = `${0x70726573656e6365n}`;
+const LEASE_SECONDS = 24 * 3600;
+/** A key and an ID must fit into the socket's attachment. */
+const [KEY_BYTES, ID_CHARACTERS] = [4096, 64];
+/** The keys that one transaction deletes. */
+const BATCH = 50;
+const KEY_LOST = { code: Code.Unavailable, text: 'kvorum: the key of this presence was deleted' };
+const REPLACED = {
+  code: Code.Aborted,
+  text: 'kvorum: this presence has left, or has a new socket',
+};
+
+/** After this error a client keeps its key by a lease. @param {string} reason */
+export const needsLease = (reason) =>
+  new EtcdError(Code.Unimplemented, `kvorum: ${reason}; keep the key by a lease`);
+
+/** @param {string} key */
+const isOurs = (key) => ({ key, target: 'LEASE', lease: LEASE });
+
+/** @param {Record<string, any>} request */
+function identityOf({ key, id }) {
+  const bytes = bytesOf(key);
+  if (bytes.length > KEY_BYTES || typeof id !== 'string' || id.length > ID_CHARACTERS) {
+    const limits = `a key of at most ${KEY_BYTES} bytes, and an id of at most ${ID_CHARACTERS}`;
+    throw new EtcdError(Code.InvalidArgument, `kvorum: a presence has ${limits}`);
+  }
+  return { key: toBase64(bytes), id };
+}
+
+/** The presences of a store that is awake. Their writes happen one after the other. */
+export class Presences {
+  #running;
+  #turns = new Turns();
+  /** @type {Map<string, Set<Presence>>} By key. */
+  #sockets = new Map();
+
+  /** @param {import('./running.js').Running} running @param {import('./roster.js').Roster} roster */
+  constructor(running, roster) {
+    this.#running = running;
+    this.roster = roster;
+  }
+
+  /** @param {string} key @param {Presence} presence */
+  register(key, presence) {
+    this.#sockets.set(key, (this.#sockets.get(key) ?? new Set()).add(presence));
+  }
+
+  /** @param {string} key @param {Presence} presence */
+  unregister(key, presence) {
+    this.#sockets.get(key)?.delete(presence);
+    if (this.#sockets.get(key)?.size === 0) this.#sockets.delete(key);
+  }
+
+  /** Closes the sockets of one client. @param {{ key: string, id: string }} identity */
+  dismiss({ key, id }) {
+    for (const presence of this.#sockets.get(key) ?? []) if (presence.id === id) presence.dismiss();
+  }
+
+  /**
+   * Puts a key. Returns the revision at which it is there.
+   *
+   * @param {{ key: string, value: unknown }} put
+   * @param {boolean} resumes whether a key that is there stays as it is
+   * @param {number} [expires] the end of the client's token
+   */
+  arrive({ key, value }, resumes, expires) {
+    return this.#inTurn(async () => {
+      await this.#revokeIfEmpty();
+      // The row comes first, so that no crash leaves a key that nobody checks.
+      const isNew = this.roster.add(key, expires);
+      const put = [{ request_put: { key, value, lease: LEASE } }];
+      const txn = resumes ? { compare: [isOurs(key)], failure: put } : { success: put };
+      try {
+        return Number((await this.#withLease(txn)).header.revision);
+      } catch (error) {
+        if (isNew && Object(error).code !== Code.Unavailable) await this.#forget([key]);
+        throw error;
+      }
+    });
+  }
+
+  /** Answers `LEAVE`: deletes the key at once, unless another client keeps it. @param {string} body */
+  async leave(body) {
+    const identity = identityOf(parseRequest(body));
+    const { key } = identity;
+    this.dismiss(identity);
+    await this.#inTurn(async () => {
+      if (this.roster.isEmpty) return;
+      if (![...(this.#sockets.get(key) ?? [])].some((one) => one.isOpen)) await this.#delete([key]);
+    });
+    return { code: 0, text: '{}' };
+  }
+
+  /** Does the work that the roster's check has found. */
+  async tidy() {
+    const deleteSome = async () => {
+      const keys = this.roster.overdue(BATCH);
+      if (keys.length > 0) await this.#delete(keys);
+      return keys.length > 0;
+    };
+    // Arrivals come between the batches.
+    while (await this.#inTurn(deleteSome));
+    await this.#inTurn(async () => {
+      if (!this.roster.isRenewalDue) return;
+      await this.#call('lease/keepalive', { ID: LEASE }).catch(warnUnlessUnavailable);
+      this.#noteRenewal();
+    });
+  }
+
+  /** Deletes the keys of those who were present when a backup was made. */
+  dropRestored() {
+    return this.#inTurn(() => this.#revokeIfEmpty());
+  }
+
+  /** @param {object} txn */
+  async #withLease(txn) {
+    try {
+      return await this.#call('kv/txn', txn);
+    } catch (error) {
+      if (Object(error).code !== Code.NotFound) throw error;
+    }
+    await this.#call('lease/grant', { ID: LEASE, TTL: LEASE_SECONDS });
+    this.#noteRenewal();
+    return this.#call('kv/txn', txn);
+  }
+
+  #noteRenewal() {
+    this.roster.renewAt(Date.now() + (LEASE_SECONDS * 1000) / 2);
+  }
+
+  /** @param {string[]} keys */
+  async #delete(keys) {
+    const success = keys.map((key) => ({
+      request_txn: { compare: [isOurs(key)], success: [{ request_delete_range: { key } }] },
+    }));
+    await this.#call('kv/txn', { success }).catch(warnUnlessUnavailable);
+    await this.#forget(keys);
+  }
+
+  /** @param {string[]} keys */
+  async #forget(keys) {
+    // A member that has stopped may belong to the history before a restore.
+    if (!this.#running.host.runs) return;
+    this.roster.remove(keys);
+    await this.#revokeIfEmpty();
+  }
+
+  /** Ends the lease, if there is one. In a store with users it is left to expire. */
+  async #revokeIfEmpty() {
+    if (!this.roster.isEmpty) return;
+    await this.#call('lease/revoke', { ID: LEASE }).catch((error) => {
+      if (error.code === Code.Unavailable) throw error;
+    });
+  }
+
+  /** @template T @param {() => Promise<T>} job */
+  #inTurn(job) {
+    return this.#turns.run('', () => this.#running.whenWritable(job));
+  }
+
+  /** @param {string} path @param {object} request */
+  async #call(path, request) {
+    return resultOf(await this.#running.ask(`/v3/${path}`, JSON.stringify(request)));
+  }
+}
+
+/** A store that has got users refuses its own requests. @param {EtcdError} error */
+function warnUnlessUnavailable(error) {
+  if (error.code === Code.Unavailable) throw error;
+  console.warn('kvorum: keys of presence are left to their lease of a day:', error.message);
+}
+
+/** The task of a socket that keeps a key. */
+export class Presence {
+  #connection;
+  #all;
+  #state;
+  #hasAsked;
+  /** @type {ReturnType<import('../object/services.js').Services['open']> | undefined} */
+  #watch;
+
+  /** @param {import('./sockets.js').Connection} connection @param {State} [state] */
+  constructor(connection, state) {
+    this.#connection = connection;
+    this.#all = connection.running.presences;
+    this.#state = state;
+    this.#hasAsked = Boolean(state);
+  }
+
+  get id() {
+    return this.#state?.id;
+  }
+
+  get isOpen() {
+    return this.#connection.isOpen;
+  }
+
+  /** @param {string} text */
+  async say(text) {
+    const connection = this.#connection;
+    const { running, caller } = connection;
+    if (this.#hasAsked) throw new EtcdError(Code.InvalidArgument, 'a socket keeps one key');
+    this.#hasAsked = true;
+    // Nobody could delete the key later, because a user's token does not last.
+    if (caller.user) throw needsLease('a user of a store is not present by a socket');
+    if (running.ctx.getWebSocketAutoResponse()?.request !== PING)
+      throw needsLease('this store does not notice silence, since its class has an auto-response');
+    const request = parseRequest(text);
+    const { key, id } = identityOf(request);
+    this.#all.dismiss({ key, id });
+    this.#state = { key, id, heardAt: Date.now() };
+    connection.save(this.#state);
+    this.#all.register(key, this);
+    const put = { key, value: request.value };
+    const revision = await this.#all.arrive(put, request.resumes === true, caller.expires);
+    if (!connection.send('{"result":{"present":true}}')) return this.#all.roster.noteClose(key);
+    return this.#watchKey(key, revision + 1);
+  }
+
+  resume() {
+    if (!this.#state) return;
+    this.#all.register(this.#state.key, this);
+    this.#watchKey(this.#state.key, 0);
+  }
+
+  /** Notes a ping that the platform has not answered by itself. */
+  hearPing() {
+    if (this.#state) this.#connection.save(Object.assign(this.#state, { heardAt: Date.now() }));
+  }
+
+  hold() {}
+
+  /** Closes the socket, and leaves the key to the caller. */
+  dismiss() {
+    this.#forget();
+    this.#connection.close(REPLACED);
+  }
+
+  end() {
+    if (this.#state) this.#all.roster.noteClose(this.#state.key);
+    this.#forget();
+  }
+
+  #forget() {
+    if (this.#state) this.#all.unregister(this.#state.key, this);
+    this.#state = undefined;
+    this.#watch?.end();
+  }
+
+  /** Closes the socket when its key is deleted, so that its client puts it again. @param {string} key @param {number} revision */
+  #watchKey(key, revision) {
+    const connection = this.#connection;
+    const hear = (/** @type {import('./calls.js').Answer} */ { code, text }) => {
+      const { events, canceled } = code === 0 ? JSON.parse(text) : { events: 0, canceled: true };
+      if (events || canceled) connection.close(KEY_LOST);
+    };
+    this.#watch = connection.running.services.open(WATCH, hear, undefined);
+    const create = { key, start_revision: revision, filters: ['NOPUT'] };
+    this.#watch.say(JSON.stringify({ create_request: create }));
+  }
+}

@@ -1,0 +1,140 @@
+// The keys of those who are present, in the table `kvorum_presence`, and the check of their sockets.
+// Neither needs the member. A deployment ends all sockets without an event, so only the table knows
+// who was there.
+//
+//   a socket closes ────────────────────────────────► 10 s ─┐
+//   the check finds a key without a living socket ──► 30 s ─┴─► still none: the key is overdue
+
+import { Code } from '../../client/error.js';
+import { PRESENT } from '../../client/presence.js';
+import { checkExpiry, refusal } from './calls.js';
+import { PRESENCE_TABLE, readRenewal, writeRenewal } from './record.js';
+import { closeSocket } from './sockets.js';
+
+/** A page pings every 15 s, and a hidden one every minute. */
+const SILENCE_MS = 210_000;
+/** The time for a reconnect after a socket has closed, and after the check has missed one. */
+const [CLOSED_MS, MISSING_MS] = [10_000, 30_000];
+const SILENT = { code: Code.Unavailable, text: 'kvorum: the connection has gone silent' };
+
+/** A time in whole seconds, so that many share an alarm. @param {number} ms */
+const rounded = (ms) => Math.ceil(ms / 1000) * 1000;
+
+/** The key that a socket keeps, in base64. @param {WebSocket} socket @returns {string | undefined} */
+export function presentKey(socket) {
+  const { path, state } = socket.deserializeAttachment();
+  return path === PRESENT ? state?.key : undefined;
+}
+
+export class Roster {
+  #ctx;
+  #alarm;
+
+  /** @param {ObjectState} ctx @param {import('./alarm.js').Alarm} alarm */
+  constructor(ctx, alarm) {
+    this.#ctx = ctx;
+    this.#alarm = alarm;
+  }
+
+  get isEmpty() {
+    return !this.#alarm.isShared;
+  }
+
+  /** Whether the lease of all these keys has to be renewed. */
+  get isRenewalDue() {
+    return !this.isEmpty && (readRenewal(this.#ctx)?.at ?? 0) <= Date.now();
+  }
+
+  /** @param {number} at */
+  renewAt(at) {
+    if (!this.isEmpty) writeRenewal(this.#ctx, { at });
+  }
+
+  /** Lists a key, or ends its leaving. Returns whether it is new. @param {string} key @param {number} [expires] */
+  add(key, expires = Infinity) {
+    if (this.isEmpty) {
+      const columns = '(key TEXT PRIMARY KEY, leaves_at INTEGER) WITHOUT ROWID';
+      this.#run(`CREATE TABLE IF NOT EXISTS ${PRESENCE_TABLE} ${columns}`);
+      this.#alarm.share();
+    }
+    const [row] = this.#run(`SELECT leaves_at FROM ${PRESENCE_TABLE} WHERE key = ?`, key);
+    if (!row) this.#run(`INSERT INTO ${PRESENCE_TABLE} VALUES (?, NULL)`, key);
+    else if (row.leaves_at !== null) this.#setLeaving(key, null);
+    this.#alarm.ringBy(rounded(Math.min(Date.now() + SILENCE_MS, expires)));
+    return !row;
+  }
+
+  /** @param {string[]} keys */
+  remove(keys) {
+    if (this.isEmpty) return;
+    for (const key of keys) this.#run(`DELETE FROM ${PRESENCE_TABLE} WHERE key = ?`, key);
+    if (this.#run(`SELECT 1 FROM ${PRESENCE_TABLE} LIMIT 1`).length === 0) this.#alarm.unshare();
+  }
+
+  /** Notes that a socket of this key has closed. Others may still keep it. @param {string} key */
+  noteClose(key) {
+    const at = rounded(Date.now() + CLOSED_MS);
+    if (!this.isEmpty && this.#setLeaving(key, at)) this.#alarm.ringBy(at);
+  }
+
+  /** Some of the keys whose time for a reconnect is over. @param {number} limit @returns {string[]} */
+  overdue(limit) {
+    if (this.isEmpty) return [];
+    const query = `SELECT key FROM ${PRESENCE_TABLE} WHERE leaves_at <= ? LIMIT ?`;
+    return this.#run(query, Date.now(), limit).map(({ key }) => key);
+  }
+
+  /** Compares the keys with the sockets, and sets the next alarm. Returns whether the member has work. */
+  check() {
+    if (this.isEmpty) return false;
+    const now = Date.now();
+    const { living, until } = this.#checkSockets();
+    let [next, hasWork] = [until, this.isRenewalDue];
+    for (const row of this.#run(`SELECT key, leaves_at FROM ${PRESENCE_TABLE}`)) {
+      const at = living.has(row.key) ? null : (row.leaves_at ?? rounded(now + MISSING_MS));
+      if (at !== row.leaves_at) this.#setLeaving(row.key, at);
+      if (at === null) continue;
+      hasWork ||= at <= now;
+      // A removal that fails is tried again.
+      next = Math.min(next, at > now ? at : now + SILENCE_MS);
+    }
+    this.#alarm.ringBy(rounded(next));
+    return hasWork;
+  }
+
+  /** Closes the sockets that are silent or whose token has ended. The others live at least `until`. */
+  #checkSockets() {
+    const living = new Set();
+    let until = Date.now() + SILENCE_MS;
+    for (const socket of this.#ctx.getWebSockets()) {
+      const { path, caller, state } = socket.deserializeAttachment();
+      if (path !== PRESENT || !state || socket.readyState !== WebSocket.OPEN) continue;
+      const pingedAt = this.#ctx.getWebSocketAutoResponseTimestamp(socket)?.getTime() ?? 0;
+      const silentAt = Math.max(pingedAt, state.heardAt) + SILENCE_MS;
+      try {
+        checkExpiry(caller);
+      } catch (error) {
+        closeSocket(socket, refusal(error));
+        continue;
+      }
+      if (silentAt <= Date.now()) {
+        closeSocket(socket, SILENT);
+        continue;
+      }
+      living.add(state.key);
+      until = Math.min(until, silentAt, caller.expires ?? Infinity);
+    }
+    return { living, until };
+  }
+
+  /** Returns whether the key is listed. @param {string} key @param {number | null} at */
+  #setLeaving(key, at) {
+    const update = `UPDATE ${PRESENCE_TABLE} SET leaves_at = ? WHERE key = ? RETURNING 1`;
+    return this.#run(update, at, key).length > 0;
+  }
+
+  /** @param {string} query @param {unknown[]} values */
+  #run(query, ...values) {
+    return this.#ctx.storage.sql.exec(query, ...values).toArray();
+  }
+}
