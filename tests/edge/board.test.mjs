@@ -74,4 +74,7 @@ scene('two pages share the board of their room, and no other', async (stage) => 
   await shows(other, '#todo .count', '0');
   assert.deepEqual(await texts(other, 'li p'), []);
   for (const tab of [ann, bob, other]) assert.deepEqual(await texts(tab, '#error'), ['']);
+
+  await bob.page.close();
+  await shows(ann, '#people', 'Only you. Share this page’s address.');
 });

@@ -77,6 +77,11 @@ scene('a token reaches nothing beyond its store, prefix and access', async (stag
     ]),
     ['kv/put', { key: outside, prev_kv: true }],
     ['kv/txn', nested({ request_put: { key: outside } })],
+    [
+      'kv/txn',
+      { kvorum_increment: { key: outside }, success: [{ request_range: { key: inside } }] },
+    ],
+    ['kvorum/leave', { key: outside, id: '1' }],
     ['kv/range', `{"key":"${inside}","k\\u0065y":"${outside}"}`],
     ...[foreign, neighbours].flatMap((ID) => [
       ...[
@@ -119,6 +124,8 @@ scene('a token reaches nothing beyond its store, prefix and access', async (stag
     ['kv/put', { key: inside }],
     ['kv/deleterange', { key: inside }],
     ['kv/txn', nested({ request_put: { key: inside } })],
+    ['kv/txn', { kvorum_increment: { key: inside } }],
+    ['kvorum/leave', { key: inside, id: '1' }],
     ['lease/grant', { TTL: 5 }],
     ['lease/revoke', { ID: lease.id }],
     ['lease/keepalive', { ID: lease.id }],
@@ -139,12 +146,14 @@ scene('a token reaches nothing beyond its store, prefix and access', async (stag
       );
     }
   }
-  for (const [path, request] of [
+  for (const [path, request, token = writer] of [
+    ['kvorum/present', { key: outside, id: '1' }],
+    ['kvorum/present', { key: inside, id: '1' }, reader],
     ['kv/put', { key: outside }],
     ['watch', { create_request: { key: outside } }],
     ['maintenance/snapshot', {}],
   ]) {
-    const socket = await stores.socket(writer, path, request);
+    const socket = await stores.socket(token, path, request);
     await until('the refusal', () => socket.heard[0]?.error.code === 7);
   }
   const both = await stores.post(reader, 'kv/range', {

@@ -40,7 +40,7 @@ export class Store extends metered(Base) {
   }
 }
 
-const actions = {
+export const actions = {
   call: (env, name, method, ...args) => store(env.STORES, name)[method](...args),
   token: (env, name, scope) => signToken(env.SECRET, { store: name, ...scope }),
   starts: (env, name) => starts.get(`${env.STORES.idFromName(name)}`) ?? 0,

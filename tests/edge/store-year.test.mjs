@@ -1,5 +1,5 @@
-// A year of 100 tenants beside a model, in minutes: sleep, restarts, kills, quotas, sessions and
-// archives. `KVORUM_TEST_SEED` chooses another year.
+// A year of 100 tenants beside a model, in minutes: sleep, restarts, kills, quotas, sessions,
+// counters, presence and archives. `KVORUM_TEST_SEED` chooses another year.
 
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
@@ -94,7 +94,7 @@ class Tenant {
 
   async #act(week) {
     const key = `k/${random(6)}`;
-    const choice = random(12);
+    const choice = random(17);
     if (choice < 4) {
       await this.put(key, random(5000), week);
     } else if (choice < 7) {
@@ -115,9 +115,53 @@ class Tenant {
         assert.equal(error.code, EXHAUSTED);
       });
       this.count(held ? 'locks' : 'locks refused');
+    } else if (choice === 12 || choice === 13) {
+      await this.#increment(`k/session-count-${random(2)}`, week, 1 + random(8));
+    } else if (choice === 14) {
+      await this.#take(key);
+    } else if (choice === 15) {
+      // The socket ends with the Worker's request.
+      await this.#once(() => this.stores.act('present', this.name, `online/${random(3)}`));
+      this.count('presences');
+    } else if (choice === 16) {
+      const { result: id } = await this.#once(() => this.stores.act('acquire', this.name));
+      if (id) await this.#once(() => this.stores.act('release', this.name, id));
     } else if (this.options.archive) {
       await this.#destroyAndRestore(week);
     }
+  }
+
+  /** Makes a call once. It may be refused, or meet a kill, after which its outcome is unknown. */
+  async #once(call) {
+    try {
+      return { result: await call() };
+    } catch ({ code, message }) {
+      assert.ok(code === EXHAUSTED || code === UNAVAILABLE, `${this.name}: ${message}`);
+      return { isRefused: code === EXHAUSTED, isUnknown: code === UNAVAILABLE };
+    }
+  }
+
+  async #increment(key, week, weeks) {
+    const { value = '0', endsAt = week + weeks } = this.keys.get(key) ?? {};
+    const options = { by: 1 + random(9), ttl: (7 * weeks - 3) * DAY_S };
+    const sum = Number(value) + options.by;
+    const { result, isRefused, isUnknown } = await this.#once(() =>
+      this.etcd.increment(key, options),
+    );
+    if (isRefused) return;
+    // The next check finds an increment that was applied twice.
+    if (isUnknown && (await this.sure(() => this.etcd.get(key))).kvs[0]?.value !== `${sum}`) return;
+    if (!isUnknown) assert.equal(result, sum, this.name);
+    this.keys.set(key, { value: `${sum}`, endsAt });
+    this.count('increments');
+  }
+
+  async #take(key) {
+    const { result, isUnknown } = await this.#once(() => this.etcd.take(key));
+    if (isUnknown) await this.sure(() => this.etcd.delete(key));
+    else assert.equal(result, this.keys.get(key)?.value, this.name);
+    this.keys.delete(key);
+    this.count('takes');
   }
 
   async #destroyAndRestore(week) {
@@ -138,6 +182,7 @@ scene(
   async (stage) => {
     const stores = await Stores.start(stage, {
       main: await readFile(new URL('year-worker.js', import.meta.url), 'utf8'),
+      files: { 'ahead.js': await readFile(new URL('ahead.js', import.meta.url), 'utf8') },
       classes: { STORES: 'Store', BUCKETS: 'Bucket' },
       vars: { AHEAD_MS: 0 },
     });
@@ -164,6 +209,7 @@ scene(
     for (const tenant of tenants) {
       const { name, etcd } = tenant;
       await tenant.check(WEEKS + 16);
+      assert.equal((await etcd.get('online/', { prefix: true })).count, 0, name);
       assert.equal((await etcd.call('lease/leases')).leases, undefined, name);
     }
     await until('all stores to rest', async () => {
@@ -172,7 +218,8 @@ scene(
       return alarms.every((at) => at === null);
     });
     console.log(Object.fromEntries(counts), await stores.act('peaks'));
-    for (const what of ['calls that met a kill', 'puts refused', 'locks', 'deletions undone'])
+    const wanted = ['calls that met a kill', 'puts refused', 'locks', 'deletions undone'];
+    for (const what of [...wanted, 'increments', 'takes', 'presences'])
       assert.ok(counts.has(what), `the year has had no ${what}`);
   },
   { long: true, timeout: 1_200_000 },

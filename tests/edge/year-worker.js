@@ -1,14 +1,11 @@
 // The Worker of store-year.test.mjs. Its clock is ahead of the real one, and its bucket is a Durable
 // Object, so that both outlast the process.
 
-import { DurableObject, env as variables } from 'cloudflare:workers';
+import { DurableObject } from 'cloudflare:workers';
 import { Store as Base, store } from 'kvorum/cloudflare';
 
+import { ahead, jump } from 'ahead.js';
 import { metered, peaks } from 'meter.js';
-
-let aheadMs = variables.AHEAD_MS;
-const realNow = Date.now;
-Date.now = () => realNow() + aheadMs;
 
 export class Bucket extends DurableObject {
   async put(key, bytes, isNew) {
@@ -50,31 +47,14 @@ function bucketOf(env) {
   };
 }
 
-export class Store extends metered(Base) {
-  #real;
-
+export class Store extends ahead(metered(Base)) {
   constructor(ctx, env) {
     super(ctx, { ...env, BUCKET: bucketOf(env) });
-    const { storage } = ctx;
-    const real = { get: storage.getAlarm.bind(storage), set: storage.setAlarm.bind(storage) };
-    storage.getAlarm = async () => (await real.get()) && (await real.get()) + aheadMs;
-    storage.setAlarm = (at) => real.set(Math.max(at - aheadMs, realNow()));
-    this.#real = real;
   }
 
   /** The name of a tenant is its number, a space, and its options in JSON. */
   options(name) {
     return JSON.parse(name.slice(name.indexOf(' ')));
-  }
-
-  /** Brings the alarm nearer by the time that the clock has jumped. */
-  async shiftAlarm(ms) {
-    const at = await this.#real.get();
-    if (at) await this.#real.set(Math.max(at - ms, realNow()));
-  }
-
-  alarmAt() {
-    return this.ctx.storage.getAlarm();
   }
 
   dieAfter(rows) {
@@ -90,14 +70,12 @@ const actions = {
   call: (env, name, method, ...args) => store(env.STORES, name)[method](...args),
   object: (env, name, method, ...args) => env.STORES.getByName(name)[method](...args),
   lock: (env, name) => store(env.STORES, name).lock('lock', () => 'held'),
+  present: async (env, name, key) => void (await store(env.STORES, name).present(key, 'here')),
+  acquire: async (env, name) => (await store(env.STORES, name).acquire('later', { ttl: 2 })).id,
+  release: async (env, name, id) =>
+    (await store(env.STORES, name).resumeLock('later', id)).release(),
   peaks: () => peaks,
-
-  async jump(env, names, ms) {
-    aheadMs += ms;
-    // An object may die at any time.
-    const shift = (name) => env.STORES.getByName(name).shiftAlarm(ms);
-    for (const name of names) await shift(name).catch(() => shift(name));
-  },
+  jump,
 };
 
 export default {

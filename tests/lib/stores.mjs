@@ -30,7 +30,7 @@ export class Stores {
    * `main` is the source of the Worker, by default store-worker.js; `classes` has the class of each
    * binding; `files` are further modules by name. `ASSETS` serves the directory `public`.
    * `uniqueKey` determines the ids of objects; by default it is the name of their class.
-   * `date` is the Worker's compatibility date.
+   * `date` and `flags` are the Worker's compatibility date and flags.
    */
   static async start(stage, options = {}) {
     const stores = stage.ends(new Stores());
@@ -51,7 +51,7 @@ export class Stores {
   /** Kills workerd, and runs it on the same objects and port, with these changes to the options of `start`. */
   async deploy(changes = {}) {
     const options = { ...this.#options, ...changes };
-    const { main, vars = {}, classes = { STORES: 'Store' }, uniqueKey, date = DATE } = options;
+    const { main, vars = {}, classes = { STORES: 'Store' } } = options;
     const files = { ...this.#options.files, ...changes.files };
     const { dir } = this.project;
     const { port } = new URL(this.url);
@@ -77,7 +77,7 @@ export class Stores {
     }
     await writeFile(
       join(dir, 'config.capnp'),
-      config(port, modules, classes, { SECRET, ...vars }, uniqueKey, date),
+      config(port, modules, classes, { SECRET, ...vars }, options),
     );
     await this.run();
   }
@@ -178,7 +178,7 @@ export class Stores {
   }
 }
 
-function config(port, modules, classes, vars, uniqueKey, date) {
+function config(port, modules, classes, vars, { uniqueKey, date = DATE, flags = [] }) {
   const bindings = [
     '(name = "ASSETS", service = "site")',
     ...Object.entries(classes).map(
@@ -198,6 +198,7 @@ function config(port, modules, classes, vars, uniqueKey, date) {
         (name = "main", worker = (
           modules = [${modules.join(',\n')}],
           compatibilityDate = "${date}",
+          compatibilityFlags = ${JSON.stringify(flags)},
           bindings = [${bindings}],
           durableObjectNamespaces = [${namespaces}],
           durableObjectStorage = (localDisk = "objects"),

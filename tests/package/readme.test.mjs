@@ -8,7 +8,12 @@ import { scene } from '../lib/scene.mjs';
 import { startEtcd } from '../lib/etcd.mjs';
 
 /** Sections whose examples need only a client. */
-const HEADINGS = ['Keys', 'Values and namespaces', 'Live keys'];
+const HEADINGS = [
+  'Keys',
+  'Counters and values that are used once',
+  'Values and namespaces',
+  'Live keys',
+];
 
 scene('examples print the output in their comments', async (stage) => {
   const project = await Project.create(stage.dir);

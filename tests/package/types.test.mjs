@@ -24,7 +24,7 @@ const point: ValueType<Point> = json;
 const PROGRAM = `
 import {
   connect, json, number, open,
-  type Client, type GetOptions, type GetResponse, type KeyValue, type Operation, type Txn,
+  type Client, type ConnectOptions, type GetOptions, type GetResponse, type KeyValue, type Operation, type Txn,
   type TypedOperation, type TypedTxn, type ValueType, type WatchEvent,
 } from 'kvorum';
 import wasm from 'kvorum/kvorum_worker_bg.wasm';
@@ -41,6 +41,23 @@ export async function plain(etcd: Client) {
   // @ts-expect-error a number is not a string
   await etcd.put('a', 1);
   return [bytes, pair, ['http://a', 'http://b'].map(connect)];
+}
+
+export async function extended(fake: Client) {
+  const etcd = connect('http://a', { token: async () => 'a' }).namespace('a/');
+  const [sum, taken] = [await etcd.increment('n'), await (await open()).take('a', { as: point })];
+  is<typeof sum, number>(true);
+  is<typeof taken, Point | undefined>(true);
+  await etcd.present('a', { x: 1 }, { as: point });
+  // @ts-expect-error a number is not a string
+  await etcd.present('a', 1);
+  await etcd.txn({ if: [(await etcd.acquire('a')).held] });
+  const opened: Awaited<ReturnType<typeof open>> = fake;
+  const connected: ReturnType<typeof connect> = fake;
+  const fakes: [typeof open, typeof connect] = [
+    async () => opened, (_: unknown, options?: ConnectOptions) => options && connected || fake,
+  ];
+  return fakes;
 }
 
 export async function typed(etcd: Client) {
@@ -138,8 +155,27 @@ export function hooks(etcd: Client | undefined, initial: readonly KeyValue[]) {
 `;
 
 const STORE = `
-import { json, type KeyValue, type StoreClient, type ValueType } from 'kvorum/cloudflare';
+import {
+  Store, json, ownStore, store, type KeyValue, type StoreClient, type Stores, type ValueType,
+} from 'kvorum/cloudflare';
+import { secondaryStorage } from 'kvorum/better-auth';
+import { rateLimitStore } from 'kvorum/rate-limit';
+import { cluster } from 'kvorum/testing';
+import { driver } from 'kvorum/unstorage';
+import type { SecondaryStorage } from 'better-auth';
+import type { Store as HonoStore } from 'hono-rate-limiter';
+import type { Driver } from 'unstorage';
 ${SAME}
+export class Rooms extends Store {
+  vote = () => ownStore(this).increment('votes');
+}
+
+export async function adapters(stores: Stores): Promise<[SecondaryStorage, HonoStore, Driver]> {
+  const etcd = store(stores, 'a');
+  await etcd.backup();
+  return [secondaryStorage(etcd), rateLimitStore(etcd.namespace('a')), driver((await cluster()).client)];
+}
+
 export async function read(etcd: StoreClient) {
   const { kvs } = await etcd.get('a', { as: point, bytes: true });
   is<typeof kvs, KeyValue<Uint8Array, Point>[]>(true);
@@ -150,6 +186,10 @@ scene('a strict TypeScript program compiles only with the right types', async (s
   const project = await Project.create(stage.dir);
   const packageOf = (name) => dirname(resolve(`${name}/package.json`));
   await symlink(packageOf('vue'), join(project.dir, 'node_modules/vue'));
+  for (const name of ['better-auth', 'hono-rate-limiter', 'unstorage']) {
+    const installed = fileURLToPath(new URL(`../node_modules/${name}`, import.meta.url));
+    await symlink(installed, join(project.dir, 'node_modules', name));
+  }
   await project.write('program.ts', PROGRAM);
   await project.write('hooks.ts', HOOKS);
   await project.write('store.ts', STORE);
@@ -157,9 +197,11 @@ scene('a strict TypeScript program compiles only with the right types', async (s
   const compiler = join(packageOf('typescript'), 'bin/tsc');
   const options = ['--noEmit', '--strict', '--module', 'nodenext', '--target', 'es2023'];
   const types = ['--typeRoots', dirname(packageOf('@types/node')), '--types', 'node'];
-  // Compile twice: with the DOM types, and with only Node's types.
+  // Compile with the DOM types, and with only Node's types.
   for (const program of [
-    ['program.ts', 'hooks.ts', 'store.ts', workers],
+    ['program.ts', 'hooks.ts'],
+    // The types of the libraries need those of their optional peers.
+    ['store.ts', workers, '--skipLibCheck'],
     ['program.ts', '--lib', 'es2023', ...types],
   ]) {
     const args = [compiler, ...options, ...program];

@@ -1,0 +1,158 @@
+// The files of docs/sessions.md with the real libraries, and workerd as docs/runtimes.md sets it up.
+
+import assert from 'node:assert/strict';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+
+import { times } from '../lib/atomic.mjs';
+import { need } from '../lib/env.mjs';
+import { bundle, pageOf, writeExamples } from '../lib/manual.mjs';
+import { Project } from '../lib/package.mjs';
+import { freePorts } from '../lib/ports.mjs';
+import { scene } from '../lib/scene.mjs';
+import { Stores } from '../lib/stores.mjs';
+import { until } from '../lib/until.mjs';
+
+const MAIN = `
+  import { memoryAdapter } from '@better-auth/memory-adapter';
+  import { oneTimeToken } from 'better-auth/plugins/one-time-token';
+  import { store } from 'kvorum/cloudflare';
+  import { authOf } from './auth.js';
+  import * as jobs from './jobs.js';
+  import { app } from './limited.js';
+  import { storageOf } from './storage.js';
+  export { Store } from 'kvorum/cloudflare';
+
+  const tables = { user: [], account: [], session: [], verification: [] };
+  const actions = {
+    call: (env, name, method, ...args) => store(env.STORES, name)[method](...args),
+    jobs: (env, name, method, ...args) => jobs[method](store(env.STORES, name), ...args),
+    async storage(env) {
+      const [writer, reader] = [storageOf(env), storageOf(env)];
+      let hear;
+      const heard = new Promise((resolve) => { hear = resolve; });
+      await reader.watch((...event) => hear(event));
+      await writer.setItem('users:ann', { age: 3 });
+      return [await heard, await reader.getItem('users:ann'), await reader.getKeys()];
+    },
+  };
+
+  export default {
+    async fetch(request, env) {
+      const { origin, pathname } = new URL(request.url);
+      if (pathname.startsWith('/api/auth/')) {
+        return authOf(env, {
+          baseURL: origin,
+          secret: env.SECRET,
+          database: memoryAdapter(tables),
+          plugins: [oneTimeToken()],
+          telemetry: { enabled: false },
+          advanced: { ipAddress: { ipAddressHeaders: ['cf-connecting-ip'] } },
+          rateLimit: { enabled: true, customRules: { '/ok': { window: 600, max: 50 } } },
+        }).handler(request);
+      }
+      if (pathname === '/hello') return app.fetch(request, env);
+      try {
+        return Response.json({ result: await actions[pathname.slice(5)]?.(env, ...await request.json()) });
+      } catch ({ code, message }) {
+        return Response.json({ error: { code, message } });
+      }
+    },
+  };`;
+
+const count = (statuses, wanted) => statuses.filter((status) => status === wanted).length;
+
+scene('Better Auth, a rate limiter, unstorage and a job queue use stores', async (stage) => {
+  const stores = await Stores.start(stage, { flags: ['nodejs_compat'] });
+  await writeExamples(stores.project, 'sessions.md');
+  const external = ['kvorum/cloudflare', 'node:*'];
+  await stores.deploy({
+    main: await bundle(stores.project, MAIN, { external, conditions: ['workerd', 'worker'] }),
+  });
+  let cookie = '';
+  const ask = async (path, body, ip = '192.0.2.1') => {
+    const response = await fetch(`${stores.url}/${path}`, {
+      ...(body && { method: 'POST', body: JSON.stringify(body) }),
+      headers: {
+        'Content-Type': 'application/json',
+        Origin: stores.url,
+        cookie,
+        'CF-Connecting-IP': ip,
+      },
+    });
+    return { status: response.status, text: await response.text(), headers: response.headers };
+  };
+  const auth = (path, ...more) => ask(`api/auth/${path}`, ...more);
+  const user = async () => JSON.parse((await auth('get-session')).text)?.user.name;
+  const login = { email: 'ann@example.com', password: 'a long password' };
+  for (const [path, body] of [
+    ['sign-up/email', { ...login, name: 'Ann' }],
+    ['sign-in/email', login],
+  ]) {
+    const { status, text, headers } = await auth(path, body);
+    assert.equal(status, 200, text);
+    [cookie] = headers.get('Set-Cookie').split(';');
+    assert.equal(await user(), 'Ann');
+    const session = () => stores.client('auth').get(`auth/${JSON.parse(text).token}`);
+    assert.ok((await session()).kvs[0].lease);
+
+    const code = JSON.parse((await auth('one-time-token/generate')).text);
+    const uses = await times(10, async () => (await auth('one-time-token/verify', code)).status);
+    assert.equal(count(uses, 200), 1);
+
+    await auth('sign-out', {});
+    assert.deepEqual([await user(), (await session()).count], [undefined, 0]);
+  }
+  const oks = await times(200, async () => (await auth('ok', undefined, '192.0.2.2')).status);
+  assert.deepEqual([count(oks, 200), count(oks, 429)], [50, 150]);
+
+  // The hits of one try may fall into two windows.
+  await until('a window of the rate limit', async () => {
+    const [hour, ip] = [new Date().getUTCHours(), crypto.randomUUID()];
+    const hits = await times(200, async () => (await ask('hello', undefined, ip)).status);
+    if (hour !== new Date().getUTCHours()) return false;
+    return [count(hits, 200), count(hits, 429)];
+  }).then((counts) => assert.deepEqual(counts, [100, 100]));
+
+  assert.deepEqual(await stores.act('storage'), [
+    ['update', 'users:ann'],
+    { age: 3 },
+    ['users:ann'],
+  ]);
+
+  const jobs = (...args) => stores.act('jobs', 'queue', ...args);
+  for (const job of ['a', 'b', 'c']) await jobs('enqueue', job);
+  const claims = (await times(5, () => jobs('claim'))).filter(Boolean);
+  assert.deepEqual(claims.map(({ value }) => value).sort(), ['a', 'b', 'c']);
+  const [lost, ...kept] = claims;
+  await stores.client('queue').call('lease/revoke', { ID: lost.id });
+  await assert.rejects(jobs('finish', lost), { code: 5 });
+  for (const claim of kept) await jobs('finish', claim);
+  assert.equal((await jobs('claim')).value, lost.value);
+  assert.equal(await jobs('claim'), undefined);
+});
+
+scene('workerd alone keeps stores in a directory', async (stage) => {
+  const project = await Project.unpack(stage.dir);
+  await writeExamples(project, 'runtimes.md');
+  const [, words] = /^npx esbuild (.*)/m.exec(await pageOf('runtimes.md'));
+  const esbuild = fileURLToPath(new URL('../node_modules/.bin/esbuild', import.meta.url));
+  await promisify(execFile)(esbuild, words.split(' '), { cwd: project.dir });
+  await mkdir(join(project.dir, 'data'));
+  const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+  for (const visits of [1, 2]) {
+    const args = ['serve', 'config.capnp', `--socket-addr=http=${address}`];
+    const workerd = spawn(need('WORKERD'), args, { cwd: project.dir, stdio: 'inherit' });
+    stage.ends({ end: () => workerd.kill('SIGKILL') });
+    assert.equal(
+      await until('workerd', async () => (await fetch(`http://${address}`)).json()),
+      visits,
+    );
+    workerd.kill('SIGKILL');
+    await once(workerd, 'exit');
+  }
+});
