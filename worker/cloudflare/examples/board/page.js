@@ -1,16 +1,14 @@
 // The board in the browser. The page keeps no state of its own: it shows these keys of its room.
 //
 //   board/cards/COLUMN/ID   the text of a card
-//   board/people/LEASE      exists while a page is open
+//   board/people/ID         exists while a page is open
 
 // @ts-ignore The types come with the package, which is not installed in the repository.
-import { Code, connect } from 'kvorum';
+import { connect } from 'kvorum';
 
 /** @typedef {{ key: string, value: string, modRevision: number }} Card */
 
 const COLUMNS = ['todo', 'doing', 'done'];
-const PRESENCE_SECONDS = 30;
-const RETRY_MS = 2000;
 
 /** @type {(selector: string, within?: ParentNode) => any} */
 const $ = (selector, within = document) => within.querySelector(selector);
@@ -22,11 +20,15 @@ else location.replace(`?room=${crypto.randomUUID().slice(0, 13)}`);
 /** @param {string} room */
 async function enter(room) {
   $('#room').textContent = room;
-  const response = await fetch(`/token?room=${encodeURIComponent(room)}`);
-  if (!response.ok) throw new Error(await response.text());
-  const board = connect(`${location.origin}/kv`, { token: await response.text() }).namespace(
-    'board/',
-  );
+  // The client calls this again whenever its token has ended.
+  const token = async () => {
+    const response = await fetch(`/token?room=${encodeURIComponent(room)}`);
+    if (response.ok) return response.text();
+    const error = new Error(await response.text());
+    fail(error);
+    throw error;
+  };
+  const board = connect(`${location.origin}/kv`, { token }).namespace('board/');
 
   board
     .live('cards/', { prefix: true })
@@ -52,7 +54,8 @@ async function enter(room) {
     );
   };
   $('fieldset').disabled = false;
-  await stay(board);
+  const { signal } = await board.present(`people/${crypto.randomUUID()}`, '');
+  signal.addEventListener('abort', () => fail(signal.reason));
 }
 
 /**
@@ -109,26 +112,6 @@ function move(board, { key, value, modRevision }, column) {
   });
 }
 
-/**
- * Keeps this page in the list of people. The store removes it when the page no longer renews its lease.
- *
- * @param {any} board
- */
-async function stay(board) {
-  for (;;) {
-    try {
-      const lease = await board.lease(PRESENCE_SECONDS);
-      const lost = new Promise((resolve) => lease.signal.addEventListener('abort', resolve));
-      onpagehide = () => lease.revoke().catch(() => {});
-      await board.put(`people/${lease.id}`, '', { lease }).catch(() => lease.revoke());
-      await lost;
-    } catch (error) {
-      if (/** @type {any} */ (error).code !== Code.Unavailable) throw error;
-    }
-    await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
-  }
-}
-
 /** @param {Promise<unknown>} write */
 function report(write) {
   write.then(() => {
@@ -138,6 +121,5 @@ function report(write) {
 
 /** @param {any} error */
 function fail(error) {
-  const advice = error.code === Code.Unauthenticated ? ' Reload the page.' : '';
-  $('#error').textContent = error.message + advice;
+  $('#error').textContent = error.message;
 }

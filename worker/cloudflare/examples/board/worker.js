@@ -8,7 +8,9 @@ import { serveApi, signToken } from 'kvorum/cloudflare';
 export { Store } from 'kvorum/cloudflare';
 
 const ROOM = /^[\w-]{1,64}$/;
-const TOKEN_SECONDS = 24 * 60 * 60;
+const TOKEN_SECONDS = 60 * 60;
+/** A card has 280 characters, of up to three bytes each. */
+const LIMITS = { valueBytes: 840, writesPerSecond: 20 };
 
 export default {
   /**
@@ -32,6 +34,7 @@ export default {
       prefix: 'board/',
       access: /** @type {const} */ ('write'),
       ttl: TOKEN_SECONDS,
+      limits: LIMITS,
     };
     return new Response(await signToken(env.SECRET, scope), {
       headers: { 'Cache-Control': 'no-store' },

@@ -2,7 +2,7 @@
 // service binding, without using the internet.
 
 // @ts-ignore The types come with the package, which is not installed in the repository.
-import { connect, number } from 'kvorum';
+import { connect } from 'kvorum';
 
 /** @typedef {{ KVORUM: { fetch: typeof fetch }, TOKEN?: string }} Env */
 
@@ -18,12 +18,6 @@ export default {
       fetch: (/** @type {Parameters<typeof fetch>} */ ...args) => env.KVORUM.fetch(...args),
     });
     const key = `visits${new URL(request.url).pathname}`;
-    // Concurrent visits are all counted, because `stm` retries a conflicting transaction.
-    const visits = await etcd.stm(async (/** @type {any} */ tx) => {
-      const count = ((await tx.get(key, { as: number })) ?? 0) + 1;
-      tx.put(key, count, { as: number });
-      return count;
-    });
-    return Response.json({ visits });
+    return Response.json({ visits: await etcd.increment(key) });
   },
 };
