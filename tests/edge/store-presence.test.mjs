@@ -72,6 +72,9 @@ scene('a key lasts as long as one of its sockets', async (stage) => {
   await until('ann to be back', people);
   const overwritten = await one.present('on/kept', '');
   await etcd.put('on/kept', 'for good');
+  const count = sockets.length;
+  sockets.at(-1).terminate();
+  await until('the reconnect', () => sockets[count]?.heard.length === 2);
   await Promise.all([first.leave(), overwritten.leave()]);
   assert.equal(await people(), 'on/kept');
   assert.equal((await etcd.call('lease/leases')).leases, undefined);
@@ -129,6 +132,41 @@ scene('deployments, new tokens and days drop only those who are gone', async (st
     await until('a new socket', () => sockets.length > count && sockets.at(-1).heard.length === 2);
   }
   assert.equal((await pairOf(etcd, 'stays')).modRevision, modRevision);
+});
+
+scene('a slow new token, a limit and a late socket drop nobody', async (stage) => {
+  const { stores, sockets, etcd, page, people, pass } = await startRoom(stage);
+  let gate = Promise.resolve();
+  const scope = { ttl: 100, limits: { writesPerSecond: 1, holder: 'ann' } };
+  const token = () => gate.then(() => stores.token('s', 'write', scope));
+  const ann = await page({ token });
+  const presence = await ann.present('ann', '');
+  const { modRevision } = await pairOf(etcd, 'ann');
+  const isBack = () => sockets.at(-1).readyState === 1 && sockets.at(-1).heard.length === 2;
+  let open;
+  gate = new Promise((resolve) => {
+    open = resolve;
+  });
+  await pass(101_000, 101_000);
+  await until('the close', () => sockets[0].readyState === 3);
+  await pass(20_000);
+  await (
+    await stores.connect('s', 'write', scope)
+  ).put('ann', undefined, { ignoreValue: true, ignoreLease: true });
+  open();
+  await until('the new socket', () => sockets.length > 1 && isBack());
+
+  const late = await stores.socket(
+    await token(),
+    'kvorum/present',
+    JSON.parse(sockets.at(-1).sent[0]),
+  );
+  await until('the late socket to be replaced', () => late.readyState === 3 && isBack());
+  const { createRevision } = await pairOf(etcd, 'ann');
+  assert.deepEqual(
+    [await people(), createRevision, presence.signal.aborted],
+    ['ann', modRevision, false],
+  );
 });
 
 scene('a restore keeps only those who are still there', async (stage) => {

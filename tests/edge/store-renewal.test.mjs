@@ -50,6 +50,7 @@ for (const kind of ['a page', 'Node']) {
 }
 
 scene('a function that has no valid token ends calls and watches', async (stage) => {
+  actAsPage(stage);
   const stores = await startForSessions(stage);
   for (const [token, code] of [
     [() => 'Unauthorized', 16],
@@ -67,6 +68,18 @@ scene('a function that has no valid token ends calls and watches', async (stage)
   });
 });
 
+scene('tokens that expire during an outage do not end a watch', async (stage) => {
+  const stores = await startForSessions(stage);
+  await stores.client('s').put('k', 'v');
+  const statuses = [401, 503, 401, 503, 401, 503, 401, 503];
+  const etcd = connectTo(stage, stores.kvorum, `${stores.url}/kv`, {
+    token: () => stores.token('s'),
+    fetch: async (...args) =>
+      statuses.length > 0 ? new Response('', { status: statuses.shift() }) : fetch(...args),
+  });
+  assert.equal(await nextValue(etcd.watch('k', { revision: 1 })), 'v');
+});
+
 scene('a token limits the size of values', async (stage) => {
   actAsPage(stage);
   const stores = await startForSessions(stage);
@@ -81,6 +94,7 @@ scene('a token limits the size of values', async (stage) => {
     () => etcd.increment('n'),
     () => etcd.present('p', '12345'),
     () => etcd.campaign('e', '12345'),
+    () => etcd.call('election/proclaim', { leader: { key: btoa('k'.repeat(5000)) } }),
     () => etcd.call('election/campaign', { name: btoa('e'), value: btoa('12345') }),
   ])
     await assert.rejects(write(), { code: 8, message: /valueBytes is 4/ }, `${write}`);

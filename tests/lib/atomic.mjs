@@ -42,6 +42,7 @@ export async function checkCounters(connect) {
     await assert.rejects(etcd.increment('hits', options), /by is|ttl is|no option tll/);
 
   await etcd.put('code', 'once');
+  await assert.rejects(etcd.take('code', { as: 'json' }), TypeError);
   const taken = await times(30, (n) => clients[n % 3].take('code'));
   assert.deepEqual(taken.filter(Boolean), ['once']);
   await assert.rejects(etcd.take('', { prefix: true }), /no option prefix/);

@@ -46,6 +46,21 @@ test('an increment whose answer is lost is not applied again', async (t) => {
   assert.equal(await cluster.client.increment('n'), 2);
 });
 
+test('a presence by a lease outlasts a compaction, and leaves a plain put alone', async (t) => {
+  const clock = new Clock();
+  const cluster = await start(t, { members: 1, seed: 1, clock });
+  const etcd = cluster.client;
+  await etcd.present('k', 'here');
+  const before = await pairOf(etcd, 'k');
+  await cluster.compact();
+  await clock.advance(1000);
+  assert.deepEqual(await pairOf(etcd, 'k'), before);
+  await etcd.put('k', 'for good');
+  await cluster.expireLease(before.lease);
+  await clock.advance(60_000);
+  assert.equal((await pairOf(etcd, 'k')).value, 'for good');
+});
+
 test('a counter obeys users', async (t) => {
   const cluster = await start(t, { members: 1, user: 'root', password: 'secret' });
   await cluster.client.call('auth/user/add', { name: 'ann', password: 'a' });

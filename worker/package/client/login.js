@@ -13,10 +13,11 @@ import { REAL_TIME } from './time.js';
 /** @typedef {import('./way.js').Way} Way */
 /** @typedef {import('./credentials.js').Credentials} Credentials */
 
+const NO_USER = 'etcdserver: user name is empty';
 // etcd's errors for a token that has expired, is missing, or predates a change to users or roles.
 const REFUSED = [
   'etcdserver: invalid auth token',
-  'etcdserver: user name is empty',
+  NO_USER,
   'etcdserver: revision of auth store is old',
 ];
 /** A stream ends when so many of a function's tokens in a row were refused, … */
@@ -86,7 +87,7 @@ class Login {
     try {
       answer = await this.#transport.call(path, request, signal, this.#userToken(user));
     } catch (error) {
-      if (!this.#isRefusal(error)) throw error;
+      if (!this.#isRefusal(error)) throw this.#notRefused(error);
       await abortable(this.#renew(used), signal);
       answer = await this.#transport.call(path, request, signal, this.#userToken(user));
     }
@@ -101,7 +102,9 @@ class Login {
     const again = () => lost(new EtcdError(Code.Unavailable, 'the client needed a new token'));
     const failed = (/** @type {any} */ error) =>
       error.code === Code.Unauthenticated && !this.#givesUp ? again() : lost(error);
+    let isRefused = false;
     const refused = (/** @type {Error} */ error) => {
+      isRefused = true;
       if (!this.#givesUp) return void this.#renew(used).then(again, failed);
       // A later call or stream asks the function again.
       if (this.#current === used) this.#current = {};
@@ -114,7 +117,11 @@ class Login {
         this.#noteAccepted();
         return hear(response);
       },
-      lost: (/** @type {Error} */ error) => (this.#isRefusal(error) ? refused(error) : lost(error)),
+      lost: (/** @type {Error} */ error) => {
+        // A socket closes after its refusal.
+        if (isRefused) return undefined;
+        return this.#isRefusal(error) ? refused(error) : lost(this.#notRefused(error));
+      },
     };
     const open = () => this.#transport.stream(path, request, heard, this.#userToken(user));
     if (!this.#lacksToken) return open();
@@ -160,7 +167,14 @@ class Login {
     if (!this.#credentials || !(error instanceof Error)) return false;
     // A proxy refuses a bearer in its own words.
     if (this.#credentials.isBearer && Object(error).code === Code.Unauthenticated) return true;
+    if (this.#credentials.isBearer && error.message.includes(NO_USER)) return false;
     return REFUSED.some((refused) => error.message.includes(refused));
+  }
+
+  /** Tokens that expire during an outage were not refused in a row. @template E @param {E} error */
+  #notRefused(error) {
+    this.#unaccepted.count = 0;
+    return error;
   }
 
   #noteAccepted() {

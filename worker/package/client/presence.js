@@ -31,8 +31,10 @@ export const HAS_PRESENCE = 'kvorum_presence';
 /** The TTL of the lease. A hidden tab runs its timers only once a minute. */
 const [LEASE_SECONDS, PAGE_LEASE_SECONDS] = [15, 120];
 const NO_LEASE = 'etcdserver: requested lease not found';
-/** @type {unknown[]} The codes after which the key is put again. 11 is that of a restored store. */
+/** @type {unknown[]} The codes after which a newcomer tries again. 11 is that of a restored store. */
 const TEMPORARY = [Code.Unavailable, Code.DeadlineExceeded, Code.OutOfRange];
+/** @type {unknown[]} The further codes that end nobody who is present: of limits, proxies and late sockets. */
+const PASSING = [Code.ResourceExhausted, Code.Unknown, Code.Internal, Code.Aborted];
 
 /**
  * @param {Parts} parts
@@ -62,6 +64,8 @@ class Keeper {
   #request;
   #usesSocket = false;
   #hasArrived = false;
+  /** @type {string | undefined} */
+  #lastLease;
   #over = new AbortController();
   #pauses;
   #resolve = () => {};
@@ -103,7 +107,7 @@ class Keeper {
   }
 
   async #keep() {
-    const { time, way } = this.#parts;
+    const { way } = this.#parts;
     way.hold(1);
     while (!this.signal.aborted) {
       try {
@@ -113,15 +117,14 @@ class Keeper {
         if (this.#usesSocket && code === Code.Unimplemented) this.#usesSocket = false;
         else if (!this.#isTemporary(code)) this.#over.abort(error);
       }
-      if (!this.signal.aborted)
-        await sleep(time.isManual ? 0 : this.#pauses.next(), time, this.signal);
+      await this.#pause();
     }
     way.hold(-1);
   }
 
-  /** A limit refuses a newcomer, but ends nobody who is present. @param {unknown} code */
+  /** @param {unknown} code */
   #isTemporary(code) {
-    return TEMPORARY.includes(code) || (code === Code.ResourceExhausted && this.#hasArrived);
+    return TEMPORARY.includes(code) || (this.#hasArrived && PASSING.includes(code));
   }
 
   #noteArrival() {
@@ -141,20 +144,47 @@ class Keeper {
     await abortable(isLost, this.signal).finally(() => stream?.end());
   }
 
-  /** Resolves when the key or its lease is lost. */
+  /** Resolves when the lease is lost. */
   async #byLease() {
     const { etcd, time } = this.#parts;
     const lease = await etcd.lease(this.#ttl, { signal: this.signal });
     const signal = AbortSignal.any([this.signal, lease.signal]);
     try {
-      const { revision } = await etcd.put(this.#key, this.#value, { lease, signal });
-      this.#noteArrival();
-      await deleted(etcd, this.#key, revision, signal);
+      for (;;) {
+        const put = () => this.#put(lease.id, signal);
+        const { revision } = await repeat(put, time, { signal, withinMs: Infinity });
+        this.#lastLease = lease.id;
+        this.#noteArrival();
+        // This also returns after a compaction.
+        await deleted(etcd, this.#key, revision, signal);
+        await this.#pause();
+      }
     } catch (error) {
       if (!signal.aborted && Object(error).message !== NO_LEASE) throw error;
     } finally {
-      // A lease that is only presumed lost may still have the key, which the next put takes over.
       if (!lease.signal.aborted) await release(lease, time);
     }
+  }
+
+  /**
+   * Puts the key. Later that is only done if it is missing, or has an earlier lease of this presence,
+   * which was only presumed lost.
+   *
+   * @param {string} lease
+   * @param {AbortSignal} signal
+   */
+  #put(lease, signal) {
+    const [{ etcd }, key, last] = [this.#parts, this.#key, this.#lastLease];
+    /** @type {import('../index.js').Operation[]} */
+    const then = [{ put: [key, this.#value, { lease }] }];
+    if (!this.#hasArrived) return etcd.txn({ then }, { signal });
+    const takeOver = last && last !== lease ? [{ txn: { if: [{ key, lease: last }], then } }] : [];
+    return etcd.txn({ if: [{ key, version: 0 }], then, else: takeOver }, { signal });
+  }
+
+  async #pause() {
+    const { time } = this.#parts;
+    if (!this.signal.aborted)
+      await sleep(time.isManual ? 0 : this.#pauses.next(), time, this.signal);
   }
 }

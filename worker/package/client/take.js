@@ -9,6 +9,9 @@ import { checkOptions } from './options.js';
  */
 export async function take(etcd, key, options) {
   checkOptions('take', options, ['as', 'bytes', 'signal']);
+  // The value would be lost otherwise.
+  if (options.as && typeof options.as.decode !== 'function')
+    throw new TypeError('as is a type with the method decode, such as json of this package');
   const { prevKvs } = await etcd.delete(key, { ...options, prevKv: true });
   return prevKvs[0]?.value;
 }

@@ -76,9 +76,15 @@ export class Alarm {
     if (!this.isShared) return true;
     const at = this.memberAt ?? Infinity;
     const isDue = isRetry || at <= Date.now();
-    if (isDue) this.#save({ at: null });
+    // The row keeps its time until `noteWoken`, so that the next alarm makes up for a kill.
+    if (isDue) this.#row = { at: null };
     else this.ringBy(at);
     return isDue;
+  }
+
+  /** Notes that the member has done what the alarm had rung for. */
+  noteWoken() {
+    if (this.#saved?.at === null) this.#save(this.#saved);
   }
 
   /** @param {number | null} at */

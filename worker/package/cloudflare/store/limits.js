@@ -62,13 +62,19 @@ export class Rates {
   /** @type {Map<string, { left: number, at: number }>} The least recently used first. */
   #buckets = new Map();
 
-  /** Counts a write, or throws if its holder has none left. @param {TokenLimits | undefined} limits @param {string} path */
-  charge(limits, path) {
+  /**
+   * Counts a write, or throws if its holder has none left.
+   *
+   * @param {TokenLimits | undefined} limits
+   * @param {string} path
+   * @param {{ resumes?: unknown }} request
+   */
+  charge(limits, path, { resumes }) {
     const limit = limits?.writesPerSecond;
     if (limit === undefined) return;
-    const isUpkeep = UPKEEP.test(path);
-    const rate = isUpkeep ? Math.max(UPKEEP_PER_WRITE * limit, UPKEEP_MIN) : limit;
-    const [name, now] = [`${isUpkeep} ${rate} ${limits?.holder}`, Date.now()];
+    const upkeep = resumes === true ? 'presence' : UPKEEP.test(path) && 'leases';
+    const rate = upkeep ? Math.max(UPKEEP_PER_WRITE * limit, UPKEEP_MIN) : limit;
+    const [name, now] = [`${upkeep} ${rate} ${limits?.holder}`, Date.now()];
     for (const [other, { at }] of this.#buckets) {
       if (now - at < FILL_MS) break;
       this.#buckets.delete(other);
@@ -76,7 +82,7 @@ export class Rates {
     const { left, at } = this.#buckets.get(name) ?? { left: rate, at: now };
     const filled = Math.min(rate, left + (Math.max(now - at, 0) * rate) / FILL_MS);
     if (filled < 1) {
-      const calls = isUpkeep ? `its ${rate} calls a second for leases are` : 'they are';
+      const calls = upkeep ? `its ${rate} calls a second for ${upkeep} are` : 'they are';
       throw exceeded('writesPerSecond', limit, `${calls} used up; nothing was written`);
     }
     this.#buckets.delete(name);

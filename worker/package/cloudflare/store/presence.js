@@ -31,6 +31,9 @@ export const needsLease = (reason) =>
 /** @param {string} key */
 const isOurs = (key) => ({ key, target: 'LEASE', lease: LEASE });
 
+/** @param {string} key */
+const isMissing = (key) => ({ key, target: 'VERSION', version: 0 });
+
 /** @param {Record<string, any>} request */
 function identityOf({ key, id }) {
   const bytes = bytesOf(key);
@@ -83,7 +86,7 @@ export class Presences {
       // The row comes first, so that no crash leaves a key that nobody checks.
       const isNew = this.roster.add(key, expires);
       const put = [{ request_put: { key, value, lease: LEASE } }];
-      const txn = resumes ? { compare: [isOurs(key)], failure: put } : { success: put };
+      const txn = resumes ? { compare: [isMissing(key)], success: put } : { success: put };
       try {
         return Number((await this.#withLease(txn)).header.revision);
       } catch (error) {
@@ -116,7 +119,7 @@ export class Presences {
     while (await this.#inTurn(deleteSome));
     await this.#inTurn(async () => {
       if (!this.roster.isRenewalDue) return;
-      await this.#call('lease/keepalive', { ID: LEASE }).catch(warnUnlessUnavailable);
+      await this.#call('lease/keepalive', { ID: LEASE }).catch(warnIfRefused);
       this.#noteRenewal();
     });
   }
@@ -147,7 +150,7 @@ export class Presences {
     const success = keys.map((key) => ({
       request_txn: { compare: [isOurs(key)], success: [{ request_delete_range: { key } }] },
     }));
-    await this.#call('kv/txn', { success }).catch(warnUnlessUnavailable);
+    await this.#call('kv/txn', { success }).catch(warnIfRefused);
     await this.#forget(keys);
   }
 
@@ -179,8 +182,8 @@ export class Presences {
 }
 
 /** A store that has got users refuses its own requests. @param {EtcdError} error */
-function warnUnlessUnavailable(error) {
-  if (error.code === Code.Unavailable) throw error;
+function warnIfRefused(error) {
+  if (!/user name is empty|permission denied/.test(error.message)) throw error;
   console.warn('kvorum: keys of presence are left to their lease of a day:', error.message);
 }
 

@@ -74,7 +74,10 @@ export class Roster {
   /** Notes that a socket of this key has closed. Others may still keep it. @param {string} key */
   noteClose(key) {
     const at = rounded(Date.now() + CLOSED_MS);
-    if (!this.isEmpty && this.#setLeaving(key, at)) this.#alarm.ringBy(at);
+    // The check may have given the client more time already.
+    const update = `UPDATE ${PRESENCE_TABLE} SET leaves_at = max(coalesce(leaves_at, 0), ?) WHERE key = ? RETURNING leaves_at`;
+    const [row] = this.isEmpty ? [] : this.#run(update, at, key);
+    if (row) this.#alarm.ringBy(row.leaves_at);
   }
 
   /** Some of the keys whose time for a reconnect is over. @param {number} limit @returns {string[]} */
@@ -127,10 +130,9 @@ export class Roster {
     return { living, until };
   }
 
-  /** Returns whether the key is listed. @param {string} key @param {number | null} at */
+  /** @param {string} key @param {number | null} at */
   #setLeaving(key, at) {
-    const update = `UPDATE ${PRESENCE_TABLE} SET leaves_at = ? WHERE key = ? RETURNING 1`;
-    return this.#run(update, at, key).length > 0;
+    this.#run(`UPDATE ${PRESENCE_TABLE} SET leaves_at = ? WHERE key = ?`, at, key);
   }
 
   /** @param {string} query @param {unknown[]} values */

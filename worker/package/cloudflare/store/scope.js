@@ -123,6 +123,8 @@ class Rebuilder {
         return this.#written({ key: this.#key(message) });
       case '/v3/election/proclaim':
       case '/v3/election/resign':
+        // With the revision 0, a proclamation creates its key.
+        checkSize(this.#limits, { key: fieldOf(fieldOf(message, 'leader') ?? {}, 'key') });
         return this.#written({
           ...part(message, 'leader', (leader) => ({
             key: this.#key(leader),
@@ -261,7 +263,7 @@ export async function confineRequest(caller, path, body, secret, rates) {
     if (id !== (await ownedLease(id >> 32n, prefix, secret)))
       throw denied('the lease was not granted for this prefix');
   }
-  if (rebuilder.writes) rates.charge(caller.limits, path);
+  if (rebuilder.writes) rates.charge(caller.limits, path, request);
   if (path === '/v3/lease/grant') {
     const [random] = crypto.getRandomValues(new Uint32Array(1));
     request.ID = `${await ownedLease(BigInt(random >>> 1), prefix, secret)}`;

@@ -185,6 +185,7 @@ export class Store extends DurableObject {
     return upkeep.alarm(isRetry, async () => {
       if (!this.#replacing && !readFields(this.ctx)) removeIncoming(this.#parts);
       await (await this.#event(() => this.#runIfExists()))?.alarm();
+      this.#alarm.noteWoken();
       await tidied;
     });
   }
