@@ -19,6 +19,10 @@ export interface ClusterOptions extends Pick<OpenOptions, 'quotaBytes' | 'wasm'>
   clock?: Clock;
   /** The state to begin with, as `save` has returned it. It is not changed. */
   state?: Uint8Array;
+  /** Replace a lost leader as Kvorum's servers do. By default clients meet etcd's errors meanwhile. */
+  quickFailover?: boolean;
+  /** The time after which a write that was sent to a lost leader fails; by default 7000, as in etcd. */
+  failoverTimeoutMs?: number;
   /** The user of all clients, if the cluster has or will have users. Faults need none. */
   user?: string;
   password?: string;

@@ -86,14 +86,16 @@ export class TestCluster {
 
   /** @type {Shown['crash']} */
   crash(name) {
-    return this.#toMember(name, (member) => running(member, 'crash').crash());
+    return this.#toMember(name, (member) => this.#members.crash(running(member, 'crash')));
   }
 
   /** @type {Shown['restart']} */
   restart(name) {
     return this.#toMember(name, async (member) => {
       checkNotRemoved(member, 'start again');
-      member.crash();
+      this.#members.crash(member);
+      if (this.#members.network.silent) await this.#members.settle();
+      this.#members.endFailover();
       await this.#members.start([member]);
       // One that was removed while it was down learns of it only now.
       await this.#members.settle();
@@ -182,7 +184,7 @@ export class TestCluster {
       const crashed = [];
       for (let majority = members.majority(); majority; majority = members.majority()) {
         const member = majority.includes(leader) ? leader : majority[0];
-        member.crash();
+        members.crash(member);
         crashed.push(member.name);
       }
       return crashed;
@@ -298,9 +300,17 @@ export class TestCluster {
    */
   #fault(change) {
     return this.#inTurn(async () => {
-      const result = await change(this.#members);
-      await this.#members.settle();
-      return result;
+      const members = this.#members;
+      const leader = members.leader();
+      try {
+        const result = await change(members);
+        if (leader && !members.majority()?.includes(leader))
+          members.faults.failover?.begin(leader.name);
+        await members.settle();
+        return result;
+      } finally {
+        members.endFailover();
+      }
     });
   }
 

@@ -4,7 +4,7 @@
 
 import { Code, EtcdError } from '../client/error.js';
 import { concat, field, reader } from '../client/protobuf.js';
-import { hasWritten } from './writes.js';
+import { hasWritten, startRevisionOf } from './writes.js';
 
 /** @typedef {import('../host/cluster.js').Cluster} Cluster */
 /** @typedef {import('../host/messages.js').Request} Request */
@@ -21,6 +21,8 @@ const TIMED_OUT = 'etcdserver: request timed out';
 export class ClientFaults {
   /** @type {Uint8Array[]} The keys whose next write loses its answer. */
   lostKeys = [];
+  /** @type {import('./failover.js').Failover | undefined} None if failovers are quick. */
+  failover;
   /** @type {Set<string> | undefined} The tokens that were issued since all others were ended. */
   #tokens;
 
@@ -61,19 +63,27 @@ export class Filter {
   #faults;
   /** @type {Set<WatchStream>} */
   #watchStreams = new Set();
+  #leader;
+  #connections = new AbortController();
 
   /**
    * @param {Cluster} sessions
    * @param {ClientFaults} faults
+   * @param {() => string | null | undefined} leader returns the one that the member believes in
    */
-  constructor(sessions, faults) {
+  constructor(sessions, faults, leader) {
+    this.#leader = leader;
     this.#sessions = sessions;
     this.#faults = faults;
   }
 
   /** @type {Cluster['call']} */
   async call(path, request, signal, token) {
-    const answer = await this.#sessions.call(path, request, signal, token);
+    const send = (/** @type {AbortSignal | undefined} */ own) =>
+      this.#sessions.call(path, request, own, token);
+    const member = { leader: this.#leader, disconnected: this.#connections.signal };
+    const answer = await (this.#faults.failover?.call({ path, request, signal }, send, member) ??
+      send(signal));
     this.#faults.pass(path, request, answer);
     return answer;
   }
@@ -89,6 +99,8 @@ export class Filter {
 
   disconnect() {
     this.#sessions.disconnect();
+    this.#connections.abort(new EtcdError(Code.Unavailable, 'the connection was closed'));
+    this.#connections = new AbortController();
   }
 
   /** Holds back the events of all open watches. Returns their streams, which must be released. */
@@ -106,7 +118,9 @@ class WatchStream {
   #isGrpc;
   #isPaused = false;
   #isHeld = false;
-  /** @type {Map<bigint, bigint>} For each watch, the revision of the compaction that ends it, or 0. */
+  /** @type {bigint[]} The first revisions of the watches whose creation is not answered yet. */
+  #requested = [];
+  /** @type {Map<bigint, { start: bigint, compacted?: bigint }>} With the compaction that ends it. */
   #watches = new Map();
 
   /**
@@ -136,7 +150,10 @@ class WatchStream {
   /** @param {Request} request */
   say(request) {
     // The member would take a request after the end for the beginning of a new session.
-    if (this.#open.has(this)) this.#stream.say(request);
+    if (!this.#open.has(this)) return;
+    const start = startRevisionOf(request);
+    if (start !== undefined) this.#requested.push(start);
+    this.#stream.say(request);
   }
 
   /** @param {boolean} isPaused whether the client reads too slowly */
@@ -162,8 +179,10 @@ class WatchStream {
    * @param {bigint | undefined} compactRevision
    */
   release(compactRevision) {
-    for (const id of compactRevision ? [...this.#watches.keys()] : []) {
-      this.#watches.set(id, compactRevision ?? 0n);
+    for (const [id, watch] of [...this.#watches]) {
+      // A watch from a later revision has missed nothing.
+      if (!compactRevision || watch.start >= compactRevision) continue;
+      watch.compacted = compactRevision;
       this.say(this.#isGrpc ? field(2, field(1, id)) : { cancel_request: { watch_id: `${id}` } });
     }
     this.#isHeld = false;
@@ -181,11 +200,12 @@ class WatchStream {
     const [isCreated, isCanceled] = read
       ? [read.integer(3), read.integer(4)]
       : [response.created, response.canceled];
+    const start = (isCreated && this.#requested.shift()) || 0n;
     if (!isCanceled) {
-      if (isCreated) this.#watches.set(id, 0n);
+      if (isCreated) this.#watches.set(id, { start });
       return response;
     }
-    const compactRevision = this.#watches.get(id);
+    const compactRevision = this.#watches.get(id)?.compacted;
     this.#watches.delete(id);
     if (!compactRevision) return response;
     // As in etcd, the header of such a response has no revision.

@@ -26,6 +26,7 @@ import { RootSession } from './root.js';
  * @property {import('../client/time.js').MemberClock} clock
  * @property {number} [seed]
  * @property {number} [quotaBytes]
+ * @property {number} [failoverTimeoutMs] none if failovers are quick
  */
 
 /**
@@ -129,7 +130,11 @@ export class Member {
       if (message.type === 'answer') port.onmessage?.(message);
       else this.#hear(message);
     });
-    const filter = new Filter(new Cluster({ hold: holdProcess }, [port]), faults);
+    const filter = new Filter(
+      new Cluster({ hold: holdProcess }, [port]),
+      faults,
+      () => this.report?.leader,
+    );
     this.boot = { host, filter, root: new RootSession(host) };
     try {
       startHost(host, wasm, this.#files);

@@ -2,6 +2,7 @@
 // elections. With a `Clock`, these waits advance it.
 
 import { Code, EtcdError } from '../client/error.js';
+import { Failover } from './failover.js';
 import { ClientFaults } from './filter.js';
 import { Member } from './member.js';
 import { Network } from './network.js';
@@ -25,6 +26,8 @@ export class Members {
    */
   constructor(settings, saved) {
     this.#clock = settings.clock;
+    if (settings.failoverTimeoutMs !== undefined)
+      this.faults.failover = new Failover(settings.clock, settings.failoverTimeoutMs);
     const names = saved.map((_, place) => `m${place + 1}`);
     /** @type {import('./member.js').Shared} */
     const shared = {
@@ -56,6 +59,21 @@ export class Members {
       member.start();
       this.network.connect(member);
     }
+  }
+
+  /** Crashes a member. The followers of a leader notice that only by their election timeout. @param {Member} member */
+  crash(member) {
+    const { failover } = this.faults;
+    if (failover && member === this.leader()) {
+      this.network.silence(member);
+      failover.begin(member.name);
+    }
+    member.crash();
+  }
+
+  endFailover() {
+    this.faults.failover?.end();
+    if (this.network.silent) this.network.silence(undefined);
   }
 
   /** The members that are awake and connected, if they are a majority. */

@@ -12,6 +12,8 @@ export class Network {
   #sides = [];
   /** @type {Map<Member | undefined, number>} The delay on the links of a member, or on all links. */
   #delays = new Map();
+  /** @type {Member | undefined} */
+  silent;
 
   /**
    * @param {Member[]} members
@@ -59,6 +61,16 @@ export class Network {
     this.#update();
   }
 
+  /**
+   * Cuts the links of a leader that crashes, because etcd's members do not notice that by its links.
+   *
+   * @param {Member | undefined} member none ends this
+   */
+  silence(member) {
+    this.silent = member;
+    this.#update();
+  }
+
   heal() {
     this.#sides = [];
     this.#delays.clear();
@@ -73,6 +85,7 @@ export class Network {
    */
   delayMs(one, other) {
     if (one === other) return 0;
+    if (one === this.silent || other === this.silent) return Infinity;
     if (this.#sides.some((side) => side.includes(one) !== side.includes(other))) return Infinity;
     return Math.max(...[undefined, one, other].map((member) => this.#delays.get(member) ?? 0));
   }

@@ -6,6 +6,7 @@ import { SteadyClock } from '../host/clock.js';
 import { checkOptions, shown } from '../client/options.js';
 import { holdProcess } from '../client/time.js';
 import { TestCluster } from './cluster.js';
+import { FAILOVER_TIMEOUT_MS } from './failover.js';
 import { Members } from './members.js';
 import { decodeState } from './state.js';
 
@@ -18,7 +19,19 @@ import { decodeState } from './state.js';
  * @property {typeof import('../http/members.js').withClientUrl} [withClientUrl]
  */
 
-const OPTIONS = ['members', 'seed', 'clock', 'state', 'user', 'password', 'quotaBytes', 'wasm'];
+const OPTIONS = [
+  'members',
+  'seed',
+  'clock',
+  'state',
+  'user',
+  'password',
+  'quotaBytes',
+  'wasm',
+  'quickFailover',
+  'failoverTimeoutMs',
+];
+const FAILOVER_TIMEOUT_MAX_MS = 60_000;
 const MEMBERS = 3;
 
 /** @param {Platform} platform */
@@ -26,6 +39,7 @@ export function clusterOpener(platform) {
   return async function cluster(/** @type {ClusterOptions} */ options = {}) {
     check(options);
     const { seed, quotaBytes } = options;
+    const failoverTimeoutMs = failoverTimeoutOf(options);
     const saved = savedMembers(options);
     const clock = /** @type {import('../client/time.js').MemberClock} */ (
       options.clock ?? new SteadyClock()
@@ -35,7 +49,10 @@ export function clusterOpener(platform) {
     let members;
     try {
       const module = await platform.module(options.wasm);
-      members = new Members({ platform, module, clock, seed, quotaBytes }, saved);
+      members = new Members(
+        { platform, module, clock, seed, quotaBytes, failoverTimeoutMs },
+        saved,
+      );
       await members.start(members.all);
       await members.settle();
       return new TestCluster(members, options);
@@ -61,6 +78,16 @@ function check(options) {
   if (clock !== undefined && typeof clock?.advanceUntil !== 'function') {
     throw new TypeError('the option clock takes a Clock of this package: new Clock()');
   }
+}
+
+/** @param {ClusterOptions} options */
+function failoverTimeoutOf({ quickFailover, failoverTimeoutMs: ms }) {
+  if (ms === undefined) return quickFailover ? undefined : FAILOVER_TIMEOUT_MS;
+  if (quickFailover) throw new TypeError('give quickFailover or failoverTimeoutMs, not both');
+  if (typeof ms === 'number' && ms >= 0 && ms <= FAILOVER_TIMEOUT_MAX_MS) return ms;
+  throw new RangeError(
+    `failoverTimeoutMs is 0 to ${FAILOVER_TIMEOUT_MAX_MS}, and not ${shown(ms)}`,
+  );
 }
 
 /**

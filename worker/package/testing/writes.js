@@ -1,10 +1,12 @@
-// Finds out whether a call has written a key, from its request and its answer: in gRPC's protobuf,
-// or in the gateway's JSON.
+// Finds out whether a call writes, and whether it has written a key, from its request and its answer:
+// in gRPC's protobuf, or in the gateway's JSON.
 
 import { compare, fromBase64 } from '../client/bytes.js';
 import { reader } from '../client/protobuf.js';
 
 const WRITE = /^\/(?:etcdserverpb\.KV|v3\w*\/kv)\/(put|deleterange|txn)$/i;
+const OTHER_WRITE = /\/(compact|compaction|(lease\/?)(grant|revoke)|unlock|proclaim|resign)$/i;
+const RANGE = /^\/(?:etcdserverpb\.KV|v3\w*\/kv)\/range$/i;
 
 /**
  * A message in either encoding. Each method takes the number and the name of a field.
@@ -12,6 +14,7 @@ const WRITE = /^\/(?:etcdserverpb\.KV|v3\w*\/kv)\/(put|deleterange|txn)$/i;
  * @typedef {object} Message
  * @property {(number: number, name: string) => Uint8Array} bytes
  * @property {(number: number, name: string) => boolean} isSet for a flag or a count
+ * @property {(number: number, name: string) => bigint} integer
  * @property {(number: number, name: string) => Message[]} messages
  */
 
@@ -25,8 +28,49 @@ export function hasWritten(key, path, request, answer) {
   const kind = WRITE.exec(path)?.[1].toLowerCase();
   if (!kind) return false;
   const write = { put, deleterange: deleteRange, txn }[kind];
-  const sent = typeof request === 'string' ? JSON.parse(request || '{}') : request;
-  return write?.(key, messageOf(sent), messageOf(answer)) ?? false;
+  return write?.(key, requestOf(request), messageOf(answer)) ?? false;
+}
+
+/** @param {string} path @param {Uint8Array | string | object} request */
+export function isWrite(path, request) {
+  const kind = WRITE.exec(path)?.[1].toLowerCase();
+  return kind === 'txn' ? ifValid(request, mayWrite) : Boolean(kind) || OTHER_WRITE.test(path);
+}
+
+/** @param {string} path @param {Uint8Array | string | object} request */
+export const isLinearizableRead = (path, request) =>
+  RANGE.test(path) && ifValid(request, (range) => !range.isSet(7, 'serializable'));
+
+/** The member refuses an invalid request in its own words. @param {any} request @param {(message: Message) => boolean} holds */
+function ifValid(request, holds) {
+  try {
+    return holds(requestOf(request));
+  } catch {
+    return false;
+  }
+}
+
+/** @param {Uint8Array | string | object} request */
+const requestOf = (request) =>
+  messageOf(typeof request === 'string' ? JSON.parse(request || '{}') : request);
+
+/** @param {Message} request of a transaction @returns {boolean} */
+const mayWrite = (request) =>
+  [...request.messages(2, 'success'), ...request.messages(3, 'failure')].some(
+    (operation) =>
+      operation.messages(2, 'request_put').length > 0 ||
+      operation.messages(3, 'request_delete_range').length > 0 ||
+      operation.messages(4, 'request_txn').some(mayWrite),
+  );
+
+/** The first revision of the watch that a request creates; 0 for now. @param {any} request @returns {bigint | undefined} */
+export function startRevisionOf(request) {
+  try {
+    const [create] = requestOf(request).messages(1, 'create_request');
+    return create?.integer(3, 'start_revision');
+  } catch {
+    return undefined;
+  }
 }
 
 /** @typedef {(key: Uint8Array, request: Message, answer: Message) => boolean} Write */
@@ -74,6 +118,7 @@ function messageOf(message) {
     const read = reader(message);
     return {
       bytes: read.bytes,
+      integer: (number) => read.integer(number),
       isSet: (number) => read.integer(number) !== 0n,
       messages: (number) => read.list(number).map(messageOf),
     };
@@ -84,6 +129,7 @@ function messageOf(message) {
   return {
     bytes: (_, name) => fromBase64((get(name) ?? '').replaceAll('-', '+').replaceAll('_', '/')),
     isSet: (_, name) => Number(get(name) ?? 0) !== 0,
+    integer: (_, name) => BigInt(get(name) ?? 0),
     messages: (_, name) => [get(name) ?? []].flat().map(messageOf),
   };
 }
