@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -57,7 +58,7 @@ func run(t *testing.T, c cluster) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 	defer cancel()
 	s := scene{t: t, cluster: c, ctx: ctx}
-	for _, part := range []func(){s.crash, s.freeze, s.isolate, s.split, s.slow, s.loseMajority, s.expireLease,
+	for _, part := range []func(){s.underLoad, s.crash, s.freeze, s.isolate, s.split, s.slow, s.loseMajority, s.expireLease,
 		s.compact, s.dropConnections, s.noSpace, s.loseAnswer, s.endTokens} {
 		part()
 	}
@@ -67,6 +68,39 @@ type scene struct {
 	cluster
 	t   *testing.T
 	ctx context.Context
+}
+
+// underLoad keeps writers at work at the followers while the leader is lost.
+func (s scene) underLoad() {
+	for _, fault := range [][2]string{{"crash", "restart"}, {"freeze", "thaw"}, {"isolate", "heal"}} {
+		clients, leader := s.clients(), s.fault("slow 0s leader")[0]
+		working, stop := context.WithCancel(s.ctx)
+		var mutex sync.Mutex
+		var writers sync.WaitGroup
+		errors := map[string]bool{}
+		for _, follower := range []int{(leader + 1) % 3, (leader + 2) % 3} {
+			writers.Go(func() {
+				for ; working.Err() == nil; time.Sleep(10 * time.Millisecond) {
+					if _, err := clients[follower].Put(s.ctx, "load", ""); err != nil {
+						// etcd names a cause if the times of the election suggest one.
+						text, _, _ := strings.Cut(err.Error(), ", possibly")
+						mutex.Lock()
+						errors[text] = true
+						mutex.Unlock()
+					}
+				}
+			})
+		}
+		s.fault(fault[0] + " " + name(leader))
+		s.sees(fault[0]+" under load: a later put", second(clients[(leader+1)%3].Put(s.ctx, "k", "")), ok)
+		stop()
+		writers.Wait()
+		s.sees(fault[0]+" under load: errors of puts", errors, "map["+timedOut+":true]")
+		if fault[1] != "heal" {
+			fault[1] += " " + name(leader)
+		}
+		s.fault(fault[1])
+	}
 }
 
 func (s scene) crash() {

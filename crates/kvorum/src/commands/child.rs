@@ -35,6 +35,11 @@ pub(super) fn kill_all(root: Option<Pid>, marker: Option<&str>) -> usize {
     all.len()
 }
 
+/// Whether a process has the marker.
+pub(super) fn any_has(marker: &str) -> bool {
+    !descendants(&[], Some(marker)).is_empty()
+}
+
 struct KillOnDrop {
     child: Child,
     marker: Option<String>,

@@ -76,7 +76,6 @@ where
 fn start_test(filter: &str, args: test::TestArgs) -> anyhow::Result<u8> {
     // Members warn of every fault, which would bury the output of the command.
     log::start(if filter == args::DEFAULT_LOG { "error" } else { filter }, None)?;
-    descriptors::raise_limit();
     block_on(test::run(args))
 }
 

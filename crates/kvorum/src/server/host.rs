@@ -38,7 +38,8 @@ use tokio::time::sleep;
 
 use super::disk::{Disk, DiskEvent};
 use super::faults::MemberFaults;
-use super::faults::filter::{Filter, WatchStep};
+use super::faults::filter::Filter;
+use super::faults::watches::WatchStep;
 use super::peer_links::PeerLinks;
 use crate::calls::callers::{Callers, ToMember};
 use crate::calls::task::{TaskHandle, TaskRequest};
@@ -293,6 +294,9 @@ impl Host {
                 }
                 () = sleep(wait) => self.handle(Input::Tick),
             }
+            for (id, error) in self.filter.as_mut().map(Filter::time_out).unwrap_or_default() {
+                self.callers.answer(id, Err(error));
+            }
             for session in self.callers.end_leaderless(self.now()) {
                 if let Some(filter) = &mut self.filter {
                     filter.end_stream(session, &Error::NoLeader);
@@ -351,7 +355,10 @@ impl Host {
         let now = self.now();
         if let Some(filter) = &mut self.filter {
             let lacks_leader = self.callers.lacks_leader(now, &request);
-            filter.request(&mut request, lacks_leader);
+            if !filter.request(&mut request, lacks_leader) {
+                // Its caller waits until the filter lets it time out.
+                return drop(self.callers.handle_request(now, request));
+            }
         }
         let (session, message) = match self.callers.handle_request(now, request) {
             Some(ToMember::Call(call)) => (CALLS_SESSION, ClientMessage::Request(call)),
@@ -548,6 +555,9 @@ impl Host {
     /// Publishes the member's report, and logs its role when that has changed.
     fn report(&mut self, report: MemberReport) {
         self.callers.leaders.handle_report(self.now(), &report);
+        if let Some(filter) = &mut self.filter {
+            filter.leader.clone_from(&report.leader);
+        }
         let previous = self.report_sender.send_replace(Some(report.clone()));
         self.metrics.handle_report(&report, previous.as_ref());
         let known = previous.as_ref().map_or(&[][..], |previous| &previous.peers);

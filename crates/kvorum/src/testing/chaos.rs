@@ -1,83 +1,233 @@
-//! Faults that come by themselves. A seed determines their order and the pauses between them.
+//! Faults that come by themselves, from the first request of a client on.
+//!
+//! A seed shuffles a deck with all kinds of faults, again and again, so that each kind comes within
+//! about twenty seconds. A fault that lasts stays for the next few cards, until `recover`.
 
+use std::collections::VecDeque;
+use std::future::pending;
 use std::ops::Range;
 use std::time::Duration;
 
+use anyhow::{Result, bail, ensure};
 use ring::digest::{SHA256, digest};
-use tokio::time::sleep;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep_until};
 
-use super::control::Control;
-use super::fault::{Fault, Lease};
+use super::fault::Fault;
+use super::plan::{Plan, Record, Step};
+use crate::server::faults::Faults;
 
-/// The milliseconds without a fault, and those for which a fault lasts after it has taken effect.
-const CALM_MS: Range<u64> = 100..1000;
-const FAULT_MS: Range<u64> = 100..1500;
-/// The delay of slow links in milliseconds.
+/// The milliseconds before a fault, and those before `recover` or `rewind`.
+const PAUSE_MS: Range<u64> = 100..500;
+const LAST_MS: Range<u64> = 200..1200;
+/// The delay of slow links, and the time for which watches fall behind, in milliseconds.
 const DELAY_MS: Range<u64> = 10..200;
+const BEHIND_MS: Range<u64> = 200..700;
+/// The most faults that follow one that lasts.
+const OVERLAP: u64 = 3;
 
-/// One fault, with the time before it and the time until the cluster recovers.
-#[derive(Debug, PartialEq, Eq)]
-struct Round {
-    calm: Duration,
-    fault: Fault,
-    lasts: Duration,
+/// Each kind, with its cards in a deck, and the fewest members that it needs. The kinds that are
+/// over at once, and find most bugs, have several cards.
+const KINDS: [(&str, usize, usize); 15] = [
+    ("crash", 1, 1),
+    ("restart", 1, 1),
+    ("freeze", 1, 1),
+    ("isolate", 1, 2),
+    ("split", 1, 4),
+    ("slow", 1, 2),
+    ("lose-majority", 1, 1),
+    ("expire-lease", 4, 1),
+    ("compact", 2, 1),
+    ("end-tokens", 1, 1),
+    ("drop-connections", 1, 1),
+    ("no-space", 1, 1),
+    ("lose-answer", 2, 1),
+    ("cut-client", 1, 1),
+    (ON_REQUEST, 1, 1),
+];
+/// The kind that `all` does not include, because no client of etcd has to outlast it.
+const ON_REQUEST: &str = "rewind";
+
+/// The kinds of faults that may come.
+#[derive(Clone, Debug)]
+pub(crate) struct Kinds(Vec<&'static str>);
+
+/// Says when the next fault of a cluster is due, and records it.
+pub(super) struct Chaos {
+    source: Source,
+    has_client: watch::Receiver<bool>,
+    began: Option<Instant>,
+    upcoming: Option<(Instant, String)>,
+    record: watch::Sender<Vec<Step>>,
 }
 
-/// Causes faults for ever.
-pub(super) async fn run(control: &Control, seed: u64, members: usize) {
-    for number in 0.. {
-        let Round { calm, fault, lasts } = Round::new(seed, number, members);
-        sleep(calm).await;
-        let is_over = is_over_at_once(&fault);
-        // A test may have caused a fault that prevents this one. The timeline has the error.
-        if control.inject(fault).await.is_ok() && is_over {
-            continue;
+enum Source {
+    Seeded(Dealer),
+    Recorded(VecDeque<Step>),
+}
+
+/// Makes the words of faults from a seed, each with the pause before it.
+struct Dealer {
+    seed: Vec<u8>,
+    draws: u64,
+    members: usize,
+    all: Vec<&'static str>,
+    deck: Vec<&'static str>,
+    episode: VecDeque<(Duration, String)>,
+}
+
+impl Kinds {
+    /// The kinds that are chosen and not excluded. None chosen is `all`.
+    pub(crate) fn new(chosen: &[String], excluded: &[String], members: usize) -> Result<Self> {
+        let names = KINDS.map(|(name, ..)| name);
+        let is_known = |name: &&String| *name == "all" || names.contains(&name.as_str());
+        if let Some(name) = chosen.iter().chain(excluded).find(|name| !is_known(name)) {
+            bail!("{name:?} is no fault of chaos; these are: all, {}", names.join(", "));
         }
-        sleep(lasts).await;
-        let _ = control.inject(Fault::Recover).await;
+        let has = |list: &[String], kind: &str| {
+            list.iter().any(|name| name == kind || (name == "all" && kind != ON_REQUEST))
+        };
+        let is_chosen = |kind: &str| has(chosen, kind) || (chosen.is_empty() && kind != ON_REQUEST);
+        let kinds = names.into_iter().filter(|kind| is_chosen(kind) && !has(excluded, kind));
+        let kinds = Self(kinds.collect());
+        ensure!(!kinds.cards(members).is_empty(), "no fault is left for --members {members}");
+        Ok(kinds)
+    }
+
+    fn cards(&self, members: usize) -> Vec<&'static str> {
+        let kinds =
+            KINDS.iter().filter(|(name, _, least)| self.0.contains(name) && members >= *least);
+        kinds.flat_map(|&(name, cards, _)| std::iter::repeat_n(name, cards)).collect()
     }
 }
 
-impl Round {
-    fn new(seed: u64, number: u64, members: usize) -> Self {
-        let random = |purpose: u64| {
-            let hash = digest(&SHA256, &[seed, number, purpose].map(u64::to_le_bytes).concat());
-            u64::from_le_bytes(*hash.as_ref().first_chunk().expect("a hash has 32 bytes"))
+impl Chaos {
+    pub(super) fn new(plan: Option<&Plan>, members: usize, faults: &Faults) -> (Self, Record) {
+        let source = match plan {
+            Some(Plan::Seeded { seed, name, kinds }) => {
+                Source::Seeded(Dealer::new(*seed, name, kinds, members))
+            }
+            Some(Plan::Recorded(steps)) => Source::Recorded(steps.clone().into()),
+            None => Source::Recorded(VecDeque::new()),
         };
-        let time = |purpose, ms: Range<u64>| {
-            Duration::from_millis(ms.start + random(purpose) % (ms.end - ms.start))
-        };
-        let member = || match members > 1 && random(0) % 3 == 0 {
-            true => "follower".to_owned(),
-            false => "leader".to_owned(),
-        };
-        let mut faults = vec![
-            Fault::Crash(member()),
-            Fault::Restart(member()),
-            Fault::Freeze(member()),
-            Fault::LoseMajority,
-            Fault::ExpireLease(Lease::Any(random(1))),
-            Fault::Compact,
-            Fault::EndTokens,
-            Fault::DropConnections(None),
-            Fault::NoSpace,
-            Fault::LoseAnswer(None),
-        ];
-        if members > 1 {
-            faults.extend([Fault::Isolate(member()), Fault::Slow(time(2, DELAY_MS), None)]);
+        let ((record, recorded), has_client) =
+            (watch::channel(Vec::new()), faults.has_client.subscribe());
+        (Self { source, has_client, began: None, upcoming: None, record }, recorded)
+    }
+
+    /// Waits until a fault is due. Dropping the future loses none.
+    pub(super) async fn next(&mut self) -> Fault {
+        // This fails only when the cluster stops.
+        let _ = self.has_client.wait_for(|has_client| *has_client).await;
+        let began = *self.began.get_or_insert_with(Instant::now);
+        if self.upcoming.is_none() {
+            self.upcoming = match &mut self.source {
+                Source::Seeded(dealer) => {
+                    dealer.next().map(|(pause, words)| (Instant::now() + pause, words))
+                }
+                Source::Recorded(steps) => {
+                    steps.pop_front().map(|step| (began + step.at, step.words))
+                }
+            };
         }
-        if members > 3 {
-            faults.push(Fault::Split(vec![member(), "follower".into()]));
+        let Some((due, words)) = self.upcoming.clone() else { return pending().await };
+        sleep_until(due).await;
+        self.upcoming = None;
+        let fault = Fault::parse(words.as_bytes()).expect("a plan has only valid faults");
+        self.record.send_modify(|steps| steps.push(Step { at: began.elapsed(), words }));
+        if fault == Fault::EndChaos {
+            self.end();
         }
-        let fault = faults.swap_remove((random(3) % faults.len() as u64) as usize);
-        Self { calm: time(4, CALM_MS), fault, lasts: time(5, FAULT_MS) }
+        fault
+    }
+
+    pub(super) fn end(&mut self) {
+        (self.source, self.upcoming) = (Source::Recorded(VecDeque::new()), None);
     }
 }
 
-/// Whether a fault leaves nothing to recover from.
-fn is_over_at_once(fault: &Fault) -> bool {
-    use Fault::{Compact, DropConnections, EndTokens, ExpireLease, Restart};
-    matches!(fault, Restart(_) | ExpireLease(_) | Compact | EndTokens | DropConnections(_))
+impl Dealer {
+    fn new(seed: u64, name: &str, kinds: &Kinds, members: usize) -> Self {
+        let seed = [&seed.to_le_bytes(), name.as_bytes()].concat();
+        let (all, deck, episode) = (kinds.cards(members), Vec::new(), VecDeque::new());
+        Self { seed, draws: 0, members, all, deck, episode }
+    }
+
+    fn below(&mut self, end: u64) -> u64 {
+        self.draws += 1;
+        let hash = digest(&SHA256, &[&self.draws.to_le_bytes(), &*self.seed].concat());
+        u64::from_le_bytes(*hash.as_ref().first_chunk().expect("a hash has 32 bytes")) % end
+    }
+
+    fn time(&mut self, ms: Range<u64>) -> Duration {
+        Duration::from_millis(ms.start + self.below(ms.end - ms.start))
+    }
+
+    fn add(&mut self, pause_ms: Range<u64>, words: impl Into<String>) {
+        let pause = self.time(pause_ms);
+        self.episode.push_back((pause, words.into()));
+    }
+
+    /// Deals faults up to the next `recover`, or one fault that needs none.
+    fn deal_episode(&mut self) {
+        // The faults that may still overlap, and the members that may still fail.
+        let (mut left, mut spare) = (None, (self.members - 1) / 2);
+        while left != Some(0) {
+            if self.deck.is_empty() {
+                self.deck.clone_from(&self.all);
+            }
+            let index = self.below(self.deck.len() as u64);
+            let kind = self.deck.swap_remove(index as usize);
+            self.deal(kind);
+            let failed = match kind {
+                "crash" | "freeze" | "isolate" => 1,
+                "split" => 2,
+                "lose-majority" => self.members,
+                _ => 0,
+            };
+            let lasts = failed > 0 || ["slow", "no-space", "cut-client"].contains(&kind);
+            left = match (left, spare.checked_sub(failed)) {
+                // Without a majority no further fault is possible.
+                (_, None) => Some(0),
+                (Some(left), _) => Some(left - 1),
+                (None, _) if lasts => Some(self.below(OVERLAP + 1)),
+                (None, _) => return,
+            };
+            spare = spare.saturating_sub(failed);
+        }
+        self.add(LAST_MS, "recover");
+    }
+
+    fn deal(&mut self, kind: &str) {
+        let member = if self.members > 1 && self.below(3) == 0 { "follower" } else { "leader" };
+        let words = match kind {
+            "crash" | "restart" | "freeze" | "isolate" => format!("{kind} {member}"),
+            "split" => format!("split {member} follower"),
+            "slow" => format!("slow {:?}", self.time(DELAY_MS)),
+            "compact" => format!("compact {:?}", self.time(BEHIND_MS)),
+            "expire-lease" => {
+                format!("{kind} {}", ["any", "holder", "holder"][self.below(3) as usize])
+            }
+            "lose-answer" => "lose-next-answer".into(),
+            ON_REQUEST => "save".into(),
+            _ => kind.into(),
+        };
+        self.add(PAUSE_MS, words);
+        if kind == ON_REQUEST {
+            self.add(LAST_MS, ON_REQUEST);
+        }
+    }
+}
+
+impl Iterator for Dealer {
+    type Item = (Duration, String);
+
+    fn next(&mut self) -> Option<Self::Item> {
+        if self.episode.is_empty() && !self.all.is_empty() {
+            self.deal_episode();
+        }
+        self.episode.pop_front()
+    }
 }
 
 #[cfg(test)]
@@ -86,13 +236,34 @@ mod tests {
 
     use super::*;
 
+    fn names(seed: u64, chosen: &str, excluded: &str, members: usize) -> Result<Vec<String>> {
+        let list = |text: &str| Vec::from_iter(text.split_whitespace().map(String::from));
+        let kinds = Kinds::new(&list(chosen), &list(excluded), members)?;
+        let steps = Dealer::new(seed, "", &kinds, members).take(40);
+        steps.map(|(_, words)| Ok(Fault::parse(words.as_bytes())?.name().to_owned())).collect()
+    }
+
     #[test]
-    fn a_seed_determines_the_rounds_and_all_faults_come() {
-        let rounds = |seed, members| Vec::from_iter((0..200).map(|n| Round::new(seed, n, members)));
-        assert_eq!(rounds(7, 3), rounds(7, 3));
-        assert_ne!(rounds(7, 3), rounds(8, 3));
-        let kinds =
-            |members| BTreeSet::from_iter(rounds(7, members).iter().map(|r| r.fault.name()));
-        assert_eq!([1, 3, 5].map(|members| kinds(members).len()), [10, 12, 13]);
+    fn a_seed_determines_the_faults_and_all_kinds_come_soon() {
+        let all = |seed, members| names(seed, "", "", members).unwrap();
+        assert_eq!(all(7, 3), all(7, 3));
+        assert_ne!(all(7, 3), all(8, 3));
+        for seed in 0..20 {
+            let kinds = [1, 3, 5].map(|members| BTreeSet::from_iter(all(seed, members)).len());
+            assert_eq!(kinds, [12, 14, 15], "with `recover`, and without `rewind`");
+        }
+        let overlaps = |pair: &[String]| pair[0] == "crash" && pair[1] != "recover";
+        assert!((0..20).any(|seed| all(seed, 3).windows(2).any(overlaps)));
+    }
+
+    #[test]
+    fn kinds_are_chosen_and_excluded() {
+        let kinds = |chosen, excluded| names(1, chosen, excluded, 3).map(BTreeSet::from_iter);
+        let rewinds = kinds("compact rewind crash", "crash").unwrap();
+        assert_eq!(Vec::from_iter(rewinds), ["compact", "rewind", "save"]);
+        assert!(!kinds("", "crash").unwrap().contains("crash"));
+        assert!(kinds("all rewind", "").unwrap().contains("rewind"));
+        assert!(kinds("crush", "").unwrap_err().to_string().contains("these are: all, crash"));
+        assert!(kinds("split", "").unwrap_err().to_string().contains("no fault is left"));
     }
 }

@@ -5,10 +5,13 @@ use std::sync::Arc;
 use anyhow::{Context, Result};
 use tokio::sync::{mpsc, oneshot};
 
+use super::chaos::Chaos;
 use super::fault::Fault;
 use super::members::Members;
+use super::plan::Record;
 use super::route;
-use crate::library::{self, Builder};
+use super::settings::Settings;
+use crate::library;
 use crate::server::faults::Faults;
 
 type Reply = oneshot::Sender<Result<Vec<String>>>;
@@ -21,6 +24,7 @@ pub(super) struct Control(mpsc::Sender<(Fault, Reply)>);
 pub(super) struct Started {
     pub(super) control: Control,
     pub(super) faults: Arc<Faults>,
+    pub(super) record: Record,
     pub(super) names: Vec<String>,
     pub(super) endpoints: Vec<String>,
     pub(super) faults_url: String,
@@ -39,23 +43,33 @@ impl Control {
 
 /// Runs a cluster on this thread, until `stopped` is closed. Its members have ended on return.
 pub(super) fn run(
-    (count, settings): (usize, Builder),
+    settings: Settings,
     ready: oneshot::Sender<Started>,
     stopped: oneshot::Receiver<()>,
 ) -> Result<()> {
     let serve = async {
         let (faults, (sender, mut requests)) = (Arc::<Faults>::default(), mpsc::channel(1));
-        let mut members = Members::start(count, settings, faults.clone()).await?;
+        let mut members = Members::start(&settings, faults.clone()).await?;
+        let (mut chaos, record) = Chaos::new(settings.chaos.as_ref(), settings.members, &faults);
         let control = Control(sender);
         let (faults_url, _stopper) = route::listen(control.clone()).await?;
-        let names = members.names(0..count);
+        let names = members.names(0..settings.members);
         let endpoints = members.all.iter().map(super::member::Member::client_url).collect();
         // Sending fails if the caller has gone, here and below.
-        let _ = ready.send(Started { control, faults, names, endpoints, faults_url });
-        while let Some((fault, reply)) = requests.recv().await {
-            let _ = reply.send(members.inject(fault).await);
+        let _ = ready.send(Started { control, faults, record, names, endpoints, faults_url });
+        loop {
+            tokio::select! {
+                request = requests.recv() => {
+                    let Some((fault, reply)) = request else { return Ok(()) };
+                    if fault == Fault::EndChaos {
+                        chaos.end();
+                    }
+                    let _ = reply.send(members.inject(fault).await);
+                }
+                // An earlier fault may prevent this one. The timeline has the error.
+                fault = chaos.next() => drop(members.inject(fault).await),
+            }
         }
-        Ok(())
     };
     library::runtime()?.block_on(async {
         tokio::select! {

@@ -1,5 +1,6 @@
 //! A member's disk in memory, whose power can fail.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use storage::{Crash, Directory, File, FileError, MemDirectory, MemFile};
@@ -15,6 +16,12 @@ pub(super) struct Powered<T> {
 impl Powered<MemDirectory> {
     pub(super) fn new(directory: MemDirectory) -> Self {
         Self { inner: directory, has_power: Arc::new(RwLock::new(true)) }
+    }
+
+    /// The contents of all files at one moment.
+    pub(super) fn image(&self) -> BTreeMap<String, Vec<u8>> {
+        let _no_operation = self.has_power.write().unwrap_or_else(PoisonError::into_inner);
+        self.inner.image()
     }
 
     /// Loses all that is not synced. Every later operation fails.

@@ -6,7 +6,7 @@ use anyhow::{Result, anyhow, bail, ensure};
 use api::Bytes;
 
 /// Each fault with its arguments, and what it does.
-pub(crate) const FAULTS: [(&str, &str); 16] = [
+pub(crate) const FAULTS: [(&str, &str); 24] = [
     ("crash MEMBER", "End a member at once; it keeps what it has synced"),
     ("restart MEMBER", "Start a member again; crash it first if it runs"),
     ("freeze MEMBER", "Pause a member; its connections stay open"),
@@ -14,15 +14,23 @@ pub(crate) const FAULTS: [(&str, &str); 16] = [
     ("isolate MEMBER", "Cut a member's links to the others; clients still reach it"),
     ("split MEMBER...", "Cut the links between these members and the rest"),
     ("slow DURATION [MEMBER]", "Delay the messages on all links, or on those of a member"),
-    ("heal", "Undo isolate, split and slow"),
+    ("heal", "Undo isolate, split, slow and cut-client"),
     ("lose-majority", "Crash the leader, and others until there is no majority"),
     ("recover", "Start, thaw, heal and disarm everything, and wait for a leader"),
-    ("expire-lease ID", "End a lease, and delete its keys"),
-    ("compact", "Compact all history, so that open watches hear that it is compacted"),
+    ("expire-lease ID", "End a lease, and delete its keys; ID may be `any` or `holder`"),
+    ("compact [DURATION]", "Hold the events of open watches, and then compact all history"),
     ("end-tokens", "End all tokens, so that users have to log in again"),
     ("drop-connections [MEMBER]", "Close the connections of clients"),
     ("no-space", "Raise the alarm NOSPACE"),
     ("lose-answer KEY", "Apply the next write of a key, and answer that it has timed out"),
+    ("lose-next-answer", "The same for the next write of any key"),
+    ("cut-client [NAME]", "Let nothing pass between one client and the members"),
+    ("rewind", "Go back to the state at `save` or at the start, as after a restore"),
+    ("save", "No fault: keep the present state for `rewind`"),
+    ("client NAME", "No fault: print the endpoints for a client with this name"),
+    ("leader", "No fault: print the name of the leader"),
+    ("follower", "No fault: print the name of a follower"),
+    ("end-chaos", "Let no more faults come by themselves, and recover"),
 ];
 
 /// A fault. A member is given by its name, or as `leader` or `follower`.
@@ -39,12 +47,20 @@ pub(super) enum Fault {
     LoseMajority,
     Recover,
     ExpireLease(Lease),
-    Compact,
+    /// With the time for which watches get no events before.
+    Compact(Duration),
     EndTokens,
     DropConnections(Option<String>),
     NoSpace,
     /// For this key, or for any key.
     LoseAnswer(Option<Bytes>),
+    /// Of the client with this name, or of any.
+    CutClient(Option<String>),
+    Save,
+    Rewind,
+    EndChaos,
+    /// No fault: only returns the endpoints for a client with this name.
+    Client(String),
     /// No fault: only returns the name of a member.
     Find(String),
 }
@@ -55,8 +71,10 @@ pub(super) enum Lease {
     /// The one that has one of these ids. etcdctl prints an id in hexadecimal, and JSON in decimal,
     /// so some texts have two readings.
     Id { text: String, readings: Vec<i64> },
-    /// Any one, chosen by this random number.
-    Any(u64),
+    /// Any one, if there is one.
+    Any,
+    /// One that holds a lock, or else any.
+    Holder,
 }
 
 impl Fault {
@@ -82,16 +100,25 @@ impl Fault {
             ["lose-majority"] => Self::LoseMajority,
             ["recover"] => Self::Recover,
             ["expire-lease", id] => Self::ExpireLease(Lease::parse(id)?),
-            ["compact"] => Self::Compact,
+            ["compact"] => Self::Compact(Duration::ZERO),
+            ["compact", held] => Self::Compact(duration(held)?),
             ["end-tokens"] => Self::EndTokens,
             ["drop-connections"] => Self::DropConnections(None),
             ["drop-connections", member] => Self::DropConnections(Some(member.into())),
             ["no-space"] => Self::NoSpace,
+            ["lose-next-answer"] => Self::LoseAnswer(None),
+            ["cut-client"] => Self::CutClient(None),
+            ["cut-client", name] => Self::CutClient(Some(name.into())),
+            ["save"] => Self::Save,
+            ["rewind"] => Self::Rewind,
+            ["end-chaos"] => Self::EndChaos,
+            ["client", name] => Self::Client(name.into()),
+            [role @ ("leader" | "follower")] => Self::Find(role.into()),
             _ => return Err(misuse(words.first().copied().unwrap_or_default())),
         })
     }
 
-    pub(super) fn name(&self) -> &'static str {
+    pub(super) fn name(&self) -> &str {
         match self {
             Self::Crash(_) => "crash",
             Self::Restart(_) => "restart",
@@ -104,12 +131,18 @@ impl Fault {
             Self::LoseMajority => "lose-majority",
             Self::Recover => "recover",
             Self::ExpireLease(_) => "expire-lease",
-            Self::Compact => "compact",
+            Self::Compact(_) => "compact",
             Self::EndTokens => "end-tokens",
             Self::DropConnections(_) => "drop-connections",
             Self::NoSpace => "no-space",
-            Self::LoseAnswer(_) => "lose-answer",
-            Self::Find(_) => "find",
+            Self::LoseAnswer(Some(_)) => "lose-answer",
+            Self::LoseAnswer(None) => "lose-next-answer",
+            Self::CutClient(_) => "cut-client",
+            Self::Save => "save",
+            Self::Rewind => "rewind",
+            Self::EndChaos => "end-chaos",
+            Self::Client(_) => "client",
+            Self::Find(role) => role,
         }
     }
 
@@ -135,6 +168,11 @@ impl Lease {
     }
 
     fn parse(text: &str) -> Result<Self> {
+        match text {
+            "any" => return Ok(Self::Any),
+            "holder" => return Ok(Self::Holder),
+            _ => {}
+        }
         let digits = text.strip_prefix("0x").unwrap_or(text);
         let hexadecimal = i64::from_str_radix(digits, 16).ok();
         // Only etcdctl pads an id with zeros.
@@ -144,12 +182,10 @@ impl Lease {
         Ok(Self::Id { text: text.into(), readings })
     }
 
-    /// Chooses among the ids of all leases.
-    pub(super) fn choose(&self, mut leases: Vec<i64>) -> Result<Option<i64>> {
+    /// Chooses among the ids of all leases. Where any one will do, `turn` decides.
+    pub(super) fn choose(&self, mut leases: Vec<i64>, turn: usize) -> Result<Option<i64>> {
         match self {
-            Self::Any(number) => {
-                Ok(number.checked_rem(leases.len() as u64).map(|index| leases[index as usize]))
-            }
+            Self::Any | Self::Holder => Ok(turn.checked_rem(leases.len()).map(|at| leases[at])),
             Self::Id { text, readings } => {
                 leases.retain(|id| readings.contains(id));
                 match leases[..] {
@@ -180,7 +216,7 @@ mod tests {
     #[test]
     fn every_listed_form_is_parsed() {
         for (form, _) in FAULTS {
-            let line = form.replace("DURATION", "1s").replace(" ID", " 7");
+            let line = form.replace(['[', ']'], "").replace("DURATION", "1s").replace(" ID", " 7");
             let fault = Fault::parse(line.as_bytes()).expect(form);
             assert_eq!(form.split(' ').next(), Some(fault.name()));
         }
@@ -191,7 +227,7 @@ mod tests {
     #[test]
     fn a_lease_is_found_in_either_notation() {
         let choose = |text, leases: &[i64]| {
-            let chosen = Lease::parse(text).and_then(|lease| lease.choose(leases.to_vec()));
+            let chosen = Lease::parse(text).and_then(|lease| lease.choose(leases.to_vec(), 0));
             chosen.map(Option::unwrap).map_err(|error| error.to_string())
         };
         assert_eq!((choose("10", &[10, 7]), choose("10", &[16, 7])), (Ok(10), Ok(16)));

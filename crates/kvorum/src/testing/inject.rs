@@ -5,16 +5,23 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use api::Error;
 use api::kv::{CompactionRequest, DeleteRangeRequest, PutRequest};
-use api::lease::{LeaseLeasesRequest, LeaseLeasesResponse, LeaseRevokeRequest};
+use api::lease::{
+    LeaseLeasesRequest, LeaseLeasesResponse, LeaseRevokeRequest, LeaseTimeToLiveRequest,
+    LeaseTimeToLiveResponse,
+};
 use api::maintenance::{AlarmAction, AlarmRequest, AlarmResponse, AlarmType};
 use api::session::Response;
+use tokio::time::sleep;
 
 use super::fault::{Fault, Lease};
 use super::member::Member;
 use super::members::Members;
-use crate::server::faults::filter::WatchStep;
+use crate::server::faults::accesses::Keys;
+use crate::server::faults::watches::WatchStep;
 
-/// The longest delay of a link. A longer one is as good as a cut.
+/// The keys of an expired lease that the timeline names.
+const SHOWN_KEYS: usize = 3;
+/// The longest delay of a link or of events. A longer one is as good as a cut.
 const DELAY_MAX: Duration = Duration::from_secs(60);
 /// The key that `compact` puts and deletes. etcd cancels only a watch that has missed a revision
 /// before the compaction, so two revisions must follow the last one that a client may know.
@@ -24,7 +31,11 @@ impl Members {
     /// Causes a fault, and waits until it has taken effect. Returns the members that it has hit.
     pub(super) async fn inject(&mut self, fault: Fault) -> Result<Vec<String>> {
         self.reap().await;
+        if let Fault::Client(name) = &fault {
+            return self.endpoints_for(name);
+        }
         let result = self.carry_out(&fault).await;
+        self.end_failover();
         if let Err(error) = &result {
             self.faults.timeline().fault(format!("{} has failed: {error:#}", fault.name()));
         }
@@ -33,7 +44,8 @@ impl Members {
 
     async fn carry_out(&mut self, fault: &Fault) -> Result<Vec<usize>> {
         let mut members = self.find(fault.members()).await?;
-        let mut lease = None;
+        let (mut lease, mut client) = (0, None);
+        let mut detail = None;
         match fault {
             Fault::Find(_) => return Ok(members),
             Fault::Crash(_) => {
@@ -49,13 +61,22 @@ impl Members {
             }
             Fault::ExpireLease(choice) => match self.find_lease(choice).await? {
                 None => return Ok(members),
-                found => lease = found,
+                Some(id) => (lease, detail) = (id, Some(self.describe_lease(id).await?)),
             },
+            Fault::Compact(held) => {
+                ensure!(*held <= DELAY_MAX, "events wait {DELAY_MAX:?} at most");
+            }
+            Fault::CutClient(name) => {
+                self.turn += 1;
+                let chosen = self.clients.choose(name.as_deref(), self.turn)?;
+                (detail, client) = (Some(chosen.to_string()), Some(chosen));
+            }
             _ => {}
         }
-        self.record(fault, &members, lease);
+        self.record(fault, &members, detail);
+        let leader = self.followed_leader(&self.majority());
         match fault {
-            Fault::Crash(_) => self.all[members[0]].crash().await,
+            Fault::Crash(_) => self.crash(members[0]).await,
             Fault::Restart(_) => self.restart(members[0]).await?,
             Fault::Freeze(_) => self.all[members[0]].freeze().await?,
             Fault::Thaw(_) => self.all[members[0]].thaw()?,
@@ -63,9 +84,9 @@ impl Members {
             Fault::Slow(delay, _) => self.slow(*delay, &members)?,
             Fault::Heal => self.heal(),
             Fault::LoseMajority => members = self.lose_majority().await?,
-            Fault::Recover => self.recover().await?,
-            Fault::ExpireLease(_) => self.revoke(lease.unwrap_or_default()).await?,
-            Fault::Compact => self.compact().await?,
+            Fault::Recover | Fault::EndChaos => self.recover().await?,
+            Fault::ExpireLease(_) => self.revoke(lease).await?,
+            Fault::Compact(held) => self.compact(*held).await?,
             Fault::EndTokens => self.faults.calls().end_tokens(),
             Fault::DropConnections(_) => self.drop_connections(&members).await?,
             Fault::NoSpace => self.raise_no_space().await?,
@@ -73,18 +94,29 @@ impl Members {
                 ensure!(key.as_ref().is_none_or(|key| !key.is_empty()), "a key cannot be empty");
                 self.faults.calls().lose_answer(key.clone())?;
             }
-            Fault::Find(_) => {}
+            Fault::CutClient(_) => client.into_iter().for_each(|client| self.clients.cut(client)),
+            Fault::Save => self.save().await?,
+            Fault::Rewind => self.rewind().await?,
+            Fault::Find(_) | Fault::Client(_) => {}
+        }
+        let may_depose = matches!(
+            fault,
+            Fault::Crash(_) | Fault::Freeze(_) | Fault::Isolate(_) | Fault::Split(_)
+        );
+        if let Some(lost) = leader.filter(|leader| may_depose && !self.majority().contains(leader))
+        {
+            self.begin_failover(lost);
         }
         self.settle().await?;
         Ok(members)
     }
 
-    fn record(&self, fault: &Fault, members: &[usize], lease: Option<i64>) {
+    fn record(&self, fault: &Fault, members: &[usize], detail: Option<String>) {
         let argument = match fault {
             Fault::Slow(delay, _) => Some(format!("{delay:?}")),
+            Fault::Compact(held) if !held.is_zero() => Some(format!("{held:?}")),
             Fault::LoseAnswer(Some(key)) => Some(key.escape_ascii().to_string()),
-            Fault::LoseAnswer(None) => Some("of the next write".into()),
-            _ => lease.map(|id| format!("{id:016x}")),
+            _ => detail,
         };
         let mut words = vec![fault.name().to_owned()];
         words.extend(argument.into_iter().chain(self.names(members.iter().copied())));
@@ -96,8 +128,37 @@ impl Members {
         self.faults.timeline().fault(words.join(" "));
     }
 
-    async fn restart(&mut self, index: usize) -> Result<()> {
+    /// Lets the calls for this leader meet etcd's errors, unless failovers are quick.
+    fn begin_failover(&self, lost: usize) {
+        let Some(timeout) = self.failover_timeout else { return };
+        let (name, failover) = (&self.all[lost].name, &mut self.faults.calls().failover);
+        if !failover.has_lost(Some(name)) {
+            failover.begin(name.clone(), timeout);
+        }
+    }
+
+    fn end_failover(&self) {
+        self.faults.calls().failover.end();
+        self.faults.network.send_if_modified(|network| network.silent.take().is_some());
+    }
+
+    /// Crashes a member. The followers of a leader notice that only by their election timeout.
+    async fn crash(&mut self, index: usize) {
+        let is_leader = self.followed_leader(&self.majority()) == Some(index);
+        if is_leader && self.failover_timeout.is_some() {
+            let name = self.all[index].name.clone();
+            self.faults.network.send_modify(|network| network.silent = Some(name));
+            self.begin_failover(index);
+        }
         self.all[index].crash().await;
+    }
+
+    async fn restart(&mut self, index: usize) -> Result<()> {
+        self.crash(index).await;
+        if self.faults.network.borrow().silent.is_some() {
+            self.settle().await?;
+            self.end_failover();
+        }
         self.start_members(&[index]).await
     }
 
@@ -122,15 +183,15 @@ impl Members {
 
     fn heal(&self) {
         self.faults.network.send_replace(<_>::default());
+        self.clients.heal();
     }
 
-    /// Crashes the leader first, so that the others learn at once that they have none. Returns the
-    /// crashed members.
+    /// Crashes the leader first, and returns the crashed members.
     async fn lose_majority(&mut self) -> Result<Vec<usize>> {
         let (leader, mut crashed) = (self.leader().await?, Vec::new());
         while let Some(index) = self.majority().into_iter().min_by_key(|&index| index != leader) {
             self.record(&Fault::Crash(self.all[index].name.clone()), &[index], None);
-            self.all[index].crash().await;
+            self.crash(index).await;
             crashed.push(index);
         }
         Ok(crashed)
@@ -158,21 +219,43 @@ impl Members {
     async fn find_lease(&mut self, choice: &Lease) -> Result<Option<i64>> {
         let leader = self.leader().await?;
         let list: LeaseLeasesResponse = self.call(leader, LeaseLeasesRequest {}).await?;
-        choice.choose(list.leases.iter().map(|lease| lease.id).collect())
+        let mut leases: Vec<i64> = list.leases.iter().map(|lease| lease.id).collect();
+        let holders = self.faults.traffic().holders();
+        if *choice == Lease::Holder && holders.iter().any(|id| leases.contains(id)) {
+            leases.retain(|id| holders.contains(id));
+        }
+        self.turn += 1;
+        choice.choose(leases, self.turn)
+    }
+
+    /// The id of a lease and its first keys, for the timeline.
+    async fn describe_lease(&mut self, id: i64) -> Result<String> {
+        let (leader, request) = (self.leader().await?, LeaseTimeToLiveRequest { id, keys: true });
+        let LeaseTimeToLiveResponse { keys, .. } = self.call(leader, request).await?;
+        let shown = keys.iter().take(SHOWN_KEYS).map(|key| Keys::new(key, b"").to_string());
+        let more = keys.len().saturating_sub(SHOWN_KEYS);
+        let shown: Vec<_> = shown.chain((more > 0).then(|| format!("{more} more"))).collect();
+        Ok(match shown.is_empty() {
+            true => format!("{id:016x}, without keys"),
+            false => format!("{id:016x}, with {}", shown.join(", ")),
+        })
     }
 
     /// Revokes a lease, which is what a leader does when its time is over.
     async fn revoke(&mut self, id: i64) -> Result<()> {
         let leader = self.leader().await?;
-        self.call::<Response>(leader, LeaseRevokeRequest { id }).await.map(drop)
+        let answer: Response = self.call(leader, LeaseRevokeRequest { id }).await?;
+        self.faults.traffic().note_expiry(id, answer.header().revision);
+        Ok(())
     }
 
     /// The watches of members without a majority are left alone: these do not learn of the
     /// compaction now.
-    async fn compact(&mut self) -> Result<()> {
+    async fn compact(&mut self, held: Duration) -> Result<()> {
         let leader = self.leader().await?;
         let majority = self.majority();
         self.step_watches(&majority, WatchStep::Hold).await;
+        sleep(held).await;
         let compacted = self.compact_history(leader).await;
         self.step_watches(&majority, WatchStep::Release(compacted.as_ref().ok().copied())).await;
         compacted.map(drop)

@@ -1,7 +1,8 @@
 //! One member of a test cluster. It is the library's server on a thread that can be frozen, and
 //! ended without notice.
 
-use std::sync::mpsc as blocking;
+use std::collections::BTreeMap;
+use std::sync::{Arc, mpsc as blocking};
 use std::thread::JoinHandle;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
@@ -9,6 +10,7 @@ use api::report::MemberReport;
 use storage::MemDirectory;
 use tokio::sync::{mpsc, oneshot};
 
+use super::clients::{Clients, Entrance};
 use super::disk::Powered;
 use super::ports::{ClientPort, ReservedPort};
 use crate::library::{self, Builder};
@@ -29,8 +31,11 @@ pub(super) struct Member {
     directory: MemDirectory,
     /// `None` while the member is down.
     boot: Option<Boot>,
-    /// `None` until the member has a cluster, and while it is down.
-    client_port: Option<ClientPort>,
+    clients: Arc<Clients>,
+    /// The ports of the clients that have a name.
+    named_ports: BTreeMap<String, ReservedPort>,
+    /// Empty until the member has a cluster, and while it is down.
+    client_ports: Vec<ClientPort>,
 }
 
 pub(super) struct Ports {
@@ -44,6 +49,7 @@ pub(super) struct Ports {
 /// One run of a member. Dropping it crashes the member.
 struct Boot {
     node: NodeHandle,
+    disk: Powered<MemDirectory>,
     freezes: mpsc::Sender<Freeze>,
     /// Set while the member is frozen.
     thaw: Option<blocking::Sender<()>>,
@@ -61,18 +67,55 @@ struct Thread(Option<JoinHandle<Result<()>>>);
 
 impl Member {
     /// Configures a member, which is down until it is started.
-    pub(super) fn new(settings: Builder, ports: Ports, faults: MemberFaults) -> Self {
+    pub(super) fn new(
+        settings: Builder,
+        ports: Ports,
+        faults: MemberFaults,
+        clients: Arc<Clients>,
+    ) -> Self {
         let name = faults.name.clone();
+        let (url, listen_url) =
+            (url_of(&settings, &ports.client), url_of(&settings, &ports.server));
         let settings = settings.name(&name).peer_url(&ports.peer.url());
-        let settings = settings.client_url(&ports.client.url());
-        let settings = settings.flag("listen-client-urls", ports.server.url());
-        let directory = MemDirectory::new();
-        let (was_listed, is_removed, boot, client_port) = (false, false, None, None);
-        Self { name, was_listed, is_removed, settings, ports, faults, directory, boot, client_port }
+        Self {
+            name,
+            was_listed: false,
+            is_removed: false,
+            settings: settings.client_url(&url).flag("listen-client-urls", listen_url),
+            ports,
+            faults,
+            directory: MemDirectory::new(),
+            boot: None,
+            clients,
+            named_ports: BTreeMap::new(),
+            client_ports: Vec::new(),
+        }
     }
 
     pub(super) fn client_url(&self) -> String {
-        self.ports.client.url()
+        url_of(&self.settings, &self.ports.client)
+    }
+
+    /// The URL for the client with this name.
+    pub(super) fn url_for(&mut self, client: &str) -> Result<String> {
+        if !self.named_ports.contains_key(client) {
+            let port = ReservedPort::several(1)?.remove(0);
+            if !self.client_ports.is_empty() {
+                self.client_ports.push(self.open_port(&port, Some(client))?);
+            }
+            self.named_ports.insert(client.into(), port);
+        }
+        Ok(url_of(&self.settings, &self.named_ports[client]))
+    }
+
+    /// The member's files, as a kill of its process would leave them.
+    pub(super) fn files(&self) -> BTreeMap<String, Vec<u8>> {
+        self.boot.as_ref().map_or_else(|| self.directory.image(), |boot| boot.disk.image())
+    }
+
+    /// Replaces the files of a member that is down.
+    pub(super) fn replace_files(&mut self, files: BTreeMap<String, Vec<u8>>) {
+        self.directory = MemDirectory::with_files(files);
     }
 
     pub(super) fn args(&self) -> Result<ServerArgs> {
@@ -103,12 +146,13 @@ impl Member {
         args.faults = Some(Hook { faults: self.faults.clone(), started });
         let disk = Powered::new(self.directory.clone());
         let thread = std::thread::Builder::new().name(format!("kvorum {}", self.name));
-        let thread = thread.spawn(move || serve(args, &disk, receiver));
+        let own_disk = disk.clone();
+        let thread = thread.spawn(move || serve(args, &own_disk, receiver));
         let mut thread = Thread(Some(thread.context("cannot start a thread for the member")?));
         let Ok(node) = node.await else {
             return Err(thread.failure().context(format!("cannot start {}", self.name)));
         };
-        self.boot = Some(Boot { node, freezes, thaw: None, thread });
+        self.boot = Some(Boot { node, disk, freezes, thaw: None, thread });
         // Wake the peers that wait to dial this member again.
         self.faults.cluster.network.send_modify(|_| {});
         Ok(())
@@ -116,9 +160,16 @@ impl Member {
 
     /// Lets clients connect to a member that was started.
     pub(super) fn open(&mut self) -> Result<()> {
-        let Ports { client, server, .. } = &self.ports;
-        self.client_port = Some(ClientPort::open(client.address, server.address)?);
+        let named = self.named_ports.iter().map(|(name, port)| (port, Some(name.as_str())));
+        let ports = named.chain([(&self.ports.client, None)]);
+        let opened: Result<_> = ports.map(|(port, client)| self.open_port(port, client)).collect();
+        self.client_ports = opened?;
         Ok(())
+    }
+
+    fn open_port(&self, port: &ReservedPort, client: Option<&str>) -> Result<ClientPort> {
+        let (clients, member) = (self.clients.clone(), self.ports.server.address);
+        ClientPort::open(port.address, Entrance { clients, member, name: client.map(Into::into) })
     }
 
     pub(super) async fn crash(&mut self) {
@@ -158,14 +209,14 @@ impl Member {
 
     pub(super) async fn drop_connections(&mut self) -> Result<()> {
         self.running()?;
-        if let Some(port) = &self.client_port {
+        for port in &self.client_ports {
             self.record_dropped(port.drop_connections().await);
         }
         Ok(())
     }
 
     async fn close(&mut self) {
-        if let Some(port) = self.client_port.take() {
+        for port in std::mem::take(&mut self.client_ports) {
             self.record_dropped(port.close().await);
         }
     }
@@ -179,6 +230,12 @@ impl Member {
         let name = &self.name;
         self.boot.as_mut().with_context(|| format!("{name} is down; `restart {name}` starts it"))
     }
+}
+
+/// The URL of a port for clients, which has TLS if the member has a certificate.
+fn url_of(settings: &Builder, port: &ReservedPort) -> String {
+    let scheme = if settings.has_flag("cert-file") { "https" } else { "http" };
+    format!("{scheme}://{}", port.address)
 }
 
 impl Thread {

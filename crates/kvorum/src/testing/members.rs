@@ -11,10 +11,12 @@ use api::session::{Request, Response};
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::clients::Clients;
 use super::member::{Member, Ports};
 use super::ports::ReservedPort;
+use super::rewind::Saved;
+use super::settings::Settings;
 use crate::calls::task::CallOptions;
-use crate::library::Builder;
 use crate::server::faults::{Faults, MemberFaults};
 
 /// The time in which members must agree on a leader: this, and [`SETTLE_ELECTIONS`] election
@@ -23,6 +25,10 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(20);
 const SETTLE_ELECTIONS: u32 = 10;
 /// With links that take longer than this part of an election timeout, no election may succeed.
 const STABLE_DELAY_DIVISOR: u32 = 4;
+/// etcd's timeout for a write is this and two election timeouts.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The clients that have a name. Each has a port for each member.
+const NAMED_CLIENTS: usize = 100;
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 pub(super) struct Members {
@@ -30,16 +36,20 @@ pub(super) struct Members {
     pub(super) faults: Arc<Faults>,
     /// Whether the members reach each other through a relay, and so have no links of their own.
     pub(super) is_relayed: bool,
+    pub(super) clients: Arc<Clients>,
+    /// The time after which a write for a lost leader fails; `None` for quick failovers.
+    pub(super) failover_timeout: Option<Duration>,
+    /// The state of each member for the fault `rewind`.
+    pub(super) saved: Vec<Saved>,
+    /// The number of choices among leases and clients so far.
+    pub(super) turn: usize,
     election_timeout: Duration,
 }
 
 impl Members {
     /// Starts a new cluster, and waits until each member can serve writes.
-    pub(super) async fn start(
-        count: usize,
-        settings: Builder,
-        faults: Arc<Faults>,
-    ) -> Result<Self> {
+    pub(super) async fn start(cluster: &Settings, faults: Arc<Faults>) -> Result<Self> {
+        let (count, settings, clients) = (cluster.members, cluster.server.clone(), Arc::default());
         let mut free = ReservedPort::several(3 * count)?;
         let mut port = || free.pop().expect("there are three ports for each member");
         let ports = (1..=count)
@@ -50,14 +60,35 @@ impl Members {
         let settings =
             settings.initial_cluster(ports.iter().map(|(name, at)| (name, peer_url(at))));
         let member = |(name, ports)| {
-            Member::new(settings.clone(), ports, MemberFaults { name, cluster: faults.clone() })
+            let faults = MemberFaults { name, cluster: faults.clone() };
+            Member::new(settings.clone(), ports, faults, Arc::clone(&clients))
         };
         let all: Vec<Member> = ports.into_iter().map(member).collect();
         let election_timeout = Duration::from_millis(all[0].args()?.settings()?.timing.election_ms);
-        let mut members = Self { all, faults, is_relayed, election_timeout };
+        let timeout = cluster.failover_timeout.unwrap_or(WRITE_TIMEOUT + 2 * election_timeout);
+        let failover_timeout = (!cluster.has_quick_failover && !is_relayed).then_some(timeout);
+        let (saved, turn) = <_>::default();
+        let mut members = Self {
+            all,
+            faults,
+            is_relayed,
+            clients,
+            failover_timeout,
+            saved,
+            turn,
+            election_timeout,
+        };
         members.start_members(&Vec::from_iter(0..count)).await?;
         members.settle().await?;
+        members.add_users(&cluster.users).await?;
+        members.save().await?;
         Ok(members)
+    }
+
+    /// The URLs for the client with this name. The first call opens their ports.
+    pub(super) fn endpoints_for(&mut self, client: &str) -> Result<Vec<String>> {
+        self.clients.add_name(client, NAMED_CLIENTS)?;
+        self.all.iter_mut().map(|member| member.url_for(client)).collect()
     }
 
     /// Starts members that are down, given in ascending order. Clients can connect once a member
@@ -198,7 +229,7 @@ impl Members {
     }
 
     /// The members that are neither down nor frozen.
-    fn awake(&self) -> impl Iterator<Item = usize> {
+    pub(super) fn awake(&self) -> impl Iterator<Item = usize> {
         (0..self.all.len()).filter(|&index| self.all[index].node().is_some())
     }
 
@@ -211,7 +242,7 @@ impl Members {
     }
 
     /// The one of these members that leads, and that most of them follow.
-    fn followed_leader(&self, members: &[usize]) -> Option<usize> {
+    pub(super) fn followed_leader(&self, members: &[usize]) -> Option<usize> {
         members.iter().copied().find(|&index| {
             let followers = members.iter().filter(|&&other| self.follows(other, index)).count();
             self.follows(index, index) && followers > members.len() / 2

@@ -16,38 +16,47 @@
 //  Cluster ─┐                       ┌─ Member ── thread: the library's server, on a `disk`
 //  route  ──┼─► control ─► inject ──┼─ Member          ▲          ▲
 //  chaos  ──┘                       └─ Member ── ports ┘          └─ server::faults
+//    ▲                                             └─ clients
+//    └─ plan
 // ```
 
 mod chaos;
+mod clients;
+pub(crate) mod clusters;
 mod control;
 mod disk;
 mod fault;
 mod inject;
 mod member;
 mod members;
+pub(crate) mod plan;
 mod ports;
+mod rewind;
 mod route;
+mod settings;
+mod tls;
+mod users;
 
-use std::ffi::OsStr;
 use std::fmt;
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
 use api::Bytes;
 use tokio::sync::oneshot;
 
+pub(crate) use self::chaos::Kinds;
 use self::control::Started;
 pub(crate) use self::fault::FAULTS;
 use self::fault::{Fault, Lease};
-use crate::library::{Builder, Error, Server, outcome};
+use self::plan::Step;
+pub use self::settings::ClusterBuilder;
+use self::settings::Settings;
+use self::tls::Certificates;
+use crate::library::{Error, outcome};
 
 /// The members of a cluster, unless it is given another number.
 pub(crate) const MEMBERS: usize = 3;
-/// The most members: all of them vote.
-const MEMBERS_MAX: usize = api::limits::VOTERS;
-/// Parts of the names of the flags that the cluster sets itself, or cannot work with.
-const OWN_FLAGS: [&str; 7] =
-    ["name", "data-dir", "-urls", "initial-cluster", "join", "relay", "discovery"];
 
 /// Members in memory, on free ports of 127.0.0.1. They are named `m1`, `m2` and so on.
 ///
@@ -60,19 +69,19 @@ const OWN_FLAGS: [&str; 7] =
 /// in the background.
 pub struct Cluster {
     started: Started,
+    certificates: Option<Certificates>,
     /// Dropping this stops the cluster.
     running: oneshot::Sender<()>,
     ended: oneshot::Receiver<anyhow::Result<()>>,
 }
 
-/// The settings of a [`Cluster`].
-#[derive(Clone, Debug)]
-#[must_use]
-pub struct ClusterBuilder {
-    members: usize,
-    settings: Builder,
-    /// A flag that was given, but is one of [`OWN_FLAGS`].
-    refused: Option<String>,
+/// What has happened in a cluster.
+pub(crate) struct Summary {
+    pub(crate) has_client: bool,
+    pub(crate) timeline: String,
+    pub(crate) suspicions: String,
+    /// The faults that came by themselves.
+    pub(crate) steps: Vec<Step>,
 }
 
 #[allow(clippy::missing_errors_doc, reason = "the type says when a fault fails")]
@@ -84,7 +93,7 @@ impl Cluster {
 
     /// Begins to configure a cluster.
     pub fn builder() -> ClusterBuilder {
-        ClusterBuilder { members: MEMBERS, settings: Server::builder(), refused: None }
+        ClusterBuilder::new()
     }
 
     /// The URLs for clients, that of `m1` first. They stay the same when a member restarts.
@@ -111,6 +120,24 @@ impl Cluster {
     #[must_use]
     pub fn timeline(&self) -> String {
         self.started.faults.timeline().to_string()
+    }
+
+    /// Patterns in the traffic so far behind which there is often a bug of a client, as lines of
+    /// text.
+    #[must_use]
+    pub fn suspicions(&self) -> String {
+        self.started.faults.traffic().to_string()
+    }
+
+    /// With [TLS](ClusterBuilder::tls): the directory with `ca.crt`, `client.crt` and `client.key`.
+    #[must_use]
+    pub fn tls_dir(&self) -> Option<&Path> {
+        self.certificates.as_ref().map(Certificates::dir)
+    }
+
+    /// URLs for one client, by which [`cut_client`](Self::cut_client) knows it.
+    pub async fn endpoints_for(&self, client: &str) -> Result<Vec<String>, Error> {
+        self.hit(Fault::Client(client.into())).await
     }
 
     /// The name of the leader. Waits during an election, and fails without a majority.
@@ -165,7 +192,25 @@ impl Cluster {
         Ok(self.hit(Fault::Slow(delay, member.map(Into::into))).await?.pop())
     }
 
-    /// Undoes [`isolate`](Self::isolate), [`split`](Self::split) and [`slow`](Self::slow).
+    /// Lets nothing pass between the members and the client with this
+    /// [name](Self::endpoints_for), or any one client. Its connections stay open.
+    pub async fn cut_client(&self, client: Option<&str>) -> Result<(), Error> {
+        self.hit(Fault::CutClient(client.map(Into::into))).await.map(drop)
+    }
+
+    /// Keeps the present state for [`rewind`](Self::rewind).
+    pub async fn save(&self) -> Result<(), Error> {
+        self.hit(Fault::Save).await.map(drop)
+    }
+
+    /// Restarts all members with the state at the last [`save`](Self::save), or at the start.
+    /// Revisions go back, as after a restore from a backup.
+    pub async fn rewind(&self) -> Result<(), Error> {
+        self.hit(Fault::Rewind).await.map(drop)
+    }
+
+    /// Undoes [`isolate`](Self::isolate), [`split`](Self::split), [`slow`](Self::slow) and
+    /// [`cut_client`](Self::cut_client).
     pub async fn heal(&self) -> Result<(), Error> {
         self.hit(Fault::Heal).await.map(drop)
     }
@@ -188,7 +233,7 @@ impl Cluster {
 
     /// Compacts all history, so that open watches end as compacted. This adds two revisions.
     pub async fn compact(&self) -> Result<(), Error> {
-        self.hit(Fault::Compact).await.map(drop)
+        self.hit(Fault::Compact(Duration::ZERO)).await.map(drop)
     }
 
     /// Ends all tokens, so that users have to log in again.
@@ -217,9 +262,25 @@ impl Cluster {
         outcome(self.ended).await
     }
 
-    /// Causes faults by a seed until the future is dropped.
-    pub(crate) async fn chaos(&self, seed: u64) {
-        chaos::run(&self.started.control, seed, self.started.names.len()).await;
+    pub(crate) fn summary(&self) -> Summary {
+        let Started { faults, record, .. } = &self.started;
+        let (has_client, steps) = (*faults.has_client.borrow(), record.borrow().clone());
+        Summary { has_client, timeline: self.timeline(), suspicions: self.suspicions(), steps }
+    }
+
+    /// Starts the cluster's thread, and waits until the members are ready.
+    async fn run(settings: Settings, certificates: Option<Certificates>) -> Result<Self, Error> {
+        let ((running, stopped), (ready, started)) = (oneshot::channel(), oneshot::channel());
+        let (end, ended) = oneshot::channel();
+        // Sending fails if the `Cluster`, or the future of this function, has been dropped.
+        let run = move || drop(end.send(control::run(settings, ready, stopped)));
+        let thread = std::thread::Builder::new().name("kvorum cluster".into()).spawn(run);
+        thread.context("cannot start a thread for the cluster").map_err(Error)?;
+        let Ok(started) = started.await else {
+            outcome(ended).await?;
+            return Err(Error(anyhow!("the cluster has stopped before it was ready")));
+        };
+        Ok(Self { started, certificates, running, ended })
     }
 
     async fn hit(&self, fault: Fault) -> Result<Vec<String>, Error> {
@@ -228,53 +289,6 @@ impl Cluster {
 
     async fn hit_one(&self, fault: Fault) -> Result<String, Error> {
         Ok(self.hit(fault).await?.pop().expect("the fault names one member"))
-    }
-}
-
-impl ClusterBuilder {
-    /// Sets the number of members, from 1 to 9; by default 3.
-    pub fn members(self, members: usize) -> Self {
-        Self { members, ..self }
-    }
-
-    /// Sets a flag of all members, as [`Builder::flag`] does. The cluster itself sets those for
-    /// names, URLs and the data directory.
-    pub fn flag(self, name: &str, value: impl AsRef<OsStr>) -> Self {
-        let is_own = OWN_FLAGS.iter().any(|part| name.contains(part));
-        let refused = self.refused.or_else(|| is_own.then(|| name.trim_start_matches('-').into()));
-        Self { settings: self.settings.flag(name, value), refused, ..self }
-    }
-
-    /// Lets the members reach each other only through the relay at this URL, as members in browsers
-    /// do. Their links then have no faults. This is for the tests of the hub.
-    #[doc(hidden)]
-    pub fn behind_relay(self, url: &str) -> Self {
-        Self { settings: self.settings.flag("relay", url), ..self }
-    }
-
-    /// Starts the members, and waits until each can serve writes.
-    ///
-    /// # Errors
-    /// Fails if a setting is invalid, or if there are no free ports.
-    pub async fn start(self) -> Result<Cluster, Error> {
-        let Self { members, settings, refused } = self;
-        if !(1..=MEMBERS_MAX).contains(&members) {
-            return Err(Error(anyhow!("a cluster has 1 to {MEMBERS_MAX} members, not {members}")));
-        }
-        if let Some(flag) = refused {
-            return Err(Error(anyhow!("a test cluster cannot have --{flag}; use kvorum::Server")));
-        }
-        let ((running, stopped), (ready, started)) = (oneshot::channel(), oneshot::channel());
-        let (end, ended) = oneshot::channel();
-        // Sending fails if the `Cluster`, or the future of this function, has been dropped.
-        let run = move || drop(end.send(control::run((members, settings), ready, stopped)));
-        let thread = std::thread::Builder::new().name("kvorum cluster".into()).spawn(run);
-        thread.context("cannot start a thread for the cluster").map_err(Error)?;
-        let Ok(started) = started.await else {
-            outcome(ended).await?;
-            return Err(Error(anyhow!("the cluster has stopped before it was ready")));
-        };
-        Ok(Cluster { started, running, ended })
     }
 }
 

@@ -11,6 +11,7 @@ use tokio::sync::Mutex;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::sleep;
 
+use super::clients::Entrance;
 use crate::transport::ACCEPT_BACKOFF;
 use crate::transport::bind::listen;
 use crate::transport::settings::configure_tcp;
@@ -24,8 +25,8 @@ pub(super) struct ReservedPort {
     _reservation: Option<Socket>,
 }
 
-/// The port at which clients reach a member. It forwards their connections, so that it can end them
-/// in the middle of anything, as a network does.
+/// The port at which clients reach a member. It forwards their connections, so that it can end or
+/// cut them in the middle of anything, as a network does.
 pub(super) struct ClientPort {
     accepting: JoinHandle<()>,
     connections: Arc<Mutex<JoinSet<()>>>,
@@ -54,10 +55,10 @@ impl ReservedPort {
 }
 
 impl ClientPort {
-    pub(super) fn open(at: SocketAddr, member: SocketAddr) -> Result<Self> {
+    pub(super) fn open(at: SocketAddr, to: Entrance) -> Result<Self> {
         let listener = listen(at).with_context(|| format!("cannot listen on {at}"))?;
         let connections = Arc::<Mutex<JoinSet<()>>>::default();
-        let accepting = tokio::spawn(accept(listener, member, connections.clone()));
+        let accepting = tokio::spawn(accept(listener, to, connections.clone()));
         Ok(Self { accepting, connections })
     }
 
@@ -78,13 +79,13 @@ impl ClientPort {
     }
 }
 
-async fn accept(listener: TcpListener, member: SocketAddr, connections: Arc<Mutex<JoinSet<()>>>) {
+async fn accept(listener: TcpListener, to: Entrance, connections: Arc<Mutex<JoinSet<()>>>) {
     loop {
         match listener.accept().await {
             Ok((client, _)) => {
                 let mut connections = connections.lock().await;
                 while connections.try_join_next().is_some() {}
-                connections.spawn(forward(client, member));
+                connections.spawn(forward(client, to.clone()));
             }
             Err(error) => {
                 tracing::error!("cannot accept a connection: {error}");
@@ -95,9 +96,9 @@ async fn accept(listener: TcpListener, member: SocketAddr, connections: Arc<Mute
 }
 
 /// After an error the connection is closed, which is all that its client can be told.
-async fn forward(mut client: TcpStream, member: SocketAddr) {
-    let Ok(mut member) = TcpStream::connect(member).await else { return };
+async fn forward(mut client: TcpStream, to: Entrance) {
+    let Ok(mut member) = TcpStream::connect(to.member).await else { return };
     configure_tcp(&client);
     configure_tcp(&member);
-    let _ = copy_bidirectional(&mut client, &mut member).await;
+    let _ = to.carry(copy_bidirectional(&mut client, &mut member)).await;
 }

@@ -20,9 +20,10 @@ pub(crate) async fn behind(hub: &Hub) -> Cluster {
     builder.start().await.expect("start the cluster")
 }
 
-/// Sets bcrypt's lowest cost, so that tests with passwords run fast.
+/// Sets bcrypt's lowest cost, so that tests with passwords run fast. Failovers are those of real
+/// servers, which these tests are about.
 fn builder() -> ClusterBuilder {
-    Cluster::builder().flag("bcrypt-cost", "4")
+    Cluster::builder().flag("bcrypt-cost", "4").quick_failover()
 }
 
 /// Clients of the member with a name.

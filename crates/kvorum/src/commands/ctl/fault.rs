@@ -1,6 +1,7 @@
 //! `kvorum ctl fault`: sends a fault to the cluster of `kvorum test`.
 
 use std::ffi::OsString;
+use std::io::{self, Write as _};
 use std::os::unix::ffi::OsStrExt as _;
 use std::process::ExitCode;
 
@@ -25,9 +26,10 @@ pub(super) async fn run(words: &[OsString]) -> ExitCode {
     };
     match result {
         Ok(text) if text.is_empty() => {}
-        Ok(text) => println!("{text}"),
+        // A reader such as `head` may have closed the pipe.
+        Ok(text) => drop(writeln!(io::stdout(), "{text}")),
         Err(error) => {
-            eprintln!("Error: {error:#}");
+            let _ = writeln!(io::stderr(), "Error: {error:#}");
             return ExitCode::FAILURE;
         }
     }

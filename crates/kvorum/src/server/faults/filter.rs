@@ -1,122 +1,56 @@
-//! The filter between the services and the node. It ends tokens, loses answers, lets watches fall
-//! behind a compaction, and records the errors that clients are given.
+//! The filter between the services and the node. It carries out the faults of calls, and records
+//! the traffic of clients and the errors that they are given.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
-use anyhow::ensure;
-use api::kv::{DeleteRangeRequest, RequestOp, ResponseOp, TxnRequest, TxnResponse};
-use api::session::{
-    Answer, ClientMessage, Credentials, Hold, Request, Response, ServerMessage, WatchCall,
-};
-use api::watch::{WatchCancelRequest, WatchRequest, WatchResponse};
-use api::{Bytes, Error};
+use api::Error;
+use api::session::{Answer, Call, ClientMessage, Request, Response, ServerMessage};
+use api::watch::{EventType, WatchRequest, WatchResponse};
 
 use super::MemberFaults;
+use super::watches::{WatchStep, Watches};
 use crate::calls::task::TaskRequest;
 
-/// The answers that may wait to be lost.
-const LOST_ANSWERS: usize = 1000;
-/// The logins that are remembered after tokens have ended. With one more, they all end again.
-const FRESH_TOKENS: usize = 100_000;
-/// Replaces a token that has ended, so that the node itself refuses the request.
-const ENDED_TOKEN: &str = "ended.0";
-
-/// The faults that wait for calls, at whichever member these arrive.
-#[derive(Default)]
-pub(crate) struct CallFaults {
-    /// For each answer to lose, the key that the call writes; `None` for any key.
-    lost_answers: Vec<Option<Bytes>>,
-    /// The tokens that were issued since all have ended; `None` if they never have.
-    fresh_tokens: Option<BTreeSet<String>>,
-}
-
-/// The steps by which the watches of a member fall behind a compaction.
-#[derive(Clone, Copy)]
-pub(crate) enum WatchStep {
-    /// The open watches get no more events.
-    Hold,
-    /// The held watches end, because history is compacted at this revision. With `None` the
-    /// compaction has failed, and they go on.
-    Release(Option<i64>),
-}
+/// The time for which the node may still report that it has applied a write which has failed.
+const OUTCOME_TIMEOUT: Duration = Duration::from_secs(60);
+/// The least time between two looks at all pending calls.
+const SCAN_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The filter of one member.
 pub(crate) struct Filter {
     faults: MemberFaults,
-    /// The calls of clients that wait for an answer, by their id.
+    /// The leader that the member believes in.
+    pub(crate) leader: Option<String>,
+    /// The calls of clients, by their id.
     calls: BTreeMap<u64, PendingCall>,
-    /// The open watches, by their session and their id.
-    watches: BTreeMap<(u64, i64), Watch>,
-    held_sessions: BTreeSet<u64>,
+    watches: Watches,
+    scanned: Instant,
 }
 
 struct PendingCall {
-    name: &'static str,
-    /// The request, if its answer may have to be lost.
-    request: Option<Request>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Watch {
-    Live,
-    Held,
-    /// The node was asked to cancel it. Its client is told of this compaction instead.
-    Compacted(i64),
-}
-
-impl CallFaults {
-    /// Loses the answer to the next write of this key, or of any key.
-    pub(crate) fn lose_answer(&mut self, key: Option<Bytes>) -> anyhow::Result<()> {
-        ensure!(
-            self.lost_answers.len() < LOST_ANSWERS,
-            "{LOST_ANSWERS} answers wait to be lost, which is the limit; write their keys, or use \
-             `recover`"
-        );
-        self.lost_answers.push(key);
-        Ok(())
-    }
-
-    pub(crate) fn disarm(&mut self) {
-        self.lost_answers.clear();
-    }
-
-    pub(crate) fn end_tokens(&mut self) {
-        self.fresh_tokens = Some(BTreeSet::new());
-    }
-
-    fn check_token(&self, credentials: &mut Option<Credentials>) {
-        if let (Some(fresh), Some(Credentials { token, .. })) = (&self.fresh_tokens, credentials)
-            && !token.is_empty()
-            && !fresh.contains(token)
-        {
-            *token = ENDED_TOKEN.into();
-        }
-    }
-
-    fn add_token(&mut self, token: &str) {
-        let Some(fresh) = &mut self.fresh_tokens else { return };
-        if fresh.len() == FRESH_TOKENS {
-            fresh.clear();
-        }
-        fresh.insert(token.into());
-    }
-
-    /// Whether this answer is one to lose. It then counts as lost.
-    fn loses(&mut self, request: &Request, response: &Response) -> bool {
-        let is_written = |key: &Option<Bytes>| has_written(request, response, key.as_ref());
-        let found = self.lost_answers.iter().position(is_written);
-        found.map(|index| self.lost_answers.remove(index)).is_some()
-    }
+    request: Request,
+    began: Instant,
+    /// The number of failovers that had begun before it.
+    failovers: u64,
+    /// Whether it was sent to a leader that was lost.
+    is_doomed: bool,
+    /// The time at which a doomed write fails, until it has.
+    times_out_at: Option<Instant>,
+    /// Whether its client has got an error, or has gone.
+    has_failed: bool,
+    is_applied: bool,
 }
 
 impl Filter {
     pub(crate) fn new(faults: MemberFaults) -> Self {
-        let (calls, watches, held_sessions) = <_>::default();
-        Self { faults, calls, watches, held_sessions }
+        let (leader, calls, watches) = <_>::default();
+        Self { faults, leader, calls, watches, scanned: Instant::now() }
     }
 
     /// Passes a request on its way to the node. `lacks_leader` is set if the host refuses it.
-    pub(crate) fn request(&mut self, request: &mut TaskRequest, lacks_leader: bool) {
+    /// Returns whether the node gets it.
+    pub(crate) fn request(&mut self, request: &mut TaskRequest, lacks_leader: bool) -> bool {
         match request {
             TaskRequest::Call { call, .. } if lacks_leader => {
                 self.record(call.request.name(), Error::NoLeader.text());
@@ -125,113 +59,170 @@ impl Filter {
                 self.record("Watch", Error::NoLeader.text());
             }
             TaskRequest::Call { call, .. } => {
-                if call.credentials.as_ref().is_some_and(|credentials| credentials.is_own) {
-                    return;
-                }
-                let faults = self.faults.cluster.calls();
-                faults.check_token(&mut call.credentials);
-                let request = (!faults.lost_answers.is_empty()).then(|| call.request.clone());
-                self.calls.insert(call.id, PendingCall { name: call.request.name(), request });
+                let is_own = call.credentials.as_ref().is_some_and(|user| user.is_own);
+                return is_own || self.begin_call(call);
             }
-            TaskRequest::Send { call, .. } => {
+            TaskRequest::Send { id, call } => {
+                self.faults.cluster.note_client();
                 self.faults.cluster.calls().check_token(&mut call.credentials);
-            }
-            TaskRequest::End { id } => {
-                if let Some(call) = self.calls.remove(id) {
-                    self.record(
-                        call.name,
-                        "no answer before the client gave up or lost its connection",
-                    );
+                if let WatchRequest::Create(create) = &call.request {
+                    let keys = self.watches.note_request(*id, create);
+                    self.faults.cluster.traffic().note_watch(&keys);
                 }
-                self.forget(*id);
             }
+            TaskRequest::End { id } => return self.abandon(*id),
             TaskRequest::Open { .. } | TaskRequest::Writable { .. } => {}
         }
+        true
     }
 
     /// Passes a message of the node on its way to a client.
     pub(crate) fn answer(&mut self, session: u64, message: &mut ServerMessage) {
         match message {
-            ServerMessage::Response(answer) => self.answer_call(answer),
+            ServerMessage::Response(answer) => {
+                if !self.answer_call(answer) {
+                    *message = ServerMessage::Nothing;
+                }
+            }
             ServerMessage::Watch(response) => self.answer_watch(session, response),
             ServerMessage::Lost(error) => self.end_stream(session, error),
             ServerMessage::Nothing => {}
         }
     }
 
+    /// The doomed writes whose time is over, each with its error.
+    pub(crate) fn time_out(&mut self) -> Vec<(u64, Error)> {
+        let (now, mut due) = (Instant::now(), Vec::new());
+        if now < self.scanned + SCAN_INTERVAL {
+            return due;
+        }
+        self.scanned = now;
+        // etcd names the cause if there has been an election meanwhile.
+        let has_new_leader = self.leader.is_some()
+            && !self.faults.cluster.calls().failover.has_lost(self.leader.as_deref());
+        let error = if has_new_leader { Error::TimeoutLeaderFail } else { Error::Timeout };
+        for (&id, call) in &mut self.calls {
+            if call.times_out_at.take_if(|at| *at <= now).is_none() {
+                continue;
+            }
+            due.push((id, error.clone()));
+            if !std::mem::replace(&mut call.has_failed, true) {
+                let outcome = if call.is_applied { ", but was applied" } else { "" };
+                let text = format!("{}: {}{outcome}", call.request.name(), error.text());
+                self.faults.cluster.timeline().error(&self.faults.name, text);
+            }
+        }
+        self.calls.retain(|_, call| {
+            let may_be_applied = !call.is_applied && now < call.began + OUTCOME_TIMEOUT;
+            !call.has_failed || call.times_out_at.is_some() || may_be_applied
+        });
+        due
+    }
+
     /// Notes that a watch stream has ended with an error.
     pub(crate) fn end_stream(&mut self, session: u64, error: &Error) {
         self.record("Watch", error.text());
-        self.forget(session);
+        self.watches.forget(session);
     }
 
     /// The messages that make the node take this step, each with its session.
     pub(crate) fn step_watches(&mut self, step: WatchStep) -> Vec<(u64, ClientMessage)> {
-        let hold = |is_held| move |session| (session, ClientMessage::Hold(Hold { is_held }));
-        let WatchStep::Release(compacted) = step else {
-            self.watches.values_mut().for_each(|watch| *watch = Watch::Held);
-            self.held_sessions = self.watches.keys().map(|(session, _)| *session).collect();
-            return self.held_sessions.iter().copied().map(hold(true)).collect();
-        };
-        let mut messages = Vec::new();
-        for (&(session, watch_id), watch) in &mut self.watches {
-            if *watch == Watch::Held {
-                *watch = compacted.map_or(Watch::Live, Watch::Compacted);
-                let cancel = WatchCall::from(WatchRequest::Cancel(WatchCancelRequest { watch_id }));
-                messages.extend(compacted.map(|_| (session, ClientMessage::Watch(cancel))));
-            }
-        }
-        messages.extend(std::mem::take(&mut self.held_sessions).into_iter().map(hold(false)));
-        messages
+        self.watches.step(step)
     }
 
-    fn answer_call(&mut self, Answer { id, result }: &mut Answer) {
-        let Some(PendingCall { name, request }) = self.calls.remove(id) else { return };
-        let faults = &self.faults.cluster;
-        match (&*result, request) {
-            (Err(error), _) => self.record(name, error.text()),
-            (Ok(Response::Authenticate(login)), _) => faults.calls().add_token(&login.token),
-            (Ok(Response::LeaseKeepAlive(lease)), _) if lease.ttl <= 0 => {
+    fn begin_call(&mut self, Call { id, request, credentials }: &mut Call) -> bool {
+        let cluster = &self.faults.cluster;
+        cluster.note_client();
+        cluster.traffic().note_request(request);
+        let mut faults = cluster.calls();
+        faults.check_token(credentials);
+        let (failover, began) = (&mut faults.failover, Instant::now());
+        let is_doomed = failover.has_lost(self.leader.as_deref());
+        let times_out_at = (is_doomed && is_write(request)).then(|| began + failover.timeout);
+        let call = PendingCall {
+            request: request.clone(),
+            began,
+            failovers: failover.count,
+            is_doomed,
+            times_out_at,
+            has_failed: false,
+            is_applied: false,
+        };
+        self.calls.insert(*id, call);
+        times_out_at.is_none() || failover.applies_next()
+    }
+
+    /// Notes that a caller has gone. Returns whether the node hears of it.
+    fn abandon(&mut self, id: u64) -> bool {
+        self.watches.forget(id);
+        let Some(call) = self.calls.get_mut(&id) else { return true };
+        call.has_failed = true;
+        let (name, is_doomed_write) = (call.request.name(), call.times_out_at.is_some());
+        if !is_write(&call.request) {
+            self.calls.remove(&id);
+        }
+        self.record(name, "no answer before the client gave up or lost its connection");
+        // The node would withdraw the write, whose outcome is decided already.
+        !is_doomed_write
+    }
+
+    /// Returns whether the client gets the answer.
+    fn answer_call(&mut self, Answer { id, result }: &mut Answer) -> bool {
+        let Some(mut call) = self.calls.remove(id) else { return true };
+        let (cluster, name) = (&self.faults.cluster, call.request.name());
+        if is_write(&call.request) && !call.has_failed {
+            // A write that was under way when the leader was lost is doomed, too.
+            let failover = &cluster.calls().failover;
+            let met_failover = call.failovers != failover.count;
+            call.times_out_at =
+                call.times_out_at.or(met_failover.then(|| call.began + failover.timeout));
+        }
+        if call.times_out_at.is_some() || call.has_failed {
+            if let Ok(response) = result {
+                cluster.traffic().note_answer(&call.request, response, true);
+                call.is_applied = true;
+            }
+            self.calls.insert(*id, call);
+            // The callers have forgotten one that has failed.
+            return false;
+        }
+        let needs_leader = matches!(&call.request, Request::Range(range) if !range.serializable);
+        if call.is_doomed && needs_leader && result.is_ok() {
+            *result = Err(Error::LeaderChanged);
+        }
+        match &*result {
+            Err(error) => self.record(name, error.text()),
+            Ok(Response::Authenticate(login)) => cluster.calls().add_token(&login.token),
+            Ok(Response::LeaseKeepAlive(lease)) if lease.ttl <= 0 => {
                 self.record(name, "the lease has expired");
             }
-            (Ok(response), Some(request)) if faults.calls().loses(&request, response) => {
-                // This is etcd's answer to a write whose fate it does not know.
-                self.record(name, &format!("{}, but was applied", Error::Timeout.text()));
-                *result = Err(Error::Timeout);
+            Ok(response) => {
+                let is_lost = cluster.calls().loses(&call.request, response);
+                cluster.traffic().note_answer(&call.request, response, is_lost);
+                if is_lost {
+                    // This is etcd's answer to a write whose fate it does not know.
+                    self.record(name, &format!("{}, but was applied", Error::Timeout.text()));
+                    *result = Err(Error::Timeout);
+                }
             }
-            (Ok(_), _) => {}
         }
+        true
     }
 
     fn answer_watch(&mut self, session: u64, response: &mut WatchResponse) {
-        let (key, watch_id) = ((session, response.watch_id), response.watch_id);
-        if !response.canceled {
-            if response.created {
-                self.watches.insert(key, Watch::Live);
-            }
-            return;
+        let cluster = &self.faults.cluster;
+        for event in response.events.iter().filter(|event| event.kind() == EventType::Delete) {
+            cluster.traffic().note_deletion(&event.kv.key, event.kv.mod_revision);
         }
-        if let Some(Watch::Compacted(compact_revision)) = self.watches.remove(&key) {
-            // As in etcd, this response has no revision in its header.
-            let header = api::kv::ResponseHeader { revision: 0, ..response.header };
-            *response = WatchResponse {
-                header,
-                watch_id,
-                canceled: true,
-                compact_revision,
-                ..<_>::default()
-            };
-        }
+        let ended = self.watches.answer(session, response);
         if response.compact_revision != 0 {
             self.record("Watch", Error::Compacted.text());
+            if let Some(keys) = ended {
+                cluster.traffic().note_compacted(keys, response.compact_revision);
+            }
         } else if !response.cancel_reason.is_empty() {
             self.record("Watch", &response.cancel_reason);
         }
-    }
-
-    fn forget(&mut self, session: u64) {
-        self.watches.extract_if((session, i64::MIN)..=(session, i64::MAX), |_, _| true).count();
-        self.held_sessions.remove(&session);
     }
 
     fn record(&self, call: &str, error: &str) {
@@ -239,76 +230,6 @@ impl Filter {
     }
 }
 
-/// Whether a call has written this key, or any key for `None`.
-fn has_written(request: &Request, response: &Response, key: Option<&Bytes>) -> bool {
-    match (request, response) {
-        (Request::Put(put), _) => key.is_none_or(|key| *key == put.key),
-        (Request::DeleteRange(delete), Response::DeleteRange(done)) => {
-            done.deleted > 0 && covers(delete, key)
-        }
-        (Request::Txn(txn), Response::Txn(done)) => has_txn_written(txn, done, key),
-        _ => false,
-    }
-}
-
-fn has_txn_written(txn: &TxnRequest, done: &TxnResponse, key: Option<&Bytes>) -> bool {
-    let branch = if done.succeeded { &txn.success } else { &txn.failure };
-    branch.iter().zip(&done.responses).any(|operation| match operation {
-        (RequestOp::Put(put), _) => key.is_none_or(|key| *key == put.key),
-        (RequestOp::DeleteRange(delete), ResponseOp::DeleteRange(done)) => {
-            done.deleted > 0 && covers(delete, key)
-        }
-        (RequestOp::Txn(txn), ResponseOp::Txn(done)) => has_txn_written(txn, done, key),
-        _ => false,
-    })
-}
-
-fn covers(delete: &DeleteRangeRequest, key: Option<&Bytes>) -> bool {
-    key.is_none_or(|key| match &*delete.range_end {
-        [] => *key == delete.key,
-        [0] => *key >= delete.key,
-        _ => (&delete.key..&delete.range_end).contains(&key),
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use api::kv::{DeleteRangeResponse, PutRequest};
-
-    use super::*;
-
-    #[test]
-    fn only_the_branch_that_has_run_counts_as_written() {
-        let put = RequestOp::Put(PutRequest { key: "a".into(), ..<_>::default() });
-        let delete = DeleteRangeRequest { key: "b".into(), range_end: "d".into(), prev_kv: false };
-        let (success, failure) = (vec![put], vec![RequestOp::DeleteRange(delete)]);
-        let txn = TxnRequest { compare: Vec::new(), success, failure };
-        let written = |succeeded, deleted| {
-            let response = DeleteRangeResponse { deleted, ..<_>::default() };
-            let responses = vec![ResponseOp::DeleteRange(response)];
-            let done = TxnResponse { succeeded, responses, ..<_>::default() };
-            ["a", "b", "c", "d"].map(|key| has_txn_written(&txn, &done, Some(&key.into())))
-        };
-        assert_eq!(written(true, 0), [true, false, false, false]);
-        assert_eq!(written(false, 1), [false, true, true, false]);
-        assert_eq!(written(false, 0), [false; 4]);
-    }
-
-    #[test]
-    fn lost_answers_and_fresh_tokens_are_limited() {
-        let mut faults = CallFaults::default();
-        (0..LOST_ANSWERS).for_each(|_| faults.lose_answer(None).expect("below the limit"));
-        faults.lose_answer(None).expect_err("above the limit");
-
-        let is_valid = |faults: &CallFaults| {
-            let mut credentials = Some(Credentials::token("0".into()));
-            faults.check_token(&mut credentials);
-            credentials.is_some_and(|credentials| credentials.token == "0")
-        };
-        faults.end_tokens();
-        (0..FRESH_TOKENS).for_each(|number| faults.add_token(&number.to_string()));
-        assert!(is_valid(&faults));
-        faults.add_token("one more");
-        assert!(!is_valid(&faults));
-    }
+fn is_write(request: &Request) -> bool {
+    request.is_change() && !request.is_read()
 }

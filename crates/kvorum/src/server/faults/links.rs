@@ -20,6 +20,8 @@ const HELD_FRAMES: usize = 4096;
 pub(crate) struct Network {
     /// Each pair of members that cannot reach each other, in both orders.
     cuts: BTreeSet<(String, String)>,
+    /// A leader that crashes. etcd's members do not notice that by its links, so these are cut.
+    pub(crate) silent: Option<String>,
     /// The delay on the links of a member, and for `None` on all links.
     delays: BTreeMap<Option<String>, Duration>,
 }
@@ -35,7 +37,8 @@ impl Network {
 
     /// The time that a frame takes between two members; `None` if their link is cut.
     pub(crate) fn delay(&self, one: &str, other: &str) -> Option<Duration> {
-        let is_cut = self.cuts.iter().any(|(from, to)| from == one && to == other);
+        let is_silent = self.silent.as_ref().is_some_and(|name| (name == one) != (name == other));
+        let is_cut = is_silent || self.cuts.iter().any(|(from, to)| from == one && to == other);
         let applies = |member: &Option<String>| {
             member.as_ref().is_none_or(|member| member == one || member == other)
         };

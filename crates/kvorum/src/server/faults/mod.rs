@@ -4,22 +4,29 @@
 //! ```text
 //!  peers ──► links: cut or slow ─────────────────────────────┐
 //!                                                            ├──► node
-//!  services ◄─► filter: tokens, answers, watches ◄───────────┘
-//!                 └──► timeline
+//!  services ◄─► filter: calls, failover, watches ◄───────────┘
+//!                 └──► timeline, traffic
 //! ```
 
+pub(crate) mod accesses;
+mod calls;
+mod failover;
 pub(crate) mod filter;
 pub(crate) mod links;
-pub(crate) mod timeline;
+mod locks;
+mod timeline;
+mod traffic;
+pub(crate) mod watches;
 
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{oneshot, watch};
 
-use self::filter::CallFaults;
+use self::calls::CallFaults;
 use self::links::Network;
 use self::timeline::Timeline;
+use self::traffic::Traffic;
 use super::host::NodeHandle;
 
 /// The faults of one cluster. All its members share them, and they outlast a restart.
@@ -28,6 +35,9 @@ pub(crate) struct Faults {
     pub(crate) network: watch::Sender<Network>,
     calls: Mutex<CallFaults>,
     timeline: Mutex<Timeline>,
+    traffic: Mutex<Traffic>,
+    /// Whether a client has made a request.
+    pub(crate) has_client: watch::Sender<bool>,
 }
 
 /// The faults of a cluster, as one of its members sees them.
@@ -45,6 +55,14 @@ pub(crate) struct Hook {
 }
 
 impl Faults {
+    pub(crate) fn traffic(&self) -> MutexGuard<'_, Traffic> {
+        self.traffic.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn note_client(&self) {
+        self.has_client.send_if_modified(|has_client| !std::mem::replace(has_client, true));
+    }
+
     pub(crate) fn calls(&self) -> MutexGuard<'_, CallFaults> {
         self.calls.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -1,19 +1,24 @@
 //! The faults of a cluster and the errors that its clients were given, in the order of time.
 
 use std::fmt;
-use std::time::{Duration, Instant};
+
+use chrono::{DateTime, Local, Utc};
 
 /// The lines that a timeline keeps. Later ones are only counted.
 const LINES: usize = 10_000;
 
+/// A moment, which is shown in local time, as the logs of tests have it.
+#[derive(Clone, Copy)]
+pub(super) struct TimeOfDay(DateTime<Utc>);
+
+#[derive(Default)]
 pub(crate) struct Timeline {
-    started: Instant,
     lines: Vec<Line>,
     omitted: u64,
 }
 
 struct Line {
-    at: Duration,
+    at: TimeOfDay,
     /// The member that has given an error; `None` for a fault.
     member: Option<String>,
     text: String,
@@ -37,22 +42,28 @@ impl Timeline {
 
     fn push(&mut self, member: Option<String>, text: String) {
         match self.lines.len() < LINES {
-            true => self.lines.push(Line { at: self.started.elapsed(), member, text, count: 1 }),
+            true => self.lines.push(Line { at: TimeOfDay::now(), member, text, count: 1 }),
             false => self.omitted += 1,
         }
     }
 }
 
-impl Default for Timeline {
-    fn default() -> Self {
-        Self { started: Instant::now(), lines: Vec::new(), omitted: 0 }
+impl TimeOfDay {
+    pub(super) fn now() -> Self {
+        Self(Utc::now())
+    }
+}
+
+impl fmt::Display for TimeOfDay {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.with_timezone(&Local).format("%H:%M:%S%.3f").fmt(f)
     }
 }
 
 impl fmt::Display for Timeline {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for Line { at, member, text, count } in &self.lines {
-            write!(f, "{:8.3}s  ", at.as_secs_f64())?;
+            write!(f, "{at}  ")?;
             match (member, count) {
                 (None, _) => writeln!(f, "{text}")?,
                 (Some(member), 1) => writeln!(f, "    {member}: {text}")?,
@@ -79,7 +90,7 @@ mod tests {
         timeline.fault("heal".into());
         timeline.error("m1", "no leader".into());
         let text = timeline.to_string();
-        let lines: Vec<_> = text.lines().map(|line| line[9..].trim()).collect();
+        let lines: Vec<_> = text.lines().map(|line| line[12..].trim()).collect();
         assert_eq!(lines, ["m1: no leader (2 times)", "m2: no leader", "heal", "m1: no leader"]);
     }
 

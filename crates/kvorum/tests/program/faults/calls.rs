@@ -1,9 +1,14 @@
 //! Faults of leases, watches, tokens, connections and answers.
 
+use std::time::Duration;
+
 use etcdpb::etcdserverpb as pb;
 use etcdpb::etcdserverpb::auth_client::AuthClient;
+use etcdpb::etcdserverpb::kv_client::KvClient;
 use etcdpb::etcdserverpb::lease_client::LeaseClient;
 use kvorum::testing::Cluster;
+use tokio::time::timeout;
+use tonic::transport::Channel;
 
 use super::{Watch, assert_fails, stored, write};
 use crate::common::cluster::Clients as _;
@@ -44,6 +49,12 @@ async fn open_watches_fall_behind_a_compaction() -> Result<(), kvorum::Error> {
         let mut resumed = Watch::open(cluster.channel(member), seen + 1).await;
         assert_eq!(resumed.next().await.expect("an answer"), end);
     }
+    let next = cluster.kv("m1").range(get("k")).await.expect("range").get_ref().header.revision + 3;
+    let mut later = Watch::open(cluster.channel("m1"), next).await;
+    cluster.compact().await?;
+    assert_eq!(write(&cluster, "m1", "k", "later").await, Ok(()));
+    assert_eq!(later.next().await.expect("an event").events[0].kv.mod_revision, next);
+
     cluster.no_space().await?;
     let mut watch = Watch::open(cluster.channel("m1"), 0).await;
     cluster.compact().await?;
@@ -115,7 +126,7 @@ async fn only_the_next_write_of_a_key_loses_its_answer() -> Result<(), kvorum::E
         assert_eq!(write(&cluster, "m2", "k", "v").await, Err(NO_SPACE.into()));
     }
     let timeline = cluster.timeline();
-    let lines: Vec<_> = timeline.lines().map(|line| line[9..].trim()).collect();
+    let lines: Vec<_> = timeline.lines().map(|line| line[12..].trim()).collect();
     let expected = [
         "lose-answer k",
         "m1: Put: etcdserver: requested lease not found",
@@ -124,5 +135,46 @@ async fn only_the_next_write_of_a_key_loses_its_answer() -> Result<(), kvorum::E
         &format!("m2: Put: {NO_SPACE} (2 times)"),
     ];
     assert_eq!(lines, expected);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_client_is_cut_off_until_it_is_healed() -> Result<(), kvorum::Error> {
+    let cluster = Cluster::start().await?;
+    assert_fails(cluster.cut_client(None).await, "no client is connected");
+    assert_fails(cluster.cut_client(Some("ann")).await, "no client has the name");
+    let url = cluster.endpoints_for("ann").await?.remove(1);
+    cluster.restart("m2").await?;
+    let ann = KvClient::new(Channel::from_shared(url).expect("a URL").connect_lazy());
+    for (name, mut client) in [(None, cluster.kv("m1")), (Some("ann"), ann)] {
+        client.range(get("k")).await.expect("range");
+        cluster.cut_client(name).await?;
+        let mut read = std::pin::pin!(client.range(get("k")));
+        assert!(timeout(Duration::from_millis(300), &mut read).await.is_err());
+        assert_eq!(write(&cluster, "m2", "k", "v").await, Ok(()));
+        cluster.heal().await?;
+        assert_eq!(read.await.expect("range").get_ref().count, 1);
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_cluster_goes_back_to_its_start_or_to_a_saved_state() -> Result<(), kvorum::Error> {
+    let cluster = Cluster::start().await?;
+    assert_eq!(write(&cluster, "m1", "k", "first").await, Ok(()));
+    cluster.rewind().await?;
+    assert_eq!(stored(&cluster, "m1", "k").await, "");
+    cluster.crash("follower").await?;
+    let leader = cluster.leader().await?;
+    assert_eq!(write(&cluster, &leader, "k", "saved").await, Ok(()));
+    cluster.save().await?;
+    for _ in 0..2 {
+        assert_eq!(write(&cluster, &leader, "k", "later").await, Ok(()));
+        cluster.rewind().await?;
+        for member in ["m1", "m2", "m3"] {
+            let answer = cluster.kv(member).range(get("k")).await.expect("range").into_inner();
+            assert_eq!((answer.header.revision, &*answer.kvs[0].value), (2, &b"saved"[..]));
+        }
+    }
     Ok(())
 }

@@ -76,6 +76,13 @@ fn in_go_a_watch_must_list_again() {
 }
 
 #[test]
+#[ignore = "needs Go: cargo xtask test"]
+fn the_go_client_elects_two_leaders() {
+    let ran = output(&mut go_test("./client-bugs", "OneLeader"));
+    assert!(ran.code == Some(1) && ran.out.contains("two leaders:"), "{ran:?}");
+}
+
+#[test]
 #[ignore = "needs Python: cargo xtask test"]
 fn in_python_a_counter_must_not_retry_blindly() {
     let run = |test| {
@@ -100,12 +107,12 @@ fn the_manual_shows_these_examples() {
     let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
     let page = read("../docs/client-bugs.md");
     for (language, source) in [
-        ("go", read("client-bugs/watch_test.go")),
+        ("go", read("client-bugs/watch_test.go") + &read("client-bugs/election_test.go")),
         ("python", read("client-bugs/test_counter.py")),
         ("rust", include_str!("client_bugs.rs").into()),
     ] {
         let blocks: Vec<_> = page.split(&format!("```{language}\n")).skip(1).collect();
-        assert_eq!(blocks.len(), 2, "{language}: the clients, and their test");
+        assert!(blocks.len() >= 2, "{language}: the clients, and their test");
         for (code, _) in blocks.iter().filter_map(|block| block.split_once("```")) {
             assert!(words(&source).contains(&words(code)), "{code}");
         }

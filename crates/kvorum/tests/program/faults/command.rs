@@ -1,17 +1,15 @@
 //! `kvorum test`, its HTTP route, and `kvorum ctl fault`.
 
 use std::ffi::OsStr;
-use std::io::{BufRead as _, BufReader, Read as _};
 use std::os::unix::ffi::OsStrExt as _;
 use std::process::{Command, Stdio};
 
 use kvorum::testing::Cluster;
 
+use crate::common::Hub;
 use crate::common::ctl::KVORUM;
 use crate::common::etcd::CommandOutput;
 use crate::common::server::start_one;
-use crate::common::wait::eventually;
-use crate::common::{Hub, wait_for_exit};
 use crate::routes::transport::http;
 
 pub(super) fn kvorum(args: &[&str]) -> Command {
@@ -31,13 +29,13 @@ pub(super) fn output(command: &mut Command) -> CommandOutput {
 }
 
 /// `kvorum test` with a shell script, in which `ctl` is `kvorum ctl` for the cluster.
-fn script(flags: &[&str], script: &str) -> Command {
+pub(super) fn script(flags: &[&str], script: &str) -> Command {
     let script = format!(r#"ctl() {{ "$0" ctl --endpoints="$ETCD_ENDPOINTS" "$@"; }}; {script}"#);
     kvorum(&[&["test"], flags, &["--", "sh", "-c", &script, KVORUM]].concat())
 }
 
 /// Whether a process exists, other than as a zombie.
-fn runs(pid: &str) -> bool {
+pub(super) fn runs(pid: &str) -> bool {
     std::fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|line| !line.is_empty())
 }
 
@@ -76,12 +74,14 @@ fn it_exits_as_the_command_did() {
     let failed = output(&mut script(&one, r#""$0" ctl fault no-space; ctl put k v; exit 42"#));
     assert_eq!(failed.code, Some(42));
     assert!(failed.err.contains("m1: Put: etcdserver: mvcc: database space"), "{failed:?}");
-    assert_eq!(output(&mut script(&one, "kill -9 $$")).code, Some(137));
     for (args, code, reason) in [
         (&["--", "/no/such/program"][..], 127, "cannot run /no/such/program"),
         (&["--", "/dev/null"], 126, "cannot run /dev/null"),
         (&["--members=10", "true"], 125, "1 to 9 members"),
         (&["--seed=1", "true"], 2, "--chaos"),
+        (&["--chaos", "--faults=crush", "true"], 125, "is no fault of chaos"),
+        (&["--replay=/no/such/file", "true"], 125, "cannot replay /no/such/file"),
+        (&["--flag=nonsense=1", "true"], 125, "--nonsense"),
         (&[], 2, "<COMMAND>"),
     ] {
         let failed = output(&mut kvorum(&[&["test"], args].concat()));
@@ -90,46 +90,6 @@ fn it_exits_as_the_command_did() {
     let mut echo = kvorum(&["test", "printf", "%s,", "--chaos", "--", "server"]);
     let printed = echo.arg(OsStr::from_bytes(b"\xff")).output().expect("run kvorum");
     assert_eq!(printed.stdout, b"--chaos,--,server,\xff,");
-}
-
-#[tokio::test]
-#[cfg(target_os = "linux")]
-async fn what_the_command_leaves_running_is_killed() {
-    let ended = output(&mut script(&[], "sleep 60 >/dev/null 2>&1 & echo $!"));
-    assert!(ended.code == Some(0) && ended.err.contains("left running: 1\n"), "{ended:?}");
-    eventually("the end of the orphan", async || !runs(ended.out.trim())).await;
-}
-
-#[test]
-fn after_a_signal_the_command_cleans_up_and_a_second_one_kills_it() {
-    let lines =
-        "trap 'ctl put cleaned up' TERM; echo ready; for i in $(seq 600); do sleep 0.1; done";
-    let mut test = script(&[], lines).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
-    let mut out = BufReader::new(test.stdout.take().expect("the stream is piped")).lines();
-    for (expected, signal) in [("ready", "-TERM"), ("OK", "-INT")] {
-        assert_eq!(out.next().expect("a line").expect("text"), expected);
-        let sent = Command::new("kill").args([signal, &test.id().to_string()]).status();
-        assert!(sent.expect("run kill").success());
-    }
-    assert_eq!(wait_for_exit(&mut test).code(), Some(137));
-}
-
-#[test]
-fn chaos_ends_with_its_seed_and_its_timeline() {
-    let lines = "for i in $(seq 1000); do ctl put k v >/dev/null || exit 3; done";
-    let mut test = script(&["--chaos", "--seed", "334"], lines);
-    let mut test = test.stderr(Stdio::piped()).spawn().expect("run kvorum");
-    let mut err = String::new();
-    test.stderr.take().expect("the stream is piped").read_to_string(&mut err).expect("text");
-    assert_eq!(wait_for_exit(&mut test).code(), Some(3), "{err}");
-    let (_, timeline) = err.split_once("were given:\n").expect(&err);
-    let lines: Vec<_> = timeline.lines().map(|line| line[9..].trim()).collect();
-    assert_eq!(lines[0], "lose-answer of the next write");
-    assert!(timeline.contains("Put: etcdserver: request timed out, but was applied"), "{err}");
-    assert!(err.ends_with("kvorum test: --chaos --seed 334 repeats these faults\n"), "{err}");
-
-    let short = output(&mut kvorum(&["test", "--chaos", "true"]));
-    assert!(short.err.starts_with("kvorum test: chaos with --seed "), "{short:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

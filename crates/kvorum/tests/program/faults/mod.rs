@@ -3,8 +3,12 @@
 
 mod calls;
 mod client_bugs;
+mod clusters;
 mod command;
+mod failover;
 mod members;
+mod process;
+mod suspicions;
 
 use etcdpb::etcdserverpb as pb;
 use etcdpb::etcdserverpb::watch_client::WatchClient;

@@ -1,0 +1,152 @@
+//! `kvorum test`: runs a command beside clusters that fail on request.
+
+mod process;
+mod report;
+mod signals;
+
+use std::ffi::OsString;
+use std::io::{self, Write as _};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, Result, anyhow};
+use rustix::process::{Resource, getrlimit};
+use tokio::task::spawn_blocking;
+
+use self::process::Ended;
+use self::report::Report;
+use super::args::with_original_bytes;
+use crate::testing::clusters::Clusters;
+use crate::testing::plan::Plans;
+use crate::testing::{Cluster, ClusterBuilder, Kinds, MEMBERS};
+use crate::transport::descriptors;
+
+/// The variables that the command gets.
+const ENDPOINTS_VARIABLE: &str = "ETCD_ENDPOINTS";
+pub(super) const FAULTS_VARIABLE: &str = "KVORUM_FAULTS";
+const CLUSTERS_VARIABLE: &str = "KVORUM_CLUSTERS";
+
+/// The exit code if the cluster cannot start, as that of `env` and `timeout`.
+pub(super) const FAILED: u8 = 125;
+
+/// Flags of `kvorum test`.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "The command finds the members in ETCD_ENDPOINTS. It causes faults by HTTP \
+        at KVORUM_FAULTS, or with `kvorum ctl fault`, whose --help lists them. Each POST to \
+        KVORUM_CLUSTERS starts one more cluster."
+)]
+pub(crate) struct TestArgs {
+    /// The number of members, which are named m1, m2 and so on
+    #[arg(long, value_name = "N", default_value_t = MEMBERS)]
+    members: usize,
+    /// A flag of `kvorum server` for all members, such as election-timeout=500
+    #[arg(long, value_name = "NAME=VALUE", value_parser = name_and_value, allow_hyphen_values = true)]
+    flag: Vec<(String, String)>,
+    /// Replace a lost leader as Kvorum's servers do, without etcd's errors
+    #[arg(long, conflicts_with = "failover_timeout")]
+    quick_failover: bool,
+    /// The time after which a write that was sent to a lost leader fails [default: 7s]
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    failover_timeout: Option<Duration>,
+    /// Let faults come by themselves, and show their timeline at the end
+    #[arg(long)]
+    chaos: bool,
+    /// The seed of the faults of --chaos [default: a new one, which is printed]
+    #[arg(long, value_name = "N", requires = "chaos")]
+    seed: Option<u64>,
+    /// The faults of --chaos, such as crash,compact. `all` is all but rewind [default: all]
+    #[arg(long, value_name = "FAULTS", value_delimiter = ',', requires = "chaos")]
+    faults: Vec<String>,
+    /// The faults that --chaos leaves out
+    #[arg(long, value_name = "FAULTS", value_delimiter = ',', requires = "chaos")]
+    exclude_faults: Vec<String>,
+    /// Where a run of --chaos that fails leaves its faults [default: kvorum-chaos-SEED.txt]
+    #[arg(long, value_name = "FILE", requires = "chaos")]
+    record: Option<PathBuf>,
+    /// Let the faults in this file come, as a run of --chaos has left it
+    #[arg(long, value_name = "FILE", conflicts_with = "chaos")]
+    replay: Option<PathBuf>,
+    /// Run no command: print KVORUM_CLUSTERS, and serve it until standard input ends
+    #[arg(long, conflicts_with_all = ["command", "chaos", "replay"])]
+    serve: bool,
+    /// The command and its arguments
+    #[arg(required = true, trailing_var_arg = true)]
+    command: Vec<OsString>,
+}
+
+/// Runs the command, and returns the exit code.
+pub(super) async fn run(args: TestArgs) -> Result<u8> {
+    let open_files = getrlimit(Resource::Nofile);
+    descriptors::raise_limit();
+    let plans = args.plans()?.map(Arc::new);
+    let clusters = Clusters::listen(args.builder(), plans.clone()).await?;
+    if args.serve {
+        return serve(clusters).await;
+    }
+    let cluster = args.builder().chaos(plans.as_ref().map(|plans| plans.of(""))).start().await?;
+    if let Some(Plans::Seeded { seed, .. }) = plans.as_deref() {
+        say(&format!("chaos with --seed {seed}\n"));
+    }
+    // The first one marks the processes of this command, because no other has the cluster's port.
+    let variables = [
+        (FAULTS_VARIABLE, cluster.faults_url().to_owned()),
+        (ENDPOINTS_VARIABLE, cluster.endpoints().join(",")),
+        (CLUSTERS_VARIABLE, clusters.url.clone()),
+    ];
+    let ended = process::run(with_original_bytes(args.command), &variables, open_files).await?;
+    let mut summaries = vec![(String::new(), cluster.summary())];
+    summaries.extend(clusters.shutdown().await);
+    if !matches!(ended, Ended::NotStarted(_)) {
+        let (plans, has_failed) = (plans.as_deref(), ended != Ended::Code(0));
+        Report { summaries, plans, has_failed, record: args.record }.print();
+    }
+    cluster.shutdown().await?;
+    Ok(ended.imitate())
+}
+
+async fn serve(clusters: Clusters) -> Result<u8> {
+    writeln!(io::stdout(), "{}", clusters.url).context("cannot print the URL")?;
+    // An error ends standard input, too.
+    let _ = spawn_blocking(|| io::copy(&mut io::stdin(), &mut io::sink())).await;
+    clusters.shutdown().await;
+    Ok(0)
+}
+
+/// Prints to standard error, which may be closed.
+fn say(text: &str) {
+    let _ = write!(io::stderr(), "kvorum test: {text}");
+}
+
+impl TestArgs {
+    fn builder(&self) -> ClusterBuilder {
+        let builder = Cluster::builder().members(self.members);
+        let builder = self.flag.iter().fold(builder, |all, (name, value)| all.flag(name, value));
+        match self.failover_timeout {
+            Some(timeout) => builder.failover_timeout(timeout),
+            None if self.quick_failover => builder.quick_failover(),
+            None => builder,
+        }
+    }
+
+    fn plans(&self) -> Result<Option<Plans>> {
+        if !self.chaos {
+            return self.replay.as_deref().map(Plans::read).transpose();
+        }
+        // A seed of 32 bits is short enough to type.
+        let new_seed = || getrandom::u32().map_err(|error| anyhow!("no random seed: {error}"));
+        let seed = self.seed.map_or_else(|| new_seed().map(u64::from), Ok)?;
+        let kinds = Kinds::new(&self.faults, &self.exclude_faults, self.members)?;
+        Ok(Some(Plans::Seeded { seed, kinds }))
+    }
+}
+
+fn name_and_value(text: &str) -> Result<(String, String), &'static str> {
+    let (name, value) = text.split_once('=').ok_or("write NAME=VALUE")?;
+    Ok((name.into(), value.into()))
+}
+
+fn duration(text: &str) -> Result<Duration, String> {
+    go_duration::parse_duration(text).map_err(|error| error.to_string())
+}

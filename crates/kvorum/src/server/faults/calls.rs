@@ -1,0 +1,101 @@
+//! The faults that wait for calls, at whichever member these arrive.
+
+use std::collections::BTreeSet;
+
+use anyhow::ensure;
+use api::Bytes;
+use api::session::{Credentials, Request, Response};
+
+use super::accesses::{self, Access, Keys};
+use super::failover::Failover;
+
+/// The answers that may wait to be lost.
+const LOST_ANSWERS: usize = 1000;
+/// The logins that are remembered after tokens have ended. With one more, they all end again.
+const FRESH_TOKENS: usize = 100_000;
+/// Replaces a token that has ended, so that the node itself refuses the request.
+const ENDED_TOKEN: &str = "ended.0";
+
+#[derive(Default)]
+pub(crate) struct CallFaults {
+    pub(crate) failover: Failover,
+    /// For each answer to lose, the key that the call writes; `None` for any key.
+    lost_answers: Vec<Option<Bytes>>,
+    /// The tokens that were issued since all have ended; `None` if they never have.
+    fresh_tokens: Option<BTreeSet<String>>,
+}
+
+impl CallFaults {
+    /// Loses the answer to the next write of this key, or of any key.
+    pub(crate) fn lose_answer(&mut self, key: Option<Bytes>) -> anyhow::Result<()> {
+        ensure!(
+            self.lost_answers.len() < LOST_ANSWERS,
+            "{LOST_ANSWERS} answers wait to be lost, which is the limit; write their keys, or use \
+             `recover`"
+        );
+        self.lost_answers.push(key);
+        Ok(())
+    }
+
+    pub(crate) fn disarm(&mut self) {
+        self.lost_answers.clear();
+    }
+
+    pub(crate) fn end_tokens(&mut self) {
+        self.fresh_tokens = Some(BTreeSet::new());
+    }
+
+    pub(super) fn check_token(&self, credentials: &mut Option<Credentials>) {
+        if let (Some(fresh), Some(Credentials { token, .. })) = (&self.fresh_tokens, credentials)
+            && !token.is_empty()
+            && !fresh.contains(token)
+        {
+            *token = ENDED_TOKEN.into();
+        }
+    }
+
+    pub(super) fn add_token(&mut self, token: &str) {
+        let Some(fresh) = &mut self.fresh_tokens else { return };
+        if fresh.len() == FRESH_TOKENS {
+            fresh.clear();
+        }
+        fresh.insert(token.into());
+    }
+
+    /// Whether this answer is one to lose. It then counts as lost.
+    pub(super) fn loses(&mut self, request: &Request, response: &Response) -> bool {
+        if self.lost_answers.is_empty() {
+            return false;
+        }
+        let written: Vec<Keys> =
+            accesses::of(request, response).iter().filter_map(Access::written).collect();
+        let is_written = |key: &Option<Bytes>| {
+            written.iter().any(|keys| key.as_ref().is_none_or(|key| keys.contains(key)))
+        };
+        let found = self.lost_answers.iter().position(is_written);
+        found.map(|index| self.lost_answers.remove(index)).is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lost_answers_and_fresh_tokens_are_limited() {
+        let mut faults = CallFaults::default();
+        (0..LOST_ANSWERS).for_each(|_| faults.lose_answer(None).expect("below the limit"));
+        faults.lose_answer(None).expect_err("above the limit");
+
+        let is_valid = |faults: &CallFaults| {
+            let mut credentials = Some(Credentials::token("0".into()));
+            faults.check_token(&mut credentials);
+            credentials.is_some_and(|credentials| credentials.token == "0")
+        };
+        faults.end_tokens();
+        (0..FRESH_TOKENS).for_each(|number| faults.add_token(&number.to_string()));
+        assert!(is_valid(&faults));
+        faults.add_token("one more");
+        assert!(!is_valid(&faults));
+    }
+}

@@ -1,0 +1,144 @@
+//! The connections of clients, and the fault `cut-client`. All come from 127.0.0.1, so a client is
+//! known by ports of its own, or guessed from the times at which connections were made.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use tokio::sync::watch;
+
+/// A client of several members connects to all of them within this time.
+const DIAL_SPREAD: Duration = Duration::from_millis(100);
+const NAME_BYTES: usize = 100;
+
+#[derive(Default)]
+pub(super) struct Clients {
+    known: Mutex<Known>,
+    cut: watch::Sender<Vec<Client>>,
+}
+
+#[derive(Default)]
+struct Known {
+    names: BTreeSet<String>,
+    last_id: u64,
+    connections: BTreeMap<u64, Connection>,
+}
+
+struct Connection {
+    member: SocketAddr,
+    name: Option<String>,
+    made: Instant,
+}
+
+pub(super) enum Client {
+    Named(String),
+    /// The ids of its connections.
+    Guessed(Vec<u64>),
+}
+
+/// What a port for clients leads to.
+#[derive(Clone)]
+pub(super) struct Entrance {
+    pub(super) clients: Arc<Clients>,
+    pub(super) member: SocketAddr,
+    /// The name of the only client that uses this port.
+    pub(super) name: Option<String>,
+}
+
+/// Forgets a connection when it is dropped.
+struct Listed<'a>(&'a Clients, u64);
+
+impl Clients {
+    pub(super) fn add_name(&self, name: &str, limit: usize) -> Result<()> {
+        let names = &mut self.known().names;
+        let is_word = name.split_whitespace().eq([name]) && name.len() <= NAME_BYTES;
+        ensure!(is_word, "the name of a client is one word of up to {NAME_BYTES} bytes");
+        let fits = names.len() < limit || names.contains(name);
+        ensure!(fits, "{limit} clients have a name, which is the limit; use a name again");
+        names.insert(name.into());
+        Ok(())
+    }
+
+    /// The client with this name. Without one, `turn` decides among those that are connected.
+    pub(super) fn choose(&self, name: Option<&str>, turn: usize) -> Result<Client> {
+        let known = self.known();
+        if let Some(name) = name {
+            let advice = "`client NAME` gives a client its endpoints";
+            ensure!(known.names.contains(name), "no client has the name {name:?}; {advice}");
+            return Ok(Client::Named(name.into()));
+        }
+        let index = turn.checked_rem(known.connections.len()).context("no client is connected")?;
+        let chosen = known.connections.values().nth(index).expect("the index is below the length");
+        if let Some(name) = &chosen.name {
+            return Ok(Client::Named(name.clone()));
+        }
+        let mut nearest = BTreeMap::new();
+        for (&id, other) in known.connections.iter().filter(|(_, other)| other.name.is_none()) {
+            let apart = other.made.max(chosen.made) - other.made.min(chosen.made);
+            if apart <= DIAL_SPREAD {
+                let best = nearest.entry(other.member).or_insert((apart, id));
+                *best = (apart, id).min(*best);
+            }
+        }
+        Ok(Client::Guessed(nearest.into_values().map(|(_, id)| id).collect()))
+    }
+
+    pub(super) fn cut(&self, client: Client) {
+        self.cut.send_modify(|cut| cut.push(client));
+    }
+
+    pub(super) fn heal(&self) {
+        self.cut.send_modify(Vec::clear);
+    }
+
+    fn known(&self) -> MutexGuard<'_, Known> {
+        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Entrance {
+    /// Runs the forwarding of a new connection, except while its client is cut off.
+    pub(super) async fn carry<T>(&self, forwarding: impl Future<Output = T>) -> T {
+        let id = {
+            let mut known = self.clients.known();
+            known.last_id += 1;
+            let (id, name) = (known.last_id, self.name.clone());
+            known
+                .connections
+                .insert(id, Connection { member: self.member, name, made: Instant::now() });
+            id
+        };
+        let _listed = Listed(&self.clients, id);
+        let is_this = |client: &Client| match client {
+            Client::Named(name) => self.name.as_ref() == Some(name),
+            Client::Guessed(ids) => ids.contains(&id),
+        };
+        let (mut forwarding, mut cut) = (std::pin::pin!(forwarding), self.clients.cut.subscribe());
+        loop {
+            let is_cut = cut.borrow_and_update().iter().any(is_this);
+            tokio::select! {
+                biased;
+                _ = cut.changed() => {}
+                result = &mut forwarding, if !is_cut => return result,
+            }
+        }
+    }
+}
+
+impl Drop for Listed<'_> {
+    fn drop(&mut self) {
+        self.0.known().connections.remove(&self.1);
+    }
+}
+
+impl fmt::Display for Client {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Named(name) => f.write_str(name),
+            Self::Guessed(ids) => write!(f, "(connections: {})", ids.len()),
+        }
+    }
+}

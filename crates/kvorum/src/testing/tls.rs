@@ -1,0 +1,72 @@
+//! The certificates of a test cluster, in a temporary directory.
+
+use std::fs;
+use std::path::Path;
+use std::time::{Duration, SystemTime};
+
+use anyhow::{Context, Result};
+use rcgen::{
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
+    Issuer, KeyPair, KeyUsagePurpose,
+};
+use tempfile::TempDir;
+
+use crate::library::Builder;
+
+/// The certificates are valid for this long before and after their creation.
+const VALIDITY: Duration = Duration::from_secs(30 * 24 * 3600);
+
+/// The authority `ca.crt`, and `server` and `client` with `.crt` and `.key`.
+pub(super) struct Certificates(TempDir);
+
+impl Certificates {
+    pub(super) fn create() -> Result<Self> {
+        let dir = tempfile::Builder::new().prefix("kvorum-test-").tempdir();
+        let dir = dir.context("cannot create a temporary directory for certificates")?;
+        write(dir.path()).with_context(|| format!("cannot write to {}", dir.path().display()))?;
+        Ok(Self(dir))
+    }
+
+    pub(super) fn dir(&self) -> &Path {
+        self.0.path()
+    }
+
+    pub(super) fn configure(&self, server: Builder, checks_clients: bool) -> Builder {
+        let server =
+            server.client_tls(self.dir().join("server.crt"), self.dir().join("server.key"));
+        match checks_clients {
+            true => server.flag("trusted-ca-file", self.dir().join("ca.crt")),
+            false => server,
+        }
+    }
+}
+
+fn write(dir: &Path) -> Result<()> {
+    let (mut authority, key) = (params("authority", &[])?, KeyPair::generate()?);
+    authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    authority.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+    fs::write(dir.join("ca.crt"), authority.self_signed(&key)?.pem())?;
+    let issuer = Issuer::new(authority, key);
+    for (name, hosts, usage) in [
+        ("server", &["127.0.0.1", "localhost"][..], ExtendedKeyUsagePurpose::ServerAuth),
+        ("client", &[], ExtendedKeyUsagePurpose::ClientAuth),
+    ] {
+        let (mut params, key) = (params(name, hosts)?, KeyPair::generate()?);
+        params.extended_key_usages = vec![usage];
+        // Python verifies strictly from 3.13 on, and then needs this.
+        params.use_authority_key_identifier_extension = true;
+        fs::write(dir.join(format!("{name}.crt")), params.signed_by(&key, &issuer)?.pem())?;
+        fs::write(dir.join(format!("{name}.key")), key.serialize_pem())?;
+    }
+    Ok(())
+}
+
+/// A subject without a common name, which etcd would take for a user.
+fn params(unit: &str, hosts: &[&str]) -> Result<CertificateParams> {
+    let mut params = CertificateParams::new(Vec::from_iter(hosts.iter().map(|&host| host.into())))?;
+    params.distinguished_name = DistinguishedName::new();
+    params.distinguished_name.push(DnType::OrganizationName, format!("kvorum test {unit}"));
+    let now = SystemTime::now();
+    (params.not_before, params.not_after) = ((now - VALIDITY).into(), (now + VALIDITY).into());
+    Ok(params)
+}

@@ -1,0 +1,84 @@
+//! The suspicions of a test cluster.
+
+use etcdpb::etcdserverpb as pb;
+use etcdpb::etcdserverpb::lease_client::LeaseClient;
+use kvorum::testing::Cluster;
+
+use super::{Watch, write};
+use crate::common::cluster::Clients as _;
+use crate::common::server::{get, put};
+
+/// The lines of the suspicions, without their times.
+fn lines(cluster: &Cluster) -> Vec<String> {
+    let text = cluster.suspicions();
+    let is_time = |sign: char| sign.is_ascii_digit() || " :.".contains(sign);
+    text.lines().map(|line| line.trim_start_matches(is_time).into()).collect()
+}
+
+#[tokio::test]
+async fn a_lost_answer_is_listed_with_the_next_write_of_its_key() -> Result<(), kvorum::Error> {
+    let cluster = Cluster::start().await?;
+    cluster.lose_answer("k").await?;
+    write(&cluster, "m1", "k", "1").await.expect_err("the answer is lost");
+    let applied = r#"applied, but reported as failed: the write of "k" at revision 2"#;
+    assert_eq!(lines(&cluster), [applied, "nobody has written it since"]);
+    for key in ["other", "k", "k"] {
+        assert_eq!(write(&cluster, "m2", key, "2").await, Ok(()));
+    }
+    assert_eq!(lines(&cluster), [applied, r#"the next write: "k" at revision 4"#]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn unguarded_writes_between_the_loss_of_a_lock_and_its_release_are_listed()
+-> Result<(), kvorum::Error> {
+    let cluster = Cluster::builder().members(1).start().await?;
+    let (mut kv, mut leases) = (cluster.kv("m1"), LeaseClient::new(cluster.channel("m1")));
+    for lease in [0xa, 0xb, 0xc] {
+        leases.lease_grant(pb::LeaseGrantRequest::new(lease, 600)).await.expect("a lease");
+        kv.put(pb::PutRequest { lease, ..put(&format!("lock/{lease:x}"), "") }).await.expect("put");
+    }
+    kv.put(put("while held", "")).await.expect("put");
+    // The second lease only waits for the lock.
+    cluster.expire_lease(0xb).await?;
+    cluster.expire_lease(0xa).await?;
+    let compare =
+        pb::Compare::new("lock/c", api::kv::CompareResult::Equal, api::kv::TargetUnion::Lease(0xc));
+    let success = vec![pb::RequestOp::Put(put("guarded", ""))];
+    kv.txn(pb::TxnRequest { compare: vec![compare], success, failure: vec![] }).await.expect("txn");
+    kv.put(put("report", "")).await.expect("put");
+    assert_eq!(cluster.suspicions(), "");
+    for key in ["lock/a", "lock/b", "lock/c"] {
+        kv.delete_range(pb::DeleteRangeRequest { key: key.into(), ..<_>::default() })
+            .await
+            .expect("delete");
+    }
+    let expected = [
+        r#"unguarded writes after a lost lock: "lock/a" at revision 7"#,
+        r#"a write without a condition: "report" at revision 9"#,
+        "only now its holder releases the lock",
+    ];
+    assert_eq!(lines(&cluster), expected);
+    assert!(cluster.timeline().contains(r#"expire-lease 000000000000000a, with "lock/a""#));
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_compacted_watch_is_listed_unless_a_read_comes_next() -> Result<(), kvorum::Error> {
+    let cluster = Cluster::builder().members(1).start().await?;
+    let compact_a_watch = async || {
+        let mut watch = Watch::open(cluster.channel("m1"), 0).await;
+        cluster.compact().await.expect("compact");
+        assert!(watch.next().await.expect("an answer").canceled);
+    };
+    compact_a_watch().await;
+    assert_eq!(lines(&cluster)[1], "its keys were not read");
+    cluster.kv("m1").range(get("k")).await.expect("range");
+    assert_eq!(cluster.suspicions(), "");
+    compact_a_watch().await;
+    Watch::open(cluster.channel("m1"), 5).await;
+    cluster.kv("m1").range(get("k")).await.expect("range");
+    let compacted = r#"no read after a compacted watch: the keys from "\0" at revision 5"#;
+    assert_eq!(lines(&cluster), [compacted, "its keys were watched again instead"]);
+    Ok(())
+}
