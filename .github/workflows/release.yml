@@ -1,4 +1,4 @@
-# A tag makes a release: the program for Linux and macOS, the npm package and the page.
+# A tag makes a release: the program for Linux and macOS, the npm package, wheels and the page.
 name: release
 on:
   push:
@@ -33,7 +33,7 @@ jobs:
       # The page and the npm package are the same from each machine; the sums are of all files together.
       - run: |
           mkdir release
-          cp -n dist/*/*.tar.gz dist/*/*.deb dist/*/*.tgz release/
+          cp -n dist/*/*.tar.gz dist/*/*.deb dist/*/*.tgz dist/*/*.whl release/
           cd release && sha256sum * > SHA256SUMS
       - uses: actions/setup-node@v4
         with:
@@ -50,3 +50,11 @@ jobs:
           [ -n "$NPM_TOKEN" ] || exit 0
           registry=$(npm config get registry)
           npm publish "--${registry#https:}:_authToken=$NPM_TOKEN" ./release/*.tgz
+      - run: pipx run twine check --strict release/*.whl
+      # The wheels are published only where the repository has the secret PYPI_TOKEN.
+      - env:
+          TWINE_USERNAME: __token__
+          TWINE_PASSWORD: ${{ secrets.PYPI_TOKEN }}
+        run: |
+          [ -n "$TWINE_PASSWORD" ] || exit 0
+          pipx run twine upload --non-interactive release/*.whl

@@ -4,6 +4,7 @@
 //! kvorum-VERSION-linux-x86_64.tar.gz   program, completions, man pages, unit for systemd
 //! kvorum_VERSION_amd64.deb             the same, for Debian and its derivatives
 //! kvorum-VERSION.tgz                   the npm package
+//! kvorum-VERSION-py3-none-PLATFORM.whl the program and a fixture for pytest, for pip
 //! kvorum-site-VERSION.tar.gz           the page, for any web server
 //! SHA256SUMS
 //! ```
@@ -18,7 +19,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::archive::{self, Entry};
 use super::site::{Files, collect};
-use super::{bindgen, deb};
+use super::{bindgen, deb, wheel};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -48,6 +49,8 @@ pub(crate) fn dist(program: &Path, site: &Path, package: &Path) -> Result<()> {
         let (name, bytes) = debian(&installed)?;
         release.insert(name, bytes);
     }
+    let (name, bytes) = wheel::wheel(read(program)?, flate2::Compression::best())?;
+    release.insert(name, bytes);
     let mut page = Files::new();
     collect(site, "", &mut page)?;
     // Leave out the brotli copies, because static web hosts compress files themselves.

@@ -15,3 +15,4 @@ pub(crate) mod manual;
 pub(crate) mod package;
 pub(crate) mod site;
 mod size;
+pub(crate) mod wheel;

@@ -33,7 +33,7 @@ pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {
         tests.env("KVORUM", run::workspace_bin("kvorum")?);
         let (mut counts, result) = logged("kubernetes-storage", &mut tests, of_go);
         let mut tests = node_tests(prepared, &test_files(&root::path("tests/kubernetes"))?);
-        tests.env("KUBE_APISERVER", server);
+        tests.env("KUBE_APISERVER", server).env("GO", tools::go()?);
         let (more, server_result) = logged("kubernetes", &mut tests, Counts::of_node);
         counts += more;
         Ok((counts, result.and(server_result)))

@@ -210,6 +210,7 @@ fn prepare_one(need: Need, prepared: &mut Prepared) -> Result<()> {
                 ("KVORUM_EDGE", bundle::edge::build(Kind::Release)?),
             ]
         }
+        Need::Fixtures => tools::fixtures()?,
         Need::Bucket => vec![("KVORUM_BUCKET", run::workspace_bin("examples/bucket")?)],
         Need::Package => vec![("KVORUM_PACKAGE", package::package()?)],
         Need::Site => {

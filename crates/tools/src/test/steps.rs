@@ -33,6 +33,8 @@ pub(crate) enum Need {
     Package,
     /// The project of worker/cloudflare, and workerd.
     Edge,
+    /// Go, Python, and a wheel with the native program.
+    Fixtures,
     /// An S3 server.
     Bucket,
     /// The runner of wasm tests in a browser.
@@ -119,6 +121,13 @@ pub(crate) const STEPS: &[Step] = &[
         lane: Lane::Servers,
         needs: &[Need::Chromium, Need::Node, Need::Etcd, Need::Site, Need::Package, Need::Bucket],
         run: |prepared| step_tests("package", false, prepared),
+    },
+    Step {
+        name: "fixtures",
+        about: "the Go module in an empty project, and the wheel in a new virtual environment",
+        lane: Lane::Servers,
+        needs: &[Need::Node, Need::Etcd, Need::Fixtures],
+        run: |prepared| step_tests("fixtures", false, prepared),
     },
     Step {
         name: "mixed",

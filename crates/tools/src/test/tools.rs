@@ -7,6 +7,7 @@
 //! WebKitWebDriver, Xvfb    Debian packages, or WEBKIT_DRIVER and XVFB
 //! Node.js, npm             Debian packages (20 or newer), then `npm ci` in tests/
 //! Deno, Bun                packages from npm
+//! Python                   Debian packages, or PYTHON
 //! etcd, etcdctl, etcdutl   built by Go from tests/go.mod into target/etcd
 //! ```
 
@@ -16,6 +17,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, anyhow, bail};
 
+use crate::bundle::wheel;
 use crate::digest::Digest;
 use crate::{root, run};
 
@@ -168,6 +170,22 @@ pub(super) fn when_changed(
     make()?;
     fs::create_dir_all(&stamps)?;
     fs::write(&stamp, hash).with_context(|| format!("cannot write {}", stamp.display()))
+}
+
+/// Go, Python, and a wheel with the debug build of the program.
+pub(super) fn fixtures() -> Result<Env> {
+    let python = find_or_install("PYTHON", &["python3"], "Python", &["python3", "python3-venv"])?;
+    let (program, dir) = (run::workspace_bin("kvorum")?, root::target().join("wheel"));
+    // The program of a debug build is too large to be compressed in good time.
+    let (name, bytes) = wheel::wheel(fs::read(&program)?, flate2::Compression::none())?;
+    fs::create_dir_all(&dir)?;
+    fs::write(dir.join(&name), bytes).with_context(|| format!("cannot write {name}"))?;
+    Ok(vec![
+        ("GO", go()?),
+        ("PYTHON", python),
+        ("KVORUM_BIN", program),
+        ("KVORUM_WHEEL", dir.join(name)),
+    ])
 }
 
 /// protoc, which only the client in the test of the library needs.

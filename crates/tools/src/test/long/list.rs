@@ -238,6 +238,13 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         round: RoundKind::Step("package"),
     },
     LongTest {
+        name: "fixtures",
+        about: "chaos against four bugs of clients in Go, over ten seeds",
+        unit: "tests",
+        covers: &["crates/kvorum", "fixtures", "tests/client-bugs", "tests/fixtures"],
+        round: RoundKind::Step("fixtures"),
+    },
+    LongTest {
         name: "edge",
         about: "stores with wrangler, Cloudflare's plugin for Vitest, and TypeScript",
         unit: "tests",

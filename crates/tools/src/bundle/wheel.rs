@@ -1,0 +1,101 @@
+//! The wheel for Python: the program, and the package of `fixtures/python`.
+//!
+//! The format is that of <https://packaging.python.org/en/latest/specifications/binary-distribution-format/>.
+
+use std::fs;
+use std::io::Write as _;
+
+use anyhow::{Context, Result};
+use base64::Engine as _;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use flate2::write::DeflateEncoder;
+use flate2::{Compression, Crc};
+use sha2::{Digest as _, Sha256};
+
+use super::archive::Entry;
+use super::site::{Files, collect};
+use crate::root;
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// The name and the bytes of the wheel with this program.
+pub(crate) fn wheel(program: Vec<u8>, compression: Compression) -> Result<(String, Vec<u8>)> {
+    let read = |path| fs::read_to_string(root::path(path)).with_context(|| format!("no {path}"));
+    let (info, script) =
+        (format!("kvorum-{VERSION}.dist-info"), format!("kvorum-{VERSION}.data/scripts/kvorum"));
+    let mut files = Files::from([(script.clone(), program)]);
+    collect(&root::path("fixtures/python/kvorum"), "kvorum/", &mut files)?;
+    files.retain(|name, _| !name.contains("__pycache__"));
+    let tags: String = platforms().iter().map(|name| format!("Tag: py3-none-{name}\n")).collect();
+    let metadata = format!(
+        "Metadata-Version: 2.4\nName: kvorum\nVersion: {VERSION}\n\
+         Summary: A cluster with etcd's API for each test, which fails on command\n\
+         License-Expression: Apache-2.0\nLicense-File: LICENSE\nClassifier: Framework :: Pytest\n\
+         Requires-Python: >=3.9\nDescription-Content-Type: text/markdown\n\n{}",
+        read("fixtures/python/README.md")?
+    );
+    for (name, text) in [
+        ("METADATA", metadata),
+        ("WHEEL", format!("Wheel-Version: 1.0\nGenerator: kvorum\nRoot-Is-Purelib: false\n{tags}")),
+        ("entry_points.txt", "[pytest11]\nkvorum = kvorum.pytest_plugin\n".into()),
+        ("licenses/LICENSE", read("LICENSE")?),
+    ] {
+        files.insert(format!("{info}/{name}"), text.into_bytes());
+    }
+    let line = |(name, bytes): (&String, &Vec<u8>)| {
+        let hash = BASE64_URL_SAFE_NO_PAD.encode(Sha256::digest(bytes));
+        format!("{name},sha256={hash},{}\n", bytes.len())
+    };
+    let record = files.iter().map(line).collect::<String>() + &format!("{info}/RECORD,,\n");
+    files.insert(format!("{info}/RECORD"), record.into_bytes());
+    let entries = files.iter().map(|(path, bytes)| Entry {
+        path: path.clone(),
+        bytes,
+        is_executable: *path == script,
+    });
+    let name = format!("kvorum-{VERSION}-py3-none-{}.whl", platforms().join("."));
+    Ok((name, zip(entries, compression)?))
+}
+
+/// The platform tags of this machine. The program for Linux needs no C library of the system.
+fn platforms() -> Vec<String> {
+    match (std::env::consts::OS, std::env::consts::ARCH) {
+        ("macos", "aarch64") => vec!["macosx_11_0_arm64".into()],
+        ("macos", arch) => vec![format!("macosx_10_12_{arch}")],
+        (_, arch) => vec![format!("manylinux_2_17_{arch}"), format!("musllinux_1_1_{arch}")],
+    }
+}
+
+/// A ZIP archive below 4 GiB, whose files all have the first date that the format can give.
+fn zip<'a>(files: impl Iterator<Item = Entry<'a>>, compression: Compression) -> Result<Vec<u8>> {
+    const NEEDS_VERSION: u16 = 20;
+    const MADE_ON_UNIX: u16 = 3 << 8 | NEEDS_VERSION;
+    const DEFLATED: u16 = 8;
+    const FIRST_DATE: u16 = 1 << 5 | 1;
+    let short = |numbers: &[u16]| Vec::from_iter(numbers.iter().flat_map(|n| n.to_le_bytes()));
+    let long = |numbers: &[u32]| Vec::from_iter(numbers.iter().flat_map(|n| n.to_le_bytes()));
+    let (mut archive, mut directory, mut count) = (Vec::new(), Vec::new(), 0);
+    for Entry { path, bytes, is_executable } in files {
+        let (mut encoder, mut crc) = (DeflateEncoder::new(Vec::new(), compression), Crc::new());
+        encoder.write_all(bytes)?;
+        crc.update(bytes);
+        let packed = encoder.finish()?;
+        // Both headers of a file have these fields.
+        let fields = [
+            short(&[NEEDS_VERSION, 0, DEFLATED, 0, FIRST_DATE]),
+            long(&[crc.sum(), packed.len().try_into()?, bytes.len().try_into()?]),
+            short(&[path.len().try_into()?, 0]),
+        ]
+        .concat();
+        let mode = if is_executable { 0o100_755 } else { 0o100_644 };
+        let rest = [short(&[0, 0, 0]), long(&[mode << 16, archive.len().try_into()?])].concat();
+        directory.extend(
+            [b"PK\x01\x02", &*short(&[MADE_ON_UNIX]), &fields, &rest, path.as_bytes()].concat(),
+        );
+        archive.extend([b"PK\x03\x04", &*fields, path.as_bytes(), &packed].concat());
+        count += 1;
+    }
+    let place = long(&[directory.len().try_into()?, archive.len().try_into()?]);
+    let end = [b"PK\x05\x06", &*short(&[0, 0, count, count]), &place, &[0, 0]].concat();
+    Ok([archive, directory, end].concat())
+}

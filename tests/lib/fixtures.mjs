@@ -1,0 +1,43 @@
+// Projects that use the Go module of fixtures/go.
+
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+import { need } from './env.mjs';
+import { writeExamples } from './manual.mjs';
+import { Project } from './package.mjs';
+
+/** The settings by which etcd was built, so that Go's cache is used. */
+export const GO_FLAGS = ['-trimpath', '-vet=off'];
+const GO_ENV = { GOTOOLCHAIN: 'local', CGO_ENABLED: '0' };
+
+const inTests = (path) => fileURLToPath(new URL(`../${path}`, import.meta.url));
+
+/** Runs a command to its end. Returns its code, and all that it has printed. */
+export const run = (cwd, [program, ...args], env) =>
+  new Promise((resolve) => {
+    const options = { cwd, env: { ...process.env, ...GO_ENV, ...env }, maxBuffer: 2 ** 26 };
+    execFile(program, args, options, (error, out, err) =>
+      resolve({ code: error ? (error.code ?? error.signal) : 0, text: out + err }),
+    );
+  });
+
+/** A new Go project with one file of docs/fixtures.md, and the versions of tests/go.mod. */
+export async function goProject(stage, file, more = []) {
+  const [dir, go] = [join(stage.dir, 'app'), need('GO')];
+  await mkdir(dir);
+  await writeExamples(new Project(stage.dir), 'fixtures.md');
+  await rename(join(stage.dir, file), join(dir, file));
+  const required = (await readFile(inTests('go.mod'), 'utf8')).match(
+    /^(go .*|require \([^]*?^\))$/gm,
+  );
+  await writeFile(join(dir, 'go.mod'), ['module app', ...required, ''].join('\n'));
+  await writeFile(join(dir, 'go.sum'), await readFile(inTests('go.sum')));
+  const replacement = `kvorum.dev/kvorumtest=${inTests('../fixtures/go')}`;
+  const { code, text } = await run(dir, [go, 'mod', 'edit', '-replace', replacement, ...more]);
+  assert.equal(code, 0, text);
+  return { dir, goTest: [go, 'test', '-mod=mod', '-count=1', ...GO_FLAGS] };
+}
