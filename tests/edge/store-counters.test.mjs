@@ -31,6 +31,21 @@ scene('200 callers of one counter make 200 requests, and 200 revisions', async (
   assert.equal(await stores.client('page').increment('hits'), 1);
 });
 
+scene('a write that a browser sends twice is applied once', async (stage) => {
+  const stores = await startForSessions(stage);
+  const twice = async (...request) => {
+    await (await fetch(...request)).text();
+    return fetch(...request);
+  };
+  const token = await stores.token('s', 'write');
+  const etcd = stores.kvorum.connect(`${stores.url}/kv`, { token, fetch: twice });
+  stage.others.unshift({ end: () => etcd.close() });
+  assert.deepEqual([await etcd.increment('n'), await etcd.increment('n')], [1, 2]);
+  const once = { if: [{ key: 'code', version: 0 }], then: [{ put: ['code', 'a'] }] };
+  assert.equal((await etcd.txn(once)).succeeded, true);
+  assert.deepEqual([await etcd.take('code'), await etcd.take('code')], ['a', undefined]);
+});
+
 scene('a counter in a store obeys users', async (stage) => {
   const stores = await startForSessions(stage);
   const etcd = stores.client('s');

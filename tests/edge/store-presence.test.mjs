@@ -169,6 +169,27 @@ scene('a slow new token, a limit and a late socket drop nobody', async (stage) =
   );
 });
 
+scene(
+  'a limit counts newcomers that claim to return, and a size ends a presence',
+  async (stage) => {
+    const { stores, page, people, pass } = await startRoom(stage);
+    const slow = await stores.token('s', 'write', { limits: { writesPerSecond: 1 } });
+    const arrive = (key) =>
+      stores.socket(slow, 'kvorum/present', { key: btoa(key), id: key, resumes: true });
+    const claims = await Promise.all([...'abcdefgh'].map(arrive));
+    await until('the refusals', () => claims.filter((one) => one.readyState === 3).length >= 5);
+    assert.ok((await people()).length <= 5);
+
+    let valueBytes = 100;
+    const token = () => stores.token('s', 'write', { ttl: 100, limits: { valueBytes } });
+    const { signal } = await (await page({ token })).present('ann', 'here');
+    valueBytes = 1;
+    await pass(101_000, 101_000);
+    await until('the end of the presence', () => signal.aborted);
+    assert.match(signal.reason.message, /valueBytes is 1/);
+  },
+);
+
 scene('a restore keeps only those who are still there', async (stage) => {
   const { stores, etcd, page, people } = await startRoom(stage);
   const [stays, goes] = [await page(), await page()];

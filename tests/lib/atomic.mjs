@@ -70,4 +70,7 @@ export async function checkResuming(connect) {
   await assert.rejects(second.resumeLease(id), { code: 5 });
   await (await second.resumeLease(next.id)).revoke();
   assert.deepEqual(await queue(), []);
+  const below = await second.acquire('edit/1');
+  await assert.rejects(second.resumeLock('edit', below.id), { code: 5 });
+  await below.release();
 }

@@ -62,7 +62,8 @@ for (const [host, start] of Object.entries(hosts)) {
   });
 
   scene(`express-rate-limit lets exactly its limit pass: ${host}`, async (stage) => {
-    const store = rateLimitStore(await start(stage));
+    const etcd = await start(stage);
+    const store = rateLimitStore(etcd);
     const limiter = rateLimit({
       windowMs: CENTURY_MS,
       limit: 20,
@@ -77,6 +78,9 @@ for (const [host, start] of Object.entries(hosts)) {
     const hit = async () => (await fetch(`http://127.0.0.1:${server.address().port}`)).status;
     assert.equal((await times(50, hit)).filter((status) => status === 200).length, 20);
     await store.decrement('ann');
+    const other = rateLimitStore(etcd);
+    other.init({ windowMs: CENTURY_MS });
+    await other.decrement('ann');
     assert.deepEqual(await store.get('ann'), { totalHits: 49, resetTime: new Date(CENTURY_MS) });
     await limiter.resetKey('ann');
     await store.decrement('ann');
@@ -93,6 +97,9 @@ for (const [host, start] of Object.entries(hosts)) {
     await storage.set('session', 'expired', 0);
     assert.equal(await storage.get('session'), null);
     assert.deepEqual((await times(2, () => storage.increment('n', 10))).sort(), [1, 2]);
+    const path = 'x'.repeat(8000);
+    assert.deepEqual([await storage.increment(path, 10), await storage.get(path)], [1, '1']);
+    assert.ok((await etcd.get('p/', { prefix: true })).kvs.every(({ key }) => key.length < 100));
     assert.throws(() => secondaryStorage(Promise.resolve(etcd)), /takes a client/);
   });
 }

@@ -4,6 +4,7 @@
 import { Code, EtcdError } from './error.js';
 import { PRESENT } from './presence.js';
 import { ALIVE, HEARTBEAT, PING, Pulse } from './pulse.js';
+import { bodyOf } from './request-id.js';
 import { Watchdog, isRepeatable } from './stalls.js';
 
 // Codes of HTTP for whoever answers without etcd's JSON, such as a proxy.
@@ -155,7 +156,7 @@ export class Gateway {
       response = await fetch(server + path, {
         method: 'POST',
         headers: this.#headersWith(token),
-        body: JSON.stringify(request),
+        body: bodyOf(path, request),
         signal: AbortSignal.any(signals),
       });
     } catch (error) {

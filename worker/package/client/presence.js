@@ -35,6 +35,8 @@ const NO_LEASE = 'etcdserver: requested lease not found';
 const TEMPORARY = [Code.Unavailable, Code.DeadlineExceeded, Code.OutOfRange];
 /** @type {unknown[]} The further codes that end nobody who is present: of limits, proxies and late sockets. */
 const PASSING = [Code.ResourceExhausted, Code.Unknown, Code.Internal, Code.Aborted];
+/** The limit that no later attempt passes. */
+const TOO_LARGE = /the token's valueBytes/;
 
 /**
  * @param {Parts} parts
@@ -113,9 +115,9 @@ class Keeper {
       try {
         await (this.#usesSocket ? this.#bySocket() : this.#byLease());
       } catch (error) {
-        const { code } = /** @type {any} */ (error) ?? {};
+        const { code, message } = /** @type {any} */ (error) ?? {};
         if (this.#usesSocket && code === Code.Unimplemented) this.#usesSocket = false;
-        else if (!this.#isTemporary(code)) this.#over.abort(error);
+        else if (!this.#isTemporary(code) || TOO_LARGE.test(message)) this.#over.abort(error);
       }
       await this.#pause();
     }
@@ -138,10 +140,17 @@ class Keeper {
     const request = { ...this.#request, resumes: this.#hasArrived };
     /** @type {{ end(): unknown } | undefined} */
     let stream;
+    const ended = new AbortController();
     const isLost = new Promise((_, lost) => {
+      // A browser keeps the socket of a page to which its user may go back.
+      const hide = () => lost(new EtcdError(Code.Unavailable, 'the page is no longer shown'));
+      globalThis.document?.defaultView?.addEventListener('pagehide', hide, ended);
       stream = this.#parts.way.stream(PRESENT, request, { hear: () => this.#noteArrival(), lost });
     });
-    await abortable(isLost, this.signal).finally(() => stream?.end());
+    await abortable(isLost, this.signal).finally(() => {
+      ended.abort();
+      stream?.end();
+    });
   }
 
   /** Resolves when the lease is lost. */

@@ -82,7 +82,8 @@ export async function resumeLock(etcd, name, id, options, time) {
   checkOptions('resumeLock', options, ['signal']);
   checkId(id);
   const holder = await leader(etcd, name, options);
-  if (holder?.lease !== id)
+  // The queue of a name also has the keys of the locks below it, such as NAME/1.
+  if (holder?.lease !== id || holder.key.includes('/', name.length + 1))
     throw new EtcdError(Code.NotFound, `kvorum: ${id} does not hold the lock ${name}`);
   const place = { key: holder.key, revision: holder.createRevision };
   return lockOf(etcd, place, await renew(etcd, id, options, time), time);

@@ -1,7 +1,9 @@
 // The limits of a token: the size of a value, and its writes a second.
 
+import { toBase64 } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { checkOptions, shown } from '../../client/options.js';
+import { bytesOf } from './calls.js';
 
 /** @typedef {import('../index.js').TokenLimits} TokenLimits */
 
@@ -61,18 +63,25 @@ export function checkSize(limits, { key, name, value }) {
 export class Rates {
   /** @type {Map<string, { left: number, at: number }>} The least recently used first. */
   #buckets = new Map();
+  #roster;
+
+  /** @param {import('./roster.js').Roster} roster */
+  constructor(roster) {
+    this.#roster = roster;
+  }
 
   /**
    * Counts a write, or throws if its holder has none left.
    *
    * @param {TokenLimits | undefined} limits
    * @param {string} path
-   * @param {{ resumes?: unknown }} request
+   * @param {{ resumes?: unknown, key?: unknown }} request
    */
-  charge(limits, path, { resumes }) {
+  charge(limits, path, { resumes, key }) {
     const limit = limits?.writesPerSecond;
     if (limit === undefined) return;
-    const upkeep = resumes === true ? 'presence' : UPKEEP.test(path) && 'leases';
+    const isReturn = resumes === true && this.#roster.has(toBase64(bytesOf(key)));
+    const upkeep = isReturn ? 'presence' : UPKEEP.test(path) && 'leases';
     const rate = upkeep ? Math.max(UPKEEP_PER_WRITE * limit, UPKEEP_MIN) : limit;
     const [name, now] = [`${upkeep} ${rate} ${limits?.holder}`, Date.now()];
     for (const [other, { at }] of this.#buckets) {

@@ -50,6 +50,12 @@ export class Roster {
     if (!this.isEmpty) writeRenewal(this.#ctx, { at });
   }
 
+  /** @param {string} key */
+  has(key) {
+    const query = `SELECT 1 FROM ${PRESENCE_TABLE} WHERE key = ?`;
+    return !this.isEmpty && this.#run(query, key).length > 0;
+  }
+
   /** Lists a key, or ends its leaving. Returns whether it is new. @param {string} key @param {number} [expires] */
   add(key, expires = Infinity) {
     if (this.isEmpty) {

@@ -5,6 +5,7 @@ import { Code, EtcdError } from '../../client/error.js';
 import { HAS_PRESENCE, LEAVE } from '../../client/presence.js';
 import { hostWithServices } from '../object/hosting.js';
 import { ENDS_WITH_KEYS } from '../../client/ttl.js';
+import { Answered } from './answered.js';
 import { Archive } from './archive.js';
 import { parseRequest, resultOf } from './calls.js';
 import { Counters } from './counters.js';
@@ -94,6 +95,7 @@ export class Running {
   /** Whether the object has the store's record. Until then the store is only in memory. */
   #exists;
   #idleBytes = 0;
+  #answered = new Answered();
   #counters = new Counters(this);
   /** @type {Promise<Consoles> | undefined} */
   #consoles;
@@ -181,7 +183,12 @@ export class Running {
    * @param {string} body
    * @returns {Promise<import('./calls.js').Answer>}
    */
-  async call(caller, path, body) {
+  call(caller, path, body) {
+    return this.#answered.once(caller, body, (request) => this.#call(caller, path, request));
+  }
+
+  /** @param {Caller} caller @param {string} path @param {string} body */
+  async #call(caller, path, body) {
     await writeAdmitted(this.#parts, path, body);
     if (path === LEAVE) return this.presences.leave(await this.admit(caller, path, body));
     const marked = path === TXN && body.includes('"kvorum_') ? parseRequest(body) : {};

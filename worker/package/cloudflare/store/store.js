@@ -79,7 +79,7 @@ export class Store extends DurableObject {
     this.#alarm = new Alarm(ctx);
     const upkeep = new Upkeep(ctx, tables, resident, this.#alarm);
     const roster = new Roster(ctx, this.#alarm);
-    this.#parts = { ctx, env, tables, resident, upkeep, roster, rates: new Rates() };
+    this.#parts = { ctx, env, tables, resident, upkeep, roster, rates: new Rates(roster) };
   }
 
   /** @type {import('../index.js').Store['options']} */
