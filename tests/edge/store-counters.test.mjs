@@ -44,6 +44,9 @@ scene('a write that a browser sends twice is applied once', async (stage) => {
   const once = { if: [{ key: 'code', version: 0 }], then: [{ put: ['code', 'a'] }] };
   assert.equal((await etcd.txn(once)).succeeded, true);
   assert.deepEqual([await etcd.take('code'), await etcd.take('code')], ['a', undefined]);
+  await etcd.put('large', 'x'.repeat(20_000));
+  assert.equal((await etcd.txn({ then: [{ get: 'large' }] })).succeeded, true);
+  await assert.rejects(etcd.take('large'), { code: 14, message: /made already/ });
 });
 
 scene('a counter in a store obeys users', async (stage) => {

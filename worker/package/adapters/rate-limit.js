@@ -14,8 +14,8 @@ const SKEW_SECONDS = 2;
 export function rateLimitStore(etcd, options = {}) {
   const keys = keysBelow('rateLimitStore', etcd, options, PREFIX);
   let windowMs = 0;
-  /** The hits of the present window that this store has made, and may take back. */
-  let own = { number: 0, hits: /** @type {Map<string, number>} */ (new Map()) };
+  /** The end of the window of this store's last hit. */
+  let hitUntil = 0;
 
   /** The counter of a key in the present window. @param {string} key */
   function counterOf(key) {
@@ -24,7 +24,6 @@ export function rateLimitStore(etcd, options = {}) {
     const number = Math.floor(now / windowMs);
     const end = (number + 1) * windowMs;
     const ttl = Math.ceil((end - now) / 1000) + SKEW_SECONDS;
-    if (own.number !== number) own = { number, hits: new Map() };
     return { name: `${windowMs}/${number}/${key}`, ttl, resetTime: new Date(end) };
   }
 
@@ -45,16 +44,13 @@ export function rateLimitStore(etcd, options = {}) {
     },
     async increment(key) {
       const { name, ttl, resetTime } = counterOf(key);
-      own.hits.set(key, (own.hits.get(key) ?? 0) + 1);
+      hitUntil = resetTime.getTime();
       return { totalHits: Math.max(await keys.increment(name, { ttl }), 1), resetTime };
     },
     async decrement(key) {
-      const { name, ttl } = counterOf(key);
-      // A hit of the window before must not become a credit in this one.
-      const hits = own.hits.get(key);
-      if (!hits) return;
-      own.hits.set(key, hits - 1);
-      // Nor must a hit from before a reset.
+      const { name, ttl, resetTime } = counterOf(key);
+      // The call does not say which hit it takes back; only a store for one request knows its window.
+      if (hitUntil !== resetTime.getTime()) return;
       if ((await keys.increment(name, { by: -1, ttl })) < 0) await keys.increment(name, { ttl });
     },
     async resetKey(key) {

@@ -1,50 +1,60 @@
 // The answers to recent writes by HTTP, so that a request which arrives twice is applied once.
 // client/request-id.js says why one may.
 
-import { splitId } from '../../client/request-id.js';
+import { Code } from '../../client/error.js';
 
 /** @typedef {import('./calls.js').Answer} Answer */
 
-/** The most that is kept, in characters; each answer counts `ENTRY_SIZE` more than it has. */
-const [TOTAL_SIZE, ENTRY_SIZE] = [2 ** 20, 100];
+const KEPT_MS = 60_000;
+/** The characters that all stores of an isolate keep together, and those of one answer. */
+const [TOTAL_SIZE, ANSWER_SIZE] = [4_000_000, 16_000];
+/** What an entry counts beside its texts. */
+const ENTRY_SIZE = 100;
+const TOO_LARGE = {
+  code: Code.Unavailable,
+  text: 'kvorum: this request was made already, and its answer was lost',
+};
 
+/** @type {Map<string, { answer: Answer, size: number, at: number }>} The oldest first. */
+const kept = new Map();
+let keptSize = 0;
+
+/** @param {string} name @param {Answer} given */
+function keep(name, given) {
+  const answer = given.text.length > ANSWER_SIZE ? TOO_LARGE : given;
+  const entry = { answer, size: name.length + answer.text.length + ENTRY_SIZE, at: Date.now() };
+  keptSize += entry.size - (kept.get(name)?.size ?? 0);
+  kept.set(name, entry);
+  for (const [other, { size, at }] of kept) {
+    if (keptSize <= TOTAL_SIZE && entry.at - at < KEPT_MS) break;
+    kept.delete(other);
+    keptSize -= size;
+  }
+}
+
+/** The writes of one store that is awake. */
 export class Answered {
-  /** @type {Map<string, { answer: Promise<Answer>, size: number }>} The oldest first. */
-  #entries = new Map();
-  #size = 0;
+  /** @type {Map<string, Promise<Answer>>} */
+  #pending = new Map();
 
   /**
    * Runs a call, unless this caller has made it before.
    *
    * @param {import('./calls.js').Caller} caller
-   * @param {string} body
-   * @param {(request: string) => Promise<Answer>} call
+   * @param {string} id
+   * @param {() => Promise<Answer>} call
    */
-  once({ access, prefix, user }, body, call) {
-    const { id, request } = splitId(body);
-    if (id === undefined) return call(request);
-    const name = JSON.stringify([id, access, prefix, user]);
-    const known = this.#entries.get(name);
-    if (known) return known.answer;
-    const entry = { answer: call(request), size: 0 };
-    this.#entries.set(name, entry);
-    const keep = (text = '') => this.#count(entry, name.length + text.length + ENTRY_SIZE);
-    entry.answer.then(
-      ({ text }) => keep(text),
-      () => keep(),
-    );
-    return entry.answer;
-  }
-
-  /** Counts an answer, and forgets older ones to make room. @param {{ size: number }} entry @param {number} size */
-  #count(entry, size) {
-    for (const [name, old] of this.#entries) {
-      if (this.#size + size <= TOTAL_SIZE) break;
-      if (old.size === 0) continue;
-      this.#entries.delete(name);
-      this.#size -= old.size;
+  async once({ store, access, prefix, user }, id, call) {
+    const name = JSON.stringify([id, store, access, prefix, user]);
+    const known = kept.get(name)?.answer ?? this.#pending.get(name);
+    if (known) return known;
+    const answer = call();
+    this.#pending.set(name, answer);
+    try {
+      keep(name, await answer);
+      return await answer;
+    } finally {
+      this.#pending.delete(name);
     }
-    entry.size = size;
-    this.#size += size;
   }
 }

@@ -3,6 +3,7 @@
 import { INCREMENT } from '../../client/counter.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { HAS_PRESENCE, LEAVE } from '../../client/presence.js';
+import { splitId } from '../../client/request-id.js';
 import { hostWithServices } from '../object/hosting.js';
 import { ENDS_WITH_KEYS } from '../../client/ttl.js';
 import { Answered } from './answered.js';
@@ -184,7 +185,10 @@ export class Running {
    * @returns {Promise<import('./calls.js').Answer>}
    */
   call(caller, path, body) {
-    return this.#answered.once(caller, body, (request) => this.#call(caller, path, request));
+    const { id, request } = splitId(body);
+    const call = () => this.#call(caller, path, request);
+    const mayBeCopy = id && (request.includes(INCREMENT) || isWrite(path, request));
+    return mayBeCopy ? this.#answered.once(caller, id, call) : call();
   }
 
   /** @param {Caller} caller @param {string} path @param {string} body */
