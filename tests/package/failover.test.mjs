@@ -69,3 +69,18 @@ test('a compaction leaves a watch from a later revision alone', async (t) => {
   await cluster.client.put('k', 'v');
   assert.equal((await watch[Symbol.asyncIterator]().next()).value.modRevision, 4);
 });
+
+test('a failed write at an isolated leader does not return', async (t) => {
+  const clock = new Clock();
+  const cluster = await start(t, { seed: 1, clock, failoverTimeoutMs: 100 });
+  const { client } = await cluster.member('leader');
+  const failed = new Promise((resolve) => {
+    clock.setTimeout(() => resolve(client.put('k', 'old').catch(({ code }) => code)), 1);
+  });
+  await cluster.isolate('leader');
+  assert.equal(await failed, 14);
+  await (await cluster.member('leader')).client.put('k', 'new');
+  await cluster.heal();
+  await client.put('after', '');
+  assert.equal((await client.get('k')).kvs[0].value, 'new');
+});

@@ -305,7 +305,7 @@ export class TestCluster {
       try {
         const result = await change(members);
         if (leader && !members.majority()?.includes(leader))
-          members.faults.failover?.begin(leader.name);
+          members.faults.failover?.begin(leader.name, members.majority());
         await members.settle();
         return result;
       } finally {

@@ -19,6 +19,8 @@ export class Failover {
   #count = 0;
   /** @type {string | undefined} */
   #lostLeader;
+  /** @type {string[]} The members that will elect the next leader. */
+  #majority = [];
   #wasApplied = false;
 
   /** @param {import('../client/time.js').MemberClock} clock @param {number} timeoutMs */
@@ -27,9 +29,10 @@ export class Failover {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** @param {string} lostLeader */
-  begin(lostLeader) {
+  /** @param {string} lostLeader @param {{ name: string }[]} [majority] */
+  begin(lostLeader, majority = []) {
     if (this.#lostLeader === lostLeader) return;
+    this.#majority = majority.map(({ name }) => name).filter((name) => name !== lostLeader);
     this.#lostLeader = lostLeader;
     this.#count += 1;
     this.#wasApplied = false;
@@ -45,17 +48,18 @@ export class Failover {
    * @template T
    * @param {{ path: string, request: Request, signal?: AbortSignal }} call
    * @param {(signal?: AbortSignal) => Promise<T>} send
-   * @param {{ leader(): string | null | undefined, disconnected: AbortSignal }} member
+   * @param {{ name: string, leader(): string | null | undefined, disconnected: AbortSignal }} member
    * @returns {Promise<T>}
    */
-  async call({ path, request, signal }, send, { leader, disconnected }) {
+  async call({ path, request, signal }, send, { name, leader, disconnected }) {
     const [began, count] = [this.#clock.now(), this.#count];
     const hasLost = () => Boolean(this.#lostLeader) && leader() === this.#lostLeader;
     const isDoomed = hasLost();
     if (isDoomed && isWrite(path, request)) {
-      this.#wasApplied = !this.#wasApplied;
+      const mayApply = this.#majority.includes(name);
+      if (mayApply) this.#wasApplied = !this.#wasApplied;
       // Its client gets the error below, whatever the member says.
-      if (this.#wasApplied) send().catch(() => {});
+      if (mayApply && this.#wasApplied) send().catch(() => {});
     } else {
       const answer = await send(signal);
       if (isDoomed && isLinearizableRead(path, request))

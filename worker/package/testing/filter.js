@@ -63,16 +63,16 @@ export class Filter {
   #faults;
   /** @type {Set<WatchStream>} */
   #watchStreams = new Set();
-  #leader;
+  #member;
   #connections = new AbortController();
 
   /**
    * @param {Cluster} sessions
    * @param {ClientFaults} faults
-   * @param {() => string | null | undefined} leader returns the one that the member believes in
+   * @param {{ name: string, leader(): string | null | undefined }} member with the leader that it believes in
    */
-  constructor(sessions, faults, leader) {
-    this.#leader = leader;
+  constructor(sessions, faults, member) {
+    this.#member = member;
     this.#sessions = sessions;
     this.#faults = faults;
   }
@@ -81,7 +81,7 @@ export class Filter {
   async call(path, request, signal, token) {
     const send = (/** @type {AbortSignal | undefined} */ own) =>
       this.#sessions.call(path, request, own, token);
-    const member = { leader: this.#leader, disconnected: this.#connections.signal };
+    const member = { ...this.#member, disconnected: this.#connections.signal };
     const answer = await (this.#faults.failover?.call({ path, request, signal }, send, member) ??
       send(signal));
     this.#faults.pass(path, request, answer);

@@ -130,11 +130,10 @@ export class Member {
       if (message.type === 'answer') port.onmessage?.(message);
       else this.#hear(message);
     });
-    const filter = new Filter(
-      new Cluster({ hold: holdProcess }, [port]),
-      faults,
-      () => this.report?.leader,
-    );
+    const filter = new Filter(new Cluster({ hold: holdProcess }, [port]), faults, {
+      name: this.name,
+      leader: () => this.report?.leader,
+    });
     this.boot = { host, filter, root: new RootSession(host) };
     try {
       startHost(host, wasm, this.#files);

@@ -66,7 +66,7 @@ export class Members {
     const { failover } = this.faults;
     if (failover && member === this.leader()) {
       this.network.silence(member);
-      failover.begin(member.name);
+      failover.begin(member.name, this.majority());
     }
     member.crash();
   }

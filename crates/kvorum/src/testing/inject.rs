@@ -37,7 +37,7 @@ impl Members {
         let result = self.carry_out(&fault).await;
         self.end_failover();
         if let Err(error) = &result {
-            self.faults.timeline().fault(format!("{} has failed: {error:#}", fault.name()));
+            self.faults.timeline().miss(format!("{} has failed: {error:#}", fault.name()));
         }
         result.map(|members| self.names(members))
     }
@@ -60,7 +60,10 @@ impl Members {
                 ensure!(!self.is_relayed, "members behind a relay have no links of their own");
             }
             Fault::ExpireLease(choice) => match self.find_lease(choice).await? {
-                None => return Ok(members),
+                None => {
+                    self.faults.timeline().miss("expire-lease has found no lease".into());
+                    return Ok(members);
+                }
                 Some(id) => (lease, detail) = (id, Some(self.describe_lease(id).await?)),
             },
             Fault::Compact(held) => {
@@ -131,9 +134,10 @@ impl Members {
     /// Lets the calls for this leader meet etcd's errors, unless failovers are quick.
     fn begin_failover(&self, lost: usize) {
         let Some(timeout) = self.failover_timeout else { return };
+        let majority = self.names(self.majority().into_iter().filter(|index| *index != lost));
         let (name, failover) = (&self.all[lost].name, &mut self.faults.calls().failover);
         if !failover.has_lost(Some(name)) {
-            failover.begin(name.clone(), timeout);
+            failover.begin(name.clone(), majority, timeout);
         }
     }
 

@@ -82,6 +82,8 @@ pub(crate) struct Summary {
     pub(crate) suspicions: String,
     /// The faults that came by themselves.
     pub(crate) steps: Vec<Step>,
+    /// The number of faults that have had no effect, and the reason for the first.
+    pub(crate) misses: Option<(usize, String)>,
 }
 
 #[allow(clippy::missing_errors_doc, reason = "the type says when a fault fails")]
@@ -265,7 +267,9 @@ impl Cluster {
     pub(crate) fn summary(&self) -> Summary {
         let Started { faults, record, .. } = &self.started;
         let (has_client, steps) = (*faults.has_client.borrow(), record.borrow().clone());
-        Summary { has_client, timeline: self.timeline(), suspicions: self.suspicions(), steps }
+        let misses = faults.timeline().misses.clone();
+        let (timeline, suspicions) = (self.timeline(), self.suspicions());
+        Summary { has_client, timeline, suspicions, steps, misses }
     }
 
     /// Starts the cluster's thread, and waits until the members are ready.

@@ -1,6 +1,7 @@
 //! The certificates of a test cluster, in a temporary directory.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
@@ -21,7 +22,8 @@ pub(super) struct Certificates(TempDir);
 
 impl Certificates {
     pub(super) fn create() -> Result<Self> {
-        let dir = tempfile::Builder::new().prefix("kvorum-test-").tempdir();
+        let private = fs::Permissions::from_mode(0o700);
+        let dir = tempfile::Builder::new().prefix("kvorum-test-").permissions(private).tempdir();
         let dir = dir.context("cannot create a temporary directory for certificates")?;
         write(dir.path()).with_context(|| format!("cannot write to {}", dir.path().display()))?;
         Ok(Self(dir))

@@ -7,6 +7,7 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use rustix::io::Errno;
 use rustix::process::{Resource, Rlimit, setrlimit};
 use tokio::process::Command;
 use tokio::time::{Instant, sleep};
@@ -42,11 +43,18 @@ pub(super) async fn run(
     open_files: Rlimit,
 ) -> Result<Ended> {
     let (program, args) = line.split_first().expect("the command is required");
-    let mut command = Command::new(program);
-    command.args(args).envs(variables.iter().map(|(name, value)| (name, value)));
+    let spawn = |command: &mut Command| {
+        command.args(args).envs(variables.iter().map(|(name, value)| (name, value))).spawn()
+    };
     let mut signals = Signals::before_start().context("cannot listen to signals")?;
     setrlimit(Resource::Nofile, open_files).context("cannot set the limit on open files")?;
-    let spawned = command.spawn();
+    let spawned = match spawn(&mut Command::new(program)) {
+        // A file without `#!` is a script for the shell.
+        Err(error) if Errno::from_io_error(&error) == Some(Errno::NOEXEC) => {
+            spawn(Command::new("/bin/sh").args(["-c", r#"exec "$0" "$@""#]).arg(program))
+        }
+        spawned => spawned,
+    };
     descriptors::raise_limit();
     let mut child = match spawned {
         Ok(child) => child,

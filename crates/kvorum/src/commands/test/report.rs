@@ -40,16 +40,37 @@ impl Report<'_> {
             return say("no client has made a request, so there was no fault. Do the tests use \
                  ETCD_ENDPOINTS or KVORUM_CLUSTERS? Was their result cached (go test -count=1)?\n");
         }
+        let shown =
+            |name: &str| if name.is_empty() { "the shared cluster" } else { name }.to_owned();
         if let Plans::Recorded(recorded) = plans {
-            let has_run =
-                |name| self.summaries.iter().any(|(own, one)| own == name && one.has_client);
-            for name in recorded.keys().filter(|name| !has_run(*name)) {
-                let name = if name.is_empty() { "the shared cluster" } else { name };
-                say(&format!("the faults for {name} were not replayed: it has had no client\n"));
+            for (name, steps) in recorded {
+                let own = self.summaries.iter().find(|(own, one)| own == name && one.has_client);
+                let (name, all) = (shown(name), steps.len());
+                match own.map(|(_, summary)| summary.steps.len()) {
+                    None => {
+                        say(&format!(
+                            "the faults for {name} were not replayed: it has had no client\n"
+                        ));
+                    }
+                    Some(done) if done < all => {
+                        say(&format!("{name} has ended after {done} of its {all} faults\n"));
+                    }
+                    Some(_) => {}
+                }
+            }
+        }
+        for (name, Summary { steps, misses, .. }) in &self.summaries {
+            // A seed draws some faults in vain, which is no news unless they are all.
+            let is_news = |count| count >= steps.len() || matches!(plans, Plans::Recorded(_));
+            if let Some((count, first)) = misses.as_ref().filter(|(count, _)| is_news(*count)) {
+                say(&format!("faults without effect in {}: {count}. {first}\n", shown(name)));
             }
         }
         if !any(|summary| !summary.steps.is_empty()) {
-            return say("the clients have ended before the first fault\n");
+            return say(
+                "the clients have ended before the first fault, or their clusters are too \
+                 small for the chosen ones\n",
+            );
         }
         let Plans::Seeded { seed, .. } = plans else { return };
         if self.has_failed {

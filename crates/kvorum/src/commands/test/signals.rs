@@ -20,10 +20,11 @@ use tokio::time::{sleep, timeout};
 use crate::commands::child;
 
 /// The signals that others send, and that end a process unless it handles them.
-const FORWARDED: [Signal; 7] = [
+const FORWARDED: [Signal; 8] = [
     Signal::HUP,
     Signal::INT,
     Signal::QUIT,
+    Signal::ABORT,
     Signal::TERM,
     Signal::USR1,
     Signal::USR2,
@@ -34,7 +35,8 @@ const GROUP_DELAY: Duration = Duration::from_millis(20);
 /// A witness that takes longer to answer is stopped, and has not ended.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 /// The witness echoes its input. That ends if this process is killed, and so must the command then.
-const WITNESS: &str = r#"ulimit -c 0; while read -r line; do echo; done; kill -KILL "$0""#;
+const WITNESS: &str =
+    r#"ulimit -c 0; trap "" PIPE; while read -r line; do echo; done; kill -KILL "$0""#;
 
 pub(super) struct Signals {
     streams: Vec<(Signal, unix::Signal)>,
@@ -47,6 +49,8 @@ impl Signals {
     /// Listens to the signals that are known not to be ignored. A handler for one that `nohup` or a
     /// shell has ignored would keep the command from inheriting that.
     pub(super) fn before_start() -> io::Result<Self> {
+        // While SIGCHLD is ignored, the system discards the command's exit code.
+        drop(unix::signal(SignalKind::child())?);
         let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
         let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
         let ignored = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());

@@ -16,14 +16,16 @@ pub(crate) struct Failover {
     /// The number of failovers that have begun.
     pub(super) count: u64,
     lost_leader: Option<String>,
+    /// The members that will elect the next leader.
+    majority: Vec<String>,
     /// Whether the last write for the lost leader is applied.
     was_applied: bool,
 }
 
 impl Failover {
-    pub(crate) fn begin(&mut self, lost_leader: String, timeout: Duration) {
+    pub(crate) fn begin(&mut self, lost_leader: String, majority: Vec<String>, timeout: Duration) {
         let (count, lost_leader) = (self.count + 1, Some(lost_leader));
-        *self = Self { timeout, count, lost_leader, was_applied: false };
+        *self = Self { timeout, count, lost_leader, majority, was_applied: false };
     }
 
     pub(crate) fn end(&mut self) {
@@ -36,8 +38,12 @@ impl Failover {
     }
 
     /// Whether the next write for the lost leader is applied. With etcd that is rare; here every
-    /// other one is, so that each test meets both outcomes.
-    pub(super) fn applies_next(&mut self) -> bool {
+    /// other one is, so that each test meets both outcomes. A member outside the majority
+    /// would propose it only after the links are healed, and so undo newer writes.
+    pub(super) fn applies_next(&mut self, member: &String) -> bool {
+        if !self.majority.contains(member) {
+            return false;
+        }
         self.was_applied = !self.was_applied;
         self.was_applied
     }

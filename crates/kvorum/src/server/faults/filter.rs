@@ -149,7 +149,7 @@ impl Filter {
             is_applied: false,
         };
         self.calls.insert(*id, call);
-        times_out_at.is_none() || failover.applies_next()
+        times_out_at.is_none() || failover.applies_next(&self.faults.name)
     }
 
     /// Notes that a caller has gone. Returns whether the node hears of it.

@@ -15,6 +15,8 @@ pub(super) struct TimeOfDay(DateTime<Utc>);
 pub(crate) struct Timeline {
     lines: Vec<Line>,
     omitted: u64,
+    /// The number of faults that have had no effect, and the line of the first.
+    pub(crate) misses: Option<(usize, String)>,
 }
 
 struct Line {
@@ -28,6 +30,12 @@ struct Line {
 impl Timeline {
     pub(crate) fn fault(&mut self, text: String) {
         self.push(None, text);
+    }
+
+    /// Records a fault that was not possible.
+    pub(crate) fn miss(&mut self, text: String) {
+        self.misses.get_or_insert_with(|| (0, text.clone())).0 += 1;
+        self.fault(text);
     }
 
     /// Records an error. Those that are equal between two faults share one line.

@@ -33,6 +33,12 @@ fn a_failing_run_of_chaos_leaves_a_file_that_repeats_it() {
     let again = run(&["--replay", "kvorum-chaos-7.txt"]);
     assert!(again.code == Some(3) && again.err.contains("database space exceeded"), "{again:?}");
     assert!(again.err.contains("the faults for gone were not replayed"), "{again:?}");
+
+    std::fs::write(&file, "0s expire-lease any\n0s crash m7\n100s heal").expect("write");
+    let mut vain = script(&["--replay", "kvorum-chaos-7.txt"], "ctl put k v; sleep 2");
+    let vain = output(vain.current_dir(&dir));
+    assert!(vain.err.contains("has ended after 2 of its 3 faults"), "{vain:?}");
+    assert!(vain.err.contains("without effect in the shared cluster: 2. expire-lease"), "{vain:?}");
 }
 
 #[test]
@@ -67,6 +73,8 @@ async fn a_request_starts_a_cluster_and_another_ends_it() {
     let settings = format!(r#"{{"members": 1, "client_certificates": true, "users": {users}}}"#);
     let cluster: Value = serde_json::from_str(&ask("POST", &url, &settings).await.1).expect("JSON");
     let field = |path: &str| cluster.pointer(path).and_then(Value::as_str).expect(path);
+    let keys = std::path::Path::new(field("/key_file")).with_file_name("");
+    assert_eq!(std::os::unix::fs::MetadataExt::mode(&keys.metadata().expect("look")) & 0o77, 0);
     let put = |key, more: &[&str]| {
         let server = ["--endpoints", field("/endpoints/0"), "--cacert", field("/ca_file")];
         let line =
@@ -76,7 +84,7 @@ async fn a_request_starts_a_cluster_and_another_ends_it() {
     let certificate = ["--cert", field("/cert_file"), "--key", field("/key_file")];
     assert_eq!(put("ann/k", &certificate).out, "OK\n");
     assert!(put("bob/k", &certificate).err.contains("permission denied"));
-    assert_eq!(put("ann/k", &[]).code, Some(1));
+    assert_eq!(put("ann/k", &[]).code, Some(2));
     assert_eq!(ask("POST", field("/faults"), "leader").await, (200, "m1".into()));
 
     let (status, report) = ask("DELETE", field("/url"), "").await;

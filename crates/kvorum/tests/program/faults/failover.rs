@@ -80,3 +80,21 @@ async fn a_quick_failover_fails_no_write() {
     let failed = during(quick, async |cluster| cluster.freeze("leader").await).await;
     assert_eq!((failed.writes, failed.reads), (vec![], vec![]));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_write_at_an_isolated_leader_does_not_return() {
+    let builder = Cluster::builder().failover_timeout(Duration::from_millis(100));
+    let cluster = builder.start().await.expect("start");
+    let leader = cluster.leader().await.expect("a leader");
+    let late = async {
+        sleep(INTERVAL * 4).await;
+        write(&cluster, &leader, "k", "old").await
+    };
+    let (isolated, failed) = tokio::join!(cluster.isolate(&leader), late);
+    assert!(isolated.is_ok() && failed.is_err(), "{isolated:?} {failed:?}");
+    let next = cluster.leader().await.expect("a leader");
+    assert_eq!(write(&cluster, &next, "k", "new").await, Ok(()));
+    cluster.heal().await.expect("heal");
+    assert_eq!(write(&cluster, &leader, "after", "v").await, Ok(()));
+    assert_eq!(stored(&cluster, &leader, "k").await, "new");
+}

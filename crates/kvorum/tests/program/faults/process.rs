@@ -92,3 +92,11 @@ fn closed_pipes_change_no_exit_code() {
     let mut help = kvorum(&["ctl", "fault", "--help"]);
     assert!(help.stdout(closed()).status().expect("run kvorum").success());
 }
+
+#[test]
+fn a_script_without_its_first_line_runs_while_sigchld_is_ignored() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let line = r#"echo 'exit $1' > s; chmod +x s; trap '' CHLD; exec "$0" test --members 1 ./s 7"#;
+    let ended = output(Command::new("bash").args(["-c", line, KVORUM]).current_dir(&dir));
+    assert_eq!(ended.code, Some(7), "{ended:?}");
+}
