@@ -104,7 +104,7 @@ scene('the keys of a backup are exported and put back, and no section hides it',
   await tab.section('Access');
   await tab.says(BANNER, /This section shows and changes the cluster at 127/);
   await openTerminal(tab);
-  await tab.says('[data-field=target]', /^Commands go to the cluster at .*, not to old\.db/);
+  await tab.says('[data-field=target]', /^kubectl reads old\.db\. Other commands go to the/);
 });
 
 scene('a value that is put back does not end with the lease of the newer one', async (stage) => {
@@ -129,6 +129,9 @@ scene('a late answer raises no question about a key that is not shown', async (s
   await etcdctl.run('put', 'other', 'later');
   await tab.page.getByLabel('File to look inside').setInputFiles(file);
   await tab.says(BANNER, /checksum is right/);
+  // The decoder is loaded from the server.
+  await tab.edit('secret');
+  await tab.says('.object', /password: newer/);
   await tab.edit('other');
   server.child.kill('SIGSTOP');
   await putBack(tab);

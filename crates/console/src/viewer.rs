@@ -112,9 +112,9 @@ impl Viewer {
             kv: KeyValue { key: key.to_vec().into(), mod_revision, ..<_>::default() },
             prev_kv: None,
         };
-        // One more than the page keeps tells it that some are missing.
-        response.events =
-            all[all.len().saturating_sub(DELETIONS_MAX + 1)..].iter().map(event).collect();
+        // One more than Keys keeps tells it that some are missing. kubectl takes any number.
+        let most = if create.fragment { usize::MAX } else { DELETIONS_MAX + 1 };
+        response.events = all[all.len().saturating_sub(most)..].iter().map(event).collect();
         response
     }
 

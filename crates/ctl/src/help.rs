@@ -53,7 +53,7 @@ pub(crate) fn usage(name: &str, path: &[&'static Command]) -> String {
 /// The help text for the global flags.
 pub(crate) fn options(root: &Command) -> String {
     let variables = match root.name {
-        "etcdctl" => {
+        "etcdctl" | "kubectl" => {
             "\nThe environment variable ETCDCTL_NAME sets the default of the flag --name.\n"
         }
         _ => "",

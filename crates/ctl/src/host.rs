@@ -35,6 +35,12 @@ pub trait Host {
         None
     }
 
+    /// Whether connections lead to a backup that a page has opened. That answers a watch without puts
+    /// by one response, with all deletions.
+    fn connects_to_backup(&self) -> bool {
+        false
+    }
+
     /// Returns the `/metrics` of the member at this endpoint. Not supported in a browser.
     fn metrics(&self, _: Target) -> impl Future<Output = Result<String, String>> {
         std::future::ready(Err("reading metrics requires the kvorum binary".into()))

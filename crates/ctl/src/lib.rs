@@ -21,11 +21,13 @@ mod grammar;
 mod help;
 mod host;
 mod keys;
+mod kubectl;
 mod lease;
 mod long_work;
 pub mod methods;
 mod mirror;
 mod print;
+mod reader;
 mod secrets;
 mod session;
 mod shell;
@@ -114,6 +116,7 @@ pub(crate) enum Action {
     CheckPerf,
     CheckDatascale,
     MakeMirror,
+    Kubectl(kubectl::Verb),
     Version,
     Completion,
     Options,
@@ -122,9 +125,20 @@ pub(crate) enum Action {
 
 /// Runs a command line, whose `words` exclude the program's name. Returns the exit code.
 ///
-/// `name` is the command that users type: `etcdctl`, `etcdutl`, or `kvorum ctl`.
+/// `name` is the command that users type: `etcdctl`, `etcdutl`, `kubectl`, `kvorum ctl` or
+/// `kvorum kubectl`.
 pub async fn run<H: Host>(host: &H, name: &str, words: &[Bytes]) -> u8 {
-    let root = if name == table::UTL.name { &table::UTL } else { &table::ROOT };
+    let root = match name {
+        "etcdutl" => &table::UTL,
+        "kubectl" | "kvorum kubectl" => match kubectl::refusal(words) {
+            Some(why) => {
+                host.print_error(format!("Error: {why}\n").as_bytes());
+                return 1;
+            }
+            None => &kubectl::table::KUBECTL,
+        },
+        _ => &table::ROOT,
+    };
     let input = match Input::parse(root, words) {
         Ok(input) => input,
         Err(UsageError { message, path }) => {
@@ -251,6 +265,7 @@ async fn dispatch<H: Host>(
         Action::CheckPerf => check::perf(shell).await,
         Action::CheckDatascale => datascale::datascale(shell).await,
         Action::MakeMirror => mirror::make_mirror(shell).await,
+        Action::Kubectl(verb) => kubectl::run(shell, verb).await,
         Action::Version | Action::Completion | Action::Options | Action::Help => Ok(()),
     }
 }

@@ -1,20 +1,14 @@
 //! `usage`: prints which keys take the space of a cluster or a backup.
 
-use api::kv::{RangeRequest, RangeResponse};
-use api::watch::{WatchCreateRequest, WatchResponse};
-use api::{Bytes, Code, Error};
-use backup::{Import, Scan};
-use progress::{Amount, size};
+use api::{Bytes, Error};
+use progress::size;
 use usage::{Entry, Report, Use};
 
 use crate::long_work::Progress;
 use crate::print::{Format, Json, Object};
-use crate::shell::{Client, Failure, Shell};
-use crate::watches::Watches;
-use crate::{Host, go, methods};
-
-/// How long the watch of the history may be silent.
-const SILENCE: std::time::Duration = std::time::Duration::from_secs(60);
+use crate::reader::{self, Reader};
+use crate::shell::{Failure, Shell};
+use crate::{Host, go};
 
 pub(crate) async fn usage<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let (host, input) = (shell.host, &shell.input);
@@ -30,10 +24,9 @@ pub(crate) async fn usage<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
         Some(Format::Simple { .. } | Format::Table) => false,
         _ => return Err(Failure::feature("usage prints text, or JSON with -w json")),
     };
-    let mut progress = Progress::new(host, "measuring");
     let report = if input.text("file").is_empty() {
         let client = shell.connect().await?;
-        let mut reader = Reader { client: &client, watches: None, progress: &mut progress };
+        let mut reader = Reader::new(&client, Some(Progress::new(host, "measuring")));
         let ledger = usage::scan(&mut reader, &prefix).await.map_err(|error| match error {
             Error::PermissionDenied => {
                 Failure::error(format!("{error}: name a prefix that you may read"))
@@ -42,40 +35,11 @@ pub(crate) async fn usage<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
         })?;
         Report::of_ledger(&ledger, &prefix, top)
     } else {
-        let backup = Import::open(host.open(input.text("file")).map_err(Failure::error)?)?;
-        let size = backup.file_size();
-        let catalog = Scan::new(backup)?.run(|done| progress.show(Amount::Bytes(done, size)))?;
+        let catalog = reader::catalog(host, input.text("file"), "measuring")?;
         Report::of_backup(&catalog, &prefix, top)
     };
-    drop(progress);
     host.print(if is_json { json(&report) } else { text(&report, top) }.as_bytes());
     Ok(())
-}
-
-struct Reader<'c, 'p, 'h, H: Host> {
-    client: &'c Client<'c, H>,
-    watches: Option<Watches<'c, H>>,
-    progress: &'p mut Progress<'h, H>,
-}
-
-impl<H: Host> usage::Cluster for Reader<'_, '_, '_, H> {
-    async fn range(&mut self, range: RangeRequest) -> api::Result<RangeResponse> {
-        self.client.call::<methods::Range>(range).await
-    }
-
-    fn watch(&mut self, create: WatchCreateRequest) {
-        self.watches.insert(Watches::new(self.client)).start(create);
-    }
-
-    async fn next(&mut self) -> api::Result<WatchResponse> {
-        let watches = self.watches.as_mut().ok_or(Error::Canceled)?;
-        let silent = || Error::Other(Code::Unavailable, self.client.why_unanswered());
-        self.client.with_timeout(SILENCE, watches.next()).await.ok_or_else(silent)
-    }
-
-    fn show(&mut self, amount: Amount) {
-        self.progress.show(amount);
-    }
 }
 
 /// The lists of a report, each with its heading and its name in JSON.

@@ -4,19 +4,24 @@ use crate::Action::*;
 use crate::grammar::Kind::{Bool, Duration, Int, List, Text};
 use crate::grammar::{Command, CommandKind, Flag, Kind};
 
-const fn flag(name: &'static str, kind: Kind, default: &'static str, about: &'static str) -> Flag {
+pub(crate) const fn flag(
+    name: &'static str,
+    kind: Kind,
+    default: &'static str,
+    about: &'static str,
+) -> Flag {
     Flag { name, short: None, kind, default, about }
 }
 
-const fn switch(name: &'static str, about: &'static str) -> Flag {
+pub(crate) const fn switch(name: &'static str, about: &'static str) -> Flag {
     flag(name, Bool, "false", about)
 }
 
-const fn short(letter: char, flag: Flag) -> Flag {
+pub(crate) const fn short(letter: char, flag: Flag) -> Flag {
     Flag { short: Some(letter), ..flag }
 }
 
-const fn command(
+pub(crate) const fn command(
     name: &'static str,
     args_usage: &'static str,
     about: &'static str,
@@ -105,8 +110,8 @@ const COMPLETION: Command = command(
     Completion,
 );
 const VERSION: Command = command("version", "", "Show the version", &[], Version);
-const OPTIONS: Command = command("options", "", "Show the global flags", &[], Options);
-const HELP: Command = command("help", "[COMMAND]", "Show help for a command", &[], Help);
+pub(crate) const OPTIONS: Command = command("options", "", "Show the global flags", &[], Options);
+pub(crate) const HELP: Command = command("help", "[COMMAND]", "Show help for a command", &[], Help);
 const WRITE_OUT: Flag = short(
     'w',
     flag("write-out", Text, "simple", "output format: fields, json, protobuf, simple or table"),
@@ -166,7 +171,7 @@ pub(crate) static ROOT: Command = Command {
     kind: CommandKind::Group(COMMANDS),
 };
 
-const GLOBAL: &[Flag] = &[
+pub(crate) const GLOBAL: &[Flag] = &[
     flag("endpoints", List, "127.0.0.1:2379", "comma-separated addresses of members"),
     WRITE_OUT,
     switch("hex", "print keys, values and ids in hexadecimal"),

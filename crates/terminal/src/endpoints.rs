@@ -33,6 +33,8 @@ pub(crate) enum Route {
     Hosted(String),
     /// The page cannot reach the member with this id, so another member passes requests on.
     Other(u64),
+    /// Requests go to the backup that the page has opened.
+    Backup,
 }
 
 impl Page {

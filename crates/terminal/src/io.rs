@@ -25,7 +25,7 @@ extern "C" {
     pub type Io;
 
     /// Opens a port through which the page forwards requests: to this member of its own, or else
-    /// to any member.
+    /// to any member. The empty name stands for the backup that the page has opened.
     #[wasm_bindgen(method)]
     pub(crate) fn connect(this: &Io, member: Option<&str>) -> MessagePort;
 
@@ -78,6 +78,9 @@ extern "C" {
     #[wasm_bindgen(method, getter)]
     fn hosted(this: &Description) -> Vec<String>;
 
+    #[wasm_bindgen(method, getter)]
+    fn backup(this: &Description) -> Option<String>;
+
     #[wasm_bindgen(js_name = setTimeout)]
     fn set_timeout(callback: &js_sys::Function, milliseconds: i32);
 
@@ -86,6 +89,11 @@ extern "C" {
 }
 
 impl Io {
+    /// The name of the backup that the page shows in place of its cluster.
+    pub(crate) fn backup(&self) -> Option<String> {
+        self.describe().backup()
+    }
+
     /// The page that shows the terminal.
     pub(crate) fn page(&self) -> Page {
         let page = self.describe();
@@ -102,6 +110,8 @@ impl Io {
 pub(crate) struct Terminal {
     io: Io,
     variables: Vec<(String, String)>,
+    /// Whether the command reads the backup that the page shows.
+    reads_backup: bool,
     /// Whether the command handles an interruption itself.
     handles_interrupt: Cell<bool>,
     /// Whether the command has connected with a client certificate.
@@ -109,8 +119,9 @@ pub(crate) struct Terminal {
 }
 
 impl Terminal {
-    pub(crate) fn new(io: Io, variables: Vec<(String, String)>) -> Self {
-        Self { io, variables, handles_interrupt: Cell::default(), has_certificate: Cell::default() }
+    pub(crate) fn new(io: Io, variables: Vec<(String, String)>, reads_backup: bool) -> Self {
+        let (handles_interrupt, has_certificate) = <_>::default();
+        Self { io, variables, reads_backup, handles_interrupt, has_certificate }
     }
 
     /// Resolves when the command must be aborted: at the first interrupt, or at the second if the
@@ -132,7 +143,9 @@ impl Host for Terminal {
     type Cluster = Session;
 
     fn connect(&self, target: Target) -> Result<Session, String> {
-        if self.io.page().is_in_browser {
+        if self.reads_backup {
+            return Ok(Session::of_backup(&self.io));
+        } else if self.io.page().is_in_browser {
             files::with(|files| control_plane::check_tls(files, &target))?;
             self.has_certificate.set(target.certificate.is_some());
         } else if target.authority.is_some() || target.certificate.is_some() {
@@ -141,6 +154,10 @@ impl Host for Terminal {
                 .into());
         }
         Ok(Session::new(&self.io, target.endpoints, target.token))
+    }
+
+    fn connects_to_backup(&self) -> bool {
+        self.reads_backup
     }
 
     fn page_endpoint(&self) -> Option<String> {

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! The port carries `api::session`, Kvorum's own protocol between a client and a member.
-//! The module also formats YAML for the page.
+//! The module also formats YAML, and reads the objects of Kubernetes, for the page.
 
 mod control_plane;
 mod endpoints;
@@ -15,6 +15,7 @@ mod files;
 mod grep;
 mod io;
 mod line;
+pub mod objects;
 mod options;
 mod saved;
 mod session;
@@ -35,7 +36,7 @@ use wasm_bindgen::prelude::*;
 use crate::environment::Environment;
 use crate::files::Files;
 use crate::io::{Io, Terminal};
-use crate::line::Line;
+use crate::line::{KUBECTL, Line};
 use crate::session::Session;
 use crate::utilities::Outcome;
 
@@ -107,8 +108,16 @@ async fn run_line(line: &str, io: Io) -> u8 {
     if line.is_named && !line.is_kvorum && line.program == "etcdctl" && line.is_for_etcdutl() {
         io.complain("Warning: since etcd 3.6 only etcdutl has this command. Use that instead.\n");
     }
-    let variables = ENVIRONMENT.with_borrow(|environment| environment.with(line.variables));
-    let terminal = Terminal::new(io, variables);
+    let terminal = match io.backup().filter(|_| line.reads_what_is_shown()) {
+        Some(name) => {
+            io.complain(&format!("Reading the backup {name}.\n"));
+            Terminal::new(io, Vec::new(), true)
+        }
+        None => {
+            let variables = ENVIRONMENT.with_borrow(|environment| environment.with(line.variables));
+            Terminal::new(io, variables, false)
+        }
+    };
     let work = pin!(ctl::run(&terminal, line.program, &line.words));
     match select(work, pin!(terminal.killed())).await {
         Either::Left((code, _)) => code,
@@ -116,7 +125,7 @@ async fn run_line(line: &str, io: Io) -> u8 {
     }
 }
 
-/// Runs a line that is not for etcdctl or etcdutl, and returns its exit code.
+/// Runs a line that is not for etcdctl, etcdutl or kubectl, and returns its exit code.
 fn run_utility(line: &Line, io: &Io) -> Option<u8> {
     let words = line.words.iter().map(|word| String::from_utf8_lossy(word).into_owned());
     let words: Vec<String> = words.collect();
@@ -161,13 +170,15 @@ pub fn save_manifest(manifest: &str) -> Result<Vec<u8>, JsError> {
 #[wasm_bindgen(js_name = runsOn)]
 #[must_use]
 pub fn runs_until_interrupted(line: &str) -> bool {
-    parse(line).is_ok_and(|line| ctl::runs_until_interrupted(&line.words))
+    parse(line)
+        .is_ok_and(|line| line.program != KUBECTL && ctl::runs_until_interrupted(&line.words))
 }
 
 /// Returns the completions for the last word of a line.
 #[wasm_bindgen]
 pub async fn complete(line: String, io: Io) -> Vec<String> {
-    let Some((before, partial)) = line::split_last(&line) else { return Vec::new() };
+    let split = line::split_last(&line).filter(|(before, _)| before.program != KUBECTL);
+    let Some((before, partial)) = split else { return Vec::new() };
     match ctl::suggest(&before.words, &partial) {
         Suggestion::Words(words) => words,
         Suggestion::Key => keys(&Session::new(&io, Vec::new(), None), partial).await,

@@ -1,11 +1,12 @@
-//! Parses a command: `[$] [sudo] [NAME=VALUE …] [PATH/etcdctl | etcdutl | kvorum ctl] WORDS`.
+//! Parses a command: `[$] [sudo] [NAME=VALUE …] [PATH/etcdctl | etcdutl | kubectl | kvorum ctl] WORDS`.
 
 use api::Bytes;
 
 use crate::words::{self, Lookup, assignment, is_name};
 
 /// The known programs. The first one is the default.
-const PROGRAMS: [&str; 2] = ["etcdctl", "etcdutl"];
+const PROGRAMS: [&str; 3] = ["etcdctl", "etcdutl", KUBECTL];
+pub(crate) const KUBECTL: &str = "kubectl";
 
 /// The options of `sudo` that people put before a command. They change nothing here.
 const SUDO_OPTIONS: [&str; 3] = ["-E", "-i", "-s"];
@@ -63,6 +64,8 @@ impl Line {
         }
         let (named, skipped) = match &*words {
             [first, second, ..] if first == "kvorum" && second == "ctl" => (Some(PROGRAMS[0]), 2),
+            [first, second, ..] if first == "kvorum" && second == KUBECTL => (Some(KUBECTL), 2),
+            [first, ..] if first == "k" => (Some(KUBECTL), 1),
             [first, ..] if let Some(name) = PROGRAMS.into_iter().find(|name| name == first) => {
                 (Some(name), 1)
             }
@@ -72,6 +75,13 @@ impl Line {
         let words = words.into_iter().skip(skipped).map(Bytes::from).collect();
         let (program, is_named) = (named.unwrap_or(PROGRAMS[0]), named.is_some());
         Ok(Self { program, is_named, is_kvorum, variables, words })
+    }
+
+    /// Whether the line reads a backup that the page has opened, if there is one.
+    pub(crate) fn reads_what_is_shown(&self) -> bool {
+        let names_source =
+            |word: &Bytes| word.starts_with(b"--file") || word.starts_with(b"--endpoints");
+        self.program == KUBECTL && !self.words.iter().any(names_source)
     }
 
     /// Whether the line has a command that works on a backup.

@@ -45,6 +45,12 @@ impl Session {
         Self { endpoints, checked: Rc::default(), io: io.clone(), credentials }
     }
 
+    /// Creates a session with the backup that the page has opened.
+    pub(crate) fn of_backup(io: &Io) -> Self {
+        let checked = Rc::new((Route::Backup, connect(io, &Route::Backup)).into());
+        Self { checked, ..Self::new(io, Vec::new(), None) }
+    }
+
     pub(crate) async fn send_request(&self, request: Request) -> CallResult {
         let credentials = self.credentials.clone();
         match self.check().await {
@@ -84,6 +90,7 @@ impl Session {
 fn connect(io: &Io, route: &Route) -> Connection {
     Connection::open(io.connect(match route {
         Route::Hosted(name) => Some(name),
+        Route::Backup => Some(""),
         Route::Any | Route::Other(_) => None,
     }))
 }
@@ -136,7 +143,9 @@ impl Cluster for Session {
             methods::Watch::PATH => {
                 // Open a separate connection, because each one carries only one watch stream.
                 // `ctl` has checked the endpoints, and all members have the same events.
-                let connection = connect(&self.io, &Route::Any);
+                let is_backup = matches!(self.checked.get(), Some((Route::Backup, _)));
+                let connection =
+                    connect(&self.io, if is_backup { &Route::Backup } else { &Route::Any });
                 let responses = connection.responses();
                 StreamKind::Watch(connection, responses)
             }

@@ -73,7 +73,7 @@ fn refusal(program: &str) -> Option<String> {
         "alias" | "time" | "which" | "for" | "source" | "bash" | "sh" => {
             "there is no shell here: enter etcdctl and etcdutl by their names".into()
         }
-        "kubectl" | "k" | "systemctl" | "service" | "crictl" | "ps" => {
+        "systemctl" | "service" | "crictl" | "ps" => {
             format!("only etcd runs here; it restarts when {MANIFEST} is saved")
         }
         "etcd" | "kvorum" | "docker" | "curl" | "wget" | "tar" | "apt" | "apt-get" | "brew" => {

@@ -7,11 +7,10 @@
 //!
 //! All sizes are those of keys and values. A database's file is larger, by its pages and indexes.
 
-mod kubernetes;
 mod ledger;
 mod report;
 mod scan;
 
 pub use ledger::{Ledger, Use};
 pub use report::{Entry, Report};
-pub use scan::{Cluster, scan};
+pub use scan::{Cluster, Ranges, compact_revision, read_range, replay, scan};

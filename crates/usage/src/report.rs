@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use backup::Catalog;
+use k8s::Place;
 use serde::{Deserialize, Serialize};
 
-use crate::kubernetes::Place;
 use crate::ledger::{Ledger, Use};
 
 /// The byte that divides keys into prefixes.

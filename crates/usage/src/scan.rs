@@ -4,8 +4,8 @@
 //! The watch covers all keys even if a prefix is measured. Every revision has an event, so the last
 //! one shows that nothing is missing; before 3.5.13, etcd's progress notifications do not.
 
-use api::kv::{RangeRequest, RangeResponse};
-use api::watch::{WatchCreateRequest, WatchResponse};
+use api::kv::{KeyValue, RangeRequest, RangeResponse};
+use api::watch::{Event, WatchCreateRequest, WatchResponse};
 use api::{Bytes, Code, Error, Result, prefix_range};
 use progress::Amount;
 
@@ -18,19 +18,22 @@ const PAGE_KEYS_MAX: i64 = 10_000;
 /// How often a scan begins, if compactions overtake it.
 const ATTEMPTS: usize = 3;
 
-/// The calls that a scan makes.
-pub trait Cluster {
+/// A source of keys.
+pub trait Ranges {
     /// Reads a range.
     fn range(&mut self, range: RangeRequest) -> impl Future<Output = Result<RangeResponse>>;
 
+    /// Shows how far the scan is.
+    fn show(&mut self, amount: Amount);
+}
+
+/// The further calls that a scan of the history makes.
+pub trait Cluster: Ranges {
     /// Starts a watch in place of the previous one.
     fn watch(&mut self, create: WatchCreateRequest);
 
     /// The next response of the watch.
     fn next(&mut self) -> impl Future<Output = Result<WatchResponse>>;
-
-    /// Shows how far the scan is.
-    fn show(&mut self, amount: Amount);
 }
 
 /// Measures the keys with a prefix. A user who may not read all keys gets only their newest
@@ -50,25 +53,49 @@ pub async fn scan(cluster: &mut impl Cluster, prefix: &Bytes) -> Result<Ledger> 
 
 async fn scan_once(cluster: &mut impl Cluster, prefix: &Bytes) -> Result<Ledger> {
     let mut ledger = Ledger::default();
-    let (key, range_end) = prefix_range(&Bytes::new());
-    let all = RangeRequest { key, range_end, count_only: true, ..<_>::default() };
-    ledger.revision = match cluster.range(all.clone()).await {
+    let range = |prefix, revision| {
+        let (key, range_end) = prefix_range(prefix);
+        RangeRequest { key, range_end, revision, ..<_>::default() }
+    };
+    let all = Bytes::new();
+    ledger.revision = match cluster.range(RangeRequest { count_only: true, ..range(&all, 0) }).await
+    {
         Err(Error::PermissionDenied) => {
-            ledger.revision = read_keys(cluster, prefix, 0, &mut ledger).await?;
+            ledger.revision =
+                read_range(cluster, range(prefix, 0), |pair| ledger.record(pair)).await?;
             return Ok(ledger);
         }
         answer => answer?.header.revision,
     };
     let compact_revision = compact_revision(cluster, ledger.revision).await?;
     ledger.compact_revision = Some(compact_revision);
-    let first = compact_revision.max(1);
-    read_keys(cluster, prefix, first, &mut ledger).await?;
-    let (key, range_end, mut read) = (all.key, all.range_end, first);
-    if first < ledger.revision {
+    let (first, last) = (compact_revision.max(1), ledger.revision);
+    read_range(cluster, range(prefix, first), |pair| ledger.record(pair)).await?;
+    let record = |Event { kv, .. }: &Event| {
+        if kv.key.starts_with(prefix) {
+            ledger.record(kv);
+        }
+    };
+    replay(cluster, first, last, record).await?;
+    Ok(ledger)
+}
+
+/// Visits the events of all keys after the revision `first`, up to and with `last`.
+///
+/// # Errors
+/// Fails with the cluster's error.
+pub async fn replay(
+    cluster: &mut impl Cluster,
+    first: i64,
+    last: i64,
+    mut visit: impl FnMut(&Event),
+) -> Result<()> {
+    let ((key, range_end), mut read) = (prefix_range(&Bytes::new()), first);
+    if first < last {
         let start_revision = first + 1;
         cluster.watch(WatchCreateRequest { key, range_end, start_revision, ..<_>::default() });
     }
-    while read < ledger.revision {
+    while read < last {
         let response = cluster.next().await?;
         match response.canceled {
             true if response.compact_revision > 0 => return Err(Error::Compacted),
@@ -77,18 +104,20 @@ async fn scan_once(cluster: &mut impl Cluster, prefix: &Bytes) -> Result<Ledger>
         }
         for event in &response.events {
             read = event.kv.mod_revision;
-            if read <= ledger.revision && event.kv.key.starts_with(prefix) {
-                ledger.record(&event.kv);
+            if read <= last {
+                visit(event);
             }
         }
-        let done = read.min(ledger.revision) - first;
-        cluster.show(Amount::Revisions(done as u64, (ledger.revision - first) as u64));
+        cluster.show(Amount::Revisions((read.min(last) - first) as u64, (last - first) as u64));
     }
-    Ok(ledger)
+    Ok(())
 }
 
 /// Finds the oldest revision that can be read, by bisection; 0 if that is the first one.
-async fn compact_revision(cluster: &mut impl Cluster, newest: i64) -> Result<i64> {
+///
+/// # Errors
+/// Fails with the cluster's error.
+pub async fn compact_revision(cluster: &mut impl Ranges, newest: i64) -> Result<i64> {
     let (mut low, mut high) = (1, newest);
     while low < high {
         let revision = if low == 1 { 1 } else { low.midpoint(high) };
@@ -102,16 +131,16 @@ async fn compact_revision(cluster: &mut impl Cluster, newest: i64) -> Result<i64
     Ok(if low == 1 { 0 } else { low })
 }
 
-/// Records the keys at a revision, or at the newest if it is 0. Returns that revision.
-async fn read_keys(
-    cluster: &mut impl Cluster,
-    prefix: &Bytes,
-    revision: i64,
-    ledger: &mut Ledger,
+/// Visits the keys of a range, in pages of a few megabytes. Returns the revision of the read.
+///
+/// # Errors
+/// Fails with the cluster's error.
+pub async fn read_range(
+    cluster: &mut impl Ranges,
+    range: RangeRequest,
+    mut visit: impl FnMut(&KeyValue),
 ) -> Result<i64> {
-    let (key, range_end) = prefix_range(prefix);
-    let mut range =
-        RangeRequest { key, range_end, revision, limit: FIRST_PAGE_KEYS, ..<_>::default() };
+    let mut range = RangeRequest { limit: FIRST_PAGE_KEYS, ..range };
     let mut done = 0;
     loop {
         let page = match cluster.range(range.clone()).await {
@@ -122,7 +151,7 @@ async fn read_keys(
             page => page?,
         };
         let revision = paging::revision(&range, &page);
-        page.kvs.iter().for_each(|pair| ledger.record(pair));
+        page.kvs.iter().for_each(&mut visit);
         cluster.show(Amount::Keys(done + page.kvs.len() as u64, done + page.count as u64));
         done += page.kvs.len() as u64;
         let Some(next) = paging::next_page(range, &page) else { return Ok(revision) };
@@ -138,8 +167,7 @@ fn is_too_large(error: &Error) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use api::kv::{KeyValue, ResponseHeader};
-    use api::watch::Event;
+    use api::kv::ResponseHeader;
     use futures_util::FutureExt as _;
 
     use super::*;
@@ -160,7 +188,7 @@ mod tests {
         KeyValue { key: "k".into(), mod_revision, version: mod_revision - 1, ..<_>::default() }
     }
 
-    impl Cluster for Counter {
+    impl Ranges for Counter {
         async fn range(&mut self, range: RangeRequest) -> Result<RangeResponse> {
             let revision = if range.revision > 0 { range.revision } else { self.revision };
             let header = ResponseHeader { revision: self.revision, ..<_>::default() };
@@ -172,6 +200,10 @@ mod tests {
             }
         }
 
+        fn show(&mut self, _: Amount) {}
+    }
+
+    impl Cluster for Counter {
         fn watch(&mut self, create: WatchCreateRequest) {
             (self.watched, self.compacted) = (create.start_revision, self.compacts_to);
         }
@@ -184,8 +216,6 @@ mod tests {
             self.watched += 4;
             Ok(WatchResponse { canceled, compact_revision, events, ..<_>::default() })
         }
-
-        fn show(&mut self, _: Amount) {}
     }
 
     /// The compact revision, the old versions and the rewrites.

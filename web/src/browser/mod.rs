@@ -7,6 +7,7 @@ pub(crate) mod drop_signal;
 pub(crate) mod files;
 pub(crate) mod js;
 pub(crate) mod locks;
+pub(crate) mod objects;
 pub(crate) mod offline;
 pub(crate) mod port;
 pub(crate) mod reader;

@@ -1,16 +1,14 @@
 //! The readable form of a value that is hard to read as it is stored.
 
-use crate::rules::{json, kube};
+use crate::rules::json;
 
 /// JSON in one line is shown with indentation from this length on.
 const LONG_JSON_BYTES: usize = 120;
 
-/// An object of Kubernetes as text, or long JSON with indentation; `None` for any other value.
+/// Long JSON with indentation; `None` for any other value.
 pub fn text(value: &[u8]) -> Option<String> {
-    kube::readable(value).or_else(|| {
-        let text = std::str::from_utf8(value).ok()?.trim_end();
-        (text.len() >= LONG_JSON_BYTES && !text.contains('\n')).then(|| json::pretty(text))?
-    })
+    let text = std::str::from_utf8(value).ok()?.trim_end();
+    (text.len() >= LONG_JSON_BYTES && !text.contains('\n')).then(|| json::pretty(text))?
 }
 
 /// The name of the file in which a key's value is saved.

@@ -1,6 +1,6 @@
 //! The difference between two values, line by line.
 
-use crate::rules::{bytes, json, kube};
+use crate::rules::{bytes, json};
 
 /// The maximum number of lines per side for a line-by-line comparison. Beyond it, all lines are
 /// shown as replaced.
@@ -26,9 +26,7 @@ pub enum Line {
 /// differ only in their format.
 pub fn diff(old: &[u8], new: &[u8]) -> Vec<Line> {
     let text = |value: &[u8]| bytes::readable_value(value).text;
-    // Objects of Kubernetes are compared as they are shown, unless that hides their difference.
-    let objects = kube::readable(old).zip(kube::readable(new)).filter(|(old, new)| old != new);
-    let (mut old, mut new) = objects.unwrap_or_else(|| (text(old), text(new)));
+    let (mut old, mut new) = (text(old), text(new));
     if let (Some(a), Some(b)) = (json::pretty(&old), json::pretty(&new))
         && a != b
     {

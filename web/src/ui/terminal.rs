@@ -58,7 +58,7 @@ pub(super) fn Terminal(alone: bool) -> impl IntoView {
     let backup = use_context::<OpenedBackup>();
     let target = move || {
         let name = backup?.file_name()?;
-        Some(format!("Commands go to {}, not to {name}.", page.connection.describe()))
+        Some(format!("kubectl reads {name}. Other commands go to {}.", page.connection.describe()))
     };
     let loaded = RwSignal::new(false);
     let (failed, set_failed) = signal(false);
@@ -102,6 +102,9 @@ pub(super) fn Terminal(alone: bool) -> impl IntoView {
         let detail = event.detail();
         let Ok(port) = js::get(&detail, "port").dyn_into::<MessagePort>() else { return };
         match js::get_string(&detail, "member") {
+            Some(name) if let Some(backup) = backup.filter(|_| name.is_empty()) => {
+                Ports::new(page, backup.connection.of_login()).serve(port);
+            }
             Some(name) => ports.serve_by(name, port),
             None => ports.serve(port),
         }
@@ -109,7 +112,7 @@ pub(super) fn Terminal(alone: bool) -> impl IntoView {
     let count = move |event: CustomEvent| {
         page.lesson_facts.count(&event.detail().as_string().unwrap_or_default());
     };
-    let describe = move |event: CustomEvent| untrack(|| describe(page, &event.detail()));
+    let describe = move |event: CustomEvent| untrack(|| describe(page, backup, &event.detail()));
     view! {
         <aside class="dock" class:alone=alone aria-label="Terminal">
             <Show when=move || !alone>
@@ -141,7 +144,7 @@ pub(super) fn Terminal(alone: bool) -> impl IntoView {
 
 /// Tells the terminal which addresses and members are this page's. crates/terminal/src/endpoints.rs
 /// explains the properties.
-fn describe(page: Page, description: &JsValue) {
+fn describe(page: Page, backup: Option<OpenedBackup>, description: &JsValue) {
     let address = page.address();
     let is_url_of_another_cluster = match page.source {
         Source::Hub => address.cluster != DEFAULT_CLUSTER,
@@ -156,6 +159,7 @@ fn describe(page: Page, description: &JsValue) {
         ("isServer", (page.source == Source::Server).into()),
         ("isInBrowser", (page.source == Source::Branch || page.roster.is_in_browser()).into()),
         ("hosted", hosted.into()),
+        ("backup", backup.and_then(OpenedBackup::file_name).into()),
     ];
     js::assign(description, &properties);
 }

@@ -156,12 +156,20 @@ impl Reader {
     }
 }
 
-impl usage::Cluster for Reader {
+impl usage::Ranges for Reader {
     async fn range(&mut self, range: RangeRequest) -> Result<RangeResponse> {
         self.check_wanted()?;
         self.measure.page.call(range).await
     }
 
+    fn show(&mut self, amount: Amount) {
+        if let (Ok(()), Some(line)) = (self.check_wanted(), self.meter.update(now(), amount)) {
+            self.measure.progress.set(Some(line));
+        }
+    }
+}
+
+impl usage::Cluster for Reader {
     fn watch(&mut self, create: WatchCreateRequest) {
         let connection = self.measure.page.connect();
         let responses = connection.responses();
@@ -173,11 +181,5 @@ impl usage::Cluster for Reader {
         self.check_wanted()?;
         let (_, responses) = self.watch.as_mut().ok_or(Error::Canceled)?;
         with_timeout(SILENCE_MS, async { responses.next().await.ok_or(Error::Canceled)? }).await
-    }
-
-    fn show(&mut self, amount: Amount) {
-        if let (Ok(()), Some(line)) = (self.check_wanted(), self.meter.update(now(), amount)) {
-            self.measure.progress.set(Some(line));
-        }
     }
 }

@@ -46,6 +46,13 @@ pub(crate) enum Command {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         args: Vec<OsString>,
     },
+    /// Read the objects of Kubernetes from etcd or a backup: see `kvorum kubectl help`
+    #[command(disable_help_flag = true)]
+    Kubectl {
+        /// A command, its flags and arguments
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        args: Vec<OsString>,
+    },
     /// Run a command, such as your tests, with a cluster in memory that fails on request
     Test(TestArgs),
     /// Measure the throughput and latency of a cluster

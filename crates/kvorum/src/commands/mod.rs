@@ -61,6 +61,8 @@ where
     let args: Args = flags::parse(line.args.iter().map(Into::into));
     if let Command::Ctl { args } = args.command {
         return ctl::run("kvorum ctl", with_original_bytes(args));
+    } else if let Command::Kubectl { args } = args.command {
+        return ctl::run("kvorum kubectl", with_original_bytes(args));
     }
     let (result, failure) = match args.command {
         Command::Test(test) => (start_test(&args.log, test), test::FAILED),
@@ -115,7 +117,9 @@ where
         }
         Command::Completion { shell } => manual::completion(shell),
         Command::Man { dir } => manual::man(&dir),
-        Command::Ctl { .. } | Command::Test(_) => unreachable!("`run` has handled it"),
+        Command::Ctl { .. } | Command::Kubectl { .. } | Command::Test(_) => {
+            unreachable!("`run` has handled it")
+        }
     }
 }
 

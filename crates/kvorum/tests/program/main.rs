@@ -33,6 +33,7 @@ mod grpc_proxy;
 mod histories;
 mod hub;
 mod hub_clients;
+mod kubectl;
 mod leader;
 mod library;
 mod limits;

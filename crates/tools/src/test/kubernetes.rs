@@ -21,6 +21,9 @@ use crate::{root, run};
 const MODULE: &str = "k8s.io/apiserver";
 const STORAGE: &str = "k8s.io/apiserver/pkg/storage/etcd3";
 const API_SERVER: &str = "k8s.io/kubernetes/cmd/kube-apiserver";
+/// The packages with the API server, the controller manager and kubectl.
+const RELEASE: [&str; 2] = ["kubernetes-server=1.34", "kubernetes-client=1.34"];
+const RELEASE_DIR: &str = "KUBERNETES_BIN";
 
 /// Runs all tests of the storage, and then tests of the API server.
 pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {
@@ -39,6 +42,21 @@ pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {
         Ok((counts, result.and(server_result)))
     };
     run().unwrap_or_else(|error| (Counts::default(), Err(error)))
+}
+
+/// The variables that name Go, and the directory with the programs of a release of Kubernetes.
+pub(super) fn release() -> Result<[(&'static str, PathBuf); 2]> {
+    let dir = root::target().join("kubernetes/release");
+    let given = std::env::var_os(RELEASE_DIR).map(PathBuf::from);
+    if given.is_none() {
+        tools::when_changed("kubernetes-release", RELEASE.concat().as_bytes(), &dir, || {
+            run::step("Installing", "Kubernetes from conda-forge, by micromamba");
+            let mut install = run::command("micromamba");
+            install.args(["create", "-qy", "-c", "conda-forge", "-p"]).arg(&dir).args(RELEASE);
+            run::run(&mut install).context("install micromamba, or set KUBERNETES_BIN")
+        })?;
+    }
+    Ok([(RELEASE_DIR, given.unwrap_or_else(|| dir.join("bin"))), ("GO", tools::go()?)])
 }
 
 /// Counts lines such as `--- PASS: TestList (0.10s)`. Lines of subtests are indented, and ignored.

@@ -20,6 +20,7 @@ use crate::{next_build, root, run, vopr};
 
 /// The file of the long test `clients`, which builds and installs its clients itself.
 const CLIENTS_TEST: &str = "tests/clients/clients.test.mjs";
+const KUBECTL_TEST: &str = "tests/kubectl/kubectl.test.mjs";
 
 /// Runs rounds for this many minutes, records them, and prints the totals.
 pub(crate) fn run(name: &str, minutes: u64) -> Result<ExitCode> {
@@ -181,6 +182,14 @@ fn round(
             let (counts, result) = robustness::round(prepared);
             (counts.passed, result)
         }
+        RoundKind::Kubectl => match kubernetes::release() {
+            Ok(env) => {
+                let mut node = node_tests(prepared, &[root::path(KUBECTL_TEST)]);
+                let (counts, result) = logged(&log, node.envs(env), Counts::of_node);
+                (counts.passed, result)
+            }
+            Err(error) => (0, Err(error)),
+        },
         RoundKind::Kubernetes => {
             let (counts, result) = kubernetes::all(prepared);
             (counts.passed, result)

@@ -38,11 +38,12 @@ pub(crate) fn run(name: &str, args: Vec<OsString>) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    if name != "etcdutl" && args.first().is_some_and(|arg| arg == ARCHIVE) {
+    let is_etcdctl = ["etcdctl", "kvorum ctl"].contains(&name);
+    if is_etcdctl && args.first().is_some_and(|arg| arg == ARCHIVE) {
         // Handle `archive` here: it is native only, and the crate `ctl` also runs in the page.
         return runtime.block_on(archive::command::run(args.into_iter().skip(1).collect()));
     }
-    if name != "etcdutl" && args.first().is_some_and(|arg| arg == FAULT) {
+    if is_etcdctl && args.first().is_some_and(|arg| arg == FAULT) {
         return runtime.block_on(fault::run(&args[1..]));
     }
     let args: Vec<Bytes> = args.into_iter().map(|arg| arg.into_vec().into()).collect();

@@ -20,14 +20,15 @@ impl LongTest {
     /// Whether a second round would only repeat the first.
     pub(super) fn has_one_round(&self) -> bool {
         use RoundKind::{
-            Clients, EtcdSuite, EtcdVersions, Kubernetes, Library, Mutants, NextBuild, Soak, Step,
-            Upgrade,
+            Clients, EtcdSuite, EtcdVersions, Kubectl, Kubernetes, Library, Mutants, NextBuild,
+            Soak, Step, Upgrade,
         };
         matches!(
             self.round,
             Clients
                 | EtcdSuite
                 | EtcdVersions
+                | Kubectl
                 | Kubernetes
                 | Library
                 | Mutants
@@ -49,6 +50,7 @@ impl LongTest {
             | RoundKind::EtcdVersions
             | RoundKind::Robustness
             | RoundKind::Soak(_) => &[Need::Etcd],
+            RoundKind::Kubectl => &[Need::Node, Need::Etcd, Need::Site],
             RoundKind::Clients => &[Need::Node, Need::Etcd, Need::Site, Need::Package],
             _ => &[],
         }
@@ -102,6 +104,8 @@ pub(super) enum RoundKind {
     Library,
     /// The Go test in `tests/soak` with this name. There is only one round.
     Soak(&'static str),
+    /// `kvorum kubectl` beside a release of Kubernetes. There is only one round.
+    Kubectl,
     /// The Kubernetes API server and the tests of its storage. There is only one round.
     Kubernetes,
     /// A browser test that repeats `rounds` times, which it reads from `KVORUM_ROUNDS`.
@@ -313,6 +317,13 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         unit: "tests",
         covers: &["crates", "tests/kubernetes", "web", "worker"],
         round: RoundKind::Kubernetes,
+    },
+    LongTest {
+        name: "kubectl",
+        about: "objects of all kinds are read from a backup, and applied to the real Kubernetes",
+        unit: "tests",
+        covers: &["crates/ctl", "crates/k8s", "tests/kubectl"],
+        round: RoundKind::Kubectl,
     },
     fuzz("fuzz-frame", "fuzzing: frames of peers and clients, and their contents", FRAMES),
     fuzz("fuzz-command", "fuzzing: the commands in log entries", COMMANDS),

@@ -1,0 +1,116 @@
+//! kubectl without an API server: reads Kubernetes' objects from etcd or a backup, and never writes.
+//!
+//! ```text
+//!  a cluster ─┐              ┌─► get ──────► listing
+//!  a backup  ─┴─► Registry ──┼─► history ──► listing
+//!                  ▲         └─► recover
+//!                Scope
+//! ```
+
+mod history;
+mod listing;
+mod recover;
+mod registry;
+mod scope;
+pub(crate) mod table;
+
+use api::Bytes;
+use k8s::Place;
+
+use self::listing::Listing;
+use self::registry::{Origin, Registry};
+use self::scope::Scope;
+use crate::grammar::find;
+use crate::reader::{self, Reader};
+use crate::shell::{Failure, Shell, text};
+use crate::{Host, go};
+
+/// The commands of kubectl.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Verb {
+    Get,
+    Deleted,
+    Changed,
+    Recover,
+}
+
+/// The commands of the real kubectl that tutorials use.
+const OF_API_SERVER: &str = "annotate api-resources apply auth cluster-info config cordon cp create \
+    delete describe drain edit exec explain expose label logs patch port-forward replace rollout run \
+    scale set taint top uncordon wait";
+
+/// Why a command of the real kubectl is not run. `delete` must not pass for `deleted`.
+pub(crate) fn refusal(words: &[Bytes]) -> Option<String> {
+    let is_own =
+        |words: &[Bytes]| find(&table::KUBECTL, words).is_ok_and(|(path, _)| path.len() == 1);
+    let command =
+        (1..=words.len()).find(|end| !is_own(&words[..*end])).map(|end| text(&words[end - 1]))?;
+    OF_API_SERVER.split(' ').any(|name| name == command).then(|| {
+        format!(
+            "{command} needs an API server. This kubectl only reads etcd, with get, deleted, \
+             changed and recover"
+        )
+    })
+}
+
+pub(crate) async fn run<H: Host>(shell: Shell<'_, H>, verb: Verb) -> Result<(), Failure> {
+    let (host, input) = (shell.host, shell.input.clone());
+    let listing = Listing::new(host, &input)?;
+    if input.is_on("watch") {
+        return Err(Failure::error("--watch needs an API server; `changed --since` lists changes"));
+    } else if input.number("rev") < 0 || input.number("since") < 0 {
+        return Err(Failure::error("a revision cannot be negative"));
+    } else if input.is_set("file") && input.is_set("endpoints") {
+        return Err(Failure::error(
+            "name a backup by --file or a cluster by --endpoints, not both",
+        ));
+    }
+    let client;
+    let origin = if input.is_set("file") {
+        Origin::Backup(reader::catalog(host, input.text("file"), "reading")?)
+    } else {
+        client = shell.connect().await?;
+        Origin::Cluster(Reader::new(&client, None))
+    };
+    let mut registry =
+        Registry::open(origin, input.text("etcd-prefix"), input.number("rev")).await?;
+    let scope = Scope::parse(&mut registry, &input, verb).await?;
+    match verb {
+        Verb::Get => get(registry, &scope, listing).await,
+        Verb::Deleted | Verb::Changed => {
+            let since = input.is_set("since").then(|| input.number("since"));
+            history::list(registry, &scope, verb, since, listing).await
+        }
+        Verb::Recover => recover::print(registry, &scope, host).await,
+    }
+}
+
+async fn get<H: Host>(
+    mut registry: Registry<'_, H>,
+    scope: &Scope,
+    mut listing: Listing<'_, H>,
+) -> Result<(), Failure> {
+    let (root, revision) = (registry.root.clone(), registry.revision);
+    listing.begin(scope, true);
+    for target in &scope.targets {
+        if target.name.is_some() {
+            match registry.find(&scope.keys(&root, target)).await? {
+                Some(pair) => listing.add(&root, &target.resource, &pair),
+                None => listing.report.fail(&scope.not_found(target)),
+            }
+            continue;
+        }
+        let add = |pair: &api::kv::KeyValue| {
+            if Place::below(&root, &pair.key).is_some_and(|place| scope.has(&root, &place)) {
+                listing.add(&root, &target.resource, pair);
+            }
+        };
+        registry.each(&scope.prefix(&root, target), revision, false, add).await?;
+    }
+    listing.finish(scope)
+}
+
+/// A text from etcd, with escapes for what a terminal would not show.
+fn shown(text: &str) -> String {
+    if text.contains(char::is_control) { go::quoted(text.as_bytes()) } else { text.into() }
+}

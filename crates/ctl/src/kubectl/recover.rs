@@ -1,0 +1,237 @@
+//! `recover`: prints what `kubectl apply` needs to bring back an object or a namespace.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use api::Error;
+use api::kv::KeyValue;
+use k8s::{Object, Place};
+
+use super::listing::Report;
+use super::registry::{History, Registry};
+use super::scope::{Scope, Target};
+use crate::Host;
+use crate::shell::Failure;
+
+const SERVICES: &str = "services/specs/";
+/// The most objects that a line of standard error names.
+const NAMED: usize = 20;
+/// What workloads need, and what is therefore applied before them.
+const FIRST: [&str; 8] = [
+    SERVICES,
+    "serviceaccounts/",
+    "roles/",
+    "rolebindings/",
+    "secrets/",
+    "configmaps/",
+    "limitranges/",
+    "persistentvolumeclaims/",
+];
+/// A new quota refuses all that it covers until its controller has counted.
+const LAST: &str = "resourcequotas/";
+
+/// An object before its deletion began.
+struct Found {
+    object: Object,
+    pair: KeyValue,
+    /// The newest revision at which it was so; `None` if that is compacted.
+    revision: Option<i64>,
+}
+
+struct Output<'h, H> {
+    report: Report<'h, H>,
+    /// `None` for a user who may not read it.
+    history: Option<Rc<History>>,
+    documents: usize,
+}
+
+pub(super) async fn print<H: Host>(
+    mut registry: Registry<'_, H>,
+    scope: &Scope,
+    host: &H,
+) -> Result<(), Failure> {
+    let report = Report::new(host);
+    let history = match registry.history().await {
+        Err(Error::PermissionDenied) => {
+            report.say("Warning: without the permission to read all keys, deletions are unknown");
+            None
+        }
+        history => Some(history?),
+    };
+    let mut output = Output { report, history, documents: 0 };
+    for target in &scope.targets {
+        let Some(Found { object, pair, revision }) =
+            find(&mut registry, scope, target, &mut output.report).await?
+        else {
+            continue;
+        };
+        let name = target.name.as_deref().unwrap_or_default();
+        let (full_name, is_namespace) =
+            (target.resource.object_name(name), target.resource.path == "namespaces");
+        match revision {
+            Some(revision) => {
+                output.report.say(&format!("{full_name}, as it was at revision {revision}"));
+            }
+            None if is_namespace => {
+                output.report.fail(&format!(
+                    "the deletion of {full_name} began before the last compaction. Take an older \
+                     backup; `deleted -n {name}` lists what this one still has"
+                ));
+                continue;
+            }
+            None => output.report.say(&format!("{full_name}, as it was during its deletion")),
+        }
+        output.print(object, &pair);
+        if let Some(revision) = revision.filter(|_| is_namespace) {
+            let selecting = output.print_contents(&mut registry, name, revision).await?;
+            output.warn_of_earlier(&mut registry, name, revision, selecting).await?;
+        }
+    }
+    output.report.finish()
+}
+
+/// Finds the newest version of an object that is not marked for deletion.
+async fn find<H: Host>(
+    registry: &mut Registry<'_, H>,
+    scope: &Scope,
+    target: &Target,
+    report: &mut Report<'_, H>,
+) -> api::Result<Option<Found>> {
+    let (keys, mut revision) = (scope.keys(&registry.root, target), registry.revision);
+    let mut pair = registry.find(&keys).await?;
+    if pair.is_none() {
+        let history = registry.history().await?;
+        let Some((key, at)) =
+            keys.iter().find_map(|key| Some((key, history.deletion(key, revision)?)))
+        else {
+            let since = history.compact_revision.max(1);
+            report.fail(&format!(
+                "{}, nor in the history from revision {since} on",
+                scope.not_found(target)
+            ));
+            return Ok(None);
+        };
+        (pair, revision) = (registry.get(key, at - 1).await?, at - 1);
+    }
+    let mut marked = None;
+    while let Some(version) = pair {
+        let Some(object) = report.read(&version) else { return Ok(None) };
+        if !object.is_terminating() {
+            return Ok(Some(Found { object, pair: version, revision: Some(revision) }));
+        }
+        (marked, revision) = (Some((object, version.clone())), version.mod_revision - 1);
+        pair = match registry.get(&version.key, revision).await {
+            Err(Error::Compacted) => None,
+            earlier => earlier?,
+        };
+    }
+    Ok(marked.map(|(object, pair)| Found { object, pair, revision: None }))
+}
+
+impl<H: Host> Output<'_, H> {
+    /// Prints the objects in a namespace. Returns the names of its Services with a selector.
+    async fn print_contents(
+        &mut self,
+        registry: &mut Registry<'_, H>,
+        namespace: &str,
+        revision: i64,
+    ) -> api::Result<BTreeSet<String>> {
+        let (mut prefixes, start) = (registry.prefixes(revision).await?, registry.root.len());
+        prefixes.sort_by_key(|prefix| {
+            let path = &prefix[start..];
+            (path == LAST, FIRST.iter().position(|first| *first == path).unwrap_or(FIRST.len()))
+        });
+        let (mut left_out, mut selecting) = (BTreeMap::<_, Vec<_>>::new(), BTreeSet::new());
+        for prefix in prefixes {
+            let visit = |pair: &KeyValue| {
+                let Some(object) = self.report.read(pair) else { return };
+                if &prefix[start..] == SERVICES && object.json["spec"]["selector"].is_object() {
+                    selecting.insert(object.text("/metadata/name").into());
+                }
+                let why = object.why_left_out(&selecting);
+                match why.or(object.is_terminating().then_some("being deleted")) {
+                    Some(why) => left_out.entry(why).or_default().push(name_of(&object)),
+                    None => self.print(object, pair),
+                }
+            };
+            registry.each(&format!("{prefix}{namespace}/"), revision, false, visit).await?;
+        }
+        for (why, names) in left_out {
+            let list = if why == "events" { names.len().to_string() } else { some_of(&names) };
+            self.report.say(&format!("Left out ({why}): {list}"));
+        }
+        Ok(selecting)
+    }
+
+    /// Names what was deleted before the namespace, as by `kubectl delete -f` or `helm uninstall`.
+    async fn warn_of_earlier(
+        &self,
+        registry: &mut Registry<'_, H>,
+        namespace: &str,
+        revision: i64,
+        mut selecting: BTreeSet<String>,
+    ) -> api::Result<()> {
+        let Some(history) = &self.history else { return Ok(()) };
+        let (root, mut missing) = (registry.root.clone(), Vec::new());
+        let is_inside =
+            |place: Place<'_>| place.namespace == Some(namespace) && place.kind() != "events";
+        let keys: Vec<_> = history.deletions().map(|(key, _)| key).collect();
+        // In this order, Services come before their Endpoints.
+        for key in
+            keys.into_iter().rev().filter(|key| Place::below(&root, key).is_some_and(is_inside))
+        {
+            let Some(at) = history.deletion(key, revision) else { continue };
+            let (now, last) =
+                (registry.get(key, revision).await?, registry.get(key, at - 1).await?);
+            let Some(last) = last.filter(|_| now.is_none()) else { continue };
+            let name = match Object::read(&last.value, 0) {
+                Ok(object) if object.why_left_out(&selecting).is_some() => continue,
+                Ok(object) => {
+                    if object.text("/kind") == "Service"
+                        && object.json["spec"]["selector"].is_object()
+                    {
+                        selecting.insert(object.text("/metadata/name").into());
+                    }
+                    name_of(&object)
+                }
+                Err(_) => String::from_utf8_lossy(key).into(),
+            };
+            missing.push((Reverse(at), format!("{name} (--rev {})", at - 1)));
+        }
+        missing.sort();
+        if !missing.is_empty() {
+            let names: Vec<_> = missing.into_iter().map(|(_, name)| name).collect();
+            self.report
+                .say(&format!("Warning: deleted earlier, and not included: {}", some_of(&names)));
+        }
+        Ok(())
+    }
+
+    fn print(&mut self, object: Object, pair: &KeyValue) {
+        let name = name_of(&object);
+        let earlier =
+            self.history.as_ref().and_then(|all| all.deletion(&pair.key, pair.mod_revision));
+        let manifest = object.into_manifest();
+        let recreated = earlier.map(|at| {
+            format!("it was made again after a deletion; --rev {} has the one before", at - 1)
+        });
+        for warning in recreated.iter().chain(&manifest.warnings) {
+            self.report.say(&format!("Warning: {name}: {warning}"));
+        }
+        let separator = if self.documents > 0 { "---\n" } else { "" };
+        self.documents += 1;
+        self.report.host.print(format!("{separator}{}", manifest.yaml()).as_bytes());
+    }
+}
+
+fn name_of(object: &Object) -> String {
+    format!("{}/{}", object.text("/kind"), object.text("/metadata/name"))
+}
+
+fn some_of(names: &[String]) -> String {
+    match names.split_at_checked(NAMED).filter(|(_, more)| !more.is_empty()) {
+        Some((first, more)) => format!("{}, and {} more", first.join(", "), more.len()),
+        None => names.join(", "),
+    }
+}

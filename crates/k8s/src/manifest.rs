@@ -1,0 +1,217 @@
+//! Makes a stored object one that `kubectl apply` creates anew, and that then stays.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Map, Value};
+
+use crate::convert::{each, take};
+use crate::object::Object;
+use crate::print::yaml;
+use crate::protobuf::UNKNOWN;
+
+/// What the API server and controllers have added to any object. An owner that is gone would let the
+/// garbage collector delete the object again.
+const ADDED: [&str; 11] = [
+    "/status",
+    "/metadata/uid",
+    "/metadata/resourceVersion",
+    "/metadata/generation",
+    "/metadata/selfLink",
+    "/metadata/creationTimestamp",
+    "/metadata/deletionTimestamp",
+    "/metadata/deletionGracePeriodSeconds",
+    "/metadata/managedFields",
+    "/metadata/ownerReferences",
+    "/metadata/annotations/kubectl.kubernetes.io~1last-applied-configuration",
+];
+/// The finalizers that a deletion adds.
+const OF_DELETION: [&str; 3] =
+    ["foregroundDeletion", "orphan", "customresourcecleanup.apiextensions.k8s.io"];
+/// The labels that have the uid of a Job.
+const JOB_LABELS: [&str; 2] = ["controller-uid", "batch.kubernetes.io~1controller-uid"];
+
+/// The patch that frees a volume for the next claim of the same name. Without any `claimRef`, every
+/// pending claim could take it.
+const RESERVE: &str = r#"{"spec":{"claimRef":{"uid":null,"resourceVersion":null}}}"#;
+
+/// An object that can be applied.
+#[derive(Debug)]
+pub struct Manifest {
+    /// The object.
+    pub json: Value,
+    /// What its user has to know.
+    pub warnings: Vec<String>,
+}
+
+impl Object {
+    /// Removes what belongs to the former life of the object.
+    #[must_use]
+    pub fn into_manifest(mut self) -> Manifest {
+        let (mut stale, mut warnings) = (self.allocated(), Vec::new());
+        let is_address =
+            |pointer: &&String| ["IP", "Port", "CIDR"].iter().any(|end| pointer.ends_with(end));
+        let addresses =
+            stale.iter().filter(is_address).filter_map(|pointer| self.json.pointer(pointer));
+        let addresses: Vec<_> = addresses.map(Value::to_string).collect();
+        if !addresses.is_empty() && self.items("/metadata/managedFields").is_empty() {
+            let addresses = addresses.join(", ");
+            warnings.push(format!(
+                "nothing tells whether these were chosen, so they are left out: {addresses}"
+            ));
+        }
+        stale.extend(ADDED.map(Into::into));
+        let volume = self.text("/spec/volumeName").escape_debug().to_string();
+        if self.is("v1", "PersistentVolumeClaim") && !volume.is_empty() {
+            warnings.push(format!(
+                "it names its former volume. If that is Released, let only this claim have it: \
+                 kubectl patch pv {volume} -p '{RESERVE}'"
+            ));
+        }
+        if self.is_terminating() {
+            warnings.push("its deletion had begun, so an earlier revision may have more".into());
+        } else if self.has_finished() {
+            warnings.push("it has finished, and will run again".into());
+        }
+        if self.unknown_fields > 0 {
+            let unknown = Self::unknown_fields_text(self.unknown_fields);
+            warnings.push(format!("{unknown}, and left out"));
+            remove_unknown(&mut self.json);
+        }
+        stale.iter().for_each(|pointer| drop(take(&mut self.json, pointer)));
+        let metadata = self.json["metadata"].as_object_mut().expect("an object has metadata");
+        if let Some(Value::Array(finalizers)) = metadata.get_mut("finalizers") {
+            finalizers.retain(|name| !OF_DELETION.iter().any(|own| name == own));
+        }
+        metadata.retain(|_, value| !is_empty(value));
+        Manifest { json: self.json, warnings }
+    }
+
+    /// Why the manifest of its namespace leaves it out, if it does. Secrets, ConfigMaps and claims
+    /// stay even if they have a controller, which would make them again with other contents.
+    /// `selecting` has the names of the namespace's Services that have a selector.
+    #[must_use]
+    pub fn why_left_out(&self, selecting: &BTreeSet<String>) -> Option<&'static str> {
+        let (kind, name) = (self.text("/kind"), self.text("/metadata/name"));
+        let (metadata, is_core) = (&self.json["metadata"], self.text("/apiVersion") == "v1");
+        let mut owners = self.items("/metadata/ownerReferences").iter();
+        let is_made_again = match kind {
+            "Event" if is_core => return Some("events"),
+            _ if self.has_finished() => return Some("finished, and would run again"),
+            "Job" if metadata["annotations"]["cronjob.kubernetes.io/instantiate"] == "manual" => {
+                false
+            }
+            "ConfigMap" if is_core => name == "kube-root-ca.crt",
+            "Secret" | "PersistentVolumeClaim" if is_core => false,
+            "ServiceAccount" if is_core && name == "default" => {
+                let has_settings = self.json.as_object().is_some_and(|fields| fields.len() > 3);
+                !has_settings && metadata["annotations"].is_null() && metadata["labels"].is_null()
+            }
+            "Endpoints" if is_core => selecting.contains(name),
+            "Lease" if self.is("coordination.k8s.io/v1", kind) => true,
+            _ => owners.any(|owner| owner["controller"] == true),
+        };
+        is_made_again.then_some("made again by controllers")
+    }
+
+    fn is(&self, api_version: &str, kind: &str) -> bool {
+        (self.text("/apiVersion"), self.text("/kind")) == (api_version, kind)
+    }
+
+    fn has_finished(&self) -> bool {
+        let is_end = |one: &Value| one["type"] == "Complete" || one["type"] == "Failed";
+        let mut conditions = self.items("/status/conditions").iter();
+        self.is("batch/v1", "Job") && conditions.any(|one| is_end(one) && one["status"] == "True")
+            || self.is("v1", "Pod") && ["Succeeded", "Failed"].contains(&self.text("/status/phase"))
+    }
+
+    /// Whether a client has set the field at this path of `FieldsV1`. The API server notes no manager
+    /// for what it allocates or binds.
+    fn is_chosen(&self, path: &str) -> bool {
+        let mut entries = self.items("/metadata/managedFields").iter();
+        entries.any(|entry| !is_by_controller(entry) && entry["fieldsV1"].pointer(path).is_some())
+    }
+
+    /// The JSON pointers of what was allocated for this kind, or refers to a uid.
+    fn allocated(&self) -> Vec<String> {
+        let unless_chosen = |name: &str| {
+            (!self.is_chosen(&format!("/f:spec/f:{name}"))).then(|| format!("/spec/{name}"))
+        };
+        let annotation = |name: &str| format!("/metadata/annotations/{}", name.replace('/', "~1"));
+        match (self.text("/apiVersion"), self.text("/kind")) {
+            ("v1", "Service") => {
+                let mut stale = self.allocated_ports();
+                stale.extend(unless_chosen("healthCheckNodePort"));
+                if self.text("/spec/clusterIP") != "None" && !self.is_chosen("/f:spec/f:clusterIPs")
+                {
+                    let address = unless_chosen("clusterIP");
+                    stale.extend(address.into_iter().chain(["/spec/clusterIPs".into()]));
+                }
+                stale
+            }
+            ("v1", "Pod") => unless_chosen("nodeName")
+                .into_iter()
+                .chain(["/spec/ephemeralContainers".into()])
+                .collect(),
+            ("v1", "Node") => {
+                ["podCIDR", "podCIDRs"].into_iter().filter_map(unless_chosen).collect()
+            }
+            ("v1", "PersistentVolume") => {
+                vec!["/spec/claimRef/uid".into(), "/spec/claimRef/resourceVersion".into()]
+            }
+            ("v1", "PersistentVolumeClaim") => [
+                "pv.kubernetes.io/bind-completed",
+                "pv.kubernetes.io/bound-by-controller",
+                "volume.kubernetes.io/selected-node",
+            ]
+            .map(annotation)
+            .into(),
+            ("v1", "Secret") if self.text("/type") == "kubernetes.io/service-account-token" => {
+                vec![annotation("kubernetes.io/service-account.uid"), "/data/token".into()]
+            }
+            ("apps/v1", "Deployment") => vec![annotation("deployment.kubernetes.io/revision")],
+            ("batch/v1", "Job") if self.json["spec"]["manualSelector"] != true => {
+                let places = ["/metadata/labels", "/spec/template/metadata/labels"];
+                let labels = places.map(|place| JOB_LABELS.map(|label| format!("{place}/{label}")));
+                labels.into_iter().flatten().chain(["/spec/selector".into()]).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    fn allocated_ports(&self) -> Vec<String> {
+        let is_allocated = |port: &Value| {
+            let key = format!(r#"k:{{"port":{},"protocol":{}}}"#, port["port"], port["protocol"]);
+            !self.is_chosen(&format!("/f:spec/f:ports/{key}/f:nodePort"))
+        };
+        let ports = self.items("/spec/ports").iter().enumerate();
+        let allocated = ports.filter(|(_, port)| is_allocated(port));
+        allocated.map(|(index, _)| format!("/spec/ports/{index}/nodePort")).collect()
+    }
+}
+
+impl Manifest {
+    /// The manifest in YAML, after its warnings as comments.
+    #[must_use]
+    pub fn yaml(&self) -> String {
+        let comments = self.warnings.iter().map(|warning| format!("# Warning: {warning}.\n"));
+        comments.chain([yaml(&self.json)]).collect()
+    }
+}
+
+fn is_by_controller(managed_fields: &Value) -> bool {
+    managed_fields["manager"] == "kube-controller-manager"
+}
+
+fn is_empty(value: &Value) -> bool {
+    value.as_array().is_some_and(Vec::is_empty) || value.as_object().is_some_and(Map::is_empty)
+}
+
+fn remove_unknown(json: &mut Value) {
+    each(json, "").for_each(remove_unknown);
+    if let Value::Object(fields) = json {
+        let is_unknown =
+            |name: &str| name.strip_prefix(UNKNOWN).is_some_and(|n| n.parse::<u64>().is_ok());
+        fields.retain(|name, _| !is_unknown(name));
+        fields.values_mut().for_each(remove_unknown);
+    }
+}

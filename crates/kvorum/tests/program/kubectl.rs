@@ -1,0 +1,168 @@
+//! `kvorum kubectl` reads the same from Kvorum, from etcd, and from their backups.
+
+use std::process::Command;
+
+use serde_json::json;
+
+use crate::common::ctl::{KVORUM, ctl_at};
+use crate::common::etcd::{Etcd, find_binary};
+use crate::common::server::start_one;
+
+/// Each command line with its exit code, its output and its errors.
+const BEFORE_COMPACTION: &[(&str, i32, &str, &str)] = &[
+    (
+        "get po,cat -A",
+        0,
+        "NAMESPACE   NAME    READY   STATUS   RESTARTS   NODE     CREATED   REVISION\n\
+         web         pod/a   0/0     <none>   0          <none>   <none>    13\n\n\
+         NAME           CREATED   REVISION\ncat.x.io/tom   <none>    8\n",
+        "",
+    ),
+    ("get pods -n shop --rev 6 -l app!=b -o name", 0, "pod/bare\n", ""),
+    ("get pods", 0, "", "No resources found in default namespace.\n"),
+    ("get pods/b", 1, "", "Error: pods \"b\" not found in the namespace \"default\"\n"),
+    ("get dogs", 1, "", "Error: there is no resource type \"dogs\"\n"),
+    (
+        "get cat tom -o yaml",
+        0,
+        "apiVersion: v1\nkind: Cat\nmetadata:\n  name: tom\n  resourceVersion: \"8\"\n  uid: u\n",
+        "",
+    ),
+    (
+        "get secrets -A -o yaml --rev 13",
+        1,
+        "apiVersion: v1\nitems: []\nkind: List\nmetadata:\n  resourceVersion: \"\"\n",
+        "Error: /registry/secrets/web/s is encrypted by the provider aescbc v1 with the key \"k\": \
+         only an API server with that key can read it\n",
+    ),
+    (
+        "deleted --rev 13",
+        0,
+        "REVISION   CHANGE      NAMESPACE   NAME\n\
+         10         deleted     shop        pod/bare\n\
+         10         deleted     shop        pod/owned\n\
+         11         deleted     <none>      namespace/shop\n\
+         12         recreated   web         pod/a\n",
+        "",
+    ),
+    (
+        "changed --since 7 --rev 9 --no-headers",
+        0,
+        "8   created    <none>   cats.x.io/tom\n9   modified   <none>   namespace/shop\n",
+        "",
+    ),
+    (
+        "recover ns shop",
+        0,
+        "apiVersion: v1\nkind: Namespace\nmetadata:\n  name: shop\n---\n\
+         apiVersion: v1\nkind: Pod\nmetadata:\n  name: bare\n",
+        "namespace/shop, as it was at revision 8\nLeft out (made again by controllers): Pod/owned\n",
+    ),
+    (
+        "recover pod a -n web",
+        0,
+        "apiVersion: v1\nkind: Pod\nmetadata:\n  name: a\n",
+        "pod/a, as it was at revision 15\n\
+         Warning: Pod/a: it was made again after a deletion; --rev 11 has the one before\n",
+    ),
+    (
+        "recover ns web",
+        0,
+        "apiVersion: v1\nkind: Namespace\nmetadata:\n  name: web\n---\n\
+         apiVersion: v1\nkind: Pod\nmetadata:\n  name: a\n",
+        "namespace/web, as it was at revision 15\n\
+         Warning: Pod/a: it was made again after a deletion; --rev 11 has the one before\n\
+         Warning: deleted earlier, and not included: /registry/secrets/web/s (--rev 14)\n",
+    ),
+    (
+        "-n web delete pod a",
+        1,
+        "",
+        "Error: delete needs an API server. This kubectl only reads etcd, with get, deleted, \
+         changed and recover\n",
+    ),
+    (
+        "get pods --etcd-prefix other",
+        1,
+        "",
+        "Error: there is no key below /other/ at revision 15. Is this the etcd of Kubernetes? \
+         --etcd-prefix names another prefix, such as OpenShift's /kubernetes.io\n",
+    ),
+];
+
+const AFTER_COMPACTION: &[(&str, i32, &str, &str)] = &[
+    (
+        "deleted -n shop -o name",
+        0,
+        "namespace/shop\n",
+        "Warning: deletions up to revision 10 are unknown, because the history is compacted. An \
+         older backup may have them\n",
+    ),
+    (
+        "recover ns shop",
+        1,
+        "",
+        "Error: the deletion of namespace/shop began before the last compaction. Take an older \
+         backup; `deleted -n shop` lists what this one still has\n",
+    ),
+    ("get pods --rev 9", 1, "", "Error: etcdserver: mvcc: required revision has been compacted\n"),
+];
+
+fn check(address: &str) {
+    let ctl = |args: &[&str]| assert_eq!(ctl_at(address, args, b"").code, Some(0), "{args:?}");
+    let put = |path: &str, kind: &str, mut object: serde_json::Value| {
+        object["metadata"]["name"] = path.rsplit('/').next().into();
+        (object["apiVersion"], object["kind"]) = ("v1".into(), kind.into());
+        object["metadata"]["uid"] = "u".into();
+        ctl(&["put", &format!("/registry/{path}"), &object.to_string()]);
+    };
+    let owned = json!({ "labels": { "app": "b" }, "ownerReferences": [{ "controller": true }] });
+    let cats = json!({ "spec": { "scope": "Cluster", "names": { "kind": "Cat" } } });
+    put("namespaces/shop", "Namespace", json!({}));
+    put("pods/shop/bare", "Pod", json!({}));
+    put("pods/shop/owned", "Pod", json!({ "metadata": owned }));
+    put("pods/web/a", "Pod", json!({}));
+    ctl(&["put", "/registry/secrets/web/s", "k8s:enc:aescbc:v1:k:x"]);
+    put("apiextensions.k8s.io/customresourcedefinitions/cats.x.io", "Definition", cats);
+    put("x.io/cats/tom", "Cat", json!({}));
+    put("namespaces/shop", "Namespace", json!({ "metadata": { "deletionTimestamp": "t" } }));
+    ctl(&["del", "--prefix", "/registry/pods/shop/"]);
+    ctl(&["del", "/registry/namespaces/shop"]);
+    ctl(&["del", "/registry/pods/web/a"]);
+    put("pods/web/a", "Pod", json!({}));
+    put("namespaces/web", "Namespace", json!({}));
+    ctl(&["del", "/registry/secrets/web/s"]);
+
+    let dir = tempfile::tempdir().expect("create a temp dir");
+    for (name, cases) in [("before.db", BEFORE_COMPACTION), ("after.db", AFTER_COMPACTION)] {
+        let file = dir.path().join(name).display().to_string();
+        ctl(&["snapshot", "save", &file]);
+        for source in [format!("--endpoints={address}"), format!("--file={file}")] {
+            for &(line, code, out, err) in cases {
+                let mut command = Command::new(KVORUM);
+                let run = command.arg("kubectl").args(line.split(' ')).arg(&source).output();
+                let run = run.expect("run kvorum");
+                let texts = [&run.stdout, &run.stderr].map(|text| String::from_utf8_lossy(text));
+                assert_eq!(
+                    (run.status.code(), texts),
+                    (Some(code), [out, err].map(Into::into)),
+                    "{line} {source}"
+                );
+            }
+        }
+        ctl_at(address, &["compaction", "10", "--physical"], b"");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_and_its_backup_are_read_alike() {
+    let server = start_one().await;
+    check(&server.address());
+}
+
+#[test]
+#[ignore = "needs the real etcd: cargo xtask test"]
+fn etcd_and_its_backup_are_read_as_kvorum_is() {
+    let etcd = Etcd::start(&find_binary("ETCD", "etcd"), &find_binary("ETCDCTL", "etcdctl"));
+    check(&etcd.address);
+}

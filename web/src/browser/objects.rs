@@ -1,0 +1,43 @@
+//! Reads the objects of Kubernetes, by a script that is loaded on first use.
+
+use api::kv::KeyValue;
+use js_sys::Uint8Array;
+use wasm_bindgen::prelude::*;
+use web_sys::MessagePort;
+
+use super::{js, script};
+
+const SCRIPT: &str = "assets/terminal-objects.js";
+
+/// An object in YAML, or a comment on why it cannot be shown; `None` if the value is no object. The
+/// revision 0 leaves out the `resourceVersion`.
+pub(crate) async fn read(value: &[u8], revision: i64) -> Option<String> {
+    let stored =
+        [("value", Uint8Array::from(value).into()), ("revision", (revision as f64).into())];
+    match script::call(SCRIPT, "read", js::object(&stored)).await {
+        Ok(text) => text.as_string(),
+        Err(why) => Some(format!("# The decoder could not be loaded. Reload the page. ({why})")),
+    }
+}
+
+/// The YAML for `kubectl apply`, which is empty after a failure, and a note. A namespace is read at
+/// the revision `at`, over ports that `serve` answers; `backup` is the file to which they lead.
+pub(crate) async fn manifest(
+    stored: &KeyValue,
+    at: i64,
+    backup: Option<String>,
+    serve: impl Fn(MessagePort) + 'static,
+) -> (String, String) {
+    let job = js::object(&[
+        ("key", (*String::from_utf8_lossy(&stored.key)).into()),
+        ("value", Uint8Array::from(&*stored.value).into()),
+        ("at", (at as f64).into()),
+        ("backup", backup.into()),
+        ("serve", Closure::<dyn Fn(MessagePort)>::new(serve).into_js_value()),
+    ]);
+    let part = |made: &JsValue, name| js::get_string(made, name).unwrap_or_default();
+    match script::call(SCRIPT, "manifest", job).await {
+        Ok(made) => (part(&made, "yaml"), part(&made, "note")),
+        Err(why) => (String::new(), why),
+    }
+}
