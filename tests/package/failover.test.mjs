@@ -53,7 +53,8 @@ for (const fault of ['crash', 'restart', 'freeze', 'isolate']) {
 
 test('options shorten the wait, or bring back the quick failover', async (t) => {
   const short = await during(t, 'crash', { failoverTimeoutMs: 100 });
-  assert.deepEqual(short.outcomes[0], ['etcdserver: request timed out', 101]);
+  assert.deepEqual(short.outcomes[1], ['etcdserver: request timed out', 101]);
+  assert.ok(short.outcomes[0][1] > 900, 'a write that is applied fails only after that');
   const quick = await during(t, 'crash', { quickFailover: true });
   assert.deepEqual(quick.keys, ['a', 'after', 'b']);
   for (const [outcome, ms] of quick.outcomes)

@@ -35,8 +35,8 @@ pub trait Host {
         None
     }
 
-    /// Whether connections lead to a backup that a page has opened. That answers a watch without puts
-    /// by one response, with all deletions.
+    /// Whether connections lead to a backup that a page has opened. That answers a watch without
+    /// puts by one response, with all deletions.
     fn connects_to_backup(&self) -> bool {
         false
     }

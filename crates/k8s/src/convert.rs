@@ -30,8 +30,8 @@ pub(crate) fn to_served_version(object: &mut Value) {
 }
 
 /// A kind that has just become stable is still stored in beta, which is off by default. Its stable
-/// version is known to be served if a client has used it, and needs no conversion if it has the same
-/// fields.
+/// version is known to be served if a client has used it, and needs no conversion if it has the
+/// same fields.
 fn stable_version(object: &Value) -> Option<Value> {
     let (stored, kind) = (object["apiVersion"].as_str()?, object["kind"].as_str()?);
     let stable = stored.split_once("beta")?.0;

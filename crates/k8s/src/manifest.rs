@@ -9,8 +9,8 @@ use crate::object::Object;
 use crate::print::yaml;
 use crate::protobuf::UNKNOWN;
 
-/// What the API server and controllers have added to any object. An owner that is gone would let the
-/// garbage collector delete the object again.
+/// What the API server and controllers have added to any object. An owner that is gone would let
+/// the garbage collector delete the object again.
 const ADDED: [&str; 11] = [
     "/status",
     "/metadata/uid",
@@ -124,8 +124,8 @@ impl Object {
             || self.is("v1", "Pod") && ["Succeeded", "Failed"].contains(&self.text("/status/phase"))
     }
 
-    /// Whether a client has set the field at this path of `FieldsV1`. The API server notes no manager
-    /// for what it allocates or binds.
+    /// Whether a client has set the field at this path of `FieldsV1`. The API server notes no
+    /// manager for what it allocates or binds.
     fn is_chosen(&self, path: &str) -> bool {
         let mut entries = self.items("/metadata/managedFields").iter();
         entries.any(|entry| !is_by_controller(entry) && entry["fieldsV1"].pointer(path).is_some())

@@ -118,7 +118,8 @@ impl Decoder {
                 (Presence::Always, Shape::Single, of) if self.is_zero => {
                     Some(self.single(of, None)?)
                 }
-                // Go always encodes such a field, so the release that has stored the object lacks it.
+                // Go always encodes such a field, so the release that has stored the object lacks
+                // it.
                 (Presence::Always, Shape::Single, _) => None,
                 _ => Some(Value::Null),
             });

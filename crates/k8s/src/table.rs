@@ -1,5 +1,5 @@
-//! Kubernetes' built-in resources and their messages. `go run -C tests/kubernetes ./table` generates
-//! `table.in`, whose first line names the release. The others are:
+//! Kubernetes' built-in resources and their messages. `go run -C tests/kubernetes ./table`
+//! generates `table.in`, whose first line names the release. The others are:
 //!
 //! | line | words |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! Stored values as objects, in YAML and as manifests. The long test `kubernetes` compares all kinds
+//! Stored values as objects, in YAML and as manifests. The long test `kubectl` compares all kinds
 //! with what Kubernetes itself prints.
 
 use k8s::{Object, Resource, Unreadable};
@@ -29,7 +29,8 @@ fn pod() -> Vec<u8> {
     let memory = field(1, [field(1, "memory"), field(2, field(1, "64Mi"))].concat());
     let probe = field(1, field(3, field(1, [&[8, 1][..], &field(3, "http")].concat())));
     let container = [field(1, "nginx"), field(8, memory), field(10, probe), field(99, "new")];
-    // The pointer `terminationGracePeriodSeconds` is shown although it is 0, and `hostNetwork` is not.
+    // The pointer `terminationGracePeriodSeconds` is shown although it is 0, and `hostNetwork` is
+    // not.
     let spec = [field(2, container.concat()), vec![4 << 3, 0, 11 << 3, 0]];
     stored("v1", "Pod", &[field(1, metadata.concat()), field(2, spec.concat())].concat())
 }
@@ -97,12 +98,15 @@ fn a_definition_is_converted_to_v1() {
         "metadata": { "name": "cats.x.io" },
         "spec": {
             "version": "v1", "versions": [{ "name": "v1" }], "scope": "Cluster",
-            "names": { "kind": "Cat", "shortNames": ["c"] }, "validation": { "a": 1 },
+            "names": { "kind": "Cat", "shortNames": ["c"] }, "validation": 1,
             "additionalPrinterColumns": [{ "JSONPath": ".a" }],
-            "conversion": { "webhookClientConfig": { "url": "u" }, "conversionReviewVersions": ["v1"] },
+            "conversion": {
+                "webhookClientConfig": { "url": "u" }, "conversionReviewVersions": ["v1"],
+            },
         },
     }));
-    let version = json!({ "name": "v1", "schema": { "a": 1 }, "additionalPrinterColumns": [{ "jsonPath": ".a" }] });
+    let columns = json!([{ "jsonPath": ".a" }]);
+    let version = json!({ "name": "v1", "schema": 1, "additionalPrinterColumns": columns });
     assert_eq!(definition.json["spec"]["versions"], json!([version]));
     assert_eq!(definition.text("/spec/conversion/webhook/clientConfig/url"), "u");
     let resource = Resource::defined_by(&definition);
@@ -121,7 +125,8 @@ fn a_beta_becomes_the_stable_version_that_its_client_has_used() {
 
 #[test]
 fn a_manifest_has_what_was_chosen_and_not_what_was_allocated() {
-    let chosen = json!({ "f:spec": { "f:ports": { r#"k:{"port":1,"protocol":"TCP"}"#: { "f:nodePort": {} } } } });
+    let first = r#"k:{"port":1,"protocol":"TCP"}"#;
+    let chosen = json!({ "f:spec": { "f:ports": { first: { "f:nodePort": {} } } } });
     let port = |port| json!({ "port": port, "protocol": "TCP", "nodePort": 30_000 + port });
     let service = object(&json!({
         "apiVersion": "v1", "kind": "Service", "status": {},
@@ -129,7 +134,7 @@ fn a_manifest_has_what_was_chosen_and_not_what_was_allocated() {
             "name": "a", "uid": "1", "ownerReferences": [{}], "deletionTimestamp": "t",
             "finalizers": ["foregroundDeletion"], "managedFields": [{ "fieldsV1": chosen }],
         },
-        "spec": { "clusterIP": "10.0.0.1", "clusterIPs": ["10.0.0.1"], "ports": [port(1), port(2)] },
+        "spec": { "clusterIP": "::1", "clusterIPs": ["::1"], "ports": [port(1), port(2)] },
     }));
     let spec = json!({ "ports": [port(1), { "port": 2, "protocol": "TCP" }] });
     let expected =
@@ -160,7 +165,9 @@ fn a_manifest_warns_of_what_may_surprise() {
         ("PersistentVolumeClaim", json!({ "volumeName": "v" }), "kubectl patch pv v"),
         ("Secret", json!({ "deletionTimestamp": "t" }), "its deletion had begun"),
     ] {
-        let json = json!({ "apiVersion": "v1", "kind": kind, "metadata": part, "spec": part, "status": part });
+        let json = json!({
+            "apiVersion": "v1", "kind": kind, "metadata": part, "spec": part, "status": part,
+        });
         assert!(object(&json).into_manifest().yaml().contains(warning), "{kind}");
     }
 }
@@ -201,7 +208,9 @@ fn use_fully(value: &[u8]) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 500, rng_seed: RngSeed::Fixed(1), ..<_>::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: 500, rng_seed: RngSeed::Fixed(1), ..<_>::default()
+    })]
 
     #[test]
     fn other_parsers_read_what_is_printed(value in any_json()) {
@@ -222,8 +231,11 @@ proptest! {
         *at.get_mut(&mut changed) = byte;
         use_fully(&changed);
         let spec = json!({ "versions": [json], "conversion": json, "validation": json });
-        for (version, spec) in [("v1", &json), ("apiextensions.k8s.io/v1beta1", &json), ("apiextensions.k8s.io/v1beta1", &spec)] {
-            let object = json!({ "apiVersion": version, "kind": kind, "metadata": {}, "spec": spec, "status": json });
+        let beta = "apiextensions.k8s.io/v1beta1";
+        for (version, spec) in [("v1", &json), (beta, &json), (beta, &spec)] {
+            let object = json!({
+                "apiVersion": version, "kind": kind, "metadata": {}, "spec": spec, "status": json,
+            });
             use_fully(object.to_string().as_bytes());
         }
     }

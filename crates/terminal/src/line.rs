@@ -1,4 +1,5 @@
-//! Parses a command: `[$] [sudo] [NAME=VALUE …] [PATH/etcdctl | etcdutl | kubectl | kvorum ctl] WORDS`.
+//! Parses a command: `[$] [sudo] [NAME=VALUE …] [PATH/etcdctl | etcdutl | kubectl | kvorum ctl]
+//! WORDS`.
 
 use api::Bytes;
 

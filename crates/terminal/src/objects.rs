@@ -8,8 +8,8 @@ use wasm_bindgen::prelude::*;
 
 use crate::io::{Io, Terminal};
 
-/// An object as kubectl prints it, or a comment on why it cannot be read. `None` for a value that is
-/// no object. The revision 0 leaves out the `resourceVersion`.
+/// An object as kubectl prints it, or a comment on why it cannot be read. `None` for a value that
+/// is no object. The revision 0 leaves out the `resourceVersion`.
 #[wasm_bindgen(js_name = readObject)]
 #[must_use]
 pub fn read_object(value: &[u8], revision: f64) -> Option<String> {

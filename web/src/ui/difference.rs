@@ -23,7 +23,8 @@ pub(super) fn Difference(
         let Some((old, new)) = stored.clone().filter(is_objects) else { return shown.set(stored) };
         shown.set(None);
         spawn_local(async move {
-            // Objects of Kubernetes are compared as they are shown, unless that hides the difference.
+            // Objects of Kubernetes are compared as they are shown, unless that hides the
+            // difference.
             let texts = objects::read(&old, 0).await.zip(objects::read(&new, 0).await);
             let texts =
                 texts.filter(|(old, new)| old != new).map(|(old, new)| (old.into(), new.into()));

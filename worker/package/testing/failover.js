@@ -55,21 +55,24 @@ export class Failover {
     const [began, count] = [this.#clock.now(), this.#count];
     const hasLost = () => Boolean(this.#lostLeader) && leader() === this.#lostLeader;
     const isDoomed = hasLost();
-    if (isDoomed && isWrite(path, request)) {
-      const mayApply = this.#majority.includes(name);
-      if (mayApply) this.#wasApplied = !this.#wasApplied;
-      // Its client gets the error below, whatever the member says.
-      if (mayApply && this.#wasApplied) send().catch(() => {});
-    } else {
+    // A write that is applied fails only after that, or it could overwrite what its client writes next.
+    if (!(isDoomed && isWrite(path, request)) || this.#appliesNext(name)) {
       const answer = await send(signal);
       if (isDoomed && isLinearizableRead(path, request))
         throw new EtcdError(Code.Unavailable, 'etcdserver: leader changed');
       // A write that was under way when the leader was lost is doomed, too.
-      if (count === this.#count || !isWrite(path, request)) return answer;
+      if ((!isDoomed && count === this.#count) || !isWrite(path, request)) return answer;
     }
     await this.#waitUntil(began + this.#timeoutMs, disconnected, signal);
     const cause = leader() && !hasLost() ? ', possibly due to previous leader failure' : '';
     throw new EtcdError(Code.Unavailable, TIMED_OUT + cause);
+  }
+
+  /** @param {string} member */
+  #appliesNext(member) {
+    if (!this.#majority.includes(member)) return false;
+    this.#wasApplied = !this.#wasApplied;
+    return this.#wasApplied;
   }
 
   /** @param {number} time @param {AbortSignal} disconnected @param {AbortSignal} [signal] */

@@ -1,4 +1,5 @@
-//! kubectl without an API server: reads Kubernetes' objects from etcd or a backup, and never writes.
+//! kubectl without an API server: reads Kubernetes' objects from etcd or a backup, and never
+//! writes.
 //!
 //! ```text
 //!  a cluster ─┐              ┌─► get ──────► listing
@@ -35,9 +36,10 @@ pub(crate) enum Verb {
 }
 
 /// The commands of the real kubectl that tutorials use.
-const OF_API_SERVER: &str = "annotate api-resources apply auth cluster-info config cordon cp create \
-    delete describe drain edit exec explain expose label logs patch port-forward replace rollout run \
-    scale set taint top uncordon wait";
+const OF_API_SERVER: &str = "\
+    annotate api-resources apply auth cluster-info config cordon cp create delete describe drain \
+    edit exec explain expose label logs patch port-forward replace rollout run scale set taint \
+    top uncordon wait";
 
 /// Why a command of the real kubectl is not run. `delete` must not pass for `deleted`.
 pub(crate) fn refusal(words: &[Bytes]) -> Option<String> {

@@ -56,7 +56,8 @@ const BEFORE_COMPACTION: &[(&str, i32, &str, &str)] = &[
         0,
         "apiVersion: v1\nkind: Namespace\nmetadata:\n  name: shop\n---\n\
          apiVersion: v1\nkind: Pod\nmetadata:\n  name: bare\n",
-        "namespace/shop, as it was at revision 8\nLeft out (made again by controllers): Pod/owned\n",
+        "namespace/shop, as it was at revision 8\n\
+         Left out (made again by controllers): Pod/owned\n",
     ),
     (
         "recover pod a -n web",

@@ -1,6 +1,6 @@
 //! The wheel for Python: the program, and the package of `fixtures/python`.
 //!
-//! The format is that of <https://packaging.python.org/en/latest/specifications/binary-distribution-format/>.
+//! The format is that of Python's specification "Binary distribution format".
 
 use std::fs;
 use std::io::Write as _;

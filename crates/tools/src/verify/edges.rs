@@ -151,6 +151,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
             "etcd-log",
             "etcdpb",
             "gateway",
+            "k8s",
             "mvcc",
             "node",
             "protobuf",

@@ -42,7 +42,8 @@ pub(crate) struct TestArgs {
     #[arg(long, value_name = "N", default_value_t = MEMBERS)]
     members: usize,
     /// A flag of `kvorum server` for all members, such as election-timeout=500
-    #[arg(long, value_name = "NAME=VALUE", value_parser = name_and_value, allow_hyphen_values = true)]
+    #[arg(long, value_name = "NAME=VALUE", value_parser = name_and_value)]
+    #[arg(allow_hyphen_values = true)]
     flag: Vec<(String, String)>,
     /// Replace a lost leader as Kvorum's servers do, without etcd's errors
     #[arg(long, conflicts_with = "failover_timeout")]

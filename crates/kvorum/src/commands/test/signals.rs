@@ -1,8 +1,8 @@
 //! Gives the command each signal once.
 //!
-//! A terminal or `timeout` sends a signal to the whole process group, so the command has it already,
-//! and a second one would cut its cleanup short. A *witness* tells these from the signals for this
-//! process alone: it is one more process in the group, which the former end.
+//! A terminal or `timeout` sends a signal to the whole process group, so the command has it
+//! already, and a second one would cut its cleanup short. A *witness* tells these from the signals
+//! for this process alone: it is one more process in the group, which the former end.
 
 use std::future::poll_fn;
 use std::process::{ExitStatus, Stdio};

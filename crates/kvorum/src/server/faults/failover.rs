@@ -39,7 +39,7 @@ impl Failover {
 
     /// Whether the next write for the lost leader is applied. With etcd that is rare; here every
     /// other one is, so that each test meets both outcomes. A member outside the majority
-    /// would propose it only after the links are healed, and so undo newer writes.
+    /// could apply it only after the links are healed.
     pub(super) fn applies_next(&mut self, member: &String) -> bool {
         if !self.majority.contains(member) {
             return false;

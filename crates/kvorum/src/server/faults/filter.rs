@@ -138,7 +138,8 @@ impl Filter {
         faults.check_token(credentials);
         let (failover, began) = (&mut faults.failover, Instant::now());
         let is_doomed = failover.has_lost(self.leader.as_deref());
-        let times_out_at = (is_doomed && is_write(request)).then(|| began + failover.timeout);
+        let is_lost = is_doomed && is_write(request) && !failover.applies_next(&self.faults.name);
+        let times_out_at = is_lost.then(|| began + failover.timeout);
         let call = PendingCall {
             request: request.clone(),
             began,
@@ -149,7 +150,7 @@ impl Filter {
             is_applied: false,
         };
         self.calls.insert(*id, call);
-        times_out_at.is_none() || failover.applies_next(&self.faults.name)
+        !is_lost
     }
 
     /// Notes that a caller has gone. Returns whether the node hears of it.
@@ -157,13 +158,12 @@ impl Filter {
         self.watches.forget(id);
         let Some(call) = self.calls.get_mut(&id) else { return true };
         call.has_failed = true;
-        let (name, is_doomed_write) = (call.request.name(), call.times_out_at.is_some());
+        let (name, is_decided) = (call.request.name(), call.times_out_at.is_some());
         if !is_write(&call.request) {
             self.calls.remove(&id);
         }
         self.record(name, "no answer before the client gave up or lost its connection");
-        // The node would withdraw the write, whose outcome is decided already.
-        !is_doomed_write
+        !is_decided
     }
 
     /// Returns whether the client gets the answer.
@@ -171,9 +171,10 @@ impl Filter {
         let Some(mut call) = self.calls.remove(id) else { return true };
         let (cluster, name) = (&self.faults.cluster, call.request.name());
         if is_write(&call.request) && !call.has_failed {
-            // A write that was under way when the leader was lost is doomed, too.
+            // A write that was under way when the leader was lost is doomed, too. One that is
+            // applied fails only after that, or it could overwrite what its client writes next.
             let failover = &cluster.calls().failover;
-            let met_failover = call.failovers != failover.count;
+            let met_failover = call.is_doomed || call.failovers != failover.count;
             call.times_out_at =
                 call.times_out_at.or(met_failover.then(|| call.began + failover.timeout));
         }

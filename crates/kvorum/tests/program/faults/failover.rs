@@ -98,3 +98,17 @@ async fn a_failed_write_at_an_isolated_leader_does_not_return() {
     assert_eq!(write(&cluster, &leader, "after", "v").await, Ok(()));
     assert_eq!(stored(&cluster, &leader, "k").await, "new");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_that_is_given_up_during_a_failover_is_withdrawn() {
+    let cluster = Cluster::start().await.expect("start");
+    let follower = cluster.follower().await.expect("a follower");
+    let late = async {
+        sleep(INTERVAL * 4).await;
+        tokio::time::timeout(INTERVAL, write(&cluster, &follower, "k", "old")).await
+    };
+    let (crashed, answer) = tokio::join!(cluster.crash("leader"), late);
+    assert!(crashed.is_ok() && answer.is_err(), "{crashed:?} {answer:?}");
+    assert_eq!(write(&cluster, &follower, "after", "v").await, Ok(()));
+    assert_ne!(stored(&cluster, &follower, "k").await, "old");
+}
