@@ -86,7 +86,7 @@ fn other_values_say_what_they_are() {
     assert_eq!([why(b"[1]"), why(br#"{"kind":"a"}"#)], [Unreadable::Foreign, Unreadable::Foreign]);
     assert_eq!(why(&pod()[..40]), Unreadable::Damaged);
     assert_eq!(
-        why(&stored("v1", "Pod", &field(2, field(2, "").repeat(300_000)))),
+        why(&stored("v1", "Pod", &field(2, field(2, "").repeat(600_000)))),
         Unreadable::TooLarge
     );
 }

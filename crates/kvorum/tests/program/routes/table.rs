@@ -122,6 +122,9 @@ pub(super) const PATHS: &[(&str, &str, u16, &[Port])] = &[
     ("PEER_PATH", "/peer", 400, &[Peer]),
     // Only a test cluster has faults, on a port of their own.
     ("FAULTS_PATH", "/faults", 405, &[]),
+    // Only `kvorum test` makes clusters, on a port of their own and below a secret path.
+    ("&path", "/clusters-0", 405, &[]),
+    (r#"&format!("{path}/{{id}}")"#, "/clusters-0/1", 405, &[]),
     ("/v3/{*call}", "/v3/kv/range", 501, &[Client, Proxy, Hub, PublicHub]),
     ("/v3beta/{*call}", "/v3beta/kv/range", 501, &[Client, Proxy, Hub, PublicHub]),
     ("/grpc.health.v1.Health/{rpc}", "/grpc.health.v1.Health/Check", 400, API),
