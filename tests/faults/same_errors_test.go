@@ -79,6 +79,8 @@ func (s scene) underLoad() {
 		var writers sync.WaitGroup
 		errors := map[string]bool{}
 		for _, follower := range []int{(leader + 1) % 3, (leader + 2) % 3} {
+			// A client that still connects would miss the failover.
+			must(s.t, second(clients[follower].Put(s.ctx, "load", "")))
 			writers.Go(func() {
 				for ; working.Err() == nil; time.Sleep(10 * time.Millisecond) {
 					if _, err := clients[follower].Put(s.ctx, "load", ""); err != nil {

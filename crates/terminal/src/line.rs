@@ -1,5 +1,4 @@
-//! Parses a command: `[$] [sudo] [NAME=VALUE …] [PATH/etcdctl | etcdutl | kubectl | kvorum ctl]
-//! WORDS`.
+//! Parses a command: `[$] [sudo] [NAME=VALUE …] [[PATH/]PROGRAM | kvorum ctl] WORDS`.
 
 use api::Bytes;
 
