@@ -101,6 +101,8 @@ scene('a quiet room does not start its member, and silence ends a presence', asy
   assert.ok(alarms >= 10 && alarms <= 24, `${alarms} alarms in an hour`);
   assert.equal(await people(), 'hidden,silent');
 
+  // The last ping is then 10 s old, and not a minute.
+  await pass(10_000);
   proxy.silence();
   await silent.close();
   await pass(3 * MINUTE_MS);

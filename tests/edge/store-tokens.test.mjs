@@ -154,7 +154,8 @@ scene('a token reaches nothing beyond its store, prefix and access', async (stag
     ['maintenance/snapshot', {}],
   ]) {
     const socket = await stores.socket(token, path, request);
-    await until('the refusal', () => socket.heard[0]?.error.code === 7);
+    const first = () => socket.heard.find((message) => !message.acknowledge);
+    await until('the refusal', () => first()?.error.code === 7);
   }
   const both = await stores.post(reader, 'kv/range', {
     key: btoa('a/'),
