@@ -89,4 +89,4 @@ require (
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
 
-replace kvorum.dev/kvorumtest => ../fixtures/go
+replace kvorum.dev/kvorumtest => ../crates/kvorum/fixtures/go

@@ -1,4 +1,4 @@
-// Projects that use the Go module of fixtures/go.
+// Projects that use the Go module of crates/kvorum/fixtures/go.
 
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -36,7 +36,7 @@ export async function goProject(stage, file, more = []) {
   );
   await writeFile(join(dir, 'go.mod'), ['module app', ...required, ''].join('\n'));
   await writeFile(join(dir, 'go.sum'), await readFile(inTests('go.sum')));
-  const replacement = `kvorum.dev/kvorumtest=${inTests('../fixtures/go')}`;
+  const replacement = `kvorum.dev/kvorumtest=${inTests('../crates/kvorum/fixtures/go')}`;
   const { code, text } = await run(dir, [go, 'mod', 'edit', '-replace', replacement, ...more]);
   assert.equal(code, 0, text);
   return { dir, goTest: [go, 'test', '-mod=mod', '-count=1', ...GO_FLAGS] };

@@ -54,7 +54,7 @@ pub(super) enum Fault {
     NoSpace,
     /// For this key, or for any key.
     LoseAnswer(Option<Bytes>),
-    /// Of the client with this name, or of any.
+    /// Cuts off the client with this name, or any.
     CutClient(Option<String>),
     Save,
     Rewind,
@@ -73,7 +73,7 @@ pub(super) enum Lease {
     Id { text: String, readings: Vec<i64> },
     /// Any one, if there is one.
     Any,
-    /// One that holds a lock, or else any.
+    /// A lease that holds a lock, or else any.
     Holder,
 }
 

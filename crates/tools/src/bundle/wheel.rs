@@ -1,4 +1,4 @@
-//! The wheel for Python: the program, and the package of `fixtures/python`.
+//! The wheel for Python: the program, and the package of `crates/kvorum/fixtures/python`.
 //!
 //! The format is that of Python's specification "Binary distribution format".
 
@@ -24,7 +24,7 @@ pub(crate) fn wheel(program: Vec<u8>, compression: Compression) -> Result<(Strin
     let (info, script) =
         (format!("kvorum-{VERSION}.dist-info"), format!("kvorum-{VERSION}.data/scripts/kvorum"));
     let mut files = Files::from([(script.clone(), program)]);
-    collect(&root::path("fixtures/python/kvorum"), "kvorum/", &mut files)?;
+    collect(&root::path("crates/kvorum/fixtures/python/kvorum"), "kvorum/", &mut files)?;
     files.retain(|name, _| !name.contains("__pycache__"));
     let tags: String = platforms().iter().map(|name| format!("Tag: py3-none-{name}\n")).collect();
     let metadata = format!(
@@ -32,7 +32,7 @@ pub(crate) fn wheel(program: Vec<u8>, compression: Compression) -> Result<(Strin
          Summary: A cluster with etcd's API for each test, which fails on command\n\
          License-Expression: Apache-2.0\nLicense-File: LICENSE\nClassifier: Framework :: Pytest\n\
          Requires-Python: >=3.9\nDescription-Content-Type: text/markdown\n\n{}",
-        read("fixtures/python/README.md")?
+        read("crates/kvorum/fixtures/python/README.md")?
     );
     for (name, text) in [
         ("METADATA", metadata),

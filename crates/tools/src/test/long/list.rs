@@ -245,7 +245,7 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         name: "fixtures",
         about: "chaos against four bugs of clients in Go, over ten seeds",
         unit: "tests",
-        covers: &["crates/kvorum", "fixtures", "tests/client-bugs", "tests/fixtures"],
+        covers: &["crates/kvorum", "tests/client-bugs", "tests/fixtures"],
         round: RoundKind::Step("fixtures"),
     },
     LongTest {
