@@ -40,7 +40,8 @@ export async function story({ Clock, cluster }, seed) {
     await clock.advanceUntil(Promise.race(writes));
     await clock.advance(step === 8 ? 8000 : 300);
   }
-  await Promise.all(reading);
+  // The watch of the restarted member may still be in its pause before it reconnects.
+  await clock.advanceUntil(Promise.all(reading));
   note('term', (await etcd.client.status()).raftTerm);
   await etcd.close();
   return seen.join('\n');
