@@ -1,6 +1,8 @@
 // The host of a member that sleeps: its alarm, what waking costs, and the limits of memory and disk.
 
 import assert from 'node:assert/strict';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 
 import { copyFlat } from '../lib/flat.mjs';
 import { scene } from '../lib/scene.mjs';
@@ -40,6 +42,10 @@ async function sleepers(stage) {
     ),
   );
   await workerd.kill();
+  // A `Sleeper` is only in memory, and on a busy machine its object seems idle for long.
+  const config = join(workerd.dir, 'local.capnp');
+  const kept = 'enableSql = true, preventEviction = true';
+  await writeFile(config, (await readFile(config, 'utf8')).replace('enableSql = true', kept));
   await copyFlat(new URL('sleeper.js', import.meta.url), workerd.dir);
   await copyFlat(INSTANCES, workerd.dir);
   const call = async (...args) => (await workerd.post('/', args)).json();
