@@ -86,7 +86,7 @@ async function play(stage, freeze) {
 
   const read = await firstRead((look) => tab.page.evaluate(look));
   const after = performance.now() - thawed;
-  const frozen = Math.max(...(await gaps(control, 2 * FROZEN_MS)));
+  const frozen = Math.max(...(await gaps(control, after + FROZEN_MS)));
   assert.ok(frozen > FROZEN_MS - 1000, `it was frozen for ${frozen} ms only`);
   console.log(`# frozen for ${Math.round(frozen)} ms`);
   assertBack(read, { acknowledged, after });

@@ -69,7 +69,7 @@ pub(crate) const IN_BROWSERS: &[Need] = &[Need::Chromium, Need::Node, Need::Etcd
 const MAIN_BROWSER_TESTS: &[&str] = &["first_steps", "logout", "main_job", "slow"];
 
 /// The files in `tests/browser` that the step `alone` runs, and `browser` only with `--long`.
-const ALONE_BROWSER_TESTS: &[&str] = &["opening", "quota"];
+const ALONE_BROWSER_TESTS: &[&str] = &["frozen", "opening", "quota"];
 
 /// All steps. Within a lane they run in this order.
 pub(crate) const STEPS: &[Step] = &[
