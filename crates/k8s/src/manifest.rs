@@ -30,10 +30,6 @@ const OF_DELETION: [&str; 3] =
 /// The labels that have the uid of a Job.
 const JOB_LABELS: [&str; 2] = ["controller-uid", "batch.kubernetes.io~1controller-uid"];
 
-/// The patch that frees a volume for the next claim of the same name. Without any `claimRef`, every
-/// pending claim could take it.
-const RESERVE: &str = r#"{"spec":{"claimRef":{"uid":null,"resourceVersion":null}}}"#;
-
 /// An object that can be applied.
 #[derive(Debug)]
 pub struct Manifest {
@@ -60,17 +56,10 @@ impl Object {
             ));
         }
         stale.extend(ADDED.map(Into::into));
-        let volume = self.text("/spec/volumeName").escape_debug().to_string();
-        if self.is("v1", "PersistentVolumeClaim") && !volume.is_empty() {
-            warnings.push(format!(
-                "it names its former volume. If that is Released, let only this claim have it: \
-                 kubectl patch pv {volume} -p '{RESERVE}'"
-            ));
-        }
+        stale.extend(self.would_be_granted().then(|| "/spec/request".into()));
+        warnings.extend(self.consequence());
         if self.is_terminating() {
             warnings.push("its deletion had begun, so an earlier revision may have more".into());
-        } else if self.has_finished() {
-            warnings.push("it has finished, and will run again".into());
         }
         if self.unknown_fields > 0 {
             let unknown = Self::unknown_fields_text(self.unknown_fields);
@@ -78,6 +67,9 @@ impl Object {
             remove_unknown(&mut self.json);
         }
         stale.iter().for_each(|pointer| drop(take(&mut self.json, pointer)));
+        if self.is("v1", "Pod") {
+            self.json.get_mut("spec").into_iter().for_each(remove_merged_labels);
+        }
         let metadata = self.json["metadata"].as_object_mut().expect("an object has metadata");
         if let Some(Value::Array(finalizers)) = metadata.get_mut("finalizers") {
             finalizers.retain(|name| !OF_DELETION.iter().any(|own| name == own));
@@ -87,7 +79,8 @@ impl Object {
     }
 
     /// Why the manifest of its namespace leaves it out, if it does. Secrets, ConfigMaps and claims
-    /// stay even if they have a controller, which would make them again with other contents.
+    /// stay even if they have a controller, which would make them again with other contents. So do
+    /// ServiceAccounts, without which their tokens are deleted.
     /// `selecting` has the names of the namespace's Services that have a selector.
     #[must_use]
     pub fn why_left_out(&self, selecting: &BTreeSet<String>) -> Option<&'static str> {
@@ -101,11 +94,16 @@ impl Object {
                 false
             }
             "ConfigMap" if is_core => name == "kube-root-ca.crt",
-            "Secret" | "PersistentVolumeClaim" if is_core => false,
+            "Secret" if is_core => false,
+            // The claim of an ephemeral volume would block the pod of the same name.
+            "PersistentVolumeClaim" if is_core => {
+                owners.any(|owner| owner["controller"] == true && owner["kind"] == "Pod")
+            }
             "ServiceAccount" if is_core && name == "default" => {
                 let has_settings = self.json.as_object().is_some_and(|fields| fields.len() > 3);
                 !has_settings && metadata["annotations"].is_null() && metadata["labels"].is_null()
             }
+            "ServiceAccount" if is_core => false,
             "Endpoints" if is_core => selecting.contains(name),
             "Lease" if self.is("coordination.k8s.io/v1", kind) => true,
             _ => owners.any(|owner| owner["controller"] == true),
@@ -113,15 +111,8 @@ impl Object {
         is_made_again.then_some("made again by controllers")
     }
 
-    fn is(&self, api_version: &str, kind: &str) -> bool {
+    pub(crate) fn is(&self, api_version: &str, kind: &str) -> bool {
         (self.text("/apiVersion"), self.text("/kind")) == (api_version, kind)
-    }
-
-    fn has_finished(&self) -> bool {
-        let is_end = |one: &Value| one["type"] == "Complete" || one["type"] == "Failed";
-        let mut conditions = self.items("/status/conditions").iter();
-        self.is("batch/v1", "Job") && conditions.any(|one| is_end(one) && one["status"] == "True")
-            || self.is("v1", "Pod") && ["Succeeded", "Failed"].contains(&self.text("/status/phase"))
     }
 
     /// Whether a client has set the field at this path of `FieldsV1`. The API server notes no
@@ -165,7 +156,7 @@ impl Object {
             ]
             .map(annotation)
             .into(),
-            ("v1", "Secret") if self.text("/type") == "kubernetes.io/service-account-token" => {
+            ("v1", "Secret") if self.is_account_token() => {
                 vec![annotation("kubernetes.io/service-account.uid"), "/data/token".into()]
             }
             ("apps/v1", "Deployment") => vec![annotation("deployment.kubernetes.io/revision")],
@@ -204,6 +195,18 @@ fn is_by_controller(managed_fields: &Value) -> bool {
 
 fn is_empty(value: &Value) -> bool {
     value.as_array().is_some_and(Vec::is_empty) || value.as_object().is_some_and(Map::is_empty)
+}
+
+/// Removes from the selectors of a pod what the API server has merged into them for
+/// `matchLabelKeys` and `mismatchLabelKeys`. It refuses a new pod that has both.
+fn remove_merged_labels(json: &mut Value) {
+    let lists = ["matchLabelKeys", "mismatchLabelKeys"].map(|name| json[name].as_array());
+    let keys: Vec<Value> = lists.into_iter().flatten().flatten().cloned().collect();
+    if let Some(Value::Array(all)) = json.pointer_mut("/labelSelector/matchExpressions") {
+        all.retain(|expression| !keys.contains(&expression["key"]));
+    }
+    each(json, "").for_each(remove_merged_labels);
+    json.as_object_mut().into_iter().flat_map(Map::values_mut).for_each(remove_merged_labels);
 }
 
 fn remove_unknown(json: &mut Value) {

@@ -8,7 +8,7 @@ use crate::protobuf::{Decoder, Fields};
 use crate::table::{self, Field, Presence, Shape, Type};
 use crate::{convert, floats};
 
-const PROTOBUF: &[u8] = b"k8s\0";
+pub(crate) const PROTOBUF: &[u8] = b"k8s\0";
 /// The beginning of an encrypted value, which `PROVIDER:VERSION:KEY:` follows.
 const ENCRYPTED: &[u8] = b"k8s:enc:";
 /// The tag with which CBOR describes itself.
@@ -93,7 +93,8 @@ impl Object {
     }
 
     /// The items of the list at a JSON pointer.
-    pub(crate) fn items(&self, pointer: &str) -> &[Value] {
+    #[must_use]
+    pub fn items(&self, pointer: &str) -> &[Value] {
         self.json.pointer(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
     }
 

@@ -5,8 +5,8 @@ use base64::engine::general_purpose::STANDARD;
 use prost::encoding::decode_varint;
 use serde_json::{Map, Value};
 
-use crate::floats;
 use crate::table::{self, Field, Presence, Shape, Type};
+use crate::{floats, time};
 
 /// The beginning of the name of a field that the table lacks. No real field has a space.
 pub(crate) const UNKNOWN: &str = "field ";
@@ -16,8 +16,6 @@ const VALUES_MAX: usize = 500_000;
 const DEPTH_MAX: usize = 40;
 /// The deepest nesting that is guessed in an unknown field.
 const GUESS_DEPTH: usize = 16;
-/// The seconds of Go's zero time, and of the year 10000.
-const SECONDS: std::ops::Range<i64> = -62_135_596_800..253_402_300_800;
 
 /// A field as it is encoded.
 #[derive(Clone, Copy)]
@@ -185,10 +183,9 @@ impl Decoder {
             Type::String => String::from_utf8_lossy(bytes).into(),
             Type::Bytes => STANDARD.encode(bytes).into(),
             Type::Time | Type::MicroTime if bytes.is_empty() => Value::Null,
-            Type::Time => format!("{}Z", date(fields()?.integer(1)?)?).into(),
+            Type::Time => time::format(fields()?.integer(1)?)?.into(),
             Type::MicroTime => {
-                let micros = fields()?.integer(2)? / 1000;
-                format!("{}.{micros:06}Z", date(fields()?.integer(1)?)?).into()
+                time::format_micro(fields()?.integer(1)?, fields()?.integer(2)?)?.into()
             }
             Type::Quantity if bytes.is_empty() => "0".into(),
             Type::Quantity => fields()?.text(1)?.into(),
@@ -249,19 +246,4 @@ impl Decoder {
         self.values += 1;
         (!self.is_exhausted()).then_some(())
     }
-}
-
-/// The date and the time of day in UTC, as in RFC 3339. The calendar repeats after 400 years; the
-/// arithmetic is Howard Hinnant's `civil_from_days`.
-fn date(seconds: i64) -> Option<String> {
-    SECONDS.contains(&seconds).then_some(())?;
-    let (days, time) = (seconds.div_euclid(86_400) + 719_468, seconds.rem_euclid(86_400));
-    let (era, of_era) = (days / 146_097, days % 146_097);
-    let year = (of_era - of_era / 1460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let from_march = of_era - (365 * year + year / 4 - year / 100);
-    let month = (5 * from_march + 2) / 153;
-    let day = from_march - (153 * month + 2) / 5 + 1;
-    let (year, month) = (era * 400 + year + i64::from(month >= 10), (month + 2) % 12 + 1);
-    let (hour, minute, second) = (time / 3600, time / 60 % 60, time % 60);
-    Some(format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}"))
 }

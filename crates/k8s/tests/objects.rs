@@ -155,6 +155,15 @@ fn a_namespace_leaves_out_what_comes_back_by_itself() {
     );
     assert!(!is_left_out("Secret", "a", true) && !is_left_out("Endpoints", "a", false));
     assert!(is_left_out("Endpoints", "selecting", false));
+    assert!(!is_left_out("ServiceAccount", "a", true));
+    let claim_of = |kind: &str| {
+        let metadata = json!({ "ownerReferences": [{ "controller": true, "kind": kind }] });
+        object(
+            &json!({ "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata }),
+        )
+    };
+    let reasons = ["Pod", "StatefulSet"].map(|kind| claim_of(kind).why_left_out(&[].into()));
+    assert_eq!(reasons.map(|why| why.is_some()), [true, false]);
 }
 
 #[test]
@@ -170,6 +179,55 @@ fn a_manifest_warns_of_what_may_surprise() {
         });
         assert!(object(&json).into_manifest().yaml().contains(warning), "{kind}");
     }
+}
+
+#[test]
+fn a_manifest_tells_what_the_lost_status_has_held_back() {
+    let manifest = |version: &str, kind: &str, part: &Value| {
+        let mut json = json!({"apiVersion": version, "kind": kind, "metadata": {}});
+        (json["spec"], json["status"]) = (part.clone(), part.clone());
+        json["type"] = "kubernetes.io/service-account-token".into();
+        object(&json).into_manifest().yaml()
+    };
+    for (version, kind, part, warning) in [
+        ("v1", "Secret", json!({}), "the former token is valid again"),
+        ("apps/v1", "Deployment", json!({"paused": true}), "rollout resume"),
+        ("apps/v1", "StatefulSet", json!({"updateRevision": "b"}), "from the new template"),
+        ("batch/v1", "Job", json!({"succeeded": 1}), "a part of it was done"),
+    ] {
+        assert!(manifest(version, kind, &part).contains(warning), "{kind}");
+    }
+    for (part, has_request) in [
+        (json!({"signerName": "a.b/c"}), true),
+        (json!({"signerName": "kubernetes.io/kube-apiserver-client-kubelet"}), false),
+        (json!({"conditions": [{"type": "Denied"}]}), false),
+    ] {
+        let mut part = part;
+        part["request"] = "a".into();
+        let yaml = manifest("certificates.k8s.io/v1", "CertificateSigningRequest", &part);
+        assert_eq!(yaml.contains("request: a"), has_request, "{yaml}");
+    }
+    let selector = json!({"matchExpressions": [{"key": "own"}, {"key": "merged"}]});
+    let terms = json!({"terms": [{"labelSelector": selector, "matchLabelKeys": ["merged"]}]});
+    let pod = manifest("v1", "Pod", &terms);
+    assert!(pod.contains("key: own") && !pod.contains("key: merged"), "{pod}");
+}
+
+#[test]
+fn a_pods_columns_are_kubectls() {
+    let cells = |status: Value| {
+        let spec = json!({"containers": [{}, {}], "initContainers": [{}]});
+        let mut pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {}});
+        (pod["spec"], pod["status"]) = (spec, status);
+        let columns = &k8s::columns(&Resource::named("pods"))[..3];
+        Vec::from_iter(columns.iter().map(|(_, cell)| cell(&object(&pod)))).join(" ")
+    };
+    let waiting = |why: &str| json!([{"restartCount": 57, "state": {"waiting": {"reason": why}}}]);
+    let init = |why| cells(json!({"initContainerStatuses": waiting(why)}));
+    assert_eq!(init("CrashLoopBackOff"), "0/2 Init:CrashLoopBackOff 57");
+    assert_eq!(init("PodInitializing"), "0/2 Init:0/1 57");
+    let both = json!([{"state": {"terminated": {"reason": "Completed"}}}, {"ready": true}]);
+    assert_eq!(cells(json!({"containerStatuses": both})), "1/2 NotReady 0");
 }
 
 fn any_json() -> impl Strategy<Value = Value> {
@@ -238,5 +296,39 @@ proptest! {
             });
             use_fully(object.to_string().as_bytes());
         }
+    }
+}
+
+#[test]
+fn an_object_is_encoded_as_by_go() {
+    let metadata = json!({"name": "a", "creationTimestamp": "2026-12-26T23:07:40Z"});
+    let map =
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"b": "c"}});
+    let empty: Vec<u8> = (2..=6).flat_map(|number| field(number, "")).collect();
+    let created = field(8, [8, 0xbc, 0x91, 0xc1, 0xd9, 0x06, 2 << 3, 0]);
+    let metadata = [field(1, "a"), empty, vec![7 << 3, 0], created].concat();
+    let message = [field(1, metadata), field(2, [field(1, "b"), field(2, "c")].concat())];
+    let value = [stored("v1", "ConfigMap", &message.concat()), field(3, ""), field(4, "")].concat();
+    assert_eq!(k8s::encode(&map), Ok(value));
+}
+
+#[test]
+fn an_encoded_object_reads_the_same_or_is_refused() {
+    let pod = |container: Value| {
+        let spec = json!({"containers": [container], "terminationGracePeriodSeconds": 0});
+        json!({"apiVersion": "v1", "kind": "Pod", "metadata": {}, "spec": spec, "status": {}})
+    };
+    let probe = json!({"tcpSocket": {"port": "http"}, "periodSeconds": -1});
+    let limits = json!({"limits": {"memory": "64Mi"}});
+    let whole = pod(json!({"name": "a", "livenessProbe": probe, "resources": limits, "tty": true}));
+    assert_eq!(Object::read(&k8s::encode(&whole).unwrap(), 0).unwrap().json, whole);
+    for (container, error) in [
+        (json!({"imag": "a"}), r#"unknown field "spec.containers[0].imag""#),
+        (json!({"args": [1]}), r#""spec.containers[0].args[0]" must be a string"#),
+        (json!({"resources": {"limits": {"cpu": "1MB"}}}), r#"limits.cpu" must be a quantity"#),
+        (json!("a"), r#""spec.containers[0]" must be a map"#),
+    ] {
+        let text = k8s::encode(&pod(container)).unwrap_err().to_string();
+        assert!(text.ends_with(error), "{text}");
     }
 }

@@ -15,11 +15,12 @@ use crate::Host;
 use crate::shell::Failure;
 
 const SERVICES: &str = "services/specs/";
-/// The most objects that a line of standard error names.
+/// The most objects of one kind that are named as left out, and the most earlier deletions.
 const NAMED: usize = 20;
 /// What workloads need, and what is therefore applied before them.
-const FIRST: [&str; 8] = [
+const FIRST: [&str; 9] = [
     SERVICES,
+    "networkpolicies/",
     "serviceaccounts/",
     "roles/",
     "rolebindings/",
@@ -86,6 +87,7 @@ pub(super) async fn print<H: Host>(
         if let Some(revision) = revision.filter(|_| is_namespace) {
             let selecting = output.print_contents(&mut registry, name, revision).await?;
             output.warn_of_earlier(&mut registry, name, revision, selecting).await?;
+            output.warn_of_compaction(&pair);
         }
     }
     output.report.finish()
@@ -114,19 +116,29 @@ async fn find<H: Host>(
         };
         (pair, revision) = (registry.get(key, at - 1).await?, at - 1);
     }
-    let mut marked = None;
-    while let Some(version) = pair {
-        let Some(object) = report.read(&version) else { return Ok(None) };
-        if !object.is_terminating() {
-            return Ok(Some(Found { object, pair: version, revision: Some(revision) }));
+    let Some(pair) = pair else { return Ok(None) };
+    let (pair, until) = before_deletion(registry, pair, revision + 1).await?;
+    Ok(report.read(&pair).map(|object| {
+        let revision = (!object.is_terminating()).then_some(until - 1);
+        Found { object, pair, revision }
+    }))
+}
+
+/// Goes back from a version that lasted until the revision `until`, to the last one that is not
+/// marked for deletion, or else to the oldest that is left. Also returns until when that lasted.
+async fn before_deletion<H: Host>(
+    registry: &mut Registry<'_, H>,
+    mut pair: KeyValue,
+    mut until: i64,
+) -> api::Result<(KeyValue, i64)> {
+    while Object::read(&pair.value, 0).is_ok_and(|object| object.is_terminating()) {
+        match registry.get(&pair.key, pair.mod_revision - 1).await {
+            Ok(Some(earlier)) => (until, pair) = (pair.mod_revision, earlier),
+            Ok(None) | Err(Error::Compacted) => break,
+            Err(error) => return Err(error),
         }
-        (marked, revision) = (Some((object, version.clone())), version.mod_revision - 1);
-        pair = match registry.get(&version.key, revision).await {
-            Err(Error::Compacted) => None,
-            earlier => earlier?,
-        };
     }
-    Ok(marked.map(|(object, pair)| Found { object, pair, revision: None }))
+    Ok((pair, until))
 }
 
 impl<H: Host> Output<'_, H> {
@@ -158,7 +170,7 @@ impl<H: Host> Output<'_, H> {
             registry.each(&format!("{prefix}{namespace}/"), revision, false, visit).await?;
         }
         for (why, names) in left_out {
-            let list = if why == "events" { names.len().to_string() } else { some_of(&names) };
+            let list = if why == "events" { names.len().to_string() } else { by_kind(&names) };
             self.report.say(&format!("Left out ({why}): {list}"));
         }
         Ok(selecting)
@@ -185,6 +197,8 @@ impl<H: Host> Output<'_, H> {
             let (now, last) =
                 (registry.get(key, revision).await?, registry.get(key, at - 1).await?);
             let Some(last) = last.filter(|_| now.is_none()) else { continue };
+            // A pod that is being deleted looks finished.
+            let (last, at) = before_deletion(registry, last, at).await?;
             let name = match Object::read(&last.value, 0) {
                 Ok(object) if object.why_left_out(&selecting).is_some() => continue,
                 Ok(object) => {
@@ -201,11 +215,25 @@ impl<H: Host> Output<'_, H> {
         }
         missing.sort();
         if !missing.is_empty() {
-            let names: Vec<_> = missing.into_iter().map(|(_, name)| name).collect();
-            self.report
-                .say(&format!("Warning: deleted earlier, and not included: {}", some_of(&names)));
+            let mut names: Vec<_> = missing.into_iter().map(|(_, name)| name).collect();
+            if names.len() > NAMED {
+                let more = names.drain(NAMED..).count();
+                names.push(format!("and {more} more, which `deleted -n {namespace}` lists"));
+            }
+            let names = names.join(", ");
+            self.report.say(&format!("Warning: deleted earlier, and not included: {names}"));
         }
         Ok(())
+    }
+
+    fn warn_of_compaction(&self, namespace: &KeyValue) {
+        let compacted = self.history.as_ref().map_or(0, |history| history.compact_revision);
+        if compacted > namespace.create_revision {
+            self.report.say(&format!(
+                "Warning: what was deleted from it up to revision {compacted} is unknown, because \
+                 the history is compacted. An older backup may have it"
+            ));
+        }
     }
 
     fn print(&mut self, object: Object, pair: &KeyValue) {
@@ -229,9 +257,22 @@ fn name_of(object: &Object) -> String {
     format!("{}/{}", object.text("/kind"), object.text("/metadata/name"))
 }
 
-fn some_of(names: &[String]) -> String {
-    match names.split_at_checked(NAMED).filter(|(_, more)| !more.is_empty()) {
-        Some((first, more)) => format!("{}, and {} more", first.join(", "), more.len()),
-        None => names.join(", "),
+/// Lists `KIND/NAME`s, but only counts a kind that has many, so that it hides no other.
+fn by_kind(names: &[String]) -> String {
+    let kind = |name: &str| name.split('/').next().unwrap_or_default().to_owned();
+    let list = |group: &[String]| match group.len() {
+        ..=NAMED => group.join(", "),
+        count => format!("{count} of the kind {}", kind(&group[0])),
+    };
+    Vec::from_iter(names.chunk_by(|a, b| kind(a) == kind(b)).map(list)).join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn many_pods_do_not_hide_another_kind() {
+        let pods = (0..21).map(|number| format!("Pod/{number}"));
+        let names = Vec::from_iter(pods.chain(["Thing/a".into()]));
+        assert_eq!(super::by_kind(&names), "21 of the kind Pod, Thing/a");
     }
 }

@@ -153,6 +153,19 @@ fn check(address: &str) {
         }
         ctl_at(address, &["compaction", "10", "--physical"], b"");
     }
+
+    // The kubelet ends a pod before it is deleted, and a compaction hides an earlier deletion.
+    let ended =
+        json!({ "metadata": { "deletionTimestamp": "t" }, "status": { "phase": "Failed" } });
+    put("pods/web/b", "Pod", json!({}));
+    put("pods/web/b", "Pod", ended);
+    ctl(&["del", "/registry/pods/web/b"]);
+    ctl(&["compaction", "16"]);
+    let words = ["kubectl", "recover", "ns", "web", "--endpoints", address];
+    let errors = Command::new(KVORUM).args(words).output().expect("run kvorum").stderr;
+    let errors = String::from_utf8_lossy(&errors);
+    assert!(errors.contains("not included: Pod/b (--rev 16)\n"), "{errors}");
+    assert!(errors.contains("deleted from it up to revision 16 is unknown"), "{errors}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
