@@ -1,6 +1,8 @@
 //! Reads the initial keys of a branch (a copy of a cluster's keys in this tab), from the cluster or
 //! from its archive.
 
+use std::collections::BTreeSet;
+
 use api::history::{ArchiveRangeRequest, GrantedLease};
 use api::kv::{KeyValue, RangeRequest};
 use api::lease::LeaseTimeToLiveRequest;
@@ -107,9 +109,8 @@ impl KeyCopy {
 
     /// The backup from which the branch's member starts.
     pub(super) async fn into_backup(self) -> Vec<u8> {
-        let mut ids: Vec<i64> = self.pairs.iter().map(|pair| pair.lease).collect();
-        ids.sort_unstable();
-        ids.dedup();
+        let mut ids = BTreeSet::new();
+        ids.extend(self.pairs.iter().map(|pair| pair.lease));
         let lease = |id| (id != 0).then_some(GrantedLease { id, ttl: DEFAULT_TTL });
         let mut leases: Vec<GrantedLease> = ids.into_iter().filter_map(lease).collect();
         for lease in leases.iter_mut().take(TTL_READS_MAX) {

@@ -36,8 +36,10 @@ impl Deletions {
 
     /// The last deletion of each key that contains a text in any case, the newest first.
     pub fn matching(&self, search: &str) -> Vec<(Bytes, i64)> {
-        let (search, mut seen) = (search.to_lowercase(), BTreeSet::new());
-        let contains = |key: &[u8]| String::from_utf8_lossy(key).to_lowercase().contains(&search);
+        // Letter by letter, because the lower case of a word's last sigma is another one.
+        let lower = |text: &str| -> String { text.chars().flat_map(char::to_lowercase).collect() };
+        let (search, mut seen) = (lower(search), BTreeSet::new());
+        let contains = |key: &[u8]| lower(&String::from_utf8_lossy(key)).contains(&search);
         let newest_first = self.all.iter().rev();
         newest_first.filter(|(key, _)| contains(key) && seen.insert(key)).cloned().collect()
     }

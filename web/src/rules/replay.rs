@@ -77,8 +77,11 @@ impl Recorder {
     /// The last election, from the first request for a vote to the first entry of the new leader.
     /// `None` if no votes were recorded.
     pub fn election(&self) -> Option<Replay> {
-        let mut events: Vec<_> = self.events.iter().cloned().collect();
-        events.sort_by(|(a, _), (b, _)| a.total_cmp(b));
+        // Events are recorded nearly in their order, so each is inserted near the end.
+        let mut events: Vec<(f64, Event)> = Vec::new();
+        for event in &self.events {
+            events.insert(events.partition_point(|(at, _)| *at <= event.0), event.clone());
+        }
         let elected = events.iter().rposition(|(_, event)| match event {
             Event::Changed(change) => {
                 change.1.role == Role::Leader && change.0.role != Role::Leader

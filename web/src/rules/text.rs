@@ -79,10 +79,12 @@ pub fn token(name: &str) -> String {
     name.bytes().map(escape).collect()
 }
 
-/// Changes the first letter of a text to upper case.
+/// Changes the first letter of an English text to upper case.
 pub fn sentence(text: &str) -> String {
     let mut chars = text.chars();
-    chars.next().map_or_else(String::new, |c| c.to_uppercase().chain(chars).collect())
+    chars
+        .next()
+        .map_or_else(String::new, |c| [c.to_ascii_uppercase()].into_iter().chain(chars).collect())
 }
 
 #[cfg(test)]

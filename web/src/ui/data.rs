@@ -126,7 +126,7 @@ pub(super) fn FileButton(
             node_ref=chooser
             type="file"
             hidden
-            aria-label=format!("File to {}", name.to_lowercase())
+            aria-label=format!("File to {}", name.to_ascii_lowercase())
             on:change=on_change
         />
         <ProgressButton progress name start=choose/>
