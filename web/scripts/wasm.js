@@ -4,6 +4,7 @@
 /** The path of each module in the site, without the endings of its two files. */
 const PATHS = {
   console: 'console/kvorum_console',
+  controlPlane: 'control-plane/kvorum_control_plane',
   convert: 'convert/kvorum_convert',
   member: 'kvorum_worker',
   sidecar: 'sidecar/kvorum_sidecar',

@@ -16,6 +16,7 @@ use web_sys::{Blob, MessagePort};
 use crate::control_plane::{self, DATABASE, MANIFEST};
 use crate::endpoints::Page;
 use crate::files::{self, Files};
+use crate::model::Model;
 use crate::session::Session;
 
 #[wasm_bindgen]
@@ -41,7 +42,7 @@ extern "C" {
 
     /// Resolves to the next line of input, or to `undefined` when the input has ended.
     #[wasm_bindgen(method)]
-    fn line(this: &Io) -> Promise;
+    pub(crate) fn line(this: &Io) -> Promise;
 
     /// Asks for a password. Resolves to the line of input, which is not shown.
     #[wasm_bindgen(method)]
@@ -49,7 +50,7 @@ extern "C" {
 
     /// Resolves when the user interrupts the command.
     #[wasm_bindgen(method)]
-    fn interrupted(this: &Io) -> Promise;
+    pub(crate) fn interrupted(this: &Io) -> Promise;
 
     /// Offers a file for download.
     #[wasm_bindgen(method)]
@@ -81,6 +82,9 @@ extern "C" {
     #[wasm_bindgen(method, getter)]
     fn backup(this: &Description) -> Option<String>;
 
+    #[wasm_bindgen(method, getter)]
+    fn model(this: &Description) -> Option<Model>;
+
     #[wasm_bindgen(js_name = setTimeout)]
     fn set_timeout(callback: &js_sys::Function, milliseconds: i32);
 
@@ -92,6 +96,11 @@ impl Io {
     /// The name of the backup that the page shows in place of its cluster.
     pub(crate) fn backup(&self) -> Option<String> {
         self.describe().backup()
+    }
+
+    /// The model of Kubernetes, while a lesson runs it.
+    pub(crate) fn model(&self) -> Option<Model> {
+        self.describe().model()
     }
 
     /// The page that shows the terminal.

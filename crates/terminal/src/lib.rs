@@ -15,6 +15,7 @@ mod files;
 mod grep;
 mod io;
 mod line;
+mod model;
 pub mod objects;
 mod options;
 mod saved;
@@ -91,6 +92,15 @@ async fn run_line(line: &str, io: Io) -> u8 {
     {
         io.complain("This line is a comment. If its # is a prompt, leave that out.\n");
         return 0;
+    }
+    // While the page shows a backup, kubectl reads that.
+    let model = io.model().filter(|_| io.backup().is_none());
+    let (command, end) = model::split_here_document(line).unzip();
+    if let Some(model) = model
+        && let Ok(parsed) = parse(command.unwrap_or(line))
+        && let Some(words) = model::words_for_model(&parsed)
+    {
+        return model::run(&model, words, end, &io).await;
     }
     let line = match parse(line) {
         Ok(line) => line,

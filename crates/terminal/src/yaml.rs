@@ -20,7 +20,8 @@ pub(crate) fn formatted(text: &str) -> Result<String, Error> {
     Ok(if parse(&formatted).is_ok_and(|after| after == before) { formatted } else { text.into() })
 }
 
-fn parse(text: &str) -> Result<Vec<Value>, Error> {
+/// The documents of a text.
+pub(crate) fn parse(text: &str) -> Result<Vec<Value>, Error> {
     let mut depths = text.bytes().scan(0_usize, |depth, byte| {
         *depth += usize::from(matches!(byte, b'[' | b'{'));
         *depth = depth.saturating_sub(usize::from(matches!(byte, b']' | b'}')));

@@ -22,6 +22,8 @@ pub(crate) struct LessonFacts {
     keys: RwSignal<LiteMap<Vec<u8>, KeyValue>>,
     /// How many requests of each kind were made from this page.
     request_counts: RwSignal<Facts>,
+    /// What the model of Kubernetes has told, while it runs.
+    of_model: RwSignal<Facts>,
     /// The number of watched keys that have not been read yet.
     unread_keys: RwSignal<usize>,
     watches: StoredValue<Vec<WatchId>>,
@@ -43,12 +45,16 @@ impl LessonFacts {
             let counts = serde_json::to_string(&request_counts.get_untracked()).ok();
             storage::set_session(STORAGE_KEY, counts.as_deref());
         }));
-        let (keys, unread_keys, watches, lesson) = <_>::default();
-        Self { keys, request_counts, unread_keys, watches, lesson }
+        let (keys, of_model, unread_keys, watches, lesson) = <_>::default();
+        Self { keys, request_counts, of_model, unread_keys, watches, lesson }
     }
 
     pub(crate) fn count(self, kind: &str) {
         self.request_counts.update(|counts| counts.count(kind));
+    }
+
+    pub(crate) fn set_of_model(self, json: &str) {
+        self.of_model.set(serde_json::from_str(json).unwrap_or_default());
     }
 
     /// Whether the facts about these keys are known.
@@ -58,6 +64,7 @@ impl LessonFacts {
 
     pub(crate) fn add_to(self, facts: &mut Facts) {
         facts.extend(&self.request_counts.read());
+        facts.extend(&self.of_model.read());
         self.keys.with(|keys| keys.values().for_each(|kv| live::add_key(facts, kv)));
     }
 

@@ -126,12 +126,11 @@ fn AllSections(live: Live, lessons: Lessons, is_in_browser: Memo<bool>) -> impl 
     provide_context(import);
     accept_drops(expect_context(), import);
     let progress = restore_from_manifest(page());
-    let has_lesson = Signal::derive(move || lessons.open.read().is_some());
     view! {
         <BackupBanner/>
         <div class="restoring"><ProgressLines progress/></div>
         <ClusterBar/>
-        <Shown section=Section::Cluster><Members live has_lesson/><FirstCommands/></Shown>
+        <Shown section=Section::Cluster><Members live lessons/><FirstCommands/></Shown>
         <Shown section=Section::Health><Console section=Section::Health/></Shown>
         <Shown section=Section::Keys><KeysOfClusterOrBackup/></Shown>
         <Shown section=Section::Space><Console section=Section::Space/></Shown>

@@ -13,7 +13,8 @@ use crate::rules::source::Source;
 const ETCDCTL_DEFAULT: &str = "127.0.0.1:2379";
 
 /// The beginnings of lines in lessons that name their own program.
-const PROGRAMS: [&str; 5] = ["etcdutl ", "export ", "grep ", "ls ", "sudo "];
+const PROGRAMS: [&str; 8] =
+    ["curl ", "etcdutl ", "export ", "grep ", "kubectl ", "kvorum ", "ls ", "sudo "];
 const COPIED_MS: u32 = 1500;
 
 /// Whether etcdctl in a shell can reach this page's cluster. etcdctl cannot select a cluster by

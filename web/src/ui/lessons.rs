@@ -94,8 +94,10 @@ fn LessonView(lessons: Lessons, lesson: Lesson) -> impl IntoView {
     );
     Effect::new(move |_| lessons.save(&progress.read()));
     // While the members start again, the facts would complete steps such as "crash two members".
+    let needs_model = lesson.needs_kubernetes;
+    let has_model = move || !needs_model || lessons.facts.read().get("API server") == "ready";
     let is_ready = Memo::new(move |was: Option<&bool>| {
-        !is_resumed || was == Some(&true) || lessons.is_settled.get()
+        !is_resumed || was == Some(&true) || lessons.is_settled.get() && has_model()
     });
     let title = lesson.title.clone();
     let intro = lesson.intro.iter().map(|text| view! { <p>{prose(text)}</p> }).collect_view();

@@ -6,8 +6,10 @@ use std::time::Duration;
 use leptos::prelude::*;
 
 use super::context::page;
+use super::course::Lessons;
 use super::diagram::{Diagram, Part};
 use super::first_steps::FirstSteps;
+use super::kubernetes::Kubernetes;
 use crate::browser::{time, visit};
 use crate::page::Page;
 use crate::rules::first_steps::{Step, Topic};
@@ -181,7 +183,7 @@ impl Live {
 }
 
 #[component]
-pub(super) fn LiveDiagram(live: Live, has_details: Memo<bool>) -> impl IntoView {
+pub(super) fn LiveDiagram(live: Live, lessons: Lessons, has_details: Memo<bool>) -> impl IntoView {
     let picked = RwSignal::new(None::<Part>);
     let is_replaying = Memo::new(move |_| live.replay.read().is_some());
     let page = page();
@@ -211,6 +213,7 @@ pub(super) fn LiveDiagram(live: Live, has_details: Memo<bool>) -> impl IntoView 
             <Show when=is_first>
                 <FirstSteps step/>
             </Show>
+            <Kubernetes lessons/>
             <Diagram scene=Memo::new(move |_| live.shown()).into() picked topic/>
             <div class="controls">
                 {controls}

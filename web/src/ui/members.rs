@@ -4,6 +4,7 @@ use leptos::prelude::*;
 
 use super::card::MemberCard;
 use super::context::{connection, page};
+use super::course::Lessons;
 use super::guest::Welcome;
 use super::invite::Invite;
 use super::live::{Live, LiveDiagram};
@@ -72,8 +73,9 @@ pub(super) fn ClusterBar() -> impl IntoView {
 }
 
 #[component]
-pub(super) fn Members(live: Live, has_lesson: Signal<bool>) -> impl IntoView {
+pub(super) fn Members(live: Live, lessons: Lessons) -> impl IntoView {
     let page = page();
+    let has_lesson = Signal::derive(move || lessons.open.read().is_some());
     let quorum = Memo::new(move |_| page.roster.quorum());
     // The counters and the legends are for who has asked for them, is in a lesson, or operates
     // servers.
@@ -107,7 +109,7 @@ pub(super) fn Members(live: Live, has_lesson: Signal<bool>) -> impl IntoView {
                 </p>
             </Show>
             <div class="drawing-and-cards">
-                <LiveDiagram live has_details/>
+                <LiveDiagram live lessons has_details/>
                 <div class="cards" class:detailed=has_details>
                     <For each=move || page.roster.names() key=String::clone let(name)>
                         <MemberCard name quorum/>

@@ -36,6 +36,7 @@ mod history;
 mod import;
 mod invite;
 mod keys;
+mod kubernetes;
 mod learn;
 mod leases;
 mod legend;

@@ -21,6 +21,7 @@ mod harness;
 mod json;
 mod logs;
 mod members;
+mod objects;
 mod protobuf;
 
 use harness::{PARSER_SECONDS, fuzz};
@@ -94,4 +95,9 @@ fn archive() {
 #[test]
 fn gateway() {
     fuzz("gateway", PARSER_SECONDS, json::seeds(), json::run);
+}
+
+#[test]
+fn k8s() {
+    fuzz("k8s", PARSER_SECONDS, objects::seeds(), objects::run);
 }

@@ -15,14 +15,16 @@ const LOAD_MAX: usize = 1_200_000;
 /// Path prefixes of the files that a first visit does not load. They serve lessons, the terminal,
 /// the console, the Lab, embedding, the manual, backups, old data formats, archives, or a page
 /// without a hub.
-const ON_DEMAND: [&str; 17] = [
+const ON_DEMAND: [&str; 19] = [
     "docs/",
     "lessons/",
     "assets/console.",
     "assets/embed.js",
+    "assets/kubernetes",
     "assets/lab.css",
     "assets/manifest.js",
     "assets/manual.",
+    "assets/paste.js",
     "assets/reader.js",
     "assets/terminal",
     "assets/viewer.js",

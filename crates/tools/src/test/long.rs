@@ -20,7 +20,7 @@ use crate::{next_build, root, run, vopr};
 
 /// The file of the long test `clients`, which builds and installs its clients itself.
 const CLIENTS_TEST: &str = "tests/clients/clients.test.mjs";
-const KUBECTL_TEST: &str = "tests/kubectl/kubectl.test.mjs";
+const KUBECTL_TESTS: [&str; 2] = ["tests/kubectl/kubectl.test.mjs", "tests/kubectl/model.test.mjs"];
 
 /// Runs rounds for this many minutes, records them, and prints the totals.
 pub(crate) fn run(name: &str, minutes: u64) -> Result<ExitCode> {
@@ -184,7 +184,7 @@ fn round(
         }
         RoundKind::Kubectl => match kubernetes::release() {
             Ok(env) => {
-                let mut node = node_tests(prepared, &[root::path(KUBECTL_TEST)]);
+                let mut node = node_tests(prepared, &KUBECTL_TESTS.map(root::path));
                 let (counts, result) = logged(&log, node.envs(env), Counts::of_node);
                 (counts.passed, result)
             }

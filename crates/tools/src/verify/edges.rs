@@ -29,6 +29,8 @@ const EDGES: &[(&str, &[&str])] = &[
     ("progress", &[]),
     ("paging", &["api"]),
     ("k8s", &[]),
+    ("control-plane", &["api", "client", "go-duration", "k8s"]),
+    ("control-plane-js", &["api", "control-plane"]),
     ("usage", &["api", "backup", "k8s", "paging", "progress"]),
     ("port", &["api", "backup"]),
     ("console", &["api", "backup", "paging", "port", "progress", "usage", "web"]),
@@ -91,12 +93,13 @@ const EDGES: &[(&str, &[&str])] = &[
 
 /// Additional dependencies that are allowed for tests.
 const TEST_EDGES: &[(&str, &[&str])] = &[
+    ("control-plane", &["sim", "storage"]),
     ("gateway", &["api"]),
     ("storage", &["api"]),
     ("node", &["sim", "storage"]),
     ("sidecar", &["node", "storage"]),
     ("kvorum", &["sim"]),
-    ("sim", &["archive", "backup", "etcd-log", "gateway"]),
+    ("sim", &["archive", "backup", "etcd-log", "gateway", "k8s"]),
     ("worker", &["mvcc", "sim", "wal"]),
 ];
 

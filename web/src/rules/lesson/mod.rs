@@ -31,6 +31,8 @@ pub struct Lesson {
     pub title: String,
     /// The cluster that the lesson uses.
     pub stage: Stage,
+    /// Whether the model of Kubernetes runs on that cluster.
+    pub needs_kubernetes: bool,
     /// What the learner will see, for the list of lessons.
     pub about: String,
     /// About how many minutes the lesson takes.
@@ -81,9 +83,12 @@ impl Lesson {
             let until = step.until.iter().map(|condition| condition.fact.as_str());
             until.chain(step.keep.iter().map(|(_, fact)| fact.as_str()))
         });
-        let mut keys: Vec<String> = names.filter_map(facts::key_of).map(String::from).collect();
-        keys.sort_unstable();
-        keys.dedup();
+        let mut keys: Vec<String> = Vec::new();
+        for key in names.filter_map(facts::key_of) {
+            if !keys.iter().any(|known| known == key) {
+                keys.push(key.into());
+            }
+        }
         keys
     }
 }

@@ -59,11 +59,13 @@ impl Lesson {
             match (name, value) {
                 ("stage", "live") => self.stage = Stage::Live,
                 ("stage", "lab") => self.stage = Stage::Lab,
+                ("stage", "kubernetes") => self.needs_kubernetes = true,
                 ("about", _) => self.about = value.into(),
                 ("minutes", _) => self.minutes = Some(value.parse().or(Err("write `minutes: 3`"))?),
                 _ => {
                     return Err(
-                        "a lesson has `stage: live` or `stage: lab`, about and minutes".into()
+                        "a lesson has `stage: live`, `lab` or `kubernetes`, about and minutes"
+                            .into(),
                     );
                 }
             }

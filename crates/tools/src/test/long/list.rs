@@ -50,7 +50,7 @@ impl LongTest {
             | RoundKind::EtcdVersions
             | RoundKind::Robustness
             | RoundKind::Soak(_) => &[Need::Etcd],
-            RoundKind::Kubectl => &[Need::Node, Need::Etcd, Need::Site],
+            RoundKind::Kubectl => &[Need::Chromium, Need::Node, Need::Etcd, Need::Site],
             RoundKind::Clients => &[Need::Node, Need::Etcd, Need::Site, Need::Package],
             _ => &[],
         }
@@ -322,7 +322,7 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         name: "kubectl",
         about: "objects of all kinds are read from a backup, and applied to the real Kubernetes",
         unit: "tests",
-        covers: &["crates/ctl", "crates/k8s", "tests/kubectl"],
+        covers: &["crates/control-plane", "crates/ctl", "crates/k8s", "tests/kubectl"],
         round: RoundKind::Kubectl,
     },
     fuzz("fuzz-frame", "fuzzing: frames of peers and clients, and their contents", FRAMES),
@@ -337,6 +337,7 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
     fuzz("fuzz-etcd_log", "fuzzing: the files of etcd's log", &["crates/etcd-log", FUZZER]),
     fuzz("fuzz-archive", "fuzzing: names and objects of an archive", &["crates/archive", FUZZER]),
     fuzz("fuzz-gateway", "fuzzing: requests in JSON", &["crates/gateway", FUZZER]),
+    fuzz("fuzz-k8s", "fuzzing: the objects of Kubernetes", &["crates/k8s", FUZZER]),
     LongTest {
         round: RoundKind::FuzzProgram(60),
         ..fuzz("fuzz-certificate", "fuzzing: chains of certificates", CERTIFICATES)
