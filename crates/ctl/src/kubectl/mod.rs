@@ -77,6 +77,12 @@ pub(crate) async fn run<H: Host>(shell: Shell<'_, H>, verb: Verb) -> Result<(), 
     let mut registry =
         Registry::open(origin, input.text("etcd-prefix"), input.number("rev")).await?;
     let scope = Scope::parse(&mut registry, &input, verb).await?;
+    if registry.root == "/kubernetes.io/" && verb != Verb::Get {
+        listing.report.say(
+            "Warning: OpenShift's own objects, such as Routes, are not included: they are below \
+             --etcd-prefix /openshift.io",
+        );
+    }
     match verb {
         Verb::Get => get(registry, &scope, listing).await,
         Verb::Deleted | Verb::Changed => {

@@ -32,12 +32,17 @@ const FIRST: [&str; 9] = [
 /// A new quota refuses all that it covers until its controller has counted.
 const LAST: &str = "resourcequotas/";
 
+/// The patch that keeps a volume when its claim is deleted.
+const RETAIN: &str = r#"{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}"#;
+
 /// An object before its deletion began.
 struct Found {
     object: Object,
     pair: KeyValue,
     /// The newest revision at which it was so; `None` if that is compacted.
     revision: Option<i64>,
+    /// Whether its deletion has begun, and has not ended.
+    is_pending: bool,
 }
 
 struct Output<'h, H> {
@@ -62,32 +67,12 @@ pub(super) async fn print<H: Host>(
     };
     let mut output = Output { report, history, documents: 0 };
     for target in &scope.targets {
-        let Some(Found { object, pair, revision }) =
-            find(&mut registry, scope, target, &mut output.report).await?
-        else {
+        let Some(found) = find(&mut registry, scope, target, &mut output.report).await? else {
             continue;
         };
-        let name = target.name.as_deref().unwrap_or_default();
-        let (full_name, is_namespace) =
-            (target.resource.object_name(name), target.resource.path == "namespaces");
-        match revision {
-            Some(revision) => {
-                output.report.say(&format!("{full_name}, as it was at revision {revision}"));
-            }
-            None if is_namespace => {
-                output.report.fail(&format!(
-                    "the deletion of {full_name} began before the last compaction. Take an older \
-                     backup; `deleted -n {name}` lists what this one still has"
-                ));
-                continue;
-            }
-            None => output.report.say(&format!("{full_name}, as it was during its deletion")),
-        }
-        output.print(object, &pair);
-        if let Some(revision) = revision.filter(|_| is_namespace) {
-            let selecting = output.print_contents(&mut registry, name, revision).await?;
-            output.warn_of_earlier(&mut registry, name, revision, selecting).await?;
-            output.warn_of_compaction(&pair);
+        if let Err(error) = output.recover(&mut registry, target, found).await {
+            output.report.say("Warning: the output is incomplete. Save a backup, and use --file");
+            return Err(error.into());
         }
     }
     output.report.finish()
@@ -102,6 +87,9 @@ async fn find<H: Host>(
 ) -> api::Result<Option<Found>> {
     let (keys, mut revision) = (scope.keys(&registry.root, target), registry.revision);
     let mut pair = registry.find(&keys).await?;
+    let is_marked =
+        |pair: &KeyValue| Object::read(&pair.value, 0).is_ok_and(|o| o.is_terminating());
+    let is_pending = pair.as_ref().is_some_and(is_marked);
     if pair.is_none() {
         let history = registry.history().await?;
         let Some((key, at)) =
@@ -120,7 +108,7 @@ async fn find<H: Host>(
     let (pair, until) = before_deletion(registry, pair, revision + 1).await?;
     Ok(report.read(&pair).map(|object| {
         let revision = (!object.is_terminating()).then_some(until - 1);
-        Found { object, pair, revision }
+        Found { object, pair, revision, is_pending }
     }))
 }
 
@@ -142,6 +130,44 @@ async fn before_deletion<H: Host>(
 }
 
 impl<H: Host> Output<'_, H> {
+    async fn recover(
+        &mut self,
+        registry: &mut Registry<'_, H>,
+        target: &Target,
+        Found { object, pair, revision, is_pending }: Found,
+    ) -> api::Result<()> {
+        let name = target.name.as_deref().unwrap_or_default();
+        let full_name = target.resource.object_name(name);
+        self.report.say(&match revision {
+            Some(revision) => format!("{full_name}, as it was at revision {revision}"),
+            None => format!("{full_name}, as it was during its deletion"),
+        });
+        if is_pending {
+            self.report.say(&format!("Warning: {full_name} {}", pending_text(&object)));
+        }
+        self.print(object, &pair);
+        if target.resource.path != "namespaces" {
+            return Ok(());
+        }
+        let compacted = self.history.as_ref().map(|history| history.compact_revision);
+        let at = revision.or(compacted).unwrap_or(registry.revision).max(pair.mod_revision);
+        let selecting = self.print_contents(registry, name, at).await?;
+        self.warn_of_earlier(registry, name, at, selecting).await?;
+        if revision.is_none() {
+            self.report.fail(&format!(
+                "the deletion of {full_name} began before the last compaction, so this is only \
+                 what was left at revision {at}. An older backup has the rest"
+            ));
+        } else if compacted > Some(pair.create_revision) {
+            self.report.say(&format!(
+                "Warning: what was deleted from it up to revision {} is unknown, because the \
+                 history is compacted. An older backup may have it",
+                compacted.unwrap_or_default()
+            ));
+        }
+        Ok(())
+    }
+
     /// Prints the objects in a namespace. Returns the names of its Services with a selector.
     async fn print_contents(
         &mut self,
@@ -157,7 +183,11 @@ impl<H: Host> Output<'_, H> {
         let (mut left_out, mut selecting) = (BTreeMap::<_, Vec<_>>::new(), BTreeSet::new());
         for prefix in prefixes {
             let visit = |pair: &KeyValue| {
-                let Some(object) = self.report.read(pair) else { return };
+                let Some(object) = self.report.read(pair) else {
+                    let place = Place::below(&prefix[..start], &pair.key);
+                    let name = place.map(|place| format!("{}/{}", place.kind(), place.name));
+                    return left_out.entry("cannot be read").or_default().extend(name);
+                };
                 if &prefix[start..] == SERVICES && object.json["spec"]["selector"].is_object() {
                     selecting.insert(object.text("/metadata/name").into());
                 }
@@ -226,16 +256,6 @@ impl<H: Host> Output<'_, H> {
         Ok(())
     }
 
-    fn warn_of_compaction(&self, namespace: &KeyValue) {
-        let compacted = self.history.as_ref().map_or(0, |history| history.compact_revision);
-        if compacted > namespace.create_revision {
-            self.report.say(&format!(
-                "Warning: what was deleted from it up to revision {compacted} is unknown, because \
-                 the history is compacted. An older backup may have it"
-            ));
-        }
-    }
-
     fn print(&mut self, object: Object, pair: &KeyValue) {
         let name = name_of(&object);
         let earlier =
@@ -250,6 +270,17 @@ impl<H: Host> Output<'_, H> {
         let separator = if self.documents > 0 { "---\n" } else { "" };
         self.documents += 1;
         self.report.host.print(format!("{separator}{}", manifest.yaml()).as_bytes());
+    }
+}
+
+fn pending_text(object: &Object) -> String {
+    let text = "is still being deleted, and applying this does not stop that. Save it, and apply \
+        it once the object is gone";
+    match object.text("/spec/volumeName") {
+        "" => text.into(),
+        volume => format!(
+            "{text}. Its data may go with it, so first: kubectl patch pv {volume} -p '{RETAIN}'"
+        ),
     }
 }
 

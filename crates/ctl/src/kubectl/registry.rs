@@ -82,6 +82,9 @@ impl<'c, H: Host> Registry<'c, H> {
                 registry.root
             )));
         }
+        if registry.root == "/" && registry.has_objects("registry/namespaces").await? {
+            return Err(Failure::error("the objects are below /registry: leave out --etcd-prefix"));
+        }
         Ok(registry)
     }
 
@@ -92,6 +95,13 @@ impl<'c, H: Host> Registry<'c, H> {
     ) -> api::Result<Option<KeyValue>> {
         let range = RangeRequest { key: key.clone(), revision, ..<_>::default() };
         Ok(self.origin.range(range).await?.kvs.pop())
+    }
+
+    /// Whether any key belongs to the resource with this path.
+    pub(super) async fn has_objects(&mut self, path: &str) -> api::Result<bool> {
+        let prefix = format!("{}{path}/", self.root);
+        let first = first_key(prefix.clone().into(), &prefix, self.revision);
+        Ok(!self.origin.range(first).await?.kvs.is_empty())
     }
 
     /// The first of these keys that exists.

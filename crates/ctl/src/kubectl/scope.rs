@@ -11,8 +11,8 @@ use crate::grammar::Input;
 use crate::shell::{Failure, text};
 
 /// The resources of `get all`.
-const ALL: &str =
-    "pods,rc,services,daemonsets,deployments,replicasets,statefulsets,hpa,cronjobs,jobs";
+const ALL: &str = "pods,rc,services,ds.apps,deploy.apps,rs.apps,sts.apps,hpa.autoscaling,\
+    cronjobs.batch,jobs.batch";
 /// What is left out if no type is named: it changes all the time, or is the API server's own.
 const NOISE: [&str; 5] = ["events", "leases", "masterleases", "peerserverleases", "ranges"];
 const DEFINITIONS: &str = "apiextensions.k8s.io/customresourcedefinitions/";
@@ -76,6 +76,7 @@ impl Scope {
         for (word, name) in wanted {
             let unknown = || Failure::error(format!("there is no resource type {word:?}"));
             let resource = resource(&known, word).ok_or_else(unknown)?.clone();
+            refuse_if_ambiguous(registry, verb, word, &resource).await?;
             targets.push(Target { resource, name: name.map(Into::into) });
         }
         Ok(Self { targets, namespace })
@@ -134,6 +135,29 @@ impl Scope {
 
 fn resource<'a>(known: &'a [Resource], word: &str) -> Option<&'a Resource> {
     known.iter().find(|resource| resource.has_name(word))
+}
+
+/// A built-in type without objects may be one that this release of Kubernetes lacks. Its kubectl
+/// would then take the word for a custom type, such as Kueue's `workloads`.
+async fn refuse_if_ambiguous<H: Host>(
+    registry: &mut Registry<'_, H>,
+    verb: Verb,
+    word: &str,
+    taken: &Resource,
+) -> Result<(), Failure> {
+    let is_built_in = !taken.group.is_empty() && !taken.path.contains('.');
+    if !is_built_in || word.contains('.') || registry.has_objects(&taken.path).await? {
+        return Ok(());
+    }
+    let mut others = custom_resources(registry).await?;
+    if verb != Verb::Get {
+        others.extend(deleted_resources(registry).await?);
+    }
+    others.retain(|other| other.path.contains('.'));
+    resource(&others, word).map_or(Ok(()), |other| {
+        let (custom, own) = (other.full_name(), taken.full_name());
+        Err(Failure::error(format!("{word:?} has two meanings: write {custom}, or {own}")))
+    })
 }
 
 /// Reads `TYPE[,TYPE…] [NAME…]` or `TYPE/NAME…`.

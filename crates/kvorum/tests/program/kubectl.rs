@@ -102,9 +102,12 @@ const AFTER_COMPACTION: &[(&str, i32, &str, &str)] = &[
     (
         "recover ns shop",
         1,
-        "",
-        "Error: the deletion of namespace/shop began before the last compaction. Take an older \
-         backup; `deleted -n shop` lists what this one still has\n",
+        "# Warning: its deletion had begun, so an earlier revision may have more.\n\
+         apiVersion: v1\nkind: Namespace\nmetadata:\n  name: shop\n",
+        "namespace/shop, as it was during its deletion\n\
+         Warning: Namespace/shop: its deletion had begun, so an earlier revision may have more\n\
+         Error: the deletion of namespace/shop began before the last compaction, so this is only \
+         what was left at revision 10. An older backup has the rest\n",
     ),
     ("get pods --rev 9", 1, "", "Error: etcdserver: mvcc: required revision has been compacted\n"),
 ];
@@ -161,11 +164,31 @@ fn check(address: &str) {
     put("pods/web/b", "Pod", ended);
     ctl(&["del", "/registry/pods/web/b"]);
     ctl(&["compaction", "16"]);
-    let words = ["kubectl", "recover", "ns", "web", "--endpoints", address];
-    let errors = Command::new(KVORUM).args(words).output().expect("run kvorum").stderr;
-    let errors = String::from_utf8_lossy(&errors);
-    assert!(errors.contains("not included: Pod/b (--rev 16)\n"), "{errors}");
-    assert!(errors.contains("deleted from it up to revision 16 is unknown"), "{errors}");
+    let says = |line: &str, parts: &[&str]| {
+        let mut command = Command::new(KVORUM);
+        command.args(["kubectl", "--endpoints", address]).args(line.split(' '));
+        let run = command.output().expect("run kvorum");
+        let all = String::from_utf8_lossy(&[run.stdout, run.stderr].concat()).into_owned();
+        assert!(parts.iter().all(|part| all.contains(part)), "{line}: {all}");
+    };
+    says("recover ns web", &["not included: Pod/b (--rev 16)\n", "up to revision 16 is unknown"]);
+    says("get pods --etcd-prefix /", &["the objects are below /registry"]);
+
+    // A namespace and a claim are stuck in their deletion, and its beginning is compacted.
+    let marked = json!({ "metadata": { "deletionTimestamp": "t" }, "spec": { "volumeName": "v" } });
+    put("persistentvolumeclaims/web/c", "PersistentVolumeClaim", marked);
+    put("namespaces/web", "Namespace", json!({ "metadata": { "deletionTimestamp": "t" } }));
+    ctl(&["put", "/registry/secrets/web/t", "k8s:enc:aescbc:v1:k:x"]);
+    ctl(&["compaction", "21"]);
+    says("recover pvc c -n web", &["is still being deleted", "Reclaim"]);
+    says("recover ns web", &["kind: Pod", "only what was left", "(cannot be read): secrets/t"]);
+
+    let workloads = json!({ "spec": { "scope": "Cluster", "names": { "kind": "Workload" } } });
+    put("apiextensions.k8s.io/customresourcedefinitions/workloads.x.io", "Definition", workloads);
+    says("get all -A -o name", &["pod/a\n"]);
+    says("get workloads", &["write workloads.x.io, or workloads.scheduling.k8s.io"]);
+    ctl(&["put", "/kubernetes.io/a/b", "c"]);
+    says("deleted --etcd-prefix /kubernetes.io", &["below --etcd-prefix /openshift.io"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
