@@ -22,7 +22,7 @@ const started = init({ module_or_path: new URL('../../worker/package/generated/s
     },
   }));
 
-// Waits until the page is gone that holds this lock. Firefox and Safari do not say that a port is
+// Waits until the page or the Worker is gone for which this lock is held. Firefox and Safari do not say that a port is
 // closed at its other end.
 async function freed(lock) {
   for (let look = 0; look < LOOKS; look += 1) {

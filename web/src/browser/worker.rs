@@ -1,5 +1,7 @@
 //! A dedicated Worker that runs one member, and the messages to and from it.
 
+use std::cell::Cell;
+
 use api::identity::ClusterId;
 use api::report::{MemberReport, MessageKind};
 use js_sys::{Array, Uint8Array};
@@ -7,6 +9,7 @@ use wasm_bindgen::prelude::*;
 use web_sys::{ErrorEvent, MessageChannel, MessageEvent, MessagePort, WorkerOptions, WorkerType};
 
 use super::js;
+use super::shared::PortLock;
 use crate::rules::lifecycle::Storage;
 use crate::rules::scene::FaultKind;
 
@@ -81,6 +84,8 @@ pub(crate) enum FromWorker {
 /// A Worker. It is terminated when this is dropped.
 pub(crate) struct Worker {
     inner: web_sys::Worker,
+    /// Keeps its connection to the relay in this browser, if it has one.
+    relay_lock: Cell<Option<PortLock>>,
     _on_message: Closure<dyn FnMut(MessageEvent)>,
     _on_error: Closure<dyn FnMut(ErrorEvent)>,
 }
@@ -110,7 +115,12 @@ impl Worker {
         });
         inner.set_onmessage(Some(on_message.as_ref().unchecked_ref()));
         inner.set_onerror(Some(on_error.as_ref().unchecked_ref()));
-        Ok(Self { inner, _on_message: on_message, _on_error: on_error })
+        Ok(Self {
+            inner,
+            relay_lock: Cell::new(None),
+            _on_message: on_message,
+            _on_error: on_error,
+        })
     }
 
     pub(crate) fn send(&self, message: &ToWorker) {
@@ -128,8 +138,9 @@ impl Worker {
     }
 
     /// Gives the Worker a port to the relay, instead of the relay's address.
-    pub(crate) fn give_relay(&self, port: &MessagePort) {
-        self.send_port("relay", "", port);
+    pub(crate) fn give_relay(&self, (port, lock): (MessagePort, PortLock)) {
+        self.send_port("relay", "", &port);
+        self.relay_lock.set(Some(lock));
     }
 
     fn send_port(&self, kind: &str, name: &str, port: &MessagePort) {

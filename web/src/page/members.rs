@@ -263,7 +263,7 @@ impl Page {
                 return;
             };
             if let Some(port) = port {
-                worker.give_relay(&port);
+                worker.give_relay(port);
             }
             for (other, host) in hosts.iter().filter(|(other, _)| *other != name) {
                 if let Some(peer) = host.worker.as_ref().filter(|_| host.is_started) {
