@@ -119,6 +119,8 @@ pub(crate) struct Page {
     pub(crate) archive_folder: archive::ArchiveFolder,
     /// The id of the in-memory cluster that was lost when this tab was last reloaded.
     lost_cluster: StoredValue<Option<ClusterId>>,
+    /// Since when requests go to a member that knows no leader.
+    leaderless_since: StoredValue<Option<f64>>,
     channel: StoredValue<Option<Channel>, LocalStorage>,
 }
 
@@ -157,6 +159,7 @@ impl Page {
             lesson_facts: lesson_facts::LessonFacts::new(),
             archive_folder: archive::ArchiveFolder::new(address, hosting, alarms, channel),
             lost_cluster: StoredValue::default(),
+            leaderless_since: StoredValue::default(),
             channel,
         };
         connection.set_carrier(page);

@@ -1,5 +1,7 @@
 //! Carries the page's requests to a member: one of its own, or any behind the hub.
 
+use std::time::Duration;
+
 use api::Error;
 use api::frame::Frame;
 use api::report::Role;
@@ -10,12 +12,16 @@ use litemap::LiteMap;
 
 use super::connection::Carrier;
 use super::{Link, Page};
+use crate::browser::time;
 use crate::browser::worker::ToWorker;
 use crate::rules::lifecycle::Lifecycle;
 use crate::rules::notice::Notice;
 use crate::rules::route::{self, Route};
 use crate::rules::source::Source;
 use crate::rules::{alarm, request_kind};
+
+/// How long pending calls keep the route to a member that knows no leader.
+const STALL: Duration = Duration::from_secs(3);
 
 impl Page {
     /// Switches to the best route for requests.
@@ -41,7 +47,8 @@ impl Page {
                     let serves = lifecycles.get(&report.name).is_some_and(Lifecycle::is_serving);
                     serves && !self.experiments.is_frozen(&report.name)
                 });
-                let (route, is_busy) = (connection.route(), connection.has_pending_calls());
+                let route = connection.route();
+                let is_busy = !self.has_stalled(route.as_ref()) && connection.has_pending_calls();
                 route::choose(route.as_ref(), is_busy, running, hub_up)
             })
         });
@@ -49,6 +56,24 @@ impl Page {
         let is_awaited = link == Link::Opening || is_starting && link != Link::Down;
         connection.set_opening(chosen.is_none() && is_awaited || self.is_forming_here());
         connection.set_route(chosen);
+    }
+
+    /// Whether the route has led to a member without a leader for some time. Calls that overlap, as
+    /// those of the model of Kubernetes, would otherwise keep that route for ever.
+    fn has_stalled(self, route: Option<&Route>) -> bool {
+        let reports = self.hosting.reports.read_untracked();
+        let has_no_leader = |name| reports.get(name).is_some_and(|report| report.leader.is_none());
+        if !matches!(route, Some(Route::Local(name)) if has_no_leader(name)) {
+            self.leaderless_since.set_value(None);
+            return false;
+        }
+        let (now, since) = (time::now_ms(), self.leaderless_since.get_value());
+        if since.is_none() {
+            self.leaderless_since.set_value(Some(now));
+            // The margin is for timers that fire early.
+            self.connection.after(STALL + STALL / 10, move || self.reroute());
+        }
+        since.is_some_and(|since| now - since >= STALL.as_secs_f64() * 1000.0)
     }
 
     /// Whether a majority of the initial members runs in this page, and is forming the cluster.
