@@ -2,6 +2,8 @@
 
 import assert from 'node:assert/strict';
 
+import { need } from '../lib/env.mjs';
+import { FileServer } from '../lib/files.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { press } from './lib/page.mjs';
@@ -16,10 +18,12 @@ async function operate({ page }, member, name) {
   await page.locator('.live').getByRole('button', { name, exact: true }).click();
 }
 
-async function openLesson(stage, name, fill) {
-  const hub = await stage.hub();
+async function openLesson(stage, name, { isStatic = false } = {}) {
+  const hub = isStatic
+    ? stage.ends(await FileServer.start(need('KVORUM_SITE')))
+    : await stage.hub();
   const browser = await stage.browser(hub);
-  const tab = await browser.open(fill ? '/' : `/?lesson=${name}`);
+  const tab = await browser.open(name ? `/?lesson=${name}` : '/');
   await browser.saves(stage.dir);
   await tab.leader();
   const run = await openTerminal(tab);
@@ -100,9 +104,11 @@ scene(
 );
 
 scene(
-  "the exam's restore brings a Deployment back",
+  "the exam's restore brings a Deployment back, also without a hub and after a crash",
   async (stage) => {
-    const lesson = await openLesson(stage, 'kubernetes-restore');
+    const lesson = await openLesson(stage, 'kubernetes-restore', { isStatic: true });
+    for (const button of ['Crash', 'Restart']) await operate(lesson.tab, '1', button);
+    await lesson.tab.leader();
     for (const step of ['Have something', 'Save a backup', 'Lose it', 'Restore the file']) {
       await lesson.at(step);
       await lesson.tryAll();
@@ -131,6 +137,8 @@ scene(
     await at('Ask for one');
     assert.match(await tryAll(), /"late" not found\n[^]*\nearly [^]*\nearly /);
     await at('Do it right');
+    await press(lesson.tab, 'Save the manifest');
+    await lesson.tab.says('.lessons [role=alert]', /has run on \/var\/lib\/etcd-plain already/);
     await tryAll();
     await startFrom('/var/lib/etcd-bumped');
     await at('List them again');
@@ -139,6 +147,18 @@ scene(
   },
   SLOW,
 );
+
+scene('kubectl leaves a leader that is cut off', async (stage) => {
+  const { tab, run } = await openLesson(stage, 'kubernetes');
+  await tab.says('[data-part=manager]', /leads/);
+  const leader = await tab.leader();
+  const name = new RegExp(`^Link between (${leader} and|. and ${leader})`);
+  for (const link of await tab.page.getByRole('button', { name }).all()) {
+    await link.press('Enter');
+    await press(tab, 'Cut');
+  }
+  await until('kubectl', async () => /default/.test(await run('kubectl get ns default')), 60_000);
+});
 
 scene('the model goes on in another tab, whose terminal is closed', async (stage) => {
   const { browser, tab, run } = await openLesson(stage, 'kubernetes');
@@ -157,7 +177,7 @@ scene('the model goes on in another tab, whose terminal is closed', async (stage
 });
 
 scene("the model leaves a real Kubernetes' data alone", async (stage) => {
-  const { hub, tab, run } = await openLesson(stage, '', true);
+  const { hub, tab, run } = await openLesson(stage);
   const role = { apiVersion: 'rbac.authorization.k8s.io/v1', kind: 'ClusterRole', metadata: {} };
   await hub.etcdctl.run('put', '/registry/clusterroles/admin', JSON.stringify(role));
   await tab.section('Learn');

@@ -1,9 +1,17 @@
 // <kvorum-manifest>: an editor for the manifest of etcd's static pod, in a lesson or the terminal.
-// If a saved manifest names a restored directory, the event `restore` has its database.
+// If a saved manifest names a restored directory, the event `restore` has its database. The
+// page answers with `restored` once its cluster runs on that.
 
 import { loadModule } from '../scripts/wasm.js';
 
 const PATH = '/etc/kubernetes/manifests/etcd.yaml';
+
+/** Notes that etcd has started from the manifest that was saved last. @type {(() => void) | undefined} */
+let noteStart;
+addEventListener('restored', () => {
+  noteStart?.();
+  noteStart = undefined;
+});
 
 class Manifest extends HTMLElement {
   #isDrawn = false;
@@ -27,14 +35,16 @@ class Manifest extends HTMLElement {
     save.append('Save the manifest');
     this.append(label, save, status);
     try {
-      const { manifest, saveManifest } = await loadModule('terminal');
+      const { manifest, noteStarted, saveManifest } = await loadModule('terminal');
       text.value = manifest();
       text.scrollTop = text.scrollHeight;
       if (this.hasAttribute('autofocus')) text.focus();
       save.addEventListener('click', () => {
         status.textContent = '';
+        noteStart = undefined;
         try {
           const detail = new File([saveManifest(text.value)], 'db');
+          noteStart = noteStarted;
           this.dispatchEvent(new CustomEvent('restore', { detail, bubbles: true }));
         } catch (error) {
           status.textContent = /** @type {Error} */ (error).message;

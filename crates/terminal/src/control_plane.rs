@@ -15,6 +15,8 @@ const PKI: &str = "/etc/kubernetes/pki";
 const DATA_DIR: &str = "/var/lib/etcd";
 /// The database within a data directory.
 pub(crate) const DATABASE: &str = "member/snap/db";
+/// A file that a data directory has once etcd has run on it.
+const IN_USE: &str = "member/wal/0.tmp";
 
 /// The pairs of certificate and key that etcd's authority has signed, and the others.
 const OF_ETCD: [&str; 5] =
@@ -110,6 +112,10 @@ pub(crate) fn database(files: &Files, manifest: &str) -> Result<Bytes, String> {
     })?;
     let dir = host_directory(&pod)?;
     match files.get(&format!("{dir}/{DATABASE}")) {
+        Some(_) if files.get(&format!("{dir}/{IN_USE}")).is_some() => Err(format!(
+            "etcd has run on {dir} already, and would go on there with its later writes. To go \
+             back to a backup, restore it into a new directory."
+        )),
         Some(database) if !database.is_empty() => Ok(database),
         Some(_) => Err(format!(
             "etcd still gets the node's old directory, {dir}. Change the path of the volume \
@@ -123,6 +129,13 @@ pub(crate) fn database(files: &Files, manifest: &str) -> Result<Bytes, String> {
             "There is no {dir}/{DATABASE}, so etcd would start with no keys at all. The path must \
              be exactly the --data-dir of your restore."
         )),
+    }
+}
+
+pub(crate) fn note_started(files: &mut Files) {
+    let pod = serde_yaml_ng::from_slice(&files.get(MANIFEST).unwrap_or_default());
+    if let Ok(dir) = host_directory(&pod.unwrap_or_default()) {
+        files.write(&format!("{dir}/{IN_USE}"), Vec::new());
     }
 }
 

@@ -176,6 +176,15 @@ pub fn save_manifest(manifest: &str) -> Result<Vec<u8>, JsError> {
     })
 }
 
+/// Notes that etcd has started from the directory that the saved manifest names.
+#[wasm_bindgen(js_name = noteStarted)]
+pub fn note_started() {
+    files::with(|files| {
+        control_plane::note_started(files);
+        saved::save(files);
+    });
+}
+
 /// Whether the next line can be entered while the command of this line is running.
 #[wasm_bindgen(js_name = runsOn)]
 #[must_use]

@@ -91,6 +91,11 @@ pub(super) fn RebindDialog() -> impl IntoView {
                 _ if connection.has_ended() => return,
                 Ok(()) => {
                     restores.update(|count| *count += u32::from(action == Rebind::Restore));
+                    if let (Rebind::Restore, Ok(event)) = (action, web_sys::Event::new("restored"))
+                    {
+                        // This is for the editor of etcd's manifest, and cannot fail.
+                        let _ = window().dispatch_event(&event);
+                    }
                     close();
                     // Restore the focus, because the button that opened the dialog may be gone now.
                     focus::restore_after_render(&["#members"]);

@@ -142,7 +142,7 @@ fn LessonView(lessons: Lessons, lesson: Lesson) -> impl IntoView {
                 <p class="over">"Lesson complete."</p>
                 {next}
             </Show>
-            <Show when=move || is_resumed && !is_complete.get()>
+            <Show when=move || (is_resumed || needs_model) && !is_complete.get()>
                 <button type="button" on:click=move |_| lessons.begun.notify()>"Start over"</button>
             </Show>
             <button type="button" on:click=move |_| lessons.list()>"All lessons"</button>

@@ -74,11 +74,10 @@ impl Command<'_> {
             if kind == Kind::Deployment {
                 let names = selected.iter().map(|one| one.name.name.clone()).collect();
                 self.parts.observations.borrow_mut().listed = names;
-                self.count("lists of deployments");
             }
+            self.count(&format!("lists of {}", kind.resource().plural));
             objects.extend(selected);
         }
-        self.count("lists");
         Ok(objects)
     }
 
@@ -102,6 +101,9 @@ impl Command<'_> {
             let result = self.api.get(&name).await;
             if name.kind == Kind::Deployment && matches!(result, Ok(_) | Err(Status::NotFound(_))) {
                 self.count("gets of deployments");
+            }
+            if result.is_ok() {
+                self.count("objects found");
             }
             self.report(result.map(|one| objects.push(one)).map_err(Into::into));
         }

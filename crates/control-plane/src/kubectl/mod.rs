@@ -46,7 +46,7 @@ const TYPES: &str =
 /// What the user's commands have shown, for lessons.
 #[derive(Default)]
 pub(crate) struct Observations {
-    counts: BTreeMap<&'static str, u64>,
+    counts: BTreeMap<String, u64>,
     /// The Deployments in the last list.
     listed: Vec<String>,
 }
@@ -266,8 +266,8 @@ impl Command<'_> {
         }
     }
 
-    fn count(&self, fact: &'static str) {
-        *self.parts.observations.borrow_mut().counts.entry(fact).or_default() += 1;
+    fn count(&self, fact: &str) {
+        *self.parts.observations.borrow_mut().counts.entry(fact.into()).or_default() += 1;
     }
 }
 
@@ -287,7 +287,7 @@ impl From<Status> for Failure {
 
 impl Observations {
     pub(crate) fn facts(&self) -> BTreeMap<String, String> {
-        let counts = self.counts.iter().map(|(name, count)| ((*name).into(), count.to_string()));
+        let counts = self.counts.iter().map(|(name, count)| (name.clone(), count.to_string()));
         let listed = self.listed.iter().map(|name| (format!("listed {name}"), "yes".into()));
         counts.chain(listed).collect()
     }
