@@ -6,6 +6,8 @@ import { loadModule } from '../scripts/wasm.js';
 
 /** The longest wait for a turn. */
 const TURN_MS = 1000;
+/** The time for which changes are collected before they are drawn. */
+const DRAW_MS = 60;
 
 /**
  * @typedef {object} Page
@@ -30,6 +32,7 @@ class Host {
   #commands = new Map();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
+  #isDrawDue = false;
   #told = '';
   #hasStopped = false;
 
@@ -114,6 +117,13 @@ class Host {
     const wakeAt = this.#model.turn(now(), this);
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.#turn(), Math.min(wakeAt - now() + 1, TURN_MS));
+    if (!this.#isDrawDue) setTimeout(() => this.#draw(), DRAW_MS);
+    this.#isDrawDue = true;
+  }
+
+  #draw() {
+    this.#isDrawDue = false;
+    if (this.#hasStopped) return;
     const { facts, ...view } = JSON.parse(this.#model.view());
     this.#drawing.draw(view);
     if (JSON.stringify(facts) !== this.#told) this.#page.tell((this.#told = JSON.stringify(facts)));
