@@ -11,7 +11,7 @@ use anyhow::{Result, anyhow, bail};
 
 pub(super) use self::list::LONG_TESTS;
 use self::list::{LongTest, RoundKind};
-use self::results::{Row, read, sum, write};
+use self::results::{Row, read, record, sum};
 use super::count::{self, Counts};
 use super::steps::{logged, node_tests, step_tests};
 use super::{Prepared, etcd_suite, etcd_versions, kubernetes, library, prepare, robustness, soak};
@@ -30,8 +30,7 @@ pub(crate) fn run(name: &str, minutes: u64) -> Result<ExitCode> {
     })?;
     let file = root::path("tests/long-runs.tsv");
     let mut row = new_row(long)?;
-    let mut earlier = read(&file)?;
-    earlier.retain(|old| !row.replaces(old));
+    let earlier = read(&file)?;
     report(long, &earlier, &row.code);
     let (started, limit) = (Instant::now(), Duration::from_secs(minutes * 60));
     let mut result = Ok(());
@@ -43,12 +42,13 @@ pub(crate) fn run(name: &str, minutes: u64) -> Result<ExitCode> {
     {
         let (count, outcome) = round(long, &prepared, done_before + row.count, &mut runs);
         result = outcome;
+        let previous = row.clone();
         row.count += count;
         row.seconds = started.elapsed().as_secs();
         row.result = if result.is_ok() { "passed" } else { "failed" }.into();
         row.result += &runs.show();
         // The file is written after every round, so that an interrupted run still counts.
-        write(&file, earlier.iter().chain([&row]))?;
+        record(&file, &row, &previous)?;
         println!("{name}: {} {} in {} s, {}", row.count, long.unit, row.seconds, row.result);
     }
     report(long, &read(&file)?, &row.code);

@@ -26,7 +26,7 @@ pub(super) struct Row {
 
 impl Row {
     /// Whether `old` is a result of the same test for a different version of the sources.
-    pub(super) fn replaces(&self, old: &Self) -> bool {
+    fn replaces(&self, old: &Self) -> bool {
         self.name == old.name && self.code != old.code
     }
 }
@@ -63,8 +63,18 @@ fn parse(line: &str) -> Result<Row> {
     })
 }
 
+/// Adds `row` to the file, in place of `previous`: the same run after its previous round. Other
+/// long tests may run at the same time, so the file is read again, under a lock on its directory.
+pub(super) fn record(file: &Path, row: &Row, previous: &Row) -> Result<()> {
+    let lock = fs::File::open(file.parent().context("the results file has no directory")?)?;
+    lock.lock().with_context(|| format!("cannot lock the directory of {}", file.display()))?;
+    let mut rows = read(file)?;
+    rows.retain(|old| !row.replaces(old) && old != previous);
+    write(file, rows.iter().chain([row]))
+}
+
 /// Replaces the file atomically, so that an interruption leaves the old one.
-pub(super) fn write<'a>(file: &Path, rows: impl Iterator<Item = &'a Row>) -> Result<()> {
+fn write<'a>(file: &Path, rows: impl Iterator<Item = &'a Row>) -> Result<()> {
     let mut text = format!("{HEADER}\n");
     for row in rows {
         let Row { name, commit, code, count, unit, seconds, result } = row;
@@ -77,7 +87,7 @@ pub(super) fn write<'a>(file: &Path, rows: impl Iterator<Item = &'a Row>) -> Res
 
 #[cfg(test)]
 mod tests {
-    use super::{Row, parse, read, sum, write};
+    use super::{Row, parse, read, record, sum, write};
 
     fn row(code: &str, count: u64, result: &str) -> Row {
         parse(&format!("mvcc-model\tc0ffee\t{code}\t{count}\tcases\t60\t{result}")).unwrap()
@@ -94,6 +104,20 @@ mod tests {
         assert_eq!(sum(&rows, "mvcc-model", "new"), (3, 120));
         assert_eq!(sum(&rows, "wal-crash", "new"), (0, 0));
         assert!(rows[1].replaces(&rows[0]) && !rows[1].replaces(&rows[3]));
+    }
+
+    #[test]
+    fn runs_at_the_same_time_keep_the_rows_of_each_other() {
+        let dir = crate::root::target().join("self-test");
+        std::fs::create_dir_all(&dir).unwrap();
+        let file = dir.join("concurrent-runs.tsv");
+        write(&file, [row("old", 7, "passed")].iter()).unwrap();
+        let [start, first, second] = [0, 1, 2].map(|count| row("new", count, "passed"));
+        let other = Row { name: "wal-crash".into(), ..first.clone() };
+        record(&file, &first, &start).unwrap();
+        record(&file, &other, &Row { count: 0, ..other.clone() }).unwrap();
+        record(&file, &second, &first).unwrap();
+        assert_eq!(read(&file).unwrap(), [other, second]);
     }
 
     #[test]
