@@ -115,14 +115,15 @@ fn round(
         RoundKind::Fuzz(seconds) | RoundKind::FuzzProgram(seconds) => {
             let target = long.name.trim_start_matches("fuzz-");
             let mut cargo = run::cargo();
-            cargo.args(["test", "--release", "--package"]);
             match long.round {
-                RoundKind::Fuzz(_) => {
-                    cargo.args(["sim", "--test", "fuzz", "--", "--exact", target])
-                }
-                _ => cargo.args(["kvorum", "--lib", "--", &format!("::fuzz::{target}")]),
+                RoundKind::Fuzz(_) => cargo
+                    .args(["test", "--release", "--package", "sim", "--test", "fuzz"])
+                    .args(["--", "--exact", target]),
+                // The libraries under test are optimised in a debug build too, and a release
+                // build of the program takes twenty minutes.
+                _ => cargo.args(["test", "--tests", "--", &format!("::fuzz::{target}")]),
             };
-            cargo.arg("--nocapture").env("KVORUM_EMBED_SITE", "none");
+            cargo.arg("--nocapture");
             cargo.env("KVORUM_FUZZ_SECONDS", seconds.to_string()).env("KVORUM_FUZZ_KEEP", "1");
             logged(&log, &mut cargo, count::fuzzed)
         }
