@@ -11,16 +11,18 @@
 mod commonjs;
 
 use std::fs;
+use std::io::{self, Read as _};
 use std::num::NonZeroU64;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use crate::compile::{self, Kind};
-use crate::{build, root, run};
 use anyhow::{Context, Result};
+use flate2::read::GzDecoder;
 
 use super::archive::{self, Entry};
 use super::site::{Files, collect, fill_placeholders};
 use super::{generated, link};
+use crate::compile::{self, Kind};
+use crate::{build, root, run};
 
 /// The beginnings of the names of those files in the site that run members or the Lab in a page.
 const NOT_OF_CONSOLE: [&str; 6] =
@@ -31,15 +33,26 @@ pub(crate) fn package() -> Result<PathBuf> {
     let files = files()?;
     let file = root::target().join("npm").join(format!("kvorum-{}.tgz", env!("CARGO_PKG_VERSION")));
     fs::create_dir_all(file.parent().unwrap_or(&file))?;
-    let packed = gzip(&archive::tar(files.iter().map(|(name, bytes)| Entry {
+    let tar = archive::tar(files.iter().map(|(name, bytes)| Entry {
         path: format!("package/{name}"),
         bytes,
         // Files that npm links as commands must be executable.
         is_executable: name.starts_with("bin/"),
-    }))?)?;
-    fs::write(&file, &packed).with_context(|| format!("cannot write {}", file.display()))?;
-    run::step("Packed", &format!("{} ({} KB)", root::relative(&file), packed.len() / 1000));
+    }))?;
+    // The compression takes a minute.
+    if gunzip(&file).ok().as_ref() != Some(&tar) {
+        fs::write(&file, gzip(&tar)?)
+            .with_context(|| format!("cannot write {}", file.display()))?;
+    }
+    let size = fs::metadata(&file)?.len();
+    run::step("Packed", &format!("{} ({} KB)", root::relative(&file), size / 1000));
     Ok(file)
+}
+
+fn gunzip(file: &Path) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    GzDecoder::new(fs::File::open(file)?).read_to_end(&mut bytes)?;
+    Ok(bytes)
 }
 
 /// Compresses the package with zopfli, whose gzip output is smaller.
