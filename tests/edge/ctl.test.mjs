@@ -1,20 +1,18 @@
 // Runs `kvorum ctl` with a cluster of Durable Objects, which supports JSON but not gRPC.
 
 import assert from 'node:assert/strict';
-import { execFile, spawn } from 'node:child_process';
-import { promisify } from 'node:util';
+import { spawn } from 'node:child_process';
 
 import { need } from '../lib/env.mjs';
+import { ctl as kvorumCtl } from '../lib/etcdctl.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { Workerd } from '../lib/workerd.mjs';
 
-const run = promisify(execFile);
-
 scene('kvorum ctl manages a cluster on Cloudflare like any other', async (stage) => {
   const workerd = stage.ends(await Workerd.start({ KVORUM_TOKEN: 'secret' }));
   const flags = ['ctl', '--endpoints', workerd.url, '--auth-jwt-token', 'secret'];
-  const ctl = async (...args) => (await run(need('KVORUM_BIN'), [...flags, ...args])).stdout;
+  const ctl = kvorumCtl.bind(null, workerd, '--auth-jwt-token', 'secret');
 
   await until('the first put', async () => (await ctl('put', 'a', '1')) === 'OK\n');
   assert.equal(await ctl('put', 'ä b', 'x\ny'), 'OK\n');
@@ -24,7 +22,7 @@ scene('kvorum ctl manages a cluster on Cloudflare like any other', async (stage)
   assert.match(await ctl('endpoint', 'status', '-w', 'json'), /"isLearner"|"leader"/);
   assert.match(await ctl('lease', 'grant', '60'), /^lease [0-9a-f]+ granted with TTL\(60s\)\n$/);
   await assert.rejects(ctl('get', 'a', '--rev', '99'), /required revision is a future revision/);
-  const withoutToken = run(need('KVORUM_BIN'), ['ctl', '--endpoints', workerd.url, 'get', 'a']);
+  const withoutToken = kvorumCtl(workerd, 'get', 'a');
   await assert.rejects(withoutToken, /invalid auth token/);
 
   const watch = spawn(need('KVORUM_BIN'), [...flags, 'watch', 'a', '--rev', '1']);

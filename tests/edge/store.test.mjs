@@ -1,10 +1,8 @@
 // Stores at work: calls, options, many stores, and failures.
 
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
-import { promisify } from 'node:util';
 
-import { need } from '../lib/env.mjs';
+import { ctl as kvorumCtl } from '../lib/etcdctl.mjs';
 import { LONG, scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { Stores } from '../lib/stores.mjs';
@@ -45,9 +43,7 @@ scene('a Worker uses a store for each name', async (stage) => {
 
   const version = async (headers) => (await fetch(`${stores.url}/version`, { headers })).json();
   assert.deepEqual(await version(), await version({ Authorization: await stores.token('a') }));
-  const flags = ['ctl', '--endpoints', stores.url, '--auth-jwt-token', await stores.token('a')];
-  const ctl = async (...args) =>
-    (await promisify(execFile)(need('KVORUM_BIN'), [...flags, ...args])).stdout;
+  const ctl = kvorumCtl.bind(null, stores, '--auth-jwt-token', await stores.token('a'));
   assert.equal(await ctl('get', 'counter'), 'counter\n8\n');
   assert.equal(await ctl('lock', 'l', 'echo', 'locked'), 'locked\n');
   await ctl('snapshot', 'save', `${stage.dir}/a.db`);

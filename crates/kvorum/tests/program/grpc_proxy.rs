@@ -66,12 +66,9 @@ async fn a_proxy_shares_watches_and_caches_reads() {
     const TWO: &str = "\netcd_debugging_mvcc_watcher_total 2\n";
     let mut curl = std::process::Command::new("curl");
     curl.args(["-s", &format!("http://{}/metrics", etcd.address)]);
-    let shared = async {
-        while !String::from_utf8_lossy(&curl.output().expect("run curl").stdout).contains(TWO) {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    timeout(WAIT, shared).await.expect("etcd has two watchers");
+    let is_shared =
+        async || String::from_utf8_lossy(&curl.output().expect("run curl").stdout).contains(TWO);
+    eventually("etcd has two watchers", is_shared).await;
 
     // A serializable read may come from the cache, which a write through the proxy invalidates.
     let (mut via_proxy, mut at_etcd) = (KvClient::new(proxied), KvClient::new(direct));

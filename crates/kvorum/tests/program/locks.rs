@@ -65,13 +65,7 @@ async fn any_member_keeps_a_lease_alive() {
     let get = || pb::RangeRequest { key: "k".into(), ..Default::default() };
     let count = async || cluster.kv("m1").range(get()).await.expect("range").into_inner().count;
     assert_eq!(count().await, 1);
-    timeout(WAIT, async {
-        while count().await > 0 {
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-    })
-    .await
-    .expect("the key expires with its lease");
+    eventually("the key expires with its lease", async || count().await == 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

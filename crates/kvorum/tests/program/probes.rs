@@ -1,18 +1,15 @@
 //! Health checks, metrics and other HTTP requests to a server.
 
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 use api::Message as _;
 use etcdpb::etcdserverpb as pb;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
-use tokio::time::sleep;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
 
-use crate::common::WAIT;
 use crate::common::etcd::{Etcd, find_binary};
 use crate::common::server::{Server, free_port, get, members, put, start_three};
 use crate::common::wait::eventually;
@@ -216,26 +213,17 @@ async fn traffic_to_peers_is_counted_by_their_ids() {
     let id = servers[2].status().await.expect("a status").header.member_id;
     let series = |name: &str, label: &str| format!("etcd_network_{name}{{{label}=\"{id:x}\"}}");
     let address = servers[0].address();
-    let started = Instant::now();
     let (pings, failures) = (
         series("peer_round_trip_time_seconds_count", "To"),
         series("peer_sent_failures_total", "To"),
     );
-    let before = loop {
-        let page = page(&address, "/metrics").await;
-        if value(&page, &pings) > 0.0 {
-            assert!(value(&page, &series("peer_sent_bytes_total", "To")) > 0.0);
-            assert!(value(&page, &series("peer_received_bytes_total", "From")) > 0.0);
-            break value(&page, &failures);
-        }
-        assert!(started.elapsed() < WAIT, "no ping is recorded: {page}");
-        sleep(Duration::from_millis(100)).await;
-    };
+    let now = async |series: &str| value(&page(&address, "/metrics").await, series);
+    eventually("a ping is recorded", async || now(&pings).await > 0.0).await;
+    assert!(now(&series("peer_sent_bytes_total", "To")).await > 0.0);
+    assert!(now(&series("peer_received_bytes_total", "From")).await > 0.0);
+    let before = now(&failures).await;
     servers[2].kill();
-    while value(&page(&address, "/metrics").await, &failures) <= before {
-        assert!(started.elapsed() < WAIT, "the dead socket is not detected");
-        sleep(Duration::from_millis(100)).await;
-    }
+    eventually("the dead socket is detected", async || now(&failures).await > before).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
