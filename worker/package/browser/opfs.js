@@ -5,10 +5,8 @@
 // starts, with the first file of a new log; any other is opened when the member asks for it, and
 // it asks again.
 
-// `FIRST_FILE` in crates/storage/src/log.rs.
-const FIRST_FILE = 'log-00000001';
-// Of a store that begins with a backup: see worker/src/restore.rs.
-const FIRST_STORE = 'store-00000001';
+import { FIRST_FILE, RESTORED_FILE as FIRST_STORE } from '../generated/constants.js';
+
 const OURS = /^(log|store)-\d+$/;
 // A tab that has just closed frees its files within tens of milliseconds.
 const PATIENCE_MS = 2000;

@@ -34,6 +34,7 @@ const SOURCES: &[(&str, &[Item])] = &[
         &[
             Constant("BATCHED_RENEWALS"),
             Constant("LINK_QUEUE_BYTES"),
+            Constant("TXN_DEPTH"),
             Constant("VOTERS"),
             Constant("WATCHES_PER_SESSION"),
             Constant("WATCH_QUEUE_BYTES"),
@@ -58,6 +59,7 @@ const SOURCES: &[(&str, &[Item])] = &[
             Renamed("MARK", "BUNDLE_MARK"),
         ],
     ),
+    ("crates/storage/src/log.rs", &[Constant("FIRST_FILE")]),
     ("crates/storage/src/restore.rs", &[Constant("RESTORED_FILE")]),
     ("web/src/browser/socket.rs", &[Constant("SILENT_CHECKS")]),
     (

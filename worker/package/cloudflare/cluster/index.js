@@ -4,7 +4,8 @@
 //   curl ─► this Worker ─► one member ◄─► the others
 //   page ─►             ─► its files, and a socket to one member
 
-import { PROBES, bearerToken } from '../../http/routes.js';
+import { httpStatus } from '../../generated/constants.js';
+import { PROBES, bearerToken, protocolToken } from '../../http/routes.js';
 import * as links from './links.js';
 import * as variables from './variables.js';
 
@@ -22,8 +23,8 @@ const COOKIE = 'kvorum-token';
 // The member that is asked: the leader, as far as this Worker has heard, as others would ask it.
 let asked;
 
-function refuse(status, code, message) {
-  return Response.json({ code, message }, { status, headers: CORS });
+function refuse(code, message) {
+  return Response.json({ code, message }, { status: httpStatus(code), headers: CORS });
 }
 
 // A page cannot give headers to a WebSocket, but it can name a protocol: `Bearer, TOKEN`. That of
@@ -32,13 +33,11 @@ function isAllowed(request, pathname, token) {
   if (!token || PROBES.includes(pathname) || request.method === 'OPTIONS') return true;
   const given = [
     bearerToken(request.headers.get('Authorization')),
-    protocolTokenOf(request),
+    protocolToken(request.headers),
     cookieOf(request),
   ];
   return given.some((text) => isSame(text ?? '', token));
 }
-
-const protocolTokenOf = ({ headers }) => headers.get('Sec-WebSocket-Protocol')?.replace(/^Bearer, */, '');
 
 function cookieOf(request) {
   const [, token] = request.headers.get('Cookie')?.match(`(?:^|; )${COOKIE}=([^;]*)`) ?? [];
@@ -58,7 +57,7 @@ function isSame(text, token) {
 // The page: a console of this cluster, which hosts no member. It is opened by `/?token=TOKEN` where
 // there is one.
 async function page(request, env, { pathname, protocol, searchParams }) {
-  if (!env.ASSETS) return refuse(404, 5, 'Not Found');
+  if (!env.ASSETS) return refuse(5, 'Not Found');
   const token = searchParams.get('token');
   if (token !== null) {
     const secure = protocol === 'https:' ? '; Secure' : '';
@@ -75,15 +74,15 @@ async function ask(request, env) {
   try {
     objects = variables.objects(env);
   } catch (error) {
-    return refuse(500, 13, error.message);
+    return refuse(13, error.message);
   }
   const name = request.headers.get('Kvorum-Member') ?? asked ?? objects[0];
-  if (!objects.includes(name)) return refuse(404, 5, `there is no member ${JSON.stringify(name)}`);
+  if (!objects.includes(name)) return refuse(5, `there is no member ${JSON.stringify(name)}`);
   try {
     const forwarded = new Request(request);
     // Where the Worker has a token of its own, that of a user of etcd's has another header.
     if (env.TOKEN) forwarded.headers.delete('Authorization');
-    if (env.TOKEN && isSame(protocolTokenOf(request) ?? '', env.TOKEN)) {
+    if (env.TOKEN && isSame(protocolToken(request.headers) ?? '', env.TOKEN)) {
       forwarded.headers.set('Sec-WebSocket-Protocol', 'Bearer');
     }
     const response = await links.ask(env, name, forwarded);
@@ -97,7 +96,7 @@ async function ask(request, env) {
   } catch (error) {
     // What became of a write nobody knows, so it is not tried again.
     asked = objects[(objects.indexOf(name) + 1) % objects.length];
-    return refuse(503, 14, `member ${name} has just ended (${error.message}); try again`);
+    return refuse(14, `member ${name} has just ended (${error.message}); try again`);
   }
 }
 
@@ -107,7 +106,7 @@ export default {
     const { pathname } = url;
     if (!IS_OF_ETCD.test(pathname)) return page(request, env, url);
     if (!isAllowed(request, pathname, env.TOKEN)) {
-      return refuse(401, 16, 'etcdserver: invalid auth token');
+      return refuse(16, 'etcdserver: invalid auth token');
     }
     if (request.method === 'OPTIONS') return new Response(null, { headers: CORS });
     return ask(request, env);

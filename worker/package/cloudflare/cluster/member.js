@@ -7,11 +7,13 @@
 import { DurableObject } from 'cloudflare:workers';
 
 import { startHost } from '../../host/lifecycle.js';
+import { errorResponse } from '../../http/json.js';
 import { Consoles } from '../object/consoles.js';
 import { SqlFiles } from '../object/files.js';
 import { Tables } from '../object/tables.js';
 import { invited } from '../../host/host.js';
 import { hostWithServices } from '../object/hosting.js';
+import { DATABASE_BYTES, QUOTA_MAX_BYTES } from '../object/limits.js';
 import { loadMember } from '../object/modules.js';
 import { Links, PEER_PATH } from './links.js';
 import { openSidecar } from '../object/sidecar.js';
@@ -19,10 +21,6 @@ import { bytesOf, listOf, members, objects } from './variables.js';
 
 // The platform ends an object that nobody has asked anything for 70 s, whatever it does.
 const AWAKE_MS = 30_000;
-// The platform allows a database 10 GB.
-const DATABASE_BYTES = 9 * 1000 ** 3;
-// The store's file may have three times the size of its data, and is rewritten beside itself.
-const QUOTA_MAX_BYTES = 2 * 1024 ** 3;
 // How long the first requests wait for the cluster to form. Later ones are told who is missing.
 const FORM_MS = 10_000;
 
@@ -71,14 +69,14 @@ export class Member extends DurableObject {
     try {
       this.#started ??= this.#begin(request.headers.get('Kvorum-Member') ?? this.ctx.id.name);
     } catch ({ message }) {
-      return Response.json({ code: 3, message }, { status: 400 });
+      return errorResponse({ code: 3, text: message });
     }
     await this.#started;
     const { pathname } = new URL(request.url);
     // Whoever asks a new cluster first wakes its members by that.
     if (pathname.startsWith('/v3')) await this.#formed.promise;
     if (this.#halted) {
-      return Response.json({ code: 14, message: this.#halted }, { status: 503 });
+      return errorResponse({ code: 14, text: this.#halted });
     }
     // The Worker lets nobody ask for this.
     if (pathname === PEER_PATH) return this.#links.accept(request);

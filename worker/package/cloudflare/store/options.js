@@ -1,12 +1,11 @@
 // The options of a store: from the Worker's variables, and checked.
 
 import { checkOptions, shown } from '../../client/options.js';
+import { QUOTA_MAX_BYTES } from '../object/limits.js';
 
 /** @typedef {import('../index.js').StoreOptions} StoreOptions */
 /** @typedef {ReturnType<typeof settingsOf>} Settings */
 
-/** The file of a store may be three times as large as its data, and a database has 10 GB. */
-const QUOTA_BYTES = 2 * 1024 ** 3;
 /** @type {Record<string, number>} */
 const UNIT_MS = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 /** @type {Record<string, boolean>} */
@@ -35,10 +34,10 @@ export function settingsOf(options) {
   if (options instanceof Promise)
     throw new TypeError('the method options of a Store must not be async');
   checkOptions('a Store', options, ['quotaBytes', 'history', 'compactWhenFull', 'archive']);
-  const { quotaBytes = QUOTA_BYTES, history = '24h', compactWhenFull = false, archive } = options;
-  if (!Number.isSafeInteger(quotaBytes) || quotaBytes < 1 || quotaBytes > QUOTA_BYTES) {
+  const { quotaBytes = QUOTA_MAX_BYTES, history = '24h', compactWhenFull = false, archive } = options;
+  if (!Number.isSafeInteger(quotaBytes) || quotaBytes < 1 || quotaBytes > QUOTA_MAX_BYTES) {
     throw new RangeError(
-      `a store's quota is a number of bytes up to ${QUOTA_BYTES}, and not ${shown(quotaBytes)}`,
+      `a store's quota is a number of bytes up to ${QUOTA_MAX_BYTES}, and not ${shown(quotaBytes)}`,
     );
   }
   if (typeof compactWhenFull !== 'boolean') {

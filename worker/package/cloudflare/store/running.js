@@ -17,6 +17,7 @@ import { endHost, startHost } from '../../host/lifecycle.js';
 import { Consoles } from '../object/consoles.js';
 import { SqlFiles } from '../object/files.js';
 import { isBroken, remainsOf, sharedInstance } from '../object/instances.js';
+import { DATABASE_BYTES } from '../object/limits.js';
 import { loadMember } from '../object/modules.js';
 import { Sockets } from './sockets.js';
 import { transfer } from './transfers.js';
@@ -25,8 +26,6 @@ import { transfer } from './transfers.js';
 /** @typedef {import('./options.js').Settings} Settings */
 /** @typedef {import('./record.js').Fields} Fields */
 
-/** A database may have 10 GB, and one that is full could not even say so. */
-const DATABASE_BYTES = 9e9;
 /** The session of all calls in `Services`. */
 const CALLS = 1;
 const STOPPED = { code: Code.Unavailable, text: 'kvorum: the store has stopped, to start again' };

@@ -10,13 +10,14 @@ import { compare, endOfPrefix, toBase64, toBytes } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { LEAVE, PRESENT } from '../../client/presence.js';
 import { concat } from '../../client/protobuf.js';
+import { TXN_DEPTH } from '../../generated/constants.js';
 import { PROBES } from '../../http/routes.js';
 import { ENDS_WITH_KEYS } from '../../client/ttl.js';
 import { bytesOf, checkExpiry, fieldOf, leaseId, parseRequest } from './calls.js';
 import { checkSize } from './limits.js';
 
 /** One more than the nesting that a member takes, so that the refusal is the member's. */
-const DEPTH_MAX = 34;
+const DEPTH_MAX = TXN_DEPTH + 2;
 /** The distinct leases in one request. */
 const LEASES_MAX = 128;
 const TIME_TO_LIVE = /\/lease\/timetolive$/;
