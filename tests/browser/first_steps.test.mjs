@@ -12,6 +12,7 @@ scene('a visitor puts a key, crashes the leader, and finds the key again', async
   const tab = await browser.open('/');
   const { page } = tab;
   await tab.leader();
+  await tab.says('[data-field=version]', /^\d+\.\d+\.\d+$/);
   await tab.says(STEPS, /^etcd is a key-value store .* A real cluster runs in this tab/);
   await page.getByRole('button', { name: 'Put it' }).click();
   await tab.says(STEPS, /^key1 is on disk on a majority/);

@@ -107,6 +107,13 @@ scene('no request ends npx kvorum', async (stage) => {
   assert.equal(server.log, '');
 });
 
+scene('npx kvorum --version names the version of the package', async (stage) => {
+  const { dir } = await Project.create(stage.dir);
+  const { status, stdout } = spawnSync(PROGRAM, ['--version'], { cwd: dir, encoding: 'utf8' });
+  assert.equal(status, 0);
+  assert.match(stdout, /^kvorum \d+\.\d+\.\d+\n$/);
+});
+
 scene('the errors of npx kvorum show no password and no invitation', async (stage) => {
   const { dir } = await Project.create(stage.dir);
   const secret = '5ec2e75ec2e75ec2e75ec2e75ec2e7aa';

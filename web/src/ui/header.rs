@@ -20,6 +20,7 @@ pub(super) fn Header(#[prop(optional)] has_sections: bool) -> impl IntoView {
             <h1>
                 <Logo/>
                 "Kvorum"
+                <small data-field="version">{env!("CARGO_PKG_VERSION")}</small>
             </h1>
             {has_sections.then(|| view! { <Navigation/> })}
             <p class="elsewhere">

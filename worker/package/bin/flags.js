@@ -76,3 +76,9 @@ export function sidecarOptions(values) {
     },
   };
 }
+
+/** What `--version` prints. */
+export function version() {
+  const manifest = readFileSync(new URL('../package.json', import.meta.url), 'utf8');
+  return `kvorum ${JSON.parse(manifest).version}\n`;
+}

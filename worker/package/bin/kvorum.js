@@ -11,7 +11,7 @@ import { open } from '../node/index.js';
 import { wasmModule } from '../node/parts.js';
 import { openSidecar } from '../node/sidecar.js';
 import { fail, runMember } from '../node/program.mjs';
-import { SIDECAR_FLAGS, SIDECAR_USAGE, sidecarOptions } from './flags.js';
+import { SIDECAR_FLAGS, SIDECAR_USAGE, sidecarOptions, version } from './flags.js';
 
 const USAGE = `etcd in Node, for etcdctl and every other client.
 
@@ -23,6 +23,7 @@ const USAGE = `etcd in Node, for etcdctl and every other client.
   --in-memory               keep nothing
   --join LINK               become a member of a cluster, by the link of an invitation
   --name NAME               that member's name, for those who see it
+  --version                 print the version of the package
 
 Or one member of a cluster whose others are elsewhere, which says what happens to it:
 
@@ -46,6 +47,7 @@ const OPTIONS = {
   cluster: { type: 'string', default: 'default' },
   token: { type: 'string' },
   ...SIDECAR_FLAGS,
+  version: { type: 'boolean', default: false },
   help: { type: 'boolean', short: 'h', default: false },
 };
 
@@ -59,8 +61,8 @@ function args() {
 }
 
 const values = args();
-if (values.help) {
-  process.stdout.write(USAGE);
+if (values.help || values.version) {
+  process.stdout.write(values.help ? USAGE : version());
   process.exit(0);
 }
 if (values.relay) {

@@ -140,10 +140,9 @@ fn fill(files: &mut Files) -> Result<String> {
     }
     let build = digest.hex();
     for (name, bytes) in files.iter_mut() {
-        let values = [("build", build.as_str()), ("version", env!("CARGO_PKG_VERSION"))];
-        if let Some(filled) = fill_placeholders(name, bytes, &values)? {
+        if let Some(filled) = fill_placeholders(name, bytes, &[("build", &build)])? {
             if name == "index.html" && filled.contains("{{") {
-                bail!("index.html has a placeholder other than {{{{build}}}} and {{{{version}}}}");
+                bail!("index.html has a placeholder other than {{{{build}}}}");
             }
             *bytes = filled.into_bytes();
         }
