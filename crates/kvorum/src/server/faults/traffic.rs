@@ -22,6 +22,7 @@ const RECENT_WRITES: usize = 256;
 pub(crate) struct Traffic {
     recent: VecDeque<Write>,
     locks: Locks,
+    has_seen_locks: bool,
     /// Each write that was reported as failed, with the next one of its key.
     unreported: Kept<(Write, Option<Write>)>,
     /// Each lost lock with unguarded writes, and the time of its release.
@@ -85,6 +86,7 @@ impl Traffic {
                 Access::Put { key, lease } => self.locks.note_put(key, *lease, revision),
                 Access::Delete(keys) => keys.range_end.is_empty() && looks_like_a_place(&keys.key),
             };
+            self.has_seen_locks |= is_place;
             let (keys, at) = (access.written().unwrap_or_default(), TimeOfDay::now());
             let write = Write { keys, revision, at, is_guarded: has_condition || is_place };
             // A transaction is listed by its first key.
@@ -123,6 +125,11 @@ impl Traffic {
     /// Forgets the revisions of a history that has ended.
     pub(crate) fn note_rewind(&mut self) {
         (self.recent, self.locks) = <_>::default();
+    }
+
+    /// Whether a client has ever been in the queue of a lock.
+    pub(crate) fn has_seen_locks(&self) -> bool {
+        self.has_seen_locks
     }
 
     /// The leases that hold a lock.

@@ -1,5 +1,7 @@
 //! The suspicions of a test cluster.
 
+use std::time::Duration;
+
 use etcdpb::etcdserverpb as pb;
 use etcdpb::etcdserverpb::lease_client::LeaseClient;
 use kvorum::testing::Cluster;
@@ -7,6 +9,7 @@ use kvorum::testing::Cluster;
 use super::{Watch, write};
 use crate::common::cluster::Clients as _;
 use crate::common::server::{get, put};
+use crate::routes::transport::http;
 
 /// The lines of the suspicions, without their times.
 fn lines(cluster: &Cluster) -> Vec<String> {
@@ -60,6 +63,29 @@ async fn unguarded_writes_between_the_loss_of_a_lock_and_its_release_are_listed(
     ];
     assert_eq!(lines(&cluster), expected);
     assert!(cluster.timeline().contains(r#"expire-lease 000000000000000a, with "lock/a""#));
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_next_holder_of_a_lock_loses_its_lease() -> Result<(), kvorum::Error> {
+    let cluster = Cluster::builder().members(1).start().await?;
+    let address = cluster.faults_url().trim_start_matches("http://").trim_end_matches("/faults");
+    let expire = async || http(address, "POST /faults", "", b"expire-lease next-holder").await;
+    let (mut kv, mut leases) = (cluster.kv("m1"), LeaseClient::new(cluster.channel("m1")));
+    for lease in [0xa, 0xb, 0xc] {
+        leases.lease_grant(pb::LeaseGrantRequest::new(lease, 600)).await.expect("a lease");
+        kv.put(pb::PutRequest { lease, ..put(&format!("lock/{lease:x}"), "") }).await.expect("put");
+    }
+    let release = async {
+        tokio::time::sleep(Duration::from_millis(700)).await;
+        let request = pb::DeleteRangeRequest { key: "lock/a".into(), ..<_>::default() };
+        kv.delete_range(request).await.expect("delete");
+    };
+    tokio::join!(expire(), release);
+    assert!(cluster.timeline().contains(r#"with "lock/b""#), "{}", cluster.timeline());
+    // Nobody waits behind the last one, so the lock does not change hands.
+    expire().await;
+    assert!(cluster.timeline().contains(r#"with "lock/c""#), "{}", cluster.timeline());
     Ok(())
 }
 
