@@ -1,8 +1,9 @@
 //! `cargo xtask test`: runs the tests that need more than Rust, step by step.
 //!
 //! ```text
-//! needs      tools and builds, prepared before the first step; errors say how to install them
-//! steps      run in two lanes at once, and go on if one fails; logs in target/test-logs
+//! needs      tools, prepared before the first step; errors say how to install them
+//! steps      those that need no wasm run while it is built, and then two at a time; the run goes
+//!            on if one fails; logs in target/test-logs
 //! failures   printed again at the end
 //! summary    the tests that passed only at their second try; N passed, N failed
 //! ```
@@ -24,7 +25,8 @@ mod watchdog;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
+use std::process::{Child, ExitCode};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::Instant;
 
@@ -33,7 +35,7 @@ use clap::Args;
 
 use self::count::Counts;
 pub(crate) use self::figures::figures;
-use self::steps::{Lane, Need, STEPS, Step};
+use self::steps::{Need, Phase, STEPS, Step};
 use self::tools::Env;
 use crate::bundle::{self, package};
 use crate::compile::Kind;
@@ -76,6 +78,20 @@ pub(crate) struct Prepared {
 }
 
 impl Prepared {
+    /// Prepares further needs.
+    fn add<'a>(&mut self, needs: impl IntoIterator<Item = &'a Need>) {
+        // Sort, so that a missing tool is reported before the long builds: `Need` lists tools first.
+        let mut needs: Vec<Need> = needs.into_iter().copied().collect();
+        needs.sort();
+        needs.dedup();
+        for need in needs {
+            if let Err(error) = prepare_one(need, self) {
+                println!("MISSING {need:?}: {error:#}");
+                self.missing.insert(need, format!("{error:#}"));
+            }
+        }
+    }
+
     /// Fails if something could not be prepared.
     fn ensure_complete(&self) -> Result<()> {
         match self.missing.values().next() {
@@ -111,13 +127,9 @@ pub(crate) fn test(options: &Options) -> Result<ExitCode> {
         println!("{:12} {} passed, {} failed", "cargo test", counts.passed, counts.failed);
         add("cargo test", (counts, result));
     }
-    let prepared = prepare(steps.iter().flat_map(|step| step.needs));
     let start = Instant::now();
-    let (parallel, alone) = lanes(&steps, options.serial);
-    for lanes in [&parallel[..], &[alone]] {
-        for (name, outcome) in run_lanes(lanes, &prepared) {
-            add(name, outcome);
-        }
+    for (name, outcome) in run_phases(&steps, options.serial) {
+        add(name, outcome);
     }
     for failure in &failures {
         println!("\nFAILED {failure}");
@@ -130,21 +142,41 @@ pub(crate) fn test(options: &Options) -> Result<ExitCode> {
     Ok(if failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Divides steps into two lists that run at the same time, and one that runs after them.
-fn lanes(steps: &[&'static Step], is_serial: bool) -> ([Steps; 2], Steps) {
-    let lane_of = |step: &Step| if is_serial { Lane::Alone } else { step.lane };
-    let steps_in = |lane| steps.iter().copied().filter(|step| lane_of(step) == lane).collect();
-    ([Lane::Pages, Lane::Servers].map(steps_in), steps_in(Lane::Alone))
+/// Prepares what the steps need, runs them, and returns the outcome of each.
+fn run_phases(steps: &[&'static Step], is_serial: bool) -> Vec<(&'static str, Outcome)> {
+    let steps_in = |phase| -> Steps {
+        let phase_of = |step: &Step| if is_serial { Phase::Alone } else { step.phase };
+        steps.iter().copied().filter(|step| phase_of(step) == phase).collect()
+    };
+    let needs = steps.iter().flat_map(|step| step.needs);
+    let (wasm, tools): (Vec<&Need>, Vec<&Need>) = needs.partition(|need| need.has_wasm());
+    let mut prepared = prepare(tools);
+    let early = steps_in(Phase::DuringBuild);
+    let build = if early.is_empty() || wasm.is_empty() { None } else { start_wasm_build() };
+    let mut outcomes = run_steps(&early, 1, &prepared);
+    // A build that has failed fails again below, where it is reported.
+    let _ = build.map(|mut build| build.wait());
+    prepared.add(wasm);
+    outcomes.extend(run_steps(&steps_in(Phase::Parallel), 2, &prepared));
+    outcomes.extend(run_steps(&steps_in(Phase::Alone), 1, &prepared));
+    outcomes
 }
 
-/// Runs each lane in a thread, and returns the outcome of each step.
-fn run_lanes(lanes: &[Steps], prepared: &Prepared) -> Vec<(&'static str, Outcome)> {
-    let run = |lane: &[&Step]| -> Vec<_> {
-        lane.iter().map(|step| (step.name, run_step(step, prepared))).collect()
+/// Starts to build the package, which has all wasm modules, with a lower priority than the tests.
+fn start_wasm_build() -> Option<Child> {
+    run::command("nice").arg(run::workspace_bin("tools").ok()?).arg("package").spawn().ok()
+}
+
+/// Runs `jobs` steps at a time.
+fn run_steps(steps: &[&Step], jobs: usize, prepared: &Prepared) -> Vec<(&'static str, Outcome)> {
+    let next = AtomicUsize::new(0);
+    let job = || -> Vec<_> {
+        let taken = std::iter::from_fn(|| steps.get(next.fetch_add(1, Ordering::Relaxed)));
+        taken.map(|step| (step.name, run_step(step, prepared))).collect()
     };
     thread::scope(|scope| {
-        let threads: Vec<_> = lanes.iter().map(|lane| scope.spawn(move || run(lane))).collect();
-        threads.into_iter().flat_map(|lane| lane.join().expect("a step has panicked")).collect()
+        let threads: Vec<_> = (0..jobs).map(|_| scope.spawn(job)).collect();
+        threads.into_iter().flat_map(|job| job.join().expect("a step has panicked")).collect()
     })
 }
 
@@ -183,16 +215,7 @@ fn select_steps(only: Option<&str>) -> Result<Vec<&'static Step>> {
 /// Prepares everything that the steps need, and reports early if something is missing.
 fn prepare<'a>(needs: impl IntoIterator<Item = &'a Need>) -> Prepared {
     let mut prepared = Prepared { site: None, env: Env::new(), missing: BTreeMap::new() };
-    // Sort, so that a missing tool is reported before the long builds: `Need` lists tools first.
-    let mut needs: Vec<Need> = needs.into_iter().copied().collect();
-    needs.sort();
-    needs.dedup();
-    for need in needs {
-        if let Err(error) = prepare_one(need, &mut prepared) {
-            println!("MISSING {need:?}: {error:#}");
-            prepared.missing.insert(need, format!("{error:#}"));
-        }
-    }
+    prepared.add(needs);
     prepared
 }
 
@@ -267,7 +290,10 @@ fn reconcile(mut counts: Counts, result: Result<()>) -> Outcome {
 mod tests {
     use anyhow::anyhow;
 
-    use super::{Counts, cargo_test, lanes, reconcile, select_steps, summary};
+    use super::{
+        Counts, Phase, STEPS, Step, cargo_test, prepare, reconcile, run_steps, select_steps,
+        summary,
+    };
 
     #[test]
     fn no_output_is_a_failure() {
@@ -298,14 +324,23 @@ mod tests {
     }
 
     #[test]
-    fn steps_with_fixed_ports_share_a_lane() {
-        let steps = select_steps(None).unwrap();
-        let (parallel, alone) = lanes(&steps, false);
-        assert_eq!(parallel.concat().len() + alone.len(), steps.len());
-        assert_eq!(lanes(&steps, true).1.len(), steps.len());
-        let lane_of = |name| parallel.iter().position(|lane| lane.iter().any(|it| it.name == name));
-        assert_eq!(lane_of("etcd-suite"), lane_of("robustness"));
-        assert_ne!(lane_of("etcd-suite"), lane_of("browser"));
+    fn steps_during_the_build_need_no_wasm_and_include_those_with_fixed_ports() {
+        for step in STEPS {
+            let is_early = step.phase == Phase::DuringBuild;
+            assert!(!is_early || !step.needs.iter().any(|need| need.has_wasm()), "{}", step.name);
+            assert!(is_early || !["etcd-suite", "robustness"].contains(&step.name));
+        }
+    }
+
+    #[test]
+    fn two_jobs_run_each_step_once() {
+        let step = |name, run| Step { name, about: "", phase: Phase::Parallel, needs: &[], run };
+        let passes = |name| step(name, |_| (Counts::ONE, Ok(())));
+        let steps = [passes("a"), step("b", |_| (Counts::ONE, Err(anyhow!("no")))), passes("c")];
+        let outcomes = run_steps(&steps.each_ref(), 2, &prepare([]));
+        let mut passed = Vec::from_iter(outcomes.iter().map(|(name, it)| (*name, it.1.is_ok())));
+        passed.sort_unstable();
+        assert_eq!(passed, [("a", true), ("b", false), ("c", true)]);
     }
 
     #[test]

@@ -41,13 +41,22 @@ pub(crate) enum Need {
     WasmRunner,
 }
 
-/// The steps of a lane run one after the other. Tests mostly wait, so two lanes fit on two cores.
+impl Need {
+    /// Whether it includes wasm modules, whose build takes minutes.
+    pub(crate) fn has_wasm(self) -> bool {
+        matches!(self, Self::Site | Self::Package | Self::Edge)
+    }
+}
+
+/// When a step runs. Tests wait for much of their time, so two jobs fit on two cores.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Lane {
-    Pages,
-    /// Includes etcd's own tests, which listen on fixed ports.
-    Servers,
-    /// Runs after the other two.
+pub(crate) enum Phase {
+    /// One step at a time, while the wasm modules are built. etcd's own tests belong here, because
+    /// they listen on fixed ports.
+    DuringBuild,
+    /// Two steps at a time.
+    Parallel,
+    /// One step at a time, after all others.
     Alone,
 }
 
@@ -56,7 +65,7 @@ pub(crate) struct Step {
     /// The step's name, for `--only`.
     pub(crate) name: &'static str,
     pub(crate) about: &'static str,
-    pub(crate) lane: Lane,
+    pub(crate) phase: Phase,
     /// The programs that the step requires.
     pub(crate) needs: &'static [Need],
     pub(crate) run: fn(&Prepared) -> (Counts, Result<()>),
@@ -71,75 +80,55 @@ const MAIN_BROWSER_TESTS: &[&str] = &["first_steps", "logout", "main_job", "slow
 /// The files in `tests/browser` that the step `alone` runs, and `browser` only with `--long`.
 const ALONE_BROWSER_TESTS: &[&str] = &["frozen", "opening", "quota"];
 
-/// All steps. Within a lane they run in this order.
+/// All steps. They begin in this order: the longest parallel ones first, so that both jobs end at
+/// about the same time.
 pub(crate) const STEPS: &[Step] = &[
     Step {
         name: "native",
         about: "the Rust tests that need the real etcd, which `cargo test` ignores",
-        lane: Lane::Servers,
+        phase: Phase::DuringBuild,
         needs: &[Need::Etcd],
         run: native,
     },
     Step {
         name: "etcd-suite",
         about: "some of etcd's own tests, with Kvorum instead of etcd",
-        lane: Lane::Servers,
+        phase: Phase::DuringBuild,
         needs: &[Need::Etcd],
         run: etcd_suite::short,
     },
     Step {
         name: "robustness",
         about: "etcd's robustness tests, with members that are killed and partitioned",
-        lane: Lane::Servers,
+        phase: Phase::DuringBuild,
         needs: &[Need::Etcd],
         run: robustness::short,
     },
     Step {
-        name: "imports",
-        about: "the node's wasm imports what worker/imports.txt lists",
-        lane: Lane::Pages,
-        needs: &[Need::Site],
-        run: |prepared| check(|| imports::check(site(prepared)?)),
-    },
-    Step {
-        name: "size",
-        about: "the first load is within its budget",
-        lane: Lane::Pages,
-        needs: &[Need::Site],
-        run: |prepared| check(|| site::sizes(site(prepared)?)?.check()),
-    },
-    Step {
-        name: "node",
-        about: "clusters in Node and Deno, on real files, driven by the real etcdctl",
-        lane: Lane::Servers,
-        needs: &[Need::Node, Need::Etcd, Need::Site],
-        run: |prepared| step_tests("node", false, prepared),
-    },
-    Step {
-        name: "package",
-        about: "the npm package, installed from its tarball in an empty directory",
-        lane: Lane::Servers,
-        needs: &[Need::Chromium, Need::Node, Need::Etcd, Need::Site, Need::Package, Need::Bucket],
-        run: |prepared| step_tests("package", false, prepared),
-    },
-    Step {
         name: "fixtures",
         about: "the Go module in an empty project, and the wheel in a new virtual environment",
-        lane: Lane::Servers,
+        phase: Phase::DuringBuild,
         needs: &[Need::Node, Need::Etcd, Need::Fixtures],
         run: |prepared| step_tests("fixtures", false, prepared),
     },
     Step {
-        name: "mixed",
-        about: "members of every kind in one cluster",
-        lane: Lane::Servers,
-        needs: &[Need::Chromium, Need::Node, Need::Etcd, Need::Site, Need::Edge],
-        run: |prepared| step_tests("mixed", false, prepared),
+        name: "browser",
+        about: "clusters in tabs, driven by Playwright and the real etcdctl",
+        phase: Phase::Parallel,
+        needs: IN_BROWSERS,
+        run: |prepared| step_tests("browser", false, prepared),
+    },
+    Step {
+        name: "package",
+        about: "the npm package, installed from its tarball in an empty directory",
+        phase: Phase::Parallel,
+        needs: &[Need::Chromium, Need::Node, Need::Etcd, Need::Site, Need::Package, Need::Bucket],
+        run: |prepared| step_tests("package", false, prepared),
     },
     Step {
         name: "edge",
         about: "stores and clusters of Durable Objects under workerd",
-        lane: Lane::Servers,
+        phase: Phase::Parallel,
         needs: &[
             Need::Chromium,
             Need::Node,
@@ -152,37 +141,58 @@ pub(crate) const STEPS: &[Step] = &[
         run: |prepared| step_tests("edge", false, prepared),
     },
     Step {
-        name: "webkit",
-        about: "a visitor's first steps, in WebKit",
-        lane: Lane::Pages,
-        needs: &[Need::WebKit, Need::Node, Need::Etcd, Need::Site],
-        run: |prepared| step_tests("webkit", false, prepared),
-    },
-    Step {
-        name: "firefox",
-        about: "the main browser tests, in Firefox",
-        lane: Lane::Pages,
-        needs: &[Need::Firefox, Need::Node, Need::Etcd, Need::Site],
-        run: |prepared| step_tests("firefox", false, prepared),
-    },
-    Step {
-        name: "browser",
-        about: "clusters in tabs, driven by Playwright and the real etcdctl",
-        lane: Lane::Pages,
-        needs: IN_BROWSERS,
-        run: |prepared| step_tests("browser", false, prepared),
-    },
-    Step {
         name: "wasm",
         about: "the store, the log and the node inside a browser's Worker",
-        lane: Lane::Servers,
+        phase: Phase::Parallel,
         needs: &[Need::Chromium, Need::WasmRunner],
         run: wasm,
     },
     Step {
+        name: "firefox",
+        about: "the main browser tests, in Firefox",
+        phase: Phase::Parallel,
+        needs: &[Need::Firefox, Need::Node, Need::Etcd, Need::Site],
+        run: |prepared| step_tests("firefox", false, prepared),
+    },
+    Step {
+        name: "node",
+        about: "clusters in Node and Deno, on real files, driven by the real etcdctl",
+        phase: Phase::Parallel,
+        needs: &[Need::Node, Need::Etcd, Need::Site],
+        run: |prepared| step_tests("node", false, prepared),
+    },
+    Step {
+        name: "mixed",
+        about: "members of every kind in one cluster",
+        phase: Phase::Parallel,
+        needs: &[Need::Chromium, Need::Node, Need::Etcd, Need::Site, Need::Edge],
+        run: |prepared| step_tests("mixed", false, prepared),
+    },
+    Step {
+        name: "webkit",
+        about: "a visitor's first steps, in WebKit",
+        phase: Phase::Parallel,
+        needs: &[Need::WebKit, Need::Node, Need::Etcd, Need::Site],
+        run: |prepared| step_tests("webkit", false, prepared),
+    },
+    Step {
+        name: "imports",
+        about: "the node's wasm imports what worker/imports.txt lists",
+        phase: Phase::Parallel,
+        needs: &[Need::Site],
+        run: |prepared| check(|| imports::check(site(prepared)?)),
+    },
+    Step {
+        name: "size",
+        about: "the first load is within its budget",
+        phase: Phase::Parallel,
+        needs: &[Need::Site],
+        run: |prepared| check(|| site::sizes(site(prepared)?)?.check()),
+    },
+    Step {
         name: "alone",
         about: "the browser tests that miss their time limits beside other tests",
-        lane: Lane::Alone,
+        phase: Phase::Alone,
         needs: IN_BROWSERS,
         run: |prepared| step_tests("alone", false, prepared),
     },
@@ -209,7 +219,7 @@ fn native(prepared: &Prepared) -> (Counts, Result<()>) {
 fn wasm(prepared: &Prepared) -> (Counts, Result<()>) {
     let mut cargo = run::cargo();
     cargo.args(["test", "--no-fail-fast", "--target", compile::WASM]);
-    // The build leaves a core to the other lane.
+    // The build leaves a core to the other job.
     cargo.args(["--package", "kvorum-worker", "--jobs", "1"]);
     cargo.env("WASM_BINDGEN_TEST_WEBDRIVER_JSON", root::path("tests/webdriver.json"));
     // Raise the timeouts (in seconds), because a debug build in a browser is slow on two busy
