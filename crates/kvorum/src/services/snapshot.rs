@@ -97,7 +97,7 @@ impl Exporter {
         let reading = self.reading.take().unwrap_or_else(|| self.read(request));
         match reading.await.map_err(interrupted)? {
             // The store has removed compacted history during the read. No bytes were sent yet, so
-            // restart. Later removals wait for this read.
+            // restart.
             Err(status)
                 if status.code() == Code::Unavailable
                     && self.retries > 0
