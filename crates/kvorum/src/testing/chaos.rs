@@ -206,7 +206,7 @@ impl Dealer {
             "slow" => format!("slow {:?}", self.time(DELAY_MS)),
             "compact" => format!("compact {:?}", self.time(BEHIND_MS)),
             "expire-lease" => {
-                format!("{kind} {}", ["any", "next-holder", "next-holder"][self.below(3) as usize])
+                format!("{kind} {}", ["any", "holder", "holder"][self.below(3) as usize])
             }
             "lose-answer" => "lose-next-answer".into(),
             ON_REQUEST => "save".into(),

@@ -17,7 +17,7 @@ pub(crate) const FAULTS: [(&str, &str); 24] = [
     ("heal", "Undo isolate, split, slow and cut-client"),
     ("lose-majority", "Crash the leader, and others until there is no majority"),
     ("recover", "Start, thaw, heal and disarm everything, and wait for a leader"),
-    ("expire-lease ID", "End a lease, and delete its keys; or `any`, `holder`, `next-holder`"),
+    ("expire-lease ID", "End a lease, and delete its keys; ID may be `any` or `holder`"),
     ("compact [DURATION]", "Hold the events of open watches, and then compact all history"),
     ("end-tokens", "End all tokens, so that users have to log in again"),
     ("drop-connections [MEMBER]", "Close the connections of clients"),
@@ -75,8 +75,6 @@ pub(super) enum Lease {
     Any,
     /// A lease that holds a lock, or else any.
     Holder,
-    /// The lease that gets a lock next, or else like [`Self::Holder`].
-    NextHolder,
 }
 
 impl Fault {
@@ -173,7 +171,6 @@ impl Lease {
         match text {
             "any" => return Ok(Self::Any),
             "holder" => return Ok(Self::Holder),
-            "next-holder" => return Ok(Self::NextHolder),
             _ => {}
         }
         let digits = text.strip_prefix("0x").unwrap_or(text);
@@ -188,9 +185,7 @@ impl Lease {
     /// Chooses among the ids of all leases. Where any one will do, `turn` decides.
     pub(super) fn choose(&self, mut leases: Vec<i64>, turn: usize) -> Result<Option<i64>> {
         match self {
-            Self::Any | Self::Holder | Self::NextHolder => {
-                Ok(turn.checked_rem(leases.len()).map(|at| leases[at]))
-            }
+            Self::Any | Self::Holder => Ok(turn.checked_rem(leases.len()).map(|at| leases[at])),
             Self::Id { text, readings } => {
                 leases.retain(|id| readings.contains(id));
                 match leases[..] {

@@ -11,7 +11,7 @@ use api::lease::{
 };
 use api::maintenance::{AlarmAction, AlarmRequest, AlarmResponse, AlarmType};
 use api::session::Response;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use super::fault::{Fault, Lease};
 use super::member::Member;
@@ -23,9 +23,6 @@ use crate::server::faults::watches::WatchStep;
 const SHOWN_KEYS: usize = 3;
 /// The longest delay of a link or of events. A longer one is as good as a cut.
 const DELAY_MAX: Duration = Duration::from_secs(60);
-/// How long `expire-lease next-holder` waits for a lock to change hands, and how often it looks.
-const NEXT_HOLDER_WAIT: Duration = Duration::from_secs(2);
-const NEXT_HOLDER_POLL: Duration = Duration::from_millis(20);
 /// The key that `compact` puts and deletes. etcd cancels only a watch that has missed a revision
 /// before the compaction, so two revisions must follow the last one that a client may know.
 const COMPACT_KEY: &str = "kvorum/testing/compact";
@@ -224,36 +221,15 @@ impl Members {
     }
 
     async fn find_lease(&mut self, choice: &Lease) -> Result<Option<i64>> {
-        let holders = match choice {
-            Lease::Holder => self.faults.traffic().holders(),
-            Lease::NextHolder => self.next_holders().await,
-            Lease::Any | Lease::Id { .. } => Vec::new(),
-        };
         let leader = self.leader().await?;
         let list: LeaseLeasesResponse = self.call(leader, LeaseLeasesRequest {}).await?;
         let mut leases: Vec<i64> = list.leases.iter().map(|lease| lease.id).collect();
-        if holders.iter().any(|id| leases.contains(id)) {
+        let holders = self.faults.traffic().holders(&leases, list.header.revision);
+        if *choice == Lease::Holder && holders.iter().any(|id| leases.contains(id)) {
             leases.retain(|id| holders.contains(id));
         }
         self.turn += 1;
         choice.choose(leases, self.turn)
-    }
-
-    /// Waits for leases that get a lock. Returns the present holders if none does in time, or if
-    /// no client has ever asked for a lock. After other faults, a present holder has often given
-    /// up its work, so that the loss of its lock would test nothing.
-    async fn next_holders(&mut self) -> Vec<i64> {
-        let present = self.faults.traffic().holders();
-        let deadline = Instant::now() + NEXT_HOLDER_WAIT;
-        while self.faults.traffic().has_seen_locks() && Instant::now() < deadline {
-            sleep(NEXT_HOLDER_POLL).await;
-            let mut next = self.faults.traffic().holders();
-            next.retain(|lease| !present.contains(lease));
-            if !next.is_empty() {
-                return next;
-            }
-        }
-        present
     }
 
     /// The id of a lease and its first keys, for the timeline.

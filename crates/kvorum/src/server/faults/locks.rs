@@ -1,7 +1,7 @@
 //! The locks and elections that the traffic of clients shows. As in etcd's clients, a place in the
 //! queue of `NAME` is the key `NAME/LEASE` with that lease, and the oldest place holds the lock.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::Bytes;
 
@@ -88,6 +88,13 @@ impl Locks {
     pub(super) fn places_of(&self, lease: i64) -> Vec<Bytes> {
         let own = self.places.iter().filter(|(_, place)| place.lease == lease);
         own.map(|(key, _)| key.clone()).collect()
+    }
+
+    /// Forgets the places whose leases had ended by `revision`, when only `leases` were left. The
+    /// traffic does not show an expiry that no watch reports.
+    pub(super) fn note_leases(&mut self, leases: &[i64], revision: i64) {
+        let leases = BTreeSet::from_iter(leases);
+        self.places.retain(|_, place| place.created > revision || leases.contains(&place.lease));
     }
 
     /// The leases that hold a lock.

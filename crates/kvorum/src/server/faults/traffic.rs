@@ -22,7 +22,6 @@ const RECENT_WRITES: usize = 256;
 pub(crate) struct Traffic {
     recent: VecDeque<Write>,
     locks: Locks,
-    has_seen_locks: bool,
     /// Each write that was reported as failed, with the next one of its key.
     unreported: Kept<(Write, Option<Write>)>,
     /// Each lost lock with unguarded writes, and the time of its release.
@@ -86,7 +85,6 @@ impl Traffic {
                 Access::Put { key, lease } => self.locks.note_put(key, *lease, revision),
                 Access::Delete(keys) => keys.range_end.is_empty() && looks_like_a_place(&keys.key),
             };
-            self.has_seen_locks |= is_place;
             let (keys, at) = (access.written().unwrap_or_default(), TimeOfDay::now());
             let write = Write { keys, revision, at, is_guarded: has_condition || is_place };
             // A transaction is listed by its first key.
@@ -127,13 +125,9 @@ impl Traffic {
         (self.recent, self.locks) = <_>::default();
     }
 
-    /// Whether a client has ever been in the queue of a lock.
-    pub(crate) fn has_seen_locks(&self) -> bool {
-        self.has_seen_locks
-    }
-
-    /// The leases that hold a lock.
-    pub(crate) fn holders(&self) -> Vec<i64> {
+    /// Those that hold a lock, among all `leases` that existed at `revision`.
+    pub(crate) fn holders(&mut self, leases: &[i64], revision: i64) -> Vec<i64> {
+        self.locks.note_leases(leases, revision);
         self.locks.holders()
     }
 

@@ -1,7 +1,5 @@
 //! The suspicions of a test cluster.
 
-use std::time::Duration;
-
 use etcdpb::etcdserverpb as pb;
 use etcdpb::etcdserverpb::lease_client::LeaseClient;
 use kvorum::testing::Cluster;
@@ -9,6 +7,7 @@ use kvorum::testing::Cluster;
 use super::{Watch, write};
 use crate::common::cluster::Clients as _;
 use crate::common::server::{get, put};
+use crate::common::wait::eventually;
 use crate::routes::transport::http;
 
 /// The lines of the suspicions, without their times.
@@ -67,25 +66,20 @@ async fn unguarded_writes_between_the_loss_of_a_lock_and_its_release_are_listed(
 }
 
 #[tokio::test]
-async fn the_next_holder_of_a_lock_loses_its_lease() -> Result<(), kvorum::Error> {
+async fn a_holder_is_found_after_a_lease_has_expired_unobserved() -> Result<(), kvorum::Error> {
     let cluster = Cluster::builder().members(1).start().await?;
-    let address = cluster.faults_url().trim_start_matches("http://").trim_end_matches("/faults");
-    let expire = async || http(address, "POST /faults", "", b"expire-lease next-holder").await;
     let (mut kv, mut leases) = (cluster.kv("m1"), LeaseClient::new(cluster.channel("m1")));
-    for lease in [0xa, 0xb, 0xc] {
-        leases.lease_grant(pb::LeaseGrantRequest::new(lease, 600)).await.expect("a lease");
+    for (lease, ttl) in [(0xa, 2), (0xb, 600), (0xc, 600), (0xd, 600)] {
+        leases.lease_grant(pb::LeaseGrantRequest::new(lease, ttl)).await.expect("a lease");
         kv.put(pb::PutRequest { lease, ..put(&format!("lock/{lease:x}"), "") }).await.expect("put");
     }
-    let release = async {
-        tokio::time::sleep(Duration::from_millis(700)).await;
-        let request = pb::DeleteRangeRequest { key: "lock/a".into(), ..<_>::default() };
-        kv.delete_range(request).await.expect("delete");
-    };
-    tokio::join!(expire(), release);
-    assert!(cluster.timeline().contains(r#"with "lock/b""#), "{}", cluster.timeline());
-    // Nobody waits behind the last one, so the lock does not change hands.
-    expire().await;
-    assert!(cluster.timeline().contains(r#"with "lock/c""#), "{}", cluster.timeline());
+    let is_gone = async || kv.range(get("lock/a")).await.expect("get").into_inner().count == 0;
+    eventually("the first lease expires", is_gone).await;
+    let address = cluster.faults_url().trim_start_matches("http://").trim_end_matches("/faults");
+    for key in ["lock/b", "lock/c"] {
+        http(address, "POST /faults", "", b"expire-lease holder").await;
+        assert!(cluster.timeline().contains(key), "{}", cluster.timeline());
+    }
     Ok(())
 }
 
