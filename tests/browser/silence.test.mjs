@@ -2,15 +2,18 @@
 
 import { startLink } from '../lib/link.mjs';
 import { freePorts } from '../lib/ports.mjs';
-import { HUB_GONE, scene } from '../lib/scene.mjs';
+import { HUB_GONE, IN_FIREFOX, scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
+
+/** Firefox would try each idle connection of the page's load for a new socket, for 20 s each. */
+const NO_IDLE = ['--pref=network.http.keep-alive.timeout=1'];
 
 scene('a page and its members detect blackholed sockets, and reconnect', async (stage) => {
   stage.expects(...HUB_GONE);
   const [port] = await freePorts(1);
   const link = await startLink(stage, `http://127.0.0.1:${port}`);
   const hub = await stage.hub({ port, flags: ['--advertise-client-urls', link.url] });
-  const open = async () => (await stage.browser(link)).open('/');
+  const open = async () => (await stage.browser(link, IN_FIREFOX ? NO_IDLE : [])).open('/');
   await (await open()).leader();
   // The second browser runs no members, so it can see the put only after its socket reconnects.
   const viewer = await open();
