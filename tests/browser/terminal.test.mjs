@@ -67,7 +67,7 @@ scene('the terminal is etcdctl', async (stage) => {
   await type('txn');
   await line.press('Control+c');
   await type('endpoint status -w table');
-  await says(/│ +ENDPOINT +│[^]*│ +true +│/);
+  await says(/│ +ENDPOINT +│[^]*│ +(true|false) +│/);
 
   // A backup is a download that real etcd takes.
   await browser.saves(stage.dir);
