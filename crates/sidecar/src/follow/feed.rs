@@ -156,12 +156,19 @@ impl Feed<'_> {
             if !is_imported {
                 self.importer.import_backup(cluster.id, newest).await?;
             }
+            // The revision of data that is older than the watch, and so may be of another history.
+            let mut unchecked = is_imported.then_some(revision);
             if self.member.reached() < watch.revision {
                 // The backup is from a member that lags.
                 watch = self.watch(cluster, self.member.reached()).await?;
+                unchecked.get_or_insert(watch.revision);
             }
             // Check the history only now: a later restore of the followed cluster ends the watch.
-            if !is_imported || self.comparer.can_resume(revision).await? {
+            let can_resume = match unchecked {
+                Some(revision) => self.comparer.can_resume(revision).await?,
+                None => true,
+            };
+            if can_resume {
                 self.status.update(|report| report.interruption = None);
                 let Gap = tokio::select! {
                     biased;

@@ -166,6 +166,30 @@ fn a_replica_that_trusts_the_watches_of_old_versions_is_noticed() {
     assert!((0..20).any(is_noticed));
 }
 
+#[test]
+fn a_restore_during_the_import_of_a_lagging_backup_mixes_no_histories() {
+    for seed in 0..60 {
+        let mixes = run(async {
+            let (cluster, mut rng) = (Cluster::new(seed, false), Rng(seed));
+            cluster.state().max_lag = 3;
+            (0..20).for_each(|_| write(&mut cluster.state()));
+            let pair = Pair::start(&cluster, "", Rng(rng.next()));
+            // The backup is taken, and on its way.
+            while cluster.state().backups == 0 {
+                sleep(Duration::from_millis(1)).await;
+            }
+            cluster.state().restore(10, 0);
+            (0..15).for_each(|_| write(&mut cluster.state()));
+            for _ in 0..300 {
+                pair.check().await?;
+                sleep(Duration::from_millis(10)).await;
+            }
+            Ok::<_, String>(())
+        });
+        assert_eq!(mixes, Ok(()), "seed {seed}");
+    }
+}
+
 /// Starts a replica of all keys, and waits until it has them.
 async fn loaded(cluster: &Cluster, seed: u64) -> Pair {
     let pair = Pair::start(cluster, "", Rng(seed));

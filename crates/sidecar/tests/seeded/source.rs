@@ -46,6 +46,8 @@ pub(crate) struct State {
     /// Counts the times that all connections were cut.
     connection: u64,
     pub(crate) alarms: BTreeSet<u64>,
+    /// Counts the backups that were taken.
+    pub(crate) backups: u32,
 }
 
 impl State {
@@ -203,6 +205,7 @@ impl Cluster {
             auth: StoredAuth { revision: 1, ..<_>::default() },
             connection: 0,
             alarms: BTreeSet::new(),
+            backups: 0,
         })))
     }
 
@@ -259,6 +262,7 @@ impl Upstream for Cluster {
 
     fn snapshot(&self, _: &str) -> Box<dyn Answers<SnapshotResponse>> {
         let mut state = self.state();
+        state.backups += 1;
         let (is_old, auth, store) = (state.is_old, state.auth.clone(), state.any_store());
         let leases = store.leases().map(|(id, ttl)| GrantedLease { id, ttl }).collect();
         let compact_revision = store.compact_revision().max(0);
