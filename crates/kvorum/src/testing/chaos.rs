@@ -23,6 +23,10 @@ const LAST_MS: Range<u64> = 200..1200;
 /// The delay of slow links, and the time for which watches fall behind, in milliseconds.
 const DELAY_MS: Range<u64> = 10..200;
 const BEHIND_MS: Range<u64> = 200..700;
+/// The leases that expire in a row, and the milliseconds before each but the last. After other
+/// faults, the first in the queue of a lock have mostly given up, so their loss tests nothing.
+const EXPIRIES: usize = 4;
+const EXPIRY_MS: Range<u64> = 100..300;
 /// The most faults that follow one that lasts.
 const OVERLAP: u64 = 3;
 
@@ -36,7 +40,7 @@ const KINDS: [(&str, usize, usize); 15] = [
     ("split", 1, 4),
     ("slow", 1, 2),
     ("lose-majority", 1, 1),
-    ("expire-lease", 4, 1),
+    ("expire-lease", 3, 1),
     ("compact", 2, 1),
     ("end-tokens", 1, 1),
     ("drop-connections", 1, 1),
@@ -206,7 +210,8 @@ impl Dealer {
             "slow" => format!("slow {:?}", self.time(DELAY_MS)),
             "compact" => format!("compact {:?}", self.time(BEHIND_MS)),
             "expire-lease" => {
-                format!("{kind} {}", ["any", "holder", "holder"][self.below(3) as usize])
+                (1..EXPIRIES).for_each(|_| self.add(EXPIRY_MS, "expire-lease holder"));
+                format!("{kind} {}", ["any", "holder"][self.below(2) as usize])
             }
             "lose-answer" => "lose-next-answer".into(),
             ON_REQUEST => "save".into(),
@@ -239,7 +244,7 @@ mod tests {
     fn names(seed: u64, chosen: &str, excluded: &str, members: usize) -> Result<Vec<String>> {
         let list = |text: &str| Vec::from_iter(text.split_whitespace().map(String::from));
         let kinds = Kinds::new(&list(chosen), &list(excluded), members)?;
-        let steps = Dealer::new(seed, "", &kinds, members).take(40);
+        let steps = Dealer::new(seed, "", &kinds, members).take(50);
         steps.map(|(_, words)| Ok(Fault::parse(words.as_bytes())?.name().to_owned())).collect()
     }
 
