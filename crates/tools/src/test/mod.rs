@@ -80,7 +80,7 @@ pub(crate) struct Prepared {
 impl Prepared {
     /// Prepares further needs.
     fn add<'a>(&mut self, needs: impl IntoIterator<Item = &'a Need>) {
-        // Sort, so that a missing tool is reported before the long builds: `Need` lists tools first.
+        // Sort, so that a missing tool is reported before long builds: `Need` lists tools first.
         let mut needs: Vec<Need> = needs.into_iter().copied().collect();
         needs.sort();
         needs.dedup();

@@ -34,7 +34,12 @@ export function settingsOf(options) {
   if (options instanceof Promise)
     throw new TypeError('the method options of a Store must not be async');
   checkOptions('a Store', options, ['quotaBytes', 'history', 'compactWhenFull', 'archive']);
-  const { quotaBytes = QUOTA_MAX_BYTES, history = '24h', compactWhenFull = false, archive } = options;
+  const {
+    quotaBytes = QUOTA_MAX_BYTES,
+    history = '24h',
+    compactWhenFull = false,
+    archive,
+  } = options;
   if (!Number.isSafeInteger(quotaBytes) || quotaBytes < 1 || quotaBytes > QUOTA_MAX_BYTES) {
     throw new RangeError(
       `a store's quota is a number of bytes up to ${QUOTA_MAX_BYTES}, and not ${shown(quotaBytes)}`,
