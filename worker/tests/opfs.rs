@@ -19,7 +19,8 @@ use web_sys::{
 
 wasm_bindgen_test_configure!(run_in_dedicated_worker);
 
-#[wasm_bindgen(module = "/package/browser/opfs.js")]
+// The test runner serves this crate's directory. A `module` would be copied without its imports.
+#[wasm_bindgen(raw_module = "/package/browser/opfs.js")]
 extern "C" {
     /// The class in `opfs.js`.
     #[derive(Clone)]
