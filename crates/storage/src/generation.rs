@@ -19,6 +19,7 @@ use redb::{
     ReadableTable, ReadableTableMetadata, Table, TableError, WriteTransaction,
 };
 
+use crate::IS_NATIVE;
 use crate::backing::{Backing, Changing, FileState};
 use crate::file::{File, FileError};
 use crate::row_finder::RowFinder;
@@ -316,7 +317,7 @@ impl Change {
     /// only about twice the cache, because a host may hold all writes in memory until a sync.
     pub(crate) fn is_full(&self, row_bytes: u64, cache_bytes: usize) -> bool {
         let bytes = row_bytes + self.changes as u64 * CHANGE_OVERHEAD_BYTES;
-        bytes >= (2 * cache_bytes as u64).max(FILL_BYTES_MIN)
+        bytes >= (2 * cache_bytes as u64).clamp(FILL_BYTES_MIN, FILL_BYTES_MAX)
     }
 
     /// Makes the changes visible, with a new summary if there is one. After a durable commit they
@@ -394,6 +395,9 @@ const PAGE_BYTES: usize = 4096;
 /// The least size of a transaction that fills a generation, and what a change adds to its row.
 const FILL_BYTES_MIN: u64 = 2 * 1024 * 1024;
 const CHANGE_OVERHEAD_BYTES: u64 = 256;
+/// The largest transaction that fills a generation. A commit reads all of its pages again for their
+/// checksums, and in wasm it does so on the member's only thread.
+const FILL_BYTES_MAX: u64 = if IS_NATIVE { u64::MAX } else { 16 * 1024 * 1024 };
 /// Caps the commit count in `bookkeeping_bytes`, and so the space that is preallocated.
 const COUNTED_COMMITS_MAX: usize = 1024;
 
