@@ -1,12 +1,13 @@
 //! Compiles the wasm modules.
 
+use std::fs;
 use std::path::PathBuf;
 use std::process::Stdio;
 
 use anyhow::{Context, Result, anyhow, bail};
 use cargo_metadata::{Message, TargetKind};
 
-use crate::run;
+use crate::{root, run};
 
 /// The wasm target that a page runs.
 pub(crate) const WASM: &str = "wasm32-unknown-unknown";
@@ -73,6 +74,8 @@ pub(crate) enum Kind {
     Fast,
     /// Compiled in seconds, with cargo's development profile.
     Quick,
+    /// Like [`Quick`](Self::Quick), but compiled together with the [wasm tests](test_args).
+    Tested,
     /// Like [`Quick`](Self::Quick), with names and debug information.
     Debug,
 }
@@ -84,6 +87,7 @@ impl Kind {
             Self::Release => "release",
             Self::Fast => "fast",
             Self::Quick => "quick",
+            Self::Tested => "tested",
             Self::Debug => "debug",
         }
     }
@@ -92,7 +96,7 @@ impl Kind {
         match self {
             Self::Release => "wasm",
             Self::Fast => "wasm-fast",
-            Self::Quick | Self::Debug => "dev",
+            Self::Quick | Self::Tested | Self::Debug => "dev",
         }
     }
 }
@@ -100,10 +104,13 @@ impl Kind {
 pub(crate) fn modules(modules: &'static [Module], kind: Kind) -> Result<Modules> {
     add_wasm_target()?;
     let mut wasm = Vec::new();
+    let tests = if kind == Kind::Tested { test_args()? } else { Vec::new() };
     for group in groups(modules, kind) {
         let mut args = vec!["--profile", kind.profile(), "--target", WASM];
-        for module in group {
-            args.extend(["--package", module.package]);
+        if kind == Kind::Tested {
+            args.extend(["--lib", "--bins"].into_iter().chain(tests.iter().map(String::as_str)));
+        } else {
+            args.extend(group.iter().flat_map(|module| ["--package", module.package]));
         }
         wasm.extend(build(&args)?);
     }
@@ -112,6 +119,20 @@ pub(crate) fn modules(modules: &'static [Module], kind: Kind) -> Result<Modules>
         Ok((module, file))
     });
     found.collect()
+}
+
+/// Cargo's arguments for the tests in `worker/tests`. They name all modules, so that these tests
+/// and a [`Kind::Tested`] build have the same features, and each crate is compiled once for both.
+pub(crate) fn test_args() -> Result<Vec<String>> {
+    // The build leaves a core to the other job of `cargo xtask test`.
+    let mut args = vec!["--jobs=1".to_owned()];
+    args.extend(MODULES.iter().map(|module| format!("--package={}", module.package)));
+    for entry in fs::read_dir(root::path("worker/tests")).context("cannot list worker/tests")? {
+        let name = entry?.file_name();
+        let name = name.to_string_lossy();
+        args.extend(name.strip_suffix(".rs").map(|test| format!("--test={test}")));
+    }
+    Ok(args)
 }
 
 /// Groups of modules that one cargo command compiles together.

@@ -125,6 +125,14 @@ pub(crate) const STEPS: &[Step] = &[
         needs: &[Need::Chromium, Need::Node, Need::Etcd, Need::Site, Need::Package, Need::Bucket],
         run: |prepared| step_tests("package", false, prepared),
     },
+    // It is apart from `wasm`, because each would wait for the other's lock on cargo's directory.
+    Step {
+        name: "dev-site",
+        about: "each wasm module of the development build, which `cargo xtask up` serves",
+        phase: Phase::Parallel,
+        needs: &[Need::Chromium, Need::Node],
+        run: dev_site,
+    },
     Step {
         name: "edge",
         about: "stores and clusters of Durable Objects under workerd",
@@ -218,14 +226,30 @@ fn native(prepared: &Prepared) -> (Counts, Result<()>) {
 
 fn wasm(prepared: &Prepared) -> (Counts, Result<()>) {
     let mut cargo = run::cargo();
-    cargo.args(["test", "--no-fail-fast", "--target", compile::WASM]);
-    // The build leaves a core to the other job.
-    cargo.args(["--package", "kvorum-worker", "--jobs", "1"]);
+    match compile::test_args() {
+        Ok(args) => cargo.args(["test", "--no-fail-fast", "--target", compile::WASM]).args(args),
+        Err(error) => return (Counts::default(), Err(error)),
+    };
     cargo.env("WASM_BINDGEN_TEST_WEBDRIVER_JSON", root::path("tests/webdriver.json"));
     // Raise the timeouts (in seconds), because a debug build in a browser is slow on two busy
     // cores.
     cargo.env("WASM_BINDGEN_TEST_TIMEOUT", "300").env("WASM_BINDGEN_TEST_DRIVER_TIMEOUT", "30");
     logged_step("wasm", tools::with_env(&mut cargo, &prepared.env), Counts::of_cargo)
+}
+
+/// Builds a development site that no other step uses, and tests it.
+fn dev_site(prepared: &Prepared) -> (Counts, Result<()>) {
+    let build = || -> Result<Command> {
+        let dir = root::target().join("site-dev-tested");
+        site::build(compile::Kind::Tested, &dir)?;
+        let mut node = node_tests(prepared, &step_files("dev-site", false)?);
+        node.env("KVORUM_SITE", dir).env("KVORUM_BIN", run::workspace_bin("kvorum")?);
+        Ok(node)
+    };
+    match build() {
+        Ok(mut node) => logged_step("dev-site", &mut node, Counts::of_node),
+        Err(error) => (Counts::default(), Err(error)),
+    }
 }
 
 /// Runs the JavaScript tests of a step, which are in `tests/NAME`. With `long`, those that take
