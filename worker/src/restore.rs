@@ -4,20 +4,20 @@ use api::history::HistoryPartResponse;
 use api::{Bytes, Message as _};
 use kvorum_disk::Disk;
 use node::restored;
-use storage::{Log, Recovered, RestoreError};
+use storage::{Log, LogOptions, Recovered, RestoreError};
 use wasm_bindgen::prelude::*;
 
 use crate::config::Options;
 
-fn open_log(options: &Options, disk: &Disk) -> Result<(Log<Disk>, Recovered), JsError> {
+fn log_options(options: &Options) -> Result<LogOptions, JsError> {
     let config = options.config().map_err(|error| JsError::new(&error))?;
-    Ok(Log::open(disk.clone(), options.log(&config))?)
+    Ok(options.log(&config))
 }
 
-/// Whether no member has used this directory yet.
+/// Whether no member has used this directory yet. Throws if its log is lost.
 #[wasm_bindgen(js_name = isNew)]
 pub fn is_new(options: &Options, disk: &Disk) -> Result<bool, JsError> {
-    Ok(open_log(options, disk)?.1.slots.is_empty())
+    Ok(Log::open_unless_lost(disk.clone(), log_options(options)?)?.1.slots.is_empty())
 }
 
 /// Writes the store of a new directory, part by part. The first store file must be open already,
@@ -71,14 +71,14 @@ impl Restore {
 /// the same `digest`. Does nothing if the directory already holds a member's data.
 #[wasm_bindgen(js_name = beginLog)]
 pub fn begin_log(options: &Options, disk: &Disk, digest: u64) -> Result<(), JsError> {
-    begin(options, disk, || Ok(digest))
+    begin(options, Log::open(disk.clone(), log_options(options)?)?, || Ok(digest))
 }
 
 /// Restores a history that is a single `HistoryPartResponse`, and begins the log. Does nothing if
 /// the directory already holds a member's data.
 #[wasm_bindgen]
 pub fn restore(options: &Options, disk: &Disk, history: Vec<u8>) -> Result<(), JsError> {
-    begin(options, disk, || {
+    begin(options, Log::open_unless_lost(disk.clone(), log_options(options)?)?, || {
         let mut restore = Restore::new(options, disk);
         restore.add(history)?;
         restore.finish()
@@ -87,10 +87,9 @@ pub fn restore(options: &Options, disk: &Disk, history: Vec<u8>) -> Result<(), J
 
 fn begin(
     options: &Options,
-    disk: &Disk,
+    log: (Log<Disk>, Recovered),
     digest: impl FnOnce() -> Result<u64, JsError>,
 ) -> Result<(), JsError> {
-    let log = open_log(options, disk)?;
     if !log.1.slots.is_empty() {
         return Ok(());
     }

@@ -77,7 +77,7 @@ where
         }
         unfinished.discard()?;
     }
-    let (old, recovered) = Log::open(directory.clone(), options)?;
+    let (old, recovered) = Log::open_unless_lost(directory.clone(), options)?;
     drop(old);
     let Some(old) = OldLog::read(recovered, peer_urls).map_err(MigrateError::Unreadable)? else {
         return Ok(false);

@@ -163,3 +163,13 @@ fn the_initial_members_get_their_addresses() {
     let text = String::from_utf8_lossy(identity);
     assert!(["a", "b", "c"].iter().all(|name| text.contains(&urls(name)[0])), "{text}");
 }
+
+#[test]
+fn a_directory_that_has_lost_its_log_is_not_changed() {
+    let mut files = old_files();
+    files.retain(|name, _| !name.starts_with("log-"));
+    let directory = MemDirectory::with_files(files.clone());
+    let error = migrate(&directory, LOG, CACHE_BYTES, urls).expect_err("the log is lost");
+    assert!(error.to_string().contains("log-* are missing or empty"), "{error}");
+    assert!(directory.image() == files);
+}

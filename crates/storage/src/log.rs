@@ -14,6 +14,7 @@ use wal::{Batch, BatchError, FIRST_NUMBER, Record, RecoverError, Recovered, Refu
 
 use crate::directory::{Directory, name_of, numbered};
 use crate::file::{self, File, FileError, FileErrorKind};
+use crate::lost_log;
 
 /// The log's files are `log-00000001` and so on.
 const KIND: &str = "log";
@@ -150,8 +151,31 @@ impl<D: Directory> Log<D> {
     /// Fails on an I/O error, or if the files are not a log that this program can continue. In the
     /// second case nothing is changed.
     pub fn open(directory: D, options: LogOptions) -> Result<(Self, Recovered), LogError> {
+        let found = find(&directory)?;
+        Self::open_found(directory, options, found)
+    }
+
+    /// Like [`open`](Self::open), but refuses a directory whose other files show that its log is
+    /// lost. Every start uses this. Only a caller that has just restored the store may do without.
+    ///
+    /// # Errors
+    /// As [`open`](Self::open). Nothing is changed if the log is lost.
+    pub fn open_unless_lost(
+        directory: D,
+        options: LogOptions,
+    ) -> Result<(Self, Recovered), LogError> {
+        let found = find(&directory)?;
+        lost_log::check(&directory, &found.recovered)?;
+        Self::open_found(directory, options, found)
+    }
+
+    fn open_found(
+        directory: D,
+        options: LogOptions,
+        found: LogFiles<D::File>,
+    ) -> Result<(Self, Recovered), LogError> {
         let options = LogOptions { preallocate: options.preallocate.max(1), ..options };
-        let LogFiles { stale, numbers, mut files, recovered, tail } = find(&directory)?;
+        let LogFiles { stale, numbers, mut files, recovered, tail } = found;
         let used = recovered.segments.len();
         // Remove files that a crash brought back, or that were opened ahead but never used. If no
         // segment is in use, the first file stays, and the new log begins in it.

@@ -46,14 +46,14 @@ where
     /// generation from the recovered log.
     ///
     /// # Errors
-    /// Fails on an I/O error, or if a file is damaged.
+    /// Fails on an I/O error, if a file is damaged, or if the log is lost.
     pub fn open<E: ToString>(
         directory: D,
         log: LogOptions,
         store_worker: StoreWorkerOptions,
         generation_of: impl FnOnce(&Recovered) -> Result<Option<u64>, E>,
     ) -> Result<Self, OpenError> {
-        let (log, recovered) = Log::open(directory.clone(), log)?;
+        let (log, recovered) = Log::open_unless_lost(directory.clone(), log)?;
         let generation = generation_of(&recovered)
             .map_err(|error| OpenError::InvalidGeneration(error.to_string()))?;
         let (store_worker, base) = StoreWorker::open(directory, store_worker, generation)?;

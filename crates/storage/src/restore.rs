@@ -5,6 +5,8 @@
 //! ```
 //!
 //! Only the log names the store, so after a crash at any earlier point the directory is still new.
+//! The log must be opened before the store is written: without its header, a start after such a
+//! crash takes the log for lost.
 
 use bytes::Bytes;
 use mvcc::Revision;

@@ -21,6 +21,7 @@ use mvcc::base_writer::{self, Flush};
 use mvcc::job::{Done, Job, Source};
 use mvcc::piece::{self, Rows};
 
+pub(crate) use self::reserve::RESERVE;
 use self::reserve::Reserve;
 use crate::IS_NATIVE;
 use crate::backing;

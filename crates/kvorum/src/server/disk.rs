@@ -24,8 +24,8 @@ use anyhow::{Context, Result, anyhow};
 use node::StorageLimits;
 use progress::{Amount, Output};
 use storage::{
-    Batch, Directory, Done, FileError, FreeSpace, Job, Journal, LogOptions, Opened, Progress,
-    StoreWorker, StoreWorkerOptions,
+    Batch, Directory, Done, FileError, FreeSpace, IMPORTS_MARKED_FILE, Job, Journal, LogOptions,
+    Opened, Progress, StoreWorker, StoreWorkerOptions,
 };
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::timeout;
@@ -145,16 +145,16 @@ where
 
 /// Whether a member has a file of this name.
 fn is_own_file(name: &str) -> bool {
-    ["lock", "reserve", "imports-marked"].contains(&name)
+    ["lock", "reserve", IMPORTS_MARKED_FILE].contains(&name)
         || name.starts_with("log-")
         || name.starts_with("store-")
 }
 
-/// Whether a directory holds no log.
+/// Whether a directory holds neither a log, nor what remains of a member that has lost its log.
 pub(super) fn is_empty(dir: &Path) -> bool {
     let Ok(entries) = fs::read_dir(dir) else { return true };
-    let is_log = |name: &str| name == "log" || name.starts_with("log-");
-    !entries.flatten().any(|entry| entry.file_name().to_str().is_some_and(is_log))
+    let is_data = |name: &str| name == "log" || is_own_file(name) && name != "lock";
+    !entries.flatten().any(|entry| entry.file_name().to_str().is_some_and(is_data))
 }
 
 pub(super) fn has_etcd_files(dir: &Path) -> bool {

@@ -47,7 +47,10 @@ pub(super) fn restore(settings: &mut Settings, log_id: u64) -> Result<()> {
     imported::check_not_nested(&dir)?;
     let options = LogOptions::new(log_id, settings.limits.log_reserve_bytes());
     let cache_bytes = settings.cache_bytes;
-    let open = || NewMember::open(&dir, options, cache_bytes);
+    let open = || {
+        NewMember::open(&dir, options, cache_bytes)
+            .with_context(|| format!("cannot use the data directory {}", dir.display()))
+    };
     // The last step of an import writes a slot (a metadata record) to the log, so a log without
     // slots means that a crash interrupted it.
     if !disk::is_empty(&dir) {
@@ -136,7 +139,11 @@ pub(super) struct NewMember {
 impl NewMember {
     fn open(path: &Path, options: LogOptions, cache_bytes: usize) -> Result<Self> {
         let directory = Arc::new(StdDirectory::open(path)?);
-        let log = Log::open(directory.clone(), options)?;
+        // No member has used a restored store while its digest exists.
+        let log = match Restored::find(path)?.is_some_and(|restored| !restored.has_store()) {
+            true => Log::open(directory.clone(), options)?,
+            false => Log::open_unless_lost(directory.clone(), options)?,
+        };
         Ok(Self { path: path.to_owned(), directory, log, cache_bytes })
     }
 

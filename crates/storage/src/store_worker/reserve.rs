@@ -23,7 +23,7 @@ use crate::file::{File, FileError, FileErrorKind};
 use crate::generation::Generation;
 
 /// The name of the file that reserves disk space.
-const RESERVE: &str = "reserve";
+pub(crate) const RESERVE: &str = "reserve";
 
 /// The estimated growth of the file for each byte of rows: redb rounds page sizes up to powers of
 /// two, and frees overwritten pages only after the next change.

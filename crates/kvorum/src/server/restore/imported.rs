@@ -20,15 +20,14 @@ use anyhow::{Result, ensure};
 use api::identity::Incarnation;
 use backup::Import;
 use node::DirectoryOwner;
-use storage::RowsDigest;
 use storage::std_fs::FILE_MODE;
+use storage::{IMPORTS_MARKED_FILE, RowsDigest};
 
 use super::DATABASE;
 use crate::restored::write_synced;
 use crate::server::from_etcd;
 
 const MARK: &str = "member/imported";
-const MARKS_EXPECTED: &str = "imports-marked";
 /// The contents of that file in a directory of an earlier release that had no `member` then.
 const UPGRADED: &str = "upgraded\n";
 
@@ -63,7 +62,7 @@ pub(super) fn check(dir: &Path, owner: &DirectoryOwner) -> Result<()> {
         let is_mark_original = found.ends_with(&format!(" {}\n", nanos(&dir.join(MARK))));
         is_used_or_damaged || !is_mark_original && has_same_rows()
     } else {
-        match fs::read_to_string(dir.join(MARKS_EXPECTED)).as_deref() {
+        match fs::read_to_string(dir.join(IMPORTS_MARKED_FILE)).as_deref() {
             Ok(UPGRADED) => precedes_first_start(dir) && has_same_rows(),
             Ok(_) => false,
             // A directory that has joined a cluster has that cluster's token, not its backup's.
@@ -107,7 +106,7 @@ pub(super) fn conflict(dir: &Path) -> String {
 /// Marks the backup in `member` as imported. If that cannot be written, it is judged by its rows.
 pub(super) fn mark(dir: &Path, incarnation: Incarnation) {
     if write_synced(&dir.join(MARK), &mark_of(dir, incarnation)).is_err() {
-        return drop(fs::remove_file(dir.join(MARKS_EXPECTED)));
+        return drop(fs::remove_file(dir.join(IMPORTS_MARKED_FILE)));
     }
     // If this fails, the check is only more lenient.
     if let (Ok(file), Some(time)) = (fs::File::open(dir.join(MARK)), modified(&dir.join(DATABASE)))
@@ -119,7 +118,7 @@ pub(super) fn mark(dir: &Path, incarnation: Incarnation) {
 
 /// Records that a directory without `member` imports no backup from now on.
 pub(crate) fn expect_marks(dir: &Path, is_new: bool) {
-    if !dir.join(MARKS_EXPECTED).exists() {
+    if !dir.join(IMPORTS_MARKED_FILE).exists() {
         write_expectation(dir, if is_new { "" } else { UPGRADED });
     }
 }
@@ -128,8 +127,9 @@ fn write_expectation(dir: &Path, text: &str) {
     let mut options = fs::File::options();
     options.write(true).create(true).truncate(true).mode(FILE_MODE);
     // Without the file, the check is only more lenient.
-    let _ =
-        options.open(dir.join(MARKS_EXPECTED)).and_then(|mut file| file.write_all(text.as_bytes()));
+    let _ = options
+        .open(dir.join(IMPORTS_MARKED_FILE))
+        .and_then(|mut file| file.write_all(text.as_bytes()));
 }
 
 fn mark_of(dir: &Path, Incarnation(incarnation): Incarnation) -> String {

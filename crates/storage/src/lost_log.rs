@@ -1,0 +1,56 @@
+//! Tells a directory that has lost its log from a new one, whose start removes all store files.
+//!
+//! The log's header is synced before any other data is written to a directory, also by a restore.
+//! A member's first batch then sets a slot. So a log without slots means:
+//!
+//! | header | other data | the directory |
+//! |---|---|---|
+//! | either | none | is new, or its first start was interrupted |
+//! | yes | only the first store file | has an interrupted restore, whose source still exists |
+//! | either | anything else | has lost its log |
+
+use wal::Recovered;
+
+use crate::directory::{Directory, name_of, numbered};
+use crate::file::{File as _, FileError};
+use crate::log::LogError;
+use crate::restore::RESTORED_FILE;
+use crate::store_worker::{KIND, RESERVE};
+
+/// A file that a server writes once its log has a header. Until the first flush, no other file
+/// shows that the directory had a log.
+pub const IMPORTS_MARKED_FILE: &str = "imports-marked";
+
+/// Fails if the files in `directory` show that its log has held more than `recovered`.
+pub(crate) fn check(directory: &impl Directory, recovered: &Recovered) -> Result<(), LogError> {
+    if !recovered.slots.is_empty() {
+        return Ok(());
+    }
+    let mut found = written_after_log(directory).map_err(LogError::File)?;
+    let has_header = !recovered.segments.is_empty();
+    if has_header {
+        found.retain(|name| name != RESTORED_FILE && name != IMPORTS_MARKED_FILE);
+    }
+    let Some(name) = found.first() else { return Ok(()) };
+    Err(LogError::Directory(format!(
+        "the files log-* are missing or empty, but {name} shows that this directory was in use. \
+         They hold the member's identity and its newest writes, so it cannot start without them. \
+         Nothing was changed. Put them back; if they are lost, keep this directory, and replace \
+         this member or restore a backup in a new one"
+    )))
+}
+
+/// The names of the files that are written only after the log's header, store files first.
+fn written_after_log(directory: &impl Directory) -> Result<Vec<String>, FileError> {
+    let mut found = Vec::new();
+    for number in numbered(directory, KIND)? {
+        let name = name_of(KIND, number);
+        // A browser creates the file for a restore before the log, and leaves it empty until then.
+        if !directory.open(&name)?.map_or(Ok(false), |file| file.is_empty())? {
+            found.push(name);
+        }
+    }
+    let names = directory.names()?.into_iter();
+    found.extend(names.filter(|name| name == RESERVE || name == IMPORTS_MARKED_FILE));
+    Ok(found)
+}
