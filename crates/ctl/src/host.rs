@@ -167,7 +167,7 @@ pub struct Target {
     pub keepalive_timeout: Duration,
     /// The token for all calls, if the user has logged in.
     pub token: Option<String>,
-    /// Whether to use TLS for members whose address has no scheme.
+    /// Whether to use TLS for members whose address has no scheme, or `unix://`.
     pub tls: bool,
     /// The PEM file with the CA certificates that verify the members.
     pub authority: Option<String>,

@@ -182,12 +182,18 @@ fn target(input: &Input) -> Result<Target, Failure> {
         let message = "--discovery-srv is not supported: list the members in --endpoints";
         return Err(Failure::feature(message));
     }
+    // An unset variable in a script must not turn TLS off.
+    if let Some(flag) =
+        TLS_FILES.iter().find(|flag| input.is_set(flag) && input.text(flag).is_empty())
+    {
+        return Err(Failure::args(format!("empty string is passed to --{flag} option")));
+    }
     let file = |flag: &str| Some(input.text(flag).to_owned()).filter(|path| !path.is_empty());
     let (authority, certificate) = (file("cacert"), file("cert").zip(file("key")));
     if certificate.is_none() && (input.is_set("cert") || input.is_set("key")) {
         return Err(Failure::error("KeyFile and CertFile must both be present"));
     }
-    let has_tls_files = authority.is_some() || certificate.is_some();
+    let skip_verify = input.is_on("insecure-skip-tls-verify");
     let endpoints = endpoints(input);
     if endpoints.is_empty() {
         return Err(Failure::connection("etcdclient: no available endpoints"));
@@ -198,11 +204,19 @@ fn target(input: &Input) -> Result<Target, Failure> {
         keepalive_time: input.duration("keepalive-time"),
         keepalive_timeout: input.duration("keepalive-timeout"),
         token: None,
-        tls: has_tls_files || !input.is_on("insecure-transport"),
+        tls: skip_verify || asks_for_verified_tls(input),
         authority,
         certificate,
-        skip_verify: input.is_on("insecure-skip-tls-verify"),
+        skip_verify,
     })
+}
+
+/// The flags that name files for TLS.
+const TLS_FILES: [&str; 3] = ["cert", "key", "cacert"];
+
+/// Whether a flag other than `--insecure-skip-tls-verify` turns TLS on.
+fn asks_for_verified_tls(input: &Input) -> bool {
+    TLS_FILES.iter().any(|flag| input.is_set(flag)) || !input.is_on("insecure-transport")
 }
 
 /// How the user logs in.
@@ -244,10 +258,18 @@ impl<'h, H: Host> Client<'h, H> {
         }
         input.flag_values.remove("auth-jwt-token");
         input.flag_values.remove("insecure-skip-tls-verify");
-        let settings = if has_settings { target(&input)? } else { self.target.clone() };
         let endpoint = without_login(endpoint);
-        let token = settings.token.clone().filter(|_| self.endpoints().contains(&endpoint));
-        let target = Target { endpoints: vec![endpoint], token, ..settings };
+        let settings = match (has_settings, self.endpoints().contains(&endpoint)) {
+            (true, _) => target(&input)?,
+            (false, true) => self.target.clone(),
+            // As in etcdctl, --insecure-skip-tls-verify does not turn TLS on for another cluster.
+            (false, false) => Target {
+                token: None,
+                tls: asks_for_verified_tls(&self.input),
+                ..self.target.clone()
+            },
+        };
+        let target = Target { endpoints: vec![endpoint], ..settings };
         // Only the destination limits the size of what is copied.
         input.set_if_unset("max-request-bytes", &MAX_RESPONSE_BYTES.to_string());
         let login = login(self.host, &input).await?;

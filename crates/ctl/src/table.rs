@@ -191,7 +191,7 @@ pub(crate) const GLOBAL: &[Flag] = &[
         "insecure-transport",
         Bool,
         "true",
-        "connect without TLS, unless an endpoint starts with https://",
+        "connect without TLS, unless https:// or another flag asks for it",
     ),
     switch("insecure-skip-tls-verify", "accept any certificate; for tests only"),
     short('d', flag("discovery-srv", Text, "", "domain whose SRV records name the endpoints")),

@@ -26,11 +26,14 @@ type TlsConfig = (ServerName<'static>, Arc<ClientConfig>);
 impl Address {
     /// Parses `HOST:PORT`, `http://…`, `https://…`, `unix://PATH` or `unixs://PATH`.
     pub(crate) fn parse(text: &str, target: &Target) -> Result<Self, String> {
+        // As in etcd's client, the scheme of the first endpoint also applies to the others.
+        let is_secure = |url: &String| url.starts_with("https://") || url.starts_with("unixs://");
+        let prefers_tls = target.tls || target.endpoints.first().is_some_and(is_secure);
         let (use_tls, is_unix, address) = match text.split_once("://") {
-            None => (target.tls, false, text),
+            None => (prefers_tls, false, text),
             Some(("http", address)) => (false, false, address),
             Some(("https", address)) => (true, false, address),
-            Some(("unix", path)) => (false, true, path),
+            Some(("unix", path)) => (prefers_tls, true, path),
             Some(("unixs", path)) => (true, true, path),
             Some((other, _)) => return Err(format!("{text}: unsupported scheme {other}://")),
         };

@@ -112,6 +112,7 @@ pub(crate) fn target(
         dial_timeout: DIAL_TIMEOUT,
         keepalive_time: KEEPALIVE,
         keepalive_timeout: KEEPALIVE_TIMEOUT,
+        tls: authority.is_some() || certificate.is_some(),
         authority: authority.map(path),
         certificate: certificate.map(|(certificate, key)| (path(certificate), path(key))),
         ..Target::default()

@@ -138,6 +138,7 @@ pub(crate) async fn run(mut args: ProxyArgs) -> Result<()> {
     // Pings cannot be disabled, because watches leave a frozen member only through them.
     let given = |time: Option<Duration>| time.filter(|time| !time.is_zero());
     let target = Target {
+        tls: usual.tls || args.insecure_skip_tls_verify,
         skip_verify: args.insecure_skip_tls_verify,
         keepalive_time: given(args.dial_keepalive_time).unwrap_or(usual.keepalive_time),
         keepalive_timeout: given(args.dial_keepalive_timeout).unwrap_or(usual.keepalive_timeout),
