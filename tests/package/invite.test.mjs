@@ -12,6 +12,7 @@ import { Etcdctl, ctl } from '../lib/etcdctl.mjs';
 import { Project } from '../lib/package.mjs';
 import { freePorts } from '../lib/ports.mjs';
 import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 // A cluster takes nobody in before its members have been connected for five seconds.
 const HEALTHY_MS = 20_000;
@@ -35,6 +36,13 @@ scene('servers and members in Node join by the links of etcdctl and of the packa
   const [member] = stage.nodes(hub, ['node'], { join: await etcd.invite() });
   await member.serves();
   await tab.member('node', { role: 'follower' }, HEALTHY_MS);
+
+  // Three tabs and the server are an even number of voters, so one guest's vote can count.
+  const votes = async (name) => (await etcd.members()).some((one) => one.name === name && !one.isLearner);
+  const [voter] = stage.nodes(hub, ['voter'], { join: await etcd.invite({ votes: true }) });
+  await voter.serves();
+  await until('the guest to get its vote', () => votes('voter'), HEALTHY_MS);
+  assert.equal(await votes('node'), false);
 
   // The package's own member, from its tarball.
   const project = await Project.create(stage.dir);
