@@ -16,6 +16,7 @@ use crate::common::wait::eventually;
 use crate::common::wait_for_exit;
 use crate::from_etcd::run_line;
 use crate::scripts::Proxy;
+use crate::signals;
 
 /// A running command. Dropping it kills the process.
 struct Running {
@@ -25,6 +26,7 @@ struct Running {
 
 impl Running {
     fn start(server: &Server, args: &[&str]) -> Self {
+        signals::reset_for_children();
         let output = NamedTempFile::new().expect("create a file");
         let file = || File::options().append(true).open(output.path()).expect("open the file");
         let mut command = Command::new(KVORUM);

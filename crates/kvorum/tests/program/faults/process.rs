@@ -8,6 +8,7 @@ use super::command::{kvorum, output, runs, script};
 use crate::common::ctl::KVORUM;
 use crate::common::wait::eventually;
 use crate::common::wait_for_exit;
+use crate::signals;
 
 const ONE: &[&str] = &["--members", "1"];
 const WAIT: &str = "for i in $(seq 600); do sleep 0.1; done";
@@ -21,6 +22,7 @@ struct Running {
 
 impl Running {
     fn start(command: &mut Command) -> Self {
+        signals::reset_for_children();
         command.process_group(0).stdout(Stdio::piped()).stderr(Stdio::null());
         let mut child = command.spawn().expect("run the command");
         let mut lines = BufReader::new(child.stdout.take().expect("the stream is piped")).lines();
@@ -52,6 +54,15 @@ fn the_command_gets_each_signal_once_and_its_end_is_imitated() {
     }
     test.signal("ALRM", "");
     assert_eq!((wait_for_exit(&mut test.child).signal(), test.line()), (Some(14), None));
+}
+
+#[test]
+fn the_test_of_signals_passes_if_it_inherits_ignored_ones() {
+    let test = "faults::process::the_command_gets_each_signal_once_and_its_end_is_imitated";
+    let line = format!("trap '' HUP INT QUIT TERM USR2 ALRM; exec \"$0\" --exact {test}");
+    let program = std::env::current_exe().expect("the path of the tests");
+    let ended = output(Command::new("sh").args(["-c", &line]).arg(program));
+    assert!(ended.code == Some(0) && ended.out.contains(" 1 passed"), "{ended:?}");
 }
 
 #[test]
