@@ -136,8 +136,12 @@ impl Jobs<'_> {
         let idle =
             self.scheduler.next == Next::None && self.local.now() >= self.scheduler.space_retry_at;
         // A purge restarts snapshot transfers, and breaks backups that read the history in several
-        // requests. So it waits for both, unless an alarm is raised or a caller waits.
-        let needed = !self.state.alarms.is_empty() || !self.waiting.waits.is_empty();
+        // requests. So it waits for both, unless an alarm is raised, a caller waits, or the quota
+        // is nearly used up: compacted revisions count towards it until they are purged.
+        let is_nearly_full =
+            self.state.store.bytes() > self.local.config.limits.quota_bytes / 8 * 7;
+        let needed =
+            !self.state.alarms.is_empty() || !self.waiting.waits.is_empty() || is_nearly_full;
         let is_history_in_use = self.local.now() < self.scheduler.history_until;
         let due =
             idle && (needed || !is_history_in_use && !self.snapshots.is_sending(self.local.now()));
