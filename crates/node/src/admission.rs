@@ -14,6 +14,7 @@ use std::collections::VecDeque;
 
 use api::identity::RaftId;
 
+use crate::clock::Time;
 use crate::config::StorageLimits;
 
 /// The estimated bytes that the log writes for a command besides its payload: headers, checksums, a
@@ -43,7 +44,8 @@ pub(crate) struct Forwarded {
     pub(crate) from: RaftId,
     pub(crate) command: Vec<u8>,
     pub(crate) needs_space: bool,
-    pub(crate) changes_members: bool,
+    /// For a change of members, which may have to wait: the time at which it is dropped.
+    pub(crate) change_deadline: Option<Time>,
 }
 
 struct Uncommitted {

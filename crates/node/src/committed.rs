@@ -2,6 +2,8 @@
 
 use std::collections::VecDeque;
 
+use api::cluster::MemberRemoveRequest;
+use api::identity::RaftId;
 use api::session::{Request, Response};
 use api::{Message, Result};
 use mvcc::WriteTxn;
@@ -18,6 +20,12 @@ pub(crate) struct Committed {
     pub(crate) entries: VecDeque<Entry>,
     /// The partly applied command that precedes `entries`, if any.
     pub(crate) in_progress: Option<Applying>,
+    /// Whether the first of `entries` is a change of members that waits for a sync or for a peer.
+    pub(crate) is_held: bool,
+    /// A commit index in the log, and the number of the batch that has it.
+    pub(crate) recorded: (u64, u64),
+    /// Whether a peer has reported that this member is removed.
+    pub(crate) is_removal_confirmed: bool,
 }
 
 /// A command that is being applied.
@@ -44,6 +52,18 @@ pub(crate) enum Work {
 }
 
 impl Committed {
+    /// The state at a start with this commit index.
+    pub(crate) fn new(commit: u64) -> Self {
+        Self { recorded: (commit, 0), ..Self::default() }
+    }
+
+    /// Whether the entry that is held removes this member.
+    pub(crate) fn holds_removal_of(&self, RaftId(id): RaftId) -> bool {
+        let first = self.entries.front().filter(|_| self.is_held);
+        let command = first.and_then(|entry| command_of(entry).ok()?);
+        command.is_some_and(|command| command.request == MemberRemoveRequest { id }.into())
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.entries.is_empty() && self.in_progress.is_none()
     }

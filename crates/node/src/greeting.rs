@@ -89,6 +89,8 @@ pub(crate) struct Greeting<'a> {
     /// The URLs of all members, from the configuration.
     pub(crate) known_urls: &'a LiteMap<String, Urls>,
     pub(crate) leads: bool,
+    /// Whether this member leads, and has applied all changes of members in its log.
+    pub(crate) knows_members: bool,
     /// Whether this member leads, or is connected to its leader.
     pub(crate) has_leader: bool,
     /// Whether this member joins a cluster, and never forms one.
@@ -119,7 +121,7 @@ impl Greeting<'_> {
         is_refused: bool,
     ) -> Option<Action> {
         if self.was_removed(&identity) && self.may_notify_removed(link) {
-            return Some(self.notify_removed(link, &identity, None));
+            return self.notify_removed(link, &identity, None);
         }
         if is_refused || !self.may_greet(&identity) {
             return None;
@@ -217,7 +219,7 @@ impl Greeting<'_> {
         let other_history = self.other_history(hello);
         let is_ours = other_history.is_none() && !is_introduction;
         if self.was_removed(&hello.me) && (is_ours || self.may_notify_removed(link)) {
-            return vec![self.notify_removed(link, &hello.me, hello.key)];
+            return self.notify_removed(link, &hello.me, hello.key).into_iter().collect();
         }
         if !self.may_greet(&hello.me) && !self.is_invited(hello) {
             return Vec::new();
@@ -511,14 +513,15 @@ impl Greeting<'_> {
         self.send(link, (&peer.name, hello.key), &refusal(self.identity, peer, reason, false))
     }
 
-    /// Notifies a peer that it was removed from the cluster.
+    /// Notifies a peer that it was removed from the cluster, unless another member has to do that.
     fn notify_removed(
         &mut self,
         link: LinkId,
         peer: &MemberIdentity,
         key: Option<PublicKey>,
-    ) -> Action {
-        self.send(link, (&peer.name, key), &removal(self.identity, peer))
+    ) -> Option<Action> {
+        self.identity.formed().filter(|(_, me)| self.members.may_confirm_removal(*me))?;
+        Some(self.send(link, (&peer.name, key), &removal(self.identity, peer)))
     }
 
     /// The action that sends a frame to a peer by its name.
@@ -547,7 +550,8 @@ pub(crate) fn removal(identity: &Identity, peer: &MemberIdentity) -> PeerBody<'s
     refusal(identity, peer, removed_message(identity), true)
 }
 
-fn refusal(
+/// The message that tells a peer why it is refused.
+pub(crate) fn refusal(
     identity: &Identity,
     peer: &MemberIdentity,
     reason: String,

@@ -259,6 +259,13 @@ impl Members {
         self.removed.contains(&id.0) || self.removed_guests.contains(&id.0)
     }
 
+    /// Whether the member `me` tells removed members of their removal, upon which they halt. If
+    /// there is one voter, only that one does: it may need their votes until it knows of that.
+    pub(crate) fn may_confirm_removal(&self, me: RaftId) -> bool {
+        let voters = || self.list.iter().filter(|member| member.votes);
+        voters().count() != 1 || voters().any(|voter| voter.id == me)
+    }
+
     pub(crate) fn has_invitation(&self, id: u64) -> bool {
         self.invitations.iter().any(|open| open.id == id)
     }

@@ -96,6 +96,8 @@ pub(crate) struct RaftNode {
     /// ReadIndex requests of peers that came before this leader's first commit of its term. raft
     /// would silently drop them.
     early_reads: Vec<Message>,
+    /// A leader's request to campaign, which is repeated once the entry at this index is applied.
+    deferred_transfer: Option<(u64, Message)>,
     /// Whether `--force-new-cluster` is in progress. raft then treats this member as the only
     /// voter, although the other members are not all removed yet.
     force_new_cluster: bool,
@@ -169,6 +171,7 @@ impl RaftNode {
             hard_state_dirty: false,
             appended_since_tick: false,
             early_reads: Vec::new(),
+            deferred_transfer: None,
             force_new_cluster: false,
             applied,
         };
@@ -342,6 +345,10 @@ impl RaftNode {
             self.keep_early_read(message);
             return Ok(());
         }
+        if message.msg_type() == MessageType::MsgTimeoutNow {
+            self.step_transfer(message);
+            return Ok(());
+        }
         // Ignore the result: raft also returns errors for harmless messages that it drops.
         let _ = self.raw.step(message);
         self.reseed_timeout();
@@ -401,6 +408,9 @@ impl RaftNode {
     pub(crate) fn applied(&mut self, index: u64) {
         self.applied = index;
         self.report_applied();
+        if let Some((_, request)) = self.deferred_transfer.take_if(|(due, _)| *due <= index) {
+            self.step_transfer(request);
+        }
     }
 
     fn report_applied(&mut self) {
@@ -458,12 +468,15 @@ impl RaftNode {
 
     /// The record of the hard state, if a change of it is not recorded yet.
     pub(crate) fn take_hard_state(&mut self) -> Option<Record> {
-        if !std::mem::take(&mut self.hard_state_dirty) {
-            return None;
-        }
+        self.hard_state_dirty.then(|| self.record_hard_state().0)
+    }
+
+    /// The record of the hard state, and the commit index in it.
+    pub(crate) fn record_hard_state(&mut self) -> (Record, u64) {
+        self.hard_state_dirty = false;
         let state = raft::Storage::initial_state(self.raw.store());
         let state = state.map(|state| state.hard_state).unwrap_or_default();
-        Some(slot::record(slot::HARD_STATE, state.encode_to_vec()))
+        (slot::record(slot::HARD_STATE, state.encode_to_vec()), state.commit)
     }
 
     /// Returns the unwritten hard state if nothing was appended for a whole tick. Writing it lets

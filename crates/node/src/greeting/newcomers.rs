@@ -57,7 +57,7 @@ impl Greeting<'_> {
         }
         // Ignore the peer, which may yet be added, unless its name is taken. Only the leader
         // refuses it for that, because a follower's member list may be stale.
-        let taken = self.members.iter().find(|member| self.leads && member.name == *name)?;
+        let taken = members.iter().find(|member| self.knows_members && member.name == *name)?;
         let reason = format!(
             "member {name} is registered with another data directory; remove the old member \
              first (etcdctl member remove {}), then add it again",
@@ -95,11 +95,14 @@ impl Greeting<'_> {
         if let Some(id) = added.filter(|_| presented.is_some() || self.peers.is_direct(link)) {
             return Some(Action::Claim(self.claim(id, hello, presented)));
         }
+        let is_taken = self.members.iter().any(|member| member.name == *name);
         let reason = match presented {
+            // A change that is not applied yet may add the invitation, or free the name.
+            _ if !self.knows_members && (presented.is_none() || is_taken) => return None,
             None => {
                 "the invitation was revoked, is used up or has expired; ask for a new one".into()
             }
-            Some(_) if self.members.iter().any(|member| member.name == *name) => {
+            Some(_) if is_taken => {
                 format!("the cluster has a member {name} already; join with another name")
             }
             Some(_) if self.members.iter().count() >= limits::MEMBERS => {

@@ -12,6 +12,7 @@ use crate::outbox::OnDurable;
 use crate::phase::Phase;
 use crate::raft_node::RaftNode;
 use crate::rosters::Rosters;
+use crate::running::Running;
 
 impl Node {
     /// Handles the identity that a peer sends on a direct link. Older links to the same boot (run)
@@ -112,6 +113,7 @@ impl Node {
                     && self.obeys((from, key), (link, by), origin.unwrap_or_default(), removed) =>
             {
                 match removed {
+                    true if self.stage.running().is_some_and(Running::confirm_removal) => {}
                     // A peer of an earlier release words the reason otherwise.
                     true if self.local.identity.formed().is_some() => {
                         self.local.halt(removed_message(&self.local.identity));
@@ -161,6 +163,7 @@ impl Node {
             urls: self.local.config.urls.get(&self.local.config.name).unwrap_or(Urls::none()),
             known_urls: &self.local.config.urls,
             leads: raft.is_some_and(|raft| raft.is_leader() && raft.has_committed_in_term()),
+            knows_members: raft.is_some_and(RaftNode::knows_members),
             has_leader: raft.is_some_and(|raft| {
                 raft.is_leader() || self.local.peers.up_since(RaftId(raft.leader())).is_some()
             }),

@@ -1,6 +1,6 @@
 //! Keeps raft's configuration in step with the cluster's members.
 
-use raft::eraftpb::{ConfChange, ConfChangeType, ConfState};
+use raft::eraftpb::{ConfChange, ConfChangeType, ConfState, Message};
 
 use super::RaftNode;
 use crate::admission::Admit;
@@ -27,12 +27,15 @@ impl RaftNode {
         !self.voters.contains(&self.id)
     }
 
+    /// Whether this member leads, and has applied all changes of members in its log.
+    pub(crate) fn knows_members(&self) -> bool {
+        self.is_leader() && self.has_committed_in_term() && !self.raw.raft.has_pending_conf()
+    }
+
     /// Whether this leader may propose a change of members. raft silently drops a change while
     /// another is pending.
     pub(crate) fn may_change_members(&self) -> bool {
-        self.has_committed_in_term()
-            && !self.raw.raft.has_pending_conf()
-            && self.admits(0, false) == Admit::Now
+        self.knows_members() && self.admits(0, false) == Admit::Now
     }
 
     /// Appends a command that changes the members to the log of this leader.
@@ -64,9 +67,11 @@ impl RaftNode {
         changes.extend(learners.map(|id| (ConfChangeType::AddLearnerNode, *id)));
         let removed = before.iter().filter(|id| !after.contains(id));
         changes.extend(removed.map(|id| (ConfChangeType::RemoveNode, *id)));
+        let leader = self.leader();
+        let deposes_leader = current.voters.contains(&leader) && !conf.voters.contains(&leader);
         for (kind, node_id) in changes {
-            if kind == ConfChangeType::RemoveNode {
-                // Send a last heartbeat, so that the member learns that its removal is committed.
+            if kind == ConfChangeType::RemoveNode || deposes_leader {
+                // Send a last heartbeat, so that the others learn that the change is committed.
                 self.raw.ping();
             }
             let mut change = ConfChange { node_id, ..ConfChange::default() };
@@ -74,8 +79,25 @@ impl RaftNode {
             self.raw.apply_conf_change(&change).map_err(|error| error.to_string())?;
         }
         self.set_members(conf);
+        // No leader proposes to end its own vote, but it can inherit such an entry. raft would let
+        // it go on: it would confirm reads alone if one voter is left, and panic if it is removed.
+        if self.is_leader() && self.is_learner() {
+            self.step_down();
+        } else if deposes_leader {
+            self.forget_leader();
+        }
         self.reseed_timeout();
         Ok(())
+    }
+
+    /// Campaigns at the request of a leader that transfers its leadership. raft ignores the request
+    /// while a committed change of members is not applied, so it is kept until then.
+    pub(super) fn step_transfer(&mut self, request: Message) {
+        // Ignore the result: raft reports no error for this kind.
+        let _ = self.raw.step(request.clone());
+        let is_ignored = request.term == self.term() && self.applied < self.commit();
+        self.deferred_transfer = is_ignored.then(|| (self.commit(), request));
+        self.reseed_timeout();
     }
 
     fn set_members(&mut self, conf: &ConfState) {

@@ -75,7 +75,7 @@ impl Raft {
             from: RaftId(2),
             command,
             needs_space,
-            changes_members: false,
+            change_deadline: None,
         });
     }
 

@@ -16,6 +16,7 @@ use api::session::{Request, Response};
 use api::{Error, Result};
 use mvcc::base::SharedBase;
 use mvcc::{Budget, Store, WriteTxn};
+use raft::eraftpb::EntryType;
 
 use super::compare::Comparer;
 use super::members::{Changes, sync_membership};
@@ -78,6 +79,7 @@ pub(super) struct Applier<'a> {
 impl Applier<'_> {
     /// Applies committed entries in order, as far as the budget allows.
     pub(super) fn apply_committed(&mut self, budget: &mut Budget) -> Result<(), String> {
+        self.committed.is_held = false;
         while !budget.is_spent() {
             let in_progress = self.committed.in_progress.take();
             let resumed = in_progress.is_some();
@@ -93,6 +95,13 @@ impl Applier<'_> {
                         self.mark_applied(LogPosition::of(&entry));
                         continue;
                     };
+                    if entry.entry_type() == EntryType::EntryConfChange
+                        && self.must_hold_change(entry.index, &command)
+                    {
+                        self.committed.entries.push_front(entry);
+                        self.committed.is_held = true;
+                        break;
+                    }
                     if self.must_wait(&command.request) {
                         self.committed.entries.push_front(entry);
                         budget.exhaust();
@@ -162,6 +171,25 @@ impl Applier<'_> {
         self.watches.watchers.changed(&self.state.store).map_err(|error| error.to_string())?;
         self.watches.is_due |= !self.watches.watchers.is_empty();
         Ok(())
+    }
+
+    /// Whether the change of members in the entry at `index` has to wait.
+    ///
+    /// A member applies a change only once its commit index is durable. After a crash it would
+    /// otherwise count the former voters again, of which one may have ended meanwhile. For the same
+    /// reason, one of two voters keeps voting until the other confirms its removal.
+    fn must_hold_change(&mut self, index: u64, Command { request, auth, .. }: &Command) -> bool {
+        if matches!(request, Request::MemberRemove(remove) if remove.id == self.raft.id().0) {
+            let is_needed = self.raft.voters().len() == 2 && !self.raft.is_learner();
+            let is_allowed = self.state.users.check(&auth.clone().unwrap_or_default(), request);
+            return is_needed && is_allowed.is_ok() && !self.committed.is_removal_confirmed;
+        }
+        if self.committed.recorded.0 < index {
+            let (record, commit) = self.raft.record_hard_state();
+            self.committed.recorded = (commit, self.local.outbox.batch());
+            self.local.outbox.record_raft(vec![record]);
+        }
+        self.local.outbox.durable() < self.committed.recorded.1
     }
 
     /// Whether a compaction has to wait because earlier changes are not delivered to watches yet.

@@ -177,7 +177,9 @@ pub(super) fn disconnect_removed(local: &mut Local, state: &Replicated, me: Raft
         {
             let members = (&state.members, state.applied);
             // Only a member of the same history answers.
-            if answered || may_notify_removed(&local.identity, &local.peers, members, link) {
+            let is_ours =
+                answered || may_notify_removed(&local.identity, &local.peers, members, link);
+            if is_ours && state.members.may_confirm_removal(me) {
                 let removal = removal(&local.identity, &identity);
                 local.send_by_name(link, (&identity.name, key), &removal);
             }

@@ -119,12 +119,12 @@ impl Running {
         let watchers = watchers.with_revision_bytes(limits.requests.read_bytes);
         Ok(Self {
             comparison: Comparison::new(raft.last_index(), at),
+            committed: Committed::new(raft.commit()),
             raft,
             elections,
             space,
             waiting: Waiting::default(),
             watches: Watches::new(watchers, at),
-            committed: Committed::default(),
             leases: Leases::default(),
             tokens,
             scheduler,
@@ -135,6 +135,13 @@ impl Running {
             has_more_entries: false,
             has_more_proposals: false,
         })
+    }
+
+    /// Handles a peer's report that this member is removed. Returns whether this member has waited
+    /// for that. It then applies its removal, answers its clients, and halts by itself.
+    pub(crate) fn confirm_removal(&mut self) -> bool {
+        self.committed.is_removal_confirmed = true;
+        self.committed.holds_removal_of(self.raft.id())
     }
 
     /// Withdraws a write whose caller no longer waits.

@@ -125,7 +125,13 @@ impl Proposer<'_> {
     /// Proposes or rejects the next membership change that a peer has forwarded. Returns its size,
     /// or `None` if there is none or it has to wait.
     fn propose_forwarded_member_change(&mut self) -> Option<usize> {
-        let command = self.raft.admission().next_forwarded(false)?.command.clone();
+        let next = self.raft.admission().next_forwarded(false)?;
+        if next.change_deadline.is_some_and(|deadline| deadline <= self.local.now()) {
+            // Its client has had a timeout. The change would block the writes behind it, and might
+            // take effect hours later.
+            return self.raft.admission().take_forwarded(false).map(|_| 0);
+        }
+        let command = next.command.clone();
         let checked = self.check_change(&command);
         if checked == Ok(false) {
             return None;
@@ -146,7 +152,7 @@ impl Proposer<'_> {
     /// none or it has to wait.
     fn propose_forwarded(&mut self, needs_space: bool) -> Option<usize> {
         let next = self.raft.admission().next_forwarded(needs_space)?;
-        if next.changes_members {
+        if next.change_deadline.is_some() {
             return self.propose_forwarded_member_change();
         }
         let refused = needs_space && self.refuses_puts();
@@ -242,13 +248,14 @@ impl Proposer<'_> {
             // this member's.
             if request.is_change() && check::request(&request, &RequestLimits::MAX).is_ok() {
                 let needs_space = needs_space(&request);
-                let changes_members = request.changes_members();
+                let change_deadline =
+                    request.changes_members().then(|| self.local.request_deadline());
                 let command = command.to_vec();
                 self.raft.admission().queue(Forwarded {
                     from,
                     command,
                     needs_space,
-                    changes_members,
+                    change_deadline,
                 });
             }
         }

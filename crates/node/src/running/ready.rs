@@ -28,7 +28,8 @@ impl Running {
         if let Err(reason) = self.run_raft_within(local, state, &mut budget) {
             return local.halt(reason);
         }
-        self.has_more_entries = self.raft.has_ready() || !self.committed.is_empty();
+        let can_apply = !self.committed.is_empty() && !self.committed.is_held;
+        self.has_more_entries = self.raft.has_ready() || can_apply;
     }
 
     fn run_raft_within(

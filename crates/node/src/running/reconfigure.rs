@@ -191,7 +191,9 @@ impl Reconfigurer<'_> {
         if !member.learner && !self.rules().is_guest(member) {
             self.check_started(self.started_count(Some(id)), voters - 1)?;
             let strict = self.local.config.membership.strict;
-            if strict && is_up && self.connected_count() - 1 < (voters - 1) / 2 + 1 {
+            // The count is 0 if a guest leads, and no connection is old enough.
+            let connected = self.connected_count().saturating_sub(1);
+            if strict && is_up && connected < (voters - 1) / 2 + 1 {
                 return Err(Error::Unhealthy);
             }
         }
