@@ -7,6 +7,7 @@ use api::identity::Formation;
 use litemap::LiteMap;
 
 use crate::clock::Time;
+use crate::cluster_search::ClusterSearch;
 
 /// The [feature level](crate::level) that introduced ballots.
 pub(crate) const LEVEL: u32 = 4;
@@ -47,9 +48,10 @@ pub(crate) enum Outcome {
     Decided(Formation),
 }
 
-/// The state of this member as a proposer.
+/// The state of this member as a proposer, and its search for an existing cluster.
 #[derive(Default)]
 pub(crate) struct Bootstrap {
+    pub(crate) search: ClusterSearch,
     /// The time since which a majority is connected.
     majority_since: Option<Time>,
     attempt: Option<Attempt>,
@@ -66,6 +68,12 @@ struct Attempt {
 }
 
 impl Bootstrap {
+    /// Counts the time for which a majority has waited for the other initial members.
+    pub(crate) fn wait(&mut self, now: Time, connectivity: Connectivity) {
+        let has_majority = connectivity.connected >= connectivity.majority();
+        self.majority_since = has_majority.then(|| self.majority_since.unwrap_or(now));
+    }
+
     /// Returns a proposal if this member should make one now: all initial members are connected, or
     /// a majority has waited `timeout` milliseconds for the others. `list` builds the current list
     /// of members, and `vote` is this member's own vote.
@@ -76,11 +84,8 @@ impl Bootstrap {
         (name, vote): (&str, &Vote),
         list: impl FnOnce() -> Formation,
     ) -> Option<Proposal> {
-        if connectivity.connected < connectivity.majority() {
-            self.majority_since = None;
-            return None;
-        }
-        let since = *self.majority_since.get_or_insert(now);
+        self.wait(now, connectivity);
+        let since = self.majority_since?;
         let all_connected = connectivity.connected == connectivity.initial;
         let backoff = RETRY_MS << self.retries.min(RETRY_BACKOFF_STEPS);
         let is_in_flight =

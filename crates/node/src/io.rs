@@ -29,6 +29,14 @@ pub enum Input<'a> {
         /// The link.
         link: LinkId,
     },
+    /// An attempt to connect to an initial member at all its addresses has failed, or its link has
+    /// closed: see [`Node::expect_dials`](crate::Node::expect_dials).
+    DialEnded {
+        /// The member's name.
+        name: &'a str,
+        /// The time since the attempt began, in milliseconds.
+        took_ms: u64,
+    },
     /// The send queue of a link is full. Its clients get no large answers until it has space.
     LinkFull {
         /// The link.

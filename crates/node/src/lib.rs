@@ -29,6 +29,7 @@ mod bootstrap;
 mod caller;
 mod cipher;
 mod clock;
+mod cluster_search;
 mod command;
 mod committed;
 mod comparison;

@@ -2,9 +2,11 @@
 
 use api::bootstrap::{Proposal, Vote};
 use api::frame::PeerBody;
+use api::identity::{ClusterId, Formation};
 
 use super::{Node, Stage};
 use crate::bootstrap::{Connectivity, Outcome};
+use crate::cluster_search::ClusterSearch;
 use crate::config::LinkId;
 use crate::phase::Phase;
 
@@ -13,6 +15,44 @@ use crate::phase::Phase;
 const WAIT_ELECTION_TIMEOUTS: u64 = 2;
 
 impl Node {
+    /// Announces that the host dials these initial members, and reports each attempt by
+    /// [`Input::DialEnded`](crate::Input::DialEnded). An empty member then forms no cluster without
+    /// one of them before it has tried to reach it. Call it before the first input.
+    pub fn expect_dials(&mut self, names: impl IntoIterator<Item = String>) {
+        if let Some(search) = self.search() {
+            names.into_iter().for_each(|name| search.expect_dial(name));
+        }
+    }
+
+    /// The search for an existing cluster, while this member's directory is empty.
+    pub(super) fn search(&mut self) -> Option<&mut ClusterSearch> {
+        let Stage::Forming(_, bootstrap) = &mut self.stage else { return None };
+        let is_empty = self.local.identity.formed().is_none() && self.local.identity.backup() == 0;
+        (is_empty && !self.local.config.membership.joins).then_some(&mut bootstrap.search)
+    }
+
+    /// Records the cluster of a peer, or that it has none, if it is an initial member.
+    pub(super) fn note_cluster_of(&mut self, name: &str, cluster: Option<ClusterId>) {
+        let is_initial = self.local.config.initial.iter().any(|initial| initial == name);
+        if let Some(search) = self.search().filter(|_| is_initial) {
+            search.answered(name, cluster);
+        }
+    }
+
+    /// Whether this member may vote for a list: it has looked for an existing cluster in vain.
+    fn may_vote_for(&mut self, list: &Formation) -> bool {
+        let peers = &self.local.peers;
+        let reached = peers.by_name.iter().filter(|(_, peer)| {
+            peer.handshakes.values().any(|handshake| handshake.identity.formed.is_none())
+        });
+        let reached: Vec<String> = reached.map(|(name, _)| name.clone()).collect();
+        let (connected, now) = (peers.unformed().len(), self.local.now());
+        self.search().is_none_or(|search| {
+            search.set_connected(connected, now);
+            search.allows(list, |name| reached.iter().any(|reached| reached == name))
+        })
+    }
+
     /// Whether this member takes part in forming a cluster.
     fn is_forming(&self) -> bool {
         let is_new =
@@ -29,7 +69,12 @@ impl Node {
         let times =
             (self.local.now(), WAIT_ELECTION_TIMEOUTS * self.local.config.timing.election_ms);
         let list = self.greeting().list();
+        // A list that was accepted before may be allowed, even if a new one is not.
+        let is_allowed = self.may_vote_for(&list) || vote.accepted.is_some();
         let Stage::Forming(_, bootstrap) = &mut self.stage else { return };
+        if !is_allowed {
+            return bootstrap.wait(times.0, connectivity);
+        }
         // Hold no ballot if some member's build is too old for one. The first member by name then
         // decides by itself, once all are connected.
         let supports_ballots = list.level >= crate::bootstrap::LEVEL;
@@ -55,6 +100,9 @@ impl Node {
     /// Asks all connected initial members for their votes. This member's own vote counts at once,
     /// because the proposal is not sent until that vote is durable.
     fn put_to_vote(&mut self, proposal: Proposal) {
+        if proposal.list.as_ref().is_some_and(|list| !self.may_vote_for(list)) {
+            return;
+        }
         if let Some(record) = self.local.identity.vote_on(&proposal) {
             self.local.outbox.record_vote(record);
         }
@@ -69,7 +117,8 @@ impl Node {
         // Unknown members and members with another token get no vote.
         let is_known =
             self.local.peers.by_name.get(from).is_some_and(|peer| peer.unformed().is_some());
-        if !self.is_forming() || !is_known {
+        let is_allowed = proposal.list.as_ref().is_none_or(|list| self.may_vote_for(list));
+        if !self.is_forming() || !is_known || !is_allowed {
             return;
         }
         if let Some(record) = self.local.identity.vote_on(proposal) {

@@ -43,10 +43,16 @@ impl Node {
 
     /// Handles a peer that has become reachable by this link.
     pub(super) fn handle_present(&mut self, link: LinkId, identity: MemberIdentity) {
+        let is_direct = self.local.peers.is_direct(link);
+        // A relay may announce a member that has ended, so there only a list is an answer.
+        if is_direct || identity.formed.is_none() && self.greeting().may_join_by(link) {
+            self.note_cluster_of(&identity.name, identity.formed.map(|(cluster, _)| cluster));
+        }
         let is_new = self.local.identity.formed().is_none() && identity.formed.is_none();
-        if is_new && self.local.is_refused() && self.local.peers.is_direct(link) {
-            // Try again to form a cluster: the refusal came from a member of an earlier cluster,
-            // and a peer without a cluster has taken its place.
+        let has_found_cluster = self.search().is_some_and(|search| search.has_found_cluster());
+        if is_new && self.local.is_refused() && is_direct && !has_found_cluster {
+            // Try again to form a cluster: the refusal came from members of an earlier cluster,
+            // and peers without a cluster have taken their place.
             self.local.phase = Phase::Forming;
         }
         let is_refused = self.local.is_refused();
@@ -85,6 +91,9 @@ impl Node {
             PeerBody::Vote(vote) if may_vote => self.count_vote(from, vote),
             PeerBody::Formation(list) if self.greeting().may_join_by(link) => {
                 let action = self.greeting().handle_formation(&list);
+                if matches!(action, Some(Action::Refused(_))) {
+                    self.note_cluster_of(from, Some(list.cluster_id()));
+                }
                 self.run_actions(action);
             }
             PeerBody::Admitted { member, formation, origin, roster, receipt }

@@ -213,6 +213,10 @@ impl Node {
             Input::Tick => {}
             Input::LinkUp { link, kind } => self.link_up(link, kind),
             Input::LinkDown { link } => self.link_down(link),
+            Input::DialEnded { name, took_ms } => {
+                let began_at = local.now().minus(took_ms);
+                self.search().into_iter().for_each(|search| search.dial_ended(name, began_at));
+            }
             Input::LinkFull { link } => self.set_link_full(link, true),
             Input::LinkWritable { link } => self.set_link_full(link, false),
             Input::Frame { link, bytes } => self.handle_frame(link, bytes),
