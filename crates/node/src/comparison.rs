@@ -2,7 +2,7 @@
 //! same revision, compact revision, keys, leases and users.
 //!
 //! ```text
-//!  a join, a snapshot ──Compare──► leader ──► checkpoint in the log ──► each hashes its store,
+//!  a start, a join, a snapshot ──► leader ──► checkpoint in the log ──► each hashes its store,
 //!  an upgrade, the flags' times ─────┘                                   while writes go on
 //!                                                                           │ Compared
 //!  as a majority of the voters ──► goes on                                  ▼
@@ -22,6 +22,7 @@ use mvcc::HashCursor;
 use sha2::{Digest, Sha256};
 
 use crate::clock::Time;
+use crate::config::Timing;
 use crate::level::Checkpoint;
 use crate::membership::Members;
 use crate::replicated::Replicated;
@@ -32,6 +33,13 @@ const FINGERPRINTS_KEPT: usize = 16;
 
 /// The first and the longest pause after a comparison that has not confirmed this member's data.
 const RETRY_MS: (u64, u64) = (5000, 300_000);
+
+/// The reason why a member stops if its log does not fit that of the others. No checkpoint reaches
+/// such a member.
+pub(crate) const OTHER_HISTORY: &str = "its log has committed entries that a majority of the \
+    voters lacks, so their directories were rolled back. This member has stopped, and keeps its \
+    directory as it is. To go on with the data of the others, remove it, add it again, and start \
+    it with an empty directory";
 
 /// What a comparison means for this member's data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -107,10 +115,16 @@ impl Round {
 pub(crate) struct Comparison {
     pub(crate) round: Option<Round>,
     pub(crate) outcome: Option<Outcome>,
+    /// Whether no majority has confirmed the data since this member has started again.
+    pub(crate) is_start_unchecked: bool,
+    /// Whether this member has to stop, because the leader's log contradicts a committed entry.
+    pub(crate) has_conflict: bool,
     /// This member's last fingerprints, with the indexes of their checkpoints.
     fingerprints: VecDeque<(u64, Fingerprint)>,
     /// The last index of the log at the start. Earlier checkpoints are only replayed.
     pub(crate) started_at_index: u64,
+    /// The time until which clients may wait for the comparison after the start.
+    pub(crate) start_deadline: Time,
     /// The time before which this member asks for no checkpoint.
     pub(crate) ask_at: Time,
     retries: u32,
@@ -125,8 +139,27 @@ pub(crate) struct Comparison {
 }
 
 impl Comparison {
-    pub(crate) fn new(last_index: u64, now: Time) -> Self {
-        Self { started_at_index: last_index, checked_at: (now, now), ..Self::default() }
+    pub(crate) fn new(last_index: u64, now: Time, timing: Timing, compares: bool) -> Self {
+        Self {
+            is_start_unchecked: compares,
+            started_at_index: last_index,
+            start_deadline: now + timing.request_ms(),
+            checked_at: (now, now),
+            ..Self::default()
+        }
+    }
+
+    /// Whether this member has just started, and is in a hurry to compare its data.
+    pub(crate) fn is_starting(&self, now: Time) -> bool {
+        self.is_start_unchecked && now < self.start_deadline
+    }
+
+    /// Whether a majority of the voters had this member's data in the last comparison, even if
+    /// others have yet to answer.
+    pub(crate) fn is_confirmed(&self, me: RaftId) -> bool {
+        let hashed = self.round.as_ref().filter(|round| round.cursor.is_none());
+        hashed.is_some_and(|round| round.majority(me) == Some(round.own))
+            || self.outcome.as_ref().is_some_and(|outcome| outcome.verdict == Verdict::Confirmed)
     }
 
     pub(crate) fn is_hashing(&self) -> bool {
@@ -157,6 +190,10 @@ impl Comparison {
 
     /// Delays this member's next request, for twice as long as the last time.
     pub(crate) fn back_off(&mut self, now: Time) {
+        // A member that catches up after its start meets old checkpoints, which often fail.
+        if self.is_starting(now) {
+            return;
+        }
         let (first, longest) = RETRY_MS;
         self.ask_at = now + (first << self.retries.min(8)).min(longest);
         self.retries += 1;
@@ -183,7 +220,7 @@ impl Comparison {
 }
 
 impl Outcome {
-    fn is_disputed(&self) -> bool {
+    pub(crate) fn is_disputed(&self) -> bool {
         self.verdict == Verdict::Undecided && !self.different.is_empty()
     }
 }

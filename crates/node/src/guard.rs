@@ -17,6 +17,9 @@ pub(crate) struct Guard<'a> {
     pub(crate) log: &'a Log<RaftLog>,
 }
 
+/// The error for a message that contradicts a committed entry.
+pub(crate) const CONFLICT: &str = "conflicts with a committed entry";
+
 /// The largest plausible jump of the term. Terms grow by one with each election, so a larger jump
 /// is invalid, and would also risk an overflow.
 const MAX_TERM_JUMP: u64 = 1 << 40;
@@ -78,7 +81,7 @@ impl Guard<'_> {
         // For entries that are no longer in the log the term is 0.
         let known = if index <= self.log.committed { self.log.term(index).ok() } else { None };
         match known {
-            Some(known) if known != term && known != 0 => Err("conflicts with a committed entry"),
+            Some(known) if known != term && known != 0 => Err(CONFLICT),
             _ => Ok(()),
         }
     }

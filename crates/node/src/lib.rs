@@ -95,6 +95,6 @@ pub use greeting::REMOVED;
 pub use identity::{DirectoryOwner, generation, owner};
 pub use io::{Input, Output};
 pub use level::LEVEL;
-pub use node::Node;
+pub use node::{InitialCheck, Node};
 pub use schedule::{Retention, Upkeep};
 pub use status::Counts;

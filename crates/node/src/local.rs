@@ -12,13 +12,13 @@ use crate::auth::SecretRng;
 use crate::caller::Caller;
 use crate::clock::{Clock, Time};
 use crate::config::{Config, LinkId};
-use crate::greeting::{Addressee, named_frame};
+use crate::greeting::{Addressee, named_frame, refusal};
 use crate::header_fields::HeaderFields;
 use crate::identity::Identity;
 use crate::io::Output;
 use crate::membership::Members;
 use crate::outbox::Outbox;
-use crate::peers::Peers;
+use crate::peers::{Handshake, Peers};
 use crate::phase::Phase;
 use crate::rng::Rng;
 use crate::schedule::Retention;
@@ -111,6 +111,17 @@ impl Local {
     /// Like [`Self::send_by_name`], for a peer that belongs to no cluster yet.
     pub(crate) fn send_to_unformed(&mut self, link: LinkId, name: &str, body: &PeerBody<'_>) {
         self.send_by_name(link, (name, self.peers.key_of_unformed(name)), body);
+    }
+
+    /// Refuses a connected member, which has sent a frame by this link.
+    pub(crate) fn refuse_member(&mut self, link: LinkId, id: RaftId, why: &str) {
+        let peer = self.peers.name_of(id).and_then(|name| self.peers.by_name.get(name));
+        let handshake = peer.and_then(|it| it.handshakes.get(&(it.active.as_ref()?.boot, link)));
+        if let Some(Handshake { identity, key, .. }) = handshake.cloned() {
+            let reason = format!("member {} refuses it: {why}", self.identity.name());
+            let refusal = refusal(&self.identity, &identity, reason, false);
+            self.send_by_name(link, (&identity.name, key), &refusal);
+        }
     }
 
     /// Closes a link to a peer. A link to a relay stays open, because other members use it as well.

@@ -5,7 +5,7 @@ use api::session::{Call, Cancel, ClientMessage, Credentials, Hold, Request, Resp
 use api::sidecar::{FromSidecar, SessionAnswer, SessionMessage};
 use api::{Code, Error, Result, lists};
 
-use super::Node;
+use super::{InitialCheck, Node};
 use crate::caller::{Caller, Origin};
 use crate::config::LinkId;
 use crate::io::Output;
@@ -147,6 +147,9 @@ impl Node {
     fn break_session(&mut self, origin: Origin, session: u64, error: Error) {
         self.local.outbox.push(lost(origin, session, error));
         self.end_session(origin, session);
+        if self.initial_check == InitialCheck::Pending {
+            self.queued.retain(|queued| (queued.origin, queued.session) != (origin, session));
+        }
     }
 
     /// Ends the sessions of all clients of a member that no longer serves, so that their watches

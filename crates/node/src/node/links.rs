@@ -31,6 +31,7 @@ impl Node {
             self.resume_restore();
         }
         self.local.outbox.drop_link(link);
+        self.queued.retain(|queued| queued.origin != Origin::Link(link));
         for session in self.local.sessions.end_link(link) {
             self.end_requests(session);
         }

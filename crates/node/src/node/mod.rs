@@ -7,8 +7,10 @@
 mod bootstrap;
 mod clients;
 mod handshakes;
+mod initial_check;
 mod life;
 mod links;
+mod queue;
 mod reports;
 mod sleep;
 mod time;
@@ -26,6 +28,7 @@ use mvcc::Budget;
 use mvcc::base::SharedBase;
 use wal::Recovered;
 
+pub use self::initial_check::InitialCheck;
 use crate::applied_state::AppliedState;
 use crate::auth::SecretRng;
 use crate::bootstrap::Bootstrap;
@@ -69,8 +72,9 @@ pub struct Node {
     must_yield: bool,
     /// Whether leases never expire: see [`Self::freeze_leases`].
     has_frozen_leases: bool,
-    /// The messages that wait for a sleeping member to catch up, in order.
-    queued: VecDeque<sleep::Queued>,
+    /// The messages of clients that this member cannot serve yet, in order.
+    queued: VecDeque<queue::Queued>,
+    initial_check: InitialCheck,
 }
 
 /// The parts that depend on whether raft has started.
@@ -177,10 +181,12 @@ impl Node {
             sleeps,
         };
         let scheduler = StoreScheduler::new(stored(&recovered.slots)?, flushed);
-        let start = Start { raft: raft_start, scheduler, at: local.now(), ..Start::default() };
+        let (at, compares) = (local.now(), initial_check::compares_after_start(&local));
+        let start = Start { raft: raft_start, scheduler, at, compares, ..Start::default() };
         let stage = Stage::Forming(Box::new(start), Box::default());
-        let queued = VecDeque::new();
-        Ok(Self { local, state, stage, must_yield: false, has_frozen_leases: false, queued })
+        let (queued, initial_check) = (VecDeque::new(), InitialCheck::Off);
+        let (must_yield, has_frozen_leases) = (false, false);
+        Ok(Self { local, state, stage, must_yield, has_frozen_leases, queued, initial_check })
     }
 
     /// Invalidates the tokens that were issued before this start, as a restart of etcd does.
@@ -282,7 +288,9 @@ impl Node {
                 running.serve(&mut self.local, &mut self.state);
             }
             self.stop_if_different();
-            if self.local.is_over() || !self.catch_up() {
+            self.update_initial_check();
+            // Use `|`, because both have to run.
+            if self.local.is_over() || !(self.serve_queued() | self.propose_scheduled()) {
                 break;
             }
         }

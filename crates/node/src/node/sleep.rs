@@ -9,15 +9,11 @@
 //!
 //! A watch does not wait for the revocations, and so reports them.
 
-use api::Error;
-use api::limits::PROPOSALS_IN_FLIGHT;
 use api::session::ClientMessage;
 use mvcc::base::SharedBase;
 use wal::Recovered;
 
 use super::{Node, Stage};
-use crate::caller::Origin;
-use crate::clock::Time;
 use crate::config::{Config, StartError};
 use crate::phase::Phase;
 use crate::running::makes_room_for;
@@ -25,16 +21,6 @@ use crate::schedule::{Retention, Upkeep};
 
 /// The time for which a write, and all requests behind it, may wait for room in the quota.
 const ROOM_WAIT_MS: u64 = 100;
-
-/// A client's message that a sleeping member cannot serve yet.
-pub(super) struct Queued {
-    origin: Origin,
-    session: u64,
-    message: ClientMessage,
-    /// The wall time of the message's arrival.
-    arrived_ms: u64,
-    deadline: Time,
-}
 
 impl Node {
     /// Like [`Self::new`], for a member that sleeps. It takes no further members, compacts its
@@ -93,51 +79,16 @@ impl Node {
         })
     }
 
-    /// Serves a client's message, or queues it if this member sleeps and has to catch up first.
-    pub(super) fn handle_client_message(
-        &mut self,
-        origin: Origin,
-        session: u64,
-        message: ClientMessage,
-    ) {
-        let arrived_ms = self.local.clock.wall();
-        if self.local.sleeps.is_none()
-            || self.queued.is_empty() && self.may_serve(&message, arrived_ms)
-        {
-            return self.serve_client_message(origin, session, message, None);
-        }
-        let deadline = self.local.request_deadline();
-        self.queued.push_back(Queued { origin, session, message, arrived_ms, deadline });
-    }
-
-    /// Serves the queued messages whose time has come, and proposes what is due. Returns whether it
-    /// has done either.
-    pub(super) fn catch_up(&mut self) -> bool {
+    /// Proposes what the schedule of a sleeping member has due. Returns whether there was anything.
+    pub(super) fn propose_scheduled(&mut self) -> bool {
         let Some(retention) = self.local.sleeps else { return false };
-        let count = self.queued.len();
-        while let Some(first) = self.queued.front() {
-            let refusal = if self.may_serve(&first.message, first.arrived_ms) {
-                None
-            } else if first.deadline <= self.local.now() {
-                Some(Error::Timeout)
-            } else if self.queued.len() > PROPOSALS_IN_FLIGHT {
-                Some(Error::TooManyRequests)
-            } else {
-                break;
-            };
-            let Some(Queued { origin, session, message, .. }) = self.queued.pop_front() else {
-                break;
-            };
-            self.serve_client_message(origin, session, message, refusal);
-        }
         let wants_room = self.queued.front().is_some_and(|first| self.lacks_room(&first.message));
         let Self { local, state, stage, .. } = self;
-        let running = stage.running();
-        running.is_some_and(|it| it.propose_scheduled(local, state, retention, wants_room))
-            || self.queued.len() < count
+        stage.running().is_some_and(|it| it.propose_scheduled(local, state, retention, wants_room))
     }
 
-    fn may_serve(&self, message: &ClientMessage, arrived_ms: u64) -> bool {
+    /// Whether a sleeping member has caught up with a message that arrived at this wall time.
+    pub(super) fn has_caught_up(&self, message: &ClientMessage, arrived_ms: u64) -> bool {
         let Stage::Running(running) = &self.stage else { return false };
         // If the clock has stepped back, a lease may no longer be overdue.
         let at = arrived_ms.min(self.local.clock.wall());

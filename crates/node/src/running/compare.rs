@@ -7,10 +7,12 @@ use api::identity::RaftId;
 use api::maintenance::{AlarmMember, AlarmType};
 use mvcc::{Budget, HashCursor};
 
+use super::leader::reachable_leader;
 use super::space::propose_alarm;
 use crate::admission::Admit;
 use crate::clock::Time;
-use crate::comparison::{Comparison, Outcome, Round, Verdict, fingerprint};
+use crate::comparison::{Comparison, OTHER_HISTORY, Outcome, Round, Verdict, fingerprint};
+use crate::config::LinkId;
 use crate::level::{Checkpoint, LevelChange, ORIGINS};
 use crate::local::Local;
 use crate::proposals::Proposals;
@@ -35,7 +37,8 @@ pub(super) struct Comparer<'a> {
 
 impl Comparer<'_> {
     /// Begins to hash the store at the checkpoint that is being applied, if this member takes part.
-    /// A member that is still hashing skips it, or it might never finish.
+    /// A member that is still hashing skips it, or it might never finish. But one that has just
+    /// started prefers it: the others may have no fingerprint for an old checkpoint.
     pub(super) fn begin(&mut self, index: u64, checkpoint: Checkpoint) {
         let Replicated { members, store, followed, .. } = self.state;
         let Some(me) = members.get(self.raft.id()) else { return };
@@ -48,11 +51,11 @@ impl Comparer<'_> {
             let record = self.local.identity.set_unchecked(true);
             self.local.outbox.record_raft(record.into_iter().collect());
         }
-        let takes_part = me.votes || checkpoint.is_for_all || self.local.identity.is_unchecked();
+        let takes_part = me.votes || checkpoint.is_for_all || self.is_unchecked();
         if !takes_part
             || members.iter().count() == 1
             || index <= self.comparison.started_at_index
-            || self.comparison.is_hashing()
+            || self.comparison.is_hashing() && !self.comparison.is_starting(self.local.now())
             || followed.is_incomplete()
         {
             return;
@@ -71,8 +74,38 @@ impl Comparer<'_> {
         });
     }
 
+    /// Whether this member's data has yet to be confirmed.
+    fn is_unchecked(&self) -> bool {
+        self.local.identity.is_unchecked() || self.comparison.is_start_unchecked
+    }
+
+    /// The work of a turn. The first request after a start does not wait for a tick, so that the
+    /// leader gets it before any read of this member.
+    pub(super) fn step(&mut self) {
+        match self.comparison.round {
+            None if self.comparison.is_start_unchecked => self.ask(),
+            _ => self.hash(),
+        }
+    }
+
+    /// Asks the leader for a checkpoint, if this member needs one.
+    fn ask(&mut self) {
+        let (me, now) = (self.raft.id(), self.local.now());
+        let Replicated { members, level, applied, .. } = self.state;
+        let is_due = self.is_unchecked() && self.comparison.ask_at <= now;
+        if !is_due || *level < ORIGINS || self.local.is_refused() || members.get(me).is_none() {
+            return;
+        }
+        let Some((leader, _)) = reachable_leader(self.local, self.raft) else { return };
+        self.comparison.ask_at = now + self.local.config.timing.read_retry_ms();
+        match leader == me {
+            true => self.comparison.request(*applied),
+            false => self.local.send_to(leader, &PeerBody::Compare { applied: *applied }),
+        }
+    }
+
     /// Continues the hash, and sends the fingerprint once it is complete.
-    pub(super) fn hash(&mut self) {
+    fn hash(&mut self) {
         let (store, now) = (&self.state.store, self.local.now());
         let Some(round) = &mut self.comparison.round else { return };
         let Some(cursor) = &mut round.cursor else { return };
@@ -111,6 +144,27 @@ impl Comparer<'_> {
             let (index, fingerprint) = (round.index, round.own);
             self.local.send_to(to, &PeerBody::Compared { index, fingerprint, wants_answer });
         }
+    }
+
+    /// Handles the request for a checkpoint of a member that has applied entries up to `applied`.
+    pub(super) fn handle_request(&mut self, link: LinkId, from: RaftId, applied: u64) {
+        if self.raft.is_leader() && applied > self.raft.last_index() {
+            self.local.refuse_member(link, from, OTHER_HISTORY);
+        } else if applied >= self.raft.anchor().index {
+            // A member that is further behind would skip the checkpoint by a snapshot.
+            self.comparison.request(applied);
+        }
+    }
+
+    /// Handles a leader whose log contradicts an entry that is committed here. Of the two, the one
+    /// whose data no majority has confirmed stops. Returns false if that is not known.
+    pub(super) fn handle_conflict(&mut self, link: LinkId, leader: RaftId) -> bool {
+        if self.comparison.is_confirmed(self.raft.id()) {
+            self.local.refuse_member(link, leader, OTHER_HISTORY);
+            return true;
+        }
+        self.comparison.has_conflict = self.comparison.is_start_unchecked;
+        self.comparison.has_conflict
     }
 
     pub(super) fn handle_compared(
@@ -152,17 +206,7 @@ impl Comparer<'_> {
             }
             _ => {}
         }
-        let leader = RaftId(self.raft.leader());
-        let is_ready = leader != RaftId(0) && self.state.members.get(me).is_some();
-        if self.local.identity.is_unchecked() && is_ready && self.comparison.ask_at <= now {
-            self.comparison.ask_at = now + retry_ms;
-            match leader == me {
-                true => self.comparison.request(self.state.applied),
-                false => {
-                    self.local.send_to(leader, &PeerBody::Compare { applied: self.state.applied });
-                }
-            }
-        }
+        self.ask();
         self.propose();
     }
 
@@ -175,7 +219,9 @@ impl Comparer<'_> {
             return;
         }
         if self.state.members.iter().count() == 1 {
-            // Nobody is left with whom this member could differ.
+            // Nobody is left with whom this member could differ. Entries that are not applied yet
+            // may add members.
+            comparison.is_start_unchecked &= !self.raft.knows_members();
             (comparison.round, comparison.outcome) = (None, None);
             let record = self.local.identity.set_unchecked(false);
             return self.local.outbox.record_raft(record.into_iter().collect());
@@ -226,8 +272,10 @@ impl Comparer<'_> {
             Verdict::Undecided => identity.set_unchecked(true),
         };
         self.local.outbox.record_raft(record.into_iter().collect());
-        if verdict == Verdict::Undecided {
-            self.comparison.back_off(now);
+        match verdict {
+            Verdict::Undecided => self.comparison.back_off(now),
+            Verdict::Confirmed => self.comparison.is_start_unchecked = false,
+            Verdict::Outvoted => {}
         }
         self.comparison.outcome = Some(outcome);
         self.raise_alarms(verdict);

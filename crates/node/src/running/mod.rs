@@ -63,6 +63,8 @@ pub(crate) struct Start {
     pub(crate) tokens: Tokens,
     /// The time at which the node was created.
     pub(crate) at: Time,
+    /// Whether the member compares its data with that of the voters once it has a leader.
+    pub(crate) compares: bool,
 }
 
 pub(crate) struct Running {
@@ -97,7 +99,7 @@ impl Running {
         state: &mut Replicated,
         start: Start,
     ) -> Result<Self, String> {
-        let Start { raft, mut scheduler, elections, space, tokens, at } = start;
+        let Start { raft, mut scheduler, elections, space, tokens, at, compares } = start;
         let Config { seed, timing, limits, level, .. } = local.config;
         let (formation, (_, me)) = (local.identity.formation().zip(local.identity.formed()))
             .ok_or("raft cannot start before its cluster has formed")?;
@@ -118,7 +120,7 @@ impl Running {
         let watchers = Watchers::new(&state.store).with_step_rows(limits.watch_rows);
         let watchers = watchers.with_revision_bytes(limits.requests.read_bytes);
         Ok(Self {
-            comparison: Comparison::new(raft.last_index(), at),
+            comparison: Comparison::new(raft.last_index(), at, timing, compares),
             committed: Committed::new(raft.commit()),
             raft,
             elections,
@@ -185,7 +187,7 @@ impl Running {
         self.frontend(local, state).answer_reads();
         self.reader(local, state).resume_reads();
         self.watches.step(local, &state.store, self.raft.term());
-        self.comparer(local, state).hash();
+        self.comparer(local, state).step();
     }
 
     /// The second part of a turn: hands the host a job, a batch for the log, and raft's messages.

@@ -8,6 +8,7 @@ use mvcc::Revision;
 
 use super::Running;
 use crate::config::LinkId;
+use crate::guard::CONFLICT;
 use crate::local::Local;
 use crate::replicated::Replicated;
 use crate::snapshots::Slice;
@@ -26,6 +27,11 @@ impl Running {
             PeerBody::Raft(messages) => {
                 for message in messages {
                     let stepped = self.raft.step(from.0, message);
+                    if stepped.as_ref().is_err_and(|error| error == CONFLICT)
+                        && self.comparer(local, state).handle_conflict(link, from)
+                    {
+                        return;
+                    }
                     if stepped.is_err() {
                         return local.close_if_invalid(link, from, stepped);
                     }
@@ -66,7 +72,9 @@ impl Running {
                 Ok(answer) => self.waiting.handle_response(local, state, &self.raft, from, answer),
                 Err(error) => local.close_if_invalid(link, from, Err(error.to_string())),
             },
-            PeerBody::Compare { applied } => self.comparison.request(applied),
+            PeerBody::Compare { applied } => {
+                self.comparer(local, state).handle_request(link, from, applied);
+            }
             PeerBody::Compared { index, fingerprint, wants_answer } => {
                 self.comparer(local, state).handle_compared(from, index, fingerprint, wants_answer);
             }

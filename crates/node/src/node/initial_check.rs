@@ -1,0 +1,78 @@
+//! The [comparison](crate::comparison) after a start. The disks of other members may have been
+//! rolled back while this one was down, and raft cannot notice that if the terms happen to agree.
+//!
+//! A member usually serves its clients meanwhile. With etcd's feature gate `InitialCorruptCheck`
+//! they wait. The member takes part in raft all the same, because the comparison needs a leader.
+//! As in etcd, it then also stops if its data differs from another's and no majority decides.
+
+use super::{Node, Stage};
+use crate::local::Local;
+use crate::phase::Phase;
+
+/// Whether a member holds back its clients until its data is compared.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum InitialCheck {
+    /// The member does not hold back its clients, or no longer.
+    Off,
+    /// Clients wait.
+    Pending,
+    /// No majority has confirmed the data in time. The member serves, and keeps comparing.
+    TimedOut,
+}
+
+/// Whether a member compares its data after this start. Guests start too often for that, and a
+/// sleeping member is alone.
+pub(super) fn compares_after_start(local: &Local) -> bool {
+    local.identity.formed().is_some_and(|(cluster, me)| {
+        let is_invited = cluster.invited_member(local.identity.incarnation()) == me;
+        local.sleeps.is_none() && (!is_invited || local.config.membership.is_permanent)
+    })
+}
+
+impl Node {
+    /// Holds back all clients until a majority of the voters has confirmed this member's data, or
+    /// the timeout of a request has passed. Call it before the first input.
+    pub fn compare_before_serving(&mut self) {
+        if compares_after_start(&self.local) {
+            self.initial_check = InitialCheck::Pending;
+        }
+    }
+
+    /// The state of the check that [`Self::compare_before_serving`] has begun.
+    pub fn initial_check(&self) -> InitialCheck {
+        self.initial_check
+    }
+
+    pub(super) fn update_initial_check(&mut self) {
+        if self.initial_check != InitialCheck::Pending {
+            return;
+        }
+        let is_running = self.local.phase == Phase::Running;
+        if let Some(outcome) = self.comparison().filter(|it| is_running && it.is_disputed()) {
+            self.enter_refused(format!(
+                "the data at revision {} differs from that of {}, and no majority of the voters \
+                 agrees. Because of InitialCorruptCheck this member has stopped, and keeps its \
+                 directory as it is. Start it without that gate, compare the members with `kvorum \
+                 ctl diff`, and remove those whose data is wrong",
+                outcome.revision,
+                outcome.different.join(", ")
+            ));
+        }
+        let now = self.local.now();
+        self.initial_check = match (&self.local.phase, &self.stage) {
+            (Phase::Starting | Phase::Leaving { .. }, _) => InitialCheck::Pending,
+            (Phase::Running, Stage::Running(running)) => {
+                let (comparison, me) = (&running.comparison, running.raft.id());
+                // Hashing a large store takes longer than the timeout.
+                let is_comparing = comparison.round.as_ref().is_some_and(|r| r.is_open(me, now));
+                match comparison.is_confirmed(me) || !comparison.is_start_unchecked {
+                    true => InitialCheck::Off,
+                    false if comparison.is_starting(now) || is_comparing => InitialCheck::Pending,
+                    false => InitialCheck::TimedOut,
+                }
+            }
+            // In all other phases, clients learn at once why the member does not serve.
+            _ => InitialCheck::Off,
+        };
+    }
+}
