@@ -152,7 +152,7 @@ pub(crate) fn read(
     if flag_values.remove(DEBUG).is_some_and(|debug| debug == "true") {
         flag_values.entry("log-level".into()).or_insert(DEBUG.into());
     }
-    apply_compact_hash_gate(&mut flag_values);
+    apply_feature_gates(&mut flag_values);
     if is_etcd {
         let name = flag_values.get("name").map_or("default", String::as_str);
         let data = format!("{name}.etcd");
@@ -189,16 +189,21 @@ pub(crate) fn read(
     Ok(CommandLine { args: line, warnings, is_etcd })
 }
 
-/// Replaces etcd's two switches for `--compact-hash-check-time` by their effect on that flag.
-fn apply_compact_hash_gate(flag_values: &mut FlagValues) {
+/// Replaces the feature gates that have a meaning here, and the older switch of `CompactHashCheck`,
+/// by the flags that they stand for.
+fn apply_feature_gates(flag_values: &mut FlagValues) {
     const TIME: &str = "compact-hash-check-time";
     let mut is_enabled = flag_values.remove("experimental-compact-hash-check-enabled");
     if let Some(gates) = flag_values.remove("feature-gates") {
         let mut others = Vec::new();
         for gate in gates.split(',').map(str::trim).filter(|gate| !gate.is_empty()) {
-            match gate.strip_prefix("CompactHashCheck=") {
-                Some(value) => is_enabled = Some(normalize_go_bool(true, value)),
-                None => others.push(gate),
+            let parts = gate.split_once('=');
+            match parts.map(|(name, on)| (name.trim(), normalize_go_bool(true, on.trim()))) {
+                Some(("CompactHashCheck", value)) => is_enabled = Some(value),
+                Some(("InitialCorruptCheck", value)) => {
+                    flag_values.insert("compare-before-serving".into(), value);
+                }
+                _ => others.push(gate),
             }
         }
         if !others.is_empty() {
@@ -569,6 +574,16 @@ mod tests {
         assert_eq!(server(&[time]).args[2..], [time]);
         let off = server(&[time, "--feature-gates=Other=true, CompactHashCheck=false"]);
         assert!(off.args.len() == 2 && off.warnings[0].ends_with("--feature-gates"), "{off:?}");
+    }
+
+    #[test]
+    fn the_gate_of_the_initial_check_switches_its_flag() {
+        for (value, flag) in [("true", "true"), ("1", "true"), ("false", "false")] {
+            let gate = format!("--feature-gates=InitialCorruptCheck={value}");
+            let read = line(&["kvorum", "server", &gate], &[]).expect("valid flags");
+            assert_eq!(read.args[2..], [format!("--compare-before-serving={flag}")]);
+            assert_eq!(read.warnings, [""; 0]);
+        }
     }
 
     /// The command line that results from a configuration file with this text.

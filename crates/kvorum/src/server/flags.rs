@@ -132,6 +132,11 @@ pub(crate) struct ServerArgs {
     /// [default: never; 1m with --feature-gates=CompactHashCheck=true]
     #[arg(long, value_name = "DURATION", value_parser = parse_period)]
     compact_hash_check_time: Option<Duration>,
+    /// After a start, clients wait until the data is compared with that of the other members, as
+    /// with --feature-gates=InitialCorruptCheck=true
+    #[arg(long, value_name = "BOOL", default_value_t = false, num_args = 0..=1,
+        require_equals = true, default_missing_value = "true", action = ArgAction::Set)]
+    compare_before_serving: bool,
     /// The most committed entries before their changes are flushed from memory to the store
     #[arg(long, value_name = "ENTRIES",
         default_value_t = StorageLimits::NATIVE.flush_entries)]
@@ -223,6 +228,7 @@ pub(crate) struct Settings {
     pub(crate) listen_metrics: Vec<ListenUrl>,
     /// Whether to measure how long gRPC calls take.
     pub(crate) measures_calls: bool,
+    pub(crate) compares_before_serving: bool,
     pub(crate) advertise_client: Vec<ListenUrl>,
     pub(crate) listen_peer: Vec<ListenUrl>,
     /// The peer URLs of all initial members, including this one. A member behind a relay has none.
@@ -303,6 +309,7 @@ impl ServerArgs {
             listen_client,
             listen_http: self.listen_client_http_urls.clone(),
             listen_metrics: self.listen_metrics_urls.clone(),
+            compares_before_serving: self.compare_before_serving,
             measures_calls: self.metrics == MetricsLevel::Extensive,
             advertise_client: or_default(&self.advertise_client_urls, local(2379)),
             listen_peer: if is_dialed { self.listen_peer_urls.clone() } else { Vec::new() },

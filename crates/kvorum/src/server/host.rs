@@ -30,7 +30,7 @@ use api::frame::CloseCode;
 use api::report::{LinkState, MemberReport, Role};
 use api::session::{Answer, Cancel, ClientMessage, End as SessionEnd, Hold, ServerMessage};
 use api::sidecar::{FromSidecar, ToSidecar};
-use node::{Hashing, Input, LinkId, LinkKind, Node, Outcome, Output};
+use node::{Hashing, InitialCheck, Input, LinkId, LinkKind, Node, Outcome, Output};
 use storage::{Done, FreeSpace};
 use tokio::sync::{Mutex, Semaphore, mpsc, oneshot, watch};
 use tokio::task::{JoinSet, spawn_blocking, yield_now};
@@ -79,6 +79,8 @@ pub(crate) enum Event {
         queue: Queue,
     },
     Link(LinkEvent),
+    /// An attempt to reach the initial member with this name, which began at this time, is over.
+    DialEnded(String, Instant),
     Leave,
     /// A step of the fault `compact`.
     Watches(WatchStep, oneshot::Sender<()>),
@@ -167,6 +169,7 @@ impl NodeHandle {
             written,
             durable,
             comparison: None,
+            initial_check: InitialCheck::Off,
         };
         tokio::spawn(async move {
             // This fails only if the process is exiting.
@@ -204,6 +207,12 @@ impl NodeHandle {
     /// The other members; `None` until the cluster has formed.
     pub(crate) fn peers(&self) -> watch::Receiver<Option<Peers>> {
         self.peers.clone()
+    }
+
+    /// Tells a node without a cluster that a dial of an initial member is over.
+    pub(crate) async fn dial_ended(&self, name: &str, began: tokio::time::Instant) {
+        // This fails only if the node has already stopped.
+        let _ = self.inbox.send(Event::DialEnded(name.into(), began.into_std())).await;
     }
 
     /// Asks the node to shut down gracefully, after transferring leadership if it is the leader.
@@ -251,6 +260,8 @@ struct Host {
     durable: u64,
     /// The last comparison of the members' data that was logged.
     comparison: Option<Outcome>,
+    /// The last state of `InitialCorruptCheck` that was logged.
+    initial_check: InitialCheck,
 }
 
 impl Host {
@@ -270,6 +281,7 @@ impl Host {
             let has_left = self.drain()?;
             self.metrics.observe_turn((due, began), self.node.counts(), self.callers.streams());
             self.log_comparison();
+            self.log_initial_check();
             if has_left {
                 // Drop these first: they may hold readers that keep the store's file open.
                 drop((self.node, self.callers, requests));
@@ -303,6 +315,22 @@ impl Host {
                 }
                 self.end_session(session);
             }
+        }
+    }
+
+    fn log_initial_check(&mut self) {
+        let state = self.node.initial_check();
+        match state {
+            _ if std::mem::replace(&mut self.initial_check, state) == state => {}
+            InitialCheck::Off => {}
+            InitialCheck::Pending => tracing::info!(
+                "InitialCorruptCheck: clients wait until the data is compared with that of the \
+                 other members"
+            ),
+            InitialCheck::TimedOut => tracing::warn!(
+                "InitialCorruptCheck: no majority of the voters has confirmed this member's data \
+                 yet. It now serves its clients, and repeats the comparison"
+            ),
         }
     }
 
@@ -415,6 +443,10 @@ impl Host {
 
     fn handle_event(&mut self, event: Event) {
         match event {
+            Event::DialEnded(name, began) => {
+                let took_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
+                self.handle(Input::DialEnded { name: &name, took_ms });
+            }
             Event::Up { link, kind, queue } => {
                 let link = link_id(link);
                 self.queues.insert(link, queue);

@@ -334,6 +334,11 @@ where
         format!("cannot use the data directory {}", settings.data_dir.display())
     })?;
     node.void_earlier_logins();
+    let (me, peers) = initial_peers(settings);
+    node.expect_dials(peers::dialed_names(&me, &peers));
+    if settings.compares_before_serving {
+        node.compare_before_serving();
+    }
     node.handle(0, Input::Sidecar(sidecar_tasks.into()));
     drop(recovered);
     let disk = Disk::start(journal, store_worker, metrics.clone())?;
@@ -362,6 +367,21 @@ fn config(settings: &Settings) -> Result<Config> {
     })
 }
 
+/// This member, and the peers that it dials until its node names others.
+fn initial_peers(settings: &Settings) -> (peers::LocalMember, Peers) {
+    let mut known = settings.urls();
+    // A member that has formed dials those that its directory names. The flags may be old, and name
+    // members of another history.
+    known.retain(|name, _| *name != settings.name && !settings.owner.has_formed);
+    let peers = Peers {
+        urls: known.into_iter().map(|(name, urls)| (name, urls.peer)).collect(),
+        has_relayed: settings.is_mixed(),
+        connects_to_relays: settings.is_mixed(),
+    };
+    let me = peers::LocalMember { name: settings.name.clone(), joins: settings.membership.joins };
+    (me, peers)
+}
+
 /// Listens for peers, and dials them and the relays.
 fn connect_peers(
     settings: &Settings,
@@ -383,16 +403,7 @@ fn connect_peers(
     for listener in listeners {
         tokio::spawn(port::accept(listener, port.clone(), stop.clone()));
     }
-    let mut known = settings.urls();
-    // A member that has formed dials those that its directory names. The flags may be old, and name
-    // members of another history.
-    known.retain(|name, _| *name != settings.name && !settings.owner.has_formed);
-    let peers = Peers {
-        urls: known.into_iter().map(|(name, urls)| (name, urls.peer)).collect(),
-        has_relayed: settings.is_mixed(),
-        connects_to_relays: settings.is_mixed(),
-    };
-    let me = peers::LocalMember { name: settings.name.clone(), joins: settings.membership.joins };
+    let (me, peers) = initial_peers(settings);
     tokio::spawn(peers::dial_members(me, peers, tls.clone(), node.clone(), stop.clone()));
     let is_forced = settings.owner.is_forced
         || settings.owner.has_formed && settings.membership.force_new_cluster;

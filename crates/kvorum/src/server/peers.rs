@@ -1,7 +1,9 @@
 //! Accepts links (WebSocket connections) from peers, and dials peers and relays. Of two members,
 //! the one with the smaller name dials. If no link is up after a while, the other member dials as a
 //! fallback: it may not be reachable from outside, or it may run on a copy of a data directory
-//! while its peers still dial the original's address.
+//! while its peers still dial the original's address. A member without a cluster hardly waits with
+//! that, and tells its node of each failure: the node forms no cluster before it has tried to reach
+//! every initial member.
 //!
 //! While any member is behind a relay, or an invitation is open, each voting server also connects
 //! to the relays of all other servers. A tab can then reach every server through a single relay.
@@ -56,6 +58,9 @@ const BACKOFF_MIN: Duration = Duration::from_millis(50);
 const BACKOFF_MAX: Duration = Duration::from_millis(2500);
 /// How long a peer that should dial must be disconnected before this member dials instead.
 const FALLBACK_DIAL_DELAY: Duration = Duration::from_secs(5);
+/// That delay, and the longest backoff, before this member has a cluster. Together they are less
+/// than the time for which a majority waits for the other initial members.
+const FORMING_DIAL_DELAY: Duration = Duration::from_millis(500);
 /// A link that lasted this long resets the backoff.
 const STABLE_LINK: Duration = Duration::from_secs(5);
 
@@ -196,6 +201,15 @@ pub(crate) async fn dial_members(
     }
 }
 
+/// The names of the peers that have an address to dial.
+pub(crate) fn dialed_names(me: &LocalMember, peers: &Peers) -> Vec<String> {
+    let names = links(me, peers).into_keys().filter_map(|target| match target {
+        DialTarget::Peer { name, .. } => Some(name),
+        DialTarget::RelayOf(_) | DialTarget::Relay => None,
+    });
+    names.collect()
+}
+
 /// The links to be kept, each with the addresses to try.
 fn links(me: &LocalMember, peers: &Peers) -> BTreeMap<DialTarget, Vec<ListenUrl>> {
     let mut links = BTreeMap::new();
@@ -266,6 +280,7 @@ async fn dial(
                 () = stop.signaled() => return,
             }
         }
+        let began = Instant::now();
         for url in &urls {
             let started = Instant::now();
             let ended = dial_once(&to, url, tls.as_deref(), &node, &mut stop).await;
@@ -297,6 +312,12 @@ async fn dial(
                 break;
             }
         }
+        if let DialTarget::Peer { name, joins: false, .. } = &to
+            && node.peers().borrow().is_none()
+        {
+            node.dial_ended(name, began).await;
+            backoff = backoff.min(FORMING_DIAL_DELAY);
+        }
         tokio::select! {
             () = sleep(jittered(backoff)) => {}
             // In a test cluster, a member that is back need not wait for the backoff.
@@ -315,8 +336,10 @@ async fn wait_until_unreachable(name: &str, node: &NodeHandle) {
         peers.into_iter().any(|peer| peer.name == name && peer.link == LinkState::Down)
     };
     while report.wait_for(is_down).await.is_ok() {
+        let is_formed = node.peers().borrow().is_some();
+        let delay = if is_formed { FALLBACK_DIAL_DELAY } else { FORMING_DIAL_DELAY };
         let reconnected = report.wait_for(|report| !is_down(report));
-        if timeout(FALLBACK_DIAL_DELAY, reconnected).await.is_err() {
+        if timeout(delay, reconnected).await.is_err() {
             return;
         }
     }

@@ -1,4 +1,4 @@
-//! Restored, moved and forced directories, which must never mix two histories.
+//! Restored, moved, forced and empty directories, which must never mix two histories.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -238,4 +238,35 @@ async fn a_member_that_differs_stops_and_the_periodic_check_raises_the_alarm() {
     ctl(b, &["alarm", "disarm"]);
     assert_eq!(value(b).await, "right");
     b.kv().put(put("a", "new")).await.expect("put");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn empty_members_form_no_cluster_beside_one_with_data() {
+    let mut old = server::start_three().await;
+    old[1..].iter_mut().for_each(Server::kill);
+    // The new machines have other ports, so the survivor's own dials do not reach them.
+    let mut new = members(&["a", "b", "c"]);
+    let cluster = new[0].cluster().replace(&new[0].peer_url(), &old[0].peer_url());
+    let with_cluster =
+        |server: Server| server.without_initial_cluster().with(&["--initial-cluster", &cluster]);
+    let mut new: Vec<_> = new.drain(1..).map(with_cluster).collect();
+    new.iter_mut().for_each(Server::start);
+    for server in &new {
+        server.wait_until_printed("its original data is missing").await;
+        assert!(server.status().await.is_none(), "{}", server.printed());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn with_the_gate_a_member_compares_its_data_before_it_serves() {
+    let gate = |server: Server| server.with(&["--feature-gates=InitialCorruptCheck=true"]);
+    let mut servers: Vec<_> = members(&["a", "b"]).into_iter().map(gate).collect();
+    start_all(&mut servers).await;
+    servers[0].kv().put(put("a", "kept")).await.expect("put");
+    assert!(!servers[1].printed().contains("InitialCorruptCheck"), "a new member has no data");
+    servers[1].kill();
+    servers[1].start_and_wait().await;
+    assert_eq!(value(&servers[1]).await, "kept");
+    servers[1].wait_until_printed("InitialCorruptCheck: clients wait").await;
+    servers[1].wait_until_printed("the data at revision 2 equals that of a").await;
 }
