@@ -16,7 +16,7 @@ pub use keyring::Keyring;
 use mvcc::base::SharedBase;
 use prost::Message as _;
 use raft::eraftpb::{ConfChange, Entry, EntryType, HardState, Message, MessageType};
-pub use view::{LogView, RaftMessage, read_message};
+pub use view::{LogView, MemberChange, MemberView, RaftMessage, read_message};
 use wal::{Record, Recovered};
 
 use crate::applied_state::AppliedState;
@@ -336,6 +336,8 @@ pub struct RaftView {
     pub term: u64,
     /// Whether the member leads.
     pub leads: bool,
+    /// Whether the member has a vote, by the changes of members that it has applied.
+    pub votes: bool,
     /// Whether the member is the only voter. There may be learners.
     pub is_only_voter: bool,
     /// The last index that the member knows to be committed.
@@ -344,8 +346,6 @@ pub struct RaftView {
     pub anchor: (u64, u64),
     /// The last index of the member's log.
     pub last: u64,
-    /// The lowest index of the member's log that has changed since the last view.
-    pub changed: u64,
     /// The last index that is applied to its store.
     pub applied: u64,
     /// The revision of the member's store.

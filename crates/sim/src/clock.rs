@@ -59,6 +59,8 @@ pub(crate) enum Event {
     LinkDown { machine: String, conn: u64, retry: bool },
     /// A member's host dials another machine.
     Dial { machine: String, to: String },
+    /// The host of a member without a cluster reports the initial members that it cannot reach.
+    DialsEnded { machine: String, process_id: u64 },
     /// A member's host has a direct link to another member.
     WireUp { machine: String, wire: u64 },
     /// A member's host notices that the other end has closed a direct link.
@@ -86,6 +88,7 @@ impl Event {
             Self::Connect { machine, .. }
             | Self::ToMember { machine, .. }
             | Self::LinkDown { machine, .. }
+            | Self::DialsEnded { machine, .. }
             | Self::WireUp { machine, .. }
             | Self::WireDown { machine, .. }
             | Self::WireFrame { machine, .. }

@@ -334,6 +334,7 @@ impl Cluster {
             Event::ToMember { machine, conn, bytes } => self.receive(&machine, conn, &bytes),
             Event::LinkDown { machine, conn, retry } => self.link_down(&machine, conn, retry),
             Event::Dial { machine, to } => self.dial(&machine, &to),
+            Event::DialsEnded { machine, process_id } => self.report_dials(&machine, process_id),
             Event::WireUp { machine, wire } => self.wire_up(&machine, wire),
             Event::WireDown { machine, wire } => self.wire_down(&machine, wire),
             Event::WireFrame { machine, wire, bytes } => self.wire_frame(&machine, wire, &bytes),

@@ -20,6 +20,9 @@ use crate::net::Flight;
 /// The delay before the next dial, after a node has refused a wire.
 const REFUSED_REDIAL_MS: u64 = 1000;
 
+/// The interval at which a member without a cluster dials the initial members that it cannot reach.
+pub(crate) const FORMING_REDIAL_MS: u64 = 400;
+
 /// Ids of wires are above this value, and ids of connections to the hub are below it.
 const WIRE_ID_OFFSET: u64 = 1 << 24;
 
@@ -96,6 +99,11 @@ impl Cluster {
         }
     }
 
+    /// Sets the milliseconds that it takes to open a direct link to a machine.
+    pub fn slow_connections(&mut self, machine: &str, connect_ms: u64) {
+        self.with_machine(machine, |machine| machine.connect_ms = connect_ms);
+    }
+
     /// Lets a machine always dial an address, as a flag would.
     pub fn also_dial(&mut self, machine: &str, address: &str) {
         self.with_machine(machine, |machine| machine.dials.1 = Some(address.into()));
@@ -106,7 +114,8 @@ impl Cluster {
             return false;
         };
         let mut addresses = from.dials.0.iter().chain(&from.dials.1);
-        !self.settings.has_addresses || addresses.any(|address| *address == to.address)
+        let has_addresses = self.settings.has_addresses || from.is_stray || to.is_stray;
+        !has_addresses || addresses.any(|address| *address == to.address)
     }
 
     pub(crate) fn dial(&mut self, machine: &str, to: &str) {
@@ -119,11 +128,31 @@ impl Cluster {
         let (Some(from), Some(to)) = (self.reachable(machine), self.reachable(to)) else { return };
         self.wires.created += 1;
         let wire = WIRE_ID_OFFSET + self.wires.created;
+        let connect_ms = |end: &End| self.machines[&end.machine].connect_ms;
+        let delay = self.settings.latency_ms + connect_ms(&from).max(connect_ms(&to));
         for end in [&from, &to] {
             let event = Event::WireUp { machine: end.machine.clone(), wire };
-            self.agenda.after(self.settings.latency_ms, event);
+            self.agenda.after(delay, event);
         }
         self.wires.ends.insert(wire, [from, to]);
+    }
+
+    /// Tells a node without a cluster of the initial members to which it has no link, and none that
+    /// is being opened. The link to a frozen machine times out.
+    pub(crate) fn report_dials(&mut self, name: &str, process_id: u64) {
+        let is_formed = self.report(name).is_some_and(|report| report.cluster.is_some());
+        if self.process_id(name) != Some(process_id) || is_formed {
+            return;
+        }
+        for member in self.machines[name].initial.clone() {
+            let mut others =
+                self.machines.iter().filter(|(_, it)| it.member == member && !it.frozen);
+            if !others.any(|(other, _)| self.wires.are_linked(name, other)) {
+                self.input(name, Input::DialEnded { name: &member, took_ms: 0 });
+            }
+        }
+        self.agenda
+            .after(FORMING_REDIAL_MS, Event::DialsEnded { machine: name.into(), process_id });
     }
 
     pub(crate) fn wire_up(&mut self, machine: &str, wire: u64) {

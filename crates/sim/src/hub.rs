@@ -184,7 +184,7 @@ impl Cluster {
             Links::Both => self.dial_all(name),
         }
         let Some(machine) = self.machines.get_mut(name) else { return };
-        let may_connect = machine.may_connect;
+        let may_connect = machine.may_connect && machine.uses_hub;
         let Some(running) = machine.process(process_id).filter(|r| may_connect && r.conn.is_none())
         else {
             return;

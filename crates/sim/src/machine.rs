@@ -7,8 +7,8 @@ use node::{Input, Logins, MembershipConfig, Node, Output, Timing, Urls};
 use storage::{Crash, Fault, FreeSpace, Journal, Opened, Progress, StoreWorker};
 
 use crate::clock::{Event, HostClock};
-use crate::cluster::{Cluster, Settings};
-use crate::direct::Wires;
+use crate::cluster::{Cluster, Links, Settings};
+use crate::direct::{FORMING_REDIAL_MS, Wires};
 use crate::disk::{Disk, DiskDirectory, Image};
 use crate::durable::Durable;
 
@@ -28,8 +28,17 @@ pub(crate) struct Machine {
     pub(crate) address: String,
     /// The addresses that the host dials for the node, and one that it always dials.
     pub(crate) dials: (Vec<String>, Option<String>),
+    /// Whether the machine is a *stray*: it runs a copy of the cluster's data at an address that no
+    /// member has. It gets direct links only to the members that it dials.
+    pub(crate) is_stray: bool,
+    /// Whether the host connects to the hub, if the cluster has one.
+    pub(crate) uses_hub: bool,
+    /// The milliseconds that it takes to open a direct link to this machine, beyond the latency.
+    pub(crate) connect_ms: u64,
     /// The member's options for membership changes.
     pub(crate) membership: MembershipConfig,
+    /// Whether the member has the feature gate `InitialCorruptCheck`.
+    pub(crate) compares_before_serving: bool,
     /// The feature level of the installed build: the version of the replicated commands that it
     /// supports.
     pub(crate) level: u32,
@@ -89,7 +98,11 @@ impl Machine {
             initial: initial.to_vec(),
             address: String::new(),
             dials: <_>::default(),
+            is_stray: false,
+            uses_hub: true,
+            connect_ms: 0,
             membership: MembershipConfig::default(),
+            compares_before_serving: false,
             level: node::LEVEL,
             disk,
             durable: Durable::default(),
@@ -189,6 +202,14 @@ impl Cluster {
         self.trace.keyring.add(&node);
         self.last_process_id += 1;
         let process_id = self.last_process_id;
+        if !has_formed && self.settings.links != Links::Hub {
+            node.expect_dials(machine.dials.0.clone());
+            let event = Event::DialsEnded { machine: name.into(), process_id };
+            self.agenda.after(FORMING_REDIAL_MS, event);
+        }
+        if machine.compares_before_serving {
+            node.compare_before_serving();
+        }
         (machine.has_waiting_sync, machine.report) = (false, None);
         machine.running = Some(Running {
             process_id,
@@ -496,7 +517,7 @@ impl Cluster {
             }
             Output::Reply { session: _, message } => self.replies.push((name.into(), message)),
             Output::Report(report) => machine.report = Some(report),
-            Output::Peers { urls, .. } if self.settings.has_addresses => {
+            Output::Peers { urls, .. } if self.settings.has_addresses || machine.is_stray => {
                 machine.dials.0 = urls.into_iter().map(|(member, _)| member).collect();
                 let process_id = running.process_id;
                 self.agenda.after(0, Event::Connect { machine: name.into(), process_id });

@@ -25,6 +25,22 @@ impl Random {
         low + self.next_u64() % high.saturating_sub(low).max(1)
     }
 
+    /// One of the items, if there are any.
+    pub fn pick<T: Clone>(&mut self, items: &[T]) -> Option<T> {
+        items.get(self.between(0, items.len() as u64) as usize).cloned()
+    }
+
+    /// One of the items, each as often as its weight says, if there are any.
+    pub fn pick_weighted<T: Copy>(&mut self, items: &[(T, u64)]) -> Option<T> {
+        let mut draw = self.between(0, items.iter().map(|(_, weight)| weight).sum());
+        let found = items.iter().find(|(_, weight)| {
+            let is_hit = draw < *weight;
+            draw = draw.saturating_sub(*weight);
+            is_hit
+        });
+        found.map(|(item, _)| *item)
+    }
+
     /// Returns true with a probability of `cases` in 1000.
     pub fn in_1000(&mut self, cases: u64) -> bool {
         self.next_u64() % 1000 < cases

@@ -21,6 +21,7 @@
 //!                           sets options for membership changes from the next start on: `alone`
 //!                           forms a new cluster from the data, `hasty` disables etcd's strict
 //!                           reconfiguration check
+//!  gate P                                `InitialCorruptCheck`, from its next start on
 //!  install P LEVEL                       the feature level of its build, from its next start
 //!  trace KIND…              the lines to print: see `trace::Kind`; without a kind, none
 //!  start [P…]               starts these machines, or all that are stopped
@@ -37,6 +38,7 @@
 //!  fill P BYTES   mend P    limits the free space; clears the faults of the disk
 //!  step-back P MS           sets its clock back
 //!  slow P MS                the minimum time between two ticks of its node
+//!  slow-connect P MS        the time that it takes to open a direct link to it
 //!  slow-jobs P MS           the duration of each step of a store job, such as a flush
 //!  full P   room P          marks the send queues of its links as full; as writable
 //!  cut P                    breaks its links to other members, but not to the hub, until `link`
@@ -105,6 +107,7 @@ pub const ALL: &[(&str, &str)] = scripts![
     "ask-member",
     "defragment",
     "direct",
+    "empty-majority",
     "followed",
     "followed-differs",
     "foreign-frames",
@@ -132,6 +135,7 @@ pub const ALL: &[(&str, &str)] = scripts![
     "majority-forms",
     "leader-crash",
     "leader-crash-five",
+    "leader-without-vote",
     "leases",
     "leases-of-a-lost-leader",
     "learners",
@@ -148,11 +152,13 @@ pub const ALL: &[(&str, &str)] = scripts![
     "no-quorum",
     "old-appends",
     "private",
+    "purge-near-quota",
     "range-parts",
     "relays-apart",
     "relink",
     "requests",
     "rolled-back",
+    "rolled-back-majority",
     "sighting-pending",
     "sleep",
     "slow-links",
@@ -336,6 +342,8 @@ impl Runner {
                 };
                 self.cluster.set_membership(&name, membership);
             }
+            "gate" => self.cluster.with_machine(&name, |it| it.compares_before_serving = true),
+            "slow-connect" => self.cluster.slow_connections(&name, next_arg(&mut args)?.parse()?),
             "install" => self.cluster.set_level(&name, next_arg(&mut args)?.parse()?),
             "wakes" => {
                 return Ok(match self.cluster.node(&name).ok_or("it does not run")?.wake_at() {

@@ -30,8 +30,9 @@ fn run_shard(shard: u64) -> Stats {
         assert!(stats.committed > 60 * stats.runs, "{stats:?}");
         assert!(stats.events > 100 * stats.runs, "{stats:?}");
         assert!(stats.injected() > 40 * stats.runs, "{stats:?}");
-        assert!(stats.faults.len() >= 27, "{stats:?}");
-        assert!(stats.faults.values().all(|times| *times > 2), "{stats:?}");
+        assert!(stats.faults.values().filter(|times| **times > 2).count() >= 38, "{stats:?}");
+        // Only a long run reaches all rare states.
+        assert!(stats.unreached().len() <= 3, "{:?}", stats.unreached());
         for job in ["layers flushed", "parts purged", "snapshots installed", "files rewritten"] {
             assert!(stats.jobs.get(job).is_some_and(|times| *times > 20), "{job}: {stats:?}");
         }

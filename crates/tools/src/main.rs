@@ -55,7 +55,8 @@ enum Command {
     /// Run the tests that need Go, Node or a browser. `cargo test` runs the others.
     Test(test::Options),
     /// Run whole clusters in the simulator, from a seed: exits with 127 after a crash, 128 if a
-    /// cluster did not recover, 129 if an invariant was violated.
+    /// cluster did not recover, 129 if an invariant was violated, 130 if a long run has missed one
+    /// of the rare states.
     Vopr(vopr::Options),
     /// Send the same random requests to the real etcd and to Kvorum, and compare the answers.
     DiffEtcd(diff_etcd::Options),

@@ -24,6 +24,8 @@ struct Mutant {
     name: String,
     /// The number of seeds within which the simulator must detect it.
     within: u64,
+    /// Words of the failure by which it must be detected. Without them, any violation counts.
+    by: Option<String>,
     edits: Vec<Edit>,
 }
 
@@ -47,11 +49,12 @@ pub(crate) fn run(filter: &str) -> Result<()> {
     let mutants = read()?;
     let copy = copy(&mutants)?;
     let mut failed = Vec::new();
-    for Mutant { name, within, .. } in mutants.iter().filter(|m| m.name.contains(filter)) {
+    for Mutant { name, within, by, .. } in mutants.iter().filter(|m| m.name.contains(filter)) {
         let mut cargo = copy.cargo();
         let args = ["notice", name, "within", &within.to_string()];
         if !vopr(&mut cargo)
             .args(args)
+            .args(by.iter().flat_map(|words| ["by", words]))
             .env(ENV_VAR, name)
             .status()
             .context("cannot start cargo")?
@@ -77,10 +80,13 @@ fn parse(text: &str) -> Result<Vec<Mutant>> {
     let mut mutants: Vec<Mutant> = Vec::new();
     for line in text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         if let Some(title) = line.strip_prefix("== ") {
+            let (title, by) = title
+                .split_once(", by ")
+                .map_or((title, None), |(title, words)| (title, Some(words.into())));
             let (name, within) =
                 title.split_once(", within ").context("a title lacks `within N`")?;
             let within = within.parse().with_context(|| format!("the seeds of {name}"))?;
-            mutants.push(Mutant { name: name.into(), within, edits: Vec::new() });
+            mutants.push(Mutant { name: name.into(), within, by, edits: Vec::new() });
             continue;
         }
         let edits = &mut mutants.last_mut().context("a change before the first title")?.edits;
@@ -156,6 +162,9 @@ mod tests {
     fn a_change_applies_to_a_unique_line() {
         let mutants = parse(TEXT).unwrap();
         assert_eq!((mutants[0].name.as_str(), mutants[0].within), ("a wrong sum", 20));
+        assert_eq!(mutants[0].by, None);
+        let by = &parse("== a panic, within 5, by crash\n").unwrap()[0];
+        assert_eq!((by.within, by.by.as_deref()), (5, Some("crash")));
         let edit = &mutants[0].edits[0];
         let change = |text| apply(text, edit, "on()").map_err(|error| error.to_string());
         let changed = "fn f() {\na += 1;\na += if on() { 3 } else { 2 };\n}\n";

@@ -5,12 +5,14 @@ use api::history::{HistoryPartRequest, HistoryPartResponse};
 use api::identity::Boot;
 use api::keys::KeyPair;
 use api::kv::PutRequest;
+use api::session::Request;
 use mvcc::{Budget, HistoryCursor};
+use raft::eraftpb::EntryType;
 
 use super::Node;
 use crate::committed::command_of;
 use crate::raft_node::RaftNode;
-use crate::testing::{LogView, RaftView};
+use crate::testing::{LogView, MemberChange, MemberView, RaftView};
 
 impl Node {
     /// The number of ticks without a message of a leader after which this member stands for
@@ -28,13 +30,48 @@ impl Node {
             id: raft.id().0,
             term: raft.term(),
             leads: raft.is_leader(),
+            votes: !raft.is_learner(),
             is_only_voter: raft.voters().len() == 1,
             commit: raft.commit(),
             anchor: (raft.anchor().index, raft.anchor().term),
             last: raft.log().last(),
-            changed: raft.log().take_changed(),
             applied: self.state.applied,
             revision: self.state.store.revision(),
+        })
+    }
+
+    /// The lowest index of this member's log that has changed since the last call.
+    #[must_use]
+    pub fn take_changed_index(&self) -> u64 {
+        self.stage.raft().map_or(u64::MAX, |raft| raft.log().take_changed())
+    }
+
+    /// The members, as of the last entry that this member has applied.
+    #[must_use]
+    pub fn members_view(&self) -> Vec<MemberView> {
+        let rules = self.state.rules(&self.local.identity);
+        let members = self.state.members.iter().map(|member| MemberView {
+            id: member.id.0,
+            name: member.is_started().then(|| member.name.clone()),
+            votes: member.votes,
+            is_learner: member.learner,
+            is_guest: rules.is_guest(member),
+        });
+        members.collect()
+    }
+
+    /// The change of members in an entry of this member's log, if it has one.
+    #[must_use]
+    pub fn change_at(&self, index: u64) -> Option<MemberChange> {
+        let entry = self.stage.raft()?.log().entry(index);
+        let entry = entry.filter(|entry| entry.entry_type() == EntryType::EntryConfChange)?;
+        let command = command_of(entry).ok()??;
+        Some(match (command.request, command.claim, command.status_change) {
+            (Request::MemberPromote(promote), ..) => MemberChange::Promote(promote.id),
+            (Request::MemberRemove(remove), ..) => MemberChange::Remove(remove.id),
+            (_, Some(claim), _) => MemberChange::Claim(claim.id.0),
+            (.., Some(change)) if !change.is_permanent => MemberChange::Demote(change.id.0),
+            _ => MemberChange::Other,
         })
     }
 

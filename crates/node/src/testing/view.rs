@@ -1,4 +1,4 @@
-//! Readable views of a member's log and of raft's messages.
+//! Readable views of a member's log, of its list of members, and of raft's messages.
 
 use prost::Message as _;
 use raft::eraftpb::Message;
@@ -18,6 +18,36 @@ pub struct LogView {
     pub applied: u64,
     /// The last index of the log.
     pub last: u64,
+}
+
+/// An entry in the list of members.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MemberView {
+    /// The member's raft id.
+    pub id: u64,
+    /// The member's name, once it has started.
+    pub name: Option<String>,
+    /// Whether the member is a voter in raft.
+    pub votes: bool,
+    /// Whether the member remains a learner until a client promotes it.
+    pub is_learner: bool,
+    /// Whether the member is a guest.
+    pub is_guest: bool,
+}
+
+/// The change of members in a log entry. A number is a raft id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MemberChange {
+    /// A directory starts as this member.
+    Claim(u64),
+    /// This member is promoted.
+    Promote(u64),
+    /// This guest loses its vote.
+    Demote(u64),
+    /// This member is removed.
+    Remove(u64),
+    /// An addition, an invitation, or a change of addresses or keys.
+    Other,
 }
 
 /// A message of raft. Fields that a kind does not use are 0.

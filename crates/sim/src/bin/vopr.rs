@@ -9,10 +9,11 @@
 //!  vopr impostors …               likewise, with a hostile relay: see `sim::impostors`
 //!  vopr mutants [WORD]            checks that each mutant with WORD in its name is detected
 //!  vopr notice NAME within N      in a build with the mutant NAME: checks that N runs detect it
+//!              [by WORDS]         … by a failure that has these words, and not by any violation
 //! ```
 //!
 //! Exit codes: 0 for success, 127 for a crash, 128 if a cluster did not recover, 129 if an
-//! invariant was violated.
+//! invariant was violated, 130 if a long run has never reached one of the rare states.
 
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -20,9 +21,12 @@ use std::time::{Duration, Instant};
 use sim::host_fault::HostFault;
 use sim::trace::Kind;
 use sim::vopr::mutants::MUTANTS;
-use sim::vopr::{Failure, Outcome, Plan, Stats, simulate_with};
+use sim::vopr::{Failure, Outcome, Plan, RARE_STATES, Stats, simulate_with};
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The number of runs from which on each rare state must be reached.
+const LONG_RUNS: u64 = 2000;
 
 /// The number of lines that are printed from the end of a failed run's trace.
 const TAIL_LINES: usize = 150;
@@ -87,13 +91,14 @@ fn main() -> ExitCode {
         ["runs" | "lives", runs, "from", seed] => number(runs)
             .zip(number(seed))
             .map(|(n, seed)| run_many(seed, simulator, |done| done < n)),
-        ["notice", name, "within", seeds] => {
+        ["notice", name, "within", seeds, by @ ..] if matches!(by, [] | ["by", _]) => {
             let simulator = match name {
                 name if name.starts_with(OPERATOR_MUTANT) => Simulator::Operator,
                 name if name.starts_with(IMPOSTORS_MUTANT) => Simulator::Impostors,
                 _ => simulator,
             };
-            number(seeds).map(|seeds| exit_code(is_detected(name, simulator, seeds)))
+            number(seeds)
+                .map(|seeds| exit_code(is_detected(name, simulator, seeds, by.last().copied())))
         }
         ["mutants"] => Some(mutants("")),
         ["mutants", word] => Some(mutants(word)),
@@ -102,7 +107,7 @@ fn main() -> ExitCode {
     .unwrap_or_else(|| {
         eprintln!(
             "vopr [operator|impostors] one SEED [of NAME] | minutes N from SEED | runs N from SEED \
-             | mutants [WORD] | notice NAME within N"
+             | mutants [WORD] | notice NAME within N [by WORDS]"
         );
         ExitCode::FAILURE
     })
@@ -146,8 +151,22 @@ fn run_many(first: u64, simulator: Simulator, should_continue: impl Fn(u64) -> b
             println!("seed {seed}: {} runs, {} virtual hours", stats.runs, hours(&stats));
         }
     }
+    if !matches!(simulator, Simulator::Faults(_)) {
+        print_stats(&stats);
+        return ExitCode::SUCCESS;
+    }
+    for state in RARE_STATES {
+        println!("{:>9} times {}", stats.reached.get(&state).unwrap_or(&0), state.0);
+    }
+    println!();
     print_stats(&stats);
-    ExitCode::SUCCESS
+    match stats.unreached().first().filter(|_| stats.runs >= LONG_RUNS) {
+        Some(state) => {
+            println!("\nFAILED: in {} runs it has never happened that {}", stats.runs, state.0);
+            ExitCode::from(130)
+        }
+        None => ExitCode::SUCCESS,
+    }
 }
 
 fn failure_code(failure: &Failure) -> u8 {
@@ -161,7 +180,7 @@ fn failure_code(failure: &Failure) -> u8 {
 fn mutants(word: &str) -> ExitCode {
     let mutants = MUTANTS.iter().filter(|mutant| mutant.name.contains(word));
     let missed = mutants
-        .filter(|m| !is_detected(m.name, Simulator::Faults(Some(m.fault)), m.within))
+        .filter(|m| !is_detected(m.name, Simulator::Faults(Some(m.fault)), m.within, None))
         .count();
     exit_code(missed == 0)
 }
@@ -170,13 +189,15 @@ fn exit_code(success: bool) -> ExitCode {
     if success { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Simulates seeds from 0 on until one violates an invariant, and prints that seed. Crashes and
-/// clusters that do not recover do not count, because each mutant is meant to violate an invariant.
-fn is_detected(name: &str, simulator: Simulator, within: u64) -> bool {
-    let detected = (0..within).find_map(|seed| match simulator.simulate(seed, &[]).result {
-        Err(failure @ Failure::Safety(_)) => Some((seed, failure)),
-        Err(Failure::Crash(_) | Failure::Liveness(_)) | Ok(()) => None,
-    });
+/// Simulates seeds from 0 on until one fails as the mutant is meant to, and prints that seed. The
+/// failure must have the words `by`; without them, it must be the violation of an invariant.
+fn is_detected(name: &str, simulator: Simulator, within: u64, by: Option<&str>) -> bool {
+    let is_meant = |failure: &Failure| match by {
+        Some(words) => failure.to_string().contains(words),
+        None => matches!(failure, Failure::Safety(_)),
+    };
+    let failure_of = |seed| simulator.simulate(seed, &[]).result.err().filter(is_meant);
+    let detected = (0..within).find_map(|seed| Some((seed, failure_of(seed)?)));
     match &detected {
         Some((seed, failure)) => {
             println!("{name}: noticed at seed {seed} of {within}: {:.100}", failure.to_string());

@@ -10,9 +10,11 @@ pub struct Leaders(BTreeMap<u64, (u64, String)>);
 
 impl Leaders {
     /// Fails if the node leads a term that another member has led, or the same member on another
-    /// machine.
+    /// machine. The only voter leads before it has synced its term, and sends nothing until then.
+    /// A crash may lose that term, so it counts from its first commit on.
     pub fn check(&mut self, state: &NodeState<'_>) -> Check {
-        if !state.view.leads {
+        let commit_term = state.node.entry(state.view.commit).map(|(term, _)| term);
+        if !state.view.leads || state.view.is_only_voter && commit_term != Some(state.view.term) {
             return Ok(());
         }
         let me = (state.view.id, state.machine.to_string());

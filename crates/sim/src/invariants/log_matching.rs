@@ -30,6 +30,7 @@ pub struct Logs {
 struct Log {
     first: u64,
     chains: Vec<(u64, u64)>,
+    is_of_only_voter: bool,
 }
 
 impl Log {
@@ -44,8 +45,11 @@ impl Logs {
     /// Checks that the node's new entries match all known entries with the same index and term.
     pub fn check(&mut self, state: &NodeState<'_>, truth: &CommittedLog) -> Check {
         let machine = state.machine;
-        if state.view.is_only_voter
-            && self.logs.get(machine).is_none_or(|(process, _)| *process != state.process_id)
+        // After a restart, the member may have to replay the entries that left it alone.
+        let known = self.logs.get(machine);
+        let was_only_voter = known.is_some_and(|(_, log)| log.is_of_only_voter);
+        if (state.view.is_only_voter || was_only_voter)
+            && known.is_none_or(|(process, _)| *process != state.process_id)
         {
             self.logs.remove(machine);
             self.forget_lost_entries(truth);
@@ -62,11 +66,11 @@ impl Logs {
             ensure(chain.is_some(), NAME, || {
                 format!("the log of {machine} starts at unknown entry {anchor}, term {anchor_term}")
             })?;
-            *log = Log { first: anchor, chains: vec![(anchor_term, chain.unwrap_or_default())] };
+            (log.first, log.chains) = (anchor, vec![(anchor_term, chain.unwrap_or_default())]);
         }
-        *process = state.process_id;
+        (*process, log.is_of_only_voter) = (state.process_id, state.view.is_only_voter);
         // Recompute the chains from the first entry that may have changed.
-        let kept = state.view.changed.max(anchor + 1) - log.first;
+        let kept = state.node.take_changed_index().max(anchor + 1) - log.first;
         log.chains.truncate(usize::try_from(kept).unwrap_or(usize::MAX));
         for index in log.first + log.chains.len() as u64..=state.view.last {
             let Some((term, data)) = state.node.entry(index) else { break };

@@ -11,6 +11,7 @@
 //! | `equal_hash_at_equal_revision` | stores at the same revision are equal | etcd's HashKV |
 //! | `watch_reliable` | no event is lost, repeated or out of order | etcd's watch guarantees |
 //! | `strict_serializability` | answers fit one order of requests in real time | Papadimitriou |
+//! | `membership` | only voters lead, and members change one at a time | Ongaro, chapter 4 |
 //! | `identity` | peers refuse only a member with a wiped or rolled back directory | Kvorum |
 //!
 //! A node is checked only when it has received an input.
@@ -20,6 +21,7 @@ pub mod equal_hash_at_equal_revision;
 pub mod identity;
 pub mod leader_completeness;
 pub mod log_matching;
+pub mod membership;
 pub mod revisions_only_grow;
 pub mod state_machine_safety;
 pub mod strict_serializability;
@@ -66,6 +68,8 @@ pub struct NodeState<'a> {
 pub struct Invariants {
     /// The ground truth for the checks: the entries that the cluster has committed.
     pub truth: CommittedLog,
+    /// The changes of members among those entries.
+    pub changes: membership::Changes,
     elections: election_safety::Leaders,
     logs: log_matching::Logs,
     completeness: leader_completeness::CheckedLeaders,
@@ -76,8 +80,9 @@ pub struct Invariants {
 
 impl Invariants {
     /// Checks every node that has received an input since the last call, and returns the first
-    /// violation. `impostor` names a machine that its peers may rightly refuse, because its member
-    /// was removed, or its directory was wiped or rolled back. The check `identity` skips it.
+    /// violation. `impostor` names a machine that its peers may rightly refuse, because its
+    /// directory was wiped or rolled back. The check `identity` skips it, and also members that
+    /// were removed or have yet to join. All checks skip strays, which have another history.
     pub fn check_cluster(
         &mut self,
         cluster: &mut Cluster,
@@ -85,7 +90,14 @@ impl Invariants {
         impostor: Option<&str>,
     ) -> Check {
         for machine in std::mem::take(&mut cluster.touched) {
-            if impostor != Some(machine.as_str()) {
+            let Some(host) = cluster.machines.get(&machine).filter(|host| !host.is_stray) else {
+                continue;
+            };
+            let is_member = match host.report.as_ref().and_then(|report| report.raft) {
+                Some(id) => !self.changes.is_removed(id.0),
+                None => !host.membership.joins,
+            };
+            if is_member && impostor != Some(machine.as_str()) {
                 identity::check(&machine, cluster.report(&machine))?;
             }
             let (Some(node), Some(process_id)) =
@@ -104,6 +116,7 @@ impl Invariants {
         self.elections.check(state)?;
         self.logs.check(state, &self.truth)?;
         self.machine.check(state, &self.logs, &mut self.truth, history)?;
+        self.changes.check(state, &self.truth)?;
         self.completeness.check(state, &self.logs, &self.truth)?;
         self.revisions.check(state, &self.truth)?;
         self.hashes.check(state)

@@ -283,9 +283,8 @@ fn kind_of(request: &Request) -> Kind {
         | Request::Alarm(_)
         | Request::LeaseGrant(_)
         | Request::LeaseRevoke(_) => Kind::Write,
-        Request::LeaseKeepAlive(_) | Request::MemberAdd(_) | Request::MemberRemove(_) => {
-            Kind::Other
-        }
+        Request::LeaseKeepAlive(_) | Request::MoveLeader(_) => Kind::Other,
+        request if request.changes_members() => Kind::Other,
         _ => Kind::Read,
     }
 }

@@ -2,7 +2,8 @@
 
 use storage::{Crash, Fault};
 
-use super::simulation::{CrashTrigger, Impostor, Simulation};
+use super::aimed::CrashTrigger;
+use super::simulation::{Impostor, Simulation};
 use crate::invariants::Violation;
 use crate::net::{Filter, FrameFault};
 
@@ -44,6 +45,8 @@ enum Action {
     FillLink,
     EmptyLink,
     SlowTurns,
+    CrashBeforeSync,
+    CrashBeforeApply,
 }
 
 /// Each action with its weight, and whether it is a fault. Repairs are enabled in every run, faults
@@ -84,6 +87,8 @@ const ACTIONS: &[(Action, u64, bool)] = &[
     (Action::EmptyLink, 6, false),
     (Action::SlowTurns, 4, true),
     (Action::CrashAtNextSnapshot, 6, true),
+    (Action::CrashBeforeSync, 4, true),
+    (Action::CrashBeforeApply, 4, true),
 ];
 
 /// The minimum size of a log in which a bit is flipped.
@@ -145,6 +150,8 @@ impl Simulation {
             Action::CrashNextLeader => self.crash_trigger = Some(CrashTrigger::Leader),
             Action::CrashAtNextGeneration => self.crash_trigger = Some(CrashTrigger::Generation),
             Action::CrashAtNextSnapshot => self.crash_trigger = Some(CrashTrigger::Snapshot),
+            Action::CrashBeforeSync => self.crash_trigger = Some(CrashTrigger::Unsynced),
+            Action::CrashBeforeApply => self.crash_trigger = Some(CrashTrigger::Unapplied),
         }
         Ok(())
     }
@@ -157,18 +164,11 @@ impl Simulation {
         };
         let enabled = (0..).zip(ACTIONS).filter(|(bit, row)| is_enabled(*bit, row.0, row.2));
         let enabled: Vec<_> = enabled.map(|(_, &(action, weight, _))| (action, weight)).collect();
-        let mut draw = self.random.between(0, enabled.iter().map(|(_, weight)| weight).sum());
-        for (action, weight) in enabled {
-            if draw < weight {
-                return action;
-            }
-            draw -= weight;
-        }
-        Action::Start
+        self.random.pick_weighted(&enabled).unwrap_or(Action::Start)
     }
 
     /// Chooses a random machine, with a bias towards the leader.
-    fn random_machine(&mut self) -> String {
+    pub(super) fn random_machine(&mut self) -> String {
         if self.random.in_1000(250)
             && let Some(leader) = self.leader()
         {
@@ -189,55 +189,9 @@ impl Simulation {
         self.cluster.crash(machine, crash);
     }
 
-    /// Schedules a crash if the event that `crash_trigger` waits for has happened, and carries out
-    /// a scheduled crash that is due.
-    pub(super) fn fire_crash_trigger(&mut self) {
-        let (leader, finisher) =
-            (self.new_leader(), self.cluster.trace.finishing_generation.take());
-        let filler = self.cluster.trace.filling_snapshot.take();
-        let victim = match &self.crash_trigger {
-            Some(CrashTrigger::Forming) => self.formed(),
-            Some(CrashTrigger::Leader) => leader,
-            Some(CrashTrigger::Generation) => finisher,
-            Some(CrashTrigger::Snapshot) if filler.is_some() && self.random.in_1000(500) => {
-                self.leader()
-            }
-            Some(CrashTrigger::Snapshot) => filler,
-            Some(CrashTrigger::Fired { at, machine }) if *at <= self.cluster.now() => {
-                let machine = machine.clone();
-                self.crash_trigger = None;
-                self.record_fault("crash at the worst time", &machine);
-                return self.cluster.crash(&machine, Crash::Lose);
-            }
-            _ => None,
-        };
-        let Some(machine) = victim else { return };
-        let stuck = self.random.in_1000(500);
-        if stuck {
-            self.stall_disk(&machine);
-        }
-        // With a stuck disk, allow more time before the crash, so that the writes of `stall_disk`
-        // can spread: a follower receives them only after it has reported its log position.
-        let hops = if stuck { 16 } else { 4 };
-        let within = hops * (self.plan.latency_ms + self.plan.sync_ms + self.plan.step_ms);
-        let at = self.cluster.now() + self.random.between(0, within);
-        self.crash_trigger = Some(CrashTrigger::Fired { at, machine });
-    }
-
-    /// Blocks the syncs of a member, and then sends it one to three writes at once. The following
-    /// crash loses these writes, which exposes any member that relied on them.
-    fn stall_disk(&mut self, machine: &str) {
-        self.record_fault("stuck disk at the worst time", machine);
-        self.cluster.hold_syncs(machine, true);
-        for _ in 0..self.random.between(1, 4) {
-            let put = self.put(self.history.next());
-            self.request(machine, put);
-        }
-    }
-
-    /// Starts a member, unless it runs. A failure to start is a violation.
+    /// Starts a member, unless it runs or its machine is lost. A failure to start is a violation.
     pub(super) fn start(&mut self, machine: &str) -> Result<(), Violation> {
-        if self.cluster.is_running(machine) {
+        if self.cluster.is_running(machine) || self.operator.is_lost(machine) {
             return Ok(());
         }
         self.cluster.clear_disk_faults(machine);
@@ -251,7 +205,8 @@ impl Simulation {
         if let Some(oldest) = self.cluster.oldest_log(machine) {
             self.oldest_logs.insert(machine.into(), oldest);
         }
-        Ok(())
+        // End the session with the last process before a client sends the new one a request.
+        self.check_step()
     }
 
     fn network_action(&mut self, action: Action, machine: &str) {
@@ -438,6 +393,10 @@ impl Simulation {
         if self.highest_leader_term == 0 {
             return Ok(());
         }
+        // A member that has joined would join again, as another member.
+        if self.cluster.machines[machine].membership.joins {
+            return Ok(());
+        }
         self.record_fault("wiped directory", machine);
         self.cluster.crash(machine, Crash::Lose);
         let image = self.cluster.image(machine);
@@ -452,6 +411,32 @@ impl Simulation {
         self.cluster.crash(&machine, Crash::Keep);
         self.cluster.set_disk(&machine, image);
         self.start(&machine)
+    }
+
+    /// Repairs the network, the hub and all machines. Starts no member.
+    pub(super) fn repair_all(&mut self) {
+        self.cluster.net.clear();
+        self.flapping = None;
+        if !self.cluster.is_hub_running() {
+            self.cluster.start_hub();
+        }
+        for machine in self.members.clone() {
+            self.repair(&machine);
+        }
+    }
+
+    /// Repairs the links, the clock and the disk of a machine.
+    pub(super) fn repair(&mut self, machine: &str) {
+        self.cluster.net.throttle(machine, None);
+        self.cluster.set_clock_rate(machine, 1000);
+        self.cluster.clear_disk_faults(machine);
+        self.cluster.slow_disk(machine, None);
+        self.cluster.slow_jobs(machine, self.plan.step_ms);
+        self.cluster.slow_turns(machine, self.plan.turn_ms);
+        self.cluster.thaw(machine);
+        self.cluster.hold_syncs(machine, false);
+        self.cluster.link(machine);
+        self.cluster.set_link_full(machine, false);
     }
 
     /// Records a fault in the trace and in the statistics.

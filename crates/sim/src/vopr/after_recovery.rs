@@ -1,6 +1,6 @@
 //! The last phase of a run, after the cluster has recovered. This file has the scenario in which a
 //! member restarts on a wiped or rolled back directory, and its peers must refuse it. The modules
-//! `replace` and `guests` have the other scenarios.
+//! `majority`, `replace` and `guests` have the other scenarios.
 
 use storage::Crash;
 
@@ -11,7 +11,7 @@ use crate::cluster::Cluster;
 use crate::invariants::identity;
 
 /// The time limit for a member's peers to connect to it, and to accept or refuse it.
-const HANDSHAKE_TIMEOUT_MS: u64 = 2500;
+pub(super) const HANDSHAKE_TIMEOUT_MS: u64 = 2500;
 
 impl Simulation {
     /// Runs the scenario that the plan has chosen.
@@ -20,6 +20,8 @@ impl Simulation {
             AfterRecovery::None => return Ok(()),
             AfterRecovery::Replaced => return self.replace(),
             AfterRecovery::Guests => return self.guests(),
+            AfterRecovery::WipedMajority => return self.wipe_majority(),
+            AfterRecovery::RolledBackMajority => return self.roll_back_majority(),
             AfterRecovery::Wiped => "wiped",
             AfterRecovery::RolledBack => "rolled back",
         };

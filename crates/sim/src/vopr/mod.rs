@@ -2,11 +2,13 @@
 //! injected first, then the cluster must recover.
 //!
 //! ```text
-//!  seed ─► Plan ─► faults (5 to 9 s) ───► faults off ─► does it recover in time? ──► scenario
+//!  seed ─► Plan ─► faults (5 to 30 s) ──► faults off ─► does it recover in time? ──► scenario
 //!            │        │ actions: faults and repairs                          │
-//!            │        │ workload: requests of clients              a member is wiped, rolled
-//!            │        └ invariants: checked after every step       back or replaced; guests join
-//!            └ the number of members, the faults, the speed
+//!            │        │ aimed: crashes at short moments            members are wiped, rolled
+//!            │        │ churn: an operator changes the members     back or replaced; guests join
+//!            │        │ workload: requests of clients
+//!            │        └ invariants: checked after every step
+//!            └ the number of members, the speed, and which faults and changes occur
 //! ```
 //!
 //! A run succeeds or ends with a [`Failure`]: a *crash* if a node panicked, *liveness* if the
@@ -22,10 +24,14 @@
 
 mod actions;
 mod after_recovery;
+mod aimed;
+mod churn;
 mod guests;
 mod leases;
+mod majority;
 pub mod mutants;
 mod plan;
+mod rare_states;
 mod replace;
 mod simulation;
 mod workload;
@@ -37,6 +43,7 @@ use crate::host_fault::HostFault;
 use crate::invariants::Violation;
 use crate::trace::Kind;
 pub use plan::Plan;
+pub use rare_states::{RARE_STATES, RareState};
 use simulation::Simulation;
 
 /// The reason why a run has failed.
@@ -89,6 +96,8 @@ pub struct Stats {
     pub jobs: BTreeMap<&'static str, u64>,
     /// Faults, by kind.
     pub faults: BTreeMap<&'static str, u64>,
+    /// How often each rare state was reached.
+    pub reached: BTreeMap<RareState, u64>,
 }
 
 impl Stats {
@@ -100,6 +109,18 @@ impl Stats {
 
     pub(crate) fn count(&mut self, fault: &'static str, times: u64) {
         *self.faults.entry(fault).or_default() += times;
+    }
+
+    /// The rare states that were never reached.
+    #[must_use]
+    pub fn unreached(&self) -> Vec<RareState> {
+        RARE_STATES.into_iter().filter(|state| !self.reached.contains_key(state)).collect()
+    }
+
+    fn reach(&mut self, state: RareState, is_reached: bool) {
+        if is_reached {
+            *self.reached.entry(state).or_default() += 1;
+        }
     }
 
     /// Adds the statistics of other runs.
@@ -116,6 +137,9 @@ impl Stats {
         }
         for (fault, times) in &other.faults {
             self.count(fault, *times);
+        }
+        for (state, times) in &other.reached {
+            *self.reached.entry(*state).or_default() += times;
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::random::Random;
 /// The parameters of a run, which are drawn at its beginning.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// The number of members.
+    /// The number of initial members.
     pub members: u64,
     /// The number of learners. They are the members with the highest numbers.
     pub learners: u64,
@@ -51,8 +51,32 @@ pub struct Plan {
     pub private: bool,
     /// Whether clients write while an operator disarms the alarm NOSPACE, once the faults are over.
     pub disarm_race: bool,
+    /// Whether the initial members hold back their clients after a start until their data is
+    /// compared.
+    pub compares_first: bool,
     /// The factor for all timeouts. It is above 1 if links or disks are slow during the whole run.
     pub timeout_factor: u64,
+    /// How the operator changes the members during the faults, if at all.
+    pub churn: Option<Churn>,
+}
+
+/// The parameters of a run whose members change.
+#[derive(Clone, Copy, Debug)]
+pub struct Churn {
+    /// The seed that decides which acts of the operator are left out, usual or frequent.
+    pub acts_seed: u64,
+    /// The longest pause between two acts, in milliseconds.
+    pub pause_ms: u64,
+    /// The number of permanent members at which the operator adds no more.
+    pub max_servers: usize,
+    /// Whether leaders refuse changes that could lose the quorum (`--strict-reconfig-check`).
+    pub is_strict: bool,
+    /// The probability that a leader crashes between sending a change and syncing it, in
+    /// thousandths.
+    pub crash_before_sync: u64,
+    /// The probability that a member crashes or is cut off when it commits a change, or soon after,
+    /// in thousandths.
+    pub fault_at_commit: u64,
 }
 
 /// What happens after the cluster has recovered.
@@ -62,8 +86,12 @@ pub enum AfterRecovery {
     None,
     /// A member returns with an empty directory.
     Wiped,
+    /// A majority returns with empty directories.
+    WipedMajority,
     /// A member returns with an older state of its directory.
     RolledBack,
+    /// A majority returns with older states of its directories.
+    RolledBackMajority,
     /// A member is replaced by a new one.
     Replaced,
     /// Guests (members that are not permanent) join and disappear.
@@ -79,10 +107,13 @@ impl Plan {
         let (members, learners) = shapes[random.between(0, shapes.len() as u64) as usize];
         // In some runs syncs are slow, so that many events happen during a sync.
         let slow = random.in_1000(250);
+        let hits_majority = learners == 0 && Random::new(seed ^ 0x3a7).in_1000(400);
         let after_recovery = match random.between(0, 4) {
             // The scenarios take a voter down, so skip them if there is only one.
             _ if members - learners == 1 => AfterRecovery::None,
+            0 if hits_majority => AfterRecovery::WipedMajority,
             0 => AfterRecovery::Wiped,
+            1 if hits_majority => AfterRecovery::RolledBackMajority,
             1 => AfterRecovery::RolledBack,
             2 if members - learners > 2 => AfterRecovery::Replaced,
             3 => AfterRecovery::Guests,
@@ -112,14 +143,41 @@ impl Plan {
             leases: Random::new(seed ^ 0x1ea5e).in_1000(200),
             private: Random::new(seed ^ 0x5ea1).in_1000(200),
             disarm_race: Random::new(seed ^ 0xa1a).in_1000(250),
+            compares_first: Random::new(seed ^ 0xc0de).in_1000(100),
             timeout_factor: 1,
+            churn: None,
         };
         match random.between(0, 16) {
             0 => (plan.latency_ms, plan.timeout_factor) = (random.between(40, 120), 4),
             1 => (plan.sync_ms, plan.timeout_factor) = (random.between(200, 800), 4),
             _ => {}
         }
+        let mut random = Random::new(seed ^ 0xc4_0000_0000);
+        if random.in_1000(500) {
+            plan.add_churn(&mut random);
+        }
         plan
+    }
+
+    /// Lets the members change. Changes need a leader, and some need five seconds of health, so
+    /// such a run is longer and has fewer faults per second.
+    fn add_churn(&mut self, random: &mut Random) {
+        let mut draw_rate = || random.between(0, 900).saturating_sub(200);
+        let (crash_before_sync, fault_at_commit) = (draw_rate(), draw_rate());
+        let churn = Churn {
+            acts_seed: random.next_u64(),
+            pause_ms: random.between(200, 1200) * self.timeout_factor,
+            max_servers: random.pick(&[2, 2, 2, 3, 4, 5]).unwrap_or_default(),
+            is_strict: random.in_1000(400),
+            crash_before_sync,
+            fault_at_commit,
+        };
+        if churn.max_servers == 2 {
+            (self.members, self.learners) = (if random.in_1000(200) { 1 } else { 2 }, 0);
+        }
+        self.fault_phase_ms = random.between(15_000, 30_000);
+        (self.pause_ms, self.action_rate) = (2 * self.pause_ms, random.between(10, 160));
+        (self.after_recovery, self.churn) = (AfterRecovery::None, Some(churn));
     }
 }
 

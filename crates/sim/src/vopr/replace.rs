@@ -40,7 +40,6 @@ impl Simulation {
         // The clients of the removed member move to other members.
         self.client_lost(&old);
         self.resume_watches();
-        self.removed = Some(old);
         let remove = Request::MemberRemove(MemberRemoveRequest { id });
         self.maybe_restart_member()?;
         self.retry_until_done(&self.members[0].clone(), &remove, &Error::MemberNotFound)?;

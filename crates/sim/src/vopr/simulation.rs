@@ -3,9 +3,13 @@
 
 use api::report::Role;
 use api::session::{Answer, Request, ServerMessage};
+use node::{InitialCheck, MembershipConfig};
 
+use super::aimed::{CrashTrigger, Planned};
+use super::churn::Operator;
 use super::leases::Leases;
 use super::plan::Plan;
+use super::rare_states::Observer;
 use super::{Failure, Outcome, Stats};
 use crate::cluster::{Cluster, Links, Settings};
 use crate::disk::Image;
@@ -32,6 +36,9 @@ pub(super) const LEADER_TIMEOUT_MS: u64 = 5000;
 /// The time limit for a recovered member to answer a write or a read.
 pub(super) const REQUEST_TIMEOUT_MS: u64 = 2000;
 
+/// The time limit for members to confirm each other's data after a start.
+const INITIAL_CHECK_TIMEOUT_MS: u64 = 5000;
+
 /// The maximum number of attempts to free space and clear the alarms.
 const ALARM_ATTEMPTS: u64 = 4;
 
@@ -51,26 +58,12 @@ pub(super) struct Impostor {
     pub(super) image: Image,
 }
 
-/// The event after which a member crashes.
-pub(super) enum CrashTrigger {
-    /// The cluster begins to form.
-    Forming,
-    /// A member begins to lead.
-    Leader,
-    /// A member has nearly completed a new generation (store file).
-    Generation,
-    /// A member has received a part of a snapshot. Then this member or the leader crashes.
-    Snapshot,
-    /// The event has happened. This member crashes at this time.
-    Fired { at: u64, machine: String },
-}
-
 /// A cluster, its clients, and all checks.
 pub(super) struct Simulation {
     pub(super) cluster: Cluster,
     pub(super) plan: Plan,
     pub(super) random: Random,
-    /// The machines, which have the names of their members.
+    /// The machines of the members, and of those that wait to join. They have their members' names.
     pub(super) members: Vec<String>,
     pub(super) invariants: Invariants,
     pub(super) history: History,
@@ -87,8 +80,12 @@ pub(super) struct Simulation {
     /// The machine whose link is disconnected and reconnected at random.
     pub(super) flapping: Option<String>,
     pub(super) impostor: Option<Impostor>,
-    /// The machine of a member that was removed from the cluster.
-    pub(super) removed: Option<String>,
+    pub(super) operator: Operator,
+    pub(super) observer: Observer,
+    /// Whether the phase with faults is in progress.
+    pub(super) has_faults: bool,
+    /// What follows aimed faults, each with its time and its machine.
+    pub(super) planned: Vec<(u64, String, Planned)>,
     /// By machine: the name and the used bytes of the oldest log file, as of the last start.
     pub(super) oldest_logs: std::collections::BTreeMap<String, (String, u64)>,
     pub(super) crash_trigger: Option<CrashTrigger>,
@@ -121,6 +118,9 @@ impl Simulation {
         for name in &members {
             cluster.add(name, name, NAME, "token", &members);
             cluster.slow_turns(name, plan.turn_ms);
+            let strict = plan.churn.is_none_or(|churn| churn.is_strict);
+            cluster.with_machine(name, |it| it.compares_before_serving = plan.compares_first);
+            cluster.set_membership(name, MembershipConfig { strict, ..<_>::default() });
         }
         Self {
             cluster,
@@ -137,7 +137,10 @@ impl Simulation {
             consoles: 0,
             flapping: None,
             impostor: None,
-            removed: None,
+            operator: Operator::default(),
+            observer: Observer::default(),
+            has_faults: false,
+            planned: Vec::new(),
             oldest_logs: std::collections::BTreeMap::new(),
             crash_trigger: None,
             unreachable_clients: Vec::new(),
@@ -180,11 +183,13 @@ impl Simulation {
     }
 
     fn run_with_faults(&mut self) -> Result<(), Failure> {
-        self.cluster.net.faults = self.plan.net_faults;
+        (self.has_faults, self.cluster.net.faults) = (true, self.plan.net_faults);
         let end = self.cluster.now() + self.plan.fault_phase_ms;
         while self.cluster.now() < end {
             let pause = self.random.between(1, self.plan.pause_ms);
             self.run(pause)?;
+            self.run_planned()?;
+            self.operate()?;
             self.flap();
             self.open_console();
             self.inject_invalid_frame();
@@ -202,30 +207,24 @@ impl Simulation {
         let now = self.cluster.now();
         self.cluster.trace.remark(now, "the trouble is over");
         self.cluster.net.faults = Faults::default();
-        self.cluster.net.clear();
-        (self.flapping, self.crash_trigger) = (None, None);
-        if !self.cluster.is_hub_running() {
-            self.cluster.start_hub();
-        }
-        for machine in self.members.clone() {
-            self.cluster.net.throttle(&machine, None);
-            self.cluster.set_clock_rate(&machine, 1000);
-            self.cluster.clear_disk_faults(&machine);
-            self.cluster.slow_disk(&machine, None);
-            self.cluster.slow_jobs(&machine, self.plan.step_ms);
-            self.cluster.slow_turns(&machine, self.plan.turn_ms);
-            self.cluster.thaw(&machine);
-            self.cluster.hold_syncs(&machine, false);
-            self.cluster.link(&machine);
-            self.cluster.set_link_full(&machine, false);
-        }
+        (self.has_faults, self.crash_trigger) = (false, None);
+        self.repair_all();
+        self.end_churn();
         self.restore()?;
         // Let graceful shutdowns finish, so that those members are restarted below.
         self.run(self.scaled_timeout(LEAVE_TIMEOUT_MS))?;
         for machine in self.members.clone() {
             self.start(&machine)?;
         }
+        if self.plan.churn.is_some() {
+            self.wait_for_final_members()?;
+        }
         self.wait_for(LEADER_TIMEOUT_MS, "common leader", Cluster::has_leader)?;
+        self.wait_for(INITIAL_CHECK_TIMEOUT_MS, "end of the initial checks", |cluster| {
+            let mut nodes =
+                cluster.machines.values().filter_map(|machine| machine.running.as_ref());
+            nodes.all(|it| it.node.initial_check() != InitialCheck::Pending)
+        })?;
         if self.plan.disarm_race {
             self.write_while_alarm_is_disarmed()?;
         }
@@ -241,17 +240,21 @@ impl Simulation {
     /// Waits until no more entries are committed. Then all watches must be complete, and all stores
     /// equal.
     pub(super) fn settle(&mut self) -> Result<(), Failure> {
-        let mut frames = 0;
+        let (mut frames, mut snapshots) = (0, 0);
         // Repeat until a quiet period commits nothing: a throttled link may still hold an old
         // request.
         for _ in 0..QUIET_PERIODS {
-            let last = self.invariants.truth.last();
+            let (last, installed) = (self.invariants.truth.last(), self.snapshots_installed());
             frames = self.run_idle()?;
-            if self.invariants.truth.last() == last {
+            snapshots = self.snapshots_installed() - installed;
+            if self.invariants.truth.last() == last && snapshots == 0 {
                 break;
             }
         }
-        let pairs = self.plan.members * (self.plan.members - 1);
+        if snapshots > 0 {
+            return Err(Failure::Liveness("idle members keep installing snapshots".into()));
+        }
+        let pairs = (self.members.len() * (self.members.len() - 1)) as u64;
         let ms = self.scaled_timeout(QUIET_MS);
         if frames > pairs * MAX_IDLE_FRAMES_PER_SECOND * ms / 1000 {
             let text = format!("{frames} frames in {ms} quiet ms between {pairs} pairs");
@@ -273,6 +276,10 @@ impl Simulation {
             true => Ok(()),
             false => Err(Failure::Liveness(format!("the stores stay different: {hashes:?}"))),
         }
+    }
+
+    fn snapshots_installed(&self) -> u64 {
+        self.cluster.trace.jobs.get("snapshots installed").copied().unwrap_or(0)
     }
 
     /// Frees space and clears all alarms, as an operator would, until no alarm returns.
@@ -386,8 +393,8 @@ impl Simulation {
     /// Checks everything that the last step has changed.
     pub(super) fn check_step(&mut self) -> Check {
         self.stats.steps += 1;
-        let impostor = self.impostor.as_ref().map(|impostor| &impostor.machine);
-        let impostor = impostor.or(self.removed.as_ref()).map(String::as_str);
+        let moments = self.observe();
+        let impostor = self.impostor.as_ref().map(|impostor| impostor.machine.as_str());
         self.invariants.check_cluster(&mut self.cluster, &self.history, impostor)?;
         self.leases.committed(&self.invariants.truth, self.cluster.now())?;
         for (client, message) in std::mem::take(&mut self.cluster.replies) {
@@ -398,6 +405,9 @@ impl Simulation {
         }
         self.end_lost_sessions();
         self.fire_crash_trigger();
+        for (machine, moment) in moments {
+            self.aim_at(&machine, moment);
+        }
         Ok(())
     }
 
@@ -407,16 +417,17 @@ impl Simulation {
             // Ignore messages to a console that has disconnected.
             return Ok(());
         }
-        let truth = &self.invariants.truth;
         match message {
             ServerMessage::Response(Answer { id, result }) => {
+                self.observe_answer(id, result.is_ok());
+                self.operator.answered(id, result.is_ok());
                 if let Ok(response) = &result {
                     self.leases.answered(id, response)?;
                 }
-                self.history.answered(client, id, result, truth)
+                self.history.answered(client, id, result, &self.invariants.truth)
             }
             ServerMessage::Watch(response) => {
-                let check = self.watches.check_response(client, &response, truth);
+                let check = self.watches.check_response(client, &response, &self.invariants.truth);
                 self.watches_to_resume.extend(self.watches.take_ended());
                 check
             }

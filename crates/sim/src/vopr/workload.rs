@@ -56,6 +56,7 @@ impl Simulation {
     /// Sends a request of a client. Returns the request's id.
     pub(super) fn request(&mut self, client: &str, request: Request) -> u64 {
         let id = self.history.invoke(client, request.clone(), &self.invariants.truth);
+        self.observer.requested(id, &request, self.highest_leader_term);
         if !self.cluster.send_message(client, &ClientMessage::Request(Call::new(id, request))) {
             // The member is down. End the session later, in `check_step`, so that answers that have
             // already arrived are checked first.
@@ -222,9 +223,11 @@ impl Simulation {
 
     fn new_watch(&mut self) -> Watch {
         let newest = self.invariants.truth.model().revision();
-        let from = match self.random.between(0, 3) {
+        let from = match self.random.between(0, 4) {
             0 => None,
             1 => Some(self.random.between(1, newest as u64 + 1) as i64),
+            // A watch from a future revision must skip the events before it.
+            2 => Some(newest + self.random.between(2, 20) as i64),
             _ => Some(newest + 1),
         };
         let (key, range_end) = match self.random.between(0, 3) {
