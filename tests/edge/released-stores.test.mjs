@@ -1,5 +1,5 @@
-// Opens the stores that the release 3a1c10af has written. Its workerd was killed, so their last
-// changes are only in SQLite's write-ahead logs.
+// Opens the stores that releases have written. Their workerd was killed, so their last changes are
+// only in SQLite's write-ahead logs.
 
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -12,23 +12,28 @@ import { deployVersions } from '../lib/released.mjs';
 import { scene } from '../lib/scene.mjs';
 import { Stores } from '../lib/stores.mjs';
 
-const FIXTURE = fileURLToPath(new URL('../directories/3a1c10af/stores.tar.gz', import.meta.url));
 const ALL_KEYS = { key: btoa('\0'), range_end: btoa('\0') };
 
-scene('the released stores open with all their keys', async (stage) => {
-  // The subclass of this Worker creates tables with the names that the store's had.
+/** Runs today's package on the objects of a release. Also returns what the release has answered. */
+async function openReleased(stage, release) {
+  const fixture = fileURLToPath(
+    new URL(`../directories/${release}/stores.tar.gz`, import.meta.url),
+  );
+  // The subclass of this Worker creates tables with the names that the store's had in 3a1c10af.
   const main = await readFile(new URL('limits-worker.js', import.meta.url), 'utf8');
   const vars = { TABLES: ['files', 'pages'] };
   const stores = await Stores.start(stage, { main, vars, uniqueKey: 's' });
   const { dir } = stores.project;
   await stores.kill();
   await rm(join(dir, 'objects'), { recursive: true });
-  await promisify(execFile)('tar', ['-xzf', FIXTURE, '-C', dir]);
+  await promisify(execFile)('tar', ['-xzf', fixture, '-C', dir]);
   await stores.run();
+  return { stores, range: JSON.parse(await readFile(join(dir, 'range.json'), 'utf8')) };
+}
 
-  for (const [name, expected] of Object.entries(
-    JSON.parse(await readFile(join(dir, 'range.json'), 'utf8')),
-  )) {
+scene('the stores of 3a1c10af open with all their keys', async (stage) => {
+  const { stores, range } = await openReleased(stage, '3a1c10af');
+  for (const [name, expected] of Object.entries(range)) {
     const token = await stores.token(name);
     const ask = async (path, body) => (await stores.post(token, path, body)).json();
     // A key with a lease may have expired since, so read at the revision of the release.
@@ -43,8 +48,20 @@ scene('the released stores open with all their keys', async (stage) => {
   }
 });
 
+scene('the stores of fec41e93 open with all their keys', async (stage) => {
+  const { stores, range } = await openReleased(stage, 'fec41e93');
+  const etcd = stores.client('tenant-a');
+  assert.deepEqual((await etcd.get('', { prefix: true, revision: range.revision })).kvs, range.kvs);
+  assert.ok((await etcd.put('new', '')).revision > range.revision);
+  // The leases of the key and of the counter last for 25 years.
+  assert.equal(await etcd.increment('hits'), 3);
+  await etcd.delete('session');
+  assert.deepEqual((await etcd.call('lease/leases')).leases, [{ ID: range.kvs[0].lease }]);
+  assert.equal((await stores.client('tenant/ü').get('k')).kvs[0].value, 'v');
+});
+
 scene(
-  'after a rollback the release fails on a store, and leaves it whole',
+  'after a rollback 3a1c10af fails on a store, and leaves it whole',
   async (stage) => {
     const stores = await Stores.start(stage);
     const [renamed, created] = [stores.client('renamed'), stores.client('created')];
@@ -65,7 +82,7 @@ scene(
 );
 
 scene(
-  "a store that the release has written into the application's table is refused",
+  "a store that 3a1c10af has written into the application's table is refused",
   async (stage) => {
     const main = await readFile(new URL('limits-worker.js', import.meta.url), 'utf8');
     const stores = await Stores.start(stage, { main });
