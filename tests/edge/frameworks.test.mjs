@@ -66,32 +66,41 @@ const MAIN = `
 
 const count = (statuses, wanted) => statuses.filter((status) => status === wanted).length;
 
-scene('Better Auth, a rate limiter, unstorage and a job queue use stores', async (stage) => {
+const LOGIN = { email: 'ann@example.com', password: 'a long password' };
+
+async function start(stage, leaseCap) {
   const stores = await Stores.start(stage, { flags: ['nodejs_compat'] });
   await writeExamples(stores.project, 'sessions.md');
+  if (leaseCap) await stores.lowerLeaseCap(leaseCap);
   const external = ['kvorum/cloudflare', 'node:*'];
   await stores.deploy({
     main: await bundle(stores.project, MAIN, { external, conditions: ['workerd', 'worker'] }),
   });
+  return stores;
+}
+
+async function send(stores, path, { body, cookie = '', ip = '192.0.2.1' }) {
+  const response = await fetch(`${stores.url}/${path}`, {
+    ...(body && { method: 'POST', body: JSON.stringify(body) }),
+    headers: {
+      'Content-Type': 'application/json',
+      Origin: stores.url,
+      cookie,
+      'CF-Connecting-IP': ip,
+    },
+  });
+  return { status: response.status, text: await response.text(), headers: response.headers };
+}
+
+scene('Better Auth, a rate limiter, unstorage and a job queue use stores', async (stage) => {
+  const stores = await start(stage);
   let cookie = '';
-  const ask = async (path, body, ip = '192.0.2.1') => {
-    const response = await fetch(`${stores.url}/${path}`, {
-      ...(body && { method: 'POST', body: JSON.stringify(body) }),
-      headers: {
-        'Content-Type': 'application/json',
-        Origin: stores.url,
-        cookie,
-        'CF-Connecting-IP': ip,
-      },
-    });
-    return { status: response.status, text: await response.text(), headers: response.headers };
-  };
+  const ask = (path, body, ip) => send(stores, path, { body, cookie, ip });
   const auth = (path, ...more) => ask(`api/auth/${path}`, ...more);
   const user = async () => JSON.parse((await auth('get-session')).text)?.user.name;
-  const login = { email: 'ann@example.com', password: 'a long password' };
   for (const [path, body] of [
-    ['sign-up/email', { ...login, name: 'Ann' }],
-    ['sign-in/email', login],
+    ['sign-up/email', { ...LOGIN, name: 'Ann' }],
+    ['sign-in/email', LOGIN],
   ]) {
     const { status, text, headers } = await auth(path, body);
     assert.equal(status, 200, text);
@@ -134,6 +143,40 @@ scene('Better Auth, a rate limiter, unstorage and a job queue use stores', async
   for (const claim of kept) await jobs('finish', claim);
   assert.equal((await jobs('claim')).value, lost.value);
   assert.equal(await jobs('claim'), undefined);
+});
+
+scene('Better Auth ends sessions in a store that is at its cap of leases', async (stage) => {
+  const stores = await start(stage, 30);
+  const etcd = stores.client('auth');
+  let addresses = 0;
+  // Each request has another address, and so needs a new counter.
+  const auth = (path, cookie, body) =>
+    send(stores, `api/auth/${path}`, { cookie, body, ip: `192.0.2.${(addresses += 1)}` });
+  const sessions = [];
+  for (const path of ['sign-up', ...Array(5).fill('sign-in')]) {
+    const { text, headers } = await auth(`${path}/email`, '', { ...LOGIN, name: 'Ann' });
+    sessions.push({
+      token: JSON.parse(text).token,
+      cookie: headers.get('Set-Cookie').split(';')[0],
+    });
+  }
+  // These leases hold the store at its cap, whichever keys end.
+  await times(30, () => etcd.call('lease/grant', { TTL: 600 }));
+  const left = async () => {
+    const keys = await Promise.all(sessions.map(({ token }) => etcd.get(`auth/${token}`)));
+    return keys.map((key) => key.count).join('');
+  };
+  for (const [path, from, body, expected] of [
+    ['sign-out', 0, {}, '011111'],
+    ['revoke-session', 5, { token: sessions[1].token }, '001111'],
+    ['revoke-other-sessions', 5, {}, '000001'],
+    ['revoke-sessions', 5, {}, '000000'],
+  ]) {
+    const { status, text } = await auth(path, sessions[from].cookie, body);
+    assert.deepEqual([status, await left()], [200, expected], `${path}: ${text}`);
+  }
+  // No password is checked without the rate limit.
+  assert.equal((await auth('sign-in/email', '', { ...LOGIN, password: 'wrong' })).status, 500);
 });
 
 scene('workerd alone keeps stores in a directory', async (stage) => {

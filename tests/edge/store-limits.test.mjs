@@ -200,20 +200,66 @@ scene('the lease of a ttl ends when its last key leaves it', async (stage) => {
   assert.equal(await leases(), 1);
 });
 
+scene('a store at its cap refuses new keys with a ttl, and replaces the others', async (stage) => {
+  const stores = await start(stage);
+  await stores.lowerLeaseCap(20);
+  await stores.deploy();
+  const worker = stores.client('a');
+  const page = (await stores.connect('a', 'write', { prefix: 's/' })).namespace('s/');
+  const leases = async () => (await worker.call('lease/leases')).leases.length;
+  const refusal = { code: 3, message: /has 20 leases, and takes no more keys with a ttl/ };
+  await worker.put('s/lasting', '');
+  await worker.increment('s/hits', { ttl: 600 });
+  await page.put('ann', '', { ttl: 600 });
+  await assert.rejects(stores.act('sessions', 'a', 0, 100), refusal);
+  await until('the cap', () =>
+    page.put(crypto.randomUUID(), '', { ttl: 600 }).then(
+      () => false,
+      () => true,
+    ),
+  );
+  await stores.act('object', 'a', 'crash').catch(() => {});
+
+  const put = (key, ttl) => ({ put: [key, `${ttl}`, { ttl }] });
+  for (const [etcd, prefix] of [
+    [worker, 's/'],
+    [page, ''],
+  ]) {
+    for (const key of ['new', 'lasting'])
+      await assert.rejects(etcd.put(prefix + key, '', { ttl: 600 }), refusal);
+    await assert.rejects(etcd.increment(`${prefix}new`, { ttl: 600 }), refusal);
+    await assert.rejects(
+      etcd.txn({ then: [put(`${prefix}ann`, 70), put(`${prefix}new`, 80)] }),
+      refusal,
+    );
+
+    await etcd.increment(`${prefix}hits`, { ttl: 600 });
+    await Promise.all([1, 2, 3].map(() => etcd.put(`${prefix}ann`, '', { ttl: 900 })));
+    await etcd.txn({ then: [put(`${prefix}ann`, 300)] });
+    const [{ value, lease }] = (await worker.get('s/ann')).kvs;
+    const { grantedTTL } = await worker.call('lease/timetolive', { ID: lease });
+    assert.deepEqual([value, grantedTTL, await leases()], ['300', '300', 20]);
+  }
+  assert.equal(await page.lock('l', () => 'done'), 'done');
+  await page.delete('ann');
+  await page.put('new', '', { ttl: 600 });
+});
+
 scene(
-  'a store with as many keys with a ttl as fit still gives locks',
+  'a store with as many keys with a ttl as fit still replaces them, and gives locks',
   async (stage) => {
     const stores = await start(stage);
     // `fetch` gives up on an answer after five minutes.
-    for (let from = 0; from < 50_000; from += 5000) {
-      await stores.act('sessions', 'a', from, 5000);
-      console.log(`${from + 5000} sessions after ${Math.round(process.uptime())} s`);
+    for (let from = 0; from < 49_000; from += 4900) {
+      await stores.act('sessions', 'a', from, 4900);
+      console.log(`${from + 4900} sessions after ${Math.round(process.uptime())} s`);
     }
-    await assert.rejects(stores.act('sessions', 'a', 50_000, 100), /no more keys with a ttl/);
+    await assert.rejects(stores.act('sessions', 'a', 49_000, 100), /no more keys with a ttl/);
     await stores.act('object', 'a', 'crash').catch(() => {});
     const etcd = await stores.connect('a');
     assert.equal(await etcd.lock('l', () => 'done'), 'done');
-    assert.ok((await etcd.get('s/', { prefix: true, countOnly: true })).count >= 50_000);
+    await stores.act('sessions', 'a', 0, 2000);
+    assert.equal((await etcd.get('s/', { prefix: true, countOnly: true })).count, 49_000);
   },
   { long: true, timeout: 900_000 },
 );

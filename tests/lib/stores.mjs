@@ -82,6 +82,13 @@ export class Stores {
     await this.run();
   }
 
+  /** Lowers the cap on new keys with a `ttl`, which takes minutes to reach. It holds from the next `deploy`. */
+  async lowerLeaseCap(leases) {
+    const path = join(this.project.dir, PACKAGE, 'cloudflare/store/lease-cap.js');
+    const source = await readFile(path, 'utf8');
+    await writeFile(path, source.replace(/(?<=NEW_KEY_LEASES = )[\d_]+/, leases));
+  }
+
   get pid() {
     return this.#process.pid;
   }

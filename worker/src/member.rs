@@ -235,6 +235,12 @@ impl Member {
     pub fn finished_jobs(&self) -> u32 {
         self.finished_jobs
     }
+
+    /// The number of leases in the entries that have been applied.
+    #[wasm_bindgen(js_name = leaseCount)]
+    pub fn lease_count(&self) -> usize {
+        self.node.counts().leases
+    }
 }
 
 impl Member {

@@ -1,10 +1,18 @@
 // `kvorum/better-auth`: Better Auth's secondary storage, for its sessions, codes and rate limits.
 
 import { toBase64 } from '../client/bytes.js';
+import { isAtCap } from '../client/ttl.js';
 import { keysBelow } from './keys.js';
 
 /** The longest key that is stored as it is. Those of the rate limit have any path that a caller sends. */
 const KEY_CHARACTERS = 200;
+
+// Better Auth writes the keys below before it deletes a session, and keeps the session if that fails.
+/** A user's list of sessions, and the time before which all are revoked. Neither needs to expire. */
+const OF_USER = /^(active-sessions|revoked-sessions-before)-/;
+/** The counters of the rate limit, `ADDRESS|PATH`, for the paths that end sessions and check no password. */
+const ENDS_SESSIONS =
+  /^[^|]*\|\/(sign-out|revoke-(session|sessions|other-sessions)|multi-session\/revoke|admin\/(revoke-user-sessions?|ban-user|remove-user|stop-impersonating))$/;
 
 /** @param {string} key */
 async function shortened(key) {
@@ -19,13 +27,25 @@ export function secondaryStorage(etcd, options = {}) {
   return {
     get: async (key) => (await keys.get(await shortened(key))).kvs[0]?.value ?? null,
     getAndDelete: async (key) => (await keys.take(await shortened(key))) ?? null,
-    increment: async (key, ttl) =>
-      keys.increment(await shortened(key), { ttl: Math.max(Math.ceil(ttl), 1) }),
+    async increment(key, ttl) {
+      try {
+        return await keys.increment(await shortened(key), { ttl: Math.max(Math.ceil(ttl), 1) });
+      } catch (error) {
+        if (isAtCap(error) && ENDS_SESSIONS.test(key)) return 1;
+        throw error;
+      }
+    },
     async set(key, value, ttl) {
-      if (ttl === undefined || ttl === null) await keys.put(await shortened(key), value);
-      else if (ttl > 0) await keys.put(await shortened(key), value, { ttl: Math.ceil(ttl) });
-      // Better Auth gives the time 0 to a session that has just expired.
-      else await keys.delete(await shortened(key));
+      const name = await shortened(key);
+      try {
+        if (ttl === undefined || ttl === null) await keys.put(name, value);
+        else if (ttl > 0) await keys.put(name, value, { ttl: Math.ceil(ttl) });
+        // Better Auth gives the time 0 to a session that has just expired.
+        else await keys.delete(name);
+      } catch (error) {
+        if (!isAtCap(error) || !OF_USER.test(key)) throw error;
+        await keys.put(name, value);
+      }
     },
     async delete(key) {
       await keys.delete(await shortened(key));

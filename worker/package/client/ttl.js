@@ -1,6 +1,8 @@
 // The option `ttl` of a put. etcd has no such field, so the request gets a lease before it is sent.
 //
 //   grant ──► put with the lease ──► refused, or its branch was not taken ──► revoke
+//
+// A store at its cap refuses the grant. It is repeated as a replacement if the keys have leases already.
 
 import { Code, EtcdError } from './error.js';
 import { shown } from './options.js';
@@ -14,6 +16,10 @@ import { shown } from './options.js';
 
 /** The field of a grant by which a store ends the lease with its last key. All others ignore it. */
 export const ENDS_WITH_KEYS = 'kvorum_ends_with_keys';
+/** The field of such a grant which says that its keys give up other leases. */
+export const REPLACES = 'kvorum_replaces';
+/** Part of the refusal of a store at its cap, also in crates/node/src/running/writes.rs. */
+export const AT_CAP = 'takes no more keys with a ttl';
 
 /** @type {number[]} The codes of requests that had no effect. */
 const REFUSALS = [
@@ -68,8 +74,10 @@ export async function withLeases(etcd, request, send, { signal }) {
     for (const put of puts(request)) {
       const { ttl } = put;
       if (ttl === undefined) continue;
-      const grant = { TTL: ttl, [ENDS_WITH_KEYS]: true };
-      if (!leases.has(ttl)) leases.set(ttl, (await etcd.call('lease/grant', grant, { signal })).ID);
+      if (!leases.has(ttl)) {
+        const sharing = puts(request).filter((other) => other.ttl === ttl);
+        leases.set(ttl, (await grant(etcd, ttl, sharing, signal)).ID);
+      }
       put.lease = leases.get(ttl);
       delete put.ttl;
     }
@@ -82,6 +90,35 @@ export async function withLeases(etcd, request, send, { signal }) {
     // After a timeout the write may have happened, and a revocation would delete its key.
     if (!isSent || isRefusal(error)) await revoke([...leases.values()]);
     throw error;
+  }
+}
+
+/** Whether a store has refused a `ttl` because it has too many leases. @param {unknown} error */
+export const isAtCap = (error) => error instanceof Error && error.message.includes(AT_CAP);
+
+/**
+ * @param {Pick<import('../index.js').Client, 'call'>} etcd
+ * @param {number} ttl
+ * @param {Request[]} sharing the puts that get the lease
+ * @param {AbortSignal} [signal]
+ */
+async function grant(etcd, ttl, sharing, signal) {
+  const request = { TTL: ttl, [ENDS_WITH_KEYS]: true };
+  try {
+    return await etcd.call('lease/grant', request, { signal });
+  } catch (error) {
+    if (!isAtCap(error)) throw error;
+    const compare = sharing.map(({ key }) => ({
+      key,
+      target: 'LEASE',
+      result: 'NOT_EQUAL',
+      lease: '0',
+    }));
+    // A user who may not read the keys gets the first refusal.
+    const leased = await etcd.call('kv/txn', { compare }, { signal }).catch(() => undefined);
+    signal?.throwIfAborted();
+    if (!leased?.succeeded) throw error;
+    return etcd.call('lease/grant', { ...request, [REPLACES]: true }, { signal });
   }
 }
 

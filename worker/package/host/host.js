@@ -340,6 +340,10 @@ export class Host {
     };
   }
 
+  get leaseCount() {
+    return this.#isModuleBroken ? 0 : this.#member?.leaseCount() ?? 0;
+  }
+
   // Starts the member on its disk. Throws if that cannot be.
   run(disk) {
     const { Member } = this.#module;

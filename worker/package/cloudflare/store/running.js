@@ -10,6 +10,7 @@ import { Answered } from './answered.js';
 import { Archive } from './archive.js';
 import { parseRequest, resultOf } from './calls.js';
 import { Counters } from './counters.js';
+import { LeaseCap } from './lease-cap.js';
 import { Presences } from './presence.js';
 import { newFields, readFields, tablesOf, writeFields } from './record.js';
 import { confineAnswer, confineRequest } from './scope.js';
@@ -97,6 +98,7 @@ export class Running {
   #idleBytes = 0;
   #answered = new Answered();
   #counters = new Counters(this);
+  #leaseCap = new LeaseCap(this);
   /** @type {Promise<Consoles> | undefined} */
   #consoles;
   /** @type {Set<(error: Error) => void>} Who must hear if the member stops. */
@@ -199,7 +201,8 @@ export class Running {
     if (marked[HAS_PRESENCE]) return { code: 0, text: JSON.stringify({ [HAS_PRESENCE]: true }) };
     for (;;) {
       const request = await this.admit(caller, path, body);
-      const answer = await this.ask(path, request, caller.user);
+      const ask = () => this.ask(path, request, caller.user);
+      const answer = await (path === GRANT ? this.#leaseCap.grant(request, ask) : ask());
       // The ID of a token's lease has only 31 random bits.
       const isTaken = caller.access !== 'admin' && path === GRANT && answer.text === LEASE_EXISTS;
       if (!isTaken) return confineAnswer(caller, path, answer);

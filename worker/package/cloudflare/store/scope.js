@@ -12,7 +12,7 @@ import { LEAVE, PRESENT } from '../../client/presence.js';
 import { concat } from '../../client/protobuf.js';
 import { TXN_DEPTH } from '../../generated/constants.js';
 import { PROBES } from '../../http/routes.js';
-import { ENDS_WITH_KEYS } from '../../client/ttl.js';
+import { ENDS_WITH_KEYS, REPLACES } from '../../client/ttl.js';
 import { bytesOf, checkExpiry, fieldOf, leaseId, parseRequest } from './calls.js';
 import { checkSize } from './limits.js';
 
@@ -108,7 +108,7 @@ class Rebuilder {
       case '/v3/lease/grant':
         if (leaseId(fieldOf(message, 'ID')) !== 0n)
           throw denied('a token cannot choose the ID of a lease');
-        return this.#written(pick(message, ['TTL', ENDS_WITH_KEYS]));
+        return this.#written(pick(message, ['TTL', ENDS_WITH_KEYS, REPLACES]));
       case '/v3/lease/revoke':
       case '/v3/lease/keepalive':
       case '/v3/lease/timetolive':

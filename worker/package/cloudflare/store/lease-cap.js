@@ -1,0 +1,46 @@
+// The cap on new keys with a `ttl`. To replace such a key takes a second lease until the put has ended
+// the first. So new keys are refused early, and the leases up to the member's own cap are for that.
+
+import { Code } from '../../client/error.js';
+import { AT_CAP, ENDS_WITH_KEYS, REPLACES } from '../../client/ttl.js';
+import { parseRequest } from './calls.js';
+
+/** Below `SLEEPING_TTL_LEASES` in crates/node/src/running/writes.rs, which bounds the memory. */
+const NEW_KEY_LEASES = 49_000;
+
+const REFUSAL = {
+  code: Code.InvalidArgument,
+  text:
+    `kvorum: this store has ${NEW_KEY_LEASES} leases, and ${AT_CAP}; use a shorter ttl, ` +
+    'put several keys in one transaction, or use more stores',
+};
+
+export class LeaseCap {
+  #running;
+  /** The grants that the member has not answered, and may not have counted. */
+  #pending = 0;
+  #hasAppliedLog = false;
+
+  /** @param {import('./running.js').Running} running */
+  constructor(running) {
+    this.#running = running;
+  }
+
+  /**
+   * Sends a grant, unless it is for a new key and the store is at the cap.
+   *
+   * @param {string} body
+   * @param {() => Promise<import('./calls.js').Answer>} send
+   */
+  async grant(body, send) {
+    const request = body.includes(ENDS_WITH_KEYS) ? parseRequest(body) : {};
+    if (request[ENDS_WITH_KEYS] !== true || request[REPLACES] === true) return send();
+    if (!this.#hasAppliedLog) {
+      await this.#running.revision();
+      this.#hasAppliedLog = true;
+    }
+    if (this.#running.host.leaseCount + this.#pending >= NEW_KEY_LEASES) return REFUSAL;
+    this.#pending += 1;
+    return send().finally(() => (this.#pending -= 1));
+  }
+}
