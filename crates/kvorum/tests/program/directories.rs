@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::common::ctl::{KVORUM, ctl_as, ctl_at};
+use crate::common::ctl::{KVORUM, ctl, ctl_as, ctl_at};
 use crate::common::server::{Server, members};
 use crate::common::wait::until_ok_blocking;
 
@@ -125,8 +125,11 @@ async fn a_cluster_of_an_early_version_is_upgraded_member_by_member() {
 
 /// The releases whose fixtures have the directories of a cluster of three, and its encrypted
 /// archive. With each, the revision, compact revision and hash that it has answered.
-const RELEASES: [(&str, [u32; 3]); 2] =
-    [("2da540c0", [362, 200, 2_619_846_039]), ("3a1c10af", [360, 200, 1_977_114_246])];
+const RELEASES: [(&str, [u32; 3]); 3] = [
+    ("2da540c0", [362, 200, 2_619_846_039]),
+    ("3a1c10af", [360, 200, 1_977_114_246]),
+    ("fec41e93", [349, 200, 2_045_005_315]),
+];
 
 /// The releases run one after the other, because their members have the same peer URLs.
 #[test]
@@ -135,7 +138,7 @@ fn the_clusters_and_the_archives_of_releases_are_opened() {
         let dir = tempfile::tempdir().expect("create a temp dir");
         tar(&["-xzf"], &Path::new(FIXTURES).join(release).join("servers.tar.gz"), dir.path(), &[]);
         let path = |name: &str| dir.path().join(name).display().to_string();
-        let keys = upgrade_cluster(&dir.path().join("m"), hash);
+        let keys = upgrade_cluster(&dir.path().join("m"), hash, release != "fec41e93");
 
         let mut restored = members(&["default"]).remove(0);
         let mut restore = Command::new(KVORUM);
@@ -149,8 +152,8 @@ fn the_clusters_and_the_archives_of_releases_are_opened() {
         check_release(&restored, hash);
         assert_eq!(ctl_as(&restored, "root:secret", &ALL_KEYS), keys);
 
-        // This release has also restored a backup, and has not started the directory.
-        if release == "3a1c10af" {
+        // The later releases have also restored a backup, and have not started the directory.
+        if release != "2da540c0" {
             let mut restored = members(&["default"]).remove(0).at(path("restored").into());
             restored.start();
             check_release(&restored, hash);
@@ -158,11 +161,27 @@ fn the_clusters_and_the_archives_of_releases_are_opened() {
     }
 }
 
+/// The release has taken over an etcd with the key `before`, and has then put `after`.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_directory_that_a_release_took_over_from_etcd_is_opened() {
+    let mut server = members(&["taken-over"]).remove(0);
+    fs::create_dir(server.data()).expect("create a directory");
+    tar(&["-xzf"], &Path::new(FIXTURES).join("fec41e93/taken-over.tar.gz"), &server.data(), &[]);
+    server.start_and_wait().await;
+    let keys = |server: &Server| ctl(server, &[&ALL_KEYS[..], &["--keys-only"]].concat());
+    assert_eq!(keys(&server), "after\n\nbefore\n\n");
+    ctl(&server, &["put", "new", "value"]);
+    assert!(server.terminate().success());
+    server.start_and_wait().await;
+    assert_eq!(keys(&server), "after\n\nbefore\n\nnew\n\n");
+}
+
 const ALL_KEYS: [&str; 3] = ["get", "", "--from-key"];
 
 /// Starts the cluster in `dir`, and restarts one member after the other while it takes writes.
 /// Until then they run the program in `KVORUM_RELEASE`, if that is set. Returns its keys.
-fn upgrade_cluster(dir: &Path, hash: [u32; 3]) -> String {
+/// `raises_level` says whether this build has a higher level than the release.
+fn upgrade_cluster(dir: &Path, hash: [u32; 3], raises_level: bool) -> String {
     let program = env::var_os("KVORUM_RELEASE").unwrap_or(KVORUM.into());
     let at_fixture = |(mut server, peer): (Server, u16)| {
         // The members dial the peer URLs that their directories have.
@@ -189,11 +208,16 @@ fn upgrade_cluster(dir: &Path, hash: [u32; 3]) -> String {
             format!("new\n{name}\n")
         );
     }
-    // Once all run this version, they have compared their data.
-    until_ok_blocking(|| {
-        let has_compared = servers.iter().any(|server| server.printed().contains("equals that of"));
-        has_compared.then_some(()).ok_or_else(|| format!("no comparison: {}", servers[0].printed()))
-    });
+    if raises_level {
+        // Once all run this version, they have compared their data.
+        until_ok_blocking(|| {
+            let has_compared =
+                servers.iter().any(|server| server.printed().contains("equals that of"));
+            has_compared
+                .then_some(())
+                .ok_or_else(|| format!("no comparison: {}", servers[0].printed()))
+        });
+    }
     assert!(servers.iter().all(|server| !server.printed().contains("differs")));
     keys
 }

@@ -10,7 +10,7 @@ use super::tools::when_changed;
 use crate::{root, run};
 
 /// The commit of the last release.
-const RELEASE: &str = "3a1c10af";
+const RELEASE: &str = "fec41e93";
 
 /// The variable that names the program of that release. If it is not set, the program is built.
 const PROGRAM: &str = "KVORUM_RELEASE";
