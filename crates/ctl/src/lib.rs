@@ -49,6 +49,7 @@ pub use suggest::{Suggestion, runs_until_interrupted, suggest};
 pub use utl::bump_revision;
 
 use api::Bytes;
+use futures_util::future::LocalBoxFuture;
 
 use crate::grammar::{Command, CommandKind, Input, UsageError};
 use crate::shell::{Failure, Shell};
@@ -205,69 +206,83 @@ async fn dispatch<H: Host>(
         _ => {}
     }
     let shell = Shell { host, input };
-    match action {
-        Action::Get => keys::get(shell).await,
-        Action::Put => keys::put(shell).await,
-        Action::Del => keys::del(shell).await,
-        Action::Compaction => keys::compaction(shell).await,
-        Action::Txn => txn::txn(shell).await,
-        Action::Watch => watch::watch(shell).await,
-        Action::LeaseGrant => lease::grant(shell).await,
-        Action::LeaseRevoke => lease::revoke(shell).await,
-        Action::LeaseTimeToLive => lease::time_to_live(shell).await,
-        Action::LeaseList => lease::list(shell).await,
-        Action::LeaseKeepAlive => lease::keep_alive(shell).await,
-        Action::MemberList => cluster::list(shell).await,
-        Action::MemberAdd => cluster::add(shell).await,
-        Action::MemberRemove => cluster::remove(shell).await,
-        Action::MemberUpdate => cluster::update(shell).await,
-        Action::MemberPromote => cluster::promote(shell).await,
-        Action::MemberInvite => cluster::invite(shell).await,
-        Action::AlarmList | Action::AlarmDisarm => cluster::alarm(shell, action).await,
-        Action::MoveLeader => cluster::move_leader(shell).await,
+    let work = match action {
+        Action::Get => boxed(|| keys::get(shell)),
+        Action::Put => boxed(|| keys::put(shell)),
+        Action::Del => boxed(|| keys::del(shell)),
+        Action::Compaction => boxed(|| keys::compaction(shell)),
+        Action::Txn => boxed(|| txn::txn(shell)),
+        Action::Watch => boxed(|| watch::watch(shell)),
+        Action::LeaseGrant => boxed(|| lease::grant(shell)),
+        Action::LeaseRevoke => boxed(|| lease::revoke(shell)),
+        Action::LeaseTimeToLive => boxed(|| lease::time_to_live(shell)),
+        Action::LeaseList => boxed(|| lease::list(shell)),
+        Action::LeaseKeepAlive => boxed(|| lease::keep_alive(shell)),
+        Action::MemberList => boxed(|| cluster::list(shell)),
+        Action::MemberAdd => boxed(|| cluster::add(shell)),
+        Action::MemberRemove => boxed(|| cluster::remove(shell)),
+        Action::MemberUpdate => boxed(|| cluster::update(shell)),
+        Action::MemberPromote => boxed(|| cluster::promote(shell)),
+        Action::MemberInvite => boxed(|| cluster::invite(shell)),
+        Action::AlarmList | Action::AlarmDisarm => boxed(|| cluster::alarm(shell, action)),
+        Action::MoveLeader => boxed(|| cluster::move_leader(shell)),
         Action::DowngradeValidate | Action::DowngradeEnable | Action::DowngradeCancel => {
-            cluster::downgrade(shell, action).await
+            boxed(|| cluster::downgrade(shell, action))
         }
-        Action::Diff => diff::diff(shell).await,
-        Action::Usage => space::usage(shell).await,
-        Action::EndpointHealth => endpoint::health(shell).await,
-        Action::EndpointStatus => endpoint::status(shell).await,
-        Action::EndpointHashKv => endpoint::hash_kv(shell).await,
-        Action::FollowFinish => follow::finish(shell).await,
-        Action::FollowVerify => follow::verify(shell).await,
-        Action::Defrag => endpoint::defrag(shell).await,
-        Action::SnapshotSave => snapshot::save(shell).await,
-        Action::Archive => Err(Failure::error("reading an archive requires the kvorum binary")),
-        Action::Fault => Err(Failure::error("write `kvorum ctl fault …`, without flags before it")),
-        Action::SnapshotStatus => utl::status(&shell),
-        Action::SnapshotRestore => utl::restore(&shell),
-        Action::FileHashKv => utl::hash_kv(&shell),
-        Action::DirDefrag => utl::defrag(&shell),
-        Action::DirMigrate => Err(utl::refuse_migration()),
-        Action::AuthEnable => auth::enable(shell).await,
-        Action::AuthDisable => auth::disable(shell).await,
-        Action::AuthStatus => auth::status(shell).await,
+        Action::Diff => boxed(|| diff::diff(shell)),
+        Action::Usage => boxed(|| space::usage(shell)),
+        Action::EndpointHealth => boxed(|| endpoint::health(shell)),
+        Action::EndpointStatus => boxed(|| endpoint::status(shell)),
+        Action::EndpointHashKv => boxed(|| endpoint::hash_kv(shell)),
+        Action::FollowFinish => boxed(|| follow::finish(shell)),
+        Action::FollowVerify => boxed(|| follow::verify(shell)),
+        Action::Defrag => boxed(|| endpoint::defrag(shell)),
+        Action::SnapshotSave => boxed(|| snapshot::save(shell)),
+        Action::Archive => {
+            return Err(Failure::error("reading an archive requires the kvorum binary"));
+        }
+        Action::Fault => {
+            return Err(Failure::error("write `kvorum ctl fault …`, without flags before it"));
+        }
+        Action::SnapshotStatus => return utl::status(&shell),
+        Action::SnapshotRestore => return utl::restore(&shell),
+        Action::FileHashKv => return utl::hash_kv(&shell),
+        Action::DirDefrag => return utl::defrag(&shell),
+        Action::DirMigrate => return Err(utl::refuse_migration()),
+        Action::AuthEnable => boxed(|| auth::enable(shell)),
+        Action::AuthDisable => boxed(|| auth::disable(shell)),
+        Action::AuthStatus => boxed(|| auth::status(shell)),
         Action::UserAdd
         | Action::UserDelete
         | Action::UserGet
         | Action::UserList
         | Action::UserPasswd
         | Action::UserGrantRole
-        | Action::UserRevokeRole => auth::user(shell, action).await,
+        | Action::UserRevokeRole => boxed(|| auth::user(shell, action)),
         Action::RoleAdd
         | Action::RoleDelete
         | Action::RoleGet
         | Action::RoleList
         | Action::RoleGrantPermission
-        | Action::RoleRevokePermission => auth::role(shell, action).await,
-        Action::Lock => elect::lock(shell).await,
-        Action::Elect => elect::elect(shell).await,
-        Action::CheckPerf => check::perf(shell).await,
-        Action::CheckDatascale => datascale::datascale(shell).await,
-        Action::MakeMirror => mirror::make_mirror(shell).await,
-        Action::Kubectl(verb) => kubectl::run(shell, verb).await,
-        Action::Version | Action::Completion | Action::Options | Action::Help => Ok(()),
-    }
+        | Action::RoleRevokePermission => boxed(|| auth::role(shell, action)),
+        Action::Lock => boxed(|| elect::lock(shell)),
+        Action::Elect => boxed(|| elect::elect(shell)),
+        Action::CheckPerf => boxed(|| check::perf(shell)),
+        Action::CheckDatascale => boxed(|| datascale::datascale(shell)),
+        Action::MakeMirror => boxed(|| mirror::make_mirror(shell)),
+        Action::Kubectl(verb) => boxed(|| kubectl::run(shell, verb)),
+        Action::Version | Action::Completion | Action::Options | Action::Help => return Ok(()),
+    };
+    work.await
+}
+
+/// Makes a command's future on the heap. In an unoptimised build, the stack frame of [`dispatch`]
+/// would otherwise have room for those of all commands, and wasm's stack has only 1 MiB.
+fn boxed<'h, F>(command: impl FnOnce() -> F) -> LocalBoxFuture<'h, Result<(), Failure>>
+where
+    F: Future<Output = Result<(), Failure>> + 'h,
+{
+    Box::pin(command())
 }
 
 /// The full name of a command as it is typed, such as `etcdctl lease grant`.

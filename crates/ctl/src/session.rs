@@ -2,7 +2,6 @@
 //! package `concurrency`.
 
 use std::cell::Cell;
-use std::pin::pin;
 use std::time::Duration;
 
 use api::kv::RangeRequest;
@@ -28,9 +27,14 @@ pub(crate) struct Session<'c, H: Host> {
     expires_at: Cell<Duration>,
 }
 
-/// The output of the future that ends first. The other one is dropped.
-pub(crate) async fn first<T>(a: impl Future<Output = T>, b: impl Future<Output = T>) -> T {
-    select(pin!(a), pin!(b)).await.factor_first().0
+/// The output of the future that ends first. The other one is dropped. Both are boxed for the same
+/// reason as in [`Client::with_timeout`].
+pub(crate) fn first<T>(
+    a: impl Future<Output = T>,
+    b: impl Future<Output = T>,
+) -> impl Future<Output = T> {
+    let both = select(Box::pin(a), Box::pin(b));
+    async { both.await.factor_first().0 }
 }
 
 impl<'c, H: Host> Session<'c, H> {

@@ -417,14 +417,20 @@ impl<H: Host> Client<'_, H> {
     }
 
     /// Runs `work` for at most this time. Returns `None` if it takes longer.
-    pub(crate) async fn with_timeout<T>(
+    ///
+    /// An `async fn` would hold `work` twice, as its argument and pinned. Each nested timeout would
+    /// then double the size of a command's future, which unoptimised code copies over the stack.
+    pub(crate) fn with_timeout<T>(
         &self,
         time: Duration,
         work: impl Future<Output = T>,
-    ) -> Option<T> {
-        match select(pin!(work), pin!(self.host.sleep(time))).await {
-            Either::Left((result, _)) => Some(result),
-            Either::Right(_) => None,
+    ) -> impl Future<Output = Option<T>> {
+        let work = Box::pin(work);
+        async move {
+            match select(work, pin!(self.host.sleep(time))).await {
+                Either::Left((result, _)) => Some(result),
+                Either::Right(_) => None,
+            }
         }
     }
 
