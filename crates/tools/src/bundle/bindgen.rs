@@ -36,7 +36,7 @@ pub(crate) fn generate(name: &str, wasm: &Path, kind: Kind) -> Result<PathBuf> {
     bindgen.input_path(wasm).out_name(name).typescript(false).debug(debug).keep_debug(debug);
     bindgen.remove_producers_section(true).remove_name_section(!debug);
     bindgen.web(true)?.generate(&out).with_context(|| format!("wasm-bindgen fails on {name}"))?;
-    if !debug {
+    if matches!(kind, Kind::Release | Kind::Fast) {
         let module = out.join(format!("{name}_bg.wasm"));
         fs::write(&module, function_order::sorted(&fs::read(&module)?)?)?;
     }
