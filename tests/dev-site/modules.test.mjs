@@ -15,6 +15,7 @@ import { FileServer } from '../lib/files.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 
+const LEADER = '[data-node][data-role=leader]';
 const POD = JSON.stringify({
   apiVersion: 'v1',
   kind: 'Pod',
@@ -39,7 +40,8 @@ uses(
     await tab.put('/registry/pods/default/front', POD);
     await tab.rowOf('/registry/pods/default/front').waitFor();
     await tab.section('Cluster');
-    await tab.press(await tab.leader(), 'Crash');
+    await tab.page.locator(LEADER).click();
+    await press(tab, 'Crash');
     await tab.leader({ running: 2 });
 
     const run = await openTerminal(tab);
@@ -82,7 +84,7 @@ uses(['tabs', 'control_plane'], 'a lesson on Kubernetes runs pods without a hub'
 
 uses(['lab'], 'a simulated cluster replaces its leader, and takes a put', async (stage) => {
   const tab = await (await stage.browser(await stage.hub())).open('/?lab');
-  const leader = tab.page.locator('[data-role=leader][data-node]');
+  const leader = tab.page.locator(LEADER);
   const first = await leader.getAttribute('data-node');
   await leader.click();
   await press(tab, 'Crash');
