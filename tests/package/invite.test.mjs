@@ -37,12 +37,9 @@ scene('servers and members in Node join by the links of etcdctl and of the packa
   await member.serves();
   await tab.member('node', { role: 'follower' }, HEALTHY_MS);
 
-  // Three tabs and the server are an even number of voters, so one guest's vote can count.
-  const votes = async (name) => (await etcd.members()).some((one) => one.name === name && !one.isLearner);
   const [voter] = stage.nodes(hub, ['voter'], { join: await etcd.invite({ votes: true }) });
   await voter.serves();
-  await until('the guest to get its vote', () => votes('voter'), HEALTHY_MS);
-  assert.equal(await votes('node'), false);
+  await tab.member('voter', { role: 'follower' }, HEALTHY_MS);
 
   // The package's own member, from its tarball.
   const project = await Project.create(stage.dir);
@@ -62,4 +59,10 @@ scene('servers and members in Node join by the links of etcdctl and of the packa
   await new Etcdctl(`127.0.0.1:${port}`).run('put', 'from', 'a server');
   await tab.row('from', 'a server');
   assert.doesNotMatch(await ctl(hub, 'member', 'list'), /invited/);
+
+  // Three tabs and the server are an even number of voters, so one guest's vote counts. The list of
+  // members does not say which guests vote, but their cards do.
+  const lacksVote = async (name) => (await tab.card(name)).actions.includes('Give a vote');
+  await until('only one guest to have a vote', async () => (
+    (await lacksVote('node')) && !(await lacksVote('voter'))), HEALTHY_MS);
 });
