@@ -62,13 +62,13 @@ fn a_unix_socket_uses_tls_if_its_url_says_so() {
         .spawn()
         .expect("spawn the process");
     wait_for_log(dir.path(), READY);
-    let ctl = |url: &str, cacert: &str| {
-        let args = ["--cacert", cacert, "--command-timeout=2s", "put", "a", "b"];
+    let ctl = |url: &str, flags: &[&str]| {
+        let args = [flags, &["--command-timeout=2s", "put", "a", "b"]].concat();
         run(env!("CARGO_BIN_EXE_kvorum").as_ref(), url, &args, b"")
     };
-    let put = ctl(&url, &path("cert.pem"));
+    let put = ctl(&url, &["--cacert", &path("cert.pem")]);
     assert_eq!((put.code, put.out.as_str()), (Some(0), "OK\n"), "{put:?}");
-    let plain = ctl(&url.replace("unixs", "unix"), &path("cert.pem"));
+    let plain = ctl(&url.replace("unixs", "unix"), &[]);
     assert_ne!(plain.code, Some(0), "clear text must be refused: {plain:?}");
     terminate(&mut child);
 }
