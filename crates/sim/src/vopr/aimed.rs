@@ -1,5 +1,7 @@
-//! Crashes that are aimed at short moments, which a crash at a random time would hardly ever hit.
+//! Crashes and requests that are aimed at short moments, which they would hardly ever hit at a
+//! random time.
 
+use node::testing::MemberChange;
 use storage::Crash;
 
 use super::rare_states::Moment;
@@ -43,20 +45,25 @@ impl Simulation {
     /// how often that happens to changes of members. For other entries it needs a trigger.
     pub(super) fn aim_at(&mut self, machine: &str, moment: Moment) {
         let rates = self.plan.churn.filter(|_| self.has_faults);
-        let (is_change, rate, is_armed) = match moment {
-            Moment::Sent { is_change } => (
-                is_change,
+        let (change, rate, is_armed) = match moment {
+            Moment::Sent { change } => (
+                change,
                 rates.map_or(0, |churn| churn.crash_before_sync),
                 matches!(self.crash_trigger, Some(CrashTrigger::Unsynced)),
             ),
-            Moment::Committed { is_change, is_applied } => (
-                is_change,
+            Moment::Committed { change, is_applied } => (
+                change,
                 rates.map_or(0, |churn| churn.fault_at_commit),
                 !is_applied && matches!(self.crash_trigger, Some(CrashTrigger::Unapplied)),
             ),
         };
-        if !self.cluster.is_running(machine)
-            || !(is_armed || is_change && self.random.in_1000(rate))
+        // A cluster that crashes at most of its additions never gets members to remove.
+        let rate = match change {
+            None => 0,
+            Some(MemberChange::Demote(_) | MemberChange::Remove(_)) => rate,
+            Some(_) => rate / 6,
+        };
+        if !self.cluster.is_running(machine) || !(is_armed || rate > 0 && self.random.in_1000(rate))
         {
             return;
         }
@@ -79,6 +86,22 @@ impl Simulation {
             false => self.cluster.crash(machine, Crash::Lose),
         }
         self.plan_repair(machine);
+    }
+
+    /// If two members consider themselves the leader, writes at the newer one, and reads at the
+    /// other. The next such read finds the write committed, and must not miss it.
+    pub(super) fn probe_deposed_leader(&mut self) {
+        let term_of = |machine: &String| {
+            let view = self.cluster.node(machine)?.raft_view().filter(|view| view.leads)?;
+            self.accepts_requests(machine).then(|| (view.term, machine.clone()))
+        };
+        let mut leaders: Vec<_> = self.members.iter().filter_map(term_of).collect();
+        leaders.sort();
+        if let [(_, deposed), .., (_, newest)] = leaders.as_slice() {
+            let (put, read) = (self.put(self.history.next()), self.range(false));
+            self.request(newest, put);
+            self.request(deposed, read);
+        }
     }
 
     fn plan_repair(&mut self, machine: &str) {

@@ -71,11 +71,10 @@ pub struct Churn {
     pub max_servers: usize,
     /// Whether leaders refuse changes that could lose the quorum (`--strict-reconfig-check`).
     pub is_strict: bool,
-    /// The probability that a leader crashes between sending a change and syncing it, in
-    /// thousandths.
+    /// The probability that a leader crashes between sending a removal or a demotion and syncing
+    /// it, in thousandths. For other changes it is lower.
     pub crash_before_sync: u64,
-    /// The probability that a member crashes or is cut off when it commits a change, or soon after,
-    /// in thousandths.
+    /// Likewise, that a member crashes or is cut off when it commits a change, or soon after.
     pub fault_at_commit: u64,
 }
 
@@ -162,7 +161,7 @@ impl Plan {
     /// Lets the members change. Changes need a leader, and some need five seconds of health, so
     /// such a run is longer and has fewer faults per second.
     fn add_churn(&mut self, random: &mut Random) {
-        let mut draw_rate = || random.between(0, 900).saturating_sub(200);
+        let mut draw_rate = || random.between(0, 1000).saturating_sub(100);
         let (crash_before_sync, fault_at_commit) = (draw_rate(), draw_rate());
         let churn = Churn {
             acts_seed: random.next_u64(),

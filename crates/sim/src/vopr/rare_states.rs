@@ -49,10 +49,10 @@ pub const RARE_STATES: [RareState; 13] = [
 /// A short moment in the life of an entry, at which a crash may be [aimed](super::aimed).
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Moment {
-    /// A leader has sent entries that it has not synced.
-    Sent { is_change: bool },
-    /// A member has learned that entries are committed.
-    Committed { is_change: bool, is_applied: bool },
+    /// A leader has sent entries that it has not synced, perhaps with a change of members.
+    Sent { change: Option<MemberChange> },
+    /// A member has learned that entries are committed, perhaps with a change of members.
+    Committed { change: Option<MemberChange>, is_applied: bool },
 }
 
 /// What the members and the clients were doing before the last step.
@@ -108,12 +108,13 @@ impl Simulation {
             let is_change = |index: &u64| node.change_at(*index).is_some();
             let appended = (before.last + 1..=view.last).rfind(is_change);
             if view.leads && view.last > before.last.max(cluster.durable_index(machine)) {
-                moments.push((machine.clone(), Moment::Sent { is_change: appended.is_some() }));
+                let change = appended.and_then(|index| node.change_at(index));
+                moments.push((machine.clone(), Moment::Sent { change }));
             }
             if view.commit > before.commit {
-                let is_change = (before.commit + 1..=view.commit).any(|index| is_change(&index));
+                let change = (before.commit + 1..=view.commit).find_map(|at| node.change_at(at));
                 let is_applied = view.applied == view.commit;
-                moments.push((machine.clone(), Moment::Committed { is_change, is_applied }));
+                moments.push((machine.clone(), Moment::Committed { change, is_applied }));
             }
             for index in invariants.truth.last() + 1..=view.commit {
                 count_first_commit(stats, node, (before, index));

@@ -190,6 +190,8 @@ impl Simulation {
             self.run(pause)?;
             self.run_planned()?;
             self.operate()?;
+            self.probe_deposed_leader();
+            self.check_step()?;
             self.flap();
             self.open_console();
             self.inject_invalid_frame();
