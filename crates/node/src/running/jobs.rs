@@ -136,10 +136,11 @@ impl Jobs<'_> {
         let idle =
             self.scheduler.next == Next::None && self.local.now() >= self.scheduler.space_retry_at;
         // A purge restarts snapshot transfers, and breaks backups that read the history in several
-        // requests. So it waits for both, unless an alarm is raised, a caller waits, or the quota
-        // is nearly used up: compacted revisions count towards it until they are purged.
-        let is_nearly_full =
-            self.state.store.bytes() > self.local.config.limits.quota_bytes / 8 * 7;
+        // requests. So it waits for both, unless an alarm is raised, a caller waits, or the next
+        // write may exceed the quota: compacted revisions count until they are purged.
+        let limits = self.local.config.limits;
+        let margin = (limits.requests.bytes as u64).min(limits.quota_bytes / 16);
+        let is_nearly_full = self.state.store.bytes() + margin > limits.quota_bytes;
         let needed =
             !self.state.alarms.is_empty() || !self.waiting.waits.is_empty() || is_nearly_full;
         let is_history_in_use = self.local.now() < self.scheduler.history_until;
