@@ -10,6 +10,10 @@
 //!  no such majority ─────────────► reports a difference, and tries again later
 //! ```
 //!
+//! No checkpoint reaches a member whose committed entries the leader lacks or contradicts. It asks
+//! for one all the same, and a leader that has a majority refuses it. Until then it ignores that
+//! leader, so that members whose logs agree can elect another.
+//!
 //! A member that is down, has skipped the entry by a snapshot, or has compacted before its hash was
 //! complete, is *not compared*. [`crate::running`] has the exchange, in `compare.rs`.
 
@@ -24,6 +28,7 @@ use sha2::{Digest, Sha256};
 use crate::clock::Time;
 use crate::config::Timing;
 use crate::level::Checkpoint;
+use crate::log::LogPosition;
 use crate::membership::Members;
 use crate::replicated::Replicated;
 use crate::restored::first_u64;
@@ -34,8 +39,7 @@ const FINGERPRINTS_KEPT: usize = 16;
 /// The first and the longest pause after a comparison that has not confirmed this member's data.
 const RETRY_MS: (u64, u64) = (5000, 300_000);
 
-/// The reason why a member stops if its log does not fit that of the others. No checkpoint reaches
-/// such a member.
+/// The reason with which a leader refuses a member whose log does not fit.
 pub(crate) const OTHER_HISTORY: &str = "its log has committed entries that a majority of the \
     voters lacks, so their directories were rolled back. This member has stopped, and keeps its \
     directory as it is. To go on with the data of the others, remove it, add it again, and start \
@@ -117,12 +121,17 @@ pub(crate) struct Comparison {
     pub(crate) outcome: Option<Outcome>,
     /// Whether no majority has confirmed the data since this member has started again.
     pub(crate) is_start_unchecked: bool,
-    /// Whether this member has to stop, because the leader's log contradicts a committed entry.
-    pub(crate) has_conflict: bool,
+    /// Whether this member has started again, and is no guest.
+    pub(crate) is_restarted: bool,
+    /// The leaders whose logs contradict an entry that is committed here, each with the time until
+    /// which raft gets none of its messages.
+    pub(crate) conflicts: LiteMap<RaftId, Time>,
+    /// The time at which these leaders are next told of that.
+    pub(crate) report_at: Time,
     /// This member's last fingerprints, with the indexes of their checkpoints.
     fingerprints: VecDeque<(u64, Fingerprint)>,
-    /// The last index of the log at the start. Earlier checkpoints are only replayed.
-    pub(crate) started_at_index: u64,
+    /// The last entry of the log at the start.
+    last_at_start: LogPosition,
     /// The time until which clients may wait for the comparison after the start.
     pub(crate) start_deadline: Time,
     /// The time before which this member asks for no checkpoint.
@@ -139,14 +148,26 @@ pub(crate) struct Comparison {
 }
 
 impl Comparison {
-    pub(crate) fn new(last_index: u64, now: Time, timing: Timing, compares: bool) -> Self {
+    pub(crate) fn new(
+        last_at_start: LogPosition,
+        now: Time,
+        timing: Timing,
+        compares: bool,
+    ) -> Self {
         Self {
             is_start_unchecked: compares,
-            started_at_index: last_index,
+            is_restarted: compares,
+            last_at_start,
             start_deadline: now + timing.request_ms(),
             checked_at: (now, now),
             ..Self::default()
         }
+    }
+
+    /// Whether an entry was in the log at the start. A new leader may overwrite the end of that log
+    /// with entries of a later term.
+    pub(crate) fn is_replayed(&self, entry: LogPosition) -> bool {
+        entry.index <= self.last_at_start.index && entry.term <= self.last_at_start.term
     }
 
     /// Whether this member has just started, and is in a hurry to compare its data.

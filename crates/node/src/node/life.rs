@@ -1,7 +1,6 @@
 //! The phases of a node: it starts, forms or joins its cluster, runs, and leaves.
 
 use super::{Node, Stage};
-use crate::comparison::OTHER_HISTORY;
 use crate::io::Output;
 use crate::outbox::OnDurable;
 use crate::phase::Phase;
@@ -71,10 +70,7 @@ impl Node {
     /// majority.
     pub(super) fn stop_if_different(&mut self) {
         let is_running = matches!(self.local.phase, Phase::Running);
-        let has_conflict = self.stage.running().is_some_and(|it| it.comparison.has_conflict);
-        let conflict = has_conflict.then(|| OTHER_HISTORY.into());
-        let reason = self.local.identity.differs().cloned().or(conflict);
-        if let Some(reason) = reason.filter(|_| is_running) {
+        if let Some(reason) = self.local.identity.differs().filter(|_| is_running).cloned() {
             self.enter_refused(reason);
             self.break_sessions();
         }

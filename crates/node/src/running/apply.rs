@@ -90,7 +90,7 @@ impl Applier<'_> {
                     let Some(command) = command_of(&entry)? else {
                         // An entry without a command begins a leader's term, raises the level, or
                         // is a checkpoint.
-                        self.apply_level(entry.index, LevelChange::read(&entry.data))?;
+                        self.apply_level(LogPosition::of(&entry), LevelChange::read(&entry.data))?;
                         budget.spend(0);
                         self.mark_applied(LogPosition::of(&entry));
                         continue;
@@ -121,7 +121,7 @@ impl Applier<'_> {
         Ok(())
     }
 
-    fn apply_level(&mut self, index: u64, change: LevelChange) -> Result<(), String> {
+    fn apply_level(&mut self, position: LogPosition, change: LevelChange) -> Result<(), String> {
         self.state.raise_level(change.level, self.local.config.level)?;
         if self.state.origin == 0 {
             self.state.origin = change.origin;
@@ -131,7 +131,7 @@ impl Applier<'_> {
         if let Some(checkpoint) = change.checkpoint {
             let Self { local, state, raft, waiting, comparison, .. } = self;
             let proposals = &mut waiting.proposals;
-            Comparer { local, state, raft, proposals, comparison }.begin(index, checkpoint);
+            Comparer { local, state, raft, proposals, comparison }.begin(position, checkpoint);
         }
         Ok(())
     }

@@ -15,6 +15,7 @@ use crate::comparison::{Comparison, OTHER_HISTORY, Outcome, Round, Verdict, fing
 use crate::config::LinkId;
 use crate::level::{Checkpoint, LevelChange, ORIGINS};
 use crate::local::Local;
+use crate::log::LogPosition;
 use crate::proposals::Proposals;
 use crate::raft_node::RaftNode;
 use crate::replicated::Replicated;
@@ -39,7 +40,7 @@ impl Comparer<'_> {
     /// Begins to hash the store at the checkpoint that is being applied, if this member takes part.
     /// A member that is still hashing skips it, or it might never finish. But one that has just
     /// started prefers it: the others may have no fingerprint for an old checkpoint.
-    pub(super) fn begin(&mut self, index: u64, checkpoint: Checkpoint) {
+    pub(super) fn begin(&mut self, position: LogPosition, checkpoint: Checkpoint) {
         let Replicated { members, store, followed, .. } = self.state;
         let Some(me) = members.get(self.raft.id()) else { return };
         if checkpoint.raises_alarm {
@@ -54,14 +55,14 @@ impl Comparer<'_> {
         let takes_part = me.votes || checkpoint.is_for_all || self.is_unchecked();
         if !takes_part
             || members.iter().count() == 1
-            || index <= self.comparison.started_at_index
+            || self.comparison.is_replayed(position)
             || self.comparison.is_hashing() && !self.comparison.is_starting(self.local.now())
             || followed.is_incomplete()
         {
             return;
         }
         self.comparison.round = Some(Round {
-            index,
+            index: position.index,
             checkpoint,
             voters: members.iter().filter(|member| member.votes).map(|member| member.id).collect(),
             own: fingerprint(self.state),
@@ -148,23 +149,32 @@ impl Comparer<'_> {
 
     /// Handles the request for a checkpoint of a member that has applied entries up to `applied`.
     pub(super) fn handle_request(&mut self, link: LinkId, from: RaftId, applied: u64) {
-        if self.raft.is_leader() && applied > self.raft.last_index() {
-            self.local.refuse_member(link, from, OTHER_HISTORY);
+        if applied > self.raft.last_index() {
+            if self.raft.is_leader() && self.raft.has_committed_in_term() {
+                self.local.refuse_member(link, from, OTHER_HISTORY);
+            }
         } else if applied >= self.raft.anchor().index {
             // A member that is further behind would skip the checkpoint by a snapshot.
             self.comparison.request(applied);
         }
     }
 
-    /// Handles a leader whose log contradicts an entry that is committed here. Of the two, the one
-    /// whose data no majority has confirmed stops. Returns false if that is not known.
-    pub(super) fn handle_conflict(&mut self, link: LinkId, leader: RaftId) -> bool {
-        if self.comparison.is_confirmed(self.raft.id()) {
-            self.local.refuse_member(link, leader, OTHER_HISTORY);
-            return true;
+    /// Handles a leader whose log contradicts an entry that is committed here.
+    pub(super) fn handle_conflict(&mut self, leader: RaftId) {
+        self.comparison.conflicts.insert(leader, self.local.request_deadline());
+        self.raft.forget_leader();
+    }
+
+    /// Tells the leaders whose logs conflict that no checkpoint of theirs can reach this member.
+    fn report_conflicts(&mut self) {
+        let now = self.local.now();
+        self.comparison.conflicts.retain(|_, until| now < *until);
+        if !self.comparison.conflicts.is_empty() && self.comparison.report_at <= now {
+            self.comparison.report_at = now + self.local.config.timing.read_retry_ms();
+            for leader in self.comparison.conflicts.keys() {
+                self.local.send_to(*leader, &PeerBody::Compare { applied: u64::MAX });
+            }
         }
-        self.comparison.has_conflict = self.comparison.is_start_unchecked;
-        self.comparison.has_conflict
     }
 
     pub(super) fn handle_compared(
@@ -186,6 +196,7 @@ impl Comparer<'_> {
 
     /// Repeats what may have been lost, ends a round at its deadline, and asks for the next one.
     pub(super) fn tick(&mut self) {
+        self.report_conflicts();
         if self.state.level < ORIGINS || self.local.is_refused() {
             return;
         }

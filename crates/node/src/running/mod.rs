@@ -44,6 +44,7 @@ use crate::config::Config;
 use crate::elections::Elections;
 use crate::leases::Leases;
 use crate::local::Local;
+use crate::log::LogPosition;
 use crate::membership::Members;
 use crate::raft_node::{RaftNode, RaftStart};
 use crate::replicated::Replicated;
@@ -119,8 +120,10 @@ impl Running {
         members::sync_membership(local, state, &mut raft)?;
         let watchers = Watchers::new(&state.store).with_step_rows(limits.watch_rows);
         let watchers = watchers.with_revision_bytes(limits.requests.read_bytes);
+        let index = raft.last_index();
+        let last = LogPosition { index, term: raft.term_of(index).unwrap_or_default() };
         Ok(Self {
-            comparison: Comparison::new(raft.last_index(), at, timing, compares),
+            comparison: Comparison::new(last, at, timing, compares),
             committed: Committed::new(raft.commit()),
             raft,
             elections,

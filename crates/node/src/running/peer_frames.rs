@@ -24,13 +24,13 @@ impl Running {
         body: PeerBody<'_>,
     ) {
         match body {
+            PeerBody::Raft(_) if self.comparison.conflicts.contains_key(&from) => {}
             PeerBody::Raft(messages) => {
                 for message in messages {
                     let stepped = self.raft.step(from.0, message);
-                    if stepped.as_ref().is_err_and(|error| error == CONFLICT)
-                        && self.comparer(local, state).handle_conflict(link, from)
-                    {
-                        return;
+                    let is_conflict = stepped.as_ref().is_err_and(|error| error == CONFLICT);
+                    if is_conflict && self.comparison.is_restarted {
+                        return self.comparer(local, state).handle_conflict(from);
                     }
                     if stepped.is_err() {
                         return local.close_if_invalid(link, from, stepped);
