@@ -53,7 +53,7 @@ pub(crate) enum Outcome {
 pub(crate) struct Bootstrap {
     pub(crate) search: ClusterSearch,
     /// The time since which a majority is connected.
-    majority_since: Option<Time>,
+    pub(crate) majority_since: Option<Time>,
     attempt: Option<Attempt>,
     /// The highest known round.
     round: u64,

@@ -5,13 +5,16 @@
 //!  an initial member …            an empty member …
 //!  is connected, and is new       may form the cluster with it
 //!  has a cluster                  forms no other cluster, until that member is back without one
+//!  is restored from a backup      forms no cluster, until that member is back with no data
 //!  is not connected               may form the cluster without it, once a new dial has failed
 //! ```
 //!
-//! Members behind a relay need no dial, because the relay announces them. A restored directory is
-//! not empty, and replaces its former cluster on purpose.
+//! A member that has joined later counts, too, if it dials. Members behind a relay need no dial,
+//! because the relay announces them. A restored directory does not search: it replaces its former
+//! cluster on purpose.
 
 use api::identity::{ClusterId, Formation};
+use api::limits::MEMBERS;
 use litemap::LiteMap;
 
 use crate::clock::Time;
@@ -21,6 +24,8 @@ use crate::clock::Time;
 pub(crate) struct ClusterSearch {
     /// The members that have answered that they have a cluster.
     found: LiteMap<String, ClusterId>,
+    /// The members that have answered that they are restored, and have no cluster yet.
+    restored: Vec<String>,
     /// The members that the host dials, each with the beginning of the last dial that has ended.
     dials: LiteMap<String, Option<Time>>,
     /// The number of connected members without a cluster.
@@ -41,12 +46,31 @@ impl ClusterSearch {
         }
     }
 
-    /// Records the cluster of an initial member, or that it has none.
+    /// Records the cluster of a peer, or that it has none.
     pub(crate) fn answered(&mut self, name: &str, cluster: Option<ClusterId>) {
-        match cluster {
+        match cluster.filter(|_| self.found.len() < MEMBERS || self.found.contains_key(name)) {
             Some(cluster) => self.found.insert(name.into(), cluster),
             None => self.found.remove(name),
         };
+    }
+
+    /// Records whether an initial member has a restored directory that awaits its cluster.
+    pub(crate) fn set_restored(&mut self, name: &str, is_restored: bool) {
+        self.restored.retain(|restored| restored != name);
+        self.restored.extend(is_restored.then(|| name.into()));
+    }
+
+    /// The message for the user, if a peer's data keeps this member from forming a cluster.
+    pub(crate) fn obstacle(&self) -> Option<String> {
+        let (name, data) = match (self.restored.first(), self.found.first()) {
+            (Some(name), _) => (name, "was restored from a backup: restore it here, too".into()),
+            (_, Some((name, id))) => (name, format!("has the data of cluster {id}: join that one")),
+            _ => return None,
+        };
+        Some(format!(
+            "this member is empty, and forms no new cluster, because member {name} {data}. If \
+             that data is not wanted, stop member {name}, and then restart the empty members"
+        ))
     }
 
     pub(crate) fn set_connected(&mut self, connected: usize, now: Time) {
@@ -65,6 +89,7 @@ impl ClusterSearch {
             |name: &str| self.dials.get(name).is_none_or(|began_at| *began_at >= Some(self.met_at));
         // A member that has formed with this very list may have crashed before it told the others.
         self.found.values().all(|cluster| *cluster == list.cluster_id())
+            && self.restored.is_empty()
             && list.absent.iter().all(|absent| has_tried(&absent.name) || is_reached(&absent.name))
     }
 }

@@ -1,7 +1,7 @@
 //! Runs the ballot on the list of initial members, by the rules of [`crate::bootstrap`].
 
 use api::bootstrap::{Proposal, Vote};
-use api::frame::PeerBody;
+use api::frame::{Hello, PeerBody};
 use api::identity::{ClusterId, Formation};
 
 use super::{Node, Stage};
@@ -31,12 +31,28 @@ impl Node {
         (is_empty && !self.local.config.membership.joins).then_some(&mut bootstrap.search)
     }
 
-    /// Records the cluster of a peer, or that it has none, if it is an initial member.
+    /// Records the cluster of a peer, or that it has none.
     pub(super) fn note_cluster_of(&mut self, name: &str, cluster: Option<ClusterId>) {
-        let is_initial = self.local.config.initial.iter().any(|initial| initial == name);
-        if let Some(search) = self.search().filter(|_| is_initial) {
+        if let Some(search) = self.search() {
             search.answered(name, cluster);
         }
+    }
+
+    /// Records whether the sender of a hello is an initial member with a restored directory.
+    pub(super) fn note_backup_of(&mut self, hello: &Hello) {
+        let is_initial = self.local.config.initial.contains(&hello.me.name);
+        if let Some(search) = self.search().filter(|_| is_initial) {
+            search.set_restored(&hello.me.name, hello.me.formed.is_none() && hello.backup != 0);
+        }
+    }
+
+    /// The message for the user, if a majority of empty members would have formed a cluster by now,
+    /// but a peer has data.
+    pub fn formation_obstacle(&self) -> Option<String> {
+        let Stage::Forming(_, bootstrap) = &self.stage else { return None };
+        let since = bootstrap.majority_since.filter(|_| self.is_forming())?;
+        let wait = WAIT_ELECTION_TIMEOUTS * self.local.config.timing.election_ms;
+        bootstrap.search.obstacle().filter(|_| self.local.now() >= since + wait)
     }
 
     /// Whether this member may vote for a list: it has looked for an existing cluster in vain.

@@ -230,7 +230,7 @@ impl Node {
                         names.join(" and ")
                     ),
                 };
-                unavailable(text)
+                unavailable(self.formation_obstacle().map_or(text, |why| format!("kvorum: {why}")))
             }
         }
     }

@@ -18,6 +18,7 @@ impl Node {
     /// Handles the identity that a peer sends on a direct link. Older links to the same boot (run)
     /// of the peer are closed, verified ones only after the handshake.
     pub(super) fn identify_peer(&mut self, link: LinkId, identity: MemberIdentity) {
+        self.note_cluster_of(&identity.name, identity.formed.map(|(cluster, _)| cluster));
         let mut greeting = self.greeting();
         if greeting.was_removed(&identity) && greeting.may_notify_removed(link) {
             return self.handle_present(link, identity);
@@ -45,8 +46,8 @@ impl Node {
     pub(super) fn handle_present(&mut self, link: LinkId, identity: MemberIdentity) {
         let is_direct = self.local.peers.is_direct(link);
         // A relay may announce a member that has ended, so there only a list is an answer.
-        if is_direct || identity.formed.is_none() && self.greeting().may_join_by(link) {
-            self.note_cluster_of(&identity.name, identity.formed.map(|(cluster, _)| cluster));
+        if identity.formed.is_none() && self.greeting().may_join_by(link) {
+            self.note_cluster_of(&identity.name, None);
         }
         let is_new = self.local.identity.formed().is_none() && identity.formed.is_none();
         let has_found_cluster = self.search().is_some_and(|search| search.has_found_cluster());
@@ -80,6 +81,9 @@ impl Node {
                     handshake.is_some_and(|handshake| handshake.is_verified)
                 };
                 let was_verified = is_verified(self);
+                if self.local.peers.is_direct(link) {
+                    self.note_backup_of(&hello);
+                }
                 let actions = self.greeting().handle_hello(link, &hello, key.is_some());
                 self.run_actions(actions);
                 if !was_verified && is_verified(self) {
