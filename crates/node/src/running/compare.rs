@@ -168,7 +168,8 @@ impl Comparer<'_> {
     /// Tells the leaders whose logs conflict that no checkpoint of theirs can reach this member.
     fn report_conflicts(&mut self) {
         let now = self.local.now();
-        self.comparison.conflicts.retain(|_, until| now < *until);
+        // A leader has to hear them, so that its appends reach the conflict at their end, too.
+        self.comparison.conflicts.retain(|_, until| now < *until && !self.raft.is_leader());
         if !self.comparison.conflicts.is_empty() && self.comparison.report_at <= now {
             self.comparison.report_at = now + self.local.config.timing.read_retry_ms();
             for leader in self.comparison.conflicts.keys() {
