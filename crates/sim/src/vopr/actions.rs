@@ -168,7 +168,7 @@ impl Simulation {
     }
 
     /// Chooses a random machine, with a bias towards the leader.
-    pub(super) fn random_machine(&mut self) -> String {
+    fn random_machine(&mut self) -> String {
         if self.random.in_1000(250)
             && let Some(leader) = self.leader()
         {

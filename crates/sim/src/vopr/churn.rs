@@ -34,7 +34,7 @@ enum Act {
     InviteGuest,
     Promote,
     Remove,
-    /// A machine fails for good, and its member is removed.
+    /// The machine of a permanent voter fails for good, and its member is removed.
     Lose,
     MoveLeader,
     ForceCopy,
@@ -45,13 +45,13 @@ enum Act {
 
 /// Each act with its usual weight.
 const ACTS: [(Act, u64); 11] = [
-    (Act::AddVoter, 8),
+    (Act::AddVoter, 12),
     (Act::AddLearner, 3),
     (Act::InviteServer, 4),
-    (Act::InviteGuest, 10),
+    (Act::InviteGuest, 16),
     (Act::Promote, 5),
-    (Act::Remove, 4),
-    (Act::Lose, 6),
+    (Act::Remove, 3),
+    (Act::Lose, 8),
     (Act::MoveLeader, 4),
     (Act::ForceCopy, 1),
     (Act::RestoreElsewhere, 1),
@@ -133,14 +133,15 @@ impl Simulation {
     }
 
     fn act(&mut self, act: Act, churn: Churn) -> Check {
-        let at = self.random_machine();
+        let mut reachable = self.members.clone();
+        reachable.retain(|machine| self.accepts_requests(machine));
+        let Some(at) = self.random.pick(&reachable) else { return self.repair_and_start() };
         let list = self.listed_at(&self.leader().unwrap_or_else(|| at.clone()));
         let guests = list.iter().filter(|member| member.is_guest).count();
         let lost = list.iter().find(|m| m.name.as_ref().is_some_and(|n| self.operator.is_lost(n)));
         let Some(member) = self.random.pick(&list) else { return self.repair_and_start() };
         match act {
             Act::Repair => return self.repair_and_start(),
-            _ if !self.accepts_requests(&at) => {}
             _ if lost.is_some() => self.remove(&at, lost.unwrap_or(&member), &list),
             Act::InviteGuest if guests < MAX_GUESTS => self.add(&at, act, churn),
             Act::AddVoter | Act::AddLearner | Act::InviteServer
@@ -156,10 +157,15 @@ impl Simulation {
                 for learner in list.iter().filter(|member| member.is_learner) {
                     self.ask(&at, "promotion", MemberPromoteRequest { id: learner.id }.into());
                 }
+                if let Some(unstarted) = list.iter().find(|member| member.name.is_none()) {
+                    self.remove(&at, unstarted, &list);
+                }
             }
             Act::Remove => self.remove(&at, &member, &list),
             Act::Lose => {
-                if let Some(machine) = member.name.filter(|_| list.len() > 1) {
+                let voters = list.iter().filter(|member| member.votes && !member.is_guest);
+                let voters: Vec<_> = voters.filter_map(|member| member.name.clone()).collect();
+                if let Some(machine) = self.random.pick(&voters).filter(|_| voters.len() > 1) {
                     self.record_fault("machine lost", &machine);
                     self.cluster.crash(&machine, Crash::Lose);
                     self.operator.lost = Some((machine, self.cluster.now() + LOST_MS));
