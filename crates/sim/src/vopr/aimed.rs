@@ -14,6 +14,10 @@ const REPAIR_MS: u64 = 1200;
 /// The longest time between the commit of a change and a cut that follows it.
 const CUT_WITHIN_MS: u64 = 400;
 
+/// The probability that a leader is cut off after it has applied an inherited change, in
+/// thousandths. It had no say in that change, so what follows deserves a look.
+const CUT_AFTER_INHERITED: u64 = 700;
+
 /// What happens to a machine some time after a moment.
 pub(super) enum Planned {
     /// Its links are closed.
@@ -46,6 +50,10 @@ impl Simulation {
     pub(super) fn aim_at(&mut self, machine: &str, moment: Moment) {
         let rates = self.plan.churn.filter(|_| self.has_faults);
         let (change, rate, is_armed) = match moment {
+            Moment::Inherited if rates.is_some() && self.random.in_1000(CUT_AFTER_INHERITED) => {
+                return self.plan_cut(machine);
+            }
+            Moment::Inherited => return,
             Moment::Sent { change } => (
                 change,
                 rates.map_or(0, |churn| churn.crash_before_sync),
@@ -69,16 +77,15 @@ impl Simulation {
         }
         self.crash_trigger.take_if(|_| is_armed);
         let may_cut = !is_armed && matches!(moment, Moment::Committed { .. });
-        if may_cut && self.random.in_1000(600) {
-            let at = self.cluster.now() + self.random.between(0, CUT_WITHIN_MS);
-            return self.planned.push((at, machine.into(), Planned::Cut));
+        if may_cut && self.random.in_1000(400) {
+            return self.plan_cut(machine);
         }
-        let is_cut = may_cut && self.random.in_1000(400);
+        let is_cut = may_cut && self.random.in_1000(500);
         let fault = match moment {
             _ if is_cut => "cut off at the commit of a change",
             Moment::Sent { .. } => "crash between sending and syncing",
             Moment::Committed { is_applied: false, .. } => "crash between committing and applying",
-            Moment::Committed { .. } => "crash at the worst time",
+            _ => "crash at the worst time",
         };
         self.record_fault(fault, machine);
         match is_cut {
@@ -102,6 +109,11 @@ impl Simulation {
             self.request(newest, put);
             self.request(deposed, read);
         }
+    }
+
+    fn plan_cut(&mut self, machine: &str) {
+        let at = self.cluster.now() + self.random.between(0, CUT_WITHIN_MS);
+        self.planned.push((at, machine.into(), Planned::Cut));
     }
 
     fn plan_repair(&mut self, machine: &str) {

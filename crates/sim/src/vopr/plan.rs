@@ -162,7 +162,7 @@ impl Plan {
     /// such a run is longer and has fewer faults per second.
     fn add_churn(&mut self, random: &mut Random) {
         let mut draw_rate = || random.between(0, 1000).saturating_sub(100);
-        let (crash_before_sync, fault_at_commit) = (draw_rate(), draw_rate());
+        let (crash_before_sync, fault_at_commit) = (draw_rate(), draw_rate() / 2);
         let churn = Churn {
             acts_seed: random.next_u64(),
             pause_ms: random.between(200, 1200) * self.timeout_factor,

@@ -53,6 +53,8 @@ pub(super) enum Moment {
     Sent { change: Option<MemberChange> },
     /// A member has learned that entries are committed, perhaps with a change of members.
     Committed { change: Option<MemberChange>, is_applied: bool },
+    /// A leader has applied a change of members that it had inherited.
+    Inherited,
 }
 
 /// What the members and the clients were doing before the last step.
@@ -115,6 +117,12 @@ impl Simulation {
                 let change = (before.commit + 1..=view.commit).find_map(|at| node.change_at(at));
                 let is_applied = view.applied == view.commit;
                 moments.push((machine.clone(), Moment::Committed { change, is_applied }));
+            }
+            let is_inherited = |index: &u64| {
+                is_change(index) && node.entry(*index).is_some_and(|(term, _)| term < view.term)
+            };
+            if before.leads && (before.applied + 1..=view.applied).any(|at| is_inherited(&at)) {
+                moments.push((machine.clone(), Moment::Inherited));
             }
             for index in invariants.truth.last() + 1..=view.commit {
                 count_first_commit(stats, node, (before, index));
