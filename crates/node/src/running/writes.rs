@@ -25,7 +25,7 @@ use crate::waiting::{Until, Waiting};
 const SLEEPING_LEASES: usize = 60_000;
 /// The number of leases at which it grants no more that end with their keys. The rest are for
 /// locks.
-const SLEEPING_TTL_LEASES: usize = 50_000;
+const SLEEPING_TTL_LEASES: usize = 51_000;
 
 /// The parts that accepting a write may touch.
 pub(crate) struct Writer<'a> {

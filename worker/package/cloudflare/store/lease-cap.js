@@ -6,7 +6,7 @@ import { AT_CAP, ENDS_WITH_KEYS, REPLACES } from '../../client/ttl.js';
 import { parseRequest } from './calls.js';
 
 /** Below `SLEEPING_TTL_LEASES` in crates/node/src/running/writes.rs, which bounds the memory. */
-const NEW_KEY_LEASES = 49_000;
+const NEW_KEY_LEASES = 50_000;
 
 const REFUSAL = {
   code: Code.InvalidArgument,
