@@ -20,6 +20,7 @@ use crate::{next_build, root, run, vopr};
 
 /// The file of the long test `clients`, which builds and installs its clients itself.
 const CLIENTS_TEST: &str = "tests/clients/clients.test.mjs";
+const HISTORIES_TEST: &str = "tests/mixed/histories.test.mjs";
 const KUBECTL_TESTS: [&str; 2] = ["tests/kubectl/kubectl.test.mjs", "tests/kubectl/model.test.mjs"];
 
 /// Runs rounds for this many minutes, records them, and prints the totals.
@@ -38,8 +39,8 @@ pub(crate) fn run(name: &str, minutes: u64) -> Result<ExitCode> {
     let mut runs = VoprTotals::default();
     let prepared = prepare(long.needs());
     prepared.ensure_complete()?;
-    while result.is_ok() && (row.count == 0 || (started.elapsed() < limit && !long.has_one_round()))
-    {
+    let has_time = || started.elapsed() < limit && !long.has_one_round();
+    while result.is_ok() && (row.count < long.minimum() || has_time()) {
         let (count, outcome) = round(long, &prepared, done_before + row.count, &mut runs);
         result = outcome;
         let previous = row.clone();
@@ -181,6 +182,12 @@ fn round(
         }
         RoundKind::Robustness => {
             let (counts, result) = robustness::round(prepared);
+            (counts.passed, result)
+        }
+        RoundKind::MixedHistories(histories) => {
+            let mut node = node_tests(prepared, &[root::path(HISTORIES_TEST)]);
+            node.env("KVORUM_ROUNDS", histories.to_string()).env_remove("KVORUM_SEED");
+            let (counts, result) = logged(&log, &mut node, Counts::of_node);
             (counts.passed, result)
         }
         RoundKind::Kubectl => match kubernetes::release() {

@@ -226,6 +226,7 @@ fn prepare_one(need: Need, prepared: &mut Prepared) -> Result<()> {
         Need::WebKit => tools::webkit()?,
         Need::Node => tools::node()?,
         Need::Etcd => tools::etcd()?,
+        Need::Checker => vec![("KVORUM_CHECKER", robustness::checker()?)],
         Need::WasmRunner => tools::wasm_runner()?,
         Need::Edge => {
             vec![

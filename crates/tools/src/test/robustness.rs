@@ -5,6 +5,7 @@
 //! ```text
 //! target/robustness/source   etcd's tests from their Go module, and the files of tests/robustness
 //!                  /tests    the tests, built by Go from the source
+//!                  /checker  the same clients and checks for tests/mixed, built from the source
 //!                  /bin      etcd, a link to Kvorum; etcdctl and etcdutl
 //!                  /data     the data of the members, while they run
 //!                  /failed   a history that failed: the requests of clients, the data of members
@@ -113,32 +114,59 @@ fn clear_dir(dir: &Path) -> Result<()> {
 
 /// Builds the tests, and installs the programs that they start.
 fn build(prepared: &Prepared) -> Result<PathBuf> {
-    let (dir, our_dir) = (root::target().join("robustness"), root::path("tests/robustness"));
-    let mut input = format!("{CHANGES:?}").into_bytes();
-    for name in ["go.mod", "go.sum"].iter().chain(&OVERRIDES) {
-        let file = our_dir.join(name);
-        input.extend(fs::read(&file).with_context(|| format!("cannot read {}", file.display()))?);
-    }
+    let dir = root::target().join("robustness");
     let tests = dir.join("tests");
-    tools::when_changed("robustness", &input, &tests, || {
+    tools::when_changed("robustness", &inputs()?, &tests, || {
         run::step("Building", "etcd's robustness tests with Go, which takes a minute or two");
-        let source = dir.join("source");
-        copy(&our_dir, &source)?;
-        // Use the go.mod of tests/robustness, with etcd's tests replaced by the copy.
-        let go_mod = fs::read_to_string(our_dir.join("go.mod"))?;
-        let go_mod = format!("{go_mod}\nreplace {MODULE} => {}\n", source.display());
-        fs::write(dir.join("go.mod"), go_mod)?;
-        fs::copy(our_dir.join("go.sum"), dir.join("go.sum"))?;
-        let mut build = tools::go_command(&our_dir, &["test", "-c", "-vet=off", "-modfile"])?;
-        build.arg(dir.join("go.mod")).arg("-o").arg(&tests);
-        run::run(build.arg(format!("{MODULE}/robustness")))
+        let mut build = go_with_copy(&dir, &["test", "-c", "-vet=off"])?;
+        run::run(build.arg("-o").arg(&tests).arg(format!("{MODULE}/robustness")))
     })?;
     etcd_suite::programs(prepared, &run::workspace_bin("kvorum")?, &dir.join("bin"))?;
     Ok(dir)
 }
 
+/// Builds the program that records and checks the histories of `tests/mixed`.
+pub(super) fn checker() -> Result<PathBuf> {
+    let dir = root::target().join("robustness");
+    let mut input = inputs()?;
+    for entry in fs::read_dir(root::path("tests/robustness/mixed"))? {
+        input.extend(fs::read(entry?.path())?);
+    }
+    let checker = dir.join("checker");
+    tools::when_changed("robustness-checker", &input, &checker, || {
+        run::step("Building", "etcd's checker of histories with Go");
+        run::run(go_with_copy(&dir, &["build"])?.arg("-o").arg(&checker).arg("./mixed"))
+    })?;
+    Ok(checker)
+}
+
+/// The bytes on which the adapted copy of etcd's tests depends.
+fn inputs() -> Result<Vec<u8>> {
+    let mut input = format!("{CHANGES:?}").into_bytes();
+    for name in ["go.mod", "go.sum"].iter().chain(&OVERRIDES) {
+        let file = root::path("tests/robustness").join(name);
+        input.extend(fs::read(&file).with_context(|| format!("cannot read {}", file.display()))?);
+    }
+    Ok(input)
+}
+
+/// A command of Go for the module of tests/robustness, with etcd's tests replaced by a new copy.
+fn go_with_copy(dir: &Path, args: &[&str]) -> Result<Command> {
+    let (our_dir, source) = (root::path("tests/robustness"), dir.join("source"));
+    copy(&our_dir, &source)?;
+    let go_mod = fs::read_to_string(our_dir.join("go.mod"))?;
+    let go_mod = format!("{go_mod}\nreplace {MODULE} => {}\n", source.display());
+    fs::write(dir.join("go.mod"), go_mod)?;
+    fs::copy(our_dir.join("go.sum"), dir.join("go.sum"))?;
+    let mut go = tools::go_command(&our_dir, args)?;
+    go.arg("-modfile").arg(dir.join("go.mod"));
+    Ok(go)
+}
+
 /// Copies etcd's tests, and adapts them to Kvorum.
 fn copy(our_dir: &Path, source: &Path) -> Result<()> {
+    // `go list` names no directory for a module that has not been downloaded.
+    run::run(&mut tools::go_command(our_dir, &["mod", "download", MODULE])?)?;
     let mut list = tools::go_command(our_dir, &["list", "-m", "-f", "{{.Dir}}", MODULE])?;
     let module = run::output(&mut list)?;
     clear_dir(source)?;

@@ -28,6 +28,8 @@ pub(crate) enum Need {
     Node,
     /// etcd, etcdctl and etcdutl.
     Etcd,
+    /// The program that records histories, and checks them with etcd's code.
+    Checker,
     /// The page, its wasm modules and the native program.
     Site,
     Package,
@@ -73,6 +75,10 @@ pub(crate) struct Step {
 
 /// The requirements of tests in a browser.
 pub(crate) const IN_BROWSERS: &[Need] = &[Need::Chromium, Need::Node, Need::Etcd, Need::Site];
+
+/// The requirements of clusters with members of every kind.
+pub(super) const MIXED: &[Need] =
+    &[Need::Chromium, Need::Node, Need::Etcd, Need::Checker, Need::Site, Need::Edge];
 
 /// The files in `tests/browser` that the step `firefox` runs without `--long`.
 const MAIN_BROWSER_TESTS: &[&str] = &["first_steps", "logout", "main_job", "slow"];
@@ -173,7 +179,7 @@ pub(crate) const STEPS: &[Step] = &[
         name: "mixed",
         about: "members of every kind in one cluster",
         phase: Phase::Parallel,
-        needs: &[Need::Chromium, Need::Node, Need::Etcd, Need::Site, Need::Edge],
+        needs: MIXED,
         run: |prepared| step_tests("mixed", false, prepared),
     },
     Step {

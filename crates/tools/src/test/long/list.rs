@@ -1,6 +1,6 @@
 //! The list of long tests.
 
-use crate::test::steps::{IN_BROWSERS, Need, STEPS};
+use crate::test::steps::{IN_BROWSERS, MIXED, Need, STEPS};
 
 /// A test that only `cargo xtask test --long` runs.
 pub(crate) struct LongTest {
@@ -39,6 +39,11 @@ impl LongTest {
         )
     }
 
+    /// The count that a run reaches even if its minutes are over.
+    pub(super) fn minimum(&self) -> u64 {
+        if matches!(self.round, RoundKind::MixedHistories(_)) { 50 } else { 1 }
+    }
+
     /// The programs that the test requires.
     pub(super) fn needs(&self) -> &'static [Need] {
         match self.round {
@@ -50,6 +55,7 @@ impl LongTest {
             | RoundKind::EtcdVersions
             | RoundKind::Robustness
             | RoundKind::Soak(_) => &[Need::Etcd],
+            RoundKind::MixedHistories(_) => MIXED,
             RoundKind::Kubectl => &[Need::Chromium, Need::Node, Need::Etcd, Need::Site],
             RoundKind::Clients => &[Need::Node, Need::Etcd, Need::Site, Need::Package],
             _ => &[],
@@ -100,6 +106,8 @@ pub(super) enum RoundKind {
     Clients,
     /// New histories of etcd's robustness tests.
     Robustness,
+    /// This number of histories of a cluster with members of every kind, each with a new seed.
+    MixedHistories(u64),
     /// The project of docs/library.md. There is only one round.
     Library,
     /// The Go test in `tests/soak` with this name. There is only one round.
@@ -289,6 +297,13 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         unit: "histories",
         covers: &["crates", "tests/robustness"],
         round: RoundKind::Robustness,
+    },
+    LongTest {
+        name: "mixed",
+        about: "etcd's checker on 50 or more clusters of a tab, an object, Node and a server",
+        unit: "histories",
+        covers: &["crates", "tests/mixed", "tests/robustness", "web", "worker"],
+        round: RoundKind::MixedHistories(10),
     },
     LongTest {
         name: "library",
