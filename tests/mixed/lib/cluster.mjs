@@ -2,9 +2,9 @@
 // proxy, which stay the same when a new member replaces the old one.
 
 import { ctl } from '../../lib/etcdctl.mjs';
-import { freePorts } from '../../lib/ports.mjs';
 import { sleep, until } from '../../lib/until.mjs';
 import { HOSTS, KINDS } from './hosts.mjs';
+import { lastingPorts } from './ports.mjs';
 import { MemberProxy, SECOND_LINK } from './proxy.mjs';
 
 /** The bound on each wait for the cluster. */
@@ -30,7 +30,7 @@ export class MixedCluster {
   async #start(stage) {
     const site = await stage.site({ 'host.js': (text) => text.replace(...SECOND_LINK) });
     [this.#stage, this.#site] = [stage, site];
-    const [shared, ...ports] = await freePorts(1 + KINDS.length);
+    const [shared, ...ports] = await lastingPorts(1 + KINDS.length);
     const hub = (port, seats) => {
       const urls = seats.map(({ proxy }) => proxy.url);
       return stage.hub({ site, port, flags: ['--advertise-client-urls', `${urls}`] });

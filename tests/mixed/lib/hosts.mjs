@@ -4,11 +4,11 @@
 // It gets the member's `name`, its `proxy`, the `site`, the `port` for its clients, and either the
 // names of the initial `members` or the `link` of an invitation.
 
-import { freePorts } from '../../lib/ports.mjs';
 import { NodeMember } from '../../lib/node.mjs';
 import { Server } from '../../lib/server.mjs';
 import { until } from '../../lib/until.mjs';
 import { Workerd } from '../../lib/workerd.mjs';
+import { lastingPorts } from './ports.mjs';
 import { SECOND_LINK } from './proxy.mjs';
 
 export const HOSTS = { tab, object, node, server };
@@ -59,7 +59,7 @@ function node(stage, { name, proxy, site, members, link }) {
 
 /** A server needs no invitation: it joins after `member add`, as one of etcd does. */
 async function server(stage, { name, proxy, port, members }) {
-  const member = new Server(stage.dir, name, port, ...(await freePorts(1)));
+  const member = new Server(stage.dir, name, port, ...(await lastingPorts(1)));
   member.cluster = `${(members ?? [name]).map((each) => `${each}=relay`)}`;
   member.relays = [proxy.url];
   member.flags = ['--initial-cluster-state', members ? 'new' : 'existing'];

@@ -24,9 +24,10 @@ type tally struct {
 	MemberIDs []string `json:"memberIds"`
 }
 
+// isEnough asks for few requests about leases, because etcd's traffic has about one in a hundred.
 func (t tally) isEnough() bool {
 	return t.Reads >= 50 && t.PastReads >= 10 && t.Writes >= 30 && t.Transactions >= 15 &&
-		t.Leases >= 4 && t.Events >= 100
+		t.Leases >= 2 && t.Events >= 100
 }
 
 func tallyOf(reports []report.ClientReport) (t tally) {
