@@ -148,7 +148,7 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         about: "runs of whole clusters in the simulator, each from its seed",
         unit: "runs",
         covers: SIMULATED,
-        round: RoundKind::Vopr(1000),
+        round: RoundKind::Vopr(2000),
     },
     LongTest {
         name: "operator",
