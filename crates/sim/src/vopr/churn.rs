@@ -112,7 +112,7 @@ impl Simulation {
         for follow_up in std::mem::take(&mut self.operator.due) {
             match follow_up {
                 FollowUp::Start(machine, membership) => {
-                    self.start_newcomer(&machine, membership)?
+                    self.start_newcomer(&machine, membership)?;
                 }
                 FollowUp::SwitchOff(machine, id) if self.cluster.raft_id(&machine) == Some(id) => {
                     self.retire(&machine);
