@@ -128,6 +128,8 @@ pub(crate) struct Comparison {
     pub(crate) conflicts: LiteMap<RaftId, Time>,
     /// The time at which these leaders are next told of that.
     pub(crate) report_at: Time,
+    /// The message for the user about the last of them, until this member follows a majority again.
+    pub(crate) conflict: Option<String>,
     /// This member's last fingerprints, with the indexes of their checkpoints.
     fingerprints: VecDeque<(u64, Fingerprint)>,
     /// The last entry of the log at the start.
@@ -237,6 +239,7 @@ impl Comparison {
             .as_ref()
             .filter(|outcome| outcome.is_disputed())
             .map(|o| format!("kvorum: {o}"))
+            .or_else(|| self.conflict.as_ref().map(|text| format!("kvorum: {text}")))
     }
 }
 

@@ -170,7 +170,7 @@ impl NodeHandle {
             durable,
             comparison: None,
             initial_check: InitialCheck::Off,
-            formation_obstacle: None,
+            obstacle: None,
         };
         tokio::spawn(async move {
             // This fails only if the process is exiting.
@@ -263,8 +263,8 @@ struct Host {
     comparison: Option<Outcome>,
     /// The last state of `InitialCorruptCheck` that was logged.
     initial_check: InitialCheck,
-    /// The last reason for not forming a cluster that was logged.
-    formation_obstacle: Option<String>,
+    /// The last [obstacle](Node::obstacle) that was logged.
+    obstacle: Option<String>,
 }
 
 impl Host {
@@ -285,7 +285,7 @@ impl Host {
             self.metrics.observe_turn((due, began), self.node.counts(), self.callers.streams());
             self.log_comparison();
             self.log_initial_check();
-            self.log_formation_obstacle();
+            self.log_obstacle();
             if has_left {
                 // Drop these first: they may hold readers that keep the store's file open.
                 drop((self.node, self.callers, requests));
@@ -322,12 +322,12 @@ impl Host {
         }
     }
 
-    fn log_formation_obstacle(&mut self) {
-        let obstacle = self.node.formation_obstacle();
-        if let Some(why) = obstacle.as_ref().filter(|_| obstacle != self.formation_obstacle) {
+    fn log_obstacle(&mut self) {
+        let obstacle = self.node.obstacle();
+        if let Some(why) = obstacle.as_ref().filter(|_| obstacle != self.obstacle) {
             tracing::warn!("{why}");
         }
-        self.formation_obstacle = obstacle;
+        self.obstacle = obstacle;
     }
 
     fn log_initial_check(&mut self) {

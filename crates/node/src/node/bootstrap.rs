@@ -48,7 +48,7 @@ impl Node {
 
     /// The message for the user, if a majority of empty members would have formed a cluster by now,
     /// but a peer has data.
-    pub fn formation_obstacle(&self) -> Option<String> {
+    pub(super) fn formation_obstacle(&self) -> Option<String> {
         let Stage::Forming(_, bootstrap) = &self.stage else { return None };
         let since = bootstrap.majority_since.filter(|_| self.is_forming())?;
         let wait = WAIT_ELECTION_TIMEOUTS * self.local.config.timing.election_ms;

@@ -27,7 +27,8 @@ impl Node {
             ..Counts::default()
         };
         if let Stage::Running(running) = &self.stage {
-            counts.differs |= running.comparison.is_disputed();
+            counts.differs |=
+                running.comparison.is_disputed() || running.comparison.conflict.is_some();
             counts.committed = running.raft.commit();
             counts.proposals = running.waiting.proposals.len();
             counts.watchers = running.watches.watchers.len();
@@ -40,6 +41,15 @@ impl Node {
         match &self.stage {
             Stage::Forming(..) => None,
             Stage::Running(running) => running.comparison.outcome.as_ref(),
+        }
+    }
+
+    /// The message for the user, if the data of another member keeps this one from forming its
+    /// cluster, or from following a leader.
+    pub fn obstacle(&self) -> Option<String> {
+        match &self.stage {
+            Stage::Forming(..) => self.formation_obstacle(),
+            Stage::Running(running) => running.comparison.conflict.clone(),
         }
     }
 

@@ -163,11 +163,18 @@ impl Comparer<'_> {
     pub(super) fn handle_conflict(&mut self, leader: RaftId) {
         self.comparison.conflicts.insert(leader, self.local.request_deadline());
         self.raft.forget_leader();
+        let name = self.local.peers.name_of(leader).map_or("", String::as_str);
+        self.comparison.conflict = Some(format!(
+            "the log of member {name} contradicts entries that are committed here, so directories \
+             were rolled back. If no leader is elected, stop all members, and start the one whose \
+             data you want with --force-new-cluster"
+        ));
     }
 
     /// Tells the leaders whose logs conflict that no checkpoint of theirs can reach this member.
     fn report_conflicts(&mut self) {
         let now = self.local.now();
+        self.comparison.conflict.take_if(|_| self.raft.has_committed_in_term());
         // A leader has to hear them, so that its appends reach the conflict at their end, too.
         self.comparison.conflicts.retain(|_, until| now < *until && !self.raft.is_leader());
         if !self.comparison.conflicts.is_empty() && self.comparison.report_at <= now {
