@@ -37,14 +37,18 @@ const SEED_VAR: &str = "KVORUM_TEST_SEED";
 const CALLERS: u64 = 12;
 /// The longest allowed wait for the next write after killed members have been restarted.
 const PAUSE_MAX: Duration = Duration::from_secs(10);
+/// How a member refuses to restart if nothing of its log was synced.
+const LOST_LOG: &str = "the files log-* are missing or empty";
+/// How the checks report that acknowledged writes are gone.
+const LOST_WRITES: [&str; 3] = ["was acknowledged, and", "strict_serializability", "a watch saw"];
 
 type Test = (&'static str, fn());
 
 const TESTS: [Test; 4] = [
     ("the_disk_loses_what_was_not_synced", lossy::check),
     ("killed_at_random_under_load_members_lose_nothing", killed_at_random),
-    ("ignored_syncs_are_detected", || assert_loss_detected(0)),
-    ("syncs_ignored_after_a_while_are_detected", || assert_loss_detected(30)),
+    ("ignored_syncs_are_detected", || assert_loss_detected(0, &[LOST_LOG])),
+    ("syncs_ignored_after_a_while_are_detected", || assert_loss_detected(30, &LOST_WRITES)),
 ];
 
 fn main() -> ExitCode {
@@ -91,11 +95,10 @@ fn killed_at_random() {
     assert!(answered > 20 * rounds, "too few requests were answered");
 }
 
-/// Checks that lost writes are detected if only the first `syncs` syncs work.
-fn assert_loss_detected(syncs: u64) {
+/// Checks that a run fails with one of the `symptoms` if only the first `syncs` syncs work.
+fn assert_loss_detected(syncs: u64, symptoms: &[&str]) {
     let failure = block_on(run_cluster(1, syncs, 7)).err().expect("the checks must fail");
     println!("detected: {failure}");
-    let symptoms = ["was acknowledged, and", "strict_serializability", "a watch saw"];
     assert!(symptoms.iter().any(|text| failure.contains(text)), "unexpected failure: {failure}");
 }
 
