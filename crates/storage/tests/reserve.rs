@@ -207,6 +207,8 @@ fn deletions_cure_a_disk_of_any_size() {
 #[test]
 fn a_file_that_cannot_double_gets_a_reserve_at_the_start() {
     let directory = FaultyDirectory::new(MemDirectory::new(), Faults::default());
+    // A restore opens the log first. A store without any log is refused.
+    Log::open(directory.clone(), LogOptions::new(1, 0)).expect("open a new log");
     let without_reserve = StoreWorkerOptions { reserve_bytes: 0, ..OPTIONS };
     let (mut store_worker, _) =
         StoreWorker::open(directory.clone(), without_reserve, None).expect("open a new directory");
