@@ -47,8 +47,8 @@ const RENAMED: &[(&str, &str)] = &[
     ("etcdserverpb.WatchRequest.progress_request", "Progress"),
 ];
 
-/// For each message its fields, such as `repeated member members = 2`, and for each enum its values,
-/// such as `put = 0`. All names are [`plain`].
+/// For each message its fields, such as `repeated member members = 2`, and for each enum its
+/// values, such as `put = 0`. All names are [`plain`].
 type Definitions = BTreeMap<String, BTreeSet<String>>;
 
 #[test]
