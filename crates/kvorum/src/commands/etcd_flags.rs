@@ -69,6 +69,7 @@ const UNUSED: &[&str] = &[
 
 /// Boolean flags of etcd that have no effect in Kvorum.
 const UNUSED_SWITCHES: &[&str] = &[
+    "discovery-insecure-transport",
     "enable-distributed-tracing",
     "enable-log-rotation",
     "enable-pprof",

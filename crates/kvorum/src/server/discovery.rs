@@ -47,10 +47,6 @@ pub(crate) struct DiscoveryArgs {
     #[arg(long, value_name = "BOOL", default_value_t = false, num_args = 0..=1,
         require_equals = true, default_missing_value = "true", action = ArgAction::Set)]
     discovery_insecure_skip_tls_verify: bool,
-    /// Connect to the discovery service without TLS, unless https:// or another flag asks for it
-    #[arg(long, value_name = "BOOL", default_value_t = true, num_args = 0..=1,
-        require_equals = true, default_missing_value = "true", action = ArgAction::Set)]
-    discovery_insecure_transport: bool,
     /// The user, as NAME:PASSWORD, or the name alone
     #[arg(long, value_name = "USER")]
     discovery_user: Option<String>,
@@ -132,7 +128,6 @@ impl DiscoveryArgs {
             cert: self.discovery_cert.clone(),
             key: self.discovery_key.clone(),
             insecure_skip_tls_verify: self.discovery_insecure_skip_tls_verify,
-            requires_tls: !self.discovery_insecure_transport,
             user: match &self.discovery_password {
                 Some(password) => user.map(|user| format!("{user}:{password}")),
                 None => user,

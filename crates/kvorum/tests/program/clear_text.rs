@@ -105,7 +105,7 @@ async fn proxies_replicas_and_discovery_speak_tls_with_its_flags() {
         (true, format!("{proxy} --insecure-skip-tls-verify")),
         (true, format!("{server} --data-dir=replica --follow=HOST --follow-cacert=ca.pem")),
         (false, format!("{server} {discovery}")),
-        (true, format!("{server} {discovery} --discovery-insecure-transport=false")),
+        (true, format!("{server} {discovery} --discovery-insecure-skip-tls-verify")),
     ])
     .await;
 }
