@@ -138,7 +138,7 @@ fn the_clusters_and_the_archives_of_releases_are_opened() {
         let dir = tempfile::tempdir().expect("create a temp dir");
         tar(&["-xzf"], &Path::new(FIXTURES).join(release).join("servers.tar.gz"), dir.path(), &[]);
         let path = |name: &str| dir.path().join(name).display().to_string();
-        let keys = upgrade_cluster(&dir.path().join("m"), hash, release != "fec41e93");
+        let keys = upgrade_cluster(&dir.path().join("m"), hash);
 
         let mut restored = members(&["default"]).remove(0);
         let mut restore = Command::new(KVORUM);
@@ -180,8 +180,7 @@ const ALL_KEYS: [&str; 3] = ["get", "", "--from-key"];
 
 /// Starts the cluster in `dir`, and restarts one member after the other while it takes writes.
 /// Until then they run the program in `KVORUM_RELEASE`, if that is set. Returns its keys.
-/// `raises_level` says whether this build has a higher level than the release.
-fn upgrade_cluster(dir: &Path, hash: [u32; 3], raises_level: bool) -> String {
+fn upgrade_cluster(dir: &Path, hash: [u32; 3]) -> String {
     let program = env::var_os("KVORUM_RELEASE").unwrap_or(KVORUM.into());
     let at_fixture = |(mut server, peer): (Server, u16)| {
         // The members dial the peer URLs that their directories have.
@@ -208,16 +207,11 @@ fn upgrade_cluster(dir: &Path, hash: [u32; 3], raises_level: bool) -> String {
             format!("new\n{name}\n")
         );
     }
-    if raises_level {
-        // Once all run this version, they have compared their data.
-        until_ok_blocking(|| {
-            let has_compared =
-                servers.iter().any(|server| server.printed().contains("equals that of"));
-            has_compared
-                .then_some(())
-                .ok_or_else(|| format!("no comparison: {}", servers[0].printed()))
-        });
-    }
+    // A member of this version compares its data after its start.
+    until_ok_blocking(|| {
+        let has_compared = servers.iter().any(|server| server.printed().contains("equals that of"));
+        has_compared.then_some(()).ok_or_else(|| format!("no comparison: {}", servers[0].printed()))
+    });
     assert!(servers.iter().all(|server| !server.printed().contains("differs")));
     keys
 }
