@@ -61,7 +61,7 @@ impl ClusterSearch {
     }
 
     /// The message for the user, if a peer's data keeps this member from forming a cluster.
-    pub(crate) fn obstacle(&self) -> Option<String> {
+    pub(crate) fn warning(&self) -> Option<String> {
         let (name, data) = match (self.restored.first(), self.found.first()) {
             (Some(name), _) => (name, "was restored from a backup: restore it here, too".into()),
             (_, Some((name, id))) => (name, format!("has the data of cluster {id}: join that one")),

@@ -22,8 +22,10 @@ pub(crate) struct Committed {
     pub(crate) in_progress: Option<Applying>,
     /// Whether the first of `entries` is a change of members that waits for a sync or for a peer.
     pub(crate) is_held: bool,
-    /// A commit index in the log, and the number of the batch that has it.
-    pub(crate) recorded: (u64, u64),
+    /// A commit index that was handed to the log.
+    pub(crate) logged_commit: u64,
+    /// The number of the batch that has `logged_commit`.
+    pub(crate) commit_batch: u64,
     /// Whether a peer has reported that this member is removed.
     pub(crate) is_removal_confirmed: bool,
 }
@@ -54,7 +56,7 @@ pub(crate) enum Work {
 impl Committed {
     /// The state at a start with this commit index.
     pub(crate) fn new(commit: u64) -> Self {
-        Self { recorded: (commit, 0), ..Self::default() }
+        Self { logged_commit: commit, ..Self::default() }
     }
 
     /// Whether the entry that is held removes this member.

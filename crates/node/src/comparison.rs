@@ -122,7 +122,7 @@ pub(crate) struct Comparison {
     /// Whether no majority has confirmed the data since this member has started again.
     pub(crate) is_start_unchecked: bool,
     /// Whether this member has started again, and is no guest.
-    pub(crate) is_restarted: bool,
+    pub(crate) compares_after_start: bool,
     /// The leaders whose logs contradict an entry that is committed here, each with the time until
     /// which raft gets none of its messages.
     pub(crate) conflicts: LiteMap<RaftId, Time>,
@@ -158,7 +158,7 @@ impl Comparison {
     ) -> Self {
         Self {
             is_start_unchecked: compares,
-            is_restarted: compares,
+            compares_after_start: compares,
             last_at_start,
             start_deadline: now + timing.request_ms(),
             checked_at: (now, now),

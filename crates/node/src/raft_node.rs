@@ -28,7 +28,7 @@ use wal::Record;
 
 use crate::admission::Admission;
 use crate::config::{StartError, Timing};
-use crate::guard::Guard;
+use crate::guard::{Guard, Rejection};
 use crate::log::{LogPosition, RaftLog};
 use crate::rng::mix_all;
 use crate::slot;
@@ -325,8 +325,8 @@ impl RaftNode {
     }
 
     /// Decodes and validates a peer's message, and passes it to raft.
-    pub(crate) fn step(&mut self, sender: u64, bytes: &[u8]) -> Result<(), String> {
-        let message = Message::decode(bytes).map_err(|error| error.to_string())?;
+    pub(crate) fn step(&mut self, sender: u64, bytes: &[u8]) -> Result<(), Rejection> {
+        let message = Message::decode(bytes).map_err(|_| Rejection::Invalid("not a message"))?;
         self.guard(sender).check(&message)?;
         if message.msg_type() == MessageType::MsgRequestVoteResponse && self.has_unsynced() {
             // Drop the vote: raft requires that the winner's log is durable. It cannot answer the

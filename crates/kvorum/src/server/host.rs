@@ -170,7 +170,7 @@ impl NodeHandle {
             durable,
             comparison: None,
             initial_check: InitialCheck::Off,
-            obstacle: None,
+            data_warning: None,
         };
         tokio::spawn(async move {
             // This fails only if the process is exiting.
@@ -263,8 +263,8 @@ struct Host {
     comparison: Option<Outcome>,
     /// The last state of `InitialCorruptCheck` that was logged.
     initial_check: InitialCheck,
-    /// The last [obstacle](Node::obstacle) that was logged.
-    obstacle: Option<String>,
+    /// The last [warning](Node::data_warning) that was logged.
+    data_warning: Option<String>,
 }
 
 impl Host {
@@ -285,7 +285,7 @@ impl Host {
             self.metrics.observe_turn((due, began), self.node.counts(), self.callers.streams());
             self.log_comparison();
             self.log_initial_check();
-            self.log_obstacle();
+            self.log_data_warning();
             if has_left {
                 // Drop these first: they may hold readers that keep the store's file open.
                 drop((self.node, self.callers, requests));
@@ -322,12 +322,12 @@ impl Host {
         }
     }
 
-    fn log_obstacle(&mut self) {
-        let obstacle = self.node.obstacle();
-        if let Some(why) = obstacle.as_ref().filter(|_| obstacle != self.obstacle) {
+    fn log_data_warning(&mut self) {
+        let data_warning = self.node.data_warning();
+        if let Some(why) = data_warning.as_ref().filter(|_| data_warning != self.data_warning) {
             tracing::warn!("{why}");
         }
-        self.obstacle = obstacle;
+        self.data_warning = data_warning;
     }
 
     fn log_initial_check(&mut self) {

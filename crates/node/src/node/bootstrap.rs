@@ -48,11 +48,11 @@ impl Node {
 
     /// The message for the user, if a majority of empty members would have formed a cluster by now,
     /// but a peer has data.
-    pub(super) fn formation_obstacle(&self) -> Option<String> {
+    pub(super) fn formation_warning(&self) -> Option<String> {
         let Stage::Forming(_, bootstrap) = &self.stage else { return None };
         let since = bootstrap.majority_since.filter(|_| self.is_forming())?;
         let wait = WAIT_ELECTION_TIMEOUTS * self.local.config.timing.election_ms;
-        bootstrap.search.obstacle().filter(|_| self.local.now() >= since + wait)
+        bootstrap.search.warning().filter(|_| self.local.now() >= since + wait)
     }
 
     /// Whether this member may vote for a list: it has looked for an existing cluster in vain.

@@ -230,7 +230,7 @@ impl Node {
                         names.join(" and ")
                     ),
                 };
-                unavailable(self.formation_obstacle().map_or(text, |why| format!("kvorum: {why}")))
+                unavailable(self.formation_warning().map_or(text, |why| format!("kvorum: {why}")))
             }
         }
     }

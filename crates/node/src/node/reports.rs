@@ -46,9 +46,9 @@ impl Node {
 
     /// The message for the user, if the data of another member keeps this one from forming its
     /// cluster, or from following a leader.
-    pub fn obstacle(&self) -> Option<String> {
+    pub fn data_warning(&self) -> Option<String> {
         match &self.stage {
-            Stage::Forming(..) => self.formation_obstacle(),
+            Stage::Forming(..) => self.formation_warning(),
             Stage::Running(running) => running.comparison.conflict.clone(),
         }
     }

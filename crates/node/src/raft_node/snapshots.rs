@@ -70,7 +70,7 @@ impl RaftNode {
         bytes: &[u8],
     ) -> Result<(Message, LogPosition), String> {
         let message = Message::decode(bytes).map_err(|error| error.to_string())?;
-        self.guard(sender).check_offer(&message)?;
+        self.guard(sender).check_offer(&message).map_err(|error| error.to_string())?;
         let metadata = message.get_snapshot().get_metadata();
         let position = LogPosition { index: metadata.index, term: metadata.term };
         Ok((message, position))

@@ -184,12 +184,13 @@ impl Applier<'_> {
             let is_allowed = self.state.users.check(&auth.clone().unwrap_or_default(), request);
             return is_needed && is_allowed.is_ok() && !self.committed.is_removal_confirmed;
         }
-        if self.committed.recorded.0 < index {
+        if self.committed.logged_commit < index {
             let (record, commit) = self.raft.record_hard_state();
-            self.committed.recorded = (commit, self.local.outbox.batch());
+            self.committed.logged_commit = commit;
+            self.committed.commit_batch = self.local.outbox.batch();
             self.local.outbox.record_raft(vec![record]);
         }
-        self.local.outbox.durable() < self.committed.recorded.1
+        self.local.outbox.durable() < self.committed.commit_batch
     }
 
     /// Whether a compaction has to wait because earlier changes are not delivered to watches yet.

@@ -20,6 +20,10 @@ use crate::proposals::Proposals;
 use crate::raft_node::RaftNode;
 use crate::replicated::Replicated;
 
+/// The applied index that a member reports to a leader whose log conflicts with its own. The leader
+/// then treats it like a member whose entries it lacks.
+const PAST_EVERY_LOG: u64 = u64::MAX;
+
 /// Hashing gets this fraction of a turn's read budget, so that writes hardly wait for it.
 const HASH_BUDGET_DIVISOR: usize = 8;
 
@@ -180,7 +184,7 @@ impl Comparer<'_> {
         if !self.comparison.conflicts.is_empty() && self.comparison.report_at <= now {
             self.comparison.report_at = now + self.local.config.timing.read_retry_ms();
             for leader in self.comparison.conflicts.keys() {
-                self.local.send_to(*leader, &PeerBody::Compare { applied: u64::MAX });
+                self.local.send_to(*leader, &PeerBody::Compare { applied: PAST_EVERY_LOG });
             }
         }
     }

@@ -8,7 +8,7 @@ use mvcc::Revision;
 
 use super::Running;
 use crate::config::LinkId;
-use crate::guard::CONFLICT;
+use crate::guard::Rejection;
 use crate::local::Local;
 use crate::replicated::Replicated;
 use crate::snapshots::Slice;
@@ -27,13 +27,14 @@ impl Running {
             PeerBody::Raft(_) if self.comparison.conflicts.contains_key(&from) => {}
             PeerBody::Raft(messages) => {
                 for message in messages {
-                    let stepped = self.raft.step(from.0, message);
-                    let is_conflict = stepped.as_ref().is_err_and(|error| error == CONFLICT);
-                    if is_conflict && self.comparison.is_restarted {
-                        return self.comparer(local, state).handle_conflict(from);
-                    }
-                    if stepped.is_err() {
-                        return local.close_if_invalid(link, from, stepped);
+                    match self.raft.step(from.0, message) {
+                        Ok(()) => {}
+                        Err(Rejection::Conflict) if self.comparison.compares_after_start => {
+                            return self.comparer(local, state).handle_conflict(from);
+                        }
+                        Err(error) => {
+                            return local.close_if_invalid(link, from, Err(error.to_string()));
+                        }
                     }
                 }
                 // Run raft after each frame, so that a burst of appends does not grow into a single
