@@ -60,6 +60,12 @@ impl Node {
         members.collect()
     }
 
+    /// The raft ids in the roster by which this member judges its peers.
+    #[must_use]
+    pub fn roster_view(&self) -> Vec<u64> {
+        self.local.peers.rosters.own().members.iter().map(|member| member.id.0).collect()
+    }
+
     /// The change of members in an entry of this member's log, if it has one.
     #[must_use]
     pub fn change_at(&self, index: u64) -> Option<MemberChange> {

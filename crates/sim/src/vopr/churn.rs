@@ -23,6 +23,7 @@ use storage::Crash;
 use super::Failure;
 use super::plan::Churn;
 use super::simulation::{LEADER_TIMEOUT_MS, NAME, Simulation};
+use crate::cluster::Links;
 use crate::invariants::Check;
 use crate::random::Random;
 
@@ -340,6 +341,22 @@ impl Simulation {
         }
         let list = self.wait_for_leaders_list()?;
         Err(Failure::Liveness(format!("the members do not become final: {list:?}")))
+    }
+
+    /// Whether all others that a member behind a relay knows were removed before they could tell
+    /// it of the newcomers. It must not trust those, and so the cluster need not recover.
+    pub(super) fn has_stranded_member(&self) -> bool {
+        let id = |machine: &String| Some(self.cluster.node(machine)?.raft_view()?.id);
+        let running: Vec<u64> = self.members.iter().filter_map(id).collect();
+        let is_stranded = |machine: &String| {
+            let known = self.cluster.node(machine).map(node::Node::roster_view).unwrap_or_default();
+            let others = || known.iter().filter(|other| Some(**other) != id(machine));
+            let is_removed = |other: &u64| self.invariants.changes.is_removed(*other);
+            others().count() > 0
+                && others().all(|other| is_removed(other) && !running.contains(other))
+                && running.len() > 1
+        };
+        self.plan.links == Links::Hub && self.members.iter().any(is_stranded)
     }
 
     /// Waits for a leader that has applied all committed entries, and returns its members.

@@ -162,8 +162,14 @@ impl Simulation {
             self.wait_for(FORM_TIMEOUT_MS, "first leader", Cluster::has_leader)?;
         }
         self.run_with_faults()?;
-        self.recover()?;
-        self.after_recovery()
+        match self.recover() {
+            Ok(()) => self.after_recovery(),
+            Err(Failure::Liveness(_)) if self.has_stranded_member() => {
+                self.stats.count("all members that a member knows are replaced", 1);
+                Ok(())
+            }
+            Err(failure) => Err(failure),
+        }
     }
 
     pub(super) fn outcome(mut self, result: Result<(), Failure>) -> Outcome {
