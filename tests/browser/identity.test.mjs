@@ -11,7 +11,7 @@ const MEMBERS = ['1', '2', '3'];
 const RUNS = { role: /leader|follower/, place: /in this tab/ };
 const REFUSED = { role: 'stopped', reason: 'refused' };
 
-/** As in copied.txt and rolled-back.txt of crates/sim/scripts. */
+/** As in copied.txt and rolled-back.txt of crates/dev/sim/scripts. */
 const COPIED = /a copy or an older state of one that has run since; use that one/;
 
 scene('a member whose storage was wiped is refused, not elected', async (stage) => {

@@ -183,10 +183,10 @@ scene('bytes that are no frames cost one connection', async (stage) => {
   const frames = {
     text: [4001, "'hello'"],
     nothing: [4001, 'new Uint8Array(0)'],
-    // The first byte is the version of frames: `VERSION` in crates/api/src/frame.rs.
+    // The first byte is the version of frames: `VERSION` in crates/member/api/src/frame.rs.
     noise: [4001, 'new Uint8Array(512).fill(255).fill(5, 0, 1)'],
     'another version': [4005, 'new Uint8Array(512).fill(255)'],
-    // More than `FRAME_BYTES` in crates/api/src/limits.rs.
+    // More than `FRAME_BYTES` in crates/member/api/src/limits.rs.
     'too large': [4002, 'new Uint8Array(17 * 1024 * 1024).fill(5)'],
   };
   for (const [name, [code, frame]] of Object.entries(frames)) {

@@ -1,6 +1,6 @@
 // Makes ordinary calls with gRPC for Node, and prints what they answer.
 //
-//     PROTO_PATH=crates/etcdpb/proto node calls.mjs PREFIX TARGET [CA_FILE]
+//     PROTO_PATH=crates/etcd/grpc/proto node calls.mjs PREFIX TARGET [CA_FILE]
 
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';

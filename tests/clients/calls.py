@@ -1,6 +1,6 @@
 """Makes ordinary calls with gRPC for Python, and prints what they answer.
 
-    PYTHONPATH=crates/etcdpb/proto python3 calls.py PREFIX TARGET [CA_FILE]
+    PYTHONPATH=crates/etcd/grpc/proto python3 calls.py PREFIX TARGET [CA_FILE]
 """
 
 import queue

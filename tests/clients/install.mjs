@@ -14,7 +14,7 @@ const GO_MODULES = { '3.5.0': 'go/3.5.0.mod', '3.5.1': 'go/3.5.1.mod', 3.7: '../
 const INSTALL_MS = 15 * 60_000;
 
 const here = (path) => fileURLToPath(new URL(path, import.meta.url));
-const PROTO = here('../../crates/etcdpb/proto');
+const PROTO = here('../../crates/etcd/grpc/proto');
 
 function run(program, args, cwd, variables = {}) {
   const env = { ...process.env, ...variables };

@@ -31,7 +31,7 @@ scene(
     const server = await serving(stage);
     const download = ['mod', 'download', '-C', join(HERE, '../kubernetes'), '-json', 'k8s.io/api'];
     const dir = join(JSON.parse(await output(need('GO'), download)).Dir, 'testdata/HEAD');
-    const table = await readFile(join(HERE, '../../crates/k8s/src/table.in'), 'utf8');
+    const table = await readFile(join(HERE, '../../crates/cli/k8s/src/table.in'), 'utf8');
     let count = 0;
     for (const file of (await readdir(dir)).filter((name) => name.endsWith('.pb'))) {
       const sample = (type) => readFile(join(dir, file.replace(/pb$/, type)));

@@ -7,7 +7,7 @@ import { createServer } from 'node:tls';
 const CHANGES_EACH = 40;
 const REPEATS_EACH = 7;
 
-/** `Frame::Sealed` in crates/api/src/frame.rs: field 13, behind the version. */
+/** `Frame::Sealed` in crates/member/api/src/frame.rs: field 13, behind the version. */
 const SEALED = 0x6a;
 
 export class BadProxy {

@@ -1,5 +1,5 @@
 // Draws the model of Kubernetes above etcd's members: the nodes with their pods, and the control
-// plane between them and etcd. crates/control-plane/src/view.rs makes what is drawn.
+// plane between them and etcd. web/kubernetes/src/view.rs makes what is drawn.
 
 const href = new URL('kubernetes.css', import.meta.url);
 document.head.append(Object.assign(document.createElement('link'), { rel: 'stylesheet', href }));

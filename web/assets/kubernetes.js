@@ -1,4 +1,4 @@
-// The host of the model of Kubernetes (crates/control-plane), while a lesson needs it. It gives the
+// The host of the model of Kubernetes (web/kubernetes), while a lesson needs it. It gives the
 // model its time and its sessions with etcd, and offers it to the terminal.
 
 import { Drawing } from './kubernetes-drawing.js';
@@ -153,7 +153,7 @@ export function stop() {
   running = undefined;
 }
 
-// The terminal asks the page what it has before each command: see crates/terminal/src/model.rs.
+// The terminal asks the page what it has before each command: see web/terminal/src/model.rs.
 document.addEventListener('describe', (event) => {
   const host = running;
   /** @type {CustomEvent} */ (event).detail.model = host && {

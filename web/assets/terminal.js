@@ -43,7 +43,7 @@ class Job {
     return port1;
   }
 
-  /** Asks the page for its addresses and members: see crates/terminal/src/endpoints.rs. */
+  /** Asks the page for its addresses and members: see web/terminal/src/endpoints.rs. */
   describe() {
     const detail = { url: undefined, isServer: false, isInBrowser: false, hosted: [] };
     this.terminal.dispatchEvent(new CustomEvent('describe', { detail, bubbles: true }));

@@ -77,7 +77,7 @@ function withFolders(make) {
 }
 
 /**
- * Archive storage with the methods of `Storage` in crates/sidecar/src/archive/storage.rs. A new
+ * Archive storage with the methods of `Storage` in crates/copies/sidecar/src/archive/storage.rs. A new
  * file is empty until all of it is written, so an empty file counts as absent.
  */
 class Folder {

@@ -13,7 +13,7 @@ mod page;
 mod reactive;
 mod ui;
 
-/// Components and helpers that the Lab (`crates/lab`) and the console (`crates/console`) share.
+/// Components and helpers that the Lab (`web/lab`) and the console (`web/console`) share.
 pub mod parts {
     pub use crate::browser::clipboard::copy;
     pub use crate::browser::task::spawn_while;

@@ -32,7 +32,7 @@ mod file_modes;
 mod files;
 mod flags;
 #[cfg(test)]
-#[path = "../../sim/tests/fuzz/harness.rs"]
+#[path = "../../dev/sim/tests/fuzz/harness.rs"]
 mod fuzz_harness;
 mod grpc_client;
 mod library;

@@ -1,5 +1,5 @@
-// Command table writes crates/k8s/src/table.in from the Go types and the discovery documents of the
-// Kubernetes release in go.mod. crates/k8s/src/table.rs describes the format.
+// Command table writes crates/cli/k8s/src/table.in from the Go types and the discovery documents of the
+// Kubernetes release in go.mod. crates/cli/k8s/src/table.rs describes the format.
 //
 //	go run -C tests/kubernetes ./table
 package main
@@ -20,7 +20,7 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 )
 
-const output = "../../crates/k8s/src/table.in"
+const output = "../../crates/cli/k8s/src/table.in"
 
 // The letters of the types that have a JSON form of their own.
 var special = map[string]string{

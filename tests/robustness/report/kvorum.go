@@ -173,7 +173,7 @@ func (log *kvorumLog) inEtcdsForm() ([]*raftpb.Entry, error) {
 	return entries, nil
 }
 
-// translate returns the id of a Command (crates/node/src/command.rs) and its request in etcd's
+// translate returns the id of a Command (crates/member/node/src/command.rs) and its request in etcd's
 // format. The request is nil if the tests do not compare its type.
 func translate(command []byte) (string, []byte, error) {
 	fields, err := messages(command)
@@ -218,7 +218,7 @@ func messages(data []byte) (map[protowire.Number][]byte, error) {
 	return fields, nil
 }
 
-// etcdsField allocates the field of request that matches a call's tag in crates/api/src/session.rs.
+// etcdsField allocates the field of request that matches a call's tag in crates/member/api/src/session.rs.
 func etcdsField(request *pb.InternalRaftRequest, call protowire.Number) proto.Message {
 	switch call {
 	case 2:

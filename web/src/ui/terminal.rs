@@ -142,7 +142,7 @@ pub(super) fn Terminal(alone: bool) -> impl IntoView {
     }
 }
 
-/// Tells the terminal which addresses and members are this page's. crates/terminal/src/endpoints.rs
+/// Tells the terminal which addresses and members are this page's. web/terminal/src/endpoints.rs
 /// explains the properties.
 fn describe(page: Page, backup: Option<OpenedBackup>, description: &JsValue) {
     let address = page.address();

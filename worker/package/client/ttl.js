@@ -18,7 +18,7 @@ import { shown } from './options.js';
 export const ENDS_WITH_KEYS = 'kvorum_ends_with_keys';
 /** The field of such a grant which says that its keys give up other leases. */
 export const REPLACES = 'kvorum_replaces';
-/** Part of the refusal of a store at its cap, also in crates/node/src/running/writes.rs. */
+/** Part of the refusal of a store at its cap, also in crates/member/node/src/running/writes.rs. */
 export const AT_CAP = 'takes no more keys with a ttl';
 
 /** @type {number[]} The codes of requests that had no effect. */

@@ -1,10 +1,10 @@
 // Constants of the Rust sources. `cargo xtask fix` writes this file: do not edit it.
 
-// crates/api/src/lib.rs
+// crates/member/api/src/lib.rs
 export const ETCD_VERSION = '3.7.3';
 export const ETCD_CLUSTER_VERSION = '3.7.0';
 
-// crates/api/src/limits.rs
+// crates/member/api/src/limits.rs
 export const BATCHED_RENEWALS = 2048;
 export const LINK_QUEUE_BYTES = 128 * 1024 * 1024;
 export const TXN_DEPTH = 32;
@@ -12,7 +12,7 @@ export const VOTERS = 9;
 export const WATCHES_PER_SESSION = 10_000;
 export const WATCH_QUEUE_BYTES = 4 * 1024 * 1024;
 
-// crates/api/src/frame.rs
+// crates/member/api/src/frame.rs
 export const CloseCode = {
   Malformed: 4001,
   TooLarge: 4002,
@@ -27,7 +27,7 @@ export const CloseCode = {
   Uninvited: 4011,
 };
 
-// crates/api/src/maintenance.rs
+// crates/member/api/src/maintenance.rs
 export const AlarmAction = {
   Get: 0,
   Activate: 1,
@@ -39,7 +39,7 @@ export const AlarmType = {
   Corrupt: 2,
 };
 
-// crates/api/src/session.rs
+// crates/member/api/src/session.rs
 export const CallNumber = {
   Range: 1,
   Put: 2,
@@ -87,7 +87,7 @@ export const CallNumber = {
   Verify: 63,
 };
 
-// crates/api/src/sidecar.rs
+// crates/member/api/src/sidecar.rs
 export const FromSidecar = {
   SidecarTasks: 1,
   Call: 2,
@@ -97,7 +97,7 @@ export const FromSidecar = {
   Status: 6,
 };
 
-// crates/gateway/src/lib.rs
+// crates/etcd/gateway/src/lib.rs
 /** @param {number} code */
 export function httpStatus(code) {
   if ([0].includes(code)) return 200;
@@ -119,10 +119,10 @@ export const BUNDLE_BYTES = 64 * 1024;
 export const BUNDLE_LENGTH_BYTES = 4;
 export const BUNDLE_MARK = 0;
 
-// crates/storage/src/log.rs
+// crates/member/storage/src/log.rs
 export const FIRST_FILE = 'log-00000001';
 
-// crates/storage/src/restore.rs
+// crates/member/storage/src/restore.rs
 export const RESTORED_FILE = 'store-00000001';
 
 // web/src/browser/socket.rs

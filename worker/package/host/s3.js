@@ -1,5 +1,5 @@
 // Archive storage in an S3 bucket. It needs only `fetch` and Web Crypto, so Node and Cloudflare
-// share it. The methods are those of `Storage` in crates/sidecar/src/archive/storage.rs.
+// share it. The methods are those of `Storage` in crates/copies/sidecar/src/archive/storage.rs.
 
 const REQUEST_TIMEOUT_MS = 120_000;
 /** The number of names after which a listing of objects may stop: `LIST_PAGE` of the sidecar. */

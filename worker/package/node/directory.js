@@ -1,4 +1,4 @@
-// Archive storage in a directory: see `Storage` in crates/sidecar/src/archive/storage.rs.
+// Archive storage in a directory: see `Storage` in crates/copies/sidecar/src/archive/storage.rs.
 
 /// <reference types="node" />
 

@@ -1,6 +1,6 @@
 // The requests by which faults change a cluster. A host may name the user of its own requests, so
 // they are made as root, and need no password if the cluster has users. The messages are those of
-// crates/api/src/session.rs.
+// crates/member/api/src/session.rs.
 
 import { EtcdError } from '../client/error.js';
 import { concat, field, reader } from '../client/protobuf.js';

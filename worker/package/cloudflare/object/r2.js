@@ -1,5 +1,5 @@
 // Archive storage in a Cloudflare R2 bucket, accessed through its Worker binding. The methods are
-// those of `Storage` in crates/sidecar/src/archive/storage.rs.
+// those of `Storage` in crates/copies/sidecar/src/archive/storage.rs.
 
 /**
  * @typedef {{ objects: { key: string }[], delimitedPrefixes: string[], cursor?: string }} Listing

@@ -14,7 +14,7 @@ import { openSidecar } from '../object/sidecar.js';
 const RETRY_MS = 60_000;
 /** The memory for the objects of one upload or restore. They then have about a megabyte each. */
 const MEMORY_BYTES = 8 * 1024 * 1024;
-/** The field `Archived.revision` in crates/api/src/sidecar.rs. */
+/** The field `Archived.revision` in crates/member/api/src/sidecar.rs. */
 const REVISION = 1;
 
 /** @param {string} name */

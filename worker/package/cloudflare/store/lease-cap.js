@@ -5,7 +5,7 @@ import { Code } from '../../client/error.js';
 import { AT_CAP, ENDS_WITH_KEYS, REPLACES } from '../../client/ttl.js';
 import { parseRequest } from './calls.js';
 
-/** Below `SLEEPING_TTL_LEASES` in crates/node/src/running/writes.rs, which bounds the memory. */
+/** Below `SLEEPING_TTL_LEASES` in crates/member/node/src/running/writes.rs, which bounds the memory. */
 const NEW_KEY_LEASES = 50_000;
 
 const REFUSAL = {

@@ -20,7 +20,7 @@ const STEP_BYTES = 256 * 1024;
 const STEP_ROWS = 500;
 /** The cache of the new file, which also bounds the pages of one commit. */
 const CACHE_BYTES = 1024 * 1024;
-/** The field `HistoryPartResponse.rows` in crates/api/src/history.rs. */
+/** The field `HistoryPartResponse.rows` in crates/member/api/src/history.rs. */
 const ROWS = 2;
 
 /** @typedef {import('../../generated/kvorum_worker.js').Restore} Restore */

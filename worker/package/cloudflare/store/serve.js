@@ -37,7 +37,7 @@ const CORS = {
 };
 /** The renewals in the body of one request. Each is a call to the object. */
 const RENEWALS_MAX = 32;
-/** The answer of `version` in crates/recipes, for callers that name no store. */
+/** The answer of `version` in crates/etcd/recipes, for callers that name no store. */
 const VERSION = {
   etcdserver: ETCD_VERSION,
   etcdcluster: ETCD_CLUSTER_VERSION,

@@ -1,4 +1,4 @@
-// A socket that waits for a lock or an election, in the queue that crates/recipes/src/queue.rs
+// A socket that waits for a lock or an election, in the queue that crates/etcd/recipes/src/queue.rs
 // describes. The member's own recipe cannot resume: it would put the key again at each waking.
 
 import { endOfPrefix, toBase64, toBytes } from '../../client/bytes.js';

@@ -100,7 +100,7 @@ fn assert_all_routes_are_known(methods: &[String]) {
 /// The paths of all gRPC methods, from their definitions.
 fn grpc_methods() -> Vec<String> {
     let (mut methods, mut package, mut service) = (Vec::new(), String::new(), String::new());
-    for path in files("../etcdpb/proto") {
+    for path in files("../etcd/grpc/proto") {
         for line in fs::read_to_string(path).expect("read the file").lines() {
             let mut words = line.trim().split([' ', ';', '(']);
             match (words.next(), words.next()) {

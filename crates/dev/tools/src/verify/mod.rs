@@ -1,0 +1,121 @@
+//! `cargo xtask verify`: all static checks of the sources.
+//!
+//! It changes only files in `target`. `cargo xtask fix` changes the code.
+
+mod docs;
+mod edges;
+mod features;
+mod imports;
+mod layers;
+mod licences;
+mod lines;
+mod links;
+mod scripts;
+mod sources;
+
+use std::process::ExitCode;
+
+use anyhow::{Context, Result, bail};
+use cargo_metadata::{CargoOpt, Metadata, MetadataCommand};
+
+use crate::bundle::constants;
+use crate::{compile, mutants, root, run};
+
+type Check = (&'static str, fn() -> Result<()>);
+
+/// All checks, the fastest first.
+const CHECKS: &[Check] = &[
+    ("format", format),
+    ("lines", lines::check),
+    ("links", links::check),
+    ("sources", || sources::check(&metadata()?)),
+    ("imports", imports::check),
+    ("constants", constants::check),
+    ("layers", layers::check),
+    ("dependencies", || edges::check(&metadata()?)),
+    ("features", features::check),
+    ("licences", || licences::check(&metadata()?)),
+    ("map", || docs::check(&metadata()?)),
+    ("scripts", scripts::check),
+    ("mutants", mutants::check),
+    ("clippy", clippy),
+    ("clippy wasm", clippy_wasm),
+    ("rustdoc", rustdoc),
+];
+
+/// Runs all checks, and prints the failed ones again at the end.
+pub(crate) fn verify() -> Result<ExitCode> {
+    let mut failures = Vec::new();
+    for (name, check) in CHECKS {
+        run::step("Verifying", name);
+        if let Err(error) = check() {
+            println!("FAILED {name}: {error:#}\n");
+            failures.push(*name);
+        }
+    }
+    if failures.is_empty() {
+        println!("verify: {} checks passed", CHECKS.len());
+        return Ok(ExitCode::SUCCESS);
+    }
+    println!(
+        "verify: {} of {} checks failed: {}",
+        failures.len(),
+        CHECKS.len(),
+        failures.join(", ")
+    );
+    Ok(ExitCode::FAILURE)
+}
+
+/// `cargo xtask fix`: writes the constants for JavaScript, formats the code, and applies clippy's
+/// suggestions.
+pub(crate) fn fix() -> Result<ExitCode> {
+    constants::write()?;
+    run::run(run::cargo().args(["fmt", "--all"]))?;
+    let clippy = ["clippy", "--fix", "--allow-dirty", "--allow-staged", "--all-targets"];
+    run::run(run::cargo().args(clippy))?;
+    run::run(run::cargo().args(["fmt", "--all"]))?;
+    scripts::format()?;
+    Ok(ExitCode::SUCCESS)
+}
+
+fn format() -> Result<()> {
+    run::run(run::cargo().args(["fmt", "--all", "--check"]))
+}
+
+fn clippy() -> Result<()> {
+    run::run(run::cargo().args(["clippy", "--all-targets", "--", "-D", "warnings"]))
+}
+
+fn clippy_wasm() -> Result<()> {
+    compile::add_wasm_target()?;
+    let mut cargo = run::cargo();
+    cargo.args(["clippy", "--target", compile::WASM, "--all-targets"]);
+    for module in compile::MODULES {
+        cargo.args(["--package", module.package]);
+    }
+    run::run(cargo.args(["--", "-D", "warnings"]))
+}
+
+fn rustdoc() -> Result<()> {
+    let mut cargo = run::cargo();
+    cargo.args(["doc", "--no-deps", "--document-private-items"]);
+    // The examples bring the features of the tests, as for clippy. Without them `sim` would be
+    // empty, and cargo would check a hundred libraries again.
+    cargo.args(["--lib", "--examples", "--bin", "tools", "--bin", "vopr", "--bin", "xtask"]);
+    // Allow links to private items: they work, because those items are documented too.
+    run::run(cargo.env("RUSTDOCFLAGS", "-D warnings -A rustdoc::private-intra-doc-links"))
+}
+
+fn metadata() -> Result<Metadata> {
+    let mut command = MetadataCommand::new();
+    command.current_dir(root::dir()).features(CargoOpt::AllFeatures);
+    command.exec().context("cargo metadata")
+}
+
+/// Fails with all findings, one per line, unless there are none.
+fn fail_if_any(findings: Vec<String>) -> Result<()> {
+    if findings.is_empty() {
+        return Ok(());
+    }
+    bail!("\n  {}", findings.join("\n  "))
+}

@@ -1,0 +1,75 @@
+//! `cargo xtask vopr`: runs clusters in the simulator (`crates/dev/sim`). The name is that of
+//! TigerBeetle's simulator.
+
+use std::process::{Command, ExitCode};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use anyhow::{Context, Result};
+use clap::Args;
+
+use crate::{mutants, run};
+
+/// The seeds to simulate.
+#[derive(Args)]
+pub(crate) struct Options {
+    /// Run this seed and print its trace. With --minutes, begin with this seed.
+    seed: Option<u64>,
+    /// Run one seed after the other for this long.
+    #[arg(long, value_name = "MINUTES")]
+    minutes: Option<u64>,
+    /// Simulate an operator, who copies, restores, forces and replaces directories.
+    #[arg(long)]
+    operator: bool,
+    /// Simulate a relay that replays and forges handshakes.
+    #[arg(long, conflicts_with = "operator")]
+    impostors: bool,
+    /// Inject known bugs (mutants), and check that the simulator detects each. With a word, inject
+    /// only those whose name contains it.
+    #[arg(long, value_name = "WORD", num_args = 0..=1, default_missing_value = "")]
+    mutants: Option<String>,
+}
+
+/// The arguments with which cargo builds the simulator outside of tests.
+pub(crate) const SIM: [&str; 4] = ["--package", "sim", "--features", "testing"];
+
+/// The default duration, in minutes.
+const MINUTES: u64 = 1;
+
+/// Runs the simulator, and returns its exit code.
+pub(crate) fn vopr(options: &Options) -> Result<ExitCode> {
+    if let Some(word) = &options.mutants {
+        mutants::run(word)?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    let mut args = match (options.seed, options.minutes) {
+        (Some(seed), None) => vec!["one".into(), seed.to_string()],
+        (seed, minutes) => {
+            let seed = seed.unwrap_or_else(random_seed).to_string();
+            let minutes = minutes.unwrap_or(MINUTES).to_string();
+            vec!["minutes".into(), minutes, "from".into(), seed]
+        }
+    };
+    if options.operator {
+        args.insert(0, "operator".into());
+    }
+    if options.impostors {
+        args.insert(0, "impostors".into());
+    }
+    let mut command = command(&args);
+    let status = command.status().context("cannot start cargo")?;
+    let code = status.code().and_then(|code| u8::try_from(code).ok());
+    Ok(code.map_or(ExitCode::FAILURE, ExitCode::from))
+}
+
+/// A command that runs the optimised simulator.
+pub(crate) fn command(args: &[String]) -> Command {
+    let mut cargo = run::cargo();
+    cargo.args(["run", "--release", "--quiet", "--bin", "vopr"]).args(SIM).arg("--").args(args);
+    cargo
+}
+
+/// A random first seed.
+fn random_seed() -> u64 {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    now.as_secs() << 20
+}
