@@ -2,13 +2,13 @@
 //! (`web/assets/viewer.js`), because only there can a file be read synchronously.
 
 use api::kv::{KeyValue, RangeRequest, ResponseHeader};
+use api::paging::key_after;
 use api::session::{Answer, ClientMessage, RangePartResponse, Request, Response, ServerMessage};
 use api::watch::{Event, EventType, FilterType, WatchCreateRequest, WatchRequest, WatchResponse};
 use api::{Error, Message};
 use backup::{Catalog, Import, Scan};
 use kvorum_web::rules::deletions::DELETIONS_MAX;
 use kvorum_web::rules::text;
-use paging::key_after;
 use port::SyncFile;
 use progress::{Amount, Meter, Output};
 use usage::Report;

@@ -33,7 +33,7 @@ impl RangePager {
                 Err(error) => return Err(error),
             }
         };
-        self.rest = paging::next_page(range, &read);
+        self.rest = api::paging::next_page(range, &read);
         Ok(Some(read))
     }
 }

@@ -55,7 +55,7 @@ pub struct Line {
 
 fn id(row: &Row) -> Bytes {
     match row.kind {
-        RowKind::Key(_) => paging::key_after(&row.key),
+        RowKind::Key(_) => api::paging::key_after(&row.key),
         RowKind::Folder { .. } => row.key.clone(),
     }
 }

@@ -82,7 +82,7 @@ impl Listing {
         let revision = requested_revision.unwrap_or(page.header.revision);
         let mut listing =
             Self { tree: Tree::new(open_folders), revision, newest: revision, ..Self::default() };
-        let next = page.kvs.last().filter(|_| page.more).map(|kv| paging::key_after(&kv.key));
+        let next = page.kvs.last().filter(|_| page.more).map(|kv| api::paging::key_after(&kv.key));
         listing.unread_count = page.count;
         listing.add_part(page.kvs, next);
         listing.tree.unfold();

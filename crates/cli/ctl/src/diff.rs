@@ -34,8 +34,8 @@ impl Side<'_, '_> {
     async fn fill(&mut self) -> Result<(), Error> {
         let Some(range) = self.next.take_if(|_| self.pairs.is_empty()) else { return Ok(()) };
         let page = (self.read)(range.clone()).await?;
-        self.revision = paging::revision(&range, &page);
-        self.next = paging::next_page(range, &page);
+        self.revision = api::paging::revision(&range, &page);
+        self.next = api::paging::next_page(range, &page);
         self.pairs.extend(page.kvs);
         Ok(())
     }

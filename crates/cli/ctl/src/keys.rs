@@ -52,7 +52,7 @@ pub(crate) async fn get<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     loop {
         let answer = client.call::<methods::Range>(request.clone()).await?;
         client.show(&answer, || simple(&answer))?;
-        match paging::next_page(request, &answer) {
+        match api::paging::next_page(request, &answer) {
             Some(next) if paginate => request = next,
             _ => return Ok(()),
         }

@@ -68,8 +68,8 @@ async fn copy<H: Host>(
     });
     while let Some(range) = next {
         let page = client.call_untimed::<methods::Range>(range.clone()).await?;
-        start_revision = paging::revision(&range, &page) + 1;
-        next = paging::next_page(range, &page);
+        start_revision = api::paging::revision(&range, &page) + 1;
+        next = api::paging::next_page(range, &page);
         for pair in page.kvs {
             let put =
                 PutRequest { key: renamed(&pair.key), value: pair.value, ..PutRequest::default() };

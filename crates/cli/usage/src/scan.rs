@@ -150,11 +150,11 @@ pub async fn read_range(
             }
             page => page?,
         };
-        let revision = paging::revision(&range, &page);
+        let revision = api::paging::revision(&range, &page);
         page.kvs.iter().for_each(&mut visit);
         cluster.show(Amount::Keys(done + page.kvs.len() as u64, done + page.count as u64));
         done += page.kvs.len() as u64;
-        let Some(next) = paging::next_page(range, &page) else { return Ok(revision) };
+        let Some(next) = api::paging::next_page(range, &page) else { return Ok(revision) };
         let bytes: usize = page.kvs.iter().map(|pair| pair.key.len() + pair.value.len()).sum();
         let fitting = (PAGE_BYTES / bytes.div_ceil(page.kvs.len()).max(1)) as i64;
         range = RangeRequest { limit: fitting.min(4 * next.limit).clamp(1, PAGE_KEYS_MAX), ..next };

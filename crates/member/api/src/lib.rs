@@ -38,6 +38,7 @@ pub mod lists;
 pub mod lock;
 pub mod maintenance;
 mod one_of;
+pub mod paging;
 mod peer;
 mod prefix;
 pub mod report;

@@ -136,7 +136,7 @@ impl<'c, H: Host> Registry<'c, H> {
             let prefix = Place::below(&self.root, &pair.key).map(|place| place.prefix.to_owned());
             from = match &prefix {
                 Some(prefix) => prefix_end(prefix.as_bytes()),
-                None => paging::key_after(&pair.key),
+                None => api::paging::key_after(&pair.key),
             };
             found.extend(prefix);
         }

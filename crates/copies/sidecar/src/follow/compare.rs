@@ -248,7 +248,7 @@ impl Comparer {
                 return Ok(Some(key_differs(&extra.key)));
             }
             let page = RangeResponse { more: ours.more || theirs.more, ..ours };
-            let Some(next) = paging::next_page(range, &page) else { break };
+            let Some(next) = api::paging::next_page(range, &page) else { break };
             range = next;
         }
         self.compare_values(latest.into_iter().map(|(_, key)| key).collect(), revision).await

@@ -204,7 +204,7 @@ impl Source {
             if bytes > self.settings.memory_bytes {
                 return Ok(None);
             }
-            next = paging::next_page(range, &page);
+            next = api::paging::next_page(range, &page);
             pairs.extend(page.kvs);
         }
         pairs.sort_by_key(|pair| pair.mod_revision);

@@ -104,7 +104,7 @@ impl Client {
         let mut next = Some(pb::RangeRequest { limit: PAGE_SIZE, ..all_objects() });
         while let Some(page) = next {
             let answer = self.kv.range(page.clone()).await?.into_inner();
-            next = paging::next_page(page, &answer);
+            next = api::paging::next_page(page, &answer);
         }
         Ok(())
     }

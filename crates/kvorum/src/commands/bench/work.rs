@@ -222,7 +222,7 @@ impl Caller {
                 let mut next = Some(request.clone());
                 while let Some(page) = next {
                     let answer = self.kv.range(page.clone()).await?.into_inner();
-                    next = paging::next_page(page, &answer);
+                    next = api::paging::next_page(page, &answer);
                 }
             }
             Workload::RangeStream(request) => {

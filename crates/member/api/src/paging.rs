@@ -1,8 +1,8 @@
 //! Reads a large range in pages, all at one revision. The caller sends the requests, so it chooses
 //! the transport, the size of each page, and what to retry.
 
-use api::Bytes;
-use api::kv::{RangeRequest, RangeResponse};
+use crate::Bytes;
+use crate::kv::{RangeRequest, RangeResponse};
 
 /// The request for the page after `page`, which answers `range`; `None` after the last page.
 #[must_use]
@@ -26,7 +26,7 @@ pub fn key_after(key: &[u8]) -> Bytes {
 
 #[cfg(test)]
 mod tests {
-    use api::kv::{KeyValue, ResponseHeader};
+    use crate::kv::{KeyValue, ResponseHeader};
 
     use super::*;
 
