@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use api::Bytes;
 use ctl::File;
-use progress::size;
 use sidecar::follow::Spool;
+use units::progress::size;
 
 /// The free space on the disk of `path`, which need not exist yet; `None` if it is not known.
 pub(crate) fn free_bytes(path: &Path) -> Option<u64> {

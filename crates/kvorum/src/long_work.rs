@@ -3,7 +3,7 @@
 use std::io::{IsTerminal as _, Write as _};
 use std::time::{Duration, Instant};
 
-use progress::{Amount, Meter, Output};
+use units::progress::{Amount, Meter, Output};
 
 use crate::log::USER_LOG;
 

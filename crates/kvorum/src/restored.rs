@@ -20,9 +20,9 @@ use std::thread::JoinHandle;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use api::history::HistoryRow;
 use backup::{Import, Metadata};
-use progress::size;
 use storage::std_fs::StdDirectory;
 use storage::{RESTORED_FILE, Restore};
+use units::progress::size;
 
 use crate::files;
 

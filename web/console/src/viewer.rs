@@ -10,7 +10,7 @@ use backup::{Catalog, Import, Scan};
 use kvorum_web::rules::deletions::DELETIONS_MAX;
 use kvorum_web::rules::text;
 use port::SyncFile;
-use progress::{Amount, Meter, Output};
+use units::progress::{Amount, Meter, Output};
 use usage::Report;
 use wasm_bindgen::prelude::*;
 
@@ -45,7 +45,7 @@ impl Opening {
 
     /// Ends the reading, after the last bytes.
     pub fn finish(self) -> Result<Viewer, JsError> {
-        let (size, catalog) = (progress::size(self.scan.progress().1), self.scan.finish()?);
+        let (size, catalog) = (units::progress::size(self.scan.progress().1), self.scan.finish()?);
         let all = catalog.with_prefix(b"").filter_map(|(_, versions)| versions.last());
         let keys = text::keys(all.filter(|last| last.version > 0).count() as u64);
         let (revision, oldest) = (catalog.revision, catalog.compact_revision.max(1));

@@ -95,7 +95,7 @@ fn missing(path: &str) -> String {
 fn list(files: &Files, options: &Options<'_>) -> Result<Outcome, String> {
     let line = |name: &str, path: &str| match files.get(path).map(|file| file.len() as u64) {
         _ if !options.has('l') => format!("{name}\n"),
-        Some(bytes) if options.has('h') => format!("{:>9} {name}\n", progress::size(bytes)),
+        Some(bytes) if options.has('h') => format!("{:>9} {name}\n", units::progress::size(bytes)),
         bytes => format!("{:>9} {name}\n", bytes.map_or("-".into(), |bytes| bytes.to_string())),
     };
     let is_shown = |name: &&str| !name.starts_with('.') || options.has('a') || options.has('A');

@@ -5,7 +5,7 @@ use api::history::HistoryPartResponse;
 use api::{Bytes, Message as _};
 use backup::{Import, Parts};
 use port::SyncFile;
-use progress::{Amount, Output};
+use units::progress::{Amount, Output};
 use wasm_bindgen::prelude::*;
 
 use crate::restore::now;
@@ -95,7 +95,8 @@ impl Tally {
     /// A sentence with the number of keys, the revision and the size.
     #[must_use]
     pub fn describe(&self) -> String {
-        let (keys, revision, size) = (self.0.keys(), self.0.revision, progress::size(self.0.bytes));
+        let (keys, revision, size) =
+            (self.0.keys(), self.0.revision, units::progress::size(self.0.bytes));
         let plural = if keys == 1 { "" } else { "s" };
         format!("It has {keys} key{plural} at revision {revision}, and {size} of history.")
     }
@@ -103,7 +104,7 @@ impl Tally {
 
 /// Describes the progress of long work in the page.
 #[wasm_bindgen]
-pub struct Meter(progress::Meter);
+pub struct Meter(units::progress::Meter);
 
 #[wasm_bindgen]
 impl Meter {
@@ -111,7 +112,7 @@ impl Meter {
     #[wasm_bindgen(constructor)]
     #[must_use]
     pub fn new(activity: &str) -> Self {
-        Self(progress::Meter::new(activity, Output::Page, now()))
+        Self(units::progress::Meter::new(activity, Output::Page, now()))
     }
 
     /// The line for these numbers of bytes, unless it is too early for another.
@@ -124,5 +125,5 @@ impl Meter {
 #[wasm_bindgen(js_name = formatSize)]
 #[must_use]
 pub fn format_size(bytes: f64) -> String {
-    progress::size(bytes as u64)
+    units::progress::size(bytes as u64)
 }

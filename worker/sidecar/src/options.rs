@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
-use go_duration::parse_duration;
 use send_wrapper::SendWrapper;
 use sidecar::archive::{self, Archive, Key, RestorePoint, parse_keep, parse_moment};
 use sidecar::follow::{self, Source};
+use units::duration::parse_duration;
 use wasm_bindgen::prelude::*;
 
 use crate::storage::{JsStorage, Storage};

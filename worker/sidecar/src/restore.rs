@@ -9,9 +9,9 @@ use api::sidecar::restored_token;
 use async_trait::async_trait;
 use backup::Metadata;
 use js_sys::{Date, Function, Promise};
-use progress::{Amount, Meter, Output};
 use send_wrapper::SendWrapper;
 use sidecar::archive::{Archive, Rebuilt, RestorePoint, Sink};
+use units::progress::{Amount, Meter, Output};
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
 

@@ -9,8 +9,8 @@ use api::cluster::{Member, MemberListRequest, RELAY_URL_SUFFIX};
 use api::kv::RangeRequest;
 use api::maintenance::*;
 use futures_util::future::{Either, join_all, select};
-use go_duration::format_duration;
-use progress::Amount;
+use units::duration::format_duration;
+use units::progress::Amount;
 
 use crate::cluster::lines;
 use crate::datascale::value;
@@ -327,7 +327,7 @@ pub(crate) async fn status<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
 }
 
 fn status_row(endpoint: &str, answer: &StatusResponse) -> Vec<String> {
-    let size = |bytes: i64| progress::size(bytes.max(0).unsigned_abs());
+    let size = |bytes: i64| units::progress::size(bytes.max(0).unsigned_abs());
     let downgrade = answer.downgrade_info.clone().unwrap_or_default();
     let used = answer.db_size_in_use * 100 / answer.db_size.max(1);
     vec![

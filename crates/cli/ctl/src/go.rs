@@ -3,7 +3,7 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use go_duration::{Reason, parse_period};
+use units::duration::{Reason, parse_period};
 
 /// Formats bytes as a quoted string, like Go's `%q`.
 pub(crate) fn quoted(bytes: &[u8]) -> String {

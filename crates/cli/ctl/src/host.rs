@@ -8,7 +8,7 @@ use api::history::HistoryRow;
 use api::kv::{RangeRequest, RangeResponse};
 use api::{Bytes, Error};
 use backup::{Import, Metadata, Source};
-use progress::Output;
+use units::progress::Output;
 
 use crate::methods::Method;
 

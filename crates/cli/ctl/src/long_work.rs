@@ -1,6 +1,6 @@
 //! Shows the progress of a long command on standard error.
 
-use progress::{Amount, Meter};
+use units::progress::{Amount, Meter};
 
 use crate::host::Host;
 

@@ -4,7 +4,7 @@ use api::kv::{RangeRequest, RangeResponse};
 use api::watch::{WatchCreateRequest, WatchResponse};
 use api::{Code, Error};
 use backup::{Catalog, Import, Scan};
-use progress::Amount;
+use units::progress::Amount;
 
 use crate::long_work::Progress;
 use crate::shell::{Client, Failure};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api::maintenance::SnapshotRequest;
-use progress::Amount;
+use units::progress::Amount;
 
 use crate::host::{Cluster, File, Host, Stream};
 use crate::long_work::Progress;

@@ -1,7 +1,7 @@
 //! `usage`: prints which keys take the space of a cluster or a backup.
 
 use api::{Bytes, Error};
-use progress::size;
+use units::progress::size;
 use usage::{Entry, Report, Use};
 
 use crate::long_work::Progress;

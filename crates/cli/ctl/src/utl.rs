@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use backup::{Import, Invalid, Tally};
-use progress::Amount;
+use units::progress::Amount;
 
 use crate::go;
 use crate::host::{DataDir as _, Host, RestoredMember};
@@ -108,7 +108,7 @@ pub(crate) fn status<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
     ];
     show(shell, &properties, |property| match property.names[2] {
         "Hash" => format!("{:x}", status.hash),
-        "Size" => progress::size(status.size),
+        "Size" => units::progress::size(status.size),
         _ => property.value.clone(),
     })
 }

@@ -7,7 +7,7 @@
 use api::kv::{KeyValue, RangeRequest, RangeResponse};
 use api::watch::{Event, WatchCreateRequest, WatchResponse};
 use api::{Bytes, Code, Error, Result, prefix_range};
-use progress::Amount;
+use units::progress::Amount;
 
 use crate::ledger::Ledger;
 

@@ -4,9 +4,9 @@ use std::fmt::Write as _;
 
 use anyhow::{Result, bail, ensure};
 use archive::{Catalog, Moment, Name, RestorePoint};
-use progress::Amount;
 use sidecar::archive::{Archive, Report, format_time};
 use tracing::warn;
+use units::progress::Amount;
 
 use crate::long_work::Progress;
 

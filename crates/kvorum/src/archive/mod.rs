@@ -18,9 +18,9 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use archive::{Key, RestorePoint, Retention};
 use clap::ArgAction;
-use go_duration::parse_duration;
 use sidecar::archive::{Archive, PROBE, Settings, Storage, parse_keep};
 use tracing::warn;
+use units::duration::parse_duration;
 
 use self::bucket::{Bucket, encoded_url};
 use self::directory::{Directory, with_hint};

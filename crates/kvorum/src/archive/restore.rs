@@ -8,9 +8,9 @@ use api::{Code, Error, Message as _};
 use archive::{Rebuilt, RestorePoint};
 use backup::{Metadata, Source as _};
 use ctl::File as _;
-use progress::{Amount, Output};
 use sidecar::archive::{Archive, Sink, format_time};
 use sidecar::follow::Spool as _;
+use units::progress::{Amount, Output};
 
 use crate::files::{self, OpenFile};
 use crate::long_work::Progress;

@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, anyhow, ensure};
 use clap::{Args, Subcommand};
 use futures_util::future::join_all;
-use go_duration::parse_duration;
 use tokio::io::copy_bidirectional;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
+use units::duration::parse_duration;
 
 use crate::log::USER_LOG;
 use crate::transport::ACCEPT_BACKOFF;

@@ -17,9 +17,9 @@ use api::kv::CompactionRequest;
 use api::report::{MemberReport, Role};
 use api::session::Request;
 use clap::ValueEnum;
-use go_duration::parse_period;
 use tokio::sync::watch::Receiver;
 use tokio::time::{Instant, sleep};
+use units::duration::parse_period;
 
 use crate::calls::task::{CallOptions, TaskHandle};
 

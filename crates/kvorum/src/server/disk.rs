@@ -22,13 +22,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow};
 use node::StorageLimits;
-use progress::{Amount, Output};
 use storage::{
     Batch, Directory, Done, FileError, FreeSpace, IMPORTS_MARKED_FILE, Job, Journal, LogOptions,
     Opened, Progress, StoreWorker, StoreWorkerOptions,
 };
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::timeout;
+use units::progress::{Amount, Output};
 
 use super::old_format::{self, PeerUrls};
 use crate::file_modes;

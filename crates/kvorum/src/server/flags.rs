@@ -8,11 +8,11 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use api::cluster::Invitation;
 use clap::{ArgAction, ValueEnum};
-use go_duration::parse_period;
 use node::{
     DEFAULT_TOKEN, DirectoryOwner, Logins, MembershipConfig, SignedTokens, StorageLimits, Timing,
     Urls,
 };
+use units::duration::parse_period;
 
 use super::CLUSTER;
 use super::access::AccessArgs;

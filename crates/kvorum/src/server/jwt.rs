@@ -10,7 +10,6 @@ use api::Error;
 use api::error::Code;
 use base64::Engine;
 use base64::engine::general_purpose::{GeneralPurpose, NO_PAD};
-use go_duration::parse_duration;
 use node::SignedTokens;
 use p521::ecdsa::signature::{Signer as _, Verifier as _};
 use p521::pkcs8::DecodePrivateKey as _;
@@ -27,6 +26,7 @@ use ring::signature::{
 };
 use serde::Serialize;
 use serde_json::{Map, Value};
+use units::duration::parse_duration;
 use x509_parser::pem::Pem;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 use x509_parser::x509::SubjectPublicKeyInfo;

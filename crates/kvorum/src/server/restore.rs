@@ -22,9 +22,9 @@ use std::sync::Arc;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use api::Bytes;
 use backup::{Import, Metadata};
-use progress::{Amount, Output};
 use storage::std_fs::StdDirectory;
 use storage::{Directory as _, Log, LogOptions, RESTORED_FILE, Record, Recovered, Restore};
+use units::progress::{Amount, Output};
 
 pub(super) use self::imported::expect_marks;
 use super::flags::Settings;

@@ -155,7 +155,7 @@ impl Wanted {
         }
         if let Some(text) = self.failover_timeout {
             ensure!(!self.quick_failover, "give quick_failover or failover_timeout, not both");
-            let timeout = go_duration::parse_duration(&text);
+            let timeout = units::duration::parse_duration(&text);
             builder = builder
                 .failover_timeout(timeout.map_err(|why| anyhow!("failover_timeout: {why}"))?);
         }

@@ -86,7 +86,8 @@ impl Fault {
         }
         let line = String::from_utf8_lossy(line);
         let words: Vec<&str> = line.split_whitespace().collect();
-        let duration = |text| go_duration::parse_duration(text).map_err(|error| anyhow!("{error}"));
+        let duration =
+            |text| units::duration::parse_duration(text).map_err(|error| anyhow!("{error}"));
         Ok(match words[..] {
             ["crash", member] => Self::Crash(member.into()),
             ["restart", member] => Self::Restart(member.into()),

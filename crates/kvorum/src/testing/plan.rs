@@ -110,7 +110,7 @@ fn parse_step(line: &str) -> Result<Step> {
     let form = "write a time and a fault, such as `1.5s crash leader`";
     let line = line.split_once(" #").map_or(line, |(step, _)| step);
     let (time, words) = line.split_once(char::is_whitespace).context(form)?;
-    let at = go_duration::parse_duration(time).map_err(|error| anyhow!("{error}; {form}"))?;
+    let at = units::duration::parse_duration(time).map_err(|error| anyhow!("{error}; {form}"))?;
     ensure!(at <= TIME_MAX, "{time} is more than 30 days");
     Fault::parse(words.trim().as_bytes())?;
     Ok(Step { at, words: words.trim().into() })

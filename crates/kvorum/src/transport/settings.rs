@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use clap::{Args, Command, FromArgMatches as _};
-use go_duration::parse_period;
 use hyper_util::rt::TokioTimer;
 use hyper_util::server::conn::auto::Builder;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
+use units::duration::parse_period;
 
 /// The timeout for a TLS handshake, and on a strict port for the headers of a request.
 pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);

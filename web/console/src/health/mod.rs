@@ -16,7 +16,7 @@ use futures_util::future::{join, join_all};
 use kvorum_web::parts::{now_ms, sleep};
 use kvorum_web::rules::name;
 use leptos::prelude::*;
-use progress::size;
+use units::progress::size;
 
 use self::operations::{AddServer, Operation};
 use self::plot::{Plot, Sample};

@@ -12,7 +12,7 @@ use js_sys::Uint8Array;
 use kvorum_web::parts::now_ms;
 use leptos::prelude::*;
 use port::{Connection, WatchResult};
-use progress::{Amount, Meter, Output};
+use units::progress::{Amount, Meter, Output};
 use usage::{Ledger, Report};
 use wasm_bindgen_futures::JsFuture;
 

@@ -7,7 +7,7 @@ use kvorum_web::rules::bytes::readable_key;
 use kvorum_web::rules::section::keys_address;
 use kvorum_web::rules::{link, text};
 use leptos::prelude::*;
-use progress::size;
+use units::progress::size;
 use usage::{Entry, Report, Use};
 
 use self::measure::Measure;

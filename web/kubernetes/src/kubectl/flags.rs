@@ -97,7 +97,7 @@ impl Line {
     pub(super) fn timeout_ms(&self) -> Result<Option<u64>, Failure> {
         let text = self.get("request-timeout").unwrap_or("0");
         let seconds = text.parse().map(std::time::Duration::from_secs);
-        let timeout = seconds.or_else(|_| go_duration::parse_duration(text));
+        let timeout = seconds.or_else(|_| units::duration::parse_duration(text));
         let timeout = timeout.map_err(|_| error("--request-timeout takes a time such as 5s"))?;
         Ok(u64::try_from(timeout.as_millis()).ok().filter(|milliseconds| *milliseconds > 0))
     }

@@ -8,7 +8,7 @@ use api::watch::{Event, EventType, FilterType, WatchCreateRequest, WatchRequest}
 use api::{Bytes, Error, prefix_end, prefix_range};
 use backup::Catalog;
 use k8s::Place;
-use progress::Amount;
+use units::progress::Amount;
 use usage::Ranges;
 
 use crate::host::{Cluster as _, Host, Stream as _};

@@ -8,7 +8,7 @@ use api::Message as _;
 use api::history::{GrantedLease, HistoryRow};
 use api::kv::KeyValue;
 use async_trait::async_trait;
-use progress::Amount;
+use units::progress::Amount;
 
 use super::compare::hash_of;
 use super::rebuild::Sink;

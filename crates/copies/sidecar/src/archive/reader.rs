@@ -71,7 +71,7 @@ impl Sink for Newest<'_> {
             self.bytes <= self.bytes_max,
             "these keys take more than {}: choose a longer prefix, or restore all of them with \
              `kvorum ctl archive restore`",
-            progress::size(self.bytes_max)
+            units::progress::size(self.bytes_max)
         );
         Ok(())
     }

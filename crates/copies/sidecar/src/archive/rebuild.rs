@@ -6,8 +6,8 @@ use api::limits::PIECE_BYTES;
 use archive::{Catalog, EndMarker, Moment, Name, Rebuild, Rebuilt, RestorePoint, StateName};
 use async_trait::async_trait;
 use futures_util::StreamExt as _;
-use progress::Amount;
 use tracing::warn;
+use units::progress::Amount;
 
 use super::objects::Archive;
 use super::settings::format_time;

@@ -3,7 +3,7 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use archive::{RestorePoint, Retention};
-use go_duration::parse_duration;
+use units::duration::parse_duration;
 
 use super::objects::Archive;
 use crate::runtime::now_ms;

@@ -9,7 +9,7 @@ use api::{Code, Error, Message as _, Result, prefix_range};
 use backup::{Import, Invalid, Metadata, Parts};
 use mvcc::Revision;
 use mvcc::history::{decode_row_key, history_row};
-use progress::{Amount, Meter, Output};
+use units::progress::{Amount, Meter, Output};
 
 use super::source::{Source, normalized, transient};
 use super::spool::{InMemory, Spool};

@@ -10,10 +10,10 @@ use api::Bytes;
 use api::history::HistoryRow;
 use backup::{Import, Metadata, Source};
 use ctl::{DataDir, File, Host, ReadRange, RestoredMember, Target};
-use progress::Output;
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
 use tokio::process::Command;
+use units::progress::Output;
 
 use super::metrics;
 use crate::commands::child;

@@ -23,10 +23,10 @@ use api::session::{Request, Response};
 use axum::{Router, middleware};
 use clap::{Args, Subcommand};
 use ctl::Target;
-use go_duration::parse_duration;
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
 use tonic_health::server::health_reporter;
+use units::duration::parse_duration;
 
 use self::cache::ReadCache;
 use self::upstream::WatchAnswer;

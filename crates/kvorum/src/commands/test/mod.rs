@@ -149,5 +149,5 @@ fn name_and_value(text: &str) -> Result<(String, String), &'static str> {
 }
 
 fn duration(text: &str) -> Result<Duration, String> {
-    go_duration::parse_duration(text).map_err(|error| error.to_string())
+    units::duration::parse_duration(text).map_err(|error| error.to_string())
 }
