@@ -13,7 +13,7 @@ use api::maintenance::HashKvRequest;
 use api::session::{Answer, Call, ClientMessage, DoubleRequest, Request, Response, ServerMessage};
 use common::server::{Server, get, members, put};
 use common::{Socket, WAIT, receive, send};
-use etcdpb::etcdserverpb::maintenance_client::MaintenanceClient;
+use etcd_grpc::etcdserverpb::maintenance_client::MaintenanceClient;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn members_of_both_builds_work_together() {

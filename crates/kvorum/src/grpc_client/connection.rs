@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
 use ctl::Target;
-use etcdpb::etcdserverpb::AuthenticateRequest;
-use etcdpb::etcdserverpb::auth_client::AuthClient;
+use etcd_grpc::etcdserverpb::AuthenticateRequest;
+use etcd_grpc::etcdserverpb::auth_client::AuthClient;
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;

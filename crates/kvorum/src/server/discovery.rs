@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 use clap::ArgAction;
-use etcdpb::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb as pb;
 use pb::kv_client::KvClient;
 use ring::digest::{SHA256, digest};
 use tonic::Status;

@@ -1,6 +1,6 @@
 //! The Auth service: users, roles and permissions.
 
-use etcdpb::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb as pb;
 use tonic::{Request, Response, Result};
 
 use super::Services;

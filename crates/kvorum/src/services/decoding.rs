@@ -4,7 +4,7 @@
 use api::limits::{DECODED_BYTES, DECODED_SMALL_BYTES};
 use api::session::{Request, Response};
 use api::{Error, Message};
-use etcdpb::{Encoded, to_status};
+use etcd_grpc::{Encoded, to_status};
 use tokio::sync::Semaphore;
 use tonic::Status;
 

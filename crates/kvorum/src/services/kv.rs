@@ -5,9 +5,9 @@ use std::convert::Infallible;
 use std::future::ready;
 
 use api::session::{RangePartRequest, RangePartResponse};
-use etcdpb::Encoded;
-use etcdpb::etcdserverpb as pb;
-use etcdpb::etcdserverpb::kv_server::KvServer;
+use etcd_grpc::Encoded;
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb::kv_server::KvServer;
 use futures_util::future::Either;
 use futures_util::stream::try_unfold;
 use http::HeaderValue;

@@ -9,7 +9,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use api::{Bytes, Message as _};
-use etcdpb::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb as pb;
 use futures_util::StreamExt as _;
 use http::{HeaderMap, HeaderValue};
 use http_body_util::StreamBody;

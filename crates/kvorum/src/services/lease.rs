@@ -1,7 +1,7 @@
 //! The Lease service.
 
 use api::limits::BATCHED_RENEWALS;
-use etcdpb::{etcdserverpb as pb, to_status};
+use etcd_grpc::{etcdserverpb as pb, to_status};
 use futures_util::future::join_all;
 use futures_util::stream::{StreamExt as _, iter};
 use recipes::Member as _;

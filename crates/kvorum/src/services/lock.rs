@@ -1,7 +1,7 @@
 //! The gRPC services Lock and Election, which the crate `recipes` implements.
 
-use etcdpb::to_status;
-use etcdpb::{v3electionpb as election, v3lockpb as lock};
+use etcd_grpc::to_status;
+use etcd_grpc::{v3electionpb as election, v3lockpb as lock};
 use futures_util::stream::unfold;
 use tonic::Result;
 use tonic::codegen::BoxStream;

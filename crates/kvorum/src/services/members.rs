@@ -2,9 +2,9 @@
 
 use api::Error;
 use api::follow::{FinishRequest, FinishResponse, VerifyRequest, VerifyResponse};
-use etcdpb::Encoded;
-use etcdpb::etcdserverpb as pb;
-use etcdpb::kvorumpb::follow_server::Follow;
+use etcd_grpc::Encoded;
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::kvorumpb::follow_server::Follow;
 use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Result};
 
@@ -157,7 +157,7 @@ impl pb::maintenance_server::Maintenance for Services {
         // permission.
         let role_list = Request::from_parts(metadata, extensions, pb::AuthRoleListRequest {});
         let roles: Response<pb::AuthRoleListResponse> = self.answer(role_list).await?;
-        check_downgrade(&downgrade).map_err(|error| etcdpb::to_status(&error))?;
+        check_downgrade(&downgrade).map_err(|error| etcd_grpc::to_status(&error))?;
         let version = cluster_version();
         Ok(roles.map(|roles| pb::DowngradeResponse { header: roles.header, version }))
     }

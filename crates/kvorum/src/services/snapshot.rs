@@ -5,7 +5,7 @@
 use api::Bytes;
 use api::history::{HistoryPartRequest, HistoryPartResponse};
 use backup::Export;
-use etcdpb::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb as pb;
 use futures_util::stream::try_unfold;
 use tokio::sync::mpsc;
 use tokio::task::{JoinError, JoinHandle, spawn_blocking};
@@ -122,7 +122,7 @@ impl Exporter {
         let added = spawn_blocking(move || (export.take(part), export));
         let (bytes, export) = added.await.map_err(interrupted)?;
         self.export = export;
-        Ok(bytes.map_err(|error| etcdpb::to_status(&error))?.into())
+        Ok(bytes.map_err(|error| etcd_grpc::to_status(&error))?.into())
     }
 }
 

@@ -1,8 +1,8 @@
 //! The Watch service. Each gRPC stream is a separate client session at the member, so the member's
 //! watch ids can be passed through unchanged.
 
-use etcdpb::etcdserverpb as pb;
-use etcdpb::to_status;
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::to_status;
 use futures_util::stream::unfold;
 use tonic::codegen::BoxStream;
 use tonic::{Result, Streaming};

@@ -1,8 +1,8 @@
 //! Starts a [`Cluster`], and connects clients to its members.
 
-use etcdpb::etcdserverpb as pb;
-use etcdpb::etcdserverpb::kv_client::KvClient;
-use etcdpb::etcdserverpb::maintenance_client::MaintenanceClient;
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb::kv_client::KvClient;
+use etcd_grpc::etcdserverpb::maintenance_client::MaintenanceClient;
 use kvorum::testing::{Cluster, ClusterBuilder};
 use tonic::transport::Channel;
 

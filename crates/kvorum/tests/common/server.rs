@@ -10,9 +10,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use etcdpb::etcdserverpb as pb;
-use etcdpb::etcdserverpb::kv_client::KvClient;
-use etcdpb::etcdserverpb::maintenance_client::MaintenanceClient;
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb::kv_client::KvClient;
+use etcd_grpc::etcdserverpb::maintenance_client::MaintenanceClient;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

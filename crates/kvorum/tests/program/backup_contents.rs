@@ -10,10 +10,10 @@ use api::history::{GrantedLease, HistoryRow, StoredAuth};
 use api::kv::KeyValue;
 use api::{Bytes, Message as _};
 use backup::{Import, Metadata};
-use etcdpb::etcdserverpb as pb;
-use etcdpb::etcdserverpb::auth_client::AuthClient;
-use etcdpb::etcdserverpb::lease_client::LeaseClient;
-use etcdpb::etcdserverpb::maintenance_client::MaintenanceClient;
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb::auth_client::AuthClient;
+use etcd_grpc::etcdserverpb::lease_client::LeaseClient;
+use etcd_grpc::etcdserverpb::maintenance_client::MaintenanceClient;
 use sim::random::Random;
 use tonic::Request;
 

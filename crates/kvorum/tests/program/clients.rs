@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use etcdpb::etcdserverpb as pb;
-use etcdpb::etcdserverpb::cluster_client::ClusterClient;
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb::cluster_client::ClusterClient;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use etcdpb::etcdserverpb::kv_client::KvClient;
-use etcdpb::etcdserverpb::maintenance_client::MaintenanceClient;
+use etcd_grpc::etcdserverpb::kv_client::KvClient;
+use etcd_grpc::etcdserverpb::maintenance_client::MaintenanceClient;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};

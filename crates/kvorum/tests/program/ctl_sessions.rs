@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use etcdpb::etcdserverpb::kv_client::KvClient;
+use etcd_grpc::etcdserverpb::kv_client::KvClient;
 use tempfile::NamedTempFile;
 use tokio::time::timeout;
 

@@ -8,9 +8,9 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use api::Bytes;
-use etcdpb::etcdserverpb as pb;
-use etcdpb::etcdserverpb::AlarmAction;
-use etcdpb::etcdserverpb::maintenance_client::MaintenanceClient;
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb::AlarmAction;
+use etcd_grpc::etcdserverpb::maintenance_client::MaintenanceClient;
 use tonic::{Code, Status};
 
 use crate::backup_contents::{backup_of, restore_to, row};

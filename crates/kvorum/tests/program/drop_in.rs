@@ -6,7 +6,7 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use etcdpb::etcdserverpb::kv_client::KvClient;
+use etcd_grpc::etcdserverpb::kv_client::KvClient;
 use tonic::transport::Channel;
 
 use crate::common::etcd::find_binary;

@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use etcdpb::etcdserverpb as pb;
-use etcdpb::etcdserverpb::cluster_client::ClusterClient;
-use etcdpb::etcdserverpb::lease_client::LeaseClient;
-use etcdpb::etcdserverpb::maintenance_client::MaintenanceClient;
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb::cluster_client::ClusterClient;
+use etcd_grpc::etcdserverpb::lease_client::LeaseClient;
+use etcd_grpc::etcdserverpb::maintenance_client::MaintenanceClient;
 use tokio::time::timeout;
 use tonic::Status;
 use tonic::transport::Channel;

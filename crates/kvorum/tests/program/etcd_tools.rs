@@ -5,7 +5,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use etcdpb::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb as pb;
 
 use crate::common::ctl::KVORUM;
 use crate::common::etcd::{find_binary, run};

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use etcdpb::etcdserverpb::kv_client::KvClient;
+use etcd_grpc::etcdserverpb::kv_client::KvClient;
 use tonic::transport::Channel;
 
 use crate::backup::state;

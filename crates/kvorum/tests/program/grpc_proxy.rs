@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-use etcdpb::etcdserverpb as pb;
-use etcdpb::etcdserverpb::kv_client::KvClient;
-use etcdpb::etcdserverpb::watch_client::WatchClient;
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb::kv_client::KvClient;
+use etcd_grpc::etcdserverpb::watch_client::WatchClient;
 use tokio::time::timeout;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::transport::Channel;

@@ -3,10 +3,10 @@
 use std::time::{Duration, Instant};
 
 use api::Bytes;
-use etcdpb::etcdserverpb as pb;
-use etcdpb::etcdserverpb::kv_client::KvClient;
-use etcdpb::etcdserverpb::maintenance_client::MaintenanceClient;
-use etcdpb::etcdserverpb::watch_client::WatchClient;
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb::kv_client::KvClient;
+use etcd_grpc::etcdserverpb::maintenance_client::MaintenanceClient;
+use etcd_grpc::etcdserverpb::watch_client::WatchClient;
 use tonic::{Code, Request};
 
 use crate::common::Hub;

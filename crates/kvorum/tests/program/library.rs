@@ -2,9 +2,9 @@
 
 use std::process::Command;
 
-use etcdpb::etcdserverpb as pb;
-use etcdpb::etcdserverpb::cluster_client::ClusterClient;
-use etcdpb::etcdserverpb::kv_client::KvClient;
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb::cluster_client::ClusterClient;
+use etcd_grpc::etcdserverpb::kv_client::KvClient;
 use futures_util::future::try_join_all;
 use kvorum::Server;
 use tonic::transport::Channel;

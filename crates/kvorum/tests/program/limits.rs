@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use etcdpb::etcdserverpb as pb;
-use etcdpb::etcdserverpb::auth_client::AuthClient;
-use etcdpb::etcdserverpb::cluster_client::ClusterClient;
-use etcdpb::etcdserverpb::watch_client::WatchClient;
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb::auth_client::AuthClient;
+use etcd_grpc::etcdserverpb::cluster_client::ClusterClient;
+use etcd_grpc::etcdserverpb::watch_client::WatchClient;
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Request, Status};
 

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use etcdpb::etcdserverpb as pb;
-use etcdpb::etcdserverpb::lease_client::LeaseClient;
-use etcdpb::v3electionpb as election;
-use etcdpb::v3electionpb::election_client::ElectionClient;
-use etcdpb::v3lockpb::lock_client::LockClient;
-use etcdpb::v3lockpb::{LockRequest, UnlockRequest};
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb::lease_client::LeaseClient;
+use etcd_grpc::v3electionpb as election;
+use etcd_grpc::v3electionpb::election_client::ElectionClient;
+use etcd_grpc::v3lockpb::lock_client::LockClient;
+use etcd_grpc::v3lockpb::{LockRequest, UnlockRequest};
 use futures_util::SinkExt as _;
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Message;

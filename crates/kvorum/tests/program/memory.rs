@@ -2,8 +2,8 @@
 //! decoded, or wait for each other.
 
 use api::frame::{CloseCode, VERSION};
-use etcdpb::etcdserverpb as pb;
-use etcdpb::etcdserverpb::kv_client::KvClient;
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb::kv_client::KvClient;
 use futures_util::future::join_all;
 
 use crate::common::server::{Server, get, put, start_one};

@@ -1,7 +1,7 @@
 //! What the log and the metrics show of slow calls, keys and fragmentation.
 
-use etcdpb::etcdserverpb as pb;
-use etcdpb::etcdserverpb::maintenance_client::MaintenanceClient;
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb::maintenance_client::MaintenanceClient;
 
 use crate::common::server::{members, put};
 use crate::common::wait::eventually;

@@ -4,8 +4,8 @@ use std::fs;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use etcdpb::etcdserverpb as pb;
-use etcdpb::etcdserverpb::cluster_client::ClusterClient;
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb::cluster_client::ClusterClient;
 use tonic::Code;
 
 use crate::common::WAIT;

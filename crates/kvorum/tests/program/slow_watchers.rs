@@ -1,8 +1,8 @@
 //! Watchers that stop reading, at a server, through a proxy and through a hub.
 
-use etcdpb::etcdserverpb as pb;
-use etcdpb::etcdserverpb::kv_client::KvClient;
-use etcdpb::etcdserverpb::watch_client::WatchClient;
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb::kv_client::KvClient;
+use etcd_grpc::etcdserverpb::watch_client::WatchClient;
 use tokio::time::timeout;
 use tokio_stream::StreamExt as _;
 use tonic::Streaming;

@@ -71,7 +71,7 @@ async fn assert_share_writes(members: &[Server]) {
 
 /// Checks that a running member acknowledges no write during several election timeouts.
 async fn assert_takes_no_write(member: &Server) {
-    let serializable = etcdpb::etcdserverpb::RangeRequest { serializable: true, ..get("a") };
+    let serializable = etcd_grpc::etcdserverpb::RangeRequest { serializable: true, ..get("a") };
     retry(member, async || member.kv().range(serializable.clone()).await).await;
     let write = retry(member, async || member.kv().put(put("alone", "x")).await);
     assert!(timeout(Duration::from_secs(2), write).await.is_err(), "{}", member.printed());

@@ -2,9 +2,9 @@
 
 use anyhow::{Context, Result};
 use clap::Args;
-use etcdpb::Encoded;
-use etcdpb::etcdserverpb as pb;
-use etcdpb::etcdserverpb::kv_server::{Kv, KvServer};
+use etcd_grpc::Encoded;
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb::kv_server::{Kv, KvServer};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::service::TowerToHyperService;

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::{Args, Command, FromArgMatches as _, ValueEnum};
-use etcdpb::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb as pb;
 use pb::maintenance_client::MaintenanceClient;
 
 use crate::commands::bench::report::Outcome;

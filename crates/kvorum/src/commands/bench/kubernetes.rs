@@ -3,7 +3,7 @@
 
 use anyhow::{Result, ensure};
 use clap::Args;
-use etcdpb::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb as pb;
 use pb::kv_client::KvClient;
 use pb::watch_client::WatchClient;
 use tokio::sync::mpsc;

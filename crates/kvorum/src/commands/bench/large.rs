@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 use clap::{Args, ValueEnum, value_parser};
-use etcdpb::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb as pb;
 use pb::cluster_client::ClusterClient;
 
 use crate::commands::bench::resources::{VALUE_BYTES, check_count, check_values, fill, mib};

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use etcdpb::etcdserverpb as pb;
-use etcdpb::etcdserverpb::auth_client::AuthClient;
-use etcdpb::etcdserverpb::kv_client::KvClient;
-use etcdpb::etcdserverpb::lease_client::LeaseClient;
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb::auth_client::AuthClient;
+use etcd_grpc::etcdserverpb::kv_client::KvClient;
+use etcd_grpc::etcdserverpb::lease_client::LeaseClient;
 use kvorum::testing::Cluster;
 use tokio::time::timeout;
 use tonic::transport::Channel;

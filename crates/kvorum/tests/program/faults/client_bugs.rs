@@ -4,11 +4,11 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use etcdpb::etcdserverpb as pb;
-use etcdpb::etcdserverpb::kv_client::KvClient;
-use etcdpb::etcdserverpb::lease_client::LeaseClient;
-use etcdpb::v3lockpb::LockRequest;
-use etcdpb::v3lockpb::lock_client::LockClient;
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb::kv_client::KvClient;
+use etcd_grpc::etcdserverpb::lease_client::LeaseClient;
+use etcd_grpc::v3lockpb::LockRequest;
+use etcd_grpc::v3lockpb::lock_client::LockClient;
 use kvorum::testing::Cluster;
 use tonic::transport::Channel;
 

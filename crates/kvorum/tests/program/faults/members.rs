@@ -152,12 +152,12 @@ async fn recover_undoes_everything() -> Result<(), kvorum::Error> {
 
 #[tokio::test]
 async fn a_removed_member_counts_as_down() -> Result<(), kvorum::Error> {
-    use etcdpb::etcdserverpb::cluster_client::ClusterClient;
+    use etcd_grpc::etcdserverpb::cluster_client::ClusterClient;
     let cluster = Cluster::start().await?;
     let (leader, removed) = (cluster.leader().await?, cluster.follower().await?);
     let id = cluster.kv(&removed).range(get("k")).await.expect("range").get_ref().header.member_id;
     let mut client = ClusterClient::new(cluster.channel(&leader));
-    let request = etcdpb::etcdserverpb::MemberRemoveRequest { id };
+    let request = etcd_grpc::etcdserverpb::MemberRemoveRequest { id };
     eventually("the removal", async || client.member_remove(request).await.is_ok()).await;
     // The member may or may not stop by itself before the cluster notices the removal.
     let noticed = format!("{removed} was removed");

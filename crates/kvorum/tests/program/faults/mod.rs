@@ -10,8 +10,8 @@ mod members;
 mod process;
 mod suspicions;
 
-use etcdpb::etcdserverpb as pb;
-use etcdpb::etcdserverpb::watch_client::WatchClient;
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb::watch_client::WatchClient;
 use kvorum::testing::Cluster;
 use tokio::time::timeout;
 use tokio_stream::StreamExt as _;

@@ -1,7 +1,7 @@
 //! The suspicions of a test cluster.
 
-use etcdpb::etcdserverpb as pb;
-use etcdpb::etcdserverpb::lease_client::LeaseClient;
+use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb::lease_client::LeaseClient;
 use kvorum::testing::Cluster;
 
 use super::{Watch, write};
