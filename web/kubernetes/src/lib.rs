@@ -13,6 +13,7 @@
 //! since 1970. Several control planes may share one etcd, as in a highly available cluster.
 
 mod api_server;
+pub mod bindings;
 mod controllers;
 mod election;
 mod kind;

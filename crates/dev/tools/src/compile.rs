@@ -51,11 +51,7 @@ pub(crate) const MODULES: &[Module] = &[
     NODE_MODULE,
     Module { package: "kvorum-terminal", name: "kvorum_terminal", dir: "terminal/" },
     Module { package: "kvorum-console", name: "kvorum_console", dir: "console/" },
-    Module {
-        package: "kvorum-control-plane-js",
-        name: "kvorum_control_plane",
-        dir: "control-plane/",
-    },
+    Module { package: "kvorum-kubernetes", name: "kvorum_control_plane", dir: "control-plane/" },
     TABS,
     CONVERT,
     SIDECAR,

@@ -6,7 +6,7 @@ use api::history::HistoryPartResponse;
 use api::kv::{KeyValue, PutRequest, RangeRequest, RangeResponse};
 use api::session::{Call, ClientMessage, Request, Response, ServerMessage};
 use api::{Error, Message};
-use control_plane::{CommandId, ControlPlane, Output};
+use kvorum_control_plane::{CommandId, ControlPlane, Output};
 use serde_json::Value;
 use sim::random::Random;
 use sim::{Cluster, Settings};

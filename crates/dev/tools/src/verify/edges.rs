@@ -27,8 +27,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("musl-mem", &[]),
     ("units", &[]),
     ("k8s", &[]),
-    ("control-plane", &["api", "client", "k8s", "units"]),
-    ("control-plane-js", &["api", "control-plane"]),
+    ("kubernetes", &["api", "client", "k8s", "units"]),
     ("usage", &["api", "backup", "k8s", "units"]),
     ("port", &["api", "backup"]),
     ("console", &["api", "backup", "port", "units", "usage", "web"]),
@@ -75,7 +74,7 @@ const EDGES: &[(&str, &[&str])] = &[
 
 /// Additional dependencies that are allowed for tests.
 const TEST_EDGES: &[(&str, &[&str])] = &[
-    ("control-plane", &["sim", "storage"]),
+    ("kubernetes", &["sim", "storage"]),
     ("gateway", &["api"]),
     ("storage", &["api"]),
     ("node", &["sim", "storage"]),

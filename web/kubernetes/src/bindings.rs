@@ -3,8 +3,9 @@
 
 use api::Message;
 use api::session::{ClientMessage, End};
-use control_plane::{CommandId, ControlPlane, Outcome, Output};
 use wasm_bindgen::prelude::*;
+
+use crate::{CommandId, ControlPlane, Outcome, Output};
 
 #[wasm_bindgen]
 extern "C" {
