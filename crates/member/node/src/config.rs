@@ -8,7 +8,7 @@ use api::limits::{REQUEST_BYTES_MAX, REQUEST_OVERHEAD_BYTES, RequestLimits};
 use litemap::LiteMap;
 
 use crate::auth::SignedTokens;
-use crate::rng::Rng;
+use crate::local::rng::Rng;
 
 /// The id of a link: a connection to a relay or a peer. The host (the code that runs the node)
 /// chooses it, and does not reuse it while the link is open.

@@ -16,85 +16,47 @@
 //! Every output that depends on a [`Batch`](wal::Batch) is held back until the host reports with
 //! [`Input::Persisted`] that the batch is durable. If a sync fails, the host must drop the node.
 //!
-//! The top-level modules are parts that own their state. `node/` dispatches the inputs and forms
-//! the cluster, and `running/` connects the parts once raft runs. A put passes through
-//! `running/propose.rs`, `raft_node.rs` and `running/apply.rs`.
+//! `node` dispatches the inputs and forms the cluster, and `running` connects the parts once raft
+//! runs. The other folders have these parts, each of which owns its state:
+//!
+//! | folder | topic |
+//! |---|---|
+//! | `consensus` | raft, its log, proposals and linearizable reads |
+//! | `state`, `auth` | the replicated state: members, alarms and users beside the store |
+//! | `peers` | the other members: handshakes, identities and sealed frames |
+//! | `formation` | the ways in which a cluster begins |
+//! | `clients` | sessions, and the requests that wait for an answer |
+//! | `maintenance` | flushes, snapshots, the expiry of leases, and comparisons |
+//! | `local` | the clock, the outbox and the phase of this member |
 
-mod admission;
-mod alarms;
-mod applied_state;
 mod auth;
-mod backlog;
-mod bootstrap;
-mod caller;
-mod cipher;
-mod clock;
-mod cluster_search;
-mod command;
-mod committed;
-mod comparison;
+mod clients;
 mod config;
-pub mod converted;
-mod elections;
-mod followed;
-pub mod from_etcd;
-mod glance;
-mod greeting;
-mod guard;
-mod header_fields;
-mod identity;
+mod consensus;
+mod formation;
 mod io;
-mod keys;
-mod leader_requests;
-mod leases;
-mod level;
 mod local;
-mod log;
-mod log_tail;
-mod member_list;
-mod membership;
+mod maintenance;
 mod node;
-mod outbox;
-mod paged_read;
 mod peers;
-mod phase;
-mod proposals;
-mod raft_node;
-mod read;
-mod replicated;
-mod request_id;
-pub mod restored;
-mod rng;
-mod rosters;
 mod running;
-mod schedule;
-mod scheduler;
-mod sessions;
-mod sidecar;
-mod slot;
-mod snapshots;
-mod space;
-mod status;
+mod state;
 #[cfg(feature = "testing")]
 pub mod testing;
-mod unsynced;
-mod voting;
-mod waiting;
-mod watches;
-mod window;
 
 pub use auth::{Hashing, SignedTokens};
-pub use cipher::Cipher;
-pub use comparison::{Outcome, Verdict};
 pub use config::{
     Config, DEFAULT_TOKEN, LinkId, LinkKind, Logins, MembershipConfig, StartError, StorageLimits,
     Timing, Urls,
 };
-pub use glance::{FrameSummary, glance};
-pub use greeting::REMOVED;
-pub use identity::{DirectoryOwner, generation, owner};
+pub use formation::{converted, from_etcd, restored};
 pub use io::{Input, Output};
-pub use level::LEVEL;
+pub use local::status::Counts;
+pub use maintenance::comparison::{Outcome, Verdict};
+pub use maintenance::schedule::{Retention, Upkeep};
 pub use node::{InitialCheck, Node};
-pub use schedule::{Retention, Upkeep};
-pub use status::Counts;
+pub use peers::cipher::Cipher;
+pub use peers::handshake::REMOVED;
+pub use peers::identity::{DirectoryOwner, generation, owner};
+pub use peers::summary::{FrameSummary, glance};
+pub use state::level::LEVEL;

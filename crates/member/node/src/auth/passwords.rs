@@ -18,7 +18,7 @@ use blowfish::Blowfish;
 use litemap::LiteMap;
 
 use super::{AuthInfo, SecretRng};
-use crate::caller::Caller;
+use crate::clients::caller::Caller;
 
 const BASE64: GeneralPurpose = GeneralPurpose::new(&BCRYPT, NO_PAD);
 

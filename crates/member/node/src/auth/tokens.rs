@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 
 use super::AuthInfo;
 use super::passwords::SALT_BYTES;
-use crate::clock::Time;
+use crate::local::clock::Time;
 
 /// Creates and verifies tokens that contain their user, such as JWTs. The host (the code that runs
 /// the node) implements this, because they expire by the wall clock, which a node cannot read.

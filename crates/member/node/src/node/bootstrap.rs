@@ -1,14 +1,14 @@
-//! Runs the ballot on the list of initial members, by the rules of [`crate::bootstrap`].
+//! Runs the ballot on the list of initial members, by the rules of [`crate::formation::bootstrap`].
 
 use api::bootstrap::{Proposal, Vote};
 use api::frame::{Hello, PeerBody};
 use api::identity::{ClusterId, Formation};
 
 use super::{Node, Stage};
-use crate::bootstrap::{Connectivity, Outcome};
-use crate::cluster_search::ClusterSearch;
 use crate::config::LinkId;
-use crate::phase::Phase;
+use crate::formation::bootstrap::{Connectivity, Outcome};
+use crate::formation::cluster_search::ClusterSearch;
+use crate::local::phase::Phase;
 
 /// The number of election timeouts for which a majority waits for the other initial members before
 /// it forms the cluster without them.
@@ -93,7 +93,7 @@ impl Node {
         }
         // Hold no ballot if some member's build is too old for one. The first member by name then
         // decides by itself, once all are connected.
-        let supports_ballots = list.level >= crate::bootstrap::LEVEL;
+        let supports_ballots = list.level >= crate::formation::bootstrap::LEVEL;
         let name = self.local.config.name.as_str();
         let proposal = supports_ballots
             .then(|| bootstrap.propose(times, connectivity, (name, &vote), || list))

@@ -1,4 +1,4 @@
-//! The sessions of clients, and of the [sidecar](crate::sidecar). Their requests are passed to the
+//! The sessions of clients, and of the [sidecar](crate::clients::sidecar). Their requests are passed to the
 //! running member, or refused with the reason why it does not serve.
 
 use api::session::{Call, Cancel, ClientMessage, Credentials, Hold, Request, Response, WatchCall};
@@ -6,13 +6,13 @@ use api::sidecar::{FromSidecar, SessionAnswer, SessionMessage};
 use api::{Code, Error, Result, lists};
 
 use super::{InitialCheck, Node};
-use crate::caller::{Caller, Origin};
+use crate::clients::caller::{Caller, Origin};
+use crate::clients::sessions::lost;
+use crate::clients::sidecar::{SESSION, Sidecar};
 use crate::config::LinkId;
 use crate::io::Output;
-use crate::phase::Phase;
+use crate::local::phase::Phase;
 use crate::running::Frontend;
-use crate::sessions::lost;
-use crate::sidecar::{SESSION, Sidecar};
 
 impl Node {
     /// Handles a message of a client behind a relay. If it is refused and has no call to

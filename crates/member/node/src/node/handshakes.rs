@@ -1,4 +1,4 @@
-//! Carries out the handshakes of [`crate::greeting`], by which members accept or refuse each other,
+//! Carries out the handshakes of [`crate::peers::handshake`], by which members accept or refuse each other,
 //! and by which this member forms or joins its cluster.
 
 use api::frame::{CloseCode, MemberIdentity, PeerBody};
@@ -7,11 +7,11 @@ use api::keys::Roster;
 
 use super::Node;
 use crate::config::{LinkId, Urls};
-use crate::greeting::{Action, Addressee, Greeting, is_for, removed_message};
-use crate::outbox::OnDurable;
-use crate::phase::Phase;
-use crate::raft_node::RaftNode;
-use crate::rosters::Rosters;
+use crate::consensus::raft_node::RaftNode;
+use crate::local::outbox::OnDurable;
+use crate::local::phase::Phase;
+use crate::peers::handshake::{Action, Addressee, Greeting, is_for, removed_message};
+use crate::peers::rosters::Rosters;
 use crate::running::Running;
 
 impl Node {

@@ -1,4 +1,4 @@
-//! The [comparison](crate::comparison) after a start. The disks of other members may have been
+//! The [comparison](crate::maintenance::comparison) after a start. The disks of other members may have been
 //! rolled back while this one was down, and raft cannot notice that if the terms happen to agree.
 //!
 //! A member usually serves its clients meanwhile. With etcd's feature gate `InitialCorruptCheck`
@@ -7,7 +7,7 @@
 
 use super::{Node, Stage};
 use crate::local::Local;
-use crate::phase::Phase;
+use crate::local::phase::Phase;
 
 /// Whether a member holds back its clients until its data is compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,8 +2,8 @@
 
 use super::{Node, Stage};
 use crate::io::Output;
-use crate::outbox::OnDurable;
-use crate::phase::Phase;
+use crate::local::outbox::OnDurable;
+use crate::local::phase::Phase;
 use crate::running::Running;
 
 /// How long a leaving member waits for its leadership transfer.

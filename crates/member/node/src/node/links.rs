@@ -9,11 +9,11 @@ use api::identity::RaftId;
 use api::keys::PublicKey;
 
 use super::Node;
-use crate::caller::Origin;
+use crate::clients::caller::Origin;
+use crate::clients::sessions::lost;
 use crate::config::{LinkId, LinkKind};
 use crate::local::Local;
-use crate::phase::Phase;
-use crate::sessions::lost;
+use crate::local::phase::Phase;
 
 impl Node {
     pub(super) fn link_up(&mut self, link: LinkId, kind: LinkKind) {

@@ -7,8 +7,8 @@ use api::limits::PROPOSALS_IN_FLIGHT;
 use api::session::ClientMessage;
 
 use super::{InitialCheck, Node};
-use crate::caller::Origin;
-use crate::clock::Time;
+use crate::clients::caller::Origin;
+use crate::local::clock::Time;
 
 /// A client's message that waits.
 pub(super) struct Queued {

@@ -5,10 +5,10 @@ use api::identity::RaftId;
 use api::report::{MemberReport, Role};
 
 use super::{Node, Stage};
-use crate::comparison::Outcome;
-use crate::log_tail;
-use crate::phase::Phase;
-use crate::status::Counts;
+use crate::consensus::log_tail;
+use crate::local::phase::Phase;
+use crate::local::status::Counts;
+use crate::maintenance::comparison::Outcome;
 
 impl Node {
     /// The counters for metrics. They are cheap to read.

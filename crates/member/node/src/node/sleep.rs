@@ -1,5 +1,5 @@
 //! A member that sleeps: it is the only one of its cluster, and its host may stop it whenever it
-//! has nothing to do. Its leases end by the wall clock ([`crate::schedule`]), so a client's message
+//! has nothing to do. Its leases end by the wall clock ([`crate::maintenance::schedule`]), so a client's message
 //! may find some of them overdue:
 //!
 //! ```text
@@ -15,9 +15,9 @@ use wal::Recovered;
 
 use super::{Node, Stage};
 use crate::config::{Config, StartError};
-use crate::phase::Phase;
+use crate::local::phase::Phase;
+use crate::maintenance::schedule::{Retention, Upkeep};
 use crate::running::makes_room_for;
-use crate::schedule::{Retention, Upkeep};
 
 /// The time for which a write, and all requests behind it, may wait for room in the quota.
 const ROOM_WAIT_MS: u64 = 100;

@@ -2,7 +2,7 @@
 //! runs the node).
 
 use super::{Node, Stage};
-use crate::clock::Time;
+use crate::local::clock::Time;
 
 impl Node {
     /// The time by which the host has to pass [`Input::Tick`](crate::Input::Tick), if nothing else

@@ -10,8 +10,8 @@ use mvcc::{Budget, HistoryCursor};
 use raft::eraftpb::EntryType;
 
 use super::Node;
-use crate::committed::command_of;
-use crate::raft_node::RaftNode;
+use crate::consensus::committed::command_of;
+use crate::consensus::raft_node::RaftNode;
 use crate::testing::{LogView, MemberChange, MemberView, RaftView};
 
 impl Node {

@@ -20,22 +20,22 @@ use raft::eraftpb::EntryType;
 
 use super::compare::Comparer;
 use super::members::{Changes, sync_membership};
-use crate::alarms::Alarms;
-use crate::applied_state::AppliedState;
 use crate::auth::{AuthInfo, Tokens, Users};
-use crate::caller::Caller;
-use crate::command::Command;
-use crate::committed::{Applying, Committed, Work, command_of};
-use crate::comparison::Comparison;
-use crate::leases::Leases;
-use crate::level::LevelChange;
+use crate::clients::caller::Caller;
+use crate::clients::waiting::{Until, Waiting};
+use crate::clients::watches::Watches;
+use crate::consensus::command::Command;
+use crate::consensus::committed::{Applying, Committed, Work, command_of};
+use crate::consensus::log::LogPosition;
+use crate::consensus::raft_node::RaftNode;
+use crate::consensus::request_id::RequestId;
 use crate::local::Local;
-use crate::log::LogPosition;
-use crate::raft_node::RaftNode;
-use crate::replicated::Replicated;
-use crate::request_id::RequestId;
-use crate::waiting::{Until, Waiting};
-use crate::watches::Watches;
+use crate::maintenance::comparison::Comparison;
+use crate::maintenance::leases::Leases;
+use crate::state::alarms::Alarms;
+use crate::state::applied_state::AppliedState;
+use crate::state::level::LevelChange;
+use crate::state::replicated::Replicated;
 
 /// Applies a command at once. All members refuse the same commands with the same errors, except for
 /// [`Error::Damaged`]: that concerns this member alone, which must then halt.

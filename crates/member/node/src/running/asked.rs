@@ -8,9 +8,9 @@ use api::session::Request;
 use api::{Error, Result, limits};
 
 use super::requests::Frontend;
-use crate::caller::{ASKED_SESSION, Caller, Origin};
-use crate::clock::Time;
-use crate::waiting::{Until, unreachable_member};
+use crate::clients::caller::{ASKED_SESSION, Caller, Origin};
+use crate::clients::waiting::{Until, unreachable_member};
+use crate::local::clock::Time;
 
 impl Frontend<'_> {
     /// Sends an authorized request to its member, which may be this one.

@@ -1,5 +1,5 @@
 //! Asks for checkpoints, hashes the store at them, exchanges the results, and acts on them.
-//! [`crate::comparison`] has the rules.
+//! [`crate::maintenance::comparison`] has the rules.
 
 use api::Message;
 use api::frame::{Fingerprint, PeerBody};
@@ -9,16 +9,18 @@ use mvcc::{Budget, HashCursor};
 
 use super::leader::reachable_leader;
 use super::space::propose_alarm;
-use crate::admission::Admit;
-use crate::clock::Time;
-use crate::comparison::{Comparison, OTHER_HISTORY, Outcome, Round, Verdict, fingerprint};
 use crate::config::LinkId;
-use crate::level::{Checkpoint, LevelChange, ORIGINS};
+use crate::consensus::admission::Admit;
+use crate::consensus::log::LogPosition;
+use crate::consensus::proposals::Proposals;
+use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
-use crate::log::LogPosition;
-use crate::proposals::Proposals;
-use crate::raft_node::RaftNode;
-use crate::replicated::Replicated;
+use crate::local::clock::Time;
+use crate::maintenance::comparison::{
+    Comparison, OTHER_HISTORY, Outcome, Round, Verdict, fingerprint,
+};
+use crate::state::level::{Checkpoint, LevelChange, ORIGINS};
+use crate::state::replicated::Replicated;
 
 /// The applied index that a member reports to a leader whose log conflicts with its own. The leader
 /// then treats it like a member whose entries it lacks.

@@ -11,11 +11,11 @@ use api::session::Request;
 use api::{Error, Result};
 use mvcc::{Budget, LeaseKeysCursor, Store};
 
-use crate::leases::{Leases, MAX_REVOKING};
-use crate::level::ORIGINS;
 use crate::local::Local;
-use crate::replicated::Replicated;
-use crate::space::{Space, Tombstones};
+use crate::maintenance::leases::{Leases, MAX_REVOKING};
+use crate::maintenance::space::{Space, Tombstones};
+use crate::state::level::ORIGINS;
+use crate::state::replicated::Replicated;
 
 /// The bytes of the store's reserve that one deleted key needs. As much again is free in the file.
 const TOMBSTONE_BYTES: u64 = 256;

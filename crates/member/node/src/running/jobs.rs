@@ -20,19 +20,19 @@ use prost::Message;
 use wal::Record;
 
 use super::snapshots::send_piece_request;
-use crate::applied_state::AppliedState;
-use crate::followed::Followed;
-use crate::identity::Stored;
+use crate::clients::sidecar::awaits_archive;
+use crate::clients::waiting::Waiting;
+use crate::consensus::log::LogPosition;
+use crate::consensus::raft_node::RaftNode;
 use crate::io::Output;
 use crate::local::Local;
-use crate::log::LogPosition;
-use crate::raft_node::RaftNode;
-use crate::replicated::Replicated;
-use crate::scheduler::{JobKind, Next, RETRY_MS, StoreScheduler};
-use crate::sidecar::awaits_archive;
-use crate::snapshots::Snapshots;
-use crate::space::Space;
-use crate::waiting::Waiting;
+use crate::maintenance::jobs::{JobKind, Next, RETRY_MS, StoreScheduler};
+use crate::maintenance::snapshots::Snapshots;
+use crate::maintenance::space::Space;
+use crate::peers::identity::Stored;
+use crate::state::applied_state::AppliedState;
+use crate::state::followed::Followed;
+use crate::state::replicated::Replicated;
 
 /// The parts that a job on the store's file may touch.
 pub(super) struct Jobs<'a> {

@@ -1,5 +1,5 @@
 //! Sends the leader the requests that only it can answer, and receives them as the leader.
-//! [`LeaderRequests`](crate::leader_requests::LeaderRequests) describes the exchange.
+//! [`LeaderRequests`](crate::clients::leader_requests::LeaderRequests) describes the exchange.
 
 use api::Message;
 use api::frame::PeerBody;
@@ -7,14 +7,14 @@ use api::identity::RaftId;
 use api::session::Call;
 
 use super::ready::split_into_frames;
-use crate::caller::{Caller, Origin};
-use crate::clock::Time;
-use crate::leader_requests::is_leader_request;
+use crate::clients::caller::{Caller, Origin};
+use crate::clients::leader_requests::is_leader_request;
+use crate::clients::waiting::Waiting;
+use crate::consensus::raft_node::RaftNode;
+use crate::consensus::read_index::{Read, ReadRequest};
 use crate::local::Local;
-use crate::raft_node::RaftNode;
-use crate::read::{Read, ReadRequest};
-use crate::space::Space;
-use crate::waiting::Waiting;
+use crate::local::clock::Time;
+use crate::maintenance::space::Space;
 
 /// The minimum time between leadership transfers to a server, because writes wait during each.
 const TRANSFER_INTERVAL_MS: u64 = 10_000;

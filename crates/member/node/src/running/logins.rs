@@ -6,10 +6,10 @@ use api::watch::WatchCreateRequest;
 use api::{Bytes, Error, Result};
 
 use crate::auth::{AuthInfo, Tokens};
-use crate::caller::Origin;
+use crate::clients::caller::Origin;
 use crate::config::Logins;
 use crate::local::Local;
-use crate::replicated::Replicated;
+use crate::state::replicated::Replicated;
 
 /// The parts that the check of a request's user may touch.
 pub(super) struct Authorizer<'a> {

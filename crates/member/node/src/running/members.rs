@@ -10,16 +10,16 @@ use api::session::{Request, Response};
 use api::{Bytes, Error, Result};
 
 use crate::auth::AuthInfo;
-use crate::greeting::{admission, may_notify_removed, removal, removed_message};
+use crate::clients::member_list::{member_list, peer_urls};
+use crate::consensus::raft_node::RaftNode;
+use crate::consensus::request_id::RequestId;
 use crate::io::Output;
 use crate::local::Local;
-use crate::member_list::{member_list, peer_urls};
-use crate::membership::{Claim, ClusterMember, StatusChange, is_relay_url};
+use crate::local::phase::Phase;
 use crate::peers::Handshake;
-use crate::phase::Phase;
-use crate::raft_node::RaftNode;
-use crate::replicated::Replicated;
-use crate::request_id::RequestId;
+use crate::peers::handshake::{admission, may_notify_removed, removal, removed_message};
+use crate::state::membership::{Claim, ClusterMember, StatusChange, is_relay_url};
+use crate::state::replicated::Replicated;
 
 /// The parts that a change of members may touch.
 pub(super) struct Changes<'a> {

@@ -34,25 +34,25 @@ pub(crate) use quota::makes_room_for;
 use raft::eraftpb::ConfState;
 pub(crate) use requests::Frontend;
 
-use crate::admission::Admission;
 use crate::auth::Tokens;
-use crate::caller::Caller;
-use crate::clock::Time;
-use crate::committed::Committed;
-use crate::comparison::Comparison;
+use crate::clients::caller::Caller;
+use crate::clients::waiting::Waiting;
+use crate::clients::watches::Watches;
 use crate::config::Config;
-use crate::elections::Elections;
-use crate::leases::Leases;
+use crate::consensus::admission::Admission;
+use crate::consensus::committed::Committed;
+use crate::consensus::elections::Elections;
+use crate::consensus::log::LogPosition;
+use crate::consensus::raft_node::{RaftNode, RaftStart};
 use crate::local::Local;
-use crate::log::LogPosition;
-use crate::membership::Members;
-use crate::raft_node::{RaftNode, RaftStart};
-use crate::replicated::Replicated;
-use crate::scheduler::StoreScheduler;
-use crate::snapshots::Snapshots;
-use crate::space::Space;
-use crate::waiting::Waiting;
-use crate::watches::Watches;
+use crate::local::clock::Time;
+use crate::maintenance::comparison::Comparison;
+use crate::maintenance::jobs::StoreScheduler;
+use crate::maintenance::leases::Leases;
+use crate::maintenance::snapshots::Snapshots;
+use crate::maintenance::space::Space;
+use crate::state::membership::Members;
+use crate::state::replicated::Replicated;
 
 /// The parts of a [`Running`] member that exist before its raft starts.
 #[derive(Default)]

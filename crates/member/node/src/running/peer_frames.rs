@@ -8,10 +8,10 @@ use mvcc::Revision;
 
 use super::Running;
 use crate::config::LinkId;
-use crate::guard::Rejection;
+use crate::consensus::guard::Rejection;
 use crate::local::Local;
-use crate::replicated::Replicated;
-use crate::snapshots::Slice;
+use crate::maintenance::snapshots::Slice;
+use crate::state::replicated::Replicated;
 
 impl Running {
     /// Handles frames between two members whose handshake is complete.

@@ -1,5 +1,5 @@
 //! Gets writes into the leader's log: this member proposes them itself if it leads, and otherwise
-//! forwards them to the leader. [`crate::proposals`] shows the states of a write.
+//! forwards them to the leader. [`crate::consensus::proposals`] shows the states of a write.
 
 use api::frame::PeerBody;
 use api::identity::{ClusterId, RaftId};
@@ -13,22 +13,22 @@ use mvcc::check;
 use super::deletions;
 use super::ready::split_into_frames;
 use super::reconfigure::Reconfigurer;
-use crate::admission::{Admit, Forwarded};
-use crate::alarms::needs_space;
 use crate::auth::AuthInfo;
-use crate::command::Command;
-use crate::comparison::Comparison;
-use crate::leases::Leases;
-use crate::level::{Checkpoint, LEVEL, LevelChange, ORIGINS};
+use crate::clients::waiting::Waiting;
+use crate::consensus::admission::{Admit, Forwarded};
+use crate::consensus::command::Command;
+use crate::consensus::proposals::Proposals;
+use crate::consensus::raft_node::RaftNode;
+use crate::consensus::request_id::RequestId;
 use crate::local::Local;
-use crate::membership::Rules;
-use crate::proposals::Proposals;
-use crate::raft_node::RaftNode;
-use crate::replicated::Replicated;
-use crate::request_id::RequestId;
-use crate::rng::mix_all;
-use crate::space::Space;
-use crate::waiting::Waiting;
+use crate::local::rng::mix_all;
+use crate::maintenance::comparison::Comparison;
+use crate::maintenance::leases::Leases;
+use crate::maintenance::space::Space;
+use crate::state::alarms::needs_space;
+use crate::state::level::{Checkpoint, LEVEL, LevelChange, ORIGINS};
+use crate::state::membership::Rules;
+use crate::state::replicated::Replicated;
 
 /// The parts that proposing a write may touch.
 pub(super) struct Proposer<'a> {
@@ -300,7 +300,7 @@ pub(super) fn revoke_expired(
     }
 }
 
-/// If this member leads, proposes the highest [level](crate::level) that every member's build
+/// If this member leads, proposes the highest [level](crate::state::level) that every member's build
 /// supports. `proposed` is the term in which it has last proposed a level, and that level.
 pub(super) fn raise_level(
     local: &Local,

@@ -7,10 +7,10 @@ use api::session::Request;
 use mvcc::check;
 
 use super::Running;
-use crate::alarms::needs_space;
+use crate::clients::waiting::Until;
 use crate::local::Local;
-use crate::replicated::Replicated;
-use crate::waiting::Until;
+use crate::state::alarms::needs_space;
+use crate::state::replicated::Replicated;
 
 /// The overhead that etcd's quota check adds to each write, besides key and value.
 const WRITE_OVERHEAD_BYTES: u64 = 256;

@@ -7,16 +7,16 @@ use api::session::{Request, Response};
 use api::{Bytes, Error, Result};
 use mvcc::Budget;
 
-use crate::caller::Caller;
-use crate::leader_requests::is_leader_request;
-use crate::leases::Leases;
+use crate::clients::caller::Caller;
+use crate::clients::leader_requests::is_leader_request;
+use crate::clients::member_list::member_list;
+use crate::clients::paged_read::PagedRead;
+use crate::clients::waiting::Waiting;
+use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
-use crate::member_list::member_list;
-use crate::paged_read::PagedRead;
-use crate::raft_node::RaftNode;
-use crate::replicated::Replicated;
-use crate::scheduler::StoreScheduler;
-use crate::waiting::Waiting;
+use crate::maintenance::jobs::StoreScheduler;
+use crate::maintenance::leases::Leases;
+use crate::state::replicated::Replicated;
 
 /// How long each request for a part of the history postpones purges (the deletion of compacted
 /// revisions from disk).

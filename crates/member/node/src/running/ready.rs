@@ -12,13 +12,13 @@ use wal::Record;
 
 use super::Running;
 use super::snapshots::send_piece_request;
-use crate::applied_state::AppliedState;
-use crate::identity::Stored;
+use crate::consensus::log::LogPosition;
+use crate::consensus::raft_node::Step;
 use crate::local::Local;
-use crate::log::LogPosition;
-use crate::raft_node::Step;
-use crate::replicated::Replicated;
-use crate::scheduler::{JobKind, Next};
+use crate::maintenance::jobs::{JobKind, Next};
+use crate::peers::identity::Stored;
+use crate::state::applied_state::AppliedState;
+use crate::state::replicated::Replicated;
 
 impl Running {
     /// Handles raft's `Ready`s until there are no more, or the budget of this turn is spent.

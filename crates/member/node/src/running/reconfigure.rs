@@ -14,14 +14,14 @@ use api::session::Request;
 use api::{Code, Error, Message, Result};
 
 use crate::auth::AuthInfo;
-use crate::clock::Time;
-use crate::command::Command;
-use crate::comparison::Comparison;
+use crate::consensus::command::Command;
+use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
-use crate::membership::{Claim, ClusterMember, Rules};
-use crate::raft_node::RaftNode;
-use crate::replicated::Replicated;
-use crate::voting::{VoteChange, guest_to_demote};
+use crate::local::clock::Time;
+use crate::maintenance::comparison::Comparison;
+use crate::state::membership::{Claim, ClusterMember, Rules};
+use crate::state::replicated::Replicated;
+use crate::state::voting::{VoteChange, guest_to_demote};
 
 /// The time for which the leader must have been connected to a majority before a member is added or
 /// removed: etcd's `HealthInterval`.

@@ -12,22 +12,22 @@ use super::logins::Authorizer;
 use super::reads::Reader;
 use super::writes::Writer;
 use crate::auth::{AuthInfo, Tokens, has_password};
-use crate::caller::{ASKED_SESSION, Caller, Origin};
-use crate::clock::Time;
-use crate::comparison::Comparison;
+use crate::clients::caller::{ASKED_SESSION, Caller, Origin};
+use crate::clients::leader_requests::is_leader_request;
+use crate::clients::paged_read::PagedRead;
+use crate::clients::sidecar;
+use crate::clients::waiting::{Until, Waiting};
+use crate::clients::watches::Watches;
 use crate::config::StorageLimits;
-use crate::leader_requests::is_leader_request;
-use crate::leases::Leases;
+use crate::consensus::raft_node::RaftNode;
+use crate::consensus::read_index::{Read, ReadRequest};
 use crate::local::Local;
-use crate::paged_read::PagedRead;
-use crate::raft_node::RaftNode;
-use crate::read::{Read, ReadRequest};
-use crate::replicated::Replicated;
-use crate::scheduler::StoreScheduler;
-use crate::sidecar;
-use crate::space::Space;
-use crate::waiting::{Until, Waiting};
-use crate::watches::Watches;
+use crate::local::clock::Time;
+use crate::maintenance::comparison::Comparison;
+use crate::maintenance::jobs::StoreScheduler;
+use crate::maintenance::leases::Leases;
+use crate::maintenance::space::Space;
+use crate::state::replicated::Replicated;
 
 /// The keys of a lease whose permissions are checked as soon as its renewal arrives. The check of
 /// more keys takes turns with other reads.

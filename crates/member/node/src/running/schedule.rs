@@ -1,4 +1,4 @@
-//! Proposes what the [schedule](crate::schedule) of a sleeping member has due, and tells whether
+//! Proposes what the [schedule](crate::maintenance::schedule) of a sleeping member has due, and tells whether
 //! the member needs ticks.
 
 use api::Message;
@@ -8,13 +8,13 @@ use api::session::Request;
 use mvcc::job::Source;
 
 use super::{Running, deletions, quota};
-use crate::admission::Admit;
-use crate::command::Command;
+use crate::clients::sidecar::awaits_archive;
+use crate::consensus::admission::Admit;
+use crate::consensus::command::Command;
 use crate::local::Local;
-use crate::replicated::Replicated;
-use crate::schedule::{Retention, Upkeep};
-use crate::scheduler::Next;
-use crate::sidecar::awaits_archive;
+use crate::maintenance::jobs::Next;
+use crate::maintenance::schedule::{Retention, Upkeep};
+use crate::state::replicated::Replicated;
 
 impl Running {
     /// Whether this member leads, and has applied all entries of its earlier boots.

@@ -1,16 +1,16 @@
 //! Sends snapshots to followers, and receives them from the leader. A snapshot is the *base* (the
-//! on-disk store), sent in *pieces* of rows. [`crate::snapshots`] describes the exchange.
+//! on-disk store), sent in *pieces* of rows. [`crate::maintenance::snapshots`] describes the exchange.
 
 use api::frame::PeerBody;
 use api::identity::RaftId;
 use mvcc::{Revision, piece};
 use raft::eraftpb::Message;
 
-use crate::applied_state::AppliedState;
+use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
-use crate::raft_node::RaftNode;
-use crate::replicated::Replicated;
-use crate::snapshots::{Piece, PieceRequest, Slice, Snapshots};
+use crate::maintenance::snapshots::{Piece, PieceRequest, Slice, Snapshots};
+use crate::state::applied_state::AppliedState;
+use crate::state::replicated::Replicated;
 
 /// The number of pieces sent per request. The follower sends a request for each piece that it
 /// receives, so the pieces in flight double with each round trip, as in TCP's slow start. A larger

@@ -7,13 +7,13 @@ use api::maintenance::{AlarmAction, AlarmMember, AlarmRequest, AlarmType};
 use api::session::Request;
 
 use crate::auth::AuthInfo;
-use crate::caller::Caller;
-use crate::clock::Time;
+use crate::clients::caller::Caller;
+use crate::consensus::proposals::Proposals;
+use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
-use crate::proposals::Proposals;
-use crate::raft_node::RaftNode;
-use crate::replicated::Replicated;
-use crate::space::{ALARM_RETRY_MS, Space};
+use crate::local::clock::Time;
+use crate::maintenance::space::{ALARM_RETRY_MS, Space};
+use crate::state::replicated::Replicated;
 
 /// A leader's disk counts as stuck if one sync takes this many election timeouts. A disk that is
 /// only busy takes less.

@@ -13,7 +13,7 @@ use super::snapshots::Transfers;
 use super::space::Disk;
 use super::writes::Writer;
 use crate::local::Local;
-use crate::replicated::Replicated;
+use crate::state::replicated::Replicated;
 
 impl Running {
     pub(crate) fn frontend<'a>(

@@ -1,14 +1,14 @@
 //! Promotes members, and demotes and removes guests (invited members that may leave at any time),
-//! by the rules of [`crate::voting`]. Only the leader does this.
+//! by the rules of [`crate::state::voting`]. Only the leader does this.
 
 use api::cluster::{MemberPromoteRequest, MemberRemoveRequest};
 use api::identity::RaftId;
 use api::keys::MemberKey;
 
 use super::reconfigure::Reconfigurer;
-use crate::command::Command;
-use crate::membership::{ClusterMember, Rules, StatusChange};
-use crate::voting::{PeerState, VoteChange, next_change};
+use crate::consensus::command::Command;
+use crate::state::membership::{ClusterMember, Rules, StatusChange};
+use crate::state::voting::{PeerState, VoteChange, next_change};
 
 /// The lag in entries below which a new member is promoted. Writes then wait no longer for it than
 /// for other voters.

@@ -7,11 +7,11 @@ use api::{Error, Result};
 
 use super::Running;
 use super::space::no_space_alarm;
+use crate::clients::sidecar::awaits_archive;
+use crate::clients::waiting::{Until, unreachable_member};
 use crate::local::Local;
-use crate::replicated::Replicated;
-use crate::scheduler::ARCHIVE_WAIT_MS;
-use crate::sidecar::awaits_archive;
-use crate::waiting::{Until, unreachable_member};
+use crate::maintenance::jobs::ARCHIVE_WAIT_MS;
+use crate::state::replicated::Replicated;
 
 impl Running {
     /// Answers the callers whose condition holds, or whose deadline has passed.

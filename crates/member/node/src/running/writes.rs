@@ -9,16 +9,16 @@ use api::{Error, Result};
 
 use super::space::Disk;
 use super::{deletions, quota};
-use crate::alarms::needs_space;
 use crate::auth::{AuthInfo, Hashing, PasswordRequest};
-use crate::caller::{Caller, Origin};
+use crate::clients::caller::{Caller, Origin};
+use crate::clients::waiting::{Until, Waiting};
+use crate::consensus::raft_node::RaftNode;
 use crate::io::Output;
-use crate::level::{LEVEL, level_of};
 use crate::local::Local;
-use crate::raft_node::RaftNode;
-use crate::replicated::Replicated;
-use crate::space::Space;
-use crate::waiting::{Until, Waiting};
+use crate::maintenance::space::Space;
+use crate::state::alarms::needs_space;
+use crate::state::level::{LEVEL, level_of};
+use crate::state::replicated::Replicated;
 
 /// The number of leases at which a sleeping member grants no more. It loads all of them each time
 /// that it wakes.

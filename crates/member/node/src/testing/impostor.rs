@@ -7,7 +7,7 @@ use api::keys::{KeyPair, PublicKey, Roster};
 use api::report::{MemberReport, Role};
 
 use super::{Forged, read_message};
-use crate::keys::Keys;
+use crate::peers::private_key::Keys;
 
 /// The term in which an impostor claims to lead. A member that believes it takes this term.
 const TERM: u64 = 1_000_000;

@@ -10,7 +10,7 @@ use api::identity::Boot;
 use api::keys::PublicKey;
 
 use crate::Node;
-use crate::keys::Keys;
+use crate::peers::private_key::Keys;
 
 /// The keys of all members that have run.
 #[derive(Default)]

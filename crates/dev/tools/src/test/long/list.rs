@@ -402,8 +402,8 @@ const TOKENS: &[&str] =
 const FRAMES: &[&str] = &["crates/member/api", "crates/dev/sim/tests/fuzz"];
 const COMMANDS: &[&str] = &[
     "crates/member/api",
-    "crates/member/node/src/command.rs",
-    "crates/member/node/src/testing.rs",
+    "crates/member/node/src/consensus/command.rs",
+    "crates/member/node/src/testing/mod.rs",
     "crates/dev/sim/tests/fuzz",
 ];
 const SNAPSHOTS: &[&str] = &[

@@ -1,0 +1,226 @@
+//! Sessions of clients, and the delivery of answers to them. A *link* is a connection to a relay,
+//! which carries many sessions. A *turn* is one round of the node's work.
+
+use std::collections::BTreeMap;
+
+use api::kv::{ResponseOp, TxnResponse};
+use api::session::{Answer, Response, ServerMessage};
+use api::{Error, Message, limits};
+use litemap::LiteMap;
+
+use crate::clients::backlog::{Backlog, server_frame};
+use crate::clients::caller::Origin;
+use crate::config::LinkId;
+use crate::io::Output;
+use crate::local::outbox::Outbox;
+
+/// All sessions. The node numbers them itself, because two links may use the same number.
+#[derive(Default)]
+pub(crate) struct Sessions {
+    numbers: BTreeMap<(Origin, u64), u64>,
+    origins: BTreeMap<u64, (Origin, u64)>,
+    /// Invariant: the number of sessions behind links.
+    behind_links: usize,
+    /// The sessions that their clients hold, by number.
+    held: LiteMap<u64, ()>,
+    last: u64,
+    backlog: Backlog,
+}
+
+impl Sessions {
+    /// The node's number for a session, which is created on first use. `None` if there are too many
+    /// sessions behind links.
+    pub(crate) fn number(&mut self, origin: Origin, session: u64) -> Option<u64> {
+        if let Some(&number) = self.numbers.get(&(origin, session)) {
+            return Some(number);
+        }
+        if matches!(origin, Origin::Link(_)) {
+            if self.behind_links >= limits::RELAYED_SESSIONS {
+                return None;
+            }
+            self.behind_links += 1;
+        }
+        self.last += 1;
+        self.numbers.insert((origin, session), self.last);
+        self.origins.insert(self.last, (origin, session));
+        Some(self.last)
+    }
+
+    /// Ends a session. Returns its number, if there was one.
+    pub(crate) fn end(&mut self, origin: Origin, session: u64) -> Option<u64> {
+        let number = self.numbers.remove(&(origin, session))?;
+        self.origins.remove(&number);
+        self.held.remove(&number);
+        self.behind_links -= usize::from(matches!(origin, Origin::Link(_)));
+        self.backlog.end(origin, session);
+        Some(number)
+    }
+
+    /// Ends the sessions of a link that has closed. Returns their numbers.
+    pub(crate) fn end_link(&mut self, link: LinkId) -> Vec<u64> {
+        self.backlog.end_link(link);
+        let ended: Vec<u64> = self.of_link(link).map(|(session, _)| session).collect();
+        ended.iter().filter_map(|&session| self.end(Origin::Link(link), session)).collect()
+    }
+
+    /// All sessions, each by its origin and the id that it has there.
+    pub(crate) fn all(&self) -> Vec<(Origin, u64)> {
+        self.numbers.keys().copied().collect()
+    }
+
+    /// The sessions of a link, each with its number.
+    fn of_link(&self, link: LinkId) -> impl Iterator<Item = (u64, u64)> {
+        let origin = Origin::Link(link);
+        let sessions = self.numbers.range((origin, 0)..=(origin, u64::MAX));
+        sessions.map(|((_, session), number)| (*session, *number))
+    }
+
+    /// Records whether the host's queue for a link is full. Returns the numbers of the link's
+    /// sessions.
+    pub(crate) fn set_link_full(&mut self, link: LinkId, full: bool) -> Vec<u64> {
+        self.backlog.set_link_full(link, full);
+        self.of_link(link).map(|(_, number)| number).collect()
+    }
+
+    /// Records whether a session's client holds it.
+    pub(crate) fn set_held(&mut self, number: u64, is_held: bool) {
+        match is_held {
+            true => self.held.insert(number, ()),
+            false => self.held.remove(&number),
+        };
+    }
+
+    /// Whether a session must get no new events: its client holds it, or its link is full.
+    pub(crate) fn is_held(&self, number: u64) -> bool {
+        self.held.contains_key(&number)
+            || self.origin(number).is_some_and(|origin| self.is_link_full(origin))
+    }
+
+    pub(crate) fn is_link_full(&self, origin: Origin) -> bool {
+        self.backlog.is_link_full(origin)
+    }
+
+    /// Whether clients of this origin may be sent one more answer in this turn, of any size.
+    pub(crate) fn accepts(&self, origin: Origin) -> bool {
+        self.backlog.accepts(origin)
+    }
+
+    pub(crate) fn is_due(&self) -> bool {
+        self.backlog.is_due()
+    }
+
+    /// Begins a new turn. Returns the answers that had to wait for it.
+    pub(crate) fn release(&mut self) -> Vec<Output> {
+        self.backlog.release()
+    }
+
+    /// The origin of a session's client; `None` if the session has ended.
+    pub(crate) fn origin(&self, number: u64) -> Option<Origin> {
+        self.origins.get(&number).map(|(origin, _)| *origin)
+    }
+
+    /// The origin of a session, and the id that it has there; `None` if the session has ended.
+    pub(crate) fn find(&self, number: u64) -> Option<(Origin, u64)> {
+        self.origins.get(&number).copied()
+    }
+
+    /// Sends a message to a session, unless it has ended.
+    pub(crate) fn deliver(&mut self, number: u64, message: ServerMessage, out: &mut Outbox) {
+        let Some(&(origin, session)) = self.origins.get(&number) else { return };
+        let Origin::Link(link) = origin else {
+            return out.push(self.backlog.reply(session, message));
+        };
+        let mut body = message.encode_to_vec();
+        if let Some(error) = self.send_error(origin, &message, body.len()) {
+            body = error_instead_of(&message, error).encode_to_vec();
+        }
+        out.extend(self.backlog.send(link, session, body));
+    }
+
+    /// The error if a message cannot be sent: it is too large for any link, or the link is full.
+    /// Reads and watches wait until the link has space, so only the answer to a write can find it
+    /// full.
+    fn send_error(&self, origin: Origin, message: &ServerMessage, bytes: usize) -> Option<Error> {
+        let max = limits::ANSWER_BYTES;
+        if bytes > max && answers_write(message) {
+            return Some(Error::Unavailable(format!(
+                "kvorum: done, but its answer has {bytes} bytes, and a link carries at most {max}; \
+                 ask for less at once"
+            )));
+        }
+        if bytes > max {
+            return Some(Error::Invalid(format!(
+                "kvorum: the answer has {bytes} bytes, and a link carries at most {max}; read it \
+                 in parts, with a limit"
+            )));
+        }
+        let answer = matches!(message, ServerMessage::Response(_));
+        (answer && bytes > limits::PIECE_BYTES && !self.accepts(origin)).then(|| {
+            Error::Unavailable(format!(
+                "kvorum: done, but its answer of {bytes} bytes did not fit in the send queue; \
+                 ask for less at once"
+            ))
+        })
+    }
+}
+
+/// Builds the message that notifies a client that its session has ended, or could not begin.
+pub(crate) fn lost(origin: Origin, session: u64, error: Error) -> Output {
+    let message = ServerMessage::Lost(error);
+    match origin {
+        // `Member` does not occur here: the sessions of peers never end.
+        Origin::Host | Origin::Member(_) => Output::Reply { session, message },
+        Origin::Link(link) => {
+            Output::Send { link, frame: server_frame(session, &message.encode_to_vec()) }
+        }
+    }
+}
+
+/// Whether a message answers a write that was applied. An error that replaces it must not claim
+/// that nothing was written.
+fn answers_write(message: &ServerMessage) -> bool {
+    fn writes(txn: &TxnResponse) -> bool {
+        txn.responses.iter().any(|response| match response {
+            ResponseOp::Range(_) | ResponseOp::Nothing => false,
+            ResponseOp::Put(_) | ResponseOp::DeleteRange(_) => true,
+            ResponseOp::Txn(txn) => writes(txn),
+        })
+    }
+    match message {
+        ServerMessage::Response(Answer { result: Ok(Response::Txn(txn)), .. }) => writes(txn),
+        ServerMessage::Response(Answer { result: Ok(response), .. }) => {
+            matches!(response, Response::Put(_) | Response::DeleteRange(_))
+        }
+        _ => false,
+    }
+}
+
+/// The message that replaces one that cannot be sent.
+fn error_instead_of(message: &ServerMessage, error: Error) -> ServerMessage {
+    match message {
+        ServerMessage::Response(Answer { id, .. }) => {
+            ServerMessage::Response(Answer { id: *id, result: Err(error) })
+        }
+        _ => ServerMessage::Lost(error),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_sessions_behind_links_are_limited() {
+        let (mut sessions, limit) = (Sessions::default(), limits::RELAYED_SESSIONS as u64);
+        for session in 0..=2 * limit {
+            assert!(sessions.number(Origin::Host, session).is_some());
+        }
+        for session in 0..limit {
+            assert!(sessions.number(Origin::Link(session as u32 % 7), session).is_some());
+        }
+        assert_eq!(sessions.number(Origin::Link(1), limit), None);
+        assert!(sessions.number(Origin::Link(1), 1).is_some(), "an existing session");
+        sessions.end_link(0);
+        assert!(sessions.number(Origin::Link(1), limit).is_some(), "below the limit again");
+    }
+}

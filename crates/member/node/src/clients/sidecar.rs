@@ -1,0 +1,175 @@
+//! The node's interface to its *sidecar*: a component in the same process that follows another
+//! cluster or writes the archive.
+//!
+//! ```text
+//!  client ─► node ─ Route ─► sidecar ─┬─ Reply ─► node ─► client   the followed cluster answered
+//!                                     └─ Pass ──► node ─► client   this member answers
+//! ```
+
+use api::follow::{FOLLOWS, UNFED, WITHOUT_FOLLOW};
+use api::session::{Call, ClientMessage, Credentials, Request, ServerMessage};
+use api::sidecar::{Archived, MemberState, SessionCall, SidecarTasks, StatusLines, restored_from};
+use api::{Code, Error, Result};
+use mvcc::check;
+
+use crate::clients::caller::Caller;
+use crate::io::Output;
+use crate::local::Local;
+use crate::maintenance::space::Space;
+use crate::state::followed::Followed;
+use crate::state::replicated::Replicated;
+
+/// The session id that is reserved for the sidecar's own calls.
+pub(crate) const SESSION: u64 = u64::MAX;
+
+/// What the node knows of its sidecar.
+pub(crate) struct Sidecar {
+    tasks: SidecarTasks,
+    /// The member's state, as it was last sent.
+    sent: MemberState,
+    restored_from: u64,
+    pub(crate) lines: StatusLines,
+    /// The last archived revision, which purges must not pass; `i64::MAX` without an archive.
+    pub(crate) archived: Archived,
+}
+
+impl Sidecar {
+    /// A sidecar that has just started with these tasks, for a cluster with this token.
+    pub(crate) fn new(tasks: SidecarTasks, token: &str) -> Self {
+        let revision = if tasks.archives { 0 } else { i64::MAX };
+        Self {
+            tasks,
+            sent: MemberState::default(),
+            restored_from: restored_from(token).unwrap_or(0),
+            lines: StatusLines::default(),
+            archived: Archived { revision, is_failing: false },
+        }
+    }
+
+    /// The lines for the member's status about following and archiving.
+    pub(crate) fn status_lines(&self, followed: &Followed, leads: bool) -> Vec<String> {
+        let follow = match followed.is_following() && !self.tasks.follows {
+            true => without_follow(followed.cluster, leads),
+            false => self.lines.follow.clone(),
+        };
+        [follow, self.lines.archive.clone()].into_iter().filter(|line| !line.is_empty()).collect()
+    }
+
+    /// Whether this is a member of a replica that has no means to become current: it cannot ask the
+    /// followed cluster, or its leader does not fetch the changes.
+    pub(crate) fn is_unfed(&self, followed: &Followed) -> bool {
+        followed.is_following() && (!self.tasks.follows || self.lines.is_unfed)
+    }
+
+    /// Refuses a linearizable read of the followed cluster's data at such a member.
+    pub(crate) fn check_fed(&self, followed: &Followed, request: &Request) -> Result<()> {
+        if !self.is_unfed(followed)
+            || !request.is_read()
+            || check::is_local(request)
+            || matches!(request, Request::MemberList(_))
+        {
+            return Ok(());
+        }
+        followed.check_serving()?;
+        let member = if self.tasks.follows { "its leader" } else { "this member" };
+        Err(Error::Unavailable(format!(
+            "{UNFED}: it follows cluster {:x}, and {member} runs without --follow. Start all its \
+             members with --follow",
+            followed.cluster
+        )))
+    }
+
+    /// Whether a client's message is routed through the sidecar, which decides where it is served.
+    pub(crate) fn is_routed(&self, followed: &Followed, message: &mut ClientMessage) -> bool {
+        let is_own = |credentials: &Credentials| credentials.is_own;
+        self.tasks.follows
+            && followed.state() != Some(false)
+            && message.credentials_mut().is_some_and(|slot| !slot.as_ref().is_some_and(is_own))
+    }
+
+    /// The output that hands the sidecar a request that only the sidecar can answer.
+    pub(crate) fn ask(
+        &self,
+        followed: &Followed,
+        caller: Caller,
+        request: Request,
+    ) -> Result<Output> {
+        let SidecarTasks { follows, archives } = self.tasks;
+        let refusal = match request {
+            Request::Finish(_) | Request::Verify(_) if !followed.is_following() => {
+                "kvorum: this server does not follow another cluster"
+            }
+            Request::Finish(_) | Request::Verify(_) if !follows => {
+                "kvorum: start this server with --follow, even if the followed cluster is gone"
+            }
+            Request::ArchiveRange(_) if !archives => "kvorum: this server has no archive",
+            request => {
+                let (session, call) = (caller.session, Call::new(caller.id, request));
+                return Ok(Output::Sidecar(SessionCall { session, call }.into()));
+            }
+        };
+        Err(Error::Other(Code::FailedPrecondition, refusal.into()))
+    }
+}
+
+/// The status line of a member of a replica that has no sidecar to follow with.
+fn without_follow(cluster: u64, leads: bool) -> String {
+    let state = if leads { "is fed by nobody" } else { "cannot tell whether it is current" };
+    format!(
+        "{FOLLOWS}cluster {cluster:x}: {state}, because {WITHOUT_FOLLOW}. It refuses writes and \
+         linearizable reads. Start it with --follow, also to make it a cluster of its own by \
+         `kvorum ctl follow finish`"
+    )
+}
+
+/// Routes the answers in the sidecar's own session to the sidecar. Other outputs stay unchanged.
+pub(crate) fn redirect(output: Output) -> Output {
+    match output {
+        Output::Reply { session: SESSION, message: ServerMessage::Response(answer) } => {
+            Output::Sidecar(answer.into())
+        }
+        output => output,
+    }
+}
+
+/// The message that sends the sidecar this member's state; `None` if there is no sidecar, or the
+/// state is unchanged.
+pub(crate) fn changed_state(
+    local: &mut Local,
+    state: &Replicated,
+    space: &Space,
+    leads: bool,
+) -> Option<Output> {
+    if local.sidecar.tasks == SidecarTasks::default() {
+        return None;
+    }
+    let Replicated { followed, store, users, .. } = state;
+    let is_readable = followed.is_following() && !followed.is_incomplete();
+    let member = MemberState {
+        cluster: local.identity.formed().map_or(0, |(cluster, _)| cluster.0),
+        leads,
+        follows: followed.state(),
+        reached: if is_readable { store.revision() } else { 0 },
+        purged: store.base().map_or(-1, |base| base.summary().purge.target),
+        restored_from: local.sidecar.restored_from,
+        has_auth: users.is_enabled(),
+        followed: followed.cluster,
+        is_finishing: followed.is_finishing,
+        differs_at: followed.differs_at,
+        awaits_archive: awaits_archive(local, state, space),
+        prefix: followed.prefix,
+    };
+    let before = std::mem::replace(&mut local.sidecar.sent, member);
+    (before != member).then(|| Output::Sidecar(member.into()))
+}
+
+/// Whether the next purge would delete history that is not archived yet, and can wait. It cannot
+/// if the disk or the quota is nearly full.
+pub(crate) fn awaits_archive(local: &Local, state: &Replicated, space: &Space) -> bool {
+    let summary = state.store.base().map(|base| base.summary());
+    let archived = local.sidecar.archived.revision;
+    summary.is_some_and(|base| base.needs_purge() && base.next_purge() > archived)
+        && state.alarms.is_empty()
+        && !space.is_disk_low()
+        && state.store.bytes() <= local.config.limits.quota_bytes / 4 * 3
+}

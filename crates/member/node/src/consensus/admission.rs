@@ -1,0 +1,197 @@
+//! Admission control for a leader's log. Entries that are uncommitted or unsynced must fit into the
+//! disk space that the log has reserved. So a full disk still has space for raft's own records, and
+//! for deletions and compactions. A write *needs space* if it grows the store, as a put does.
+//!
+//! ```text
+//!  writes of this member's clients: Proposals ──┐ alternately,
+//!                                               ├─ if it has space ──► log ──────► committed
+//!  writes that peers forward: a queue here ─────┘                      └ uncommitted ┘
+//!
+//!  deletions, compactions and alarms have priority over all other writes
+//! ```
+
+use std::collections::VecDeque;
+
+use api::identity::RaftId;
+
+use crate::config::StorageLimits;
+use crate::local::clock::Time;
+
+/// The estimated bytes that the log writes for a command besides its payload: headers, checksums, a
+/// hard state.
+const OVERHEAD_BYTES: usize = 256;
+
+/// The size up to which a deletion, compaction or alarm may wait for disk space. Larger ones are
+/// refused, because the NOSPACE alarm would have to wait behind them.
+const SMALL_COMMAND_BYTES: usize = 16 * 1024;
+
+/// The maximum number of forwarded writes in each queue, whatever their size.
+pub(crate) const MAX_FORWARDED: usize = api::limits::VOTERS * api::limits::PROPOSALS_IN_FLIGHT;
+
+/// Whether a leader may append a command to its log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Admit {
+    Now,
+    /// Later, after other entries are committed, or the disk has caught up.
+    Later,
+    /// Never: the disk has too little space. The write is refused, because commands that free space
+    /// would have to wait behind it.
+    Never,
+}
+
+/// A command that a peer has forwarded.
+pub(crate) struct Forwarded {
+    pub(crate) from: RaftId,
+    pub(crate) command: Vec<u8>,
+    pub(crate) needs_space: bool,
+    /// For a change of members, which may have to wait: the time at which it is dropped.
+    pub(crate) change_deadline: Option<Time>,
+}
+
+struct Uncommitted {
+    index: u64,
+    bytes: usize,
+    needs_space: bool,
+}
+
+/// The state that decides whether a leader may append to its log.
+pub(crate) struct Admission {
+    limits: StorageLimits,
+    /// The term in which this member leads; 0 if it does not.
+    term: u64,
+    /// Invariant: indexes grow.
+    uncommitted: VecDeque<Uncommitted>,
+    /// Invariant: the bytes of all `uncommitted`.
+    bytes: usize,
+    /// Invariant: the bytes of those `uncommitted` that need space.
+    put_bytes: usize,
+    /// Free bytes for this member's log, as the host last reported them. The figure may not reflect
+    /// the latest writes.
+    free_bytes: u64,
+    /// Free bytes for the log of the peer whose disk is the fullest.
+    min_peer_free_bytes: u64,
+    /// Whether flushes lag, so that too many applied changes are only in memory.
+    store_behind: bool,
+    /// Forwarded writes that are not proposed yet. The first queue has those that need no space.
+    forwarded: [VecDeque<Forwarded>; 2],
+    /// Invariant: the bytes of all `forwarded`.
+    forwarded_bytes: usize,
+}
+
+impl Admission {
+    pub(crate) fn new(limits: StorageLimits, free_bytes: u64) -> Self {
+        Self {
+            limits,
+            term: 0,
+            uncommitted: VecDeque::new(),
+            bytes: 0,
+            put_bytes: 0,
+            free_bytes,
+            min_peer_free_bytes: u64::MAX,
+            store_behind: false,
+            forwarded: Default::default(),
+            forwarded_bytes: 0,
+        }
+    }
+
+    /// Whether a command of `bytes` bytes may be appended while `unsynced` bytes are not durable.
+    /// Unsynced and uncommitted bytes are subtracted from the free space, because the reported
+    /// figures may not reflect them yet.
+    ///
+    /// A peer whose disk is full does not block commands that free space: the other members commit
+    /// them without it.
+    pub(crate) fn admits(&self, bytes: usize, needs_space: bool, unsynced: usize) -> Admit {
+        let needed = (bytes + OVERHEAD_BYTES + self.limits.margin_bytes(needs_space)) as u64;
+        let free_bytes = if needs_space {
+            self.free_bytes.min(self.min_peer_free_bytes)
+        } else {
+            self.free_bytes
+        };
+        if needed > free_bytes && (needs_space || bytes > SMALL_COMMAND_BYTES) {
+            return Admit::Never;
+        }
+        let full = needs_space && self.put_bytes.max(unsynced) >= self.limits.log_bytes;
+        let pending = (unsynced + self.bytes) as u64;
+        match full || self.store_behind || pending.saturating_add(needed) > free_bytes {
+            true => Admit::Later,
+            false => Admit::Now,
+        }
+    }
+
+    /// Whether a follower may append `bytes` bytes. If not, it drops the leader's message, as if
+    /// the network had lost it, and the leader sends it again.
+    pub(crate) fn admits_append(&self, bytes: usize, unsynced: usize) -> bool {
+        let needed = (unsynced + bytes + self.limits.margin_bytes(false)) as u64;
+        !self.store_behind && needed <= self.free_bytes
+    }
+
+    pub(crate) fn record_append(&mut self, index: u64, bytes: usize, needs_space: bool) {
+        self.uncommitted.push_back(Uncommitted { index, bytes, needs_space });
+        self.bytes += bytes;
+        self.put_bytes += if needs_space { bytes } else { 0 };
+    }
+
+    /// Whether [`Self::lead`] was already called for this term.
+    pub(crate) fn leads_in(&self, term: u64) -> bool {
+        self.term == term
+    }
+
+    /// Records that this member now leads in `term`. It inherits `bytes` of uncommitted entries,
+    /// which end at `last_index`.
+    pub(crate) fn lead(&mut self, term: u64, last_index: u64, bytes: usize) {
+        self.stop_leading();
+        self.term = term;
+        self.record_append(last_index, bytes, true);
+    }
+
+    /// Stops counting the entries up to index `commit`.
+    pub(crate) fn committed(&mut self, commit: u64) {
+        while let Some(first) = self.uncommitted.pop_front_if(|first| first.index <= commit) {
+            self.bytes -= first.bytes;
+            self.put_bytes -= if first.needs_space { first.bytes } else { 0 };
+        }
+    }
+
+    /// Records that this member does not lead. It drops the forwarded writes: their senders propose
+    /// them again when they apply an entry of a later term.
+    pub(crate) fn stop_leading(&mut self) {
+        self.term = 0;
+        self.uncommitted.clear();
+        self.forwarded.iter_mut().for_each(VecDeque::clear);
+        (self.bytes, self.put_bytes, self.forwarded_bytes) = (0, 0, 0);
+    }
+
+    pub(crate) fn set_free_bytes(&mut self, free_bytes: u64) {
+        self.free_bytes = free_bytes;
+    }
+
+    pub(crate) fn set_peers_free_bytes(&mut self, free_bytes: u64) {
+        self.min_peer_free_bytes = free_bytes;
+    }
+
+    pub(crate) fn set_behind(&mut self, store_behind: bool) {
+        self.store_behind = store_behind;
+    }
+
+    /// Queues a forwarded write until it is proposed, or drops it if too many wait already.
+    pub(crate) fn queue(&mut self, forwarded: Forwarded) {
+        let bytes = self.forwarded_bytes + forwarded.command.len();
+        let queue = &mut self.forwarded[usize::from(forwarded.needs_space)];
+        if queue.len() < MAX_FORWARDED && bytes <= self.limits.forwarded_bytes() {
+            self.forwarded_bytes = bytes;
+            queue.push_back(forwarded);
+        }
+    }
+
+    /// The oldest forwarded write. `needs_space` chooses the queue.
+    pub(crate) fn next_forwarded(&self, needs_space: bool) -> Option<&Forwarded> {
+        self.forwarded[usize::from(needs_space)].front()
+    }
+
+    /// Removes the write that [`Self::next_forwarded`] returns.
+    pub(crate) fn take_forwarded(&mut self, needs_space: bool) -> Option<Forwarded> {
+        let first = self.forwarded[usize::from(needs_space)].pop_front()?;
+        self.forwarded_bytes -= first.command.len();
+        Some(first)
+    }
+}

@@ -1,0 +1,41 @@
+//! The commands in log entries.
+
+use api::keys::MemberKey;
+use api::session::Request;
+use prost::Message;
+
+use crate::auth::AuthInfo;
+use crate::consensus::request_id::RequestId;
+use crate::state::membership::{Claim, StatusChange};
+
+/// The payload of a log entry. Protobuf tags 4, 9 and 10 are reserved for
+/// [`LevelChange`](crate::state::level::LevelChange), which is decoded from the same bytes.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct Command {
+    #[prost(message, required, tag = "1")]
+    pub(crate) id: RequestId,
+    /// A request that [changes](Request::is_change) something, or the renewal of a lease with
+    /// `wall_ms`.
+    #[prost(message, required, tag = "2")]
+    pub(crate) request: Request,
+    /// The user of the request, if permissions were checked when it was proposed.
+    #[prost(message, optional, tag = "3")]
+    pub(crate) auth: Option<AuthInfo>,
+    /// Binds a data directory to a member; set instead of a request.
+    #[prost(message, optional, tag = "5")]
+    pub(crate) claim: Option<Claim>,
+    /// Changes whether a member votes, and whether it is permanent or a guest (an invited member
+    /// that may leave at any time); set instead of a request.
+    #[prost(message, optional, tag = "6")]
+    pub(crate) status_change: Option<StatusChange>,
+    /// The wall time of the proposal, if the member sleeps: see [`crate::maintenance::schedule`].
+    #[prost(uint64, optional, tag = "7")]
+    pub(crate) wall_ms: Option<u64>,
+    /// Whether the schedule has made this request, and no client. Alarms and permissions do not
+    /// apply to it.
+    #[prost(bool, tag = "8")]
+    pub(crate) is_scheduled: bool,
+    /// The keys of members that had none; set instead of a request.
+    #[prost(message, repeated, tag = "11")]
+    pub(crate) enrolled: Vec<MemberKey>,
+}

@@ -1,0 +1,91 @@
+//! Describes the last entries of the log, for the page that draws them.
+
+use api::kv::RequestOp;
+use api::report::EntryReport;
+use api::session::Request;
+use prost::Message as _;
+use raft::eraftpb::{Entry, EntryType};
+
+use crate::consensus::command::Command;
+use crate::consensus::log::RaftLog;
+
+/// The number of entries in a report.
+const REPORTED_ENTRIES: u64 = 8;
+
+/// The number of bytes of a key that a description shows.
+const KEY_BYTES: usize = 40;
+
+/// The entries up to the index `last`. Their commands name keys only with `names_keys`.
+pub(crate) fn describe(log: &RaftLog, last: u64, names_keys: bool) -> Vec<EntryReport> {
+    let indexes = (last + 1).saturating_sub(REPORTED_ENTRIES)..=last;
+    let report = |entry: &Entry| EntryReport {
+        index: entry.index,
+        term: entry.term,
+        command: describe_entry(entry, names_keys),
+    };
+    indexes.filter_map(|index| log.entry(index)).map(report).collect()
+}
+
+fn describe_entry(entry: &Entry, names_keys: bool) -> String {
+    if entry.entry_type() != EntryType::EntryNormal {
+        return "members".into();
+    } else if entry.data.is_empty() {
+        return "new leader".into();
+    }
+    // Decoding from `Bytes` copies no value.
+    let request = Command::decode(entry.data.clone()).unwrap_or_default().request;
+    match operation(&request) {
+        (name, Some(key)) if names_keys => {
+            format!("{name} {}", String::from_utf8_lossy(&key[..key.len().min(KEY_BYTES)]))
+        }
+        (name, _) => name.into(),
+    }
+}
+
+/// A request's name, and the key that it writes first.
+fn operation(request: &Request) -> (&'static str, Option<&[u8]>) {
+    match request {
+        Request::Put(put) => ("put", Some(&put.key)),
+        Request::DeleteRange(delete) => ("del", Some(&delete.key)),
+        Request::Txn(txn) => ("txn", txn.success.iter().find_map(written_key)),
+        Request::Compact(_) => ("compact", None),
+        Request::Alarm(_) => ("alarm", None),
+        Request::LeaseGrant(_) => ("lease grant", None),
+        Request::LeaseRevoke(_) => ("lease revoke", None),
+        Request::LeaseKeepAlive(_) => ("lease renewal", None),
+        Request::Follow(_) => ("follow", None),
+        request if request.changes_members() => ("members", None),
+        request if request.is_change() => ("auth", None),
+        _ => ("setup", None),
+    }
+}
+
+fn written_key(operation: &RequestOp) -> Option<&[u8]> {
+    match operation {
+        RequestOp::Put(put) => Some(&put.key),
+        RequestOp::DeleteRange(delete) => Some(&delete.key),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use api::auth::AuthUserAddRequest;
+    use api::kv::PutRequest;
+
+    use super::*;
+
+    #[test]
+    fn a_description_has_no_value_and_a_key_only_if_that_is_public() {
+        let entry = |request: Request| {
+            let data = Command { request, ..Command::default() }.encode_to_vec().into();
+            Entry { data, ..Entry::default() }
+        };
+        let put = PutRequest { key: "key1".into(), value: "secret".into(), ..<_>::default() };
+        let user = AuthUserAddRequest { name: "ada".into(), ..<_>::default() };
+        assert_eq!(describe_entry(&entry(put.clone().into()), true), "put key1");
+        assert_eq!(describe_entry(&entry(put.into()), false), "put");
+        assert_eq!(describe_entry(&entry(user.into()), true), "auth");
+        assert_eq!(describe_entry(&Entry::default(), true), "new leader");
+    }
+}

@@ -1,0 +1,234 @@
+//! Proposals: writes of this member's clients, from their request until they are applied.
+//!
+//! ```text
+//!            leader known                    entry of this request applied
+//!  unsent ────────────────► sent in term T ────────────────────────────────► answered
+//!     ▲                        │
+//!     └────────────────────────┤ an entry of a later term is applied first: the leader of T
+//!       proposed again         │ can no longer commit the write, so the write is lost
+//!                              ▼ deadline: outcome unknown, never sent again
+//!                     etcdserver: request timed out
+//! ```
+//! A write whose caller has gone is not proposed again: it could overwrite a newer one.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use api::identity::RaftId;
+use api::session::Request;
+use api::{Error, Message, limits};
+
+use crate::auth::AuthInfo;
+use crate::clients::caller::Caller;
+use crate::consensus::command::Command;
+use crate::consensus::request_id::RequestId;
+use crate::local::clock::Time;
+use crate::state::alarms::needs_space;
+
+/// The maximum bytes of pending writes on one member. Together with [`limits::PROPOSALS_IN_FLIGHT`]
+/// this limits the memory that a burst of writes takes.
+const WAITING_BYTES: usize = 64 * 1024 * 1024;
+
+pub(crate) struct Proposal {
+    caller: Caller,
+    command: Vec<u8>,
+    deadline: Time,
+    /// Whether the write needs disk space. Writes that need none are proposed first.
+    needs_space: bool,
+    /// Whether the write changes the members. The leader then checks whether the change is safe.
+    changes_members: bool,
+    /// The term of the leader to which the write was sent; `None` while it has to be sent.
+    sent_in: Option<u64>,
+    /// Whether the write counts in `recent_bytes`.
+    recent: bool,
+    /// Whether its caller has gone.
+    is_abandoned: bool,
+}
+
+impl Proposal {
+    /// Stops counting this write among the recent ones.
+    fn uncount(&mut self, recent_bytes: &mut usize) {
+        if std::mem::take(&mut self.recent) {
+            *recent_bytes -= self.command.len();
+        }
+    }
+}
+
+/// The writes of this member's clients that are not answered.
+#[derive(Default)]
+pub(crate) struct Proposals {
+    last_sequence: u64,
+    waiting: BTreeMap<u64, Proposal>,
+    /// The writes that have to be sent, in order. The first queue has those that need no space.
+    /// Some may be answered already. Invariant: every waiting write without `sent_in` is here.
+    unsent: [VecDeque<u64>; 2],
+    /// The newest term of an applied entry. No pending write was sent in an older term.
+    term: u64,
+    /// Invariant: the bytes of all commands in `waiting`.
+    bytes: usize,
+    /// The time and the sequence number of each sent write, in order. Some may be answered already.
+    recent: VecDeque<(Time, u64)>,
+    /// Invariant: the bytes of the commands that are marked as recent.
+    recent_bytes: usize,
+    /// Whether a forwarded write is next when this member, as the leader, alternates between
+    /// forwarded writes and its own.
+    pub(crate) peers_turn: bool,
+}
+
+impl Proposals {
+    pub(crate) fn len(&self) -> usize {
+        self.waiting.len()
+    }
+
+    /// The size of the unanswered writes.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub(crate) fn add(
+        &mut self,
+        me: (RaftId, u64),
+        caller: Caller,
+        (request, auth, wall_ms): (Request, AuthInfo, Option<u64>),
+        deadline: Time,
+    ) -> Result<(), Error> {
+        if self.waiting.len() >= limits::PROPOSALS_IN_FLIGHT || self.bytes >= WAITING_BYTES {
+            return Err(Error::TooManyRequests);
+        }
+        let id = self.next_id(me);
+        let needs_space = needs_space(&request);
+        let changes_members = request.changes_members();
+        let auth = (auth != AuthInfo::default()).then_some(auth);
+        let command = Command { id, request, auth, wall_ms, ..Command::default() }.encode_to_vec();
+        self.bytes += command.len();
+        let proposal = Proposal {
+            caller,
+            command,
+            deadline,
+            needs_space,
+            changes_members,
+            sent_in: None,
+            recent: false,
+            is_abandoned: false,
+        };
+        self.waiting.insert(self.last_sequence, proposal);
+        self.unsent[usize::from(needs_space)].push_back(self.last_sequence);
+        Ok(())
+    }
+
+    /// Returns a new request id.
+    pub(crate) fn next_id(&mut self, (raft, nonce): (RaftId, u64)) -> RequestId {
+        self.last_sequence += 1;
+        RequestId { raft, nonce, sequence: self.last_sequence }
+    }
+
+    /// The next write to send to a leader. `needs_space` chooses the queue.
+    pub(crate) fn next_unsent(&mut self, needs_space: bool) -> Option<(u64, &[u8])> {
+        let waiting = &self.waiting;
+        let unsent = |sequence: &u64| {
+            waiting.get(sequence).is_some_and(|proposal| proposal.sent_in.is_none())
+        };
+        let queue = &mut self.unsent[usize::from(needs_space)];
+        while queue.pop_front_if(|sequence| !unsent(sequence)).is_some() {}
+        let &sequence = queue.front()?;
+        Some((sequence, &waiting.get(&sequence)?.command))
+    }
+
+    /// The next write, if it is a change of members.
+    pub(crate) fn next_change(&mut self) -> Option<(u64, Vec<u8>)> {
+        let (sequence, _) = self.next_unsent(false)?;
+        let proposal = self.waiting.get(&sequence).filter(|proposal| proposal.changes_members)?;
+        Some((sequence, proposal.command.clone()))
+    }
+
+    /// Records that the write was sent to the leader of this term.
+    pub(crate) fn sent(&mut self, sequence: u64, term: u64, now: Time) {
+        let Some(proposal) = self.waiting.get_mut(&sequence) else { return };
+        proposal.sent_in = Some(term);
+        if proposal.needs_space && !std::mem::replace(&mut proposal.recent, true) {
+            self.recent.push_back((now, sequence));
+            self.recent_bytes += proposal.command.len();
+        }
+    }
+
+    /// Whether the write was last sent to the leader of this term.
+    pub(crate) fn is_sent(&self, sequence: u64, term: u64) -> bool {
+        let proposal = self.waiting.get(&sequence);
+        proposal.is_some_and(|proposal| proposal.sent_in == Some(term))
+    }
+
+    /// Bytes of the writes that need space, were sent to a leader recently and are not answered.
+    pub(crate) fn recent_bytes(&self) -> usize {
+        self.recent_bytes
+    }
+
+    /// Removes the writes that were sent up to `cutoff` from [`Self::recent_bytes`]. They may be
+    /// lost, and would otherwise block further forwarding until they time out.
+    pub(crate) fn forget_recent(&mut self, cutoff: Time) {
+        while let Some((_, sequence)) = self.recent.pop_front_if(|(at, _)| *at <= cutoff) {
+            if let Some(proposal) = self.waiting.get_mut(&sequence) {
+                proposal.uncount(&mut self.recent_bytes);
+            }
+        }
+    }
+
+    /// Removes a write whose outcome is known, or whose deadline has passed. Returns its caller, if
+    /// it still waits.
+    pub(crate) fn take_caller(&mut self, sequence: u64) -> Option<Caller> {
+        let mut proposal = self.waiting.remove(&sequence)?;
+        self.bytes -= proposal.command.len();
+        proposal.uncount(&mut self.recent_bytes);
+        Some(proposal.caller)
+    }
+
+    /// Records that the callers for which `is_gone` holds no longer wait. Their unsent writes are
+    /// dropped, unless `sends_once`. Sent writes stay, because they count towards the limits.
+    pub(crate) fn abandon(&mut self, is_gone: impl Fn(Caller) -> bool, sends_once: bool) {
+        let mut unsent = Vec::new();
+        for (&sequence, proposal) in self.waiting.iter_mut().filter(|(_, p)| is_gone(p.caller)) {
+            proposal.is_abandoned = true;
+            unsent.extend((proposal.sent_in.is_none() && !sends_once).then_some(sequence));
+        }
+        for sequence in unsent {
+            self.take_caller(sequence);
+        }
+    }
+
+    /// Records that an entry of this term is applied. Writes that were sent in an earlier term and
+    /// are not applied yet are lost, and are proposed again if their callers still wait.
+    pub(crate) fn term_applied(&mut self, term: u64) {
+        if term <= self.term {
+            return;
+        }
+        self.term = term;
+        let mut abandoned = Vec::new();
+        for (&sequence, proposal) in &mut self.waiting {
+            if proposal.sent_in.take_if(|sent| *sent < term).is_some() {
+                proposal.uncount(&mut self.recent_bytes);
+                abandoned.extend(proposal.is_abandoned.then_some(sequence));
+            }
+        }
+        for sequence in abandoned {
+            self.take_caller(sequence);
+        }
+        self.unsent = Default::default();
+        let unsent = self.waiting.iter().filter(|(_, proposal)| proposal.sent_in.is_none());
+        for (&sequence, proposal) in unsent {
+            self.unsent[usize::from(proposal.needs_space)].push_back(sequence);
+        }
+    }
+
+    /// Removes the writes that were sent, and returns their callers. A snapshot has replaced
+    /// entries, perhaps also those of these writes, so their outcome is unknown.
+    pub(crate) fn take_sent_callers(&mut self) -> Vec<Caller> {
+        let sent = self.waiting.iter().filter(|(_, proposal)| proposal.sent_in.is_some());
+        let sent: Vec<u64> = sent.map(|(&sequence, _)| sequence).collect();
+        sent.into_iter().filter_map(|sequence| self.take_caller(sequence)).collect()
+    }
+
+    /// Drops the writes whose deadline has passed. Returns their callers.
+    pub(crate) fn expire(&mut self, now: Time) -> Vec<Caller> {
+        let expired = self.waiting.iter().filter(|(_, proposal)| proposal.deadline <= now);
+        let expired: Vec<u64> = expired.map(|(&sequence, _)| sequence).collect();
+        expired.into_iter().filter_map(|sequence| self.take_caller(sequence)).collect()
+    }
+}

@@ -1,0 +1,535 @@
+//! A wrapper of the crate `raft`. It checks incoming messages, and sends outgoing ones only once
+//! the state that they reveal is durable. It also removes the crate's sources of randomness: random
+//! numbers and the order of hash maps. A *batch* is a group of log records that are synced as a
+//! unit.
+//!
+//! ```text
+//!  Ready n ──► records ──► batch b (host syncs) ──► persisted(b) ──► on_persist_ready(n)
+//!         │                                              │
+//!         ├► messages of a leader ── wait for the ───────┤  batch with its term and vote
+//!         ├► other messages ──────── wait for batch b ───┘
+//!         └► committed entries, read states ──► node
+//! ```
+
+mod inflight;
+mod members;
+mod proposals;
+mod reads;
+mod snapshots;
+
+use std::collections::VecDeque;
+
+use api::identity::RaftId;
+use bytes::Bytes;
+use prost::Message as _;
+use raft::eraftpb::{ConfState, Entry, HardState, Message, MessageType};
+use raft::{RawNode, ReadState, StateRole};
+use wal::Record;
+
+use crate::config::{StartError, Timing};
+use crate::consensus::admission::Admission;
+use crate::consensus::guard::{Guard, Rejection};
+use crate::consensus::log::{LogPosition, RaftLog};
+use crate::consensus::unsynced::Unsynced;
+use crate::local::rng::mix_all;
+use crate::local::slot;
+
+/// The results of one `Ready`, without its messages.
+pub(crate) struct Step {
+    /// The records for the log; may be empty.
+    pub(crate) records: Vec<Record>,
+    /// The committed entries to apply, in order.
+    pub(crate) committed: Vec<Entry>,
+    /// Reads whose index is confirmed.
+    pub(crate) reads: Vec<ReadState>,
+    /// The position of a snapshot that raft has installed. Its data was received before, and
+    /// becomes the store.
+    pub(crate) snapshot: Option<LogPosition>,
+}
+
+/// The state from which raft starts.
+#[derive(Default)]
+pub(crate) struct RaftStart {
+    pub(crate) hard_state: HardState,
+    /// The last entry that is no longer in the log.
+    pub(crate) anchor: LogPosition,
+    pub(crate) entries: Vec<Entry>,
+    /// The last entry whose changes are in the base (the on-disk store).
+    pub(crate) applied: u64,
+}
+
+impl RaftStart {
+    pub(crate) fn last_index(&self) -> u64 {
+        self.anchor.index + self.entries.len() as u64
+    }
+}
+
+pub(crate) struct RaftNode {
+    raw: RawNode<RaftLog>,
+    id: u64,
+    /// Voters and learners, in order.
+    members: Vec<u64>,
+    voters: Vec<u64>,
+    seed: u64,
+    /// The number of this member's campaigns. It is mixed into the random election timeout.
+    campaigns: u64,
+    /// The batch that holds the newest change of term or vote.
+    vote_batch: u64,
+    /// `issued` is the last batch with raft's records, and `durable` the last such batch that is
+    /// synced. Invariant: `issued >= durable`.
+    issued: u64,
+    durable: u64,
+    unsynced: Unsynced,
+    admission: Admission,
+    /// Bytes of the largest entry that was in the log at startup or was appended since.
+    largest_entry: usize,
+    /// The pending `Ready`s, as pairs of batch number and `Ready` number. Invariant: both increase.
+    readies: VecDeque<(u64, u64)>,
+    /// Messages that wait for a batch to be durable. Not sorted by batch: a leader's messages wait
+    /// only for `vote_batch`, which may be older.
+    held: VecDeque<(u64, Vec<Message>)>,
+    outbox: Vec<Message>,
+    /// Whether the hard state has an unwritten change. A new commit index alone does not cause a
+    /// sync, because losing it does no harm; it is written with the next batch.
+    hard_state_dirty: bool,
+    appended_since_tick: bool,
+    /// ReadIndex requests of peers that came before this leader's first commit of its term. raft
+    /// would silently drop them.
+    early_reads: Vec<Message>,
+    /// A leader's request to campaign, which is repeated once the entry at this index is applied.
+    deferred_transfer: Option<(u64, Message)>,
+    /// Whether `--force-new-cluster` is in progress. raft then treats this member as the only
+    /// voter, although the other members are not all removed yet.
+    force_new_cluster: bool,
+    /// The index of the last applied entry. It can exceed the durable index after a snapshot, so
+    /// raft gets the lower of the two.
+    applied: u64,
+}
+
+impl RaftNode {
+    /// Starts raft from the state of the log and the store.
+    pub(crate) fn new(
+        id: u64,
+        conf: ConfState,
+        start: RaftStart,
+        seed: u64,
+        timing: Timing,
+        admission: Admission,
+    ) -> Result<Self, StartError> {
+        let corrupt = |text: String| StartError::Corrupt(text);
+        let last = start.last_index();
+        let RaftStart { mut hard_state, anchor, entries, applied } = start;
+        let largest_entry = entries.iter().map(|entry| entry.data.len()).max().unwrap_or(0);
+        // The commit index is written late, so the base may include later entries.
+        hard_state.commit = hard_state.commit.max(applied);
+        if hard_state.commit > last {
+            let committed = hard_state.commit;
+            return Err(corrupt(format!(
+                "entries up to {committed} are committed, but it ends at {last}"
+            )));
+        }
+        let mut members = [conf.voters.as_slice(), conf.learners.as_slice()].concat();
+        members.sort_unstable();
+        let mut voters = conf.voters.clone();
+        voters.sort_unstable();
+        let config = raft::Config {
+            id,
+            election_tick: timing.election_ticks(),
+            heartbeat_tick: 1,
+            check_quorum: true,
+            pre_vote: true,
+            max_size_per_msg: api::limits::RAFT_BATCH_BYTES as u64,
+            max_inflight_msgs: api::limits::PEER_INFLIGHT_MESSAGES,
+            max_committed_size_per_ready: api::limits::RAFT_BATCH_BYTES as u64,
+            applied,
+            ..raft::Config::default()
+        };
+        let logger = slog::Logger::root(slog::Discard, slog::o!());
+        let mut log = RaftLog::new(hard_state, conf.clone(), anchor, entries);
+        if let Ok(term) = raft::Storage::term(&log, applied)
+            && applied > 0
+        {
+            log.set_base(LogPosition { index: applied, term }, conf.clone());
+        }
+        let raw = RawNode::new(&config, log, &logger).map_err(|e| corrupt(e.to_string()))?;
+        let mut node = Self {
+            raw,
+            id,
+            members,
+            voters,
+            seed,
+            campaigns: 0,
+            vote_batch: 0,
+            issued: 0,
+            durable: 0,
+            unsynced: Unsynced::default(),
+            admission,
+            largest_entry,
+            readies: VecDeque::new(),
+            held: VecDeque::new(),
+            outbox: Vec::new(),
+            hard_state_dirty: false,
+            appended_since_tick: false,
+            early_reads: Vec::new(),
+            deferred_transfer: None,
+            force_new_cluster: false,
+            applied,
+        };
+        node.reseed_timeout();
+        Ok(node)
+    }
+
+    pub(crate) fn id(&self) -> RaftId {
+        RaftId(self.id)
+    }
+
+    pub(crate) fn term(&self) -> u64 {
+        self.raw.raft.term
+    }
+
+    /// The leader's id, or 0.
+    pub(crate) fn leader(&self) -> u64 {
+        self.raw.raft.leader_id
+    }
+
+    pub(crate) fn is_leader(&self) -> bool {
+        self.raw.raft.state == StateRole::Leader
+    }
+
+    pub(crate) fn is_candidate(&self) -> bool {
+        matches!(self.raw.raft.state, StateRole::Candidate | StateRole::PreCandidate)
+    }
+
+    /// raft's log, including entries that the host has not received yet.
+    pub(crate) fn log(&self) -> &RaftLog {
+        self.raw.store()
+    }
+
+    /// The member for which this one voted in its term, or 0.
+    #[cfg(feature = "testing")]
+    pub(crate) fn vote(&self) -> u64 {
+        self.raw.raft.vote
+    }
+
+    #[cfg(feature = "testing")]
+    pub(crate) fn election_timeout(&self) -> usize {
+        self.raw.raft.randomized_election_timeout()
+    }
+
+    pub(crate) fn commit(&self) -> u64 {
+        self.raw.raft.raft_log.committed
+    }
+
+    pub(crate) fn last_index(&self) -> u64 {
+        self.raw.raft.raft_log.last_index()
+    }
+
+    /// The index of the last durable entry.
+    pub(crate) fn synced(&self) -> u64 {
+        self.raw.raft.raft_log.persisted
+    }
+
+    /// The last committed index that a peer has acknowledged, if this member leads. The peer's log
+    /// may never again end before it.
+    pub(crate) fn acknowledged(&self, peer: u64) -> Option<u64> {
+        let progress = self.raw.raft.prs().get(peer)?;
+        self.is_leader().then(|| progress.matched.min(self.commit()))
+    }
+
+    /// The index up to which a member's log matches this leader's.
+    pub(crate) fn matched(&self, member: u64) -> u64 {
+        self.raw.raft.prs().get(member).map_or(0, |progress| progress.matched)
+    }
+
+    /// Tells raft that a heartbeat interval has passed.
+    pub(crate) fn tick(&mut self) {
+        // Stop the election timer while the log is unsynced: this member would be a slow leader,
+        // and raft requires that the winner's log is durable.
+        if !self.is_leader() && self.durable < self.issued {
+            return;
+        }
+        if self.raw.tick() && !self.is_leader() {
+            self.campaigns += 1;
+        }
+        self.reseed_timeout();
+    }
+
+    /// Campaigns (by pre-vote) without waiting for the timeout. Returns false while batches are
+    /// unsynced: see [`Self::tick`].
+    pub(crate) fn campaign(&mut self) -> bool {
+        if self.is_leader() || self.is_learner() || self.durable < self.issued {
+            return false;
+        }
+        self.campaigns += 1;
+        // Ignore the result: raft refuses only while a membership change is pending.
+        let _ = self.raw.campaign();
+        self.reseed_timeout();
+        true
+    }
+
+    /// Whether this member's vote for another one may not be durable yet.
+    pub(crate) fn has_unsynced_vote(&self) -> bool {
+        let vote = self.raw.raft.vote;
+        vote != 0 && vote != self.id && self.durable < self.issued
+    }
+
+    /// Whether this member is a candidate that has asked for votes, and not only for pre-votes.
+    pub(crate) fn awaits_votes(&self) -> bool {
+        self.raw.raft.state == StateRole::Candidate
+    }
+
+    /// Whether this member probably led the current term, or is the only voter. The result is
+    /// meaningless for a candidate, which has also voted for itself.
+    pub(crate) fn led_last(&self) -> bool {
+        self.raw.raft.vote == self.id || self.voters == [self.id]
+    }
+
+    /// Whether raft holds anything that is not durable.
+    fn has_unsynced(&self) -> bool {
+        let log = &self.raw.raft.raft_log;
+        self.durable < self.issued || log.persisted < log.last_index()
+    }
+
+    /// Forgets the leader, which is known to be gone. This is safe, because it does not change this
+    /// member's vote.
+    pub(crate) fn forget_leader(&mut self) {
+        if !self.is_leader() {
+            self.raw.raft.leader_id = 0;
+        }
+    }
+
+    /// Steps down without an election, for example after this process was suspended and the others
+    /// may have elected another leader.
+    pub(crate) fn step_down(&mut self) {
+        let term = self.term();
+        self.raw.raft.become_follower(term, 0);
+        self.reseed_timeout();
+    }
+
+    /// The oldest unsynced batch, if this member leads.
+    pub(crate) fn oldest_unsynced_as_leader(&self) -> Option<u64> {
+        self.unsynced.oldest().filter(|_| self.is_leader())
+    }
+
+    /// Transfers leadership to the reachable voter whose log is longest. Returns false if there is
+    /// none.
+    pub(crate) fn transfer_leadership(&mut self, reachable: &[u64]) -> bool {
+        let progress = self.raw.raft.prs();
+        let best = reachable
+            .iter()
+            .filter(|&&peer| peer != self.id && self.voters.contains(&peer))
+            .max_by_key(|&&peer| (progress.get(peer).map_or(0, |p| p.matched), peer));
+        let Some(&best) = best else { return false };
+        self.raw.transfer_leader(best);
+        true
+    }
+
+    /// Decodes and validates a peer's message, and passes it to raft.
+    pub(crate) fn step(&mut self, sender: u64, bytes: &[u8]) -> Result<(), Rejection> {
+        let message = Message::decode(bytes).map_err(|_| Rejection::Invalid("not a message"))?;
+        self.guard(sender).check(&message)?;
+        if message.msg_type() == MessageType::MsgRequestVoteResponse && self.has_unsynced() {
+            // Drop the vote: raft requires that the winner's log is durable. It cannot answer the
+            // current request for votes anyway, which is held until the sync.
+            return Ok(());
+        }
+        if message.msg_type() == MessageType::MsgReadIndex && !self.is_leader() {
+            // Drop the request; its sender retries. raft would forward it under the original
+            // sender's id, which the leader would reject.
+            return Ok(());
+        }
+        if message.msg_type() == MessageType::MsgAppend && !self.admits_append(bytes.len()) {
+            return Ok(());
+        }
+        if self.is_early_read(&message) {
+            self.keep_early_read(message);
+            return Ok(());
+        }
+        if message.msg_type() == MessageType::MsgTimeoutNow {
+            self.step_transfer(message);
+            return Ok(());
+        }
+        // Ignore the result: raft also returns errors for harmless messages that it drops.
+        let _ = self.raw.step(message);
+        self.reseed_timeout();
+        self.step_early_reads();
+        Ok(())
+    }
+
+    fn guard(&self, sender: u64) -> Guard<'_> {
+        Guard { id: self.id, sender, term: self.term(), log: &self.raw.raft.raft_log }
+    }
+
+    /// Whether raft has results for [`Self::step_ready`].
+    pub(crate) fn has_ready(&self) -> bool {
+        self.raw.has_ready()
+    }
+
+    /// Whether the next `Ready` has more than committed entries: records, messages or read states.
+    pub(crate) fn has_more_than_commits(&self) -> bool {
+        let raft = &self.raw.raft;
+        !raft.msgs.is_empty()
+            || !raft.raft_log.unstable_entries().is_empty()
+            || raft.raft_log.unstable_snapshot().is_some()
+            || !raft.read_states.is_empty()
+    }
+
+    /// Takes a `Ready` of raft. Its records, if there are any, become part of batch `batch`.
+    pub(crate) fn step_ready(&mut self, batch: u64) -> Step {
+        let mut ready = self.raw.ready();
+        let number = ready.number();
+        let snapshot = self.reset_log_to_snapshot(&ready);
+        let vote_changed = ready.hs().is_some() && ready.must_sync() && self.vote_changed(&ready);
+        let records = self.records(&ready, snapshot);
+        if !records.is_empty() {
+            self.issued = batch;
+            self.unsynced.add(batch, records.iter().map(Record::encoded_bytes).sum());
+            if vote_changed {
+                self.vote_batch = batch;
+            }
+        }
+        let leader_messages = ready.take_messages();
+        let persisted_messages = ready.take_persisted_messages();
+        self.hold(self.vote_batch, leader_messages);
+        self.hold(self.issued, persisted_messages);
+        let step = Step {
+            records,
+            committed: ready.take_committed_entries(),
+            reads: ready.take_read_states(),
+            snapshot,
+        };
+        self.raw.advance_append_async(ready);
+        self.readies.push_back((self.issued, number));
+        self.release();
+        step
+    }
+
+    /// Records that all entries up to this index are applied.
+    pub(crate) fn applied(&mut self, index: u64) {
+        self.applied = index;
+        self.report_applied();
+        if let Some((_, request)) = self.deferred_transfer.take_if(|(due, _)| *due <= index) {
+            self.step_transfer(request);
+        }
+    }
+
+    fn report_applied(&mut self) {
+        let log = &self.raw.raft.raft_log;
+        let index = self.applied.min(log.persisted);
+        if index > log.applied {
+            self.raw.advance_apply_to(index);
+        }
+    }
+
+    /// Records that all batches up to this one are durable.
+    pub(crate) fn persisted(&mut self, batch: u64) {
+        self.durable = self.durable.max(batch.min(self.issued));
+        self.unsynced.persisted(self.durable);
+        self.release();
+        self.reseed_timeout();
+        self.step_early_reads();
+    }
+
+    /// Takes the messages that can be sent, sorted by recipient: raft's own order differs between
+    /// 32 and 64 bits.
+    pub(crate) fn take_messages(&mut self) -> Vec<Message> {
+        let mut messages = std::mem::take(&mut self.outbox);
+        messages.sort_by_key(|message| message.to);
+        messages
+    }
+
+    fn vote_changed(&self, ready: &raft::Ready) -> bool {
+        let Some(new) = ready.hs() else { return false };
+        let old = raft::Storage::initial_state(self.raw.store());
+        let old = old.map(|state| state.hard_state).unwrap_or_default();
+        (old.term, old.vote) != (new.term, new.vote)
+    }
+
+    /// The log records for a `Ready`. There are none if only the commit index has changed.
+    fn records(&mut self, ready: &raft::Ready, snapshot: Option<LogPosition>) -> Vec<Record> {
+        let vote_changed = self.vote_changed(ready);
+        if let Some(hard_state) = ready.hs() {
+            self.raw.mut_store().set_hard_state(hard_state);
+            self.hard_state_dirty = true;
+        }
+        self.raw.mut_store().append(ready.entries());
+        self.limit_inflight(ready.entries());
+        if !vote_changed && ready.entries().is_empty() && snapshot.is_none() {
+            return Vec::new();
+        }
+        self.appended_since_tick |= !ready.entries().is_empty();
+        // After a snapshot, discard the whole log: any later entries are from an earlier leader.
+        let reset = snapshot.map(|position| Record::Reset { index: position.index + 1 });
+        let entries = ready.entries().iter().map(append_record);
+        let mut records: Vec<Record> = reset.into_iter().chain(entries).collect();
+        records.extend(self.take_hard_state());
+        records
+    }
+
+    /// The record of the hard state, if a change of it is not recorded yet.
+    pub(crate) fn take_hard_state(&mut self) -> Option<Record> {
+        self.hard_state_dirty.then(|| self.record_hard_state().0)
+    }
+
+    /// The record of the hard state, and the commit index in it.
+    pub(crate) fn record_hard_state(&mut self) -> (Record, u64) {
+        self.hard_state_dirty = false;
+        let state = raft::Storage::initial_state(self.raw.store());
+        let state = state.map(|state| state.hard_state).unwrap_or_default();
+        (slot::record(slot::HARD_STATE, state.encode_to_vec()), state.commit)
+    }
+
+    /// Returns the unwritten hard state if nothing was appended for a whole tick. Writing it lets
+    /// this member serve all entries that it has applied, even after a restart without a quorum.
+    /// Nothing waits for this write.
+    pub(crate) fn take_idle_commit(&mut self) -> Option<Record> {
+        match std::mem::take(&mut self.appended_since_tick) {
+            true => None,
+            false => self.take_hard_state(),
+        }
+    }
+
+    fn hold(&mut self, batch: u64, messages: Vec<Message>) {
+        if batch <= self.durable {
+            self.outbox.extend(messages);
+        } else if !messages.is_empty() {
+            self.held.push_back((batch, messages));
+        }
+    }
+
+    /// Notifies raft of durable batches, and releases the messages that waited for them.
+    fn release(&mut self) {
+        let durable = self.durable;
+        let mut confirmed = None;
+        while let Some((_, number)) = self.readies.pop_front_if(|(batch, _)| *batch <= durable) {
+            confirmed = Some(number);
+        }
+        if let Some(number) = confirmed {
+            self.raw.on_persist_ready(number);
+            self.report_applied();
+        }
+        let mut kept = VecDeque::new();
+        for (batch, messages) in self.held.drain(..) {
+            match batch <= durable {
+                true => self.outbox.extend(messages),
+                false => kept.push_back((batch, messages)),
+            }
+        }
+        self.held = kept;
+    }
+
+    /// Derives the election timeout from this member's seed, because the crate's own is not
+    /// deterministic. Must follow each call that may reset the timeout.
+    fn reseed_timeout(&mut self) {
+        let ticks = self.raw.raft.election_timeout() as u64;
+        let drawn = mix_all(&[self.seed, self.id, self.term(), self.campaigns]) % ticks;
+        self.raw.raft.set_randomized_election_timeout((ticks + drawn) as usize);
+    }
+}
+
+fn append_record(entry: &Entry) -> Record {
+    Record::Append { index: entry.index, payload: Bytes::from(entry.encode_to_vec()) }
+}
+
+#[cfg(test)]
+mod tests;

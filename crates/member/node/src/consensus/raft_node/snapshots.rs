@@ -1,0 +1,97 @@
+//! Truncation of the log, and snapshots for followers that need older entries.
+
+use prost::Message as _;
+use raft::ProgressState;
+use raft::eraftpb::{ConfState, Message};
+
+use super::RaftNode;
+use crate::config::StorageLimits;
+use crate::consensus::log::LogPosition;
+
+impl RaftNode {
+    /// The *anchor*: the last truncated entry.
+    pub(crate) fn anchor(&self) -> LogPosition {
+        self.raw.store().anchor()
+    }
+
+    /// The term of an entry, if it is known.
+    pub(crate) fn term_of(&self, index: u64) -> Option<u64> {
+        // For unknown entries raft returns 0.
+        self.raw.raft.raft_log.term(index).ok().filter(|term| *term != 0)
+    }
+
+    /// Truncates the log, at most up to `base` (the last flushed entry), and not past the `pinned`
+    /// index that a snapshot's receiver needs. Returns the new anchor, if the log was truncated.
+    ///
+    /// A leader keeps the entries that its active followers lack. All members keep some entries for
+    /// members that reconnect, within the limits, unless their disk is low. A follower that needs
+    /// more gets a snapshot.
+    pub(crate) fn cut(
+        &mut self,
+        (base, conf): (LogPosition, &ConfState),
+        pinned: Option<u64>,
+        limits: &StorageLimits,
+        is_disk_low: bool,
+    ) -> Option<LogPosition> {
+        self.raw.mut_store().set_base(base, conf.clone());
+        let log = self.raw.store();
+        let kept = log.lowest_anchor(if is_disk_low { 0 } else { limits.keep_entries }, usize::MAX);
+        let wanted = if self.is_leader() { self.min_matched().min(kept) } else { kept };
+        let min_index = log.lowest_anchor(16 * limits.keep_entries, limits.keep_bytes);
+        // Honour `pinned` only up to twice `keep_bytes`, so that the log's memory stays bounded.
+        let pinned =
+            pinned.map(|index| index.max(log.lowest_anchor(u64::MAX, 2 * limits.keep_bytes)));
+        let index = wanted.max(min_index).min(base.index).min(pinned.unwrap_or(u64::MAX));
+        // Skip small truncations, because each one costs a disk sync.
+        let is_small = index < log.anchor().index + limits.keep_entries / 8 + 1;
+        if is_small && !is_disk_low && log.size().1 <= limits.keep_bytes {
+            return None;
+        }
+        self.raw.mut_store().cut(index)
+    }
+
+    /// The last entry that all active followers have.
+    fn min_matched(&self) -> u64 {
+        let others = self.raw.raft.prs().iter().filter(|(id, _)| **id != self.id);
+        let active = others.filter(|(_, progress)| progress.recent_active);
+        active.map(|(_, progress)| progress.matched).min().unwrap_or(u64::MAX)
+    }
+
+    /// Whether this leader waits for a peer to install a snapshot.
+    pub(crate) fn awaits_snapshot(&self, peer: u64) -> bool {
+        let progress = self.raw.raft.prs().get(peer);
+        self.is_leader() && progress.is_some_and(|p| p.state == ProgressState::Snapshot)
+    }
+
+    /// Checks the offer of a snapshot. Returns raft's message, and the position of the snapshot.
+    pub(crate) fn check_offer(
+        &self,
+        sender: u64,
+        bytes: &[u8],
+    ) -> Result<(Message, LogPosition), String> {
+        let message = Message::decode(bytes).map_err(|error| error.to_string())?;
+        self.guard(sender).check_offer(&message).map_err(|error| error.to_string())?;
+        let metadata = message.get_snapshot().get_metadata();
+        let position = LogPosition { index: metadata.index, term: metadata.term };
+        Ok((message, position))
+    }
+
+    /// Passes a `MsgSnapshot` to raft, once its data is received or turns out not to be needed. The
+    /// next `Ready` shows whether raft has accepted it.
+    pub(crate) fn step_snapshot(&mut self, message: Message) {
+        // The term may have changed meanwhile; raft ignores an old message.
+        let _ = self.raw.step(message);
+        self.reseed_timeout();
+    }
+
+    /// Resets the log to the snapshot in a `Ready`, if there is one.
+    pub(super) fn reset_log_to_snapshot(&mut self, ready: &raft::Ready) -> Option<LogPosition> {
+        if ready.snapshot().is_empty() {
+            return None;
+        }
+        let metadata = ready.snapshot().get_metadata();
+        let position = LogPosition { index: metadata.index, term: metadata.term };
+        self.raw.mut_store().reset(position, metadata.get_conf_state());
+        Some(position)
+    }
+}

@@ -1,0 +1,173 @@
+//! What a [sleeping](crate::Node::sleeping) member has to do by the wall clock: revoke leases and
+//! compact the history. Such a member writes the time into its commands. So the schedule follows
+//! from the log, and is durable before a grant or a renewal is answered.
+//!
+//! ```text
+//!  LeaseGrant, LeaseKeepAlive at t ──► deadline = t + TTL; a deadline never moves back
+//!  the member's LeaseRevoke at t   ──► revokes the lease only if deadline <= t
+//!  any command at t                ──► marks (revision, t), once the last mark is compacted
+//! ```
+//!
+//! Times are milliseconds of the host's clock.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use api::lease::{LeaseKeepAliveResponse, LeaseTimeToLiveResponse};
+use api::session::Response;
+use api::{Error, Result};
+use mvcc::Store;
+
+use crate::maintenance::leases::millis;
+use crate::state::applied_state::AppliedState;
+
+/// The history that a sleeping member keeps. It compacts at whichever limit comes first; 0 sets no
+/// limit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Retention {
+    /// A revision stays readable for this long after the next one, and at most for twice as long.
+    pub ms: u64,
+    /// The number of revisions that stay readable. There may be a tenth more.
+    pub revisions: i64,
+    /// Whether a full store gives up history before these limits, to take a write.
+    pub yields_to_quota: bool,
+}
+
+/// The long work on the store's file that a sleeping member has in progress. If the member is
+/// killed meanwhile, its host has to start it again.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Upkeep {
+    /// Whether the member deletes compacted history, or copies its file.
+    pub is_busy: bool,
+    /// The generation of the store's file for which a caller of Defragment has asked, or 0. The log
+    /// has no record of it, so the host keeps it for [`Node::resume_upkeep`](crate::Node).
+    pub requested_generation: u64,
+}
+
+/// The deadlines of leases, and the mark for the next compaction. It is empty in a cluster whose
+/// members do not sleep.
+#[derive(Default)]
+pub(crate) struct Schedule {
+    /// Invariant: the store has each of these leases.
+    deadlines: BTreeMap<i64, u64>,
+    /// The leases of `deadlines`, ordered by deadline.
+    queue: BTreeSet<(u64, i64)>,
+    /// A revision, and a time at which it was the newest.
+    mark: (i64, u64),
+}
+
+impl Schedule {
+    /// The schedule that was saved with a base.
+    pub(crate) fn of(saved: &AppliedState) -> Self {
+        let deadlines = saved.deadlines.as_chunks().0.iter();
+        let deadlines = deadlines.map(|[id, deadline]| (id.cast_signed(), *deadline));
+        Self {
+            queue: deadlines.clone().map(|(id, deadline)| (deadline, id)).collect(),
+            deadlines: deadlines.collect(),
+            mark: (saved.mark_revision, saved.mark_ms),
+        }
+    }
+
+    pub(crate) fn save(&self, saved: &mut AppliedState) {
+        (saved.mark_revision, saved.mark_ms) = self.mark;
+        for (id, deadline) in &self.deadlines {
+            saved.deadlines.extend_from_slice(&[id.cast_unsigned(), *deadline]);
+        }
+    }
+
+    pub(crate) fn deadline(&self, id: i64) -> Option<u64> {
+        self.deadlines.get(&id).copied()
+    }
+
+    /// The leases whose deadline is not after `now`, earliest first.
+    pub(crate) fn overdue(&self, now: u64) -> impl Iterator<Item = i64> {
+        self.queue.iter().take_while(move |(deadline, _)| *deadline <= now).map(|(_, id)| *id)
+    }
+
+    /// Whether some leases have no deadline, such as those from a backup. Any renewal gives them
+    /// their whole TTL.
+    pub(crate) fn lacks_deadlines(&self, store: &Store) -> bool {
+        self.deadlines.len() < store.leases().len()
+    }
+
+    /// The time of the next compaction, and its revision.
+    pub(crate) fn compaction(&self, retention: Retention, store: &Store) -> Option<(u64, i64)> {
+        let oldest = store.compact_revision().max(1);
+        let target = store.revision() - retention.revisions;
+        if retention.revisions > 0 && target - oldest > retention.revisions / 10 {
+            return Some((0, target));
+        }
+        let (revision, at) = self.mark;
+        (retention.ms > 0 && revision > oldest).then(|| (at.saturating_add(retention.ms), revision))
+    }
+
+    /// The time of the next deadline or compaction; `u64::MAX` if there is none.
+    pub(crate) fn next_at(&self, retention: Retention, store: &Store) -> u64 {
+        let deadline = self.queue.first().map_or(u64::MAX, |(deadline, _)| *deadline);
+        self.compaction(retention, store).map_or(deadline, |(at, _)| at.min(deadline))
+    }
+
+    /// Applies the renewal of a lease at the time `at`.
+    pub(crate) fn renew(&mut self, id: i64, at: u64, store: &Store) -> Response {
+        if self.lacks_deadlines(store) {
+            for (id, ttl) in store.leases() {
+                if self.deadline(id).is_none() {
+                    self.extend(id, at + millis(ttl));
+                }
+            }
+        }
+        let ttl = store.lease(id);
+        if let Some(ttl) = ttl {
+            self.extend(id, at + millis(ttl));
+        }
+        let mut response = LeaseKeepAliveResponse { id, ttl: ttl.unwrap_or(0), ..<_>::default() };
+        response.header.revision = store.revision();
+        response.into()
+    }
+
+    /// Answers a TimeToLive, without the keys.
+    pub(crate) fn time_to_live(&self, id: i64, now: u64, store: &Store) -> LeaseTimeToLiveResponse {
+        let granted = store.lease(id);
+        let left = self.deadline(id).map(|at| (at.saturating_sub(now) / 1000).cast_signed());
+        let (ttl, granted_ttl) = (left.or(granted).unwrap_or(-1), granted.unwrap_or(0));
+        let mut response = LeaseTimeToLiveResponse { id, ttl, granted_ttl, ..<_>::default() };
+        response.header.revision = store.revision();
+        response
+    }
+
+    /// Updates the schedule after a command with the time `at` was applied with this result.
+    /// `revoked` is the lease id if the command was a LeaseRevoke.
+    pub(crate) fn applied(
+        &mut self,
+        at: Option<u64>,
+        revoked: Option<i64>,
+        result: &Result<Response>,
+        store: &mut Store,
+    ) {
+        if let (Some(id), Ok(_) | Err(Error::LeaseNotFound)) = (revoked, result) {
+            self.remove(id);
+        }
+        for id in store.take_ended_leases() {
+            self.remove(id);
+        }
+        let Some(at) = at else { return };
+        if let Ok(Response::LeaseGrant(grant)) = result {
+            self.extend(grant.id, at + millis(grant.ttl));
+        }
+        if self.mark.0 <= store.compact_revision().max(1) {
+            self.mark = (store.revision(), at);
+        }
+    }
+
+    /// Sets a deadline, unless the lease has a later one: the clock may have stepped back.
+    fn extend(&mut self, id: i64, deadline: u64) {
+        let deadline = self.remove(id).unwrap_or(0).max(deadline);
+        self.deadlines.insert(id, deadline);
+        self.queue.insert((deadline, id));
+    }
+
+    fn remove(&mut self, id: i64) -> Option<u64> {
+        let deadline = self.deadlines.remove(&id)?;
+        self.queue.remove(&(deadline, id));
+        Some(deadline)
+    }
+}

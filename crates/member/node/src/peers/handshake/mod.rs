@@ -1,0 +1,607 @@
+//! Handshakes between members, which *greet* each other with [`Hello`] messages. Handshakes form
+//! the cluster, and detect a member whose data directory was wiped, copied or rolled back. A member
+//! is *formed* once its directory holds the *list* of initial members. A *boot* is one run of a
+//! member, an *incarnation* is the id of a data directory, and a *link* is a connection to a peer
+//! or a relay.
+//!
+//! ```text
+//!  peer \ me       │ unformed                       │ formed
+//!  ────────────────┼────────────────────────────────┼─────────────────────────────────
+//!  unformed        │ record it; a majority agrees   │ send the list: the peer joins, or learns
+//!                  │ on the list                    │ that it has lost its data
+//!  formed          │ answer; it sends the list      │ check boots and log; accept
+//! ```
+//!
+//! An unformed peer that was added later, or that presents an invitation, is not in the list. The
+//! leader proposes a [`Claim`] for it, and the peer is admitted once that is committed.
+
+mod eligibility;
+mod key_proof;
+mod newcomers;
+mod origin;
+
+use api::cluster::Invitation;
+use api::frame::{Answer, Hello, MemberIdentity, PeerBody, Route};
+use api::identity::{Boot, ClusterId, Formation, Incarnation, InitialMember, RaftId};
+use api::keys::{PublicKey, Roster, Trust};
+use api::limits;
+use litemap::LiteMap;
+use wal::Record;
+
+pub(crate) use self::origin::may_notify_removed;
+use crate::config::{LinkId, Urls};
+use crate::formation::bootstrap;
+use crate::local::clock::Time;
+use crate::peers::identity::Identity;
+use crate::peers::{Handshake, Path, Peer, Peers};
+use crate::state::level;
+use crate::state::membership::{Claim, ClusterMember, Members, Rules};
+
+/// The delay before an unanswered hello is retried.
+const RETRY_MS: u64 = 300;
+
+/// The maximum number of times that the retry delay doubles. Backoff is needed because a peer that
+/// has refused this member never answers. The cap keeps handshakes quick when a link recovers.
+const RETRY_BACKOFF_STEPS: u32 = 3;
+
+/// The most client URLs that are kept for a peer. A longer list is ignored.
+const MAX_URLS: usize = 16;
+
+/// An action for the node after a hello.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Action {
+    Send(LinkId, Vec<u8>),
+    /// Close a direct link, for this reason.
+    Close(LinkId, String),
+    /// Sync this record, then accept the peer's boot and greet it.
+    RecordBoot {
+        name: String,
+        boot: Boot,
+        record: Record,
+    },
+    /// Accept a peer whose boot is recorded already, and greet it.
+    Accept {
+        name: String,
+        boot: Boot,
+    },
+    /// Sync this list, then start raft. If this member has decided the list, it then sends it to
+    /// the others.
+    Form(Formation),
+    /// Propose a peer's directory as a member, if this member leads.
+    Claim(Claim),
+    /// Remove a disconnected guest (an invited, temporary member), because the cluster is full and
+    /// another member wants to join.
+    RemoveGuest(RaftId),
+    /// Ask the connected members for a newer roster, because a peer is not in this member's.
+    AskRoster,
+    /// This member is refused, for this reason.
+    Refused(String),
+}
+
+/// The parts of a node that handshakes use.
+pub(crate) struct Greeting<'a> {
+    pub(crate) now: Time,
+    pub(crate) cluster: &'a str,
+    pub(crate) token: &'a str,
+    pub(crate) key: Option<u128>,
+    /// The names of the initial members, sorted.
+    pub(crate) initial: &'a [String],
+    pub(crate) urls: &'a Urls,
+    /// The URLs of all members, from the configuration.
+    pub(crate) known_urls: &'a LiteMap<String, Urls>,
+    pub(crate) leads: bool,
+    /// Whether this member leads, and has applied all changes of members in its log.
+    pub(crate) knows_members: bool,
+    /// Whether this member leads, or is connected to its leader.
+    pub(crate) has_leader: bool,
+    /// Whether this member joins a cluster, and never forms one.
+    pub(crate) joins: bool,
+    /// The key of the invitation by which this member joins.
+    pub(crate) invitation: Option<u128>,
+    /// Whether this member is permanent, and not a guest.
+    pub(crate) is_permanent: bool,
+    /// The display name, if it differs from the member's name.
+    pub(crate) shown_name: &'a str,
+    pub(crate) members: &'a Members,
+    pub(crate) rules: Rules,
+    pub(crate) applied: u64,
+    pub(crate) last_index: u64,
+    /// The feature level of this build.
+    pub(crate) level: u32,
+    pub(crate) identity: &'a mut Identity,
+    pub(crate) peers: &'a mut Peers,
+}
+
+impl Greeting<'_> {
+    /// Starts a handshake with a peer that has become reachable by this link. A refused member
+    /// starts none.
+    pub(crate) fn handle_present(
+        &mut self,
+        link: LinkId,
+        identity: MemberIdentity,
+        is_refused: bool,
+    ) -> Option<Action> {
+        if self.was_removed(&identity) && self.may_notify_removed(link) {
+            return self.notify_removed(link, &identity, None);
+        }
+        if is_refused || !self.may_greet(&identity) {
+            return None;
+        }
+        let (name, boot) = (identity.name.clone(), identity.boot);
+        let is_new = self.peers.begin_handshake(link, identity);
+        self.peers.handshake(&name, (boot, link))?.is_announced = true;
+        is_new.then(|| self.greet(&name, (boot, link))).flatten()
+    }
+
+    /// Sends a hello to one boot of a peer, by one link.
+    pub(crate) fn greet(&mut self, name: &str, (boot, link): Path) -> Option<Action> {
+        let answer = |peer_challenge: Option<(u64, u64)>, identity: &Identity| {
+            peer_challenge.map(|(challenge, counter)| Answer {
+                challenge,
+                proof: identity.nonce_of(counter),
+                counter: Some(counter),
+            })
+        };
+        let joins = self.is_joining();
+        let invitation = self.invitation.filter(|_| joins);
+        let own_key = self.peers.own_key();
+        let peer = self.peers.by_name.get_mut(name)?;
+        let active = peer.active.as_ref().filter(|active| active.boot == boot);
+        let (accepted, accepts_us) = (active.map(|p| p.boot), active.is_some_and(|p| p.accepts_us));
+        let handshake = peer.handshakes.get_mut(&(boot, link))?;
+        handshake.greeted_at = self.now;
+        let seen = self.identity.known_boot(name, handshake.identity.formed.map(|(_, id)| id)).boot;
+        let (peer_challenge, incarnation) = (handshake.peer_challenge, self.identity.incarnation());
+        let peer_key = handshake.key;
+        let invitation_proof = |key: u128| {
+            let proof = |(challenge, _)| {
+                let newcomer = peer_key.and(own_key);
+                Invitation::proof(&key.to_be_bytes(), challenge, incarnation, newcomer).to_vec()
+            };
+            // Before the peer has sent a challenge there is no proof. A zero byte only signals that
+            // this member has an invitation.
+            peer_challenge.map_or_else(|| vec![0], proof)
+        };
+        let hello = Hello {
+            cluster_name: self.cluster.to_string(),
+            token: self.token.to_string(),
+            me: self.identity.member_identity(),
+            to: Some(boot),
+            client_urls: self.urls.client.clone(),
+            peer_urls: self.urls.peer.clone(),
+            joins,
+            invitation: invitation.map_or_else(Vec::new, invitation_proof),
+            is_permanent: self.is_permanent,
+            shown_name: self.shown_name.to_owned(),
+            last_index: self.last_index,
+            challenge: handshake.challenge,
+            seen_counter: seen.counter,
+            answer: answer(handshake.peer_challenge, self.identity),
+            accepted,
+            // Report the handshake as done only if the peer has also answered on this link.
+            knows_accepted: accepts_us && handshake.is_verified,
+            level: self.level,
+            origin: self.identity.formed().map(|_| self.identity.origin()),
+            backup: self.identity.backup(),
+            key: own_key,
+        };
+        Some(self.send(link, (name, peer_key), &PeerBody::Hello(hello)))
+    }
+
+    /// Retries the hellos whose answer is overdue.
+    pub(crate) fn retry(&mut self) -> Vec<Action> {
+        let backoff =
+            |handshake: &Handshake| RETRY_MS << handshake.retries.min(RETRY_BACKOFF_STEPS);
+        let is_due = |handshake: &Handshake| handshake.greeted_at + backoff(handshake) <= self.now;
+        let mut due = Vec::new();
+        for (name, peer) in &self.peers.by_name {
+            let active = peer.active.as_ref().filter(|p| p.accepts_us).map(|p| p.boot);
+            let is_done = |(boot, _): &Path, h: &Handshake| Some(*boot) == active && h.is_verified;
+            let open = peer.handshakes.iter().filter(|(path, h)| !is_done(path, h) && is_due(h));
+            due.extend(open.map(|(path, _)| (name.clone(), *path)));
+        }
+        for (name, path) in &due {
+            let peer = self.peers.by_name.get_mut(name);
+            if let Some(handshake) = peer.and_then(|peer| peer.handshakes.get_mut(path)) {
+                handshake.retries += 1;
+            }
+        }
+        due.into_iter().filter_map(|(name, path)| self.greet(&name, path)).collect()
+    }
+
+    /// Handles a hello. `is_keyed` says whether its sender has proven the key in it.
+    pub(crate) fn handle_hello(
+        &mut self,
+        link: LinkId,
+        hello: &Hello,
+        is_keyed: bool,
+    ) -> Vec<Action> {
+        let is_introduction = hello.key.is_some() && !is_keyed;
+        let other_history = self.other_history(hello);
+        let is_ours = other_history.is_none() && !is_introduction;
+        if self.was_removed(&hello.me) && (is_ours || self.may_notify_removed(link)) {
+            return self.notify_removed(link, &hello.me, hello.key).into_iter().collect();
+        }
+        if !self.may_greet(&hello.me) && !self.is_invited(hello) {
+            return Vec::new();
+        }
+        if hello.to.is_some_and(|boot| boot != self.identity.boot()) {
+            return Vec::new();
+        }
+        let name = hello.me.name.as_str();
+        let Some(peer) = self.peers.by_name.get(name) else { return Vec::new() };
+        let path = (hello.me.boot, link);
+        let active = peer.active.as_ref().filter(|active| active.boot == hello.me.boot);
+        let (is_active, active_key) = (active.is_some(), active.and_then(|active| active.key));
+        if let Some(reason) = other_history {
+            if !is_active || is_keyed && active_key == hello.key {
+                self.peers.forget(name, path);
+            }
+            return vec![Action::Close(link, reason)];
+        }
+        let trust = self.trust(link, &hello.me, hello.key);
+        if trust == Trust::Impostor {
+            return self.refuse_impostor(link, hello).into_iter().collect();
+        }
+        // A boot keeps its key.
+        if is_active && active_key != hello.key {
+            return Vec::new();
+        }
+        if is_introduction {
+            return self.handle_introduction(link, hello).into_iter().collect();
+        }
+        self.peers.set_peer_key(name, path, hello.key, is_keyed);
+        if let Some(actions) = self.check_beginning(link, hello) {
+            return actions;
+        }
+        if trust == Trust::Unknown {
+            return vec![Action::AskRoster];
+        }
+        self.peers.begin_handshake(link, hello.me.clone());
+        self.peers.set_peer_key(name, path, hello.key, is_keyed);
+        self.peers.hello_received(name, path);
+        match (hello.me.formed, self.identity.formation().is_some()) {
+            (None, false) => self.both_unformed(link, hello),
+            (Some(_), false) => self.record_hello(link, hello, false).into_iter().collect(),
+            (None, true) => self.handle_unformed_peer(link, hello).into_iter().collect(),
+            (Some(_), true) => self.both_formed(link, hello),
+        }
+    }
+
+    fn is_joining(&self) -> bool {
+        self.joins && self.identity.formation().is_none()
+    }
+
+    /// Handles the list of members that a formed peer has sent.
+    pub(crate) fn handle_formation(&self, formation: &Formation) -> Option<Action> {
+        if self.identity.formation().is_some() || !self.has_token_of(formation) || self.joins {
+            return None;
+        }
+        if let Some(reason) = self.mismatch_with(formation, false) {
+            return Some(Action::Refused(reason));
+        }
+        let mut listed: Vec<&String> =
+            formation.members.iter().chain(&formation.absent).map(|member| &member.name).collect();
+        listed.sort();
+        if !listed.iter().copied().eq(self.initial) {
+            return Some(Action::Refused(format!(
+                "the cluster formed with the members {listed:?}, and this one was started with \
+                 {:?}; start all of them with the same list",
+                self.initial
+            )));
+        }
+        // A member that was absent is not listed: the leader admits it later.
+        let listed = formation.member(self.identity.name())?;
+        let has_its_key = listed.key.is_none() || listed.key == self.peers.own_key();
+        if listed.incarnation == self.identity.incarnation() && has_its_key {
+            return Some(Action::Form(formation.clone()));
+        }
+        Some(Action::Refused(format!(
+            "cluster {} formed with other data of member {}: its original data is missing \
+             (cleared, or in another directory). The other members continue without it as long \
+             as they are a majority. To rejoin, remove this member from the cluster and add it \
+             again, or start a new cluster.",
+            formation.cluster_id(),
+            self.identity.name(),
+        )))
+    }
+
+    /// Decides the list without a ballot, if this member may: it is the only initial member, or it
+    /// is the first by name, all others are connected, and some build does not support ballots.
+    pub(crate) fn decide(&self) -> Option<Formation> {
+        let is_first = self.initial.first()?.as_str() == self.identity.name();
+        if self.identity.formation().is_some() || self.joins || !is_first {
+            return None;
+        }
+        let list = self.list();
+        let decides = self.initial.len() == 1 || list.level < bootstrap::LEVEL;
+        (list.absent.is_empty() && decides).then_some(list)
+    }
+
+    /// The list that would form the cluster at this moment.
+    pub(crate) fn list(&self) -> Formation {
+        let key = self.key.map_or_else(Vec::new, |key| key.to_be_bytes().to_vec());
+        let (token, backup) = (self.token.to_string(), self.identity.backup());
+        let mut list = Formation { token, level: self.level, key, backup, ..Formation::default() };
+        for name in self.initial {
+            let urls = self.known_urls.get(name);
+            let peer_urls = urls.map(|urls| urls.peer.clone()).unwrap_or_default();
+            let mut member = InitialMember { name: name.clone(), peer_urls, ..<_>::default() };
+            let handshake = self.peers.by_name.get(name).map(Peer::unformed);
+            (member.incarnation, member.key) = match handshake {
+                None => (self.identity.incarnation(), self.peers.own_key()),
+                Some(Some(handshake)) => {
+                    let limit = if handshake.key.is_some() { u32::MAX } else { level::KEYS - 1 };
+                    list.level = list.level.min(handshake.level).min(limit);
+                    (handshake.identity.incarnation, handshake.key)
+                }
+                Some(None) => {
+                    list.absent.push(member);
+                    continue;
+                }
+            };
+            list.members.push(member);
+        }
+        if list.level < level::KEYS {
+            list.members.iter_mut().for_each(|member| member.key = None);
+        }
+        list
+    }
+
+    /// Sends the list of members to an unformed peer that has this key. Only the listed directory
+    /// learns the key of a private cluster.
+    pub(crate) fn send_list(
+        &mut self,
+        link: LinkId,
+        name: &str,
+        key: Option<PublicKey>,
+    ) -> Option<Action> {
+        let mut list = self.identity.formation()?.clone();
+        let is_listed = list.member(name).is_some_and(|listed| {
+            let id = list.raft_id(listed);
+            let known = listed.key.or_else(|| self.members.get(id)?.key);
+            !self.members.is_removed(id) && (known.is_none() || known == key)
+        });
+        if !is_listed {
+            list.key.clear();
+        }
+        Some(self.send(link, (name, key), &PeerBody::Formation(list)))
+    }
+
+    fn both_unformed(&mut self, link: LinkId, hello: &Hello) -> Vec<Action> {
+        let mut actions: Vec<Action> = self.record_hello(link, hello, true).into_iter().collect();
+        if let Some(list) = self.decide() {
+            actions.push(Action::Form(list));
+        }
+        actions
+    }
+
+    /// Records a hello while this member is unformed, and greets back if the peer needs it.
+    fn record_hello(&mut self, link: LinkId, hello: &Hello, unformed: bool) -> Option<Action> {
+        let (path, may_form) = ((hello.me.boot, link), self.may_form_by(link, &hello.me.name));
+        let peer = self.peers.by_name.get_mut(&hello.me.name)?;
+        let handshake = peer.handshakes.get_mut(&path)?;
+        let answered = hello.answer.is_some_and(|answer| answer.challenge == handshake.challenge);
+        let is_new = handshake.peer_challenge != Some((hello.challenge, hello.seen_counter));
+        handshake.peer_challenge = Some((hello.challenge, hello.seen_counter));
+        handshake.answered |= answered;
+        handshake.unformed = unformed && answered && !hello.joins && may_form;
+        handshake.level = hello.level;
+        if unformed && answered && may_form {
+            // Drop the unformed handshakes of other directories with the same name.
+            let incarnation = hello.me.incarnation;
+            peer.handshakes.retain(|_, h| h.identity.incarnation == incarnation || !h.unformed);
+        }
+        (is_new || !answered).then(|| self.greet(&hello.me.name, path)).flatten()
+    }
+
+    fn both_formed(&mut self, link: LinkId, hello: &Hello) -> Vec<Action> {
+        let (name, boot) = (hello.me.name.clone(), hello.me.boot);
+        if let Err(reason) = self.check(hello) {
+            return vec![self.refuse(link, hello, &reason)];
+        }
+        let Some(peer) = self.peers.by_name.get_mut(&name) else { return Vec::new() };
+        if hello.client_urls.len() <= MAX_URLS {
+            peer.client_urls.clone_from(&hello.client_urls);
+        }
+        if hello.shown_name.chars().count() <= limits::MEMBER_NAME_CHARS {
+            peer.shown_name.clone_from(&hello.shown_name);
+        }
+        peer.is_permanent = hello.is_permanent;
+        let accepted = peer.active.as_ref().is_some_and(|active| active.boot == boot);
+        let Some(handshake) = peer.handshakes.get_mut(&(boot, link)) else { return Vec::new() };
+        let seen = self.identity.known_boot(&name, hello.me.formed.map(|(_, id)| id)).boot;
+        let answered = hello.answer.is_some_and(|answer| {
+            let is_for_seen = seen == boot || answer.counter.is_none_or(|n| n == seen.counter);
+            answer.challenge == handshake.challenge && is_for_seen
+        });
+        let is_new = handshake.peer_challenge != Some((hello.challenge, hello.seen_counter));
+        handshake.peer_challenge = Some((hello.challenge, hello.seen_counter));
+        let accepts_us = hello.accepted == Some(self.identity.boot());
+        handshake.answered |= answered;
+        handshake.is_verified |= answered;
+        handshake.accepts_us |= accepts_us && answered;
+        handshake.level = hello.level;
+        if let Some(active) = peer.active.as_mut().filter(|_| accepted) {
+            active.accepts_us |= handshake.accepts_us;
+            // The peer may have moved to another link: use the one on which its hello arrived.
+            peer.prefer_link(link);
+        }
+        if answered && !accepted {
+            if let Err(reason) = self.verify_proof(hello) {
+                return vec![self.refuse(link, hello, &reason)];
+            }
+            let member = hello.me.formed.map(|(_, id)| id);
+            return vec![self.accept_boot(&name, member, boot)];
+        }
+        // Both sides keep sending hellos until each has confirmed the handshake.
+        match is_new || !answered || !accepts_us || !hello.knows_accepted {
+            true => self.greet(&name, (boot, link)).into_iter().collect(),
+            false => Vec::new(),
+        }
+    }
+
+    fn accept_boot(&mut self, name: &str, member: Option<RaftId>, boot: Boot) -> Action {
+        let name = name.to_string();
+        if self.identity.known_boot(&name, member).boot == boot {
+            return Action::Accept { name, boot };
+        }
+        let record = self.identity.record_boot(&name, member, boot);
+        Action::RecordBoot { name, boot, record }
+    }
+
+    /// Runs the checks of a hello that need no answer to the challenge.
+    fn check(&self, hello: &Hello) -> Result<(), String> {
+        let me = &hello.me;
+        let (Some(list), Some((cluster, raft))) = (self.identity.formation(), me.formed) else {
+            return Ok(());
+        };
+        if cluster != list.cluster_id() {
+            return Err(format!(
+                "it belongs to cluster {cluster}, and this is cluster {}; members of two \
+                 clusters cannot be mixed",
+                list.cluster_id()
+            ));
+        }
+        // Compare incarnations only if one is recorded: this member may not yet have applied the
+        // entry by which the peer joined.
+        let known = self.members.get(raft).and_then(|known| known.incarnation);
+        if known.is_some_and(|known| known != me.incarnation) {
+            return Err("the cluster formed with other data of this member".into());
+        }
+        let seen = self.identity.known_boot(&me.name, Some(raft)).boot;
+        if me.boot.counter < seen.counter {
+            return Err(format!(
+                "its directory is an older copy: it connected with boot {} after boot {} was \
+                 seen; stop it and use the newer directory",
+                me.boot.counter, seen.counter
+            ));
+        }
+        if me.boot.counter == seen.counter && me.boot.nonce != seen.nonce {
+            return Err(copied_directory());
+        }
+        Ok(())
+    }
+
+    /// Verifies that the peer's directory continues the one seen last: the hello must contain the
+    /// nonce of that boot, and the log must not have lost acknowledged entries.
+    fn verify_proof(&self, hello: &Hello) -> Result<(), String> {
+        let member = hello.me.formed.map(|(_, id)| id);
+        let seen = self.identity.known_boot(&hello.me.name, member);
+        // Skip the checks if this boot has passed them before: the hello may answer an older
+        // challenge, whose proof would no longer match.
+        if hello.me.boot == seen.boot {
+            return Ok(());
+        }
+        let proof = hello.answer.map_or(0, |answer| answer.proof);
+        if seen.boot.counter > 0 && proof != seen.boot.nonce {
+            return Err(copied_directory());
+        }
+        if hello.last_index < seen.acknowledged {
+            return Err(format!(
+                "its log ends at {}, and it has acknowledged committed entries up to {}: its \
+                 directory was rolled back to an older state; use the newer directory",
+                hello.last_index, seen.acknowledged
+            ));
+        }
+        Ok(())
+    }
+
+    fn refuse(&mut self, link: LinkId, hello: &Hello, reason: &str) -> Action {
+        let peer = &hello.me;
+        self.peers.forget(&peer.name, (peer.boot, link));
+        let reason = format!("member {} refuses it: {reason}", self.identity.name());
+        self.send(link, (&peer.name, hello.key), &refusal(self.identity, peer, reason, false))
+    }
+
+    /// Notifies a peer that it was removed from the cluster, unless another member has to do that.
+    fn notify_removed(
+        &mut self,
+        link: LinkId,
+        peer: &MemberIdentity,
+        key: Option<PublicKey>,
+    ) -> Option<Action> {
+        self.identity.formed().filter(|(_, me)| self.members.may_confirm_removal(*me))?;
+        Some(self.send(link, (&peer.name, key), &removal(self.identity, peer)))
+    }
+
+    /// The action that sends a frame to a peer by its name.
+    fn send(&mut self, link: LinkId, to: Addressee<'_>, body: &PeerBody<'_>) -> Action {
+        Action::Send(link, named_frame(self.identity, self.peers, link, to, body))
+    }
+}
+
+/// The name of a peer, and its key if that is known.
+pub(crate) type Addressee<'a> = (&'a str, Option<PublicKey>);
+
+/// A frame that is addressed to a peer by its name.
+pub(crate) fn named_frame(
+    identity: &Identity,
+    peers: &mut Peers,
+    link: LinkId,
+    (name, key): Addressee<'_>,
+    body: &PeerBody<'_>,
+) -> Vec<u8> {
+    let route = Route::Names { from: identity.name().to_string(), to: name.to_string() };
+    peers.seal(link, route, key, body)
+}
+
+/// The message that tells a peer that it was removed from the cluster of `identity`.
+pub(crate) fn removal(identity: &Identity, peer: &MemberIdentity) -> PeerBody<'static> {
+    refusal(identity, peer, removed_message(identity), true)
+}
+
+/// The message that tells a peer why it is refused.
+pub(crate) fn refusal(
+    identity: &Identity,
+    peer: &MemberIdentity,
+    reason: String,
+    removed: bool,
+) -> PeerBody<'static> {
+    let (by, origin) = (Some(identity.boot()), Some(identity.origin()));
+    PeerBody::Refused {
+        incarnation: peer.incarnation,
+        boot: peer.boot,
+        reason,
+        removed,
+        by,
+        origin,
+        member: peer.formed.map(|(_, id)| id.0),
+    }
+}
+
+/// The message that tells a peer that the cluster of `identity` has admitted it as this member.
+pub(crate) fn admission<'a>(
+    identity: &Identity,
+    member: &'a ClusterMember,
+    roster: Roster,
+) -> Option<PeerBody<'a>> {
+    Some(PeerBody::Admitted {
+        member: member.id.0,
+        formation: identity.formation()?.clone(),
+        origin: Some(identity.origin()),
+        roster: Some(roster).filter(|roster| !roster.members.is_empty()),
+        receipt: Some(&*member.receipt).filter(|receipt| !receipt.is_empty()),
+    })
+}
+
+/// The beginning of the reason with which a member halts when it is removed, in all releases.
+pub const REMOVED: &str = "the member has been permanently removed";
+
+/// The reason with which a removed member halts. Charts wait for etcd's sentence in it.
+pub(crate) fn removed_message(identity: &Identity) -> String {
+    let cluster = identity.formed().map_or(ClusterId(0), |(cluster, _)| cluster);
+    format!(
+        "{REMOVED} from the cluster {cluster}. To rejoin, give it an empty data directory and add \
+         it again: etcdctl member add"
+    )
+}
+
+fn copied_directory() -> String {
+    "its directory is a copy or an older state of one that has run since; use that one".into()
+}
+
+/// Whether a refusal is meant for this boot.
+pub(crate) fn is_for(identity: &Identity, incarnation: Incarnation, boot: Boot) -> bool {
+    identity.incarnation() == incarnation && identity.boot() == boot
+}

@@ -1,0 +1,154 @@
+//! Answers the directories that belong to no cluster yet: by a claim, an admission, the list of
+//! initial members, or a refusal.
+
+use api::cluster::Invitation;
+use api::frame::{Hello, MemberIdentity};
+use api::identity::{Formation, RaftId};
+use api::limits;
+
+use super::{Action, Greeting, admission};
+use crate::config::LinkId;
+use crate::peers::{Handshake, Peer};
+use crate::state::membership::{Claim, ClusterMember, full_message, relay_url};
+
+impl Greeting<'_> {
+    /// Handles the hello of an unformed peer, when this member is formed.
+    pub(super) fn handle_unformed_peer(&mut self, link: LinkId, hello: &Hello) -> Option<Action> {
+        let MemberIdentity { name, incarnation, boot, .. } = &hello.me;
+        let is_initial =
+            |list: &Formation| list.members.iter().any(|member| member.incarnation == *incarnation);
+        let members = self.members;
+        if let Some(entry) = members.of_directory(*incarnation) {
+            // Any peer can give a member's incarnation.
+            if entry.key.is_some() && entry.key != hello.key {
+                return None;
+            }
+            if !self.identity.formation().is_some_and(is_initial) {
+                // A directory that has missed its admission may come back by another invitation.
+                let again = self.presented(link, hello).zip(hello.key);
+                let receipt = again.map(|(open, key)| Invitation::receipt(&open.key, key));
+                let receipt = receipt.unwrap_or_else(|| entry.receipt.clone());
+                let entry = ClusterMember { receipt, ..entry.clone() };
+                let admission = admission(self.identity, &entry, self.peers.rosters.own().clone())?;
+                return Some(self.send(link, (name, hello.key), &admission));
+            }
+        }
+        // A member with an address must come by the peer port, which may check certificates.
+        let unstarted = members.find_unstarted(name, &hello.peer_urls);
+        if unstarted.is_some_and(|entry| !self.peers.is_direct(link) && !entry.is_behind_relay()) {
+            return None;
+        }
+        let is_newcomer = unstarted.is_some() || !hello.invitation.is_empty();
+        if is_newcomer && self.rules.has_keys && hello.key.is_none() {
+            let reason = "its release is too old for this cluster: upgrade it, or reload its page";
+            return Some(self.refuse(link, hello, reason));
+        }
+        if !hello.invitation.is_empty() {
+            return self.handle_invited(link, hello, unstarted.map(|entry| entry.id));
+        }
+        if let Some(entry) = unstarted {
+            return Some(Action::Claim(self.claim(entry.id, hello, None)));
+        }
+        let absent = self.identity.formation().map_or(&[][..], |list| &list.absent);
+        let is_expected = absent.iter().any(|initial| initial.name == *name);
+        if !hello.joins && !is_expected {
+            self.peers.forget(name, (*boot, link));
+            return self.send_list(link, name, hello.key);
+        }
+        // Ignore the peer, which may yet be added, unless its name is taken. Only the leader
+        // refuses it for that, because a follower's member list may be stale.
+        let taken = members.iter().find(|member| self.knows_members && member.name == *name)?;
+        let reason = format!(
+            "member {name} is registered with another data directory; remove the old member \
+             first (etcdctl member remove {}), then add it again",
+            taken.id
+        );
+        Some(self.refuse(link, hello, &reason))
+    }
+
+    /// The claim of the member `id` by the sender of a hello, which has presented this invitation.
+    fn claim(&self, id: RaftId, hello: &Hello, invitation: Option<&Invitation>) -> Claim {
+        // Members of an earlier release would drop the key, and so differ from the others.
+        let key = hello.key.filter(|_| self.rules.has_keys);
+        let receipt = invitation.zip(key).map(|(open, key)| Invitation::receipt(&open.key, key));
+        let (name, incarnation) = (hello.me.name.clone(), hello.me.incarnation);
+        let receipt = receipt.unwrap_or_default();
+        Claim { id, name, incarnation, key, receipt, ..Claim::default() }
+    }
+
+    /// Handles a peer that presents an invitation. Only the leader does, because other members may
+    /// have a stale list of invitations. `added` is the member that was added for it as well.
+    fn handle_invited(
+        &mut self,
+        link: LinkId,
+        hello: &Hello,
+        added: Option<RaftId>,
+    ) -> Option<Action> {
+        let MemberIdentity { name, incarnation, boot, .. } = &hello.me;
+        let (cluster, _) = self.identity.formed().filter(|_| self.leads)?;
+        let path = (*boot, link);
+        let Handshake { challenge, .. } = *self.peers.by_name.get(name)?.handshakes.get(&path)?;
+        if hello.answer.is_none_or(|answer| answer.challenge != challenge) {
+            return self.greet(name, path);
+        }
+        let presented = self.presented(link, hello);
+        if let Some(id) = added.filter(|_| presented.is_some() || self.peers.is_direct(link)) {
+            return Some(Action::Claim(self.claim(id, hello, presented)));
+        }
+        let is_taken = self.members.iter().any(|member| member.name == *name);
+        let reason = match presented {
+            // A change that is not applied yet may add the invitation, or free the name.
+            _ if !self.knows_members && (presented.is_none() || is_taken) => return None,
+            None => {
+                "the invitation was revoked, is used up or has expired; ask for a new one".into()
+            }
+            Some(_) if is_taken => {
+                format!("the cluster has a member {name} already; join with another name")
+            }
+            Some(_) if self.members.iter().count() >= limits::MEMBERS => {
+                match self.longest_disconnected() {
+                    Some(guest) => return Some(Action::RemoveGuest(guest)),
+                    None => full_message(),
+                }
+            }
+            Some(invitation) => {
+                let peer_urls = match hello.peer_urls.as_slice() {
+                    [] => vec![relay_url(name)],
+                    urls => urls.to_vec(),
+                };
+                return Some(Action::Claim(Claim {
+                    invitation: invitation.id,
+                    peer_urls,
+                    is_permanent: hello.is_permanent,
+                    ..self.claim(cluster.invited_member(*incarnation), hello, presented)
+                }));
+            }
+        };
+        Some(self.refuse(link, hello, &reason))
+    }
+
+    /// The open invitation whose key a hello proves.
+    fn presented(&self, link: LinkId, hello: &Hello) -> Option<&Invitation> {
+        let MemberIdentity { name, incarnation, boot, .. } = &hello.me;
+        let challenge = self.peers.by_name.get(name)?.handshakes.get(&(*boot, link))?.challenge;
+        self.members.invitations().iter().find(|invitation| {
+            let proof = Invitation::proof(&invitation.key, challenge, *incarnation, hello.key);
+            proof[..] == hello.invitation[..]
+        })
+    }
+
+    /// The guest that is not connected and has acknowledged the least of the log, if there is one.
+    fn longest_disconnected(&self) -> Option<RaftId> {
+        let is_disconnected = |member: &&ClusterMember| {
+            let peer = self.peers.by_name.get(&member.name);
+            self.rules.is_guest(member) && !peer.is_some_and(Peer::is_up)
+        };
+        let acknowledged = |member: &&ClusterMember| {
+            self.identity.known_boot(&member.name, Some(member.id)).acknowledged
+        };
+        let me = self.identity.name();
+        let guests =
+            self.members.iter().filter(|member| member.name != me && is_disconnected(member));
+        guests.min_by_key(acknowledged).map(|guest| guest.id)
+    }
+}

@@ -1,0 +1,149 @@
+//! Alarms, such as NOSPACE and CORRUPT. They are part of the replicated state.
+
+use api::kv::{RequestOp, ResponseHeader, TxnRequest};
+use api::maintenance::{AlarmAction, AlarmMember, AlarmRequest, AlarmResponse, AlarmType};
+use api::session::Request;
+use api::{Error, Result};
+use prost::Message;
+
+/// The raised alarms, sorted.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct Alarms(#[prost(message, repeated, tag = "1")] Vec<AlarmMember>);
+
+impl Alarms {
+    /// The alarms from a backup or an older format.
+    pub(crate) fn from_list(mut alarms: Vec<AlarmMember>) -> Self {
+        alarms.sort_unstable();
+        Self(alarms)
+    }
+
+    /// Returns, raises or clears alarms.
+    pub(crate) fn apply(&mut self, request: &AlarmRequest) -> AlarmResponse {
+        let alarm = AlarmMember { member_id: request.member_id, alarm: request.alarm };
+        let alarms = match request.action() {
+            AlarmAction::Get => self.matching(request),
+            // As in etcd, the type NONE is accepted and has no effect.
+            _ if request.alarm() == AlarmType::None => Vec::new(),
+            AlarmAction::Activate => {
+                if let Err(index) = self.0.binary_search(&alarm) {
+                    self.0.insert(index, alarm);
+                }
+                vec![alarm]
+            }
+            AlarmAction::Deactivate => self.0.extract_if(.., |raised| *raised == alarm).collect(),
+        };
+        AlarmResponse { header: ResponseHeader::default(), alarms }
+    }
+
+    fn matching(&self, request: &AlarmRequest) -> Vec<AlarmMember> {
+        let member =
+            |alarm: &AlarmMember| request.member_id == 0 || request.member_id == alarm.member_id;
+        let any_type = request.alarm() == AlarmType::None;
+        let kind = |alarm: &AlarmMember| any_type || request.alarm == alarm.alarm;
+        self.0.iter().filter(|alarm| member(alarm) && kind(alarm)).copied().collect()
+    }
+
+    /// Refuses an operation that the raised alarms forbid. The rules depend on the cluster's
+    /// [level](crate::state::level) (its feature version), so all members decide alike.
+    pub(crate) fn check(&self, request: &Request, level: u32) -> Result<()> {
+        let is_blocked = match request {
+            // Alarms can always be cleared.
+            Request::Alarm(_) => false,
+            _ => level < LEVEL_AUTH_WHILE_CORRUPT || changes_data(request),
+        };
+        if is_blocked && self.has(AlarmType::Corrupt) {
+            return Err(Error::Corrupt);
+        }
+        match self.has(AlarmType::NoSpace) && needs_space(request) {
+            true => Err(Error::NoSpace),
+            false => Ok(()),
+        }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Whether any member has this kind of alarm.
+    pub(crate) fn has(&self, alarm: AlarmType) -> bool {
+        self.member_with(alarm).is_some()
+    }
+
+    /// The id of a member that has this kind of alarm.
+    pub(crate) fn member_with(&self, alarm: AlarmType) -> Option<u64> {
+        self.0.iter().find(|raised| raised.alarm() == alarm).map(|raised| raised.member_id)
+    }
+
+    pub(crate) fn is_raised(&self, alarm: AlarmMember) -> bool {
+        self.0.binary_search(&alarm).is_ok()
+    }
+
+    /// One line for each alarm, in the format of etcd's `StatusResponse.errors`.
+    pub(crate) fn errors(&self) -> impl Iterator<Item = String> {
+        self.0
+            .iter()
+            .map(|raised| format!("memberID:{} alarm:{} ", raised.member_id, raised.alarm().name()))
+    }
+}
+
+/// The first cluster level at which CORRUPT allows logins and changes of users and roles, as in
+/// etcd.
+const LEVEL_AUTH_WHILE_CORRUPT: u32 = 4;
+
+fn changes_data(request: &Request) -> bool {
+    matches!(
+        request,
+        Request::Put(_)
+            | Request::DeleteRange(_)
+            | Request::Txn(_)
+            | Request::Compact(_)
+            | Request::LeaseGrant(_)
+            | Request::LeaseRevoke(_)
+    )
+}
+
+/// Whether an operation grows the store permanently. A deletion does not, because a compaction can
+/// free its space.
+pub(crate) fn needs_space(request: &Request) -> bool {
+    match request {
+        Request::Put(_) | Request::LeaseGrant(_) => true,
+        Request::Txn(txn) => has_put(txn),
+        Request::Follow(part) => !part.rows.is_empty() || part.slice.is_some(),
+        _ => false,
+    }
+}
+
+fn has_put(txn: &TxnRequest) -> bool {
+    txn.success.iter().chain(&txn.failure).any(|op| match op {
+        RequestOp::Put(_) => true,
+        RequestOp::Txn(txn) => has_put(txn),
+        RequestOp::Range(_) | RequestOp::DeleteRange(_) | RequestOp::Nothing => false,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use api::auth::AuthUserDeleteRequest;
+    use api::kv::PutRequest;
+
+    use super::*;
+
+    #[test]
+    fn a_corrupt_cluster_refuses_changes_of_data_but_not_of_users() {
+        let mut alarms = Alarms::default();
+        let raise = AlarmRequest { action: 1, member_id: 3, alarm: AlarmType::Corrupt.into() };
+        alarms.apply(&raise);
+        let put = Request::Put(PutRequest::default());
+        let users = Request::UserDelete(AuthUserDeleteRequest::default());
+        let before = LEVEL_AUTH_WHILE_CORRUPT - 1;
+        for (request, level, result) in [
+            (&put, LEVEL_AUTH_WHILE_CORRUPT, Err(Error::Corrupt)),
+            (&users, LEVEL_AUTH_WHILE_CORRUPT, Ok(())),
+            // Below that level CORRUPT blocks user changes, too, to match older builds.
+            (&users, before, Err(Error::Corrupt)),
+            (&Request::Alarm(raise), before, Ok(())),
+        ] {
+            assert_eq!(alarms.check(request, level), result, "{request:?} at level {level}");
+        }
+    }
+}

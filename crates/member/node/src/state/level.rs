@@ -1,0 +1,101 @@
+//! The level of a cluster: a feature version that determines which operations and fields its log
+//! and store may contain.
+//!
+//! Protobuf skips fields that a build does not know, so members with different builds could apply
+//! an entry differently. Therefore each build and each cluster has a level:
+//!
+//! ```text
+//!  hellos ──► the leader collects the level of every member's build
+//!               └─ all are above the cluster's level ──► an entry raises it; it never decreases
+//!
+//!  a request above the cluster's level   is refused with etcd's "not capable"
+//!  an entry above the build's level      halts the member before it is applied
+//!  a store above the build's level       keeps the member from starting
+//! ```
+
+use api::cluster::MemberAddRequest;
+use api::session::Request;
+use api::{Message, Result};
+use mvcc::check;
+
+use crate::config::StartError;
+
+/// One predicate for each level from 2 on. It returns whether a request uses an operation or a
+/// field that this level introduced, even inside a transaction. Only append to this list: released
+/// builds rely on its order.
+const ADDED: &[fn(&Request) -> bool] = &[
+    Request::changes_members,
+    |request| matches!(request, Request::MemberAdd(add) if add.invitation.is_some()),
+    needs_level_4,
+    |request| matches!(request, Request::Follow(_)),
+    |request| matches!(request, Request::Follow(part) if part.out_of_band.is_some()),
+    // Level 7 also has origins and checkpoints, which are no requests.
+    |request| matches!(request, Request::Follow(part) if part.slice.is_some()),
+    // Level 8 has the keys of members, and no new request.
+    |_| false,
+];
+
+/// The first level at which members have [keys](api::keys).
+pub(crate) const KEYS: u32 = 8;
+
+/// The first level at which histories have an origin, and members compare their data.
+pub(crate) const ORIGINS: u32 = 7;
+
+/// Whether a request is larger than older builds accept, sets `max_learners`, or is an invitation
+/// that grants a vote.
+fn needs_level_4(request: &Request) -> bool {
+    let votes = |add: &MemberAddRequest| add.invitation.as_ref().is_some_and(|invite| invite.votes);
+    let adds = matches!(request, Request::MemberAdd(add) if add.max_learners > 0 || votes(add));
+    adds || check::is_beyond_defaults(request)
+}
+
+/// The level of this build.
+pub const LEVEL: u32 = 1 + ADDED.len() as u32;
+
+/// The level that a request needs.
+pub(crate) fn level_of(request: &Request) -> u32 {
+    let added = ADDED.iter().rposition(|holds| holds(request));
+    added.map_or(1, |index| index as u32 + 2)
+}
+
+/// Validates the cluster's level `agreed` against the build's level `known`, and returns it. An
+/// `agreed` of 0 (never set) means level 1.
+pub(crate) fn check_level(agreed: u32, known: u32) -> Result<u32, StartError> {
+    match agreed <= known {
+        true => Ok(agreed.max(1)),
+        false => Err(StartError::OldBuild { agreed, known }),
+    }
+}
+
+/// The payload of an entry that raises the level, or that only uses it.
+/// [`Command`](crate::consensus::command::Command) leaves these protobuf tags unused, so the two payloads can
+/// be told apart.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(crate) struct LevelChange {
+    #[prost(uint32, tag = "4")]
+    pub(crate) level: u32,
+    /// The id of the history's origin, in the entry by which a cluster reaches [`ORIGINS`].
+    #[prost(fixed64, tag = "9")]
+    pub(crate) origin: u64,
+    /// Set if members [compare](crate::maintenance::comparison) their data at this entry.
+    #[prost(message, optional, tag = "10")]
+    pub(crate) checkpoint: Option<Checkpoint>,
+}
+
+/// The kind of a comparison of the members' data.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub(crate) struct Checkpoint {
+    /// Whether all members take part, and not only the voters and those that have asked for it.
+    #[prost(bool, tag = "1")]
+    pub(crate) is_for_all: bool,
+    /// Whether a difference raises the alarm CORRUPT.
+    #[prost(bool, tag = "2")]
+    pub(crate) raises_alarm: bool,
+}
+
+impl LevelChange {
+    /// Decodes a payload. The level is 0 if the payload is a command.
+    pub(crate) fn read(payload: &[u8]) -> Self {
+        Self::decode(payload).unwrap_or_default()
+    }
+}

@@ -1,0 +1,67 @@
+//! The replicated state: what follows from the log, alike on every member.
+
+use api::identity::ClusterId;
+use mvcc::Store;
+use mvcc::base::SharedBase;
+
+use crate::auth::Users;
+use crate::config::StartError;
+use crate::maintenance::schedule::Schedule;
+use crate::peers::identity::Identity;
+use crate::state::alarms::Alarms;
+use crate::state::applied_state::AppliedState;
+use crate::state::followed::Followed;
+use crate::state::level::check_level;
+use crate::state::membership::{Members, Rules};
+
+pub(crate) struct Replicated {
+    pub(crate) store: Store,
+    pub(crate) alarms: Alarms,
+    pub(crate) users: Users,
+    /// Empty until the cluster has formed.
+    pub(crate) members: Members,
+    pub(crate) followed: Followed,
+    pub(crate) schedule: Schedule,
+    /// The cluster's [level](crate::state::level).
+    pub(crate) level: u32,
+    /// The id of the origin on which the cluster has agreed, if it formed without one.
+    pub(crate) origin: u64,
+    /// The index of the last applied entry.
+    pub(crate) applied: u64,
+}
+
+impl Replicated {
+    /// The state in a base (the on-disk part of the store), for a build of level `known`.
+    pub(crate) fn new(
+        base: Option<SharedBase>,
+        saved: AppliedState,
+        known: u32,
+    ) -> Result<Self, StartError> {
+        let level = check_level(saved.level, known)?;
+        let (applied, followed) = (saved.applied.index, saved.followed.unwrap_or_default());
+        let (schedule, origin) = (Schedule::of(&saved), saved.origin);
+        let (alarms, users, members) = saved.into_parts();
+        let store = base.map_or_else(Store::new, Store::with_base);
+        Ok(Self { store, alarms, users, members, followed, schedule, level, origin, applied })
+    }
+
+    /// Raises the cluster's level to that of an entry, if it is higher. Fails if it is above
+    /// `known`, the level of this build.
+    pub(crate) fn raise_level(&mut self, level: u32, known: u32) -> Result<(), String> {
+        self.level =
+            check_level(level.max(self.level), known).map_err(|error| error.to_string())?;
+        Ok(())
+    }
+
+    /// The rules of membership at the cluster's level.
+    pub(crate) fn rules(&self, identity: &Identity) -> Rules {
+        let cluster = identity.formed().map_or(ClusterId(0), |(cluster, _)| cluster);
+        Rules::new(cluster, self.level)
+    }
+
+    /// Whether the revisions that a compaction at `revision` drops are all purged.
+    pub(crate) fn is_purged(&self, revision: i64) -> bool {
+        let purge = self.store.base().map(|base| base.summary().purge);
+        purge.is_some_and(|purge| purge.target >= revision && purge.next.is_none())
+    }
+}
