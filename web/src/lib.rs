@@ -1,17 +1,21 @@
 //! Kvorum's web page. It runs members in Workers, shows the cluster, and sends requests to it with
 //! the `client` crate.
 //!
-//! * [`rules`]: the logic that needs no browser.
-//! * `browser`: safe wrappers of browser APIs.
-//! * `page`: the state, and everything that changes it.
-//! * `ui`: the Leptos components.
+//! [`page`] runs the members, carries requests to them, and draws the frame around the sections.
+//! Each section has a folder with up to three layers: `rules` has pure functions, which are tested
+//! natively; `state` has signals and the requests that change them; `view` has the Leptos
+//! components. `browser` wraps the APIs of browsers.
 
-pub mod rules;
+pub mod branch;
+pub mod cluster;
+pub mod data;
+pub mod keys;
+pub mod learn;
+pub mod page;
+pub mod shared;
 
 mod browser;
-mod page;
 mod reactive;
-mod ui;
 
 /// Components and helpers that the Lab (`web/lab`) and the console (`web/console`) share.
 pub mod parts {
@@ -19,16 +23,23 @@ pub mod parts {
     pub use crate::browser::task::spawn_while;
     pub use crate::browser::time::{now_ms, sleep};
     pub use crate::browser::visit::prefers_reduced_motion;
+    pub use crate::cluster::view::diagram::{Diagram, Part};
+    pub use crate::learn::view::course::Lessons;
+    pub use crate::learn::view::lessons::{LessonPanel, prose};
+    pub use crate::page::view::header::{Logo, NavLinks};
     pub use crate::reactive::follow;
-    pub use crate::ui::move_focus_after_render;
-    pub use crate::ui::{Diagram, LessonPanel, Lessons, Logo, NavLinks, Part, prose};
+    pub use crate::shared::view::focus::move_after_render as move_focus_after_render;
 }
 
 use leptos::prelude::*;
-
-use rules::address::{Address, PRACTICE};
-use rules::source::Source;
 use wasm_bindgen_futures::spawn_local;
+
+use crate::cluster::rules::name;
+use crate::cluster::view::guest::with_member;
+use crate::page::rules::address::{Address, PRACTICE};
+use crate::page::rules::plan;
+use crate::page::rules::source::Source;
+use crate::page::view::app::App;
 
 /// Determines which kind of server the page comes from, and mounts the page.
 pub fn start() {
@@ -60,7 +71,7 @@ pub fn start() {
             error => error,
         };
         remove_loading();
-        mount_to_body(move || view! { <ui::App address source/> });
+        mount_to_body(move || view! { <App address source/> });
     });
 }
 
@@ -71,7 +82,7 @@ async fn runs_member(address: &Address) -> bool {
         return true;
     }
     let directories = browser::storage::list(&address.cluster).await.unwrap_or_default();
-    let joined = rules::plan::joined(&address.initial, &directories);
+    let joined = plan::joined(&address.initial, &directories);
     joined.is_some_and(|name| address.member.as_ref().is_none_or(|member| *member == name))
 }
 
@@ -87,9 +98,9 @@ async fn complete_address(mut address: Address, source: Source) -> Address {
     if address.join.is_some() && address.member.is_none() {
         let directories = browser::storage::list(&address.cluster).await.unwrap_or_default();
         let asks = browser::visit::parameter("ask").is_some();
-        let nameless = || (!asks).then(|| rules::name::of_guest("", &browser::time::secret()));
-        if let Some(name) = rules::plan::joined(&address.initial, &directories).or_else(nameless) {
-            address = ui::with_member(address, name);
+        let nameless = || (!asks).then(|| name::of_guest("", &browser::time::secret()));
+        if let Some(name) = plan::joined(&address.initial, &directories).or_else(nameless) {
+            address = with_member(address, name);
         }
     }
     address

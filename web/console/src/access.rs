@@ -11,10 +11,10 @@ use api::auth::{
 use api::session::{Request, Response};
 use api::{Bytes, Error, Result, prefix_end, prefix_range};
 use futures_util::future::try_join_all;
+use kvorum_web::keys::rules::link;
+use kvorum_web::page::rules::section::keys_address;
 use kvorum_web::parts::follow;
-use kvorum_web::rules::bytes::with_signs;
-use kvorum_web::rules::link;
-use kvorum_web::rules::section::keys_address;
+use kvorum_web::shared::rules::bytes::with_signs;
 use leptos::prelude::*;
 use web_sys::SubmitEvent;
 

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use api::{Code, Result};
 use kvorum_web::parts::{follow, move_focus_after_render};
-use kvorum_web::rules::progress::Progress;
+use kvorum_web::shared::rules::progress::Progress;
 use leptos::prelude::*;
 
 use crate::page::{PageHandle, explain};

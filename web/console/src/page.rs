@@ -150,7 +150,7 @@ pub(crate) fn explain(error: &Error) -> String {
         error => {
             let text = error.text();
             let text = text.trim_start_matches("etcdserver: ").trim_start_matches("kvorum: ");
-            kvorum_web::rules::text::sentence(text) + "."
+            kvorum_web::shared::rules::text::sentence(text) + "."
         }
     }
 }

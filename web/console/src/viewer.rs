@@ -7,8 +7,8 @@ use api::session::{Answer, ClientMessage, RangePartResponse, Request, Response, 
 use api::watch::{Event, EventType, FilterType, WatchCreateRequest, WatchRequest, WatchResponse};
 use api::{Error, Message};
 use backup::{Catalog, Import, Scan};
-use kvorum_web::rules::deletions::DELETIONS_MAX;
-use kvorum_web::rules::text;
+use kvorum_web::keys::rules::deletions::DELETIONS_MAX;
+use kvorum_web::shared::rules::text;
 use port::SyncFile;
 use units::progress::{Amount, Meter, Output};
 use usage::Report;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use api::report::MessageKind;
-use kvorum_web::rules::scene::{Fault, Member, Message, Scene};
+use kvorum_web::cluster::rules::scene::{Fault, Member, Message, Scene};
 
 /// The state to draw at a moment.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -2,7 +2,7 @@
 
 use api::Error;
 use api::session::Response;
-use kvorum_web::rules::scene::Log;
+use kvorum_web::cluster::rules::scene::Log;
 
 use crate::script::{Action, LinkCondition, MemberId, Operation, Rule};
 

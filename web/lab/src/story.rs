@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use api::Error;
 use api::session::Response;
-use kvorum_web::rules::scene::{ProcessState, Role};
+use kvorum_web::cluster::rules::scene::{ProcessState, Role};
 use node::testing::RaftMessage;
 
 use crate::recording::{Event, Kind, MemberSample, Recording};

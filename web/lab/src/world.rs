@@ -8,7 +8,9 @@ use api::frame::{Frame, PeerBody};
 use api::kv::{DeleteRangeRequest, PutRequest, RangeRequest};
 use api::report::{self, EntryReport, MessageKind};
 use api::session::{Answer, Call, ClientMessage, Request, ServerMessage};
-use kvorum_web::rules::scene::{Fault, FaultKind, Log, Member, Message, ProcessState, Role};
+use kvorum_web::cluster::rules::scene::{
+    Fault, FaultKind, Log, Member, Message, ProcessState, Role,
+};
 use node::testing;
 use sim::host_fault::HostFault;
 use sim::invariants::strict_serializability::History;

@@ -2,7 +2,7 @@
 //! violate an invariant.
 
 use kvorum_lab::{Lab, Script};
-use kvorum_web::rules::scene::Role;
+use kvorum_web::cluster::rules::scene::Role;
 
 fn open(script: &str) -> Lab {
     let mut lab = Lab::new(Script::parse(script).expect("parse the script"));

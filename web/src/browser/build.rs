@@ -7,7 +7,7 @@ use wasm_bindgen_futures::JsFuture;
 use web_sys::{AbortSignal, RequestInit, Response};
 
 use super::js;
-use crate::rules::source::Source;
+use crate::page::rules::source::Source;
 
 const FILE: &str = "build.json";
 /// The timeout of [`is_server_down`].

@@ -15,7 +15,7 @@ use wasm_bindgen_futures::JsFuture;
 use web_sys::{FileSystemDirectoryHandle, FileSystemRemoveOptions};
 
 use super::{js, locks, script};
-use crate::rules::plan::{Directories, Directory};
+use crate::page::rules::plan::{Directories, Directory};
 
 const TOP: &str = "kvorum";
 /// The directory that exists while a restore is under way: see `restore.js`.

@@ -10,8 +10,8 @@ use web_sys::{ErrorEvent, MessageChannel, MessageEvent, MessagePort, WorkerOptio
 
 use super::js;
 use super::shared::PortLock;
-use crate::rules::lifecycle::Storage;
-use crate::rules::scene::FaultKind;
+use crate::cluster::rules::scene::FaultKind;
+use crate::page::rules::lifecycle::Storage;
 
 const SCRIPT: &str = "browser.js";
 

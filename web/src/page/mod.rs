@@ -11,79 +11,76 @@
 //!
 //! [`Page`] starts and stops this page's members, and carries requests to them. The sections own
 //! their state, which lasts for one login (`login.rs`). All these types are handles: copies share
-//! the same state. The logic that needs no browser is in [`rules`](crate::rules).
+//! the same state.
 
-mod alarms;
-mod archive;
-mod branch;
-mod branch_copy;
-mod bulk_undo;
-mod compact;
-mod connection;
-mod deleted;
-mod deletions;
-mod editor;
-mod experiments;
-mod export;
-mod history;
-mod hosting;
-mod hub;
-mod import;
-mod keys;
-mod leases;
-mod lesson_facts;
-mod locks;
-mod login;
-mod lost_cluster;
-mod members;
-mod membership;
-mod opened_backup;
-mod pager;
-mod ports;
-mod progress;
-mod put_back;
-mod quota;
-mod rebind;
-mod restore;
-mod roster;
-mod routing;
-mod rows;
-mod tabs;
+/// The logic that needs no browser.
+pub mod rules {
+    pub mod address;
+    pub mod alarm;
+    pub mod backoff;
+    pub mod clock;
+    pub mod lifecycle;
+    pub mod notice;
+    pub mod outcome;
+    pub mod plan;
+    pub mod rebind;
+    pub mod route;
+    pub mod section;
+    pub mod source;
+    pub mod title;
+}
 
-use litemap::LiteMap;
+pub(crate) mod state {
+    pub(crate) mod alarms;
+    pub(crate) mod connection;
+    pub(crate) mod hosting;
+    pub(crate) mod hub;
+    pub(crate) mod locks;
+    pub(crate) mod login;
+    pub(crate) mod lost_cluster;
+    pub(crate) mod members;
+    pub(crate) mod pager;
+    pub(crate) mod ports;
+    pub(crate) mod rebind;
+    pub(crate) mod restore;
+    pub(crate) mod routing;
+    pub(crate) mod tabs;
+}
+
+#[allow(unreachable_pub, reason = "`#[component]` makes its items public")]
+pub(crate) mod view {
+    pub(crate) mod app;
+    pub(crate) mod console;
+    pub(crate) mod context;
+    pub(crate) mod dialog;
+    pub(crate) mod header;
+    pub(crate) mod login;
+    pub(crate) mod no_space;
+    pub(crate) mod notices;
+    pub(crate) mod sections;
+    pub(crate) mod terminal;
+    pub(crate) mod waiting;
+}
 
 use api::identity::ClusterId;
 use api::maintenance::AlarmMember;
 use api::report::MemberReport;
 use leptos::prelude::*;
+use litemap::LiteMap;
 use wasm_bindgen_futures::spawn_local;
 
-use self::connection::Carrier as _;
 use crate::browser::channel::Channel;
 use crate::browser::{offline, visit};
-use crate::rules::address::Address;
-use crate::rules::card;
-use crate::rules::notice::{self, Notice, Situation};
-use crate::rules::plan::{self, Binding};
-use crate::rules::source::Source;
-
-pub(crate) use alarms::Disarm;
-pub(crate) use branch::Branch;
-pub(crate) use bulk_undo::{BulkChange, BulkUndo};
-pub(crate) use compact::Compact;
-pub(crate) use connection::{Connection, TIMEOUTS};
-pub(crate) use deleted::Deleted;
-pub(crate) use deletions::DeletedKeys;
-pub(crate) use editor::{Editor, Past};
-pub(crate) use export::Export;
-pub(crate) use history::History;
-pub(crate) use import::{Import, Preview};
-pub(crate) use keys::Keys;
-pub(crate) use leases::{Lease, Leases};
-pub(crate) use membership::{InvitationOptions, Membership, OpenInvitation};
-pub(crate) use opened_backup::OpenedBackup;
-pub(crate) use ports::Ports;
-pub(crate) use put_back::PutBack;
+use crate::cluster::rules::card;
+use crate::cluster::state::{experiments, roster};
+use crate::data::state::{archive, quota};
+use crate::learn::state::lesson_facts;
+use crate::page::rules::address::Address;
+use crate::page::rules::notice::{self, Notice, Situation};
+use crate::page::rules::plan::{self, Binding};
+use crate::page::rules::source::Source;
+use crate::page::state::connection::{Carrier as _, Connection};
+use crate::page::state::{alarms, hosting, hub, ports, restore};
 
 /// The state of the page's link (connection) to the hub.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -13,8 +13,8 @@ use api::maintenance::{AlarmType, StatusRequest, StatusResponse};
 use api::session::Response;
 use api::{Code, Error, Result};
 use futures_util::future::{join, join_all};
+use kvorum_web::cluster::rules::name;
 use kvorum_web::parts::{now_ms, sleep};
-use kvorum_web::rules::name;
 use leptos::prelude::*;
 use units::progress::size;
 

@@ -4,7 +4,7 @@
 use api::ask::AskMemberResponse;
 use api::cluster::Member;
 use api::maintenance::{AlarmType, StatusResponse};
-use kvorum_web::rules::alarm;
+use kvorum_web::page::rules::alarm;
 
 /// The reason for a member that has a link, and does not answer.
 pub(super) const SILENT: &str = "No answer: it is paused, overloaded, or of an older version.";

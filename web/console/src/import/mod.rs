@@ -11,8 +11,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api::kv::KeyValue;
 use api::limits::REQUEST_BYTES;
-use kvorum_web::rules::export::{Reader, Writer};
-use kvorum_web::rules::{bytes, name, text};
+use kvorum_web::cluster::rules::name;
+use kvorum_web::data::rules::export::{Reader, Writer};
+use kvorum_web::shared::rules::{bytes, text};
 use wasm_bindgen::prelude::*;
 
 /// The keys that a preview shows.

@@ -1,6 +1,6 @@
 //! Tests of the files that people import.
 
-use kvorum_web::rules::readable;
+use kvorum_web::keys::rules::readable;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 

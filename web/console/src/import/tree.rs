@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use kvorum_web::rules::bytes;
+use kvorum_web::shared::rules::bytes;
 
 use super::{Found, Pairs, quoted};
 

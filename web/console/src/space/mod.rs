@@ -3,9 +3,10 @@
 mod measure;
 mod treemap;
 
-use kvorum_web::rules::bytes::readable_key;
-use kvorum_web::rules::section::keys_address;
-use kvorum_web::rules::{link, text};
+use kvorum_web::keys::rules::link;
+use kvorum_web::page::rules::section::keys_address;
+use kvorum_web::shared::rules::bytes::readable_key;
+use kvorum_web::shared::rules::text;
 use leptos::prelude::*;
 use units::progress::size;
 use usage::{Entry, Report, Use};

@@ -6,8 +6,8 @@ use leptos::prelude::*;
 use super::format::RULES;
 use super::player;
 use crate::recording::Detail;
+use kvorum_web::cluster::rules::scene::{FaultKind, ProcessState};
 use kvorum_web::parts::Part;
-use kvorum_web::rules::scene::{FaultKind, ProcessState};
 
 /// The selectable speeds of a member's clock, in percent of the correct speed, with their labels.
 const CLOCKS: [(u64, &str); 4] =

@@ -4,9 +4,9 @@ use leptos::ev::SubmitEvent;
 use leptos::prelude::*;
 
 use super::player;
+use kvorum_web::cluster::rules::scene::Role;
+use kvorum_web::keys::rules::link::escaped;
 use kvorum_web::parts::Part;
-use kvorum_web::rules::link::escaped;
-use kvorum_web::rules::scene::Role;
 
 #[component]
 pub(super) fn Client(picked: RwSignal<Option<Part>>) -> impl IntoView {
@@ -31,7 +31,7 @@ pub(super) fn Client(picked: RwSignal<Option<Part>>) -> impl IntoView {
         }
     });
     let names = Memo::new(move |_| {
-        let name = |member: &kvorum_web::rules::scene::Member| member.name.clone();
+        let name = |member: &kvorum_web::cluster::rules::scene::Member| member.name.clone();
         player.view.with(|view| view.scene.members.iter().map(name).collect::<Vec<_>>())
     });
     let send = move |verb: &str, rest: String| {

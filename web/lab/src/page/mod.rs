@@ -20,9 +20,9 @@ use web_sys::{Element, HtmlElement};
 
 use actions::Actions;
 use client::Client;
+use kvorum_web::cluster::rules::live;
+use kvorum_web::learn::rules::lesson::{Facts, Stage};
 use kvorum_web::parts::{Diagram, LessonPanel, Lessons, Logo, NavLinks, Part, follow};
-use kvorum_web::rules::lesson::{Facts, Stage};
-use kvorum_web::rules::live;
 use player::Player;
 use share::{Share, SharedMoment};
 use story::Story;

@@ -168,7 +168,7 @@ async function* blobs(body) {
 }
 
 /**
- * The lines of an export, in the format of web/src/rules/export.rs.
+ * The lines of an export, in the format of web/src/data/rules/export.rs.
  *
  * @param {string} cluster
  * @param {{ cluster_id: string, revision: string }} header

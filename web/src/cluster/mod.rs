@@ -1,0 +1,36 @@
+//! The section *Cluster*: the drawing, a card for each member, and invitations.
+//!
+//! The members send status reports, from which the page derives a roster and the cards. The drawing
+//! shows a *scene*: members, logs, links and messages. The Lab builds the same scenes from the
+//! simulator, and a replay from a recording.
+
+/// The logic that needs no browser.
+pub mod rules {
+    pub mod card;
+    pub mod flight;
+    pub mod live;
+    pub mod name;
+    pub mod native;
+    pub mod quorum;
+    pub mod replay;
+    pub mod roster;
+    pub mod scene;
+}
+
+pub(crate) mod state {
+    pub(crate) mod experiments;
+    pub(crate) mod membership;
+    pub(crate) mod roster;
+}
+
+#[allow(unreachable_pub, reason = "`#[component]` makes its items public")]
+pub(crate) mod view {
+    pub(crate) mod card;
+    pub(crate) mod diagram;
+    pub(crate) mod guest;
+    pub(crate) mod invite;
+    pub(crate) mod legend;
+    pub(crate) mod live;
+    pub(crate) mod members;
+    pub(crate) mod strips;
+}

@@ -1,0 +1,145 @@
+//! Converts the status reports of real members to the diagram's types and to facts for lessons.
+
+use api::kv::KeyValue;
+use api::report::MemberReport;
+
+use crate::cluster::rules::card::{Card, Location, State};
+use crate::cluster::rules::scene::{Log, Member, ProcessState, Role, Scene};
+use crate::learn::rules::lesson::Facts;
+
+/// Builds a member of the diagram from its card and its newest report. A stopped member has no
+/// report, so it is drawn as it was `before`, without its unsynced entries.
+pub fn member(
+    name: &str,
+    card: &Card,
+    report: Option<&MemberReport>,
+    frozen: bool,
+    before: Option<&Member>,
+) -> Member {
+    let role = match card.state {
+        State::Leader => Role::Leader,
+        State::Candidate => Role::Candidate,
+        _ => Role::Follower,
+    };
+    let is_server = matches!(card.location, Location::OtherServer | Location::SomeServer);
+    if report.is_none() && (card.state.runs() || is_server) {
+        let process_state =
+            if card.state.runs() { ProcessState::Reachable } else { ProcessState::Unreachable };
+        // The last known log is kept, for the case that the member turns out to have crashed.
+        return Member {
+            name: name.into(),
+            role,
+            process_state,
+            ..before.cloned().unwrap_or_default()
+        };
+    }
+    let Some(report) = report.filter(|_| card.state.runs()) else {
+        let was = before.cloned().unwrap_or_default();
+        let last = was.log.last.min(was.log.synced);
+        let log = Log { last, ..was.log };
+        return Member {
+            name: name.into(),
+            process_state: match card.state {
+                State::Waiting => ProcessState::Starting,
+                _ => ProcessState::Down,
+            },
+            role: Role::Follower,
+            log,
+            ..was
+        };
+    };
+    Member {
+        name: name.into(),
+        role,
+        process_state: if frozen { ProcessState::Frozen } else { ProcessState::Up },
+        term: report.term,
+        revision: report.revision,
+        log: Log {
+            last: report.last,
+            synced: report.synced,
+            committed: report.commit,
+            applied: report.applied,
+            entries: report.entries.clone(),
+        },
+    }
+}
+
+/// The facts for lessons.
+pub fn facts(scene: &Scene) -> Facts {
+    let mut facts = Facts::default();
+    let up = || scene.members.iter().filter(|member| member.process_state == ProcessState::Up);
+    // There may be two leaders, because a disconnected one may still lead an older term.
+    let leader = up().filter(|member| member.role == Role::Leader).max_by_key(|m| m.term);
+    facts.set_if("leader", leader.map(|member| member.name.as_str()));
+    facts.set_if("term", up().map(|member| member.term).max());
+    facts.set_if("revision", up().map(|member| member.revision).max());
+    facts.set_if("lowest revision", up().map(|member| member.revision).min());
+    facts.set("leaders", up().filter(|member| member.role == Role::Leader).count());
+    facts.set("running", up().count());
+    facts.set("members", scene.members.len());
+    facts.set("troubled links", scene.faults.len());
+    let frozen = scene.members.iter().filter(|member| member.process_state == ProcessState::Frozen);
+    facts.set("frozen", frozen.count());
+    let logs = || scene.members.iter().map(|member| &member.log);
+    let uncommitted = up().map(|member| member.log.last.saturating_sub(member.log.committed));
+    facts.set("uncommitted entries", uncommitted.max().unwrap_or(0));
+    let superseded = logs().flat_map(|log| &log.entries).filter(|entry| scene.is_superseded(entry));
+    facts.set("superseded entries", superseded.count());
+    facts
+}
+
+/// Adds the facts about a key. A deleted key has none.
+pub fn add_key(facts: &mut Facts, kv: &KeyValue) {
+    let key = String::from_utf8_lossy(&kv.key);
+    facts.set(format!("value {key}"), String::from_utf8_lossy(&kv.value));
+    facts.set(format!("version {key}"), kv.version);
+    facts.set(format!("created {key}"), kv.create_revision);
+    facts.set(format!("changed {key}"), kv.mod_revision);
+    facts.set(format!("lease {key}"), if kv.lease == 0 { "none" } else { "yes" });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn report(last: u64, synced: u64) -> MemberReport {
+        MemberReport { term: 2, last, synced, commit: 3, revision: 7, ..MemberReport::default() }
+    }
+
+    fn card(state: State, location: Location) -> Card {
+        Card::read_only((state, String::new(), None), location)
+    }
+
+    #[test]
+    fn a_server_without_a_report_is_not_drawn_as_stopped() {
+        let drawn = |state| member("a", &card(state, Location::OtherServer), None, false, None);
+        let leader = drawn(State::Leader);
+        assert_eq!((leader.role, leader.process_state), (Role::Leader, ProcessState::Reachable));
+        assert_eq!(drawn(State::Stopped).process_state, ProcessState::Unreachable);
+    }
+
+    #[test]
+    fn a_crash_loses_unsynced_entries() {
+        let runs =
+            member("1", &card(State::Leader, Location::Here), Some(&report(5, 4)), false, None);
+        assert_eq!(
+            (runs.role, runs.process_state, runs.log.last),
+            (Role::Leader, ProcessState::Up, 5)
+        );
+        let down = member("1", &card(State::Stopped, Location::Here), None, false, Some(&runs));
+        assert_eq!((down.process_state, down.log.last, down.term), (ProcessState::Down, 4, 2));
+    }
+
+    #[test]
+    fn the_leader_of_the_newest_term_counts() {
+        let leads = |name: &str, term| Member {
+            name: name.into(),
+            role: Role::Leader,
+            term,
+            ..Member::default()
+        };
+        let scene = Scene { members: vec![leads("1", 2), leads("2", 3)], ..Scene::default() };
+        let facts = facts(&scene);
+        assert_eq!((facts.get("leader"), facts.get("running")), ("2", "2"));
+    }
+}

@@ -1,0 +1,103 @@
+//! Determines whether enough members run, and how many more may fail.
+
+use crate::cluster::rules::card::{Card, Location, State};
+
+/// The number of voters, and of those that run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Quorum {
+    voters: usize,
+    running: usize,
+    /// The number of voters that are starting.
+    starting: usize,
+}
+
+impl Quorum {
+    /// Counts the voters by the states on their cards (status boxes). `observers` names the
+    /// non-voting members.
+    pub fn of(cards: &[(String, Card)], observers: &[String]) -> Self {
+        let voters = || cards.iter().filter(|(name, _)| !observers.contains(name));
+        Self {
+            voters: voters().count(),
+            running: voters().filter(|(_, card)| card.state.runs()).count(),
+            starting: voters().filter(|(_, card)| card.state == State::Waiting).count(),
+        }
+    }
+
+    /// Whether writes are possible now or soon.
+    pub fn holds(self) -> bool {
+        self.running + self.starting > self.voters / 2
+    }
+
+    /// Whether a majority remains if one more voter fails.
+    pub fn survives_a_crash(self) -> bool {
+        self.running > self.voters / 2 + 1
+    }
+
+    /// The note on the card of a member that does not run: how many more may fail, and what to do.
+    pub fn absence_note(self, card: &Card, is_observer: bool) -> Option<String> {
+        let is_away = card.location == Location::Nowhere
+            && !card.state.runs()
+            && card.state != State::Left
+            && card.can_remove;
+        let spare = self.running.checked_sub(self.voters / 2 + 1).filter(|_| is_away)?;
+        let others = match spare {
+            _ if is_observer => "It has no vote, so writes do not wait for it.".into(),
+            0 => "The others continue. If one more fails, nothing can be written.".into(),
+            1 => "The others continue, and one more may fail.".into(),
+            spare => format!("The others continue, and {spare} more may fail."),
+        };
+        Some(format!("{others} If it never comes back, remove it."))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::rules::card::{Facts, card};
+    use crate::page::rules::plan::Binding;
+    use api::identity::ClusterId;
+    use api::report::MemberReport;
+
+    fn cards(running: usize, away: usize) -> Vec<(String, Card)> {
+        let binding = Binding::Bound(ClusterId(7));
+        let gone = Facts { binding, belongs_here: true, ..Facts::default() };
+        let report = Some(MemberReport::default());
+        let runs = Facts { is_connected: true, report, ..gone.clone() };
+        let all = std::iter::repeat_n(runs, running).chain(std::iter::repeat_n(gone, away));
+        all.enumerate().map(|(index, facts)| (index.to_string(), card(&facts))).collect()
+    }
+
+    #[test]
+    fn the_number_of_members_that_may_fail_is_shown() {
+        let warning_for = |running, away| {
+            let cards = cards(running, away);
+            Quorum::of(&cards, &[]).absence_note(&cards[running].1, false)
+        };
+        assert!(warning_for(2, 1).expect("one is away").contains("If one more fails"));
+        assert!(warning_for(4, 1).expect("one is away").contains("one more may fail"));
+        assert!(warning_for(5, 2).expect("two are away").contains("one more may fail"));
+        assert_eq!(warning_for(1, 2), None, "another notice says that there is no majority");
+    }
+
+    #[test]
+    fn a_crash_needs_another_vote_to_spare() {
+        let survives = |running, away, observers: &[&str]| {
+            let observers: Vec<String> = observers.iter().map(|name| (*name).into()).collect();
+            Quorum::of(&cards(running, away), &observers).survives_a_crash()
+        };
+        assert!(survives(3, 0, &[]));
+        assert!(!survives(2, 1, &[]), "one is down already");
+        assert!(!survives(3, 0, &["2"]), "the last one has no vote yet");
+    }
+
+    #[test]
+    fn learners_do_not_count() {
+        let cards = cards(4, 3);
+        let observers = ["0", "1", "2", "6"].map(String::from);
+        let quorum = Quorum::of(&cards, &observers);
+        assert!(!quorum.holds(), "one running voter of three must not be a majority");
+        let all = Quorum::of(&cards[..4], &[]);
+        let gone = &cards[6].1;
+        assert!(all.absence_note(gone, true).expect("the member is away").contains("no vote"));
+    }
+}

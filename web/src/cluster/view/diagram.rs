@@ -1,0 +1,343 @@
+//! The diagram of a cluster: members in a circle, the links (connections) and messages between
+//! them, and their logs below. Its parent component offers the actions on members and links.
+
+use leptos::prelude::*;
+use web_sys::KeyboardEvent;
+
+use crate::cluster::rules::name;
+use crate::cluster::rules::scene::{self, Condition, FaultKind, Member, ProcessState, Role, Scene};
+use crate::cluster::view::legend::{Legend, mark};
+use crate::cluster::view::strips::Strips;
+use crate::learn::rules::first_steps::Topic;
+
+/// The size of the drawing, in its own units.
+const SIZE: (f64, f64) = (480.0, 270.0);
+const CENTRE: (f64, f64) = (240.0, 150.0);
+const RADIUS: (f64, f64) = (170.0, 96.0);
+const MEMBER_RADIUS: f64 = 27.0;
+/// The sideways offset of messages from their link, which separates the two directions.
+const LANE_OFFSET: f64 = 8.0;
+/// The space below the lowest member, for its caption.
+const LABEL_SPACE: f64 = 27.0;
+/// With more members than this, captions have only names, and only the leader's links are drawn, to
+/// avoid overlap.
+const DETAILED_MEMBERS_MAX: usize = 7;
+/// The radii for more members than that.
+const CROWDED_RADIUS_X: f64 = 120.0;
+const CROWDED_RADIUS_Y: f64 = 150.0;
+/// With more members than this, only their initials are drawn.
+const LABELLED_MEMBERS_MAX: usize = 20;
+/// The longest name that is drawn beside a member.
+const LABEL_CHARS: usize = 14;
+
+/// A part of the diagram that can be selected.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Part {
+    /// A member, by name.
+    Member(String),
+    /// The link between two members.
+    Link(String, String),
+}
+
+/// Draws a scene. A click, Enter or Space on a part changes `picked`.
+#[component]
+pub fn Diagram(
+    scene: Signal<Scene>,
+    picked: RwSignal<Option<Part>>,
+    /// What the legend explains.
+    #[prop(default = Signal::stored(Topic::All))]
+    topic: Signal<Topic>,
+) -> impl IntoView {
+    // Memoize the scene without its messages, so that only the messages are redrawn in every frame.
+    let static_scene = Memo::new(move |_| {
+        let copy = |s: &Scene| Scene {
+            members: s.members.clone(),
+            faults: s.faults.clone(),
+            messages: Vec::new(),
+        };
+        scene.with(copy)
+    });
+    let names = Memo::new(move |_| {
+        static_scene.with(|s| s.members.iter().map(|m| m.name.clone()).collect::<Vec<_>>())
+    });
+    let leader = Memo::new(move |_| {
+        static_scene.with(|s| s.members.iter().position(|member| role(member) == "leader"))
+    });
+    let pairs = move || {
+        names.with(|names| {
+            let shown = |(a, b): &(usize, usize)| {
+                names.len() <= DETAILED_MEMBERS_MAX
+                    || leader.get().is_some_and(|leader| [*a, *b].contains(&leader))
+            };
+            let pair = |(a, b): (usize, usize)| (names[a].clone(), names[b].clone());
+            scene::pairs(names.len()).into_iter().filter(shown).map(pair).collect::<Vec<_>>()
+        })
+    };
+    let height = move || {
+        let count = names.with(Vec::len);
+        let low = (0..count).map(|index| scene::coordinates(index, count).1).fold(0.0, f64::max);
+        let (centre_y, radius) = ellipse(count);
+        (centre_y + low * radius.1 + MEMBER_RADIUS + LABEL_SPACE).max(SIZE.1)
+    };
+    let condition = Memo::new(move |_| match static_scene.read().condition() {
+        Condition::Whole => ("whole", String::new()),
+        Condition::Degraded(text) => ("degraded", text),
+        Condition::Unavailable(text) => ("unavailable", text),
+    });
+    let message_ids = move || scene.with(|s| s.messages.iter().map(|m| m.id).collect::<Vec<_>>());
+    view! {
+        <figure class="diagram" data-condition=move || condition.read().0>
+            <svg
+                viewBox=move || format!("0 0 {} {}", SIZE.0, height())
+                role="group"
+                aria-label="Members and their links"
+            >
+                <For each=pairs key=Clone::clone let(pair)>
+                    <Link pair static_scene picked/>
+                </For>
+                <g aria-hidden="true">
+                    <For each=message_ids key=|id| *id let(id)>
+                        <Flight id scene/>
+                    </For>
+                </g>
+                <For each=move || names.get() key=Clone::clone let(name)>
+                    <Node name names static_scene picked/>
+                </For>
+            </svg>
+            <Strips scene=static_scene names/>
+            <figcaption>
+                <p class="condition" role="status">{move || condition.get().1}</p>
+                <Legend topic/>
+            </figcaption>
+        </figure>
+    }
+}
+
+fn position(scene: &Scene, name: &str) -> (f64, f64) {
+    let (index, count) = (scene.position_of(name).unwrap_or_default(), scene.members.len());
+    let (x, y) = scene::coordinates(index, count);
+    let (centre_y, radius) = ellipse(count);
+    (CENTRE.0 + x * radius.0, centre_y + y * radius.1)
+}
+
+/// The height of the centre, and the radii, of the ellipse on which `count` members stand. A crowd
+/// has its names at the sides.
+fn ellipse(count: usize) -> (f64, (f64, f64)) {
+    match count {
+        ..=DETAILED_MEMBERS_MAX => (CENTRE.1, RADIUS),
+        _ => (CENTRE.1 - RADIUS.1 + CROWDED_RADIUS_Y, (CROWDED_RADIUS_X, CROWDED_RADIUS_Y)),
+    }
+}
+
+/// Selects a part, or deselects it.
+fn pick(picked: RwSignal<Option<Part>>, part: &Part) {
+    picked.update(|picked| *picked = Some(part.clone()).filter(|new| picked.as_ref() != Some(new)));
+}
+
+/// Selects a part by the keyboard, as for a button.
+fn press(event: &KeyboardEvent, picked: RwSignal<Option<Part>>, part: &Part) {
+    if matches!(event.key().as_str(), "Enter" | " ") {
+        event.prevent_default();
+        pick(picked, part);
+    }
+}
+
+#[component]
+fn Node(
+    name: String,
+    names: Memo<Vec<String>>,
+    static_scene: Memo<Scene>,
+    picked: RwSignal<Option<Part>>,
+) -> impl IntoView {
+    let part = StoredValue::new(Part::Member(name.clone()));
+    let stored_name = StoredValue::new(name.clone());
+    let label = Memo::new(move |_| name::label(&stored_name.read_value(), &names.read()));
+    let badge = Memo::new(move |_| name::badge(&label.read()));
+    let member = Memo::new(move |_| {
+        let name = stored_name.read_value();
+        static_scene
+            .with(|s| s.members.iter().find(|m| m.name == *name).cloned().unwrap_or_default())
+    });
+    let centre = Memo::new(move |_| static_scene.with(|s| position(s, &stored_name.read_value())));
+    let count = Memo::new(move |_| names.read().len());
+    let radius = move || MEMBER_RADIUS * scene::size(count.get());
+    // The caption is outside of the ellipse: above, below, or in a crowd at a side.
+    let place = Memo::new(move |_| {
+        let ((x, y), count) = (centre.get(), count.get());
+        match x - CENTRE.0 {
+            side if count > DETAILED_MEMBERS_MAX && side.abs() > 1.0 => {
+                (side.signum() * (radius() + 6.0), 4.0, if side < 0.0 { "end" } else { "start" })
+            }
+            _ if y < ellipse(count).0 => (0.0, -radius() - 10.0, "middle"),
+            _ => (0.0, radius() + 20.0, "middle"),
+        }
+    });
+    // Scale the font so that the name fits the circle. A letter is about 3/4 as wide as it is high.
+    let font = move || {
+        let width: f64 = badge.read().chars().map(|c| if c.is_ascii() { 1.0 } else { 1.4 }).sum();
+        format!("font-size: {:.1}px", (2.4 * radius() / width.max(1.0)).min(0.63 * radius()))
+    };
+    let caption = move || {
+        let (text, label) = (member.with(text), name::shortened(&label.read(), LABEL_CHARS));
+        match (count.get(), *badge.read() == label) {
+            (..=DETAILED_MEMBERS_MAX, true) => text,
+            (..=DETAILED_MEMBERS_MAX, false) => {
+                format!("{label} · {}", text.split(" · ").next().unwrap_or_default())
+            }
+            (..=LABELLED_MEMBERS_MAX, false) => label,
+            _ => String::new(),
+        }
+    };
+    view! {
+        <g
+            class="node"
+            role="button"
+            tabindex="0"
+            data-node=name
+            data-role=move || member.with(role)
+            aria-label=move || member.with(|m| format!("Member {} {}", label.read(), text(m)))
+            aria-pressed=move || {
+                picked.with(|p| p.as_ref() == Some(&*part.read_value())).to_string()
+            }
+            transform=move || format!("translate({} {})", centre.get().0, centre.get().1)
+            on:click=move |_| pick(picked, &part.read_value())
+            on:keydown=move |event| press(&event, picked, &part.read_value())
+        >
+            <circle class="halo" r=move || radius() + 6.0/>
+            <circle class="body" r=radius/>
+            <text class="name" dy="0.36em" style=font>{badge} " "</text>
+            <text class="about" x=move || place.get().0 y=move || place.get().1
+                style=move || format!("text-anchor: {}", place.get().2)>{caption}</text>
+        </g>
+    }
+}
+
+/// The name of a member's state in the style sheet.
+fn role(member: &Member) -> &'static str {
+    match (member.process_state, member.role) {
+        (ProcessState::Down | ProcessState::Unreachable, Role::Guest) => "left",
+        (ProcessState::Down | ProcessState::Unreachable, _) => "down",
+        (ProcessState::Starting, _) => "starting",
+        (ProcessState::Frozen, _) => "frozen",
+        (_, Role::Leader) => "leader",
+        (_, Role::Candidate) => "candidate",
+        (_, Role::Follower) => "follower",
+        (_, Role::Learner | Role::Guest) => "observer",
+    }
+}
+
+fn text(member: &Member) -> String {
+    let role = match (member.process_state, member.role) {
+        (ProcessState::Down | ProcessState::Unreachable, Role::Guest) => return "left".into(),
+        (ProcessState::Down, _) => return "not running".into(),
+        (ProcessState::Starting, _) => return "waiting".into(),
+        (ProcessState::Unreachable, _) => return "unreachable".into(),
+        (ProcessState::Reachable, Role::Leader) => return "leader".into(),
+        (ProcessState::Reachable, _) => return "reachable".into(),
+        (ProcessState::Frozen, _) => "frozen",
+        (_, Role::Leader) => "leader",
+        (_, Role::Candidate) => "candidate",
+        (_, Role::Follower) => "follower",
+        (_, Role::Learner) => "learner",
+        (_, Role::Guest) => "guest",
+    };
+    format!("{role} · term {}", member.term)
+}
+
+#[component]
+fn Link(
+    pair: (String, String),
+    static_scene: Memo<Scene>,
+    picked: RwSignal<Option<Part>>,
+) -> impl IntoView {
+    let part = StoredValue::new(Part::Link(pair.0.clone(), pair.1.clone()));
+    let name = format!("Link between {} and {}", pair.0, pair.1);
+    let pair = StoredValue::new(pair);
+    let ends = Memo::new(move |_| {
+        let pair = pair.read_value();
+        static_scene.with(|s| (position(s, &pair.0), position(s, &pair.1)))
+    });
+    let fault = Memo::new(move |_| {
+        let pair = pair.read_value();
+        static_scene.with(|s| s.fault(&pair.0, &pair.1))
+    });
+    let outage = Memo::new(move |_| {
+        let pair = pair.read_value();
+        static_scene.with(|s| {
+            let ends = || s.members.iter().filter(|m| m.name == pair.0 || m.name == pair.1);
+            match ends().all(|m| m.process_state.is_unreported()) {
+                true => Some("unknown"),
+                false => ends()
+                    .any(|m| matches!(role(m), "down" | "left" | "starting"))
+                    .then_some("down"),
+            }
+        })
+    });
+    let state = move || fault.get().map(fault_label).or(outage.get());
+    let path = move || {
+        let ((x1, y1), (x2, y2)) = ends.get();
+        format!("M{x1} {y1}L{x2} {y2}")
+    };
+    let middle = move || {
+        let ((x1, y1), (x2, y2)) = ends.get();
+        format!("translate({} {})", f64::midpoint(x1, x2), f64::midpoint(y1, y2))
+    };
+    view! {
+        <g
+            class="link"
+            role="button"
+            tabindex="0"
+            data-fault=state
+            aria-label=move || format!("{name}, {}", state().unwrap_or("up"))
+            aria-pressed=move || {
+                picked.with(|p| p.as_ref() == Some(&*part.read_value())).to_string()
+            }
+            on:click=move |_| pick(picked, &part.read_value())
+            on:keydown=move |event| press(&event, picked, &part.read_value())
+        >
+            <path class="reach" d=path/>
+            <path class="line" d=path/>
+            <text class="about" dy="0.36em" transform=middle>
+                {move || state().filter(|state| *state != "down")}
+            </text>
+        </g>
+    }
+}
+
+fn fault_label(kind: FaultKind) -> &'static str {
+    match kind {
+        FaultKind::Slow => "slow",
+        FaultKind::Lossy => "lossy",
+        FaultKind::Cut => "cut",
+    }
+}
+
+/// A message in flight.
+#[component]
+fn Flight(id: u64, scene: Signal<Scene>) -> impl IntoView {
+    let message = scene.with_untracked(|s| s.messages.iter().find(|m| m.id == id).cloned());
+    let (kind, mark) = message.map_or(("other", ""), |m| mark(m.kind));
+    let at = move || {
+        scene.with(|s| {
+            let message = s.messages.iter().find(|m| m.id == id)?;
+            let (from, to) = (position(s, &message.from), position(s, &message.to));
+            let radius = MEMBER_RADIUS * scene::size(s.members.len());
+            let (x, y) = message_position(from, to, radius, message.progress);
+            Some(format!("translate({x:.1} {y:.1})"))
+        })
+    };
+    view! {
+        <g class="flight" data-kind=kind transform=at>
+            <path d=mark/>
+        </g>
+    }
+}
+
+/// The position of a message, between the edges of two members.
+fn message_position(from: (f64, f64), to: (f64, f64), radius: f64, progress: f64) -> (f64, f64) {
+    let (dx, dy) = (to.0 - from.0, to.1 - from.1);
+    let length = dx.hypot(dy).max(1.0);
+    let (ux, uy) = (dx / length, dy / length);
+    let along = radius + (length - 2.0 * radius) * progress.clamp(0.0, 1.0);
+    (from.0 + ux * along - uy * LANE_OFFSET, from.1 + uy * along + ux * LANE_OFFSET)
+}

@@ -1,0 +1,194 @@
+//! Invitations, which are links by which others join the cluster.
+
+use leptos::prelude::*;
+use wasm_bindgen_futures::spawn_local;
+
+use crate::browser::script::{self, CONSOLE};
+use crate::browser::{clipboard, js, time, visit};
+use crate::cluster::state::membership::{InvitationOptions, Membership, OpenInvitation};
+use crate::page::rules::source::Source;
+use crate::page::view::context::{connection, page};
+use crate::shared::view::confirm::ConfirmButton;
+
+const HOUR: i64 = 3600;
+const DAY: i64 = 24 * HOUR;
+
+/// How often the open invitations are read. They change when people join, and when they expire.
+const POLL_INTERVAL_MS: u32 = 1000;
+
+#[component]
+pub(crate) fn Invite() -> impl IntoView {
+    let (connection, membership) = (connection(), Membership::new(page(), connection()));
+    let (uses, seconds, votes) =
+        (RwSignal::new("1".to_owned()), RwSignal::new(DAY.to_string()), RwSignal::new(false));
+    let (from, asks_name) = (RwSignal::new(String::new()), RwSignal::new(false));
+    let link = RwSignal::new(None::<String>);
+    let error = RwSignal::new(None::<String>);
+    let open = RwSignal::new(Vec::<OpenInvitation>::new());
+    let (link_id, has_ended) = (StoredValue::new(None::<u64>), RwSignal::new(false));
+    let list = move || async move {
+        let shown = link_id.try_get_value().flatten();
+        if let Ok(invitations) = membership.open_invitations().await {
+            let is_gone = shown.is_some_and(|id| invitations.iter().all(|open| open.id != id));
+            if link_id.try_get_value() == Some(shown) {
+                has_ended.set(is_gone);
+                link.maybe_update(|link| link.take_if(|_| is_gone).is_some());
+                open.set(invitations);
+            }
+        }
+    };
+    connection.spawn(async move {
+        while !open.is_disposed() {
+            list().await;
+            time::sleep(POLL_INTERVAL_MS).await;
+        }
+    });
+    let make = move |event: web_sys::SubmitEvent| {
+        event.prevent_default();
+        let options = InvitationOptions {
+            uses: uses.get_untracked().parse().unwrap_or(1),
+            seconds: seconds.get_untracked().parse().unwrap_or(DAY),
+            votes: votes.get_untracked(),
+            is_learner: false,
+        };
+        let (from, asks_name) = (from.get_untracked(), asks_name.get_untracked());
+        connection.spawn(async move {
+            let made = membership.invite(options, &from).await;
+            error.try_set(made.clone().err());
+            let (id, url) = made.ok().unzip();
+            link.try_set(
+                url.map(|url| if asks_name { url.replacen('#', "&ask#", 1) } else { url }),
+            );
+            link_id.try_set_value(id);
+            list().await;
+        });
+    };
+    let revoke = move |id: u64| {
+        connection.spawn(async move {
+            error.try_set(membership.revoke_invitation(id).await.err());
+            list().await;
+        });
+    };
+    view! {
+        <section class="panel invite" aria-labelledby="invite-title">
+            <h3 id="invite-title">"Invite others"</h3>
+            <p>
+                "Whoever opens the link runs a member of this cluster in their browser. It is a \
+                guest: it has all data, reads and writes, and nothing stops when it leaves. If \
+                the cluster has users, a guest is trusted like root: it holds all values, password \
+                hashes and tokens. "
+                {(page().source != Source::UntrustedHub).then_some(
+                    "Without users, whoever reaches this page reads and writes even without a \
+                     link. ",
+                )}
+                {visit::is_local()
+                    .then_some(
+                        "This page is at an address of this machine: others need one that they can \
+                        reach, with https.",
+                    )}
+            </p>
+            <form on:submit=make>
+                <label>
+                    "For "
+                    <select bind:value=uses aria-label="How many"
+                        on:input=move |event| asks_name.set(event_target_value(&event) != "1")>
+                        <option value="1">"one person"</option>
+                        <option value="5">"5 people"</option>
+                        <option value="30">"30 people"</option>
+                    </select>
+                </label>
+                <label>
+                    "within "
+                    <select bind:value=seconds aria-label="How long">
+                        <option value=HOUR.to_string()>"an hour"</option>
+                        <option value=DAY.to_string() selected>"a day"</option>
+                        <option value=(7 * DAY).to_string()>"a week"</option>
+                    </select>
+                </label>
+                <label>
+                    <input type="checkbox" bind:checked=votes/>
+                    " may vote, if that makes the number of voters odd"
+                </label>
+                <label>
+                    <input type="checkbox" bind:checked=asks_name/>
+                    " is asked for a name"
+                </label>
+                <label>
+                    "from "
+                    <input type="text" class="from" autocomplete="name" placeholder="your name"
+                        aria-label="From" bind:value=from/>
+                </label>
+                <button type="submit" class="primary">"Make a link"</button>
+            </form>
+            <p class="error" role="alert">{move || error.get()}</p>
+            <p role="status" data-field="ended">
+                {move || has_ended.get().then_some("The link admits nobody any more.")}
+            </p>
+            <Show when=move || link.with(Option::is_some)>
+                <Link link/>
+            </Show>
+            <Show when=move || open.with(|open| !open.is_empty())>
+                <ul class="open">
+                    <For each=move || open.get() key=|item| (item.id, item.uses) let(item)>
+                        <li data-invitation=format!("{:x}", item.id)>
+                            {text(&item)}
+                            " "
+                            <ConfirmButton name="Revoke" is_quiet=true
+                                question=Some("End this link for good?".to_owned())
+                                confirmed=move || revoke(item.id)/>
+                        </li>
+                    </For>
+                </ul>
+            </Show>
+        </section>
+    }
+}
+
+/// The new link as text with a button to copy it, and as a QR code.
+#[component]
+fn Link(link: RwSignal<Option<String>>) -> impl IntoView {
+    let (copied, code) = (RwSignal::new(false), RwSignal::new(None));
+    Effect::new(move |_| {
+        copied.set(false);
+        // A phone cannot reach an address of this machine.
+        let Some(text) = link.get().filter(|_| !visit::is_local()) else { return };
+        spawn_local(async move {
+            let drawn = script::call(CONSOLE, "drawQrCode", text.into()).await.unwrap_or_default();
+            code.try_set(js::get_string(&drawn, "box").zip(js::get_string(&drawn, "path")));
+        });
+    });
+    let copy = move |_| {
+        let text = link.get_untracked().unwrap_or_default();
+        spawn_local(async move {
+            copied.try_set(clipboard::copy(&text).await);
+        });
+    };
+    view! {
+        <p class="link">
+            <input type="text" class="mono" readonly aria-label="Link" data-field="invitation"
+                prop:value=move || link.get()/>
+            <button type="button" on:click=copy>
+                {move || if copied.get() { "Copied" } else { "Copy" }}
+            </button>
+        </p>
+        {move || code.get().map(qr_code)}
+    }
+}
+
+/// A QR code. It is dark on white in all colour schemes, because many cameras need this.
+fn qr_code((view_box, path): (String, String)) -> impl IntoView {
+    view! {
+        <svg class="qr" role="img" aria-label="The link as a QR code" viewBox=view_box>
+            <path d=path/>
+        </svg>
+    }
+}
+
+fn text(open: &OpenInvitation) -> String {
+    let subject = match open.uses {
+        1 => "One more person".to_owned(),
+        uses => format!("{uses} more people"),
+    };
+    let ending = if open.votes { ", with a vote." } else { "." };
+    format!("{subject} can join{ending}")
+}

@@ -1,0 +1,339 @@
+//! The live diagram of this page's cluster, and the actions on its members and on the links
+//! (connections) between them.
+
+use std::time::Duration;
+
+use leptos::prelude::*;
+
+use crate::browser::{time, visit};
+use crate::cluster::rules::flight::{Flights, RecordedMessage};
+use crate::cluster::rules::live;
+use crate::cluster::rules::replay::{Recorder, Replay};
+use crate::cluster::rules::scene::{FaultKind, Member, Message, Role, Scene};
+use crate::cluster::view::diagram::{Diagram, Part};
+use crate::learn::rules::first_steps::{Step, Topic};
+use crate::learn::view::course::Lessons;
+use crate::learn::view::first_steps::FirstSteps;
+use crate::learn::view::kubernetes::Kubernetes;
+use crate::page::Page;
+use crate::page::view::context::page;
+
+/// The delay before an election's replay is offered. Workers report its last messages only after
+/// the new leader is known.
+const REPLAY_DELAY_MS: u32 = 400;
+/// The time between two frames during a flood of messages.
+const FLOOD_FRAME: Duration = Duration::from_millis(400);
+
+/// The state of the diagram, and its recording. Copies share the same state.
+#[derive(Clone, Copy)]
+pub(crate) struct Live {
+    page: Page,
+    /// The current state of the cluster, without messages.
+    pub(crate) static_scene: RwSignal<Scene>,
+    /// The newest state of the members, if it waits for the next frame.
+    undrawn: StoredValue<Option<Vec<Member>>>,
+    in_flight: RwSignal<Vec<Message>>,
+    flights: StoredValue<Flights>,
+    recorder: StoredValue<Recorder>,
+    /// The last election, for a replay.
+    election: RwSignal<Option<Replay>>,
+    /// The current replay, and the time of its start.
+    replay: RwSignal<Option<(Replay, f64)>>,
+    /// The time of the current frame.
+    frame: RwSignal<f64>,
+    is_frame_requested: StoredValue<bool>,
+}
+
+impl Live {
+    pub(crate) fn open(page: Page) -> Self {
+        let live = Self {
+            page,
+            static_scene: RwSignal::default(),
+            undrawn: StoredValue::default(),
+            in_flight: RwSignal::default(),
+            flights: StoredValue::new(Flights::new(visit::prefers_reduced_motion())),
+            recorder: StoredValue::default(),
+            election: RwSignal::default(),
+            replay: RwSignal::default(),
+            frame: RwSignal::default(),
+            is_frame_requested: StoredValue::default(),
+        };
+        let members = Memo::new(move |before: Option<&Vec<Member>>| live.members(before));
+        Effect::new(move |_| live.changed(members.get()));
+        Effect::new(move |_| {
+            let faults = page.experiments.faults.get();
+            live.static_scene.update(|scene| scene.faults = faults);
+        });
+        live.set_recording(true);
+        // Stop recording while the page is hidden, because nothing is drawn then.
+        let visible = move |_| live.set_recording(!document().hidden());
+        drop(window_event_listener_untyped("visibilitychange", visible));
+        live
+    }
+
+    fn members(self, before: Option<&Vec<Member>>) -> Vec<Member> {
+        let frozen = self.page.experiments.frozen.get();
+        let member = |name: String| {
+            let before = before.and_then(|all| all.iter().find(|member| member.name == name));
+            let (card, report) = (self.page.roster.card(&name), self.page.roster.report(&name));
+            let member =
+                live::member(&name, &card, report.as_ref(), frozen.contains(&name), before);
+            let role = match (!self.page.roster.is_voter(&name), self.page.roster.is_guest(&name)) {
+                (true, true) => Role::Guest,
+                (true, false) => Role::Learner,
+                (false, _) if matches!(member.role, Role::Guest | Role::Learner) => Role::Follower,
+                (false, _) => member.role,
+            };
+            Member { role, ..member }
+        };
+        self.page.roster.names().into_iter().map(member).collect()
+    }
+
+    fn changed(self, members: Vec<Member>) {
+        let elected =
+            self.recorder.try_update_value(|r| r.record_members(time::epoch_ms(), &members));
+        // Only logs wait for a frame: a lesson may look for a role that lasts a moment.
+        let state = |member: &Member| (member.process_state, member.role, member.term);
+        let is_same = |scene: &Scene| scene.members.iter().map(state).eq(members.iter().map(state));
+        let may_wait = self.is_flooded() && self.static_scene.with_untracked(is_same);
+        self.undrawn.set_value(Some(members));
+        if may_wait {
+            self.animate();
+        } else {
+            self.draw_members();
+        }
+        if elected == Some(true) {
+            let offer = move || {
+                let election = self.recorder.with_value(Recorder::election);
+                self.election.set(election);
+            };
+            set_timeout(offer, Duration::from_millis(REPLAY_DELAY_MS.into()));
+        }
+    }
+
+    fn set_recording(self, enabled: bool) {
+        self.page
+            .experiments
+            .watch_messages(enabled.then(|| Box::new(move |message| self.record(message)) as _));
+    }
+
+    fn record(self, message: RecordedMessage) {
+        self.recorder.update_value(|recorder| recorder.record_message(&message));
+        let drawn = self.flights.try_update_value(|flights| flights.add(time::epoch_ms(), message));
+        if drawn == Some(true) {
+            self.animate();
+        }
+    }
+
+    fn is_flooded(self) -> bool {
+        self.flights.with_value(|flights| flights.is_flooded(time::epoch_ms()))
+    }
+
+    /// Draws frames while something moves.
+    fn animate(self) {
+        if self.is_frame_requested.get_value() {
+            return;
+        }
+        self.is_frame_requested.set_value(true);
+        match self.is_flooded() && self.replay.with_untracked(Option::is_none) {
+            true => set_timeout(move || self.draw(), FLOOD_FRAME),
+            false => request_animation_frame(move || self.draw()),
+        }
+    }
+
+    fn draw_members(self) {
+        if let Some(members) = self.undrawn.try_update_value(Option::take).flatten() {
+            self.static_scene.update(|scene| scene.members = members);
+        }
+    }
+
+    fn draw(self) {
+        self.is_frame_requested.set_value(false);
+        self.draw_members();
+        let now = time::epoch_ms();
+        let in_flight = self.flights.try_update_value(|flights| flights.messages(now));
+        let in_flight = in_flight.unwrap_or_default();
+        let is_replaying = self.replay.with_untracked(Option::is_some);
+        if !in_flight.is_empty() || is_replaying {
+            self.animate();
+        }
+        let is_over = |(replay, started): &(Replay, f64)| now > started + replay.duration_ms;
+        if self.replay.with_untracked(|replay| replay.as_ref().is_some_and(is_over)) {
+            self.replay.set(None);
+        }
+        self.frame.set(now);
+        self.in_flight.set(in_flight);
+    }
+
+    fn play(self) {
+        if let Some(election) = self.election.get_untracked() {
+            self.page.lesson_facts.count("replays");
+            self.replay.set(Some((election, time::epoch_ms())));
+            self.animate();
+        }
+    }
+
+    /// The scene to draw: the current state, or the replay.
+    fn shown(self) -> Scene {
+        match &*self.replay.read() {
+            Some((replay, started)) => replay.scene(self.frame.get() - started),
+            None => Scene { messages: self.in_flight.get(), ..self.static_scene.get() },
+        }
+    }
+}
+
+#[component]
+pub(crate) fn LiveDiagram(live: Live, lessons: Lessons, has_details: Memo<bool>) -> impl IntoView {
+    let picked = RwSignal::new(None::<Part>);
+    let is_replaying = Memo::new(move |_| live.replay.read().is_some());
+    let page = page();
+    // The first steps are not shown in a tab for a single member.
+    let is_first = move || page.source.runs_members() && page.address().member.is_none();
+    let step = RwSignal::new(Step::default());
+    let topic = Signal::derive(move || match has_details.get() {
+        true => Topic::All,
+        false if is_replaying.get() => Topic::Election,
+        false if is_first() => step.read().topic(),
+        false => Topic::Replication,
+    });
+    let controls = move || match picked.get() {
+        _ if !page.source.runs_members() => view! {
+            <p class="hint-line">"This page sees the log and the links of its own server only."</p>
+        }
+        .into_any(),
+        None => view! {
+            <p class="hint-line">"Pick a member to crash or freeze it, or a link to cut it."</p>
+        }
+        .into_any(),
+        Some(Part::Member(name)) => view! { <MemberControls name/> }.into_any(),
+        Some(Part::Link(a, b)) => view! { <LinkControls a b/> }.into_any(),
+    };
+    view! {
+        <div class="panel live" data-replays=move || is_replaying.get().to_string()>
+            <Show when=is_first>
+                <FirstSteps step/>
+            </Show>
+            <Kubernetes lessons/>
+            <Diagram scene=Memo::new(move |_| live.shown()).into() picked topic/>
+            <div class="controls">
+                {controls}
+                <ReplayButton live is_replaying/>
+            </div>
+        </div>
+    }
+}
+
+#[component]
+fn ReplayButton(live: Live, is_replaying: Memo<bool>) -> impl IntoView {
+    let label =
+        move || if is_replaying.get() { "Back to now" } else { "Replay the election slowly" };
+    let press = move |_| {
+        if is_replaying.get_untracked() { live.replay.set(None) } else { live.play() }
+    };
+    view! {
+        <Show when=move || live.election.read().is_some()>
+            <button type="button" class="replay" on:click=press>
+                {label}
+            </button>
+        </Show>
+    }
+}
+
+#[component]
+fn MemberControls(name: String) -> impl IntoView {
+    let page = page();
+    let stored_name = StoredValue::new(name.clone());
+    let card = Memo::new(move |_| page.roster.card(&stored_name.read_value()));
+    let lifecycle = move || page.roster.lifecycle(&stored_name.read_value());
+    let can_crash = move || lifecycle().is_some_and(|lifecycle| lifecycle.can_crash());
+    let frozen =
+        move || page.experiments.frozen.with(|all| all.contains(&*stored_name.read_value()));
+    let is_here = move || lifecycle().is_some();
+    let can_restart = move || card.with(|card| card.can_restart);
+    // Keep the previous label while the member is starting or stopping.
+    let action_label = Memo::new(move |before: Option<&Option<&'static str>>| {
+        match (can_crash(), can_restart()) {
+            (true, _) => Some("Crash"),
+            (_, true) => Some("Restart"),
+            _ => before.copied().flatten().filter(|_| is_here()),
+        }
+    });
+    view! {
+        <div class="actions" role="group" aria-label=format!("Member {name}")>
+            <strong>{format!("Member {}", untrack(|| page.roster.label(&name)))}</strong>
+            // A single button, so that it keeps the focus.
+            <Show when=move || action_label.get().is_some()>
+                <button
+                    type="button"
+                    aria-disabled=move || (!can_crash() && !can_restart()).to_string()
+                    on:click=move |_| match (can_crash(), can_restart()) {
+                        (true, _) => page.crash(&stored_name.read_value()),
+                        (_, true) => page.restart(&stored_name.read_value()),
+                        _ => {}
+                    }
+                >
+                    {move || action_label.get()}
+                </button>
+            </Show>
+            <Show when=can_crash>
+                <button
+                    type="button"
+                    aria-pressed=move || frozen().to_string()
+                    on:click=move |_| page.experiments.freeze(&stored_name.read_value(), !frozen())
+                >
+                    {move || if frozen() { "Resume" } else { "Freeze" }}
+                </button>
+            </Show>
+            <Show when=move || !is_here()>
+                <span class="soft">
+                    "does not run in this tab, so it cannot be controlled here"
+                </span>
+            </Show>
+        </div>
+    }
+}
+
+#[component]
+fn LinkControls(a: String, b: String) -> impl IntoView {
+    let page = page();
+    let is_controllable = {
+        let (a, b) = (a.clone(), b.clone());
+        move || page.experiments.can_inject_fault(&a, &b)
+    };
+    let ends = StoredValue::new((a.clone(), b.clone()));
+    let fault = Memo::new(move |_| {
+        let ends = ends.read_value();
+        page.experiments.faults.with(|faults| {
+            faults.iter().find(|fault| fault.between == *ends).map(|fault| fault.kind)
+        })
+    });
+    let choice = move |(text, kind): (&'static str, Option<FaultKind>)| {
+        let choose = move |_| {
+            let ends = ends.read_value();
+            page.experiments.set_fault(&ends.0, &ends.1, kind);
+        };
+        let pressed = move || (fault.get() == kind).to_string();
+        view! { <button type="button" aria-pressed=pressed on:click=choose>{text}</button> }
+    };
+    let choices = [
+        ("Up", None),
+        ("Slow", Some(FaultKind::Slow)),
+        ("Lossy", Some(FaultKind::Lossy)),
+        ("Cut", Some(FaultKind::Cut)),
+    ];
+    let name = format!("Link {a} – {b}");
+    let label = name.clone();
+    view! {
+        <div class="actions" role="group" aria-label=label>
+            <strong>{name}</strong>
+            <Show
+                when=is_controllable
+                fallback=|| view! {
+                    <span class="soft">"is between other tabs, so it cannot be changed here"</span>
+                }
+            >
+                <span class="choices">{choices.map(choice).collect_view()}</span>
+            </Show>
+        </div>
+    }
+}

@@ -1,0 +1,99 @@
+//! Draws the end of each member's raft log as a strip of cells, one row per member.
+
+use std::ops::RangeInclusive;
+
+use leptos::prelude::*;
+
+use crate::cluster::rules::name;
+use crate::cluster::rules::scene::{Log, Member, ProcessState, Role, Scene, Stage};
+use crate::learn::view::word::Word;
+
+/// The number of entries in a strip. A narrow strip hides the first of them.
+const SHOWN_ENTRIES: u64 = 6;
+
+/// The number of colours that terms take in turn.
+const TERM_COLOURS: u64 = 5;
+
+/// Draws the logs of all members, over the same indexes.
+#[component]
+pub(crate) fn Strips(scene: Memo<Scene>, names: Memo<Vec<String>>) -> impl IntoView {
+    let rows = move || {
+        let (scene, names) = (scene.read(), names.read());
+        let window = scene.window(SHOWN_ENTRIES);
+        let has_left = |member: &&Member| {
+            let is_gone =
+                matches!(member.process_state, ProcessState::Down | ProcessState::Unreachable);
+            member.role == Role::Guest && is_gone
+        };
+        let row = |member: &Member| row(&scene, member, name::label(&member.name, &names), &window);
+        scene.members.iter().filter(|member| !has_left(member)).map(row).collect_view()
+    };
+    view! {
+        <table class="strips">
+            <caption>
+                "The end of each member’s " <Word word="log".into() written="log".into()/>
+                ". Each " <Word word="term".into() written="term".into()/> " has a colour."
+            </caption>
+            <tbody>{rows}</tbody>
+        </table>
+    }
+}
+
+fn row(scene: &Scene, member: &Member, label: String, window: &RangeInclusive<u64>) -> AnyView {
+    let log = &member.log;
+    let cells = match log.last {
+        _ if member.process_state.is_unreported() => {
+            view! { <span class="unknown">"unknown"</span> }.into_any()
+        }
+        0 => view! { <span class="unknown">"empty"</span> }.into_any(),
+        last if last < *window.start() => {
+            view! { <span class="unknown">{format!("behind: ends at entry {last}")}</span> }
+                .into_any()
+        }
+        _ => {
+            let cells = window.clone().map(|index| cell(scene, log, index)).collect_view();
+            view! { <span class="cells">{cells}</span> }.into_any()
+        }
+    };
+    let is_down = member.process_state == ProcessState::Down;
+    view! {
+        <tr data-log=member.name.clone() data-last=log.last class:down=is_down>
+            <th scope="row">{label}</th>
+            <td><div class="strip">{cells}</div></td>
+        </tr>
+    }
+    .into_any()
+}
+
+fn cell(scene: &Scene, log: &Log, index: u64) -> AnyView {
+    let Some(stage) = log.stage(index).map(stage_label) else {
+        return view! { <i></i> }.into_any();
+    };
+    let entry = scene.entry(log, index);
+    let (term, is_superseded) =
+        (entry.map(|e| e.term), entry.is_some_and(|e| scene.is_superseded(e)));
+    let command = entry.map(|entry| entry.command.clone()).unwrap_or_default();
+    let title = format!(
+        "Entry {index}{}{}{command}: {}",
+        term.map(|term| format!(" of term {term}")).unwrap_or_default(),
+        if command.is_empty() { "" } else { ", " },
+        if is_superseded { "never committed, and to be replaced" } else { stage },
+    );
+    view! {
+        <i role="img" aria-label=title.clone() title=title.clone() data-stage=stage data-index=index
+            data-colour=term.map(|term| term % TERM_COLOURS) class:superseded=is_superseded>
+            <span><b>"#" {index}</b> <small>{term.map(|term| format!("term {term}"))}</small></span>
+            <span class="command">{command}</span>
+        </i>
+    }
+    .into_any()
+}
+
+fn stage_label(stage: Stage) -> &'static str {
+    match stage {
+        Stage::Written => "written",
+        Stage::Synced => "synced",
+        Stage::Committed => "committed",
+        Stage::Applied => "applied",
+    }
+}

@@ -1,0 +1,51 @@
+//! Compacts the history of the cluster.
+
+use api::Error;
+use api::kv::{CompactionRequest, RangeRequest};
+use api::session::Request;
+use leptos::prelude::*;
+
+use crate::data::rules::compact;
+use crate::page::state::alarms::Alarms;
+use crate::page::state::connection::Connection;
+use crate::shared::rules::progress::Progress;
+use crate::shared::state::progress;
+
+/// A compaction at the newest revision. Copies share the same state.
+#[derive(Clone, Copy)]
+pub(crate) struct Compact {
+    connection: Connection,
+    alarms: Alarms,
+    pub(crate) progress: RwSignal<Progress>,
+}
+
+impl Compact {
+    pub(crate) fn new(connection: Connection, alarms: Alarms) -> Self {
+        Self { connection, alarms, progress: RwSignal::default() }
+    }
+
+    pub(crate) fn start(self) {
+        self.connection.spawn(progress::run(self.progress, "Compacting…", Box::pin(self.run())));
+    }
+
+    async fn run(self) -> Result<String, String> {
+        // Read an arbitrary key, only to get the newest revision from the response header.
+        let probe = RangeRequest { key: [0].as_slice().into(), ..RangeRequest::default() };
+        let newest = self.connection.request(&Request::Range(probe)).await.result;
+        let revision = newest.map_err(|error| format!("Compact: {}", error.text()))?;
+        let revision = revision.header().revision;
+        let mut result = self.compact(revision).await;
+        if compact::is_unknown(result.as_ref().copied()) {
+            result = self.compact(revision).await;
+        }
+        self.alarms.refresh().await;
+        compact::text(revision, result.as_ref().copied())
+    }
+
+    /// Compacts, and waits until the member that answers has removed the old versions, as
+    /// `etcdctl compact --physical` does.
+    async fn compact(self, revision: i64) -> Result<(), Error> {
+        let request = CompactionRequest { revision, physical: true };
+        self.connection.request(&Request::Compact(request)).await.result.map(drop)
+    }
+}

@@ -1,0 +1,45 @@
+//! Deletes many keys. They are shown first, and deleted only if they are unchanged.
+
+use api::kv::{
+    Compare, CompareResult, DeleteRangeRequest, RangeRequest, RequestOp, TargetUnion, TxnRequest,
+};
+
+use crate::keys::rules::scope::Scope;
+
+/// The number of keys that are listed before the deletion.
+const PREVIEW_KEYS: i64 = 8;
+
+/// The request that lists the first keys that would be deleted, and counts all of them.
+pub fn preview_request(prefix: &str) -> RangeRequest {
+    Scope { prefix: prefix.into(), ..Scope::default() }.range(PREVIEW_KEYS)
+}
+
+/// Deletes the keys with a prefix, if none of them has changed since a revision.
+pub fn delete(prefix: &str, revision: i64) -> TxnRequest {
+    let RangeRequest { key, range_end, .. } = preview_request(prefix);
+    let next_revision = TargetUnion::ModRevision(revision + 1);
+    let unchanged = Compare::new(key.clone(), CompareResult::Less, next_revision);
+    let delete = DeleteRangeRequest { key, range_end: range_end.clone(), prev_kv: false };
+    TxnRequest {
+        compare: vec![Compare { range_end, ..unchanged }],
+        success: vec![RequestOp::DeleteRange(delete)],
+        failure: Vec::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_keys_that_were_shown_are_deleted() {
+        let txn = delete("app/", 7);
+        let [guard] = &txn.compare[..] else { panic!("expected one guard") };
+        assert_eq!((&*guard.key, &*guard.range_end), (&b"app/"[..], &b"app0"[..]));
+        assert_eq!(guard.operand(), TargetUnion::ModRevision(8));
+        let [RequestOp::DeleteRange(delete)] = &txn.success[..] else {
+            panic!("expected one delete")
+        };
+        assert_eq!((&delete.key, &delete.range_end), (&guard.key, &guard.range_end));
+    }
+}

@@ -1,0 +1,135 @@
+//! The difference between two values, line by line.
+
+use crate::keys::rules::json;
+use crate::shared::rules::bytes;
+
+/// The maximum number of lines per side for a line-by-line comparison. Beyond it, all lines are
+/// shown as replaced.
+const LINES_MAX: usize = 1000;
+
+/// The number of equal lines around a difference.
+const CONTEXT_LINES: usize = 2;
+
+/// A line of the comparison.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Line {
+    /// In both.
+    Same(String),
+    /// Only in the old value.
+    Old(String),
+    /// Only in the new value.
+    New(String),
+    /// The number of equal lines that are omitted here.
+    Collapsed(usize),
+}
+
+/// Compares two values. If both are JSON, they are first formatted in the same way, unless they
+/// differ only in their format.
+pub fn diff(old: &[u8], new: &[u8]) -> Vec<Line> {
+    let text = |value: &[u8]| bytes::readable_value(value).text;
+    let (mut old, mut new) = (text(old), text(new));
+    if let (Some(a), Some(b)) = (json::pretty(&old), json::pretty(&new))
+        && a != b
+    {
+        (old, new) = (a, b);
+    }
+    let (old, new): (Vec<&str>, Vec<&str>) = (old.lines().collect(), new.lines().collect());
+    let head = old.iter().zip(&new).take_while(|(a, b)| a == b).count();
+    let (old_rest, new_rest) = (&old[head..], &new[head..]);
+    let tail = old_rest.iter().rev().zip(new_rest.iter().rev()).take_while(|(a, b)| a == b).count();
+    let same = |line: &&str| Line::Same((*line).into());
+    let mut lines: Vec<Line> = old[..head].iter().map(same).collect();
+    lines
+        .extend(diff_lines(&old_rest[..old_rest.len() - tail], &new_rest[..new_rest.len() - tail]));
+    lines.extend(old[old.len() - tail..].iter().map(same));
+    collapse(lines)
+}
+
+/// Finds the longest common subsequence. All other lines are old or new.
+fn diff_lines(old: &[&str], new: &[&str]) -> Vec<Line> {
+    let (rows, columns) = (old.len(), new.len());
+    let is_long = rows > LINES_MAX || columns > LINES_MAX;
+    // The length of the longest common subsequence of `old[a..]` and `new[b..]`, for each `a` and
+    // `b`.
+    let mut common = vec![0_u16; if is_long { 0 } else { (rows + 1) * (columns + 1) }];
+    let index = |a: usize, b: usize| a * (columns + 1) + b;
+    if !is_long {
+        for (a, b) in (0..rows).rev().flat_map(|a| (0..columns).rev().map(move |b| (a, b))) {
+            common[index(a, b)] = match old[a] == new[b] {
+                true => common[index(a + 1, b + 1)] + 1,
+                false => common[index(a + 1, b)].max(common[index(a, b + 1)]),
+            };
+        }
+    }
+    let (mut a, mut b, mut lines) = (0, 0, Vec::new());
+    while a < rows || b < columns {
+        if a < rows && b < columns && !is_long && old[a] == new[b] {
+            lines.push(Line::Same(old[a].into()));
+            (a, b) = (a + 1, b + 1);
+        } else if a < rows
+            && (b == columns || is_long || common[index(a + 1, b)] >= common[index(a, b + 1)])
+        {
+            lines.push(Line::Old(old[a].into()));
+            a += 1;
+        } else {
+            lines.push(Line::New(new[b].into()));
+            b += 1;
+        }
+    }
+    lines
+}
+
+/// Omits equal lines that are not near a difference.
+fn collapse(lines: Vec<Line>) -> Vec<Line> {
+    let differs: Vec<bool> = lines.iter().map(|line| !matches!(line, Line::Same(_))).collect();
+    let near = |index: usize| {
+        let end = (index + CONTEXT_LINES + 1).min(differs.len());
+        differs[index.saturating_sub(CONTEXT_LINES)..end].contains(&true)
+    };
+    let mut folded = Vec::new();
+    for (index, line) in lines.into_iter().enumerate() {
+        match folded.last_mut() {
+            _ if near(index) => folded.push(line),
+            Some(Line::Collapsed(count)) => *count += 1,
+            _ => folded.push(Line::Collapsed(1)),
+        }
+    }
+    folded
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn drawn(old: &str, new: &str) -> String {
+        let draw = |line: Line| match line {
+            Line::Same(text) => format!(" {text}"),
+            Line::Old(text) => format!("-{text}"),
+            Line::New(text) => format!("+{text}"),
+            Line::Collapsed(count) => format!("{count} equal"),
+        };
+        diff(old.as_bytes(), new.as_bytes()).into_iter().map(draw).collect::<Vec<_>>().join("|")
+    }
+
+    #[test]
+    fn only_differences_and_their_context_are_shown() {
+        assert_eq!(drawn("one", "two"), "-one|+two");
+        assert_eq!(drawn("", "two"), "+two");
+        assert_eq!(drawn("a\nb\nc\nd\ne", "a\nb\nc\nd\nx"), "2 equal| c| d|-e|+x");
+        assert_eq!(drawn("a\nb\nc", "b\nx\nc"), "-a| b|+x| c");
+        assert_eq!(drawn("a\nb", "a\nb"), "2 equal");
+    }
+
+    #[test]
+    fn json_in_one_line_is_compared_by_its_fields() {
+        let same = r#"|2 equal"#;
+        let shown = drawn(r#"{"a":1,"b":2,"c":3,"d":4}"#, r#"{"a":9, "b":2, "c":3, "d":4}"#);
+        assert_eq!(shown, format!(" {{|-  \"a\": 1,|+  \"a\": 9,|   \"b\": 2,|   \"c\": 3,{same}"));
+    }
+
+    #[test]
+    fn long_values_are_not_compared_line_by_line() {
+        let long = |from: usize| (from..from + 3000).map(|n| format!("{n}\n")).collect::<String>();
+        assert_eq!(diff(long(0).as_bytes(), long(5000).as_bytes()).len(), 6000);
+    }
+}

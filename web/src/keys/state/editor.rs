@@ -1,0 +1,418 @@
+//! The editor of one key: reads the key, watches it, and puts it.
+
+use api::kv::{KeyValue, RangeRequest, RangeResponse};
+use api::session::{Request, Response};
+use api::watch::{EventType, WatchCreateRequest, WatchResponse};
+use api::{Bytes, Code, Error};
+use client::WatchId;
+use leptos::prelude::*;
+
+use crate::browser::time;
+use crate::keys::rules::basis::{self, Basis};
+use crate::keys::rules::draft::{Draft, DraftError, Field};
+use crate::keys::state::list::Keys;
+use crate::page::rules::outcome::{self, Outcome, PendingRequest};
+use crate::page::state::connection::{Connection, TIMEOUTS};
+use crate::reactive::follow;
+use crate::shared::rules::{bytes, command, text};
+
+/// The interval between reads of a key whose put is unanswered, or whose watch was canceled.
+const POLL_MS: u32 = 1000;
+
+/// A key as it was at a revision.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Past {
+    /// The key's version then, which is 0 if it did not exist.
+    pub(crate) kv: KeyValue,
+    pub(crate) revision: i64,
+}
+
+/// The editor's state. Copies share it.
+#[derive(Clone, Copy)]
+pub(crate) struct Editor {
+    pub(crate) connection: Connection,
+    keys: Keys,
+    pub(crate) key: RwSignal<String>,
+    pub(crate) value: RwSignal<String>,
+    pub(crate) escapes: RwSignal<bool>,
+    /// The version of the key on which the fields are based; `None` until a key is opened or put.
+    pub(crate) basis: RwSignal<Option<Basis>>,
+    /// What the fields show, if that is not the newest version. They cannot be edited then.
+    pub(crate) past: RwSignal<Option<Past>>,
+    pub(crate) field_error: RwSignal<Option<DraftError>>,
+    /// The outcome of the last put or read.
+    pub(crate) outcome: RwSignal<Option<Outcome>>,
+    /// Whether the editor covers the list, on a narrow screen.
+    pub(crate) in_front: RwSignal<bool>,
+    /// Incremented for each open, put or clear, so that answers to earlier actions are ignored.
+    last_action: StoredValue<u64>,
+    watch: StoredValue<Option<WatchId>, LocalStorage>,
+    /// The key that could not be read. It is tried again at the next revision that is chosen.
+    unread: StoredValue<Option<Bytes>>,
+}
+
+impl Editor {
+    pub(crate) fn new(connection: Connection, keys: Keys) -> Self {
+        let editor = Self {
+            connection,
+            keys,
+            key: RwSignal::default(),
+            value: RwSignal::default(),
+            escapes: RwSignal::default(),
+            basis: RwSignal::default(),
+            past: RwSignal::default(),
+            field_error: RwSignal::default(),
+            outcome: RwSignal::default(),
+            in_front: RwSignal::default(),
+            last_action: StoredValue::default(),
+            watch: StoredValue::new_local(None),
+            unread: StoredValue::default(),
+        };
+        editor.follow_revision();
+        connection.on_replaced(move || editor.forget_stored());
+        editor
+    }
+
+    /// Opens the key again when the list goes to another revision, unless the user has edited it.
+    fn follow_revision(self) {
+        let revision = Memo::new(move |before: Option<&Option<i64>>| {
+            let shown = self.keys.table.with(|table| Some(table.answered_scope()?.revision));
+            shown.unwrap_or(before.copied().flatten())
+        });
+        Effect::new(move |before: Option<()>| {
+            follow(revision);
+            let shown = untrack(|| self.shown()).filter(|kv| Draft::of(kv) == self.draft());
+            let unread = || self.unread.get_value().filter(|_| self.draft() == Draft::default());
+            let key = shown.map(|kv| kv.key).or_else(unread);
+            if let Some(key) = key.filter(|_| before.is_some() && !self.is_busy()) {
+                let in_front = self.in_front.get_untracked();
+                self.open(key);
+                self.in_front.set(in_front);
+            }
+        });
+    }
+
+    /// Forgets all that was read, and keeps only what the user has typed.
+    fn forget_stored(self) {
+        let (draft, in_front) = (self.draft(), self.in_front.get_untracked());
+        let is_typed = self.shown().is_none_or(|kv| Draft::of(&kv) != draft);
+        self.clear();
+        self.in_front.set(in_front && is_typed);
+        if is_typed {
+            self.set_draft(draft);
+        }
+    }
+
+    /// The version of the key that was put into the fields.
+    pub(crate) fn shown(self) -> Option<KeyValue> {
+        self.past.get().map(|past| past.kv).or_else(|| Some(self.basis.get()?.seen))
+    }
+
+    /// Empties the fields, for a new key.
+    pub(crate) fn clear(self) {
+        self.begin_action();
+        self.unwatch_key();
+        self.unread.set_value(None);
+        self.set_draft(Draft::default());
+        self.basis.set(None);
+        self.past.set(None);
+        self.field_error.set(None);
+        self.outcome.set(None);
+        self.in_front.set(true);
+    }
+
+    /// Opens a key at the revision that the list shows.
+    pub(crate) fn open(self, key: Bytes) {
+        let scope = self.keys.table.with_untracked(|table| table.answered_scope().cloned());
+        let scope = scope.unwrap_or_default();
+        self.open_at(key, scope.revision, scope.serializable);
+    }
+
+    /// Opens a key at a revision, or else at the newest one.
+    pub(crate) fn open_at(self, key: Bytes, revision: Option<i64>, serializable: bool) {
+        let action = self.begin_action();
+        self.connection.command.set(command::get(&key, revision, serializable));
+        self.in_front.set(true);
+        self.field_error.set(None);
+        let name = bytes::readable_key(&key).text;
+        self.set_pending(format!("Read “{}”", text::short(&name)));
+        self.connection.spawn(async move {
+            let latest = self.read(key.clone(), 0, serializable).await;
+            let shown = match revision {
+                Some(revision) => self.read(key.clone(), revision, serializable).await,
+                None => latest.clone(),
+            };
+            if self.is_superseded(action) {
+                return;
+            }
+            match (latest, shown) {
+                (Ok((latest, newest_revision)), Ok((shown, _))) => {
+                    self.outcome.set(None);
+                    self.set_draft(Draft::of(&shown));
+                    self.past.set(revision.map(|revision| Past { kv: shown, revision }));
+                    self.watch_key(&latest.key, newest_revision + 1);
+                    self.basis.set(Some(Basis::of(latest)));
+                }
+                (Err(error), _) | (_, Err(error)) => {
+                    // The fields must not go on showing another key, or another revision of it.
+                    let in_front = self.in_front.get_untracked();
+                    self.clear();
+                    self.in_front.set(in_front);
+                    self.unread.set_value(Some(key));
+                    let why = format!("Read “{}”: {}", text::short(&name), error.text());
+                    let is_transient = error.code() == Code::Unavailable;
+                    self.outcome.set(Some(Outcome::Failed { why, is_transient }));
+                }
+            }
+        });
+    }
+
+    /// Reads a key at a revision. Also returns the newest revision.
+    async fn read(
+        self,
+        key: Bytes,
+        revision: i64,
+        serializable: bool,
+    ) -> Result<(KeyValue, i64), Error> {
+        let range =
+            RangeRequest { key: key.clone(), revision, serializable, ..RangeRequest::default() };
+        match self.connection.request(&Request::Range(range)).await.result? {
+            Response::Range(RangeResponse { header, mut kvs, .. }) => {
+                let absent = || basis::absent(key, header.revision);
+                Ok((kvs.pop().unwrap_or_else(absent), header.revision))
+            }
+            _ => Err(crate::page::state::connection::unexpected_response()),
+        }
+    }
+
+    fn begin_action(self) -> u64 {
+        self.last_action.update_value(|n| *n += 1);
+        self.last_action.get_value()
+    }
+
+    fn is_superseded(self, action: u64) -> bool {
+        self.last_action.get_value() != action
+    }
+
+    fn set_pending(self, description: String) {
+        let pending = PendingRequest { description, sent_ms: time::now_ms() };
+        self.outcome.set(Some(Outcome::Pending(pending)));
+    }
+
+    /// Watches the key for changes by other clients.
+    fn watch_key(self, key: &Bytes, start_revision: i64) {
+        self.unwatch_key();
+        let create = WatchCreateRequest { key: key.clone(), start_revision, ..<_>::default() };
+        let watch =
+            self.connection.watch(create, move |response| self.handle_watch_response(response));
+        self.watch.set_value(watch);
+    }
+
+    fn unwatch_key(self) {
+        if let Some(watch) = self.watch.try_update_value(Option::take).flatten() {
+            self.connection.unwatch(watch);
+        }
+    }
+
+    fn handle_watch_response(self, response: WatchResponse) {
+        if response.canceled {
+            self.connection.spawn(self.resume_watch(self.watch.get_value()));
+        }
+        for event in response.events {
+            let is_deleted = event.kind() == EventType::Delete;
+            let KeyValue { key, mod_revision, .. } = event.kv.clone();
+            self.show_change(if is_deleted { basis::absent(key, mod_revision) } else { event.kv });
+        }
+    }
+
+    /// Reads the key and watches it anew, after a compaction or an ended token has canceled its
+    /// watch. A failed read renews the token.
+    async fn resume_watch(self, canceled: Option<WatchId>) {
+        let is_wanted = || self.watch.get_value() == canceled;
+        loop {
+            time::sleep(POLL_MS).await;
+            let known = self.basis.get_untracked().filter(|_| is_wanted());
+            let Some(Basis { latest: known, .. }) = known else { return };
+            match self.read(known.key.clone(), 0, false).await {
+                _ if !is_wanted() => return,
+                Ok((latest, revision)) => {
+                    self.watch_key(&latest.key, revision + 1);
+                    if latest != known && latest.version + known.version > 0 {
+                        self.show_change(latest);
+                    }
+                    return;
+                }
+                Err(error @ Error::PermissionDenied) => {
+                    let why = format!("Changes of this key are not shown: {}", error.text());
+                    return self.outcome.set(Some(Outcome::Failed { why, is_transient: false }));
+                }
+                Err(_) => {}
+            }
+        }
+    }
+
+    fn show_change(self, kv: KeyValue) {
+        if self.past.with_untracked(Option::is_some) {
+            return self.basis.set(Some(Basis::of(kv)));
+        }
+        let fields = self.draft();
+        let shows =
+            self.basis.try_update(|basis| basis.as_mut()?.merge(kv.clone(), &fields).then_some(()));
+        // Leave the fields alone while a put is in flight: its answer decides what is shown.
+        if shows.flatten().is_some() && !self.is_busy() {
+            self.set_draft(Draft::of(&kv));
+        }
+    }
+
+    pub(crate) fn is_busy(self) -> bool {
+        self.outcome
+            .with_untracked(|outcome| outcome.as_ref().is_some_and(|o| o.pending().is_some()))
+    }
+
+    pub(crate) fn draft(self) -> Draft {
+        Draft {
+            key: self.key.get_untracked(),
+            value: self.value.get_untracked(),
+            escapes: self.escapes.get_untracked(),
+        }
+    }
+
+    pub(crate) fn set_draft(self, draft: Draft) {
+        self.key.set(draft.key);
+        self.value.set(draft.value);
+        self.escapes.set(draft.escapes);
+    }
+
+    /// Clears the messages about the old content of the fields, unless a put is in flight.
+    pub(crate) fn clear_messages(self) {
+        if self.field_error.with_untracked(Option::is_some) {
+            self.field_error.set(None);
+        }
+        if !self.is_busy() && self.outcome.with_untracked(Option::is_some) {
+            self.outcome.set(None);
+        }
+    }
+
+    /// Switches the fields to escapes, or back to plain text.
+    pub(crate) fn set_escapes(self, escapes: bool) {
+        self.clear_messages();
+        match self.draft().with_escapes(escapes) {
+            Ok(draft) => self.set_draft(draft),
+            Err(error) => {
+                self.field_error.set(Some(error));
+                // Redraw the checkbox, to undo the user's click.
+                self.escapes.notify();
+            }
+        }
+    }
+
+    /// The version of `key` that the user has seen: in the editor, or else in the list, because the
+    /// user may have typed another key than the opened one.
+    fn seen(self, key: &Bytes) -> KeyValue {
+        let opened = self.basis.with_untracked(|basis| {
+            basis.as_ref().map(|basis| basis.seen.clone()).filter(|seen| seen.key == *key)
+        });
+        let listed = || {
+            let meta = self.keys.table.with_untracked(|table| table.meta(key))?;
+            let (mod_revision, version) = (meta.mod_revision, meta.version);
+            Some(KeyValue { key: key.clone(), mod_revision, version, ..KeyValue::default() })
+        };
+        opened.or_else(listed).unwrap_or_else(|| basis::absent(key.clone(), 0))
+    }
+
+    /// Writes the key and value from the fields, unless another client has changed the key. Returns
+    /// the invalid field as the error.
+    pub(crate) fn put(self) -> Result<(), Field> {
+        self.clear_messages();
+        let (key, value) = match self.draft().pair() {
+            Ok(pair) => pair,
+            Err((field, why)) => {
+                self.field_error.set(Some((field, why)));
+                return Err(field);
+            }
+        };
+        let description = format!("Put “{}”", text::short(&self.key.get_untracked()));
+        let action = self.begin_action();
+        self.set_pending(description.clone());
+        let seen = self.seen(&key);
+        self.connection
+            .command
+            .set(command::put(&KeyValue { value: value.clone(), ..seen.clone() }));
+        let request = Request::Txn(basis::put(&seen, value.clone()));
+        self.connection.call(&request, TIMEOUTS, move |answer| {
+            if self.is_superseded(action) {
+                return;
+            }
+            match answer.result {
+                Ok(response) => {
+                    let answered = self.connection.answered(&response, answer.millis);
+                    let Response::Txn(answer) = response else { return };
+                    let latest = basis::after(&seen, value, &answer);
+                    self.watch_key(&latest.key, answer.header.revision + 1);
+                    if answer.succeeded {
+                        self.basis.set(Some(Basis::of(latest)));
+                        self.outcome.set(Some(Outcome::Done(description, answered)));
+                    } else {
+                        let why = format!("{description}: not done, because the key has changed.");
+                        self.basis.set(Some(Basis { seen, latest }));
+                        self.outcome.set(Some(Outcome::Failed { why, is_transient: false }));
+                    }
+                }
+                Err(error) => {
+                    self.outcome.set(Some(Outcome::of_write(&description, &error)));
+                    if outcome::is_unknown(&error) {
+                        self.resolve_put(action, description, seen, value);
+                    }
+                }
+            }
+        });
+        Ok(())
+    }
+
+    /// Resolves a conflict by loading the other client's value into the fields.
+    pub(crate) fn take_theirs(self) {
+        self.clear_messages();
+        if let Some(basis) = self.basis.get_untracked() {
+            if !basis.is_gone() {
+                self.set_draft(Draft::of(&basis.latest));
+            }
+            self.basis.set(Some(Basis::of(basis.latest)));
+        }
+    }
+
+    /// Resolves a conflict by overwriting the other client's value with the user's.
+    pub(crate) fn overwrite(self) {
+        self.basis.update(|basis| {
+            if let Some(basis) = basis {
+                basis.seen = basis.latest.clone();
+            }
+        });
+        // Ignore the validation result: the put that hit the conflict has validated the fields.
+        let _ = self.put();
+    }
+
+    /// Determines the outcome of an unanswered put, as soon as its key can be read.
+    fn resolve_put(self, action: u64, description: String, seen: KeyValue, value: Bytes) {
+        self.connection.spawn(async move {
+            loop {
+                time::sleep(POLL_MS).await;
+                if self.is_superseded(action) {
+                    return;
+                }
+                let Ok((latest, revision)) = self.read(seen.key.clone(), 0, false).await else {
+                    continue;
+                };
+                if !self.is_superseded(action) {
+                    let outcome =
+                        outcome::resolve_put(&description, &seen, &value, &latest, revision);
+                    self.outcome.set(Some(outcome));
+                    self.watch_key(&latest.key, revision + 1);
+                    let is_ours = latest.value == value && latest.version > 0;
+                    let seen = if is_ours { latest.clone() } else { seen };
+                    self.basis.set(Some(Basis { seen, latest }));
+                }
+                return;
+            }
+        });
+    }
+}

@@ -1,0 +1,88 @@
+//! Shows which key was deleted, with a button that restores it.
+
+use leptos::prelude::*;
+
+use crate::keys::state::bulk_undo::{BulkChange, BulkUndo};
+use crate::keys::state::deleted::Deleted;
+use crate::page::rules::outcome::Outcome;
+use crate::page::view::waiting::Waiting;
+use crate::shared::rules::{bytes, text};
+use crate::shared::view::focus;
+use crate::shared::view::progress::ProgressLines;
+
+#[component]
+pub(crate) fn Undo() -> impl IntoView {
+    let deleted = expect_context::<Deleted>();
+    let outcome = deleted.outcome;
+    let pending =
+        Signal::derive(move || outcome.with(|outcome| outcome.as_ref()?.pending().cloned()));
+    let done = move || outcome.with(|outcome| outcome.as_ref().and_then(Outcome::done));
+    let error = move || outcome.with(|outcome| outcome.as_ref()?.failed().map(ToOwned::to_owned));
+    let last = Memo::new(move |_| deleted.last());
+    // Move the focus after a deletion, because the focused Delete button disappears.
+    Effect::new(move |_| {
+        if deleted.count.get() > 0 && focus::is_within_or_lost(".editor") {
+            focus::move_after_render(&["#undo", "#rows"]);
+        }
+    });
+    // Move the focus when nothing is left to restore, because the Undo button disappears.
+    Effect::new(move |before: Option<bool>| {
+        let now = last.with(Option::is_some);
+        if before == Some(true) && !now && focus::is_within_or_lost(".deleted") {
+            focus::move_after_render(&["#rows"]);
+        }
+        now
+    });
+    let undo_label = move || {
+        let key = last.get()?;
+        Some(format!(" deleting “{}”", text::short(&bytes::readable_key(&key).text)))
+    };
+    view! {
+        <Show when=move || outcome.with(Option::is_some)>
+            <div class="deleted" data-field="deleted">
+                <div class="outcome">
+                    <Waiting pending/>
+                    <p class="done" role="status">{done}</p>
+                    <p class="error" role="alert">{error}</p>
+                </div>
+                <div class="actions">
+                    <Show when=move || last.with(Option::is_some)>
+                        <button id="undo" type="button" on:click=move |_| deleted.undo()>
+                            "Undo"
+                            {undo_label}
+                        </button>
+                    </Show>
+                    <button type="button" class="quiet" on:click=move |_| {
+                        deleted.dismiss();
+                        focus::move_after_render(&["#rows"]);
+                    }>"Dismiss"</button>
+                </div>
+            </div>
+        </Show>
+    }
+}
+
+/// A button that undoes a change of many keys. Afterwards it disappears, and the focus moves to
+/// `next`.
+#[component]
+pub(crate) fn UndoMany(undo: BulkUndo, next: &'static [&'static str]) -> impl IntoView {
+    let has_change = Memo::new(move |_| undo.change.with(Option::is_some));
+    Effect::new(move |before: Option<bool>| {
+        let now = has_change.get();
+        if before == Some(true) && !now && focus::is_within_or_lost(".many") {
+            focus::move_after_render(next);
+        }
+        now
+    });
+    view! {
+        <Show when=move || has_change.get()>
+            <span class="many">
+                <button type="button" on:click=move |_| undo.undo()
+                    aria-disabled=move || undo.progress.read().is_busy().to_string()>
+                    "Undo " {move || undo.change.read().as_ref().map(BulkChange::describe)}
+                </button>
+            </span>
+        </Show>
+        <ProgressLines progress=undo.progress/>
+    }
+}

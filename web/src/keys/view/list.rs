@@ -1,0 +1,268 @@
+//! The list of keys as a tree. It is virtualized: only visible and nearby rows are in the DOM.
+
+use litemap::LiteMap;
+
+use api::Bytes;
+use leptos::html;
+use leptos::prelude::*;
+use web_sys::KeyboardEvent;
+
+use crate::browser::visit;
+use crate::keys::rules::key_table::{KeyTable, Line};
+use crate::keys::rules::tree::RowKind;
+use crate::keys::state::editor::Editor;
+use crate::keys::state::list::Keys;
+use crate::shared::rules::{bytes, text};
+use crate::shared::view::sorted::sorted;
+
+/// The height of a row, for a mouse and for touch.
+const ROW_PX: usize = 32;
+const TOUCH_ROW_PX: usize = 44;
+
+const DRAWN_ROWS: usize = 48;
+
+/// The rows in the DOM are replaced whenever the user has scrolled by this many rows.
+const SCROLL_STEP_ROWS: usize = 8;
+
+/// How many bytes of a key are shown in a row.
+const KEY_BYTES_MAX: usize = 1000;
+
+/// The state of the list. Copies share the same state.
+#[derive(Clone, Copy)]
+struct List {
+    keys: Keys,
+    editor: Editor,
+    /// The rows in the DOM, by id.
+    lines: Memo<LiteMap<Bytes, Line>>,
+    /// The row with the keyboard cursor.
+    cursor: RwSignal<Option<Bytes>>,
+    /// The key in the editor.
+    opened: Memo<Option<Bytes>>,
+    row_px: usize,
+    node: NodeRef<html::Div>,
+}
+
+#[component]
+pub(crate) fn KeyList() -> impl IntoView {
+    let keys = expect_context::<Keys>();
+    let editor = expect_context::<Editor>();
+    let table = keys.table;
+    keys.viewport.set((0, DRAWN_ROWS));
+    let lines = Memo::new(move |_| {
+        let (from, count) = keys.viewport.get();
+        table.with(|table| table.lines(from, count))
+    });
+    let list = List {
+        keys,
+        editor,
+        lines,
+        cursor: RwSignal::default(),
+        opened: Memo::new(move |_| {
+            editor.basis.with(|basis| basis.as_ref().map(|basis| basis.seen.key.clone()))
+        }),
+        row_px: if visit::is_touch_device() { TOUCH_ROW_PX } else { ROW_PX },
+        node: NodeRef::new(),
+    };
+    let ids = Memo::new(move |_| lines.with(|lines| lines.keys().cloned().collect::<Vec<_>>()));
+    let window = NodeRef::<html::Div>::new();
+    let parent = move || window.get().map(|window| (*window).clone().into());
+    sorted(parent, ids, move |id| view! { <Row id list/> }.into_any());
+    let is_outdated = Memo::new(move |_| table.with(KeyTable::is_outdated));
+    let rows = Memo::new(move |_| table.with(KeyTable::rows));
+    let first = Memo::new(move |_| keys.viewport.get().0);
+    let cursor = move || {
+        let cursor = list.cursor.get()?;
+        lines.with(|lines| lines.contains_key(&cursor)).then_some("cursor")
+    };
+    view! {
+        <div
+            id="rows"
+            class="list"
+            role="tree"
+            tabindex="0"
+            aria-label="Keys"
+            aria-activedescendant=cursor
+            data-late=move || is_outdated.get().to_string()
+            style=format!("--row: {}px", list.row_px)
+            node_ref=list.node
+            on:scroll=move |_| list.scrolled()
+            on:keydown=move |event| list.handle_key(&event)
+        >
+            <div style=move || format!("height: {}px", rows.get() * list.row_px)>
+                <div
+                    node_ref=window
+                    style=move || format!("transform: translateY({}px)", first.get() * list.row_px)
+                ></div>
+            </div>
+            <p class="empty">{move || table.with(KeyTable::empty_text)}</p>
+        </div>
+    }
+}
+
+impl List {
+    fn scrolled(self) {
+        let Some(node) = self.node.get_untracked() else { return };
+        let top = usize::try_from(node.scroll_top()).unwrap_or(0) / self.row_px;
+        let first = (top / SCROLL_STEP_ROWS * SCROLL_STEP_ROWS).saturating_sub(SCROLL_STEP_ROWS);
+        self.keys.scrolled((first, DRAWN_ROWS));
+    }
+
+    /// Opens or closes a folder, or opens a key.
+    fn choose(self, line: &Line) {
+        self.cursor.set(Some(line.id.clone()));
+        match line.row.kind {
+            RowKind::Key(_) => self.editor.open(line.row.key.clone()),
+            RowKind::Folder { open, .. } => self.fold(line, !open),
+        }
+    }
+
+    fn fold(self, line: &Line, open: bool) {
+        self.keys.table.update(|table| {
+            if let Some(listing) = table.listing_mut() {
+                listing.tree_mut().open(&line.row.key, open);
+            }
+        });
+    }
+
+    fn handle_key(self, event: &KeyboardEvent) {
+        let table = self.keys.table;
+        let rows = table.with_untracked(KeyTable::rows);
+        let index = self.cursor.with_untracked(|cursor| {
+            let cursor = cursor.as_ref()?;
+            table.with_untracked(|table| table.position(cursor))
+        });
+        let line = |index: usize| {
+            let lines = table.with_untracked(|table| table.lines(index, 1));
+            lines.into_iter().next().map(|(_, line)| line)
+        };
+        let current = index.and_then(line);
+        let folder = current.as_ref().and_then(|line| match line.row.kind {
+            RowKind::Folder { open, .. } => Some(open),
+            RowKind::Key(_) => None,
+        });
+        let target = match (event.key().as_str(), index, folder) {
+            ("ArrowDown", Some(index), _) => index + 1,
+            ("ArrowDown", None, _) | ("Home", ..) => 0,
+            ("ArrowUp", index, _) => index.unwrap_or(0).saturating_sub(1),
+            ("PageDown", index, _) => index.unwrap_or(0) + 10,
+            ("PageUp", index, _) => index.unwrap_or(0).saturating_sub(10),
+            ("End", ..) => rows,
+            ("Enter" | " ", ..) | ("ArrowRight", _, Some(false)) | ("ArrowLeft", _, Some(true)) => {
+                event.prevent_default();
+                return current.iter().for_each(|line| self.choose(line));
+            }
+            ("ArrowRight", Some(index), Some(true)) => index + 1,
+            // The cursor moves to the folder that contains the row.
+            ("ArrowLeft", Some(_), _) => {
+                let parent =
+                    current.as_ref().map(|line| line.row.key.slice(..line.row.name_offset));
+                let position = parent.and_then(|p| table.with_untracked(|s| s.position(&p)));
+                position.unwrap_or(0)
+            }
+            _ => return,
+        };
+        event.prevent_default();
+        if let Some(line) = line(target.min(rows.saturating_sub(1))) {
+            self.cursor.set(Some(line.id));
+            self.scroll_to_row(target.min(rows.saturating_sub(1)));
+        }
+    }
+
+    fn scroll_to_row(self, index: usize) {
+        let Some(node) = self.node.get_untracked() else { return };
+        let px = |rows: usize| i32::try_from(rows * self.row_px).unwrap_or(i32::MAX);
+        let (top, end) = (px(index), px(index + 1));
+        if top < node.scroll_top() {
+            node.set_scroll_top(top);
+        } else if end > node.scroll_top() + node.client_height() {
+            node.set_scroll_top(end - node.client_height());
+        }
+    }
+}
+
+/// A row with a key or a folder. Its kind and depth never change.
+#[component]
+fn Row(id: Bytes, list: List) -> impl IntoView {
+    let lookup = id.clone();
+    let line = Memo::new(move |_| list.lines.with(|lines| lines.get(&lookup).cloned()));
+    let Some(first) = line.get_untracked() else { return ().into_any() };
+    let on_cursor = {
+        let id = id.clone();
+        Memo::new(move |_| list.cursor.with(|cursor| cursor.as_ref() == Some(&id)))
+    };
+    let choose = move |_| line.get_untracked().iter().for_each(|line| list.choose(line));
+    let row = first.row;
+    let cursor_id = move || on_cursor.get().then_some("cursor");
+    let depth = format!("--depth: {}", row.depth);
+    let name = shown(&row.key[row.name_offset..]);
+    let level = (row.depth + 1).to_string();
+    if let RowKind::Folder { .. } = row.kind {
+        let folder_state = move || {
+            line.with(|line| match line.as_ref()?.row.kind {
+                RowKind::Folder { open, keys } => Some((open, keys)),
+                RowKind::Key(_) => None,
+            })
+        };
+        return view! {
+            <div id=cursor_id class="row folder" role="treeitem" attr:aria-level=level style=depth
+                data-folder=shown(&row.key)
+                aria-expanded=move || folder_state().is_some_and(|(open, _)| open).to_string()
+                on:click=choose>
+                <span class="name mono"><Name name/></span>
+                <span class="keys">
+                    {move || folder_state().map(|(_, keys)| text::keys(keys as u64))}
+                </span>
+            </div>
+        }
+        .into_any();
+    }
+    let key = row.key.clone();
+    let opened = Memo::new(move |_| list.opened.with(|opened| opened.as_ref() == Some(&key)));
+    let value =
+        move || line.with(|line| line.as_ref()?.value.as_ref().map(|v| v.head.text.clone()));
+    let empty = move || value().is_some_and(|value| value.is_empty());
+    let flash = move || line.with(|line| flash(line.as_ref()));
+    let revision = move || {
+        line.with(|line| match line.as_ref()?.row.kind {
+            RowKind::Key(meta) => Some(meta.mod_revision),
+            RowKind::Folder { .. } => None,
+        })
+    };
+    view! {
+        <div id=cursor_id class=move || format!("row {}", flash()) role="treeitem"
+            attr:aria-level=level style=depth data-key=shown(&row.key)
+            aria-selected=move || opened.get().to_string() on:click=choose>
+            <span class="name mono"><Name name/></span>
+            <span class="value mono" class:none=empty>{value}</span>
+            <span class="number" data-label="revision">{revision}</span>
+        </div>
+    }
+    .into_any()
+}
+
+/// The text of a key in a row. Very long keys are truncated.
+fn shown(key: &[u8]) -> String {
+    bytes::readable_key(&key[..key.len().min(KEY_BYTES_MAX)]).text
+}
+
+/// The CSS class that flashes a changed row. Two classes with the same animation alternate, so that
+/// every change restarts the animation.
+fn flash(line: Option<&Line>) -> &'static str {
+    match line.and_then(|line| line.value.as_ref()).map_or(0, |value| value.changes) {
+        0 => "",
+        n if n % 2 == 1 => "changed odd",
+        _ => "changed even",
+    }
+}
+
+/// The name of a key or a folder. Spaces at its ends are drawn as marks, because they would be
+/// invisible.
+#[component]
+fn Name(name: String) -> impl IntoView {
+    let (before, middle, after) = bytes::blanks(&name);
+    let blanks = |blanks: &str| {
+        let each = |_| view! { <span class="blank">" "</span> };
+        blanks.chars().map(each).collect_view()
+    };
+    view! { {blanks(before)} {middle.to_owned()} {blanks(after)} }
+}

@@ -1,0 +1,84 @@
+//! Says that the editor shows an old version or a key of a backup, and offers to put that back.
+
+use leptos::prelude::*;
+
+use crate::keys::state::editor::{Editor, Past};
+use crate::keys::state::put_back::PutBack;
+use crate::keys::view::difference::Difference;
+use crate::reactive::follow;
+use crate::shared::view::progress::ProgressLines;
+
+#[component]
+pub(crate) fn PastVersion(is_backup: bool) -> impl IntoView {
+    let (editor, put_back) = (expect_context::<Editor>(), expect_context::<PutBack>());
+    let old = Memo::new(move |_| {
+        let is_old = is_backup || editor.past.read().is_some();
+        editor.shown().filter(|kv| kv.version > 0 && is_old)
+    });
+    Effect::new(move |_| {
+        follow(old);
+        put_back.dismiss();
+    });
+    let text = move || {
+        let (Past { kv, revision }, now) = (editor.past.get()?, editor.basis.get()?.latest);
+        let since = match (kv.version, now.version) {
+            (0, _) => return Some(format!("This key did not exist at revision {revision}.")),
+            (_, 0) => "It was deleted later.".into(),
+            _ if now.mod_revision == kv.mod_revision => "It has not changed since.".into(),
+            _ => format!("It was last changed at revision {}.", now.mod_revision),
+        };
+        Some(format!("This is the value at revision {revision}. {since}"))
+    };
+    let show_newest = move |_| {
+        if let Some(past) = editor.past.get_untracked() {
+            editor.open_at(past.kv.key, None, false);
+        }
+    };
+    let has_newer =
+        move || editor.past.read().is_some() && editor.basis.get().is_some_and(|b| !b.is_gone());
+    view! {
+        <Show when=move || editor.past.read().is_some() || old.read().is_some()>
+            <div class="past" data-field="past">
+                <p role="status">{text}</p>
+                <div class="actions">
+                    <button type="button" hidden=move || old.read().is_none()
+                        aria-disabled=move || put_back.progress.read().is_busy().to_string()
+                        on:click=move |_| _ = old.get_untracked().map(|kv| put_back.start(kv))>
+                        "Put back into " {put_back.cluster.describe()}
+                    </button>
+                    <button type="button" hidden=move || !has_newer() on:click=show_newest>
+                        "Show the newest"
+                    </button>
+                </div>
+                <ProgressLines progress=put_back.progress/>
+                <Show when=move || put_back.conflict.read().is_some()><Overwrite put_back/></Show>
+            </div>
+        </Show>
+    }
+}
+
+/// Asks whether to overwrite the version that the cluster has.
+#[component]
+fn Overwrite(put_back: PutBack) -> impl IntoView {
+    let values =
+        Signal::derive(move || put_back.conflict.get().map(|(now, old)| (now.value, old.value)));
+    let text = move || {
+        let (cluster, (now, _)) = (put_back.cluster.describe(), put_back.conflict.get()?);
+        Some(format!(
+            "Nothing was put: in {cluster} this key has another value (−), from revision {}.",
+            now.mod_revision
+        ))
+    };
+    view! {
+        <div class="conflict" role="alert" data-field="overwrite">
+            <p>{text}</p>
+            <Difference values old="In the cluster" new="To be put back"/>
+            <div class="actions">
+                <button type="button" on:click=move |_| put_back.dismiss()>"Cancel"</button>
+                <button type="button" class="danger" on:click=move |_| put_back.overwrite()>
+                    "Overwrite it"
+                </button>
+            </div>
+        </div>
+    }
+}

@@ -1,0 +1,123 @@
+//! The value of the open key: in its readable form, and the ways to take it along.
+
+use api::Bytes;
+use api::kv::KeyValue;
+use leptos::prelude::*;
+
+use crate::browser::files::Download;
+use crate::browser::{clipboard, objects};
+use crate::data::state::opened_backup::OpenedBackup;
+use crate::keys::rules::draft::Draft;
+use crate::keys::rules::{decoded, kube};
+use crate::keys::state::editor::Editor;
+use crate::page::state::ports::Ports;
+use crate::page::view::context::page;
+use crate::reactive::follow;
+use crate::shared::rules::bytes;
+
+/// The key and the value in the editor's fields, and the value's readable form.
+#[derive(Clone, Copy)]
+pub(crate) struct Value {
+    stored: Memo<Option<KeyValue>>,
+    pub(crate) decoded: RwSignal<Option<String>>,
+    /// Whether the readable form is that of an object of Kubernetes.
+    is_object: RwSignal<bool>,
+}
+
+impl Value {
+    pub(crate) fn of(editor: Editor) -> Self {
+        // Only a stored value is decoded, so that the fields do not move while the user types.
+        let stored = Memo::new(move |_| editor.shown().filter(|kv| kv.version > 0));
+        let open = Memo::new(move |_| {
+            stored.get().filter(|kv| editor.key.with(|key| *key == Draft::of(kv).key))
+        });
+        let (decoded, is_object) = (RwSignal::new(None), RwSignal::new(false));
+        Effect::new(move |before: Option<Option<Bytes>>| {
+            let Some(kv) = open.get().filter(|kv| kube::may_be_object(&kv.key, &kv.value)) else {
+                decoded.set(open.get().and_then(|kv| decoded::text(&kv.value)));
+                is_object.set(false);
+                return None;
+            };
+            let key = Some(kv.key.clone());
+            // A new version of the same object replaces the text in one step.
+            if before.flatten() != key {
+                decoded.set(Some("Reading…".into()));
+                is_object.set(false);
+            }
+            editor.connection.spawn(async move {
+                let text = objects::read(&kv.value, kv.mod_revision).await;
+                if open.try_get_untracked().flatten().as_ref() == Some(&kv) {
+                    is_object.set(text.as_ref().is_some_and(|text| text.contains("\nkind: ")));
+                    decoded.set(text.or_else(|| decoded::text(&kv.value)));
+                }
+            });
+            key
+        });
+        Self { stored, decoded, is_object }
+    }
+}
+
+#[component]
+pub(crate) fn Decoded(value: Value) -> impl IntoView {
+    view! {
+        <Show when=move || value.decoded.read().is_some()>
+            <pre class="object mono" role="region" tabindex="0" aria-label="The object">
+                {move || value.decoded.get()}
+            </pre>
+        </Show>
+    }
+}
+
+/// Buttons that copy the value as it is read, and download it as it is stored, or as `kubectl
+/// apply` takes it.
+#[component]
+pub(crate) fn TakeAlong(value: Value) -> impl IntoView {
+    let (editor, said) = (expect_context::<Editor>(), RwSignal::new(String::new()));
+    Effect::new(move |_| {
+        follow(value.stored);
+        said.set(String::new());
+    });
+    let copy = move |_| {
+        let Some(KeyValue { value: stored, .. }) = value.stored.get_untracked() else { return };
+        let plain = str::from_utf8(&stored).ok().map(String::from);
+        let (text, done) = match (plain, value.decoded.get_untracked()) {
+            (Some(text), _) => (text, "Copied."),
+            (None, Some(text)) => (text, "Copied as it is decoded."),
+            (None, None) => (bytes::escape(&stored), r"Copied with bytes as \xff."),
+        };
+        editor.connection.spawn(async move {
+            let is_copied = clipboard::copy(&text).await;
+            said.try_set(if is_copied { done } else { "The browser refuses to copy." }.into());
+        });
+    };
+    let download = move |_| {
+        let Some(stored) = value.stored.get_untracked() else { return };
+        let (download, name) = (Download::new(), decoded::file_name(&stored.key));
+        let saved = download.push_bytes(&stored.value).and_then(|()| download.save(&name));
+        said.set(saved.err().unwrap_or_default());
+    };
+    let (ports, backup) = (Ports::new(page(), editor.connection), use_context::<OpenedBackup>());
+    let recover = move |_| {
+        let Some(stored) = value.stored.get_untracked() else { return };
+        let at = editor.past.with_untracked(|past| past.as_ref().map_or(0, |past| past.revision));
+        let backup = backup.and_then(|backup| untrack(|| backup.file_name()));
+        said.set("Reading…".into());
+        editor.connection.spawn(async move {
+            let (yaml, note) =
+                objects::manifest(&stored, at, backup, move |port| ports.serve(port)).await;
+            let (download, name) = (Download::new(), decoded::file_name(&stored.key) + ".yaml");
+            let save = || download.push_bytes(yaml.as_bytes()).and_then(|()| download.save(&name));
+            said.try_set(if yaml.is_empty() { note } else { save().err().unwrap_or(note) });
+        });
+    };
+    view! {
+        <div class="take-along" hidden=move || value.stored.read().is_none()>
+            <span class="soft" role="status">{said}</span>
+            <button type="button" hidden=!clipboard::is_available() on:click=copy>"Copy"</button>
+            <button type="button" on:click=download>"Download"</button>
+            <button type="button" hidden=move || !value.is_object.get() on:click=recover>
+                "YAML to apply"
+            </button>
+        </div>
+    }
+}

@@ -1,0 +1,182 @@
+//! The course: the lessons in their order, which of them are finished, and which one is open.
+
+use leptos::prelude::*;
+use wasm_bindgen_futures::spawn_local;
+
+use crate::browser::{self, storage, visit};
+use crate::learn::rules::lesson::{Facts, Lesson, LessonProgress, Stage};
+use crate::page::rules::section::Section;
+use crate::page::view::sections::go_to;
+use crate::shared::view::focus;
+
+/// The file with the names of all lesson files in order, one per line.
+const LIST_FILE: &str = "lessons/list.txt";
+
+const FINISHED_STORAGE_KEY: &str = "kvorum/lessons";
+
+/// The key in session storage of the open lesson and its progress, for a reload.
+const OPEN_STORAGE_KEY: &str = "kvorum/lesson";
+
+/// The state of the lessons. Copies share it.
+#[derive(Clone, Copy)]
+pub struct Lessons {
+    /// The cluster that the lessons are about.
+    pub(crate) stage: Stage,
+    /// Whether the panel is visible.
+    pub shown: RwSignal<bool>,
+    /// The file of the open lesson.
+    pub(crate) open: RwSignal<Option<String>>,
+    /// All lessons by file, or the errors in them.
+    pub(crate) all: RwSignal<Vec<(String, Result<Lesson, String>)>>,
+    pub(crate) finished: RwSignal<Vec<String>>,
+    /// Notified when a lesson is chosen, so that the open one begins again, too.
+    pub(crate) begun: Trigger,
+    pub(crate) facts: Signal<Facts>,
+    /// The progress from before a reload, until the open lesson takes it over.
+    pub(crate) resumed: StoredValue<Option<LessonProgress>>,
+    /// Whether the facts are those of a cluster that has started.
+    pub(crate) is_settled: Signal<bool>,
+}
+
+impl Lessons {
+    /// Creates the lessons about this cluster, which use these facts. After a reload, no step is
+    /// ticked off before `is_settled`.
+    pub fn new(stage: Stage, facts: Signal<Facts>, is_settled: Signal<bool>) -> Self {
+        let finished = storage::get_local(FINISHED_STORAGE_KEY).unwrap_or_default();
+        Self {
+            stage,
+            shown: RwSignal::default(),
+            open: RwSignal::default(),
+            all: RwSignal::default(),
+            finished: RwSignal::new(finished.lines().map(String::from).collect()),
+            begun: Trigger::new(),
+            facts,
+            resumed: StoredValue::default(),
+            is_settled,
+        }
+    }
+
+    /// Goes on with the lesson that was open before a reload. Otherwise shows the lessons if the
+    /// page's address contains `lesson` or `lesson=NAME`.
+    pub fn show_if_requested(self) {
+        let saved = storage::get_session(OPEN_STORAGE_KEY).filter(|_| visit::is_reload());
+        storage::set_session(OPEN_STORAGE_KEY, saved.as_deref());
+        let saved = saved.and_then(|saved| serde_json::from_str::<(String, _)>(&saved).ok());
+        if let Some((file, progress)) = saved {
+            // The Lab's cluster begins anew, and so does its lesson.
+            self.resumed.set_value(Some(progress).filter(|_| self.stage == Stage::Live));
+            return self.show(file.strip_suffix(".md"));
+        }
+        match visit::parameter("lesson").as_deref() {
+            Some("") if self.stage == Stage::Lab => self.show(None),
+            None | Some("") => {}
+            name => self.show(name),
+        }
+    }
+
+    /// Shows the lessons, or the one in the file `NAME.md`.
+    pub(crate) fn show(self, name: Option<&str>) {
+        self.shown.set(true);
+        self.open.set(name.map(|name| format!("{name}.md")));
+        self.load();
+    }
+
+    /// Reads the files of the lessons, once.
+    pub(crate) fn load(self) {
+        if self.all.with_untracked(Vec::is_empty) {
+            spawn_local(self.read());
+        }
+    }
+
+    /// Opens a lesson from its first step, beside the cluster.
+    pub(crate) fn begin(self, file: String) {
+        self.resumed.set_value(None);
+        self.open.set(Some(file));
+        self.begun.notify();
+        self.shown.set(true);
+        if self.stage == Stage::Live {
+            go_to(Section::Cluster);
+        }
+        focus::move_after_render(&["#lesson-title"]);
+    }
+
+    /// Goes from a lesson to the list, which is a section of its own outside of the Lab.
+    pub(crate) fn list(self) {
+        self.close();
+        self.shown.set(true);
+        if self.stage == Stage::Live {
+            self.shown.set(false);
+            go_to(Section::Learn);
+        }
+    }
+
+    /// Hides the panel, and gives up the open lesson.
+    pub(crate) fn close(self) {
+        self.shown.set(false);
+        self.open.set(None);
+        storage::set_session(OPEN_STORAGE_KEY, None);
+    }
+
+    /// Keeps the progress of the open lesson for a reload.
+    pub(crate) fn save(self, progress: &LessonProgress) {
+        let saved = self
+            .open
+            .get_untracked()
+            .and_then(|file| serde_json::to_string(&(file, progress)).ok());
+        storage::set_session(OPEN_STORAGE_KEY, saved.as_deref());
+    }
+
+    /// Shows or hides the lessons.
+    pub fn toggle(self) {
+        if self.shown.get_untracked() { self.close() } else { self.show(None) }
+    }
+
+    pub(crate) fn lesson(self) -> Option<Lesson> {
+        let open = self.open.get()?;
+        let found = |(file, lesson): &(String, Result<Lesson, String>)| {
+            lesson.as_ref().ok().filter(|_| *file == open).cloned()
+        };
+        self.all.with(|all| all.iter().find_map(found))
+    }
+
+    /// Records that a lesson was finished, also for later visits.
+    pub(crate) fn finish(self, file: String) {
+        self.finished.update(|finished| {
+            if !finished.contains(&file) {
+                finished.push(file);
+                storage::set_local(FINISHED_STORAGE_KEY, &finished.join("\n"));
+            }
+        });
+    }
+
+    /// The next unfinished lesson with its file: after the open one, or else from the beginning.
+    pub(crate) fn next(self) -> Option<(String, Lesson)> {
+        let (open, finished, all) = (self.open.get(), self.finished.get(), self.all.read());
+        let start = all.iter().position(|(file, _)| Some(file) == open.as_ref()).unwrap_or(0);
+        all[start..].iter().chain(&all[..start]).find_map(|(file, lesson)| {
+            let is_new = !finished.contains(file) && Some(file) != open.as_ref();
+            Some((file.clone(), lesson.clone().ok().filter(|_| is_new)?))
+        })
+    }
+
+    async fn read(self) {
+        let mut files: Vec<String> = match browser::text::read(LIST_FILE).await {
+            Ok(list) => list.lines().map(str::trim).map(String::from).collect(),
+            Err(why) => return self.all.set(vec![(LIST_FILE.into(), Err(why))]),
+        };
+        files.retain(|file| !file.is_empty());
+        // Also load the requested lesson if it is not listed, so that authors can test a draft.
+        if let Some(open) = self.open.get_untracked().filter(|open| !files.contains(open)) {
+            files.push(open);
+        }
+        let unread = || Err("loading".to_owned());
+        self.all.set(files.iter().map(|file| (file.clone(), unread())).collect());
+        for (index, file) in files.into_iter().enumerate() {
+            spawn_local(async move {
+                let text = browser::text::read(&format!("lessons/{file}")).await;
+                let lesson = text.and_then(|text| Lesson::parse(&text));
+                self.all.update(|all| all[index].1 = lesson);
+            });
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! The section *Learn*, and the list of lessons.
+
+use leptos::prelude::*;
+
+use crate::learn::rules::lesson::{Lesson, Stage};
+use crate::learn::view::course::Lessons;
+use crate::learn::view::lessons::{PracticeLink, prose};
+use crate::page::rules::address::PRACTICE;
+use crate::page::rules::section::Section;
+use crate::page::view::sections::sections;
+
+#[component]
+pub(crate) fn Learn(lessons: Lessons, is_in_browser: Memo<bool>) -> impl IntoView {
+    let sections = sections();
+    Effect::new(move |_| {
+        if sections.shows(Section::Learn) {
+            lessons.load();
+        }
+    });
+    let course = move || match is_in_browser.get() {
+        true => view! { <LessonList lessons/> }.into_any(),
+        false => {
+            view! { <PracticeLink lessons/><LessonList lessons is_elsewhere=true/> }.into_any()
+        }
+    };
+    view! {
+        <section class="panel learn">
+            <h2 tabindex="-1">"Learn"</h2>
+            {course}
+            <p class="soft"><a href="docs/index.html">"The manual"</a> " has all the rest."</p>
+        </section>
+    }
+}
+
+/// All lessons, those of the Lab too, and how far the learner is.
+#[component]
+pub(crate) fn LessonList(
+    lessons: Lessons,
+    /// Whether they open in a new tab, on a cluster of their own.
+    #[prop(optional)]
+    is_elsewhere: bool,
+) -> impl IntoView {
+    let entry = move |(file, lesson): (String, Result<Lesson, String>)| match lesson {
+        Ok(Lesson { title, stage, about, minutes, .. }) => {
+            let is_done = lessons.finished.read().contains(&file);
+            let notes = [
+                minutes.map(|minutes| format!("{minutes} min")),
+                (stage == Stage::Lab).then(|| "in the Lab".into()),
+                is_done.then(|| "done".into()),
+            ];
+            let notes = notes.into_iter().flatten().collect::<Vec<_>>().join(" · ");
+            view! {
+                <li data-done=is_done.to_string()>
+                    <Opener lessons file stage is_elsewhere class="plain">{title}</Opener>
+                    <p>{prose(&about)}</p>
+                    <small>{notes}</small>
+                </li>
+            }
+            .into_any()
+        }
+        Err(why) => view! { <li class="error">{file} ": " {why}</li> }.into_any(),
+    };
+    let done = move || {
+        let finished = lessons.finished.read();
+        lessons.all.read().iter().filter(|(file, _)| finished.contains(file)).count()
+    };
+    let next = move || {
+        let (file, Lesson { stage, .. }) = lessons.next()?;
+        let number = lessons.all.read().iter().position(|(other, _)| *other == file)? + 1;
+        let text = if done() == 0 {
+            "Start the course".into()
+        } else {
+            format!("Go on with lesson {number}")
+        };
+        Some(view! { <Opener lessons file stage is_elsewhere class="primary">{text}</Opener> })
+    };
+    view! {
+        <div class="course">
+            <p data-field="course">
+                {move || format!("{} of {} lessons done.", done(), lessons.all.read().len())}
+                " They watch the cluster: what you do there ticks off their steps."
+            </p>
+            {next}
+        </div>
+        <ol class="lesson-list">
+            {move || lessons.all.get().into_iter().map(entry).collect_view()}
+        </ol>
+    }
+}
+
+/// A button that opens a lesson, or a link to the page on which it runs.
+#[component]
+pub(crate) fn Opener(
+    lessons: Lessons,
+    file: String,
+    stage: Stage,
+    #[prop(optional)] is_elsewhere: bool,
+    class: &'static str,
+    children: Children,
+) -> impl IntoView {
+    if stage == lessons.stage && !is_elsewhere {
+        let begin = move |_| lessons.begin(file.clone());
+        return view! { <button type="button" class=class on:click=begin>{children()}</button> }
+            .into_any();
+    }
+    let page = match stage {
+        Stage::Lab => "lab&".into(),
+        Stage::Live if is_elsewhere => format!("{PRACTICE}&"),
+        Stage::Live => String::new(),
+    };
+    let href = format!("?{page}lesson={}", file.trim_end_matches(".md"));
+    let target = is_elsewhere.then_some("_blank");
+    view! { <a class=format!("button {class}") href=href target=target>{children()}</a> }.into_any()
+}

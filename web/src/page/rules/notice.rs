@@ -1,0 +1,354 @@
+//! The notices about problems of the cluster, which are shown above the members' cards (status
+//! boxes).
+
+use api::maintenance::AlarmType;
+
+use crate::cluster::rules::card::{Card, Location, State};
+use crate::cluster::rules::quorum::Quorum;
+use crate::page::rules::source::Source;
+use crate::shared::rules::text;
+
+/// A notice.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Notice {
+    /// The hub was updated, and this page has an older build.
+    OldBuild,
+    /// The page may not run members, for this reason.
+    CannotHost(String),
+    /// The hub or the server is not reachable.
+    HubDown {
+        /// Whether the members of this page are a majority, and therefore continue.
+        has_local_majority: bool,
+    },
+    /// The members run in another tab, which this tab cannot reach.
+    OtherTab,
+    /// Members of this page have their data in memory, for this reason.
+    InMemory(String),
+    /// The hub is on this machine, but the page is not, so the browser asks the user for permission
+    /// to connect.
+    AsksForHub,
+    /// The cluster will form once these members run.
+    Forming {
+        /// The names of these members.
+        awaited: Vec<String>,
+    },
+    /// The cluster's data is not in this browser, and the cluster does not run elsewhere.
+    Away {
+        /// Whether this browser has the data of an earlier cluster with the same name.
+        has_older_cluster: bool,
+    },
+    /// Too few members run.
+    NoMajority {
+        /// The members that do not run.
+        missing: Vec<String>,
+        /// Whether some members run, so that serializable reads are possible.
+        readable: bool,
+    },
+    /// These members have no free space or have reached the quota, so writes are refused.
+    NoSpace(Vec<String>),
+    /// The data of these members differs from that of others.
+    Corrupt(Vec<String>),
+}
+
+/// The state from which the notices are derived.
+#[derive(Clone, Debug, Default)]
+pub struct Situation {
+    /// Whether the hub needs a newer build of this page.
+    pub is_old_build: bool,
+    /// The reason why this page may not run members.
+    pub cannot_host: Option<String>,
+    /// Whether the hub or the server was unreachable for a while.
+    pub is_hub_down: bool,
+    /// Whether the tabs of this browser cannot reach each other.
+    pub is_isolated: bool,
+    /// Whether the browser may be asking the user for permission to connect to the hub.
+    pub asks_for_hub: bool,
+    /// The reason why a member of this page has its data in memory.
+    pub in_memory: Option<String>,
+    /// Whether the cluster has formed.
+    pub has_formed: bool,
+    /// Whether this browser has the data of an earlier cluster with the same name.
+    pub has_older_cluster: bool,
+    /// The names of members without a vote.
+    pub observers: Vec<String>,
+    /// The cards, by name.
+    pub cards: Vec<(String, Card)>,
+    /// The active alarms, with the names of the members.
+    pub alarms: Vec<(String, AlarmType)>,
+}
+
+/// The notices to show, in the order of importance.
+pub fn notices(situation: &Situation) -> Vec<Notice> {
+    let mut notices = Vec::new();
+    if situation.is_old_build {
+        notices.push(Notice::OldBuild);
+    }
+    notices.extend(situation.cannot_host.clone().map(Notice::CannotHost));
+    if situation.asks_for_hub {
+        notices.push(Notice::AsksForHub);
+    }
+    let here = |card: &Card| card.state.runs() && card.location == Location::Here;
+    let voters = || situation.cards.iter().filter(|(name, _)| !situation.observers.contains(name));
+    let has_local_majority = voters().filter(|(_, card)| here(card)).count() > voters().count() / 2;
+    if situation.is_hub_down && !situation.is_old_build {
+        notices.push(Notice::HubDown { has_local_majority });
+    }
+    match members_notice(situation) {
+        Some(notice) => notices.push(notice),
+        // Hide alarms while writes are impossible, because the user could not clear them.
+        None if situation.is_hub_down && !has_local_majority => {}
+        None => notices.extend(alarm_notices(&situation.alarms)),
+    }
+    notices.extend(situation.in_memory.clone().map(Notice::InMemory));
+    notices
+}
+
+/// The notice about missing members, if there is one.
+fn members_notice(situation: &Situation) -> Option<Notice> {
+    let all = &situation.cards;
+    let running = all.iter().filter(|(_, card)| card.state.runs()).count();
+    let has_no_data = |card: &Card| matches!(card.state, State::Away | State::Lost);
+    if running == 0 && all.iter().any(|(_, card)| card.state == State::Away) {
+        return Some(Notice::Away { has_older_cluster: situation.has_older_cluster });
+    }
+    let in_other_tab = all.iter().any(|(_, card)| card.location == Location::OtherTab);
+    if situation.is_isolated && running == 0 && in_other_tab {
+        return Some(Notice::OtherTab);
+    }
+    let missing = |predicate: &dyn Fn(&Card) -> bool| -> Vec<String> {
+        let voters = all.iter().filter(|(name, _)| !situation.observers.contains(name));
+        voters.filter(|(_, card)| predicate(card)).map(|(name, _)| name.clone()).collect()
+    };
+    if !situation.has_formed {
+        // Members that are starting do not count as missing, because they will report soon.
+        let awaited = missing(&|card| card.state == State::Stopped || has_no_data(card));
+        let is_waiting = all.iter().any(|(_, card)| card.state == State::Waiting);
+        return (is_waiting && !awaited.is_empty()).then_some(Notice::Forming { awaited });
+    }
+    if situation.is_hub_down || Quorum::of(all, &situation.observers).holds() {
+        return None;
+    }
+    Some(Notice::NoMajority { missing: missing(&|card| !card.state.runs()), readable: running > 0 })
+}
+
+fn alarm_notices(alarms: &[(String, AlarmType)]) -> impl Iterator<Item = Notice> {
+    let members_with = |kind: AlarmType| -> Vec<String> {
+        alarms.iter().filter(|alarm| alarm.1 == kind).map(|(name, _)| name.clone()).collect()
+    };
+    let non_empty = |names: Vec<String>| (!names.is_empty()).then_some(names);
+    let corrupt = non_empty(members_with(AlarmType::Corrupt)).map(Notice::Corrupt);
+    corrupt.into_iter().chain(non_empty(members_with(AlarmType::NoSpace)).map(Notice::NoSpace))
+}
+
+impl Notice {
+    /// The title of the notice, for a page from this source.
+    pub fn title(&self, source: Source) -> String {
+        match self {
+            Self::OldBuild => "This tab is from an older build.".into(),
+            Self::CannotHost(_) => "No member can run in this page.".into(),
+            Self::HubDown { .. } => format!("The {} is not reachable.", source.name()),
+            Self::OtherTab => "This cluster runs in another tab.".into(),
+            Self::InMemory(_) => "This browser cannot store files.".into(),
+            Self::AsksForHub => "The hub of this cluster is on this device.".into(),
+            Self::Forming { awaited } => format!("Waiting for {}.", text::members(awaited)),
+            Self::Away { has_older_cluster: false } => {
+                "The data of this cluster is not in this browser.".into()
+            }
+            Self::Away { has_older_cluster: true } => "Another cluster now has this name.".into(),
+            Self::NoMajority { missing, .. } => {
+                let verb = if missing.len() == 1 { "is" } else { "are" };
+                let subject = text::sentence(&text::members(missing));
+                let state = match source {
+                    Source::Server => "unreachable",
+                    _ => "not running",
+                };
+                format!("{subject} {verb} {state}: no majority.")
+            }
+            Self::NoSpace(_) => "NOSPACE: database space exceeded.".into(),
+            Self::Corrupt(_) => "CORRUPT: corrupt cluster.".into(),
+        }
+    }
+
+    /// The text below the title, with the reason and the remedy.
+    pub fn body(&self, source: Source) -> String {
+        match self {
+            Self::OldBuild => {
+                format!("The {} was updated. Reload the page to continue.", source.name())
+            }
+            Self::CannotHost(why) => why.clone(),
+            Self::HubDown { .. } if source == Source::Server => {
+                "Restart it; this page reconnects automatically. The other members serve their \
+                 own pages."
+                    .into()
+            }
+            Self::HubDown { has_local_majority: true } => {
+                "The members in this page keep running. Other \
+                 tabs, other machines and etcdctl cannot reach them until it is back. This page \
+                 reconnects automatically."
+                    .into()
+            }
+            Self::HubDown { has_local_majority: false } => {
+                "Remote members are unreachable without it. \
+                 Restart it with kvorum; this page reconnects automatically."
+                    .into()
+            }
+            Self::OtherTab => "Tabs cannot communicate in this browser. Use that tab, or close \
+                 it and reload this page."
+                .into(),
+            Self::InMemory(why) => {
+                format!(
+                    "Your data is in memory: it is lost when this page is closed or reloaded \
+                     ({why})."
+                )
+            }
+            Self::AsksForHub => "Your browser may ask whether this site may reach apps on this \
+                 device: allow it, or the page cannot reach the hub or other members."
+                .into(),
+            Self::Forming { .. } => {
+                "A new cluster serves once a majority of its initial members runs.".into()
+            }
+            Self::Away { has_older_cluster: false } => {
+                "It may be in another browser, or it was lost with a \
+                 private window or cleared site data."
+                    .into()
+            }
+            Self::Away { has_older_cluster: true } => {
+                "It was started in another browser, or in a private \
+                window. This browser still holds the cluster that had the name before."
+                    .into()
+            }
+            Self::NoMajority { readable: true, .. } => "Writes and ordinary reads fail until more \
+                members run. Reads marked serializable still work: they show one member's own copy."
+                .into(),
+            Self::NoMajority { readable: false, .. } => {
+                "Nothing can be read or written until more members run.".into()
+            }
+            Self::NoSpace(names) => format!(
+                "{} raised this alarm: writes are refused, reads still work. Delete keys, \
+                 compact to free their space, then disarm.",
+                text::sentence(&text::members(names))
+            ),
+            Self::Corrupt(names) => format!(
+                "The data of {} differs from that of others, so writes are refused. \
+                 etcdctl endpoint hashkv shows which member differs.",
+                text::members(names)
+            ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn card(state: State) -> Card {
+        Card::read_only((state, String::new(), None), Location::Here)
+    }
+
+    fn with(states: [State; 3]) -> Situation {
+        let cards = ["1", "2", "3"].iter().zip(states).map(|(n, s)| ((*n).into(), card(s)));
+        Situation { has_formed: true, cards: cards.collect(), ..Situation::default() }
+    }
+
+    #[test]
+    fn a_cluster_with_a_majority_shows_no_notice() {
+        let situation = with([State::Leader, State::Follower, State::Stopped]);
+        assert_eq!(notices(&situation), []);
+    }
+
+    #[test]
+    fn the_browsers_question_about_the_hub_is_explained() {
+        let states = [State::Leader, State::Follower, State::Follower];
+        let shown = notices(&Situation { asks_for_hub: true, ..with(states) });
+        assert_eq!(shown, [Notice::AsksForHub]);
+        assert!(shown[0].body(Source::Static).contains("allow it"));
+    }
+
+    #[test]
+    fn without_a_majority_the_missing_members_are_named() {
+        let shown = notices(&with([State::Candidate, State::Stopped, State::Refused]));
+        assert_eq!(shown[0].title(Source::Hub), "Members 2 and 3 are not running: no majority.");
+        assert!(shown[0].body(Source::Hub).contains("serializable"));
+    }
+
+    #[test]
+    fn for_servers_the_report_of_one_of_them_is_shown() {
+        let shown = notices(&with([State::Candidate, State::Stopped, State::Stopped]));
+        let text = "Members 2 and 3 are unreachable: no majority.";
+        assert_eq!(shown[0].title(Source::Server), text);
+        let hub_down = Notice::HubDown { has_local_majority: false };
+        assert_eq!(hub_down.title(Source::Server), "The server is not reachable.");
+        assert!(!hub_down.body(Source::Server).contains("xtask"));
+    }
+
+    #[test]
+    fn members_that_are_starting_cause_no_notice() {
+        assert_eq!(notices(&with([State::Waiting, State::Waiting, State::Stopped])), []);
+    }
+
+    #[test]
+    fn a_forming_cluster_names_the_awaited_members() {
+        let mut situation = with([State::Waiting, State::Waiting, State::Stopped]);
+        situation.has_formed = false;
+        assert_eq!(notices(&situation), [Notice::Forming { awaited: vec!["3".into()] }]);
+    }
+
+    #[test]
+    fn data_in_other_browsers_matters_only_without_a_majority() {
+        let mut away = with([State::Away; 3]);
+        assert_eq!(notices(&away), [Notice::Away { has_older_cluster: false }]);
+        away.has_older_cluster = true;
+        assert_eq!(notices(&away), [Notice::Away { has_older_cluster: true }]);
+        let running = with([State::Leader, State::Follower, State::Away]);
+        assert_eq!(notices(&running), []);
+    }
+
+    #[test]
+    fn a_lost_hub_is_shown_instead_of_a_lost_majority() {
+        let mut situation = with([State::Stopped; 3]);
+        situation.is_hub_down = true;
+        assert_eq!(notices(&situation), [Notice::HubDown { has_local_majority: false }]);
+    }
+
+    #[test]
+    fn a_page_with_a_majority_works_without_a_hub() {
+        let mut situation = with([State::Leader, State::Follower, State::Stopped]);
+        situation.is_hub_down = true;
+        situation.alarms = vec![("1".into(), AlarmType::NoSpace)];
+        let shown = notices(&situation);
+        assert!(matches!(
+            shown[..],
+            [Notice::HubDown { has_local_majority: true }, Notice::NoSpace(_)]
+        ));
+    }
+
+    #[test]
+    fn a_tab_without_connections_shows_where_the_members_are() {
+        let mut situation = with([State::Stopped; 3]);
+        situation.is_isolated = true;
+        situation.cards[0].1.location = Location::OtherTab;
+        assert_eq!(notices(&situation), [Notice::OtherTab]);
+    }
+
+    #[test]
+    fn an_alarm_names_its_members_and_the_remedy() {
+        let mut situation = with([State::Leader, State::Follower, State::Follower]);
+        situation.alarms = vec![("1".into(), AlarmType::NoSpace), ("3".into(), AlarmType::NoSpace)];
+        let shown = notices(&situation);
+        assert_eq!(shown, [Notice::NoSpace(vec!["1".into(), "3".into()])]);
+        assert!(shown[0].title(Source::Hub).contains("database space exceeded"));
+        let body = shown[0].body(Source::Hub);
+        assert!(body.starts_with("Members 1 and 3 raised this alarm"), "{body}");
+        situation.alarms.push(("2".into(), AlarmType::Corrupt));
+        assert_eq!(notices(&situation)[0], Notice::Corrupt(vec!["2".into()]));
+    }
+
+    #[test]
+    fn alarms_are_shown_once_they_can_be_cleared() {
+        let mut situation = with([State::Leader, State::Stopped, State::Stopped]);
+        situation.alarms = vec![("1".into(), AlarmType::NoSpace)];
+        assert!(matches!(notices(&situation)[..], [Notice::NoMajority { .. }]));
+        situation.is_hub_down = true;
+        assert_eq!(notices(&situation), [Notice::HubDown { has_local_majority: false }]);
+    }
+}

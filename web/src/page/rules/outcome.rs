@@ -1,0 +1,245 @@
+//! The outcomes of requests, as text for the page. The text always names the request.
+
+use api::kv::KeyValue;
+use api::watch::WatchResponse;
+use api::{Code, Error};
+
+use crate::page::rules::notice::Notice;
+use crate::shared::rules::text;
+
+/// The delay before a request is shown as pending. Most answers arrive sooner.
+const SHOW_WAITING_AFTER_MS: f64 = 100.0;
+
+/// The delay before the page also shows the reason for the wait, and its duration.
+const SHOW_REASON_AFTER_MS: f64 = 1000.0;
+
+/// A request without an answer.
+#[derive(Clone, Debug, PartialEq)]
+pub struct PendingRequest {
+    /// A description of the request.
+    pub description: String,
+    /// When the request was sent, by the page's clock in milliseconds.
+    pub sent_ms: f64,
+}
+
+/// Which member answered a request, and when.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Answered {
+    /// The name of the member.
+    pub by: String,
+    /// The revision of the answer.
+    pub revision: i64,
+    /// The milliseconds until the answer.
+    pub millis: f64,
+}
+
+/// The outcome of a request so far.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Outcome {
+    /// There is no answer yet.
+    Pending(PendingRequest),
+    /// The request has succeeded: its description, and the member that answered.
+    Done(String, Answered),
+    /// A write got no answer, but a later read shows that it has succeeded. Holds the message.
+    Resolved(String),
+    /// The request has failed.
+    Failed {
+        /// The reason.
+        why: String,
+        /// Whether the cluster was unavailable. The failure is then cleared once there is a leader.
+        is_transient: bool,
+    },
+}
+
+impl Answered {
+    /// Describes which member answered, at which revision, and how fast.
+    pub fn describe(&self) -> String {
+        let elapsed = text::millis(self.millis);
+        format!("answered by member {} at revision {} in {elapsed}", self.by, self.revision)
+    }
+}
+
+impl Outcome {
+    /// The request, if it has no answer.
+    pub fn pending(&self) -> Option<&PendingRequest> {
+        if let Self::Pending(pending) = self { Some(pending) } else { None }
+    }
+
+    /// The description of a successful request.
+    pub fn done(&self) -> Option<String> {
+        match self {
+            Self::Done(description, answered) => {
+                Some(format!("{description}: {}.", answered.describe()))
+            }
+            Self::Resolved(text) => Some(text.clone()),
+            _ => None,
+        }
+    }
+
+    /// The reason of a failed request.
+    pub fn failed(&self) -> Option<&str> {
+        if let Self::Failed { why, .. } = self { Some(why) } else { None }
+    }
+
+    /// The outcome of a write with an error.
+    pub fn of_write(description: &str, error: &Error) -> Self {
+        let why = of_failed_write(description, error);
+        Self::Failed { why, is_transient: error.code() == Code::Unavailable }
+    }
+
+    /// Whether the failure is outdated once the cluster has a leader again.
+    pub fn is_transient(&self) -> bool {
+        matches!(self, Self::Failed { is_transient: true, .. })
+    }
+}
+
+impl PendingRequest {
+    /// Returns two texts: what the request is waiting for, and the elapsed time. They are separate
+    /// so that screen readers do not announce every second. `None` while the wait is too short to
+    /// show.
+    pub fn text(&self, now: f64, awaited: &str) -> Option<(String, String)> {
+        let millis = now - self.sent_ms;
+        if millis < SHOW_WAITING_AFTER_MS {
+            None
+        } else if millis < SHOW_REASON_AFTER_MS {
+            Some((format!("{}: waiting…", self.description), String::new()))
+        } else {
+            let seconds = format!(" {} s so far.", (millis / 1000.0) as u64);
+            Some((format!("{}: waiting for {awaited}.", self.description), seconds))
+        }
+    }
+}
+
+/// Describes why a write has failed, and whether it may have happened nevertheless.
+pub fn of_failed_write(description: &str, error: &Error) -> String {
+    let outcome = if is_unknown(error) { ". It may have been done anyway." } else { "" };
+    format!("{description}: {}{outcome}", error.text())
+}
+
+/// Whether it is unknown if a write with this error has happened.
+pub fn is_unknown(error: &Error) -> bool {
+    matches!(error, Error::Timeout | Error::TimeoutLeaderFail | Error::TimeoutConnectionLost)
+}
+
+/// Determines the outcome of an unanswered put from a later read. `seen` is the key before the put,
+/// `value` the new value, and `current` the key at `revision`.
+pub fn resolve_put(
+    description: &str,
+    seen: &KeyValue,
+    value: &[u8],
+    current: &KeyValue,
+    revision: i64,
+) -> Outcome {
+    let changed = current.version > 0 && current.mod_revision > seen.mod_revision;
+    let why = match changed {
+        true if current.value == value => {
+            let description =
+                format!("{description}: it was done at revision {}", current.mod_revision);
+            return Outcome::Resolved(description + ", although no answer arrived.");
+        }
+        true => "somebody else has changed the key since",
+        false => "it was not done",
+    };
+    let why = format!("{description}: {why}, as of revision {revision}.");
+    Outcome::Failed { why, is_transient: false }
+}
+
+/// Describes what pending requests are waiting for.
+pub fn awaited(notices: &[Notice], is_reachable: bool, has_leader: bool) -> String {
+    for notice in notices {
+        match notice {
+            Notice::NoMajority { missing, .. } => {
+                let verb = if missing.len() == 1 { "does" } else { "do" };
+                return format!("a majority ({} {verb} not run)", text::members(missing));
+            }
+            Notice::Forming { awaited } => {
+                return format!("the cluster to form ({} awaited)", text::members(awaited));
+            }
+            _ => {}
+        }
+    }
+    let target = match (is_reachable, has_leader) {
+        (false, _) => "a member that can be reached",
+        (true, false) => "a leader",
+        (true, true) => "the answer",
+    };
+    target.into()
+}
+
+/// The error for which a watch was canceled.
+pub fn cancel_error(response: &WatchResponse) -> Error {
+    if response.compact_revision > 0 {
+        return Error::Compacted;
+    }
+    // A refusal has the form `rpc error: code = … desc = …`.
+    let reason = &response.cancel_reason;
+    let text = reason.split_once(" desc = ").map_or(reason.as_str(), |(_, text)| text);
+    Error::of(Code::InvalidArgument, text.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_text_of_a_wait_grows_with_its_time() {
+        let pending = PendingRequest { description: "Put key1".into(), sent_ms: 1000.0 };
+        let text = |now| pending.text(now, "a leader");
+        assert_eq!(text(1090.0), None);
+        assert_eq!(text(1300.0), Some(("Put key1: waiting…".into(), String::new())));
+        let long = ("Put key1: waiting for a leader.".into(), " 3 s so far.".into());
+        assert_eq!(text(4900.0), Some(long));
+    }
+
+    #[test]
+    fn a_wait_names_what_is_missing() {
+        let missing = vec!["1".to_owned(), "3".to_owned()];
+        let notices = [Notice::NoMajority { missing, readable: true }];
+        assert_eq!(awaited(&notices, true, false), "a majority (members 1 and 3 do not run)");
+        let forming = [
+            Notice::HubDown { has_local_majority: false },
+            Notice::Forming { awaited: vec!["2".into()] },
+        ];
+        assert_eq!(awaited(&forming, true, false), "the cluster to form (member 2 awaited)");
+        assert_eq!(awaited(&[], false, true), "a member that can be reached");
+        assert_eq!(awaited(&[], true, false), "a leader");
+        assert_eq!(awaited(&[], true, true), "the answer");
+    }
+
+    #[test]
+    fn an_answer_names_its_request() {
+        let answered = Answered { by: "1".into(), revision: 8, millis: 36.2 };
+        let done = Outcome::Done("Put key1".into(), answered).done();
+        let text = "Put key1: answered by member 1 at revision 8 in 36.2 ms.";
+        assert_eq!(done.as_deref(), Some(text));
+    }
+
+    #[test]
+    fn a_write_without_an_answer_may_have_happened() {
+        let outcome = Outcome::of_write("Put k", &Error::Timeout);
+        let text = "Put k: etcdserver: request timed out. It may have been done anyway.";
+        assert_eq!((outcome.failed(), outcome.is_transient()), (Some(text), true));
+        let outcome = Outcome::of_write("Put k", &Error::RequestTooLarge);
+        let text = "Put k: etcdserver: request is too large";
+        assert_eq!((outcome.failed(), outcome.is_transient()), (Some(text), false));
+    }
+
+    #[test]
+    fn the_outcome_of_a_write_is_shown_once_it_can_be_read() {
+        let kv = |value: &'static str, mod_revision| {
+            let value = value.into();
+            KeyValue { key: "k".into(), value, mod_revision, version: 1, ..KeyValue::default() }
+        };
+        let message = |now: KeyValue| {
+            let outcome = resolve_put("Put k", &kv("old", 4), b"new", &now, 9);
+            outcome.done().unwrap_or_else(|| outcome.failed().unwrap_or_default().to_owned())
+        };
+        assert_eq!(
+            message(kv("new", 7)),
+            "Put k: it was done at revision 7, although no answer arrived."
+        );
+        assert_eq!(message(kv("old", 4)), "Put k: it was not done, as of revision 9.");
+        let other = "Put k: somebody else has changed the key since, as of revision 9.";
+        assert_eq!(message(kv("other", 8)), other);
+    }
+}

@@ -1,0 +1,283 @@
+//! The page's link (connection) to a relay: a WebSocket to the hub, which reconnects when it is
+//! lost, or a port to the relay in this browser. The page registers as a console: a client that
+//! also receives the list of connected members and their status reports.
+
+use api::frame::{Attached, ClientKind, CloseCode, Frame, MemberIdentity, Register};
+use api::report::MemberReport;
+use client::Input;
+use leptos::prelude::*;
+use litemap::LiteMap;
+use wasm_bindgen_futures::spawn_local;
+
+use crate::browser::shared::SharedLink;
+use crate::browser::socket::{Socket, SocketEvent};
+use crate::browser::{build, time, visit};
+use crate::page::rules::backoff;
+use crate::page::rules::plan::Binding;
+use crate::page::rules::route::Route;
+use crate::page::rules::source::Source;
+use crate::page::state::rebind::Resolver;
+use crate::page::{Link, Page};
+
+/// The consecutive failures before the hub is shown as unreachable, so that a quick restart of the
+/// hub causes no notice.
+const FAILURES_BEFORE_NOTICE: u32 = 3;
+
+/// The link to the relay, and what the relay has told. Copies share the same state.
+#[derive(Clone, Copy)]
+pub(crate) struct Relay {
+    pub(crate) link: RwSignal<Link>,
+    /// The cluster that owns the cluster name, as last reported by the hub.
+    pub(crate) binding: RwSignal<Binding>,
+    /// Members that are connected to the hub.
+    pub(crate) present: RwSignal<LiteMap<String, MemberIdentity>>,
+    /// Reports that came through the hub.
+    pub(crate) reports: RwSignal<LiteMap<String, MemberReport>>,
+    /// A random secret that is shared only with the hub and this page's Workers.
+    pub(crate) secret: StoredValue<String>,
+    pub(crate) pending_rebind: StoredValue<Option<Resolver>, LocalStorage>,
+    hub: StoredValue<Hub, LocalStorage>,
+}
+
+impl Relay {
+    pub(crate) fn new() -> Self {
+        let (link, binding, present, reports, pending_rebind, hub) = <_>::default();
+        let secret = StoredValue::new(time::secret());
+        Self { link, binding, present, reports, secret, pending_rebind, hub }
+    }
+
+    /// Sends a frame, or drops it if there is no link.
+    pub(crate) fn send(self, frame: &Frame<'_>) {
+        self.hub.with_value(|hub| match &hub.transport {
+            Some(Transport::Socket(socket)) => socket.send(&frame.encode()),
+            Some(Transport::Shared(shared)) => shared.send(&frame.encode()),
+            None => {}
+        });
+    }
+}
+
+#[derive(Default)]
+struct Hub {
+    transport: Option<Transport>,
+    failures: u32,
+    /// Incremented for each link, so that a retry for an older link is dropped.
+    link_number: u32,
+}
+
+enum Transport {
+    Socket(Socket),
+    /// To the SharedWorker of this browser.
+    Shared(SharedLink),
+}
+
+/// The content of an element in the page's `<head>`; empty if there is none.
+fn meta(selector: &str) -> String {
+    let meta = document().query_selector(selector).ok().flatten();
+    meta.and_then(|meta| meta.get_attribute("content")).unwrap_or_default()
+}
+
+impl Page {
+    /// The page's build id, from its `<head>`. It is empty if the URL names another hub, because
+    /// that hub's build may differ from this page's.
+    pub(crate) fn build(self) -> String {
+        if self.address().hub.is_some() {
+            return String::new();
+        }
+        meta("meta[name=kvorum-build]")
+    }
+
+    /// The relay's URL, at the page's own host or at the hub that the page's URL names. It contains
+    /// the page's secret, by which the hub recognizes all connections of this page.
+    pub(crate) fn relay_url(self) -> String {
+        let same_host = || {
+            let location = window().location();
+            let scheme = if location.protocol().as_deref() == Ok("https:") { "wss" } else { "ws" };
+            // A host with several stores gives each a path.
+            let base = meta("meta[name=kvorum-base]");
+            format!("{scheme}://{}{base}", location.host().unwrap_or_default())
+        };
+        let hub = self.address().hub.unwrap_or_else(same_host);
+        format!("{hub}/relay?keepalive&page={}", self.relay.secret.get_value())
+    }
+
+    pub(crate) fn connect(self) {
+        self.relay.hub.update_value(|hub| hub.link_number += 1);
+        if self.source == Source::Static {
+            return self.connect_to_tab_relay();
+        }
+        let socket = Socket::open(&self.relay_url(), move |event| match event {
+            SocketEvent::Open => self.register(),
+            SocketEvent::Frame(bytes) => self.handle_frame(&bytes),
+            SocketEvent::Closed { code } => self.link_lost(code),
+        });
+        match socket {
+            Ok(socket) => self.set_transport(Transport::Socket(socket)),
+            Err(_) => self.link_lost(0),
+        }
+    }
+
+    /// Opens a link to the relay in this browser. Members may start without waiting for that relay,
+    /// because without a hub no other browser can own the cluster's name.
+    fn connect_to_tab_relay(self) {
+        if self.relay.binding.get_untracked() == Binding::Unknown {
+            self.relay.binding.set(Binding::Free);
+        }
+        let shared = SharedLink::open(&self.relay.secret.get_value(), move |event| match event {
+            SocketEvent::Frame(bytes) => self.handle_frame(&bytes),
+            SocketEvent::Open | SocketEvent::Closed { .. } => {
+                self.disconnect();
+                self.relay.link.set(Link::Alone);
+                self.reroute();
+            }
+        });
+        let Some(shared) = shared else {
+            self.relay.link.set(Link::Alone);
+            return self.reroute();
+        };
+        self.set_transport(Transport::Shared(shared));
+        self.register();
+    }
+
+    fn set_transport(self, transport: Transport) {
+        self.relay.hub.update_value(|hub| hub.transport = Some(transport));
+    }
+
+    /// Closes the link, and does not reconnect.
+    pub(crate) fn disconnect(self) {
+        self.relay.hub.update_value(|hub| {
+            hub.link_number += 1;
+            hub.transport = None;
+        });
+        self.forget_remote();
+    }
+
+    fn register(self) {
+        let (cluster, build) = (self.address().cluster, self.build());
+        self.relay.send(&Frame::Register(Register {
+            cluster,
+            build,
+            who: ClientKind::Console,
+            key: None,
+        }));
+    }
+
+    fn handle_frame(self, bytes: &[u8]) {
+        match Frame::decode(bytes) {
+            Ok(Frame::Attached(attached)) => self.handle_attached(&attached),
+            Ok(Frame::Present(identity)) => self.handle_present(identity),
+            Ok(Frame::Gone(identity)) => self.handle_gone(&identity),
+            Ok(Frame::Report(report)) => self.handle_remote_report(report),
+            Ok(Frame::Server { session, body }) => {
+                self.connection.handle_answer(&Route::Hub, Input::Message { session, body });
+            }
+            Ok(Frame::Piece { session, last, body }) => {
+                self.connection.handle_answer(&Route::Hub, Input::Piece { session, last, body });
+            }
+            Ok(Frame::Rebound { reason }) => {
+                self.rebind_answered(if reason.is_empty() { Ok(()) } else { Err(reason) });
+            }
+            Ok(Frame::Refused { code: CloseCode::Reload, .. }) => {
+                self.relay.link.set(Link::OldBuild);
+            }
+            // Ignore other refusals: the relay closes the link next, with the same code.
+            Ok(Frame::Refused { .. }) => {}
+            // The remaining frames are only for members.
+            Ok(_) => {}
+            // The hub speaks another protocol version, so the page has to be reloaded.
+            Err(error) if error.close_code() == CloseCode::Reload => {
+                self.relay.link.set(Link::OldBuild);
+            }
+            Err(_) => {}
+        }
+    }
+
+    fn handle_attached(self, attached: &Attached) {
+        self.relay.hub.update_value(|hub| hub.failures = 0);
+        // A server that starts again accepts the page before its member has named the cluster.
+        // Forgetting the id meanwhile would pass for a wipe, and end the watches of the sections.
+        let was_bound = matches!(self.relay.binding.get_untracked(), Binding::Bound(_));
+        if attached.bound.is_some() || !was_bound || self.source != Source::Server {
+            self.relay.binding.set(attached.bound.map_or(Binding::Free, Binding::Bound));
+        }
+        self.relay.link.set(Link::Up);
+        self.reroute();
+        if self.source.runs_members() {
+            self.reconcile_after_attach();
+        }
+    }
+
+    fn handle_present(self, identity: MemberIdentity) {
+        // The hub admits only members of the cluster that owns the name, so take the owner from
+        // this member. It changes if another browser has given the name to a new cluster.
+        if let Some((cluster, _)) = identity.formed {
+            self.relay.binding.set(Binding::Bound(cluster));
+        }
+        let name = identity.name.clone();
+        // A new boot id means that the member has restarted, so drop its old report.
+        let before = self.relay.present.with_untracked(|all| all.get(&name).map(|p| p.boot));
+        if before.is_some_and(|boot| boot != identity.boot) {
+            self.relay.reports.update(|reports| drop(reports.remove(&name)));
+        }
+        self.relay.present.update(|all| drop(all.insert(name, identity)));
+        // Choose the route again, because requests can now reach this member.
+        self.reroute();
+    }
+
+    fn handle_gone(self, identity: &MemberIdentity) {
+        let current =
+            |p: &MemberIdentity| p.boot == identity.boot && p.incarnation == identity.incarnation;
+        if self.relay.present.with_untracked(|all| all.get(&identity.name).is_some_and(current)) {
+            self.relay.present.update(|all| drop(all.remove(&identity.name)));
+            self.relay.reports.update(|reports| drop(reports.remove(&identity.name)));
+        }
+    }
+
+    fn handle_remote_report(self, report: MemberReport) {
+        self.bind_if_free(report.cluster);
+        self.relay.reports.update(|reports| drop(reports.insert(report.name.clone(), report)));
+        if self.source.runs_members() {
+            self.start_absent_member();
+        }
+    }
+
+    fn link_lost(self, code: u16) {
+        if code == CloseCode::Reload as u16 {
+            self.relay.link.set(Link::OldBuild);
+        }
+        let mut failures = 0;
+        let mut link_number = 0;
+        self.relay.hub.update_value(|hub| {
+            hub.transport = None;
+            hub.failures = hub.failures.saturating_add(1);
+            (failures, link_number) = (hub.failures, hub.link_number);
+        });
+        self.forget_remote();
+        if self.relay.link.get_untracked() == Link::OldBuild {
+            return self.reroute();
+        }
+        if failures >= FAILURES_BEFORE_NOTICE {
+            self.relay.link.set(Link::Down);
+        } else if self.relay.link.get_untracked() == Link::Up {
+            self.relay.link.set(Link::Opening);
+        }
+        self.reroute();
+        spawn_local(async move {
+            time::sleep(backoff::HUB.jittered_ms(failures, js_sys::Math::random())).await;
+            // Firefox delays new WebSockets after each failed one, by up to a minute. So in Firefox
+            // the server is probed by HTTP first.
+            let probes_first =
+                visit::user_agent().contains("Firefox") && self.address().hub.is_none();
+            let is_back = !probes_first || !build::is_server_down().await;
+            if self.relay.hub.with_value(|hub| hub.link_number == link_number) {
+                if is_back { self.connect() } else { self.link_lost(0) }
+            }
+        });
+    }
+
+    /// Clears the state that came through the hub, because it is no longer updated.
+    fn forget_remote(self) {
+        self.relay.present.update(LiteMap::clear);
+        self.relay.reports.update(LiteMap::clear);
+        self.rebind_answered(Err("the link to the hub was lost".into()));
+    }
+}

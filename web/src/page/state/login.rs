@@ -1,0 +1,128 @@
+//! The login of the page's user, for clusters that have users.
+//!
+//! A login owns all that is read or opened during it. The sections are drawn anew for each one
+//! (`view::login::PerLogin`), with a [`Connection`] that is tied to it. The time before the first
+//! login counts as a part of it, unless the user would inherit watches.
+
+use api::auth::AuthenticateRequest;
+use api::session::{Credentials, Response};
+use api::{Code, Error};
+use leptos::prelude::*;
+
+use crate::browser::storage;
+use crate::page::state::connection::{Connection, unexpected_response};
+
+/// The key in session storage by which a page passes its login to the next page.
+const STORAGE_KEY: &str = "kvorum-login";
+
+/// The user of the page. The password stays in this page's memory, because tokens expire.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Login {
+    pub(crate) required: RwSignal<bool>,
+    pub(crate) user: RwSignal<Option<String>>,
+    /// Incremented when a login ends.
+    pub(crate) number: RwSignal<u32>,
+    /// The question that a logout asks first, if it would lose something.
+    pub(crate) question: RwSignal<Option<&'static str>>,
+    password: StoredValue<Option<String>>,
+}
+
+impl Connection {
+    /// Asks for a login if a request has failed because there is none. A token that has expired is
+    /// renewed with the password.
+    pub(crate) fn check_login(self, error: &Error) {
+        let login = self.login;
+        match error {
+            Error::UserEmpty => login.required.set(true),
+            Error::InvalidAuthToken | Error::AuthOldRevision => {
+                let user = login.user.get_untracked();
+                match user.zip(login.password.get_value()) {
+                    // Set `required` first, so that only one renewal runs. If the password is
+                    // refused, the user has to log in again.
+                    Some((user, password)) if !login.required.get_untracked() => {
+                        login.required.set(true);
+                        self.of_login().spawn(self.renew(user, password));
+                    }
+                    _ => login.required.set(true),
+                }
+            }
+            _ => {}
+        }
+    }
+
+    async fn renew(self, user: String, password: String) {
+        let is_refused = self.authenticate(user, password).await == Err(Error::AuthFailed);
+        if is_refused && self.login.question.get_untracked().is_none() {
+            self.log_out();
+        }
+    }
+
+    /// Logs a user in, and thereby another one out. The error is for the user.
+    pub(crate) async fn log_in(self, user: String, password: String) -> Result<(), String> {
+        let other = self.login.user.get_untracked().filter(|before| *before != user);
+        if let Some(other) = other.filter(|_| self.login.question.get_untracked().is_some()) {
+            return Err(format!(
+                "This would lose the changes of {other}. Log in as {other}, or log out first."
+            ));
+        }
+        self.authenticate(user, password).await.map_err(|error| match error.code() {
+            Code::Unavailable => format!(
+                "{}. A login needs a majority of the members. The drawing shows without one which \
+                 are missing.",
+                error.text()
+            ),
+            _ => error.text().to_string(),
+        })
+    }
+
+    async fn authenticate(self, user: String, password: String) -> Result<(), Error> {
+        let (name, secret) = (user.clone(), password.clone());
+        let request = AuthenticateRequest { name, password: secret, ..<_>::default() };
+        let Response::Authenticate(answer) = self.request(&request.into()).await.result? else {
+            return Err(unexpected_response());
+        };
+        // Watches from before the cluster had users go on, and show what only root may read.
+        let inherits_too_much = user != "root" && self.has_watches();
+        if self.login.user.get_untracked().map_or(inherits_too_much, |before| before != user) {
+            self.log_out();
+        }
+        self.set_credentials(Some(Credentials::token(answer.token)));
+        self.login.password.set_value(Some(password));
+        self.login.user.set(Some(user));
+        self.login.required.set(false);
+        Ok(())
+    }
+
+    /// Opens another page of this server in this tab, and hands the user's token over to it.
+    pub(crate) fn navigate(self, address: &str) {
+        self.hand_over_login();
+        // This fails only if the page is being closed.
+        let _ = window().location().set_href(address);
+    }
+
+    /// Leaves the user's token for the next page of this tab.
+    pub(crate) fn hand_over_login(self) {
+        let login = self.credentials().zip(self.login.user.get_untracked());
+        let login = login.map(|(credentials, user)| format!("{} {user}", credentials.token));
+        storage::set_session(STORAGE_KEY, login.as_deref());
+    }
+
+    /// Takes the token that the previous page has handed over, and removes it from the storage.
+    pub(crate) fn load_login(self) {
+        let login = storage::get_session(STORAGE_KEY).unwrap_or_default();
+        if let Some((token, user)) = login.split_once(' ') {
+            storage::set_session(STORAGE_KEY, None);
+            self.login.user.set(Some(user.into()));
+            self.set_credentials(Some(Credentials::token(token.into())));
+        }
+    }
+
+    /// Logs the user out, and ends all that the login has begun.
+    pub(crate) fn log_out(self) {
+        self.end_login();
+        storage::set_session(STORAGE_KEY, None);
+        self.login.password.set_value(None);
+        self.login.user.set(None);
+        self.set_credentials(None);
+    }
+}

@@ -1,0 +1,148 @@
+//! Lets clients embedded in this page, such as the terminal, use the page as if it were a member.
+//! They speak the client protocol over a message port, and the page's own client forwards their
+//! requests. A client may also have a session with one particular member of this page.
+
+use api::session::{Answer, Call, ClientMessage, Request, ServerMessage};
+use api::{Error, Message};
+use client::Timeouts;
+use leptos::prelude::*;
+use litemap::LiteMap;
+use web_sys::MessagePort;
+
+use crate::branch::rules::branch;
+use crate::browser::port::Port;
+use crate::browser::worker::ToWorker;
+use crate::page::Page;
+use crate::page::rules::source::Source;
+use crate::page::state::connection::{Connection, TIMEOUTS};
+
+/// The first number of a session with a particular member. The page's own client counts from 1.
+const FIRST_MEMBER_SESSION: u64 = 1 << 48;
+
+/// The timeouts of requests that work through the whole store.
+const LONG_TIMEOUTS: Timeouts = Timeouts { total: 60 * 60 * 1000, ..TIMEOUTS };
+
+/// The sessions that clients have with a particular member. Copies share the same state.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct MemberSessions {
+    ports: StoredValue<LiteMap<u64, Port>, LocalStorage>,
+    opened: StoredValue<u64>,
+}
+
+impl MemberSessions {
+    /// The port of a session that [`Ports::serve_by`] has opened.
+    pub(crate) fn port(self, session: u64) -> Option<Port> {
+        self.ports.with_value(|ports| ports.get(&session).cloned())
+    }
+}
+
+/// Serves the ports of embedded clients, until the login of `connection` ends.
+#[derive(Clone, Copy)]
+pub(crate) struct Ports {
+    page: Page,
+    connection: Connection,
+}
+
+impl Ports {
+    pub(crate) fn new(page: Page, connection: Connection) -> Self {
+        Self { page, connection }
+    }
+
+    /// Connects this port to one member of this page. No other member answers in its place.
+    pub(crate) fn serve_by(self, name: String, port: MessagePort) {
+        // A branch has only one member, and must refuse some requests.
+        if self.page.source == Source::Branch {
+            return self.serve(port);
+        }
+        let MemberSessions { ports, opened } = self.page.member_sessions;
+        opened.update_value(|opened| *opened += 1);
+        let session = FIRST_MEMBER_SESSION + opened.get_value();
+        Port::open(port, move |port, body| {
+            let Some(message) = self.decode_as_user(&body) else { return };
+            let runs = untrack(|| self.page.roster.lifecycle(&name))
+                .is_some_and(|state| state.is_serving());
+            ports.update_value(|ports| drop(ports.insert(session, port.clone())));
+            match message {
+                ClientMessage::Request(Call { id, .. }) if !runs => {
+                    let result = Err(Error::Unavailable(format!("member {name} does not run")));
+                    port.send(&ServerMessage::Response(Answer { id, result }).encode_to_vec());
+                }
+                ClientMessage::End(_) => {
+                    ports.update_value(|ports| drop(ports.remove(&session)));
+                    port.close();
+                }
+                _ => {}
+            }
+            if runs {
+                let body = message.encode_to_vec();
+                self.page.hosting.send_to_worker(&name, &ToWorker::Client { session, body });
+            }
+        });
+    }
+
+    /// Decodes a client's message. One without a login of its own gets the page's. After a logout,
+    /// a client can only end its session.
+    fn decode_as_user(self, body: &[u8]) -> Option<ClientMessage> {
+        let mut message = ClientMessage::decode(body).ok()?;
+        if self.connection.has_ended() && !matches!(message, ClientMessage::End(_)) {
+            return None;
+        } else if let Some(credentials @ None) = message.credentials_mut() {
+            *credentials = self.connection.credentials();
+        }
+        Some(message)
+    }
+
+    /// Answers on this port as a member would.
+    pub(crate) fn serve(self, port: MessagePort) {
+        let mut stream = None;
+        Port::open(port, move |port, body| match self.decode_as_user(&body) {
+            Some(ClientMessage::Request(call)) => {
+                let (port, id) = (port.clone(), call.id);
+                let reply = move |result| {
+                    port.send(&ServerMessage::Response(Answer { id, result }).encode_to_vec());
+                };
+                match branch::refusal(&call.request).filter(|_| self.page.source == Source::Branch)
+                {
+                    Some(error) => reply(Err(error)),
+                    None => {
+                        let Call { credentials, request, .. } = call;
+                        let timeouts = if is_long(&request) { LONG_TIMEOUTS } else { TIMEOUTS };
+                        self.connection
+                            .call_as(credentials, &request, timeouts, move |a| reply(a.result));
+                    }
+                }
+            }
+            Some(ClientMessage::Watch(call)) => {
+                stream = stream.or_else(|| {
+                    let port = port.clone();
+                    self.connection.open_stream(move |result| {
+                        let message = match result {
+                            Ok(response) => ServerMessage::Watch(response),
+                            Err(error) => ServerMessage::Lost(error),
+                        };
+                        port.send(&message.encode_to_vec());
+                    })
+                });
+                if let Some(stream) = stream {
+                    self.connection.send_on_stream(stream, call);
+                }
+            }
+            Some(ClientMessage::End(_)) => {
+                if let Some(stream) = stream.take() {
+                    self.connection.close_stream(stream);
+                }
+                port.close();
+            }
+            // Ignore other messages: the client may be of another version.
+            Some(ClientMessage::Hold(_) | ClientMessage::Cancel(_) | ClientMessage::Nothing)
+            | None => {}
+        });
+    }
+}
+
+fn is_long(request: &Request) -> bool {
+    match request {
+        Request::AskMember(ask) => ask.inner().as_ref().is_some_and(is_long),
+        request => matches!(request, Request::Defragment(_) | Request::HashKv(_)),
+    }
+}

@@ -1,0 +1,211 @@
+//! The root component of the page.
+
+use leptos::ev::CustomEvent;
+use leptos::prelude::*;
+use wasm_bindgen::JsCast;
+
+use crate::branch::view::branch::BranchPage;
+use crate::browser::visit;
+use crate::cluster::rules::card::State;
+use crate::cluster::rules::live;
+use crate::cluster::view::guest::NameForm;
+use crate::cluster::view::live::Live;
+use crate::cluster::view::members::{ClusterBar, Members};
+use crate::data::state::import::Import;
+use crate::data::state::opened_backup::OpenedBackup;
+use crate::data::view::backup::{BackupOffer, Backups};
+use crate::data::view::opened_backup::{BackupBanner, KeysOfClusterOrBackup, accept_drops};
+use crate::data::view::panel::Data;
+use crate::learn::rules::lesson::Stage;
+use crate::learn::view::course::Lessons;
+use crate::learn::view::first_commands::FirstCommands;
+use crate::learn::view::learn::Learn;
+use crate::learn::view::lessons::{LessonPanel, PracticeOffer};
+use crate::page::Page;
+use crate::page::rules::address::Address;
+use crate::page::rules::section::Section;
+use crate::page::rules::source::Source;
+use crate::page::rules::title;
+use crate::page::view::console::Console;
+use crate::page::view::context::{connection, page};
+use crate::page::view::dialog::{RebindDialog, RebindPrompt};
+use crate::page::view::header::Header;
+use crate::page::view::login::{LoginForm, PerLogin};
+use crate::page::view::notices::Notices;
+use crate::page::view::sections::{Sections, Shown};
+use crate::page::view::terminal::{self, Terminal};
+use crate::reactive::follow;
+use crate::shared::rules::progress::Progress;
+use crate::shared::view::confirm;
+use crate::shared::view::progress::ProgressLines;
+
+/// The page for an address, or the error in the address.
+#[component]
+pub(crate) fn App(address: Result<Address, String>, source: Source) -> impl IntoView {
+    provide_context(RebindPrompt::default());
+    confirm::ignore_repeats();
+    match address {
+        Ok(address) if source == Source::Server && visit::parameter("branch").is_some() => {
+            provide_context(terminal::TerminalInput::default());
+            view! { <BranchPage address/> }.into_any()
+        }
+        Ok(address) if address.join.is_some() && address.member.is_none() => {
+            let address = RwSignal::new(address);
+            let page = move || match address.get() {
+                Address { member: None, .. } => view! { <NameForm address/> }.into_any(),
+                address => view! { <Cluster address source/> }.into_any(),
+            };
+            page.into_any()
+        }
+        Ok(address) => view! { <Cluster address source/> }.into_any(),
+        Err(error) => view! { <InvalidAddress error/> }.into_any(),
+    }
+}
+
+#[component]
+fn Cluster(address: Address, source: Source) -> impl IntoView {
+    let cluster = address.cluster.clone();
+    let page = Page::open(address, source);
+    let title = Memo::new(move |_| title::title(&cluster, &page.roster.local_members()));
+    Effect::new(move |_| title.with(|title| document().set_title(title)));
+    provide_context(page);
+    provide_context(terminal::TerminalInput::default());
+    let live = Live::open(page);
+    let is_in_browser = Memo::new(move |_| page.roster.is_in_browser());
+    let lessons = lessons(page, live, is_in_browser);
+    provide_context(Backups::new(page));
+    let connection = page.connection;
+    if terminal::is_standalone() {
+        return view! {
+            <main>
+                <h1 class="unseen">"Terminal"</h1>
+                <PerLogin connection><Terminal alone=true/></PerLogin>
+            </main>
+        }
+        .into_any();
+    }
+    let cluster_view = if source == Source::Server { Section::Health } else { Section::Cluster };
+    let lists_lessons = visit::parameter("lesson").is_some_and(|name| name.is_empty());
+    let first = if lists_lessons { Section::Learn } else { cluster_view };
+    provide_context(Sections::new(first, cluster_view));
+    let backup = OpenedBackup::new();
+    provide_context(backup);
+    Effect::new(move |before: Option<()>| {
+        connection.login.number.track();
+        if before.is_some() {
+            backup.close();
+            lessons.close();
+        }
+    });
+    view! {
+        <Header has_sections=true/>
+        <div class="workspace">
+            <main>
+                <LoginForm/>
+                <Notices/>
+                <BackupOffer/>
+                <PerLogin connection><AllSections live lessons is_in_browser/></PerLogin>
+            </main>
+            <Show
+                when=move || is_in_browser.get()
+                fallback=move || view! { <PracticeOffer lessons/> }
+            >
+                <LessonPanel lessons/>
+            </Show>
+        </div>
+        <PerLogin connection>
+            {source.runs_members().then(|| view! { <RebindDialog/> })}
+            <Terminal alone=false/>
+        </PerLogin>
+    }
+    .into_any()
+}
+
+/// The sections, for one login.
+#[component]
+fn AllSections(live: Live, lessons: Lessons, is_in_browser: Memo<bool>) -> impl IntoView {
+    let import = Import::new(connection());
+    provide_context(import);
+    accept_drops(expect_context(), import);
+    let progress = restore_from_manifest(page());
+    view! {
+        <BackupBanner/>
+        <div class="restoring"><ProgressLines progress/></div>
+        <ClusterBar/>
+        <Shown section=Section::Cluster><Members live lessons/><FirstCommands/></Shown>
+        <Shown section=Section::Health><Console section=Section::Health/></Shown>
+        <Shown section=Section::Keys><KeysOfClusterOrBackup/></Shown>
+        <Shown section=Section::Space><Console section=Section::Space/></Shown>
+        <Shown section=Section::Access><Console section=Section::Access/></Shown>
+        <Shown section=Section::Data><Data/></Shown>
+        <Shown section=Section::Learn><Learn lessons is_in_browser/></Shown>
+    }
+}
+
+/// Restores the cluster when the manifest of etcd's pod, in a lesson or the terminal, is saved with
+/// the path of a restored directory.
+fn restore_from_manifest(page: Page) -> RwSignal<Progress> {
+    let (prompt, progress) = (expect_context::<RebindPrompt>(), RwSignal::default());
+    let listener = window_event_listener_untyped("restore", move |event| {
+        prompt.restore(page, event.unchecked_into::<CustomEvent>().detail(), progress);
+    });
+    on_cleanup(move || listener.remove());
+    progress
+}
+
+fn lessons(page: Page, live: Live, is_in_browser: Memo<bool>) -> Lessons {
+    let facts = Signal::derive(move || {
+        let mut facts = live.static_scene.with(live::facts);
+        page.lesson_facts.add_to(&mut facts);
+        let roster = Some(page.roster.votes()).filter(|roster| !roster.is_empty());
+        for (name, votes) in [("voters", true), ("learners", false)] {
+            facts.set_if(
+                name,
+                roster.as_ref().map(|all| all.iter().filter(|m| m.1 == votes).count()),
+            );
+        }
+        facts
+    });
+    let is_settled = Signal::derive(move || {
+        let is_starting = |name: &String| page.roster.card(name).state == State::Waiting;
+        page.connection.has_leader.get()
+            && !page.roster.names().iter().any(is_starting)
+            && page.lesson_facts.has_read()
+    });
+    let lessons = Lessons::new(Stage::Live, facts, is_settled);
+    let keys = Memo::new(move |_| {
+        let lesson = lessons.lesson().filter(|_| is_in_browser.get());
+        lesson.map(|lesson| lesson.keys()).unwrap_or_default()
+    });
+    let cluster = Memo::new(move |_| page.cluster_id());
+    Effect::new(move |_| {
+        // Restart the watches when the cluster changes, because its revisions start at 1 again.
+        follow(cluster);
+        page.connection.login.number.track();
+        page.lesson_facts.watch_keys(page.connection.of_login(), keys.get());
+    });
+    // Remove all faults when a lesson is opened, because lessons assume a healthy cluster.
+    Effect::new(move |_| {
+        if lessons.open.get().is_some() && is_in_browser.get_untracked() {
+            page.experiments.heal();
+            let can_restart = |name: &String| untrack(|| page.roster.card(name)).can_restart;
+            let names = untrack(|| page.roster.names());
+            names.into_iter().filter(can_restart).for_each(|name| page.restart(&name));
+        }
+    });
+    lessons.show_if_requested();
+    lessons
+}
+
+#[component]
+fn InvalidAddress(error: String) -> impl IntoView {
+    view! {
+        <main>
+            <section class="panel" role="alert">
+                <h1>"This address is invalid"</h1>
+                <p>{error}</p>
+                <p><a href="?">"Go to the default cluster"</a></p>
+            </section>
+        </main>
+    }
+}

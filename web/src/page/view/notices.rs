@@ -1,0 +1,96 @@
+//! The notices about problems of the cluster, at the top of the page.
+
+use leptos::prelude::*;
+
+use crate::page::rules::notice::Notice;
+use crate::page::rules::rebind::Rebind;
+use crate::page::view::context::page;
+use crate::page::view::dialog::RebindPrompt;
+use crate::page::view::no_space::{NoSpaceActions, NoSpaceButtons};
+
+#[component]
+pub(crate) fn Notices() -> impl IntoView {
+    let page = page();
+    let notices = Memo::new(move |_| page.notices());
+    // Create the actions here so that they outlive the NOSPACE notice, which is recreated when
+    // another member runs out of space.
+    let actions = NoSpaceActions::new(page);
+    provide_context(actions);
+    let has_no_space =
+        move |all: &Vec<Notice>| all.iter().any(|notice| matches!(notice, Notice::NoSpace(_)));
+    let is_full = Memo::new(move |_| notices.with(has_no_space));
+    Effect::new(move |_| {
+        if is_full.get() {
+            actions.clear_results();
+        }
+    });
+    view! {
+        <div class="notices" role="status" aria-live="polite">
+            <For each=move || notices.get() key=|notice| format!("{notice:?}") let(notice)>
+                <NoticeBox notice/>
+            </For>
+        </div>
+    }
+}
+
+#[component]
+fn NoticeBox(notice: Notice) -> impl IntoView {
+    let (prompt, source) = (expect_context::<RebindPrompt>(), page().source);
+    let action = match notice {
+        Notice::OldBuild => Some(
+            view! {
+                <button type="button" class="primary" on:click=move |_| reload()>"Reload"</button>
+            }
+            .into_any(),
+        ),
+        Notice::Away { has_older_cluster } => Some(
+            view! {
+                <div class="actions">
+                    {has_older_cluster
+                        .then(|| view! {
+                            <button type="button" on:click=move |_| prompt.ask(Rebind::Back)>
+                                "Reclaim the name"
+                            </button>
+                        })}
+                    <button type="button" on:click=move |_| prompt.ask(Rebind::New)>
+                        "Start a new cluster here"
+                    </button>
+                </div>
+            }
+            .into_any(),
+        ),
+        Notice::NoSpace(_) => Some(view! { <NoSpaceButtons/> }.into_any()),
+        _ => None,
+    };
+    view! {
+        <div class="notice" data-notice=kind(&notice)>
+            <p>
+                <strong>{notice.title(source)}</strong>
+                " "
+                {notice.body(source)}
+            </p>
+            {action}
+        </div>
+    }
+}
+
+fn kind(notice: &Notice) -> &'static str {
+    match notice {
+        Notice::OldBuild => "old-build",
+        Notice::CannotHost(_) => "cannot-host",
+        Notice::HubDown { .. } => "hub-down",
+        Notice::OtherTab => "other-tab",
+        Notice::InMemory(_) => "in-memory",
+        Notice::AsksForHub => "asks-for-hub",
+        Notice::Forming { .. } => "forming",
+        Notice::Away { .. } => "away",
+        Notice::NoMajority { .. } => "no-majority",
+        Notice::NoSpace(_) => "no-space",
+        Notice::Corrupt(_) => "corrupt",
+    }
+}
+
+fn reload() {
+    // This fails only if the page is closing.
+    let _ = window().location().reload();
+}

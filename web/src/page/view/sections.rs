@@ -1,0 +1,78 @@
+//! The navigation between the sections. A hidden section keeps its state.
+
+use leptos::ev;
+use leptos::prelude::*;
+
+use crate::browser::visit;
+use crate::page::rules::section::Section;
+
+/// The section that the page's address names. Copies share the same state.
+#[derive(Clone, Copy)]
+pub(crate) struct Sections {
+    pub(crate) current: Memo<Section>,
+    /// The view of the cluster that was shown last.
+    cluster_view: Memo<Section>,
+}
+
+impl Sections {
+    /// `first` is shown while the address names no section, and `cluster_view` stands for *Cluster*
+    /// until the user has chosen.
+    pub(crate) fn new(first: Section, cluster_view: Section) -> Self {
+        let hash = RwSignal::new(visit::hash());
+        let listener = window_event_listener(ev::hashchange, move |_| hash.set(visit::hash()));
+        on_cleanup(move || listener.remove());
+        let current = Memo::new(move |_| Section::of(&hash.read()).unwrap_or(first));
+        let cluster_view = Memo::new(move |before| match current.get() {
+            view @ (Section::Cluster | Section::Health) => view,
+            _ => before.copied().unwrap_or(cluster_view),
+        });
+        Self { current, cluster_view }
+    }
+
+    /// Whether a section is visible. A page in a frame shows all that `?show=` names, and its style
+    /// sheet tells *Cluster*, *Keys* and *Data* apart.
+    pub(crate) fn shows(self, section: Section) -> bool {
+        match (visit::parameter("show"), section) {
+            (Some(_), Section::Cluster | Section::Keys | Section::Data) => true,
+            (Some(shown), _) => shown.contains(&section.name()),
+            (None, _) => self.current.get() == section,
+        }
+    }
+}
+
+pub(crate) fn sections() -> Sections {
+    expect_context()
+}
+
+/// Shows a section, as a link to it does.
+pub(crate) fn go_to(section: Section) {
+    // Navigating fails only if the page is being closed.
+    let _ = window().location().set_hash(&section.address());
+}
+
+#[component]
+pub(crate) fn Navigation() -> impl IntoView {
+    let sections = sections();
+    let link = move |section: Section| {
+        let target =
+            move || if section == Section::Cluster { sections.cluster_view.get() } else { section };
+        view! {
+            <a
+                href=move || target().address()
+                aria-current=move || (sections.current.get() == target()).then_some("page")
+            >
+                {section.title()}
+            </a>
+        }
+    };
+    view! { <nav class="sections" aria-label="Sections">{Section::LISTED.map(link)}</nav> }
+}
+
+/// The content of a section.
+#[component]
+pub(crate) fn Shown(section: Section, children: Children) -> impl IntoView {
+    let sections = sections();
+    view! {
+        <div data-section=section.name() hidden=move || !sections.shows(section)>{children()}</div>
+    }
+}
