@@ -1,5 +1,5 @@
 // The Worker that reads an opened backup in slices, and answers the page from it. See
-// web/console/src/viewer.rs.
+// web/admin/src/viewer.rs.
 
 import { loadModule } from '../scripts/wasm.js';
 

@@ -17,7 +17,7 @@ pub mod shared;
 mod browser;
 mod reactive;
 
-/// Components and helpers that the Lab (`web/lab`) and the console (`web/console`) share.
+/// Components and helpers that the Lab (`web/lab`) and `web/admin` share.
 pub mod parts {
     pub use crate::browser::clipboard::copy;
     pub use crate::browser::task::spawn_while;

@@ -17,7 +17,6 @@
 
 mod callers;
 mod config;
-mod glance;
 mod heap;
 mod host;
 mod local_client;
@@ -25,12 +24,13 @@ mod member;
 mod panic;
 mod recipes;
 mod restore;
+mod summary;
 
 pub use config::Options;
-pub use glance::glance;
 pub use heap::heap_bytes;
 pub use host::Host;
 pub use kvorum_disk::{Disk, Files};
 pub use member::{Member, Work};
 pub use panic::last_panic;
 pub use restore::{Restore, begin_log, is_new, restore};
+pub use summary::summarize;

@@ -71,7 +71,7 @@ pub(crate) fn name_of(mut number: u64, length: usize) -> String {
 
 /// A hash of a text that is the same in all control planes.
 pub(crate) fn hash(text: &str) -> u64 {
-    let digest = api::keys::digest(&[text.as_bytes()]);
+    let digest = api::member_keys::digest(&[text.as_bytes()]);
     digest[..8].iter().fold(0, |number, &byte| number << 8 | u64::from(byte))
 }
 

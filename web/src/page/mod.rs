@@ -49,8 +49,8 @@ pub(crate) mod state {
 
 #[allow(unreachable_pub, reason = "`#[component]` makes its items public")]
 pub(crate) mod view {
+    pub(crate) mod admin;
     pub(crate) mod app;
-    pub(crate) mod console;
     pub(crate) mod context;
     pub(crate) mod dialog;
     pub(crate) mod header;

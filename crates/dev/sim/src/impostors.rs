@@ -10,8 +10,8 @@
 use api::cluster::{Invitation, MemberAddRequest, MemberRemoveRequest};
 use api::frame::{Frame, MemberIdentity, Route};
 use api::identity::{Boot, RaftId};
-use api::keys::{KeyPair, PublicKey};
 use api::kv::PutRequest;
+use api::member_keys::{KeyPair, PublicKey};
 use api::session::{Call, ClientMessage, Request, Response, ServerMessage};
 use node::MembershipConfig;
 use node::testing::Impostor;

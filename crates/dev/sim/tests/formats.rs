@@ -21,12 +21,12 @@ use api::frame::{
 use api::identity::{
     Boot, ClusterId, Formation, HistoryOrigin, Incarnation, InitialMember, RaftId,
 };
-use api::keys::{MemberKey, PublicKey, Roster};
 use api::kv::{
     Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TargetUnion, TxnRequest,
 };
 use api::lease::{LeaseGrantRequest, LeaseRevokeRequest};
 use api::maintenance::{AlarmRequest, AlarmType};
+use api::member_keys::{MemberKey, PublicKey, Roster};
 use api::report::{EntryReport, LinkState, MemberReport, PeerReport, Role};
 use api::session::{Answer, Call, ClientMessage, End, Hold, Request, Response, ServerMessage};
 use api::watch::{Event, WatchCreateRequest, WatchRequest, WatchResponse};

@@ -6,8 +6,8 @@ use std::process::Command;
 use anyhow::Result;
 use clap::Args;
 
-use crate::bundle::{generated, site};
 use crate::compile::Kind;
+use crate::packaging::{generated, site};
 use crate::{root, run};
 
 /// Options of `cargo xtask build`.

@@ -50,7 +50,7 @@ pub(crate) const MODULES: &[Module] = &[
     Module { package: "kvorum-web", name: "kvorum_web", dir: "" },
     NODE_MODULE,
     Module { package: "kvorum-terminal", name: "kvorum_terminal", dir: "terminal/" },
-    Module { package: "kvorum-console", name: "kvorum_console", dir: "console/" },
+    Module { package: "kvorum-admin", name: "kvorum_console", dir: "console/" },
     Module { package: "kvorum-kubernetes", name: "kvorum_control_plane", dir: "control-plane/" },
     TABS,
     CONVERT,

@@ -4,10 +4,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 
-use crate::bundle::{dist, package};
-use crate::compile::Kind;
+use crate::compile::{self, Kind};
+use crate::packaging::{dist, package};
 use crate::test::tools;
-use crate::{build, compile, root, run};
+use crate::{build, root, run};
 
 /// Builds everything, and packs it into `target/dist`.
 pub(crate) fn dist() -> Result<()> {

@@ -9,8 +9,8 @@ use anyhow::{Context, Result};
 use clap::Args;
 use rustix::process::Signal;
 
-use crate::bundle::edge::build;
 use crate::compile::Kind;
+use crate::packaging::edge::build;
 use crate::serve::{self, Readiness};
 use crate::test::tools;
 use crate::{root, run, up};

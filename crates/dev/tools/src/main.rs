@@ -2,7 +2,6 @@
 //! be installed.
 
 mod build;
-mod bundle;
 mod compile;
 mod copies;
 mod diff_etcd;
@@ -12,6 +11,7 @@ mod edge;
 mod markdown;
 mod mutants;
 mod next_build;
+mod packaging;
 mod root;
 mod run;
 mod serve;
@@ -85,8 +85,8 @@ fn main() -> ExitCode {
 fn run_command(command: &Command) -> Result<ExitCode> {
     match command {
         Command::Build(options) => drop(build::build(*options)?),
-        Command::Site { dir } => drop(bundle::site::build(compile::Kind::Release, dir)?),
-        Command::Package => drop(bundle::package::package()?),
+        Command::Site { dir } => drop(packaging::site::build(compile::Kind::Release, dir)?),
+        Command::Package => drop(packaging::package::package()?),
         Command::Dist => dist::dist()?,
         Command::Up(options) => up::up(options)?,
         Command::Edge(options) => edge::edge(options)?,

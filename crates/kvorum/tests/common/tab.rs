@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use api::frame::MemberIdentity;
 use api::identity::Incarnation;
-use api::keys::KeyPair;
 use api::limits::RequestLimits;
+use api::member_keys::KeyPair;
 use futures_util::{SinkExt, StreamExt};
 use node::{
     Config, Input, LinkKind, Logins, MembershipConfig, Node, Output, StorageLimits, Timing,

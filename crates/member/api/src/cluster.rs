@@ -6,8 +6,8 @@ use prost::Message;
 use sha2::{Digest, Sha256};
 
 use crate::identity::Incarnation;
-use crate::keys::{PublicKey, digest};
 use crate::kv::ResponseHeader;
+use crate::member_keys::{PublicKey, digest};
 
 /// The end of the placeholder URL of a member that is only reachable through a relay.
 pub const RELAY_URL_SUFFIX: &str = ".relay:2380";
@@ -34,7 +34,7 @@ pub struct Member {
     /// may leave at any time. Not in etcd.
     #[prost(bool, tag = "100")]
     pub is_guest: bool,
-    /// Whether the member has started, but has no [key](crate::keys) yet. Not in etcd.
+    /// Whether the member has started, but has no [key](crate::member_keys) yet. Not in etcd.
     #[prost(bool, tag = "101")]
     pub lacks_key: bool,
 }

@@ -31,8 +31,8 @@ use prost::Message;
 
 use crate::borrowed::{Field, Value, borrowed_one_of, message_fields, pair_field};
 use crate::identity::{Boot, ClusterId, Incarnation, RaftId};
-use crate::keys::{PublicKey, Roster};
 use crate::limits;
+use crate::member_keys::{PublicKey, Roster};
 pub use crate::peer::{Answer, Fingerprint, Hello, PeerBody};
 use crate::report::MemberReport;
 use crate::through::message_through;
@@ -68,7 +68,7 @@ borrowed_one_of! {
             } = 14,
             /// The answer to `Challenge`.
             Proof {
-                /// See [`KeyPair::relay_proof`](crate::keys::KeyPair::relay_proof).
+                /// See [`KeyPair::relay_proof`](crate::member_keys::KeyPair::relay_proof).
                 proof: &'a [u8] = 1,
             } = 15,
             /// From one member to another.

@@ -16,7 +16,7 @@ use prost::Message;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use crate::keys::PublicKey;
+use crate::member_keys::PublicKey;
 use crate::through::message_through;
 
 /// The random id of a data directory, generated when the directory is created. A member with a new

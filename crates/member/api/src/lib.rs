@@ -10,7 +10,7 @@
 //! * [`error`]: etcd's errors, each with its code and text, and Kvorum's own.
 //! * [`session`]: the messages between a client and the member that serves it.
 //! * [`identity`]: the identity of a member across restarts, and wiped or copied directories.
-//! * [`keys`]: the keys by which members prove their identity.
+//! * [`member_keys`]: the keys by which members prove their identity.
 //! * [`bootstrap`]: how the initial members agree on the list of members.
 //! * [`frame`]: the envelopes in which all these messages travel between processes.
 //! * [`report`]: the status report of a member.
@@ -30,13 +30,13 @@ pub mod follow;
 pub mod frame;
 pub mod history;
 pub mod identity;
-pub mod keys;
 pub mod kv;
 pub mod lease;
 pub mod limits;
 pub mod lists;
 pub mod lock;
 pub mod maintenance;
+pub mod member_keys;
 mod one_of;
 pub mod paging;
 mod peer;

@@ -8,7 +8,7 @@ use crate::bootstrap::{Proposal, Vote};
 use crate::borrowed::{borrowed_one_of, message_fields, pair_field};
 use crate::frame::{FrameError, MemberIdentity};
 use crate::identity::{Boot, Formation, HistoryOrigin, Incarnation};
-use crate::keys::{PublicKey, Roster};
+use crate::member_keys::{PublicKey, Roster};
 
 borrowed_one_of! {
     /// A message from member to member. Relays do not read it.
@@ -40,7 +40,7 @@ borrowed_one_of! {
         /// The answer to `AskRoster`.
         Roster(Roster) = 29,
         {
-            /// Another body, authenticated by the secret that the [keys](crate::keys) of the two
+            /// Another body, authenticated by the secret that the [keys](crate::member_keys) of the two
             /// members share. Through a relay it is encrypted as well.
             Keyed {
                 /// The sender's key, in frames that are routed by name.

@@ -4,7 +4,7 @@
 //!                      ┌─────────────────────── Node ───────────────────────┐
 //!  Input ── handle ──► │ sessions ─► propose ─┐                              │
 //!   tick, link, frame, │          └► read ────┤► raft_node ─► apply ─► mvcc  │ ── poll ──► Output
-//!   client, persisted  │ greeting ─► peers ───┘        │                     │   send, persist,
+//!   client, persisted  │ handshake ─► peers ──┘        │                     │   send, persist,
 //!                      └───────────────────────────────┴─ batches for the log┘   reply, report
 //! ```
 //!
@@ -58,5 +58,5 @@ pub use node::{InitialCheck, Node};
 pub use peers::cipher::Cipher;
 pub use peers::handshake::REMOVED;
 pub use peers::identity::{DirectoryOwner, generation, owner};
-pub use peers::summary::{FrameSummary, glance};
+pub use peers::summary::{FrameSummary, summarize};
 pub use state::level::LEVEL;

@@ -26,7 +26,7 @@
 
 mod binding;
 mod io;
-mod keys;
+mod member_keys;
 mod outputs;
 mod relay;
 mod room;

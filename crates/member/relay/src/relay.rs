@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use api::Bytes;
 use api::frame::{ClientKind, CloseCode, Frame, Register};
 use api::identity::ClusterId;
-use api::keys::{KeyPair, Roster};
 use api::limits;
+use api::member_keys::{KeyPair, Roster};
 
 use crate::BINDINGS;
 use crate::io::{AccessPolicy, Config, Input, Output};

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use api::Bytes;
 use api::frame::{Attached, ClientKind, CloseCode, Frame, MemberIdentity, Register, Route};
 use api::identity::ClusterId;
-use api::keys::{KeyPair, Roster};
+use api::member_keys::{KeyPair, Roster};
 use api::report::{MemberReport, Role};
 
 use crate::ROOM_MEMBERS;
 use crate::binding::{BindingChange, HostedMember};
 use crate::io::AccessPolicy;
-use crate::keys::NamedKey;
+use crate::member_keys::NamedKey;
 use crate::outputs::{Outputs, Refusal};
 use crate::session::{ConsoleSessions, MemberSessions};
 

@@ -26,7 +26,7 @@ use crate::page::rules::address::Address;
 use crate::page::rules::section::Section;
 use crate::page::rules::source::Source;
 use crate::page::rules::title;
-use crate::page::view::console::Console;
+use crate::page::view::admin::AdminSection;
 use crate::page::view::context::{connection, page};
 use crate::page::view::dialog::{RebindDialog, RebindPrompt};
 use crate::page::view::header::Header;
@@ -133,10 +133,10 @@ fn AllSections(live: Live, lessons: Lessons, is_in_browser: Memo<bool>) -> impl 
         <div class="restoring"><ProgressLines progress/></div>
         <ClusterBar/>
         <Shown section=Section::Cluster><Members live lessons/><FirstCommands/></Shown>
-        <Shown section=Section::Health><Console section=Section::Health/></Shown>
+        <Shown section=Section::Health><AdminSection section=Section::Health/></Shown>
         <Shown section=Section::Keys><KeysOfClusterOrBackup/></Shown>
-        <Shown section=Section::Space><Console section=Section::Space/></Shown>
-        <Shown section=Section::Access><Console section=Section::Access/></Shown>
+        <Shown section=Section::Space><AdminSection section=Section::Space/></Shown>
+        <Shown section=Section::Access><AdminSection section=Section::Access/></Shown>
         <Shown section=Section::Data><Data/></Shown>
         <Shown section=Section::Learn><Learn lessons is_in_browser/></Shown>
     }

@@ -37,8 +37,8 @@ use self::count::Counts;
 pub(crate) use self::figures::figures;
 use self::steps::{Need, Phase, STEPS, Step};
 use self::tools::Env;
-use crate::bundle::{self, package};
 use crate::compile::Kind;
+use crate::packaging::{self, package};
 use crate::{build, edge, run};
 
 /// Options of `cargo xtask test`.
@@ -231,7 +231,7 @@ fn prepare_one(need: Need, prepared: &mut Prepared) -> Result<()> {
         Need::Edge => {
             vec![
                 ("WORKERD", edge::workerd()?),
-                ("KVORUM_EDGE", bundle::edge::build(Kind::Release)?),
+                ("KVORUM_EDGE", packaging::edge::build(Kind::Release)?),
             ]
         }
         Need::Fixtures => tools::fixtures()?,

@@ -10,7 +10,7 @@ use anyhow::{Context, Result, anyhow, bail};
 use super::count::{Counts, after_marker};
 use super::quote::{failed, quote};
 use super::{Prepared, etcd_suite, robustness, tools, watchdog};
-use crate::bundle::{imports, site};
+use crate::packaging::{imports, site};
 use crate::{compile, root, run};
 
 /// A step that prints nothing for this long hangs.

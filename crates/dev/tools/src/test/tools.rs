@@ -17,8 +17,8 @@ use std::process::Command;
 
 use anyhow::{Context, Result, anyhow, bail};
 
-use crate::bundle::wheel;
 use crate::digest::Digest;
+use crate::packaging::wheel;
 use crate::{root, run};
 
 /// The oldest Node.js with the test runner and the globals that the tests use.

@@ -30,7 +30,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("kubernetes", &["api", "client", "k8s", "units"]),
     ("usage", &["api", "backup", "k8s", "units"]),
     ("port", &["api", "backup"]),
-    ("console", &["api", "backup", "port", "units", "usage", "web"]),
+    ("admin", &["api", "backup", "port", "units", "usage", "web"]),
     ("ctl", &["api", "backup", "client", "gateway", "k8s", "recipes", "units", "usage"]),
     (
         "kvorum",
@@ -145,7 +145,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
     ),
     ("tonic", &["etcd-grpc", "kvorum"]),
     ("tonic-prost", &["etcd-grpc", "kvorum"]),
-    ("leptos", &["console", "lab", "web"]),
+    ("leptos", &["admin", "lab", "web"]),
 ];
 
 /// Dependencies that must not exist, not even indirectly.

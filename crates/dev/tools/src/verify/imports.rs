@@ -6,7 +6,7 @@ use std::fs;
 use anyhow::Result;
 
 use super::{fail_if_any, lines};
-use crate::bundle::{generated, link};
+use crate::packaging::{generated, link};
 use crate::root;
 
 /// The beginnings of the lines that end an import or export statement.

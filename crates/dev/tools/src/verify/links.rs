@@ -6,8 +6,8 @@ use std::fs;
 use anyhow::Result;
 
 use super::{fail_if_any, lines};
-use crate::bundle::manual;
 use crate::markdown::{self, Target};
+use crate::packaging::manual;
 use crate::root;
 
 pub(super) fn check() -> Result<()> {

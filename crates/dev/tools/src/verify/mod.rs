@@ -18,7 +18,7 @@ use std::process::ExitCode;
 use anyhow::{Context, Result, bail};
 use cargo_metadata::{CargoOpt, Metadata, MetadataCommand};
 
-use crate::bundle::constants;
+use crate::packaging::constants;
 use crate::{compile, mutants, root, run};
 
 type Check = (&'static str, fn() -> Result<()>);

@@ -7,7 +7,7 @@ use std::process::Command;
 use anyhow::{Context, Result, anyhow, bail};
 
 use super::{fail_if_any, lines};
-use crate::bundle::{constants, generated};
+use crate::packaging::{constants, generated};
 use crate::test::tools;
 use crate::{root, run};
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use api::frame::{Frame, MemberIdentity, Route};
 use api::identity::{Boot, RaftId};
-use api::keys::KeyPair;
+use api::member_keys::KeyPair;
 use futures_util::future::join_all;
 use futures_util::{SinkExt as _, StreamExt as _};
 use node::testing::Impostor;
@@ -141,7 +141,7 @@ async fn try_strangers(kind: Relay) {
     for (stranger, impostor, _) in &strangers {
         assert_eq!(impostor.gains, [""; 0], "{stranger:?}");
     }
-    assert!(strangers.iter().any(|(_, impostor, _)| impostor.greeted > 0), "none reached a member");
+    assert!(strangers.iter().any(|(_, impostor, _)| impostor.hellos > 0), "none reached a member");
     let status = server.status().await.expect("the server still runs");
     assert!(!Impostor::has_led(status.raft_term), "{status:?}");
     let revision = status.header.revision;

@@ -1,6 +1,6 @@
 //! The commands in log entries.
 
-use api::keys::MemberKey;
+use api::member_keys::MemberKey;
 use api::session::Request;
 use prost::Message;
 

@@ -84,7 +84,7 @@ impl Node {
         let (connectivity, vote) = (self.connectivity(), self.local.identity.vote());
         let times =
             (self.local.now(), WAIT_ELECTION_TIMEOUTS * self.local.config.timing.election_ms);
-        let list = self.greeting().list();
+        let list = self.handshaker().list();
         // A list that was accepted before may be allowed, even if a new one is not.
         let is_allowed = self.may_vote_for(&list) || vote.accepted.is_some();
         let Stage::Forming(_, bootstrap) = &mut self.stage else { return };
@@ -148,7 +148,7 @@ impl Node {
         if !self.is_forming() || !self.local.config.initial.iter().any(|name| name == from) {
             return;
         }
-        let (connectivity, list) = (self.connectivity(), self.greeting().list());
+        let (connectivity, list) = (self.connectivity(), self.handshaker().list());
         let Stage::Forming(_, bootstrap) = &mut self.stage else { return };
         match bootstrap.count(connectivity, (from, vote), || list) {
             Outcome::Pending => {}

@@ -3,14 +3,14 @@
 
 use api::frame::{CloseCode, MemberIdentity, PeerBody};
 use api::identity::{Boot, Formation, HistoryOrigin, RaftId};
-use api::keys::Roster;
+use api::member_keys::Roster;
 
 use super::Node;
 use crate::config::{LinkId, Urls};
 use crate::consensus::raft_node::RaftNode;
 use crate::local::outbox::OnDurable;
 use crate::local::phase::Phase;
-use crate::peers::handshake::{Action, Addressee, Greeting, is_for, removed_message};
+use crate::peers::handshake::{Action, Addressee, Handshaker, is_for, removed_message};
 use crate::peers::rosters::Rosters;
 use crate::running::Running;
 
@@ -19,15 +19,15 @@ impl Node {
     /// of the peer are closed, verified ones only after the handshake.
     pub(super) fn identify_peer(&mut self, link: LinkId, identity: MemberIdentity) {
         self.note_cluster_of(&identity.name, identity.formed.map(|(cluster, _)| cluster));
-        let mut greeting = self.greeting();
-        if greeting.was_removed(&identity) && greeting.may_notify_removed(link) {
+        let mut handshaker = self.handshaker();
+        if handshaker.was_removed(&identity) && handshaker.may_notify_removed(link) {
             return self.handle_present(link, identity);
         }
-        if let Some(reason) = greeting.other_conversion(&identity) {
+        if let Some(reason) = handshaker.other_conversion(&identity) {
             return self.local.close(link, CloseCode::Foreign, reason);
         }
-        if !greeting.may_greet(&identity) {
-            let reason = greeting.refusal_reason(&identity.name);
+        if !handshaker.may_handshake(&identity) {
+            let reason = handshaker.refusal_reason(&identity.name);
             return self.local.close(link, CloseCode::Foreign, reason);
         }
         self.local.peers.set_remote(link, &identity);
@@ -46,7 +46,7 @@ impl Node {
     pub(super) fn handle_present(&mut self, link: LinkId, identity: MemberIdentity) {
         let is_direct = self.local.peers.is_direct(link);
         // A relay may announce a member that has ended, so there only a list is an answer.
-        if identity.formed.is_none() && self.greeting().may_join_by(link) {
+        if identity.formed.is_none() && self.handshaker().may_join_by(link) {
             self.note_cluster_of(&identity.name, None);
         }
         let is_new = self.local.identity.formed().is_none() && identity.formed.is_none();
@@ -57,7 +57,7 @@ impl Node {
             self.local.phase = Phase::Forming;
         }
         let is_refused = self.local.is_refused();
-        let action = self.greeting().handle_present(link, identity, is_refused);
+        let action = self.handshaker().handle_present(link, identity, is_refused);
         self.run_actions(action);
     }
 
@@ -69,7 +69,7 @@ impl Node {
         (from, key): Addressee<'_>,
         body: PeerBody<'_>,
     ) {
-        let may_vote = self.greeting().may_form_by(link, from)
+        let may_vote = self.handshaker().may_form_by(link, from)
             && self.local.peers.key_of_unformed(from).is_none_or(|known| Some(known) == key);
         match body {
             PeerBody::Hello(mut hello)
@@ -84,7 +84,7 @@ impl Node {
                 if self.local.peers.is_direct(link) {
                     self.note_backup_of(&hello);
                 }
-                let actions = self.greeting().handle_hello(link, &hello, key.is_some());
+                let actions = self.handshaker().handle_hello(link, &hello, key.is_some());
                 self.run_actions(actions);
                 if !was_verified && is_verified(self) {
                     self.close_replaced(link);
@@ -93,8 +93,8 @@ impl Node {
             }
             PeerBody::Proposal(proposal) if may_vote => self.vote_on(link, from, &proposal),
             PeerBody::Vote(vote) if may_vote => self.count_vote(from, vote),
-            PeerBody::Formation(list) if self.greeting().may_join_by(link) => {
-                let action = self.greeting().handle_formation(&list);
+            PeerBody::Formation(list) if self.handshaker().may_join_by(link) => {
+                let action = self.handshaker().handle_formation(&list);
                 if matches!(action, Some(Action::Refused(_))) {
                     self.note_cluster_of(from, Some(list.cluster_id()));
                 }
@@ -102,10 +102,10 @@ impl Node {
             }
             PeerBody::Admitted { member, formation, origin, roster, receipt }
                 if self.local.identity.formed().is_none()
-                    && self.greeting().is_admitted(link, receipt) =>
+                    && self.handshaker().is_admitted(link, receipt) =>
             {
                 // A leader of an earlier release admits a directory whatever it holds.
-                match self.greeting().mismatch_with(&formation, true) {
+                match self.handshaker().mismatch_with(&formation, true) {
                     Some(reason) => self.enter_refused(reason),
                     None => self.join(formation, RaftId(member), origin, roster),
                 }
@@ -151,7 +151,7 @@ impl Node {
         let cluster = self.local.identity.formed().map(|(cluster, _)| cluster);
         let ours = self.local.identity.origin();
         let refuser = self.local.peers.refuser(from, link, boot, cluster).cloned();
-        refuser.is_some_and(|peer| self.greeting().may_stop(link, &peer, key))
+        refuser.is_some_and(|peer| self.handshaker().may_stop(link, &peer, key))
             && (cluster.is_none()
                 || ours.matches(theirs)
                 || is_removal && theirs.forks > ours.forks)
@@ -165,9 +165,9 @@ impl Node {
         self.stage.elections().cancel();
     }
 
-    pub(super) fn greeting(&mut self) -> Greeting<'_> {
+    pub(super) fn handshaker(&mut self) -> Handshaker<'_> {
         let raft = self.stage.raft();
-        Greeting {
+        Handshaker {
             now: self.local.now(),
             cluster: &self.local.config.cluster,
             token: &self.local.config.token,
@@ -196,7 +196,7 @@ impl Node {
 
     pub(super) fn retry_hellos(&mut self) {
         if matches!(self.local.phase, Phase::Forming | Phase::Running | Phase::Leaving { .. }) {
-            let actions = self.greeting().retry();
+            let actions = self.handshaker().retry();
             self.run_actions(actions);
         }
     }
@@ -278,14 +278,14 @@ impl Node {
             self.local.peers.unformed().into_iter().filter(|(name, _)| is_listed(name)).collect();
         for (name, link) in waiting {
             let key = self.local.peers.key_of_unformed(&name);
-            let action = self.greeting().send_list(link, &name, key);
+            let action = self.handshaker().send_list(link, &name, key);
             self.run_actions(action);
         }
     }
 
     pub(super) fn accept(&mut self, name: &str, boot: Boot) {
         if let Some(link) = self.local.peers.accept(name, boot) {
-            let action = self.greeting().greet(name, (boot, link));
+            let action = self.handshaker().send_hello(name, (boot, link));
             self.run_actions(action);
         }
     }

@@ -6,7 +6,7 @@ use api::frame::{
     ClientKind, CloseCode, Frame, FrameError, MemberIdentity, PeerBody, Register, Route,
 };
 use api::identity::RaftId;
-use api::keys::PublicKey;
+use api::member_keys::PublicKey;
 
 use super::Node;
 use crate::clients::caller::Origin;

@@ -2,7 +2,7 @@
 
 use api::frame::{Frame, PeerBody};
 use api::identity::RaftId;
-use api::keys::{PublicKey, Roster};
+use api::member_keys::{PublicKey, Roster};
 
 use super::Node;
 use crate::config::LinkId;

@@ -3,8 +3,8 @@
 use api::frame::MemberIdentity;
 use api::history::{HistoryPartRequest, HistoryPartResponse};
 use api::identity::Boot;
-use api::keys::KeyPair;
 use api::kv::PutRequest;
+use api::member_keys::KeyPair;
 use api::session::Request;
 use mvcc::{Budget, HistoryCursor};
 use raft::eraftpb::EntryType;

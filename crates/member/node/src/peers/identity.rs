@@ -5,7 +5,7 @@
 use api::bootstrap::{Proposal, Vote};
 use api::frame::MemberIdentity;
 use api::identity::{Boot, ClusterId, Formation, HistoryOrigin, Incarnation, RaftId};
-use api::keys::Roster;
+use api::member_keys::Roster;
 use bytes::Bytes;
 use litemap::LiteMap;
 use prost::Message;

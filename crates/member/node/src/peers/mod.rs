@@ -1,5 +1,5 @@
 //! The other members, and the links (connections) by which this member reaches them. A *boot* is
-//! one run of a member. Peers *greet* each other with hello messages: see [`crate::peers::handshake`].
+//! one run of a member. A handshake consists of hello messages: see [`crate::peers::handshake`].
 //!
 //! ```text
 //!  Present ──► handshake begun ──a hello answers the challenge──► boot recorded ──► active ─┐
@@ -28,7 +28,7 @@ pub(crate) mod window;
 
 use api::frame::{MemberIdentity, PeerBody, Route};
 use api::identity::{Boot, ClusterId, RaftId};
-use api::keys::PublicKey;
+use api::member_keys::PublicKey;
 use api::report::{LinkState, PeerReport};
 use litemap::LiteMap;
 
@@ -81,7 +81,7 @@ pub(crate) struct Handshake {
     /// The feature level of the peer's build, once the peer has sent a hello.
     pub(crate) level: u32,
     /// The time at which the last hello was sent to the peer.
-    pub(crate) greeted_at: Time,
+    pub(crate) hello_sent_at: Time,
     /// The number of retries since the peer's last hello.
     pub(crate) retries: u32,
 }
@@ -265,7 +265,7 @@ impl Peers {
         self.remove_unknown_peers();
     }
 
-    /// Adds an unknown peer, so that it can be greeted, unless there are too many.
+    /// Adds an unknown peer, so that it can get a handshake, unless there are too many.
     pub(crate) fn add_unknown_peer(&mut self, name: &str) -> bool {
         let known = self.by_name.contains_key(name);
         let admitted = !known && self.by_name.len() < MAX_PEERS;
@@ -469,7 +469,7 @@ impl Peers {
             unformed: false,
             accepts_us: false,
             level: 0,
-            greeted_at: Time::default(),
+            hello_sent_at: Time::default(),
             retries: 0,
         };
         peer.handshakes.insert(path, handshake);

@@ -1,6 +1,6 @@
 //! The private key of this member's directory, and the frames that it authenticates.
 //!
-//! Two members derive a key for each direction from the secret that their [keys](api::keys) share.
+//! Two members derive a key for each direction from the secret that their [keys](api::member_keys) share.
 //! A frame that opens with it was made by the other member, for this route. Through a relay the
 //! body is encrypted, because anybody can register there under a member's name. A replayed frame is
 //! detected by the counter in its route, or during a handshake by its stale boot or challenge.
@@ -9,7 +9,7 @@ use std::borrow::Cow;
 
 use api::Message as _;
 use api::frame::{PeerBody, Route};
-use api::keys::{KeyPair, PublicKey, digest};
+use api::member_keys::{KeyPair, PublicKey, digest};
 use bytes::Bytes;
 use chacha20poly1305::aead::{Aead as _, KeyInit as _, Payload};
 use chacha20poly1305::{Key, XChaCha20Poly1305, XNonce};

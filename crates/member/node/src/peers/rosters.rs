@@ -12,7 +12,7 @@
 
 use api::Message as _;
 use api::identity::RaftId;
-use api::keys::{PublicKey, Roster, Trust};
+use api::member_keys::{PublicKey, Roster, Trust};
 use wal::Record;
 
 use crate::local::clock::Time;

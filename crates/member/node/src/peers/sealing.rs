@@ -5,7 +5,7 @@ use std::borrow::Cow;
 
 use api::frame::{Frame, PeerBody, Route};
 use api::identity::{ClusterId, RaftId};
-use api::keys::{PublicKey, Trust};
+use api::member_keys::{PublicKey, Trust};
 
 use super::{Path, Peers};
 use crate::config::{LinkId, LinkKind};
@@ -132,7 +132,7 @@ impl Peers {
                     (handshake.key, handshake.is_proven) = (None, false);
                 }
                 if !handshake.answered && handshake.is_proven {
-                    (handshake.greeted_at, handshake.retries) = (Time::default(), 0);
+                    (handshake.hello_sent_at, handshake.retries) = (Time::default(), 0);
                 }
             }
         }

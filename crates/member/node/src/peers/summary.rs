@@ -28,7 +28,7 @@ pub struct FrameSummary {
 /// Summarizes a frame. Returns `None` if it is not between members. Only the route of a private
 /// cluster's frame is known.
 #[must_use]
-pub fn glance(frame: &[u8]) -> Option<FrameSummary> {
+pub fn summarize(frame: &[u8]) -> Option<FrameSummary> {
     let (route, body) = match Frame::decode(frame) {
         Ok(Frame::Peer { route, body }) => (route, body),
         Ok(Frame::Sealed { route, .. }) => {
@@ -78,7 +78,7 @@ fn kind(message: &[u8]) -> MessageKind {
 #[cfg(test)]
 mod tests {
     use api::identity::{Boot, ClusterId, RaftId};
-    use api::keys::KeyPair;
+    use api::member_keys::KeyPair;
     use raft::eraftpb::{Entry, Message};
 
     use super::*;
@@ -101,10 +101,10 @@ mod tests {
         };
         let heartbeat = message(MessageType::MsgHeartbeat, false);
         let vote = message(MessageType::MsgRequestVoteResponse, true);
-        let seen = |messages: &[Vec<u8>]| glance(&frame(messages)).map(|seen| seen.kind);
+        let seen = |messages: &[Vec<u8>]| summarize(&frame(messages)).map(|seen| seen.kind);
         assert_eq!(seen(std::slice::from_ref(&heartbeat)), Some(MessageKind::Heartbeat));
         assert_eq!(seen(&[vote, heartbeat]), Some(MessageKind::VoteRefused));
-        assert_eq!(glance(b"no frame"), None);
+        assert_eq!(summarize(b"no frame"), None);
     }
 
     #[test]
@@ -117,7 +117,7 @@ mod tests {
             let keyed =
                 Keys::new(pair.clone(), [0; 32]).seal(pair.public(), &route, &body, encrypts);
             let frame = Frame::Peer { route, body: &keyed.expect("seal the body") }.encode();
-            assert_eq!(glance(&frame).map(|seen| seen.kind), Some(MessageKind::Append));
+            assert_eq!(summarize(&frame).map(|seen| seen.kind), Some(MessageKind::Append));
         }
     }
 }

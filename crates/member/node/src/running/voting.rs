@@ -3,7 +3,7 @@
 
 use api::cluster::{MemberPromoteRequest, MemberRemoveRequest};
 use api::identity::RaftId;
-use api::keys::MemberKey;
+use api::member_keys::MemberKey;
 
 use super::reconfigure::Reconfigurer;
 use crate::consensus::command::Command;

@@ -35,7 +35,7 @@ const ADDED: &[fn(&Request) -> bool] = &[
     |_| false,
 ];
 
-/// The first level at which members have [keys](api::keys).
+/// The first level at which members have [keys](api::member_keys).
 pub(crate) const KEYS: u32 = 8;
 
 /// The first level at which histories have an origin, and members compare their data.

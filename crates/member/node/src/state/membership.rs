@@ -19,7 +19,7 @@ use core::net::Ipv6Addr;
 
 use api::cluster::{Invitation, MemberAddRequest, RELAY_URL_SUFFIX};
 use api::identity::{ClusterId, Formation, Incarnation, InitialMember, RaftId};
-use api::keys::{MemberKey, PublicKey, Roster};
+use api::member_keys::{MemberKey, PublicKey, Roster};
 use api::session::Request;
 use api::{Error, Message, Result, limits};
 use raft::eraftpb::ConfState;

@@ -3,7 +3,7 @@
 
 use api::frame::{Answer, ClientKind, Frame, Hello, MemberIdentity, PeerBody, Register, Route};
 use api::identity::{Boot, RaftId};
-use api::keys::{KeyPair, PublicKey, Roster};
+use api::member_keys::{KeyPair, PublicKey, Roster};
 use api::report::{MemberReport, Role};
 
 use super::{Forged, read_message};
@@ -24,7 +24,7 @@ pub struct Impostor {
     /// What it has got that only a member should get.
     pub gains: Vec<String>,
     /// The number of frames of the handshake that members have sent it.
-    pub greeted: u64,
+    pub hellos: u64,
 }
 
 impl Impostor {
@@ -46,7 +46,7 @@ impl Impostor {
             ..Hello::default()
         };
         let keys = pair.map(|pair| Keys::new(pair, [0; 32]));
-        Self { hello, keys, boots, counter: 1 << 9, gains: Vec::new(), greeted: 0 }
+        Self { hello, keys, boots, counter: 1 << 9, gains: Vec::new(), hellos: 0 }
     }
 
     /// Names this key as its own, although it has another one.
@@ -92,14 +92,14 @@ impl Impostor {
         let proof =
             self.keys.as_ref().and_then(|keys| keys.pair().relay_proof(key, challenge, true));
         let (id, name) = (self.id(), self.hello.me.name.clone());
-        let members = vec![api::keys::MemberKey { id, name, key: self.hello.key }];
+        let members = vec![api::member_keys::MemberKey { id, name, key: self.hello.key }];
         let roster = Frame::Roster(Roster { index: u64::MAX, members });
         vec![Frame::Proof { proof: &proof.unwrap_or_default() }.encode(), roster.encode()]
     }
 
     fn handle_peer(&mut self, route: &Route, body: &[u8]) -> Vec<Vec<u8>> {
         let Ok(outer) = PeerBody::decode(body) else { return Vec::new() };
-        self.greeted += u64::from(matches!(route, Route::Names { .. }));
+        self.hellos += u64::from(matches!(route, Route::Names { .. }));
         let inner = match (&outer, &mut self.keys) {
             (PeerBody::Keyed { plain: [], sender: Some(sender), .. }, Some(keys)) => {
                 keys.unseal(*sender, route, &outer).unwrap_or_default()

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use api::frame::{PeerBody, Route};
 use api::identity::Boot;
-use api::keys::PublicKey;
+use api::member_keys::PublicKey;
 
 use crate::Node;
 use crate::peers::private_key::Keys;

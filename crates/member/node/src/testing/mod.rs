@@ -7,8 +7,8 @@ mod view;
 
 use api::frame::PeerBody;
 use api::identity::{Incarnation, RaftId};
-use api::keys::{MemberKey, PublicKey, Roster};
 use api::kv::{PutRequest, RequestOp, TxnRequest};
+use api::member_keys::{MemberKey, PublicKey, Roster};
 use api::session::Request;
 use bytes::Bytes;
 pub use impostor::Impostor;

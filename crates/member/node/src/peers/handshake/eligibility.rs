@@ -2,10 +2,10 @@
 
 use api::frame::{Hello, MemberIdentity};
 
-use super::Greeting;
+use super::Handshaker;
 use crate::formation::from_etcd::is_converted;
 
-impl Greeting<'_> {
+impl Handshaker<'_> {
     /// Whether this peer was a member of this cluster and was removed.
     pub(crate) fn was_removed(&self, identity: &MemberIdentity) -> bool {
         let ours = self.identity.formed().map(|(cluster, _)| cluster);
@@ -15,7 +15,7 @@ impl Greeting<'_> {
 
     /// Whether to start a handshake with a peer: it is a member, is about to become one, or has
     /// joined by a log entry that this member lacks. Adds an unknown peer to the table of peers.
-    pub(crate) fn may_greet(&mut self, identity: &MemberIdentity) -> bool {
+    pub(crate) fn may_handshake(&mut self, identity: &MemberIdentity) -> bool {
         if identity.name == self.identity.name() {
             return false;
         }
@@ -59,7 +59,7 @@ impl Greeting<'_> {
         })
     }
 
-    /// The message for a peer that fails [`Self::may_greet`].
+    /// The message for a peer that fails [`Self::may_handshake`].
     pub(crate) fn refusal_reason(&self, name: &str) -> String {
         match self.identity.formed() {
             None => format!(

@@ -1,4 +1,4 @@
-//! The part of a handshake in which a peer proves its [key](api::keys).
+//! The part of a handshake in which a peer proves its [key](api::member_keys).
 //!
 //! ```text
 //!  A                                        B
@@ -11,13 +11,13 @@
 
 use api::cluster::Invitation;
 use api::frame::{Hello, MemberIdentity};
-use api::keys::{PublicKey, Trust};
+use api::member_keys::{PublicKey, Trust};
 
-use super::{Action, Greeting, refusal};
+use super::{Action, Handshaker, refusal};
 use crate::config::LinkId;
 use crate::state::membership::is_relay_url;
 
-impl Greeting<'_> {
+impl Handshaker<'_> {
     /// Judges a peer that has this key. One that claims no id in this cluster is not judged here:
     /// it is never accepted as a member.
     pub(crate) fn trust(
@@ -74,7 +74,7 @@ impl Greeting<'_> {
         }
         let handshake = self.peers.handshake(name, path).filter(|known| known.key == hello.key)?;
         handshake.peer_challenge = Some((hello.challenge, hello.seen_counter));
-        self.greet(name, path)
+        self.send_hello(name, path)
     }
 
     /// Whether an initial member may form the cluster by this link. Two members that both have an

@@ -1,4 +1,4 @@
-//! Handshakes between members, which *greet* each other with [`Hello`] messages. Handshakes form
+//! Handshakes between members, by [`Hello`] messages. Handshakes form
 //! the cluster, and detect a member whose data directory was wiped, copied or rolled back. A member
 //! is *formed* once its directory holds the *list* of initial members. A *boot* is one run of a
 //! member, an *incarnation* is the id of a data directory, and a *link* is a connection to a peer
@@ -23,8 +23,8 @@ mod origin;
 use api::cluster::Invitation;
 use api::frame::{Answer, Hello, MemberIdentity, PeerBody, Route};
 use api::identity::{Boot, ClusterId, Formation, Incarnation, InitialMember, RaftId};
-use api::keys::{PublicKey, Roster, Trust};
 use api::limits;
+use api::member_keys::{PublicKey, Roster, Trust};
 use litemap::LiteMap;
 use wal::Record;
 
@@ -53,13 +53,13 @@ pub(crate) enum Action {
     Send(LinkId, Vec<u8>),
     /// Close a direct link, for this reason.
     Close(LinkId, String),
-    /// Sync this record, then accept the peer's boot and greet it.
+    /// Sync this record, then accept the peer's boot and send it a hello.
     RecordBoot {
         name: String,
         boot: Boot,
         record: Record,
     },
-    /// Accept a peer whose boot is recorded already, and greet it.
+    /// Accept a peer whose boot is recorded already, and send it a hello.
     Accept {
         name: String,
         boot: Boot,
@@ -79,7 +79,7 @@ pub(crate) enum Action {
 }
 
 /// The parts of a node that handshakes use.
-pub(crate) struct Greeting<'a> {
+pub(crate) struct Handshaker<'a> {
     pub(crate) now: Time,
     pub(crate) cluster: &'a str,
     pub(crate) token: &'a str,
@@ -112,7 +112,7 @@ pub(crate) struct Greeting<'a> {
     pub(crate) peers: &'a mut Peers,
 }
 
-impl Greeting<'_> {
+impl Handshaker<'_> {
     /// Starts a handshake with a peer that has become reachable by this link. A refused member
     /// starts none.
     pub(crate) fn handle_present(
@@ -124,17 +124,17 @@ impl Greeting<'_> {
         if self.was_removed(&identity) && self.may_notify_removed(link) {
             return self.notify_removed(link, &identity, None);
         }
-        if is_refused || !self.may_greet(&identity) {
+        if is_refused || !self.may_handshake(&identity) {
             return None;
         }
         let (name, boot) = (identity.name.clone(), identity.boot);
         let is_new = self.peers.begin_handshake(link, identity);
         self.peers.handshake(&name, (boot, link))?.is_announced = true;
-        is_new.then(|| self.greet(&name, (boot, link))).flatten()
+        is_new.then(|| self.send_hello(&name, (boot, link))).flatten()
     }
 
     /// Sends a hello to one boot of a peer, by one link.
-    pub(crate) fn greet(&mut self, name: &str, (boot, link): Path) -> Option<Action> {
+    pub(crate) fn send_hello(&mut self, name: &str, (boot, link): Path) -> Option<Action> {
         let answer = |peer_challenge: Option<(u64, u64)>, identity: &Identity| {
             peer_challenge.map(|(challenge, counter)| Answer {
                 challenge,
@@ -149,7 +149,7 @@ impl Greeting<'_> {
         let active = peer.active.as_ref().filter(|active| active.boot == boot);
         let (accepted, accepts_us) = (active.map(|p| p.boot), active.is_some_and(|p| p.accepts_us));
         let handshake = peer.handshakes.get_mut(&(boot, link))?;
-        handshake.greeted_at = self.now;
+        handshake.hello_sent_at = self.now;
         let seen = self.identity.known_boot(name, handshake.identity.formed.map(|(_, id)| id)).boot;
         let (peer_challenge, incarnation) = (handshake.peer_challenge, self.identity.incarnation());
         let peer_key = handshake.key;
@@ -192,7 +192,8 @@ impl Greeting<'_> {
     pub(crate) fn retry(&mut self) -> Vec<Action> {
         let backoff =
             |handshake: &Handshake| RETRY_MS << handshake.retries.min(RETRY_BACKOFF_STEPS);
-        let is_due = |handshake: &Handshake| handshake.greeted_at + backoff(handshake) <= self.now;
+        let is_due =
+            |handshake: &Handshake| handshake.hello_sent_at + backoff(handshake) <= self.now;
         let mut due = Vec::new();
         for (name, peer) in &self.peers.by_name {
             let active = peer.active.as_ref().filter(|p| p.accepts_us).map(|p| p.boot);
@@ -206,7 +207,7 @@ impl Greeting<'_> {
                 handshake.retries += 1;
             }
         }
-        due.into_iter().filter_map(|(name, path)| self.greet(&name, path)).collect()
+        due.into_iter().filter_map(|(name, path)| self.send_hello(&name, path)).collect()
     }
 
     /// Handles a hello. `is_keyed` says whether its sender has proven the key in it.
@@ -222,7 +223,7 @@ impl Greeting<'_> {
         if self.was_removed(&hello.me) && (is_ours || self.may_notify_removed(link)) {
             return self.notify_removed(link, &hello.me, hello.key).into_iter().collect();
         }
-        if !self.may_greet(&hello.me) && !self.is_invited(hello) {
+        if !self.may_handshake(&hello.me) && !self.is_invited(hello) {
             return Vec::new();
         }
         if hello.to.is_some_and(|boot| boot != self.identity.boot()) {
@@ -392,7 +393,7 @@ impl Greeting<'_> {
             let incarnation = hello.me.incarnation;
             peer.handshakes.retain(|_, h| h.identity.incarnation == incarnation || !h.unformed);
         }
-        (is_new || !answered).then(|| self.greet(&hello.me.name, path)).flatten()
+        (is_new || !answered).then(|| self.send_hello(&hello.me.name, path)).flatten()
     }
 
     fn both_formed(&mut self, link: LinkId, hello: &Hello) -> Vec<Action> {
@@ -436,7 +437,7 @@ impl Greeting<'_> {
         }
         // Both sides keep sending hellos until each has confirmed the handshake.
         match is_new || !answered || !accepts_us || !hello.knows_accepted {
-            true => self.greet(&name, (boot, link)).into_iter().collect(),
+            true => self.send_hello(&name, (boot, link)).into_iter().collect(),
             false => Vec::new(),
         }
     }

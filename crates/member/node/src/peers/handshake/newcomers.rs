@@ -6,12 +6,12 @@ use api::frame::{Hello, MemberIdentity};
 use api::identity::{Formation, RaftId};
 use api::limits;
 
-use super::{Action, Greeting, admission};
+use super::{Action, Handshaker, admission};
 use crate::config::LinkId;
 use crate::peers::{Handshake, Peer};
 use crate::state::membership::{Claim, ClusterMember, full_message, relay_url};
 
-impl Greeting<'_> {
+impl Handshaker<'_> {
     /// Handles the hello of an unformed peer, when this member is formed.
     pub(super) fn handle_unformed_peer(&mut self, link: LinkId, hello: &Hello) -> Option<Action> {
         let MemberIdentity { name, incarnation, boot, .. } = &hello.me;
@@ -89,7 +89,7 @@ impl Greeting<'_> {
         let path = (*boot, link);
         let Handshake { challenge, .. } = *self.peers.by_name.get(name)?.handshakes.get(&path)?;
         if hello.answer.is_none_or(|answer| answer.challenge != challenge) {
-            return self.greet(name, path);
+            return self.send_hello(name, path);
         }
         let presented = self.presented(link, hello);
         if let Some(id) = added.filter(|_| presented.is_some() || self.peers.is_direct(link)) {

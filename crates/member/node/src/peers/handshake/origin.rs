@@ -14,14 +14,14 @@
 use api::frame::Hello;
 use api::identity::Formation;
 
-use super::{Action, Greeting};
+use super::{Action, Handshaker};
 use crate::config::LinkId;
 use crate::formation::restored::{ANOTHER_TOKEN, Beginning};
 use crate::peers::Peers;
 use crate::peers::identity::Identity;
 use crate::state::membership::Members;
 
-impl Greeting<'_> {
+impl Handshaker<'_> {
     /// The message for a peer that has the id of this cluster, but another history.
     pub(super) fn other_history(&self, hello: &Hello) -> Option<String> {
         let ((ours, _), (theirs, _)) = (self.identity.formed()?, hello.me.formed?);

@@ -1,4 +1,4 @@
-//! The place of a section that the module `console` draws. That is loaded when the first of them is
+//! The place of a section that the module `admin` draws. That is loaded when the first of them is
 //! opened, and reaches the cluster through a port, as the terminal does.
 
 use leptos::html;
@@ -16,7 +16,7 @@ use crate::page::view::context::{connection, page};
 use crate::page::view::sections::sections;
 
 #[component]
-pub(crate) fn Console(section: Section) -> impl IntoView {
+pub(crate) fn AdminSection(section: Section) -> impl IntoView {
     let (page, sections, backup) = (page(), sections(), expect_context::<OpenedBackup>());
     let (node, error) = (NodeRef::<html::Div>::new(), RwSignal::new(None));
     let (of_login, ports) = (connection(), Ports::new(page, connection()));

@@ -87,7 +87,7 @@ fn kb(bytes: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::{LOAD_MAX, measure};
-    use crate::bundle::site::File;
+    use crate::packaging::site::File;
 
     #[test]
     fn an_exceeded_budget_fails() {

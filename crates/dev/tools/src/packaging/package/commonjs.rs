@@ -5,8 +5,8 @@
 
 use anyhow::{Context, Result, bail};
 
-use crate::bundle::link::resolve;
-use crate::bundle::site::Files;
+use crate::packaging::link::resolve;
+use crate::packaging::site::Files;
 
 /// The CommonJS replacement for `import.meta.url`.
 const URL: &str = "require('node:url').pathToFileURL(__filename).href";

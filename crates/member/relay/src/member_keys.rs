@@ -1,5 +1,5 @@
 //! Tells a cluster's members from strangers. Anybody can register under a member's name and ids,
-//! but only the member can prove its [key](api::keys). A stranger replaces no member's connection,
+//! but only the member can prove its [key](api::member_keys). A stranger replaces no member's connection,
 //! and gets no requests of consoles, which may hold passwords.
 //!
 //! ```text
@@ -14,8 +14,8 @@
 //! any member of the cluster that owns the name, and keeps it until the hub ends.
 
 use api::frame::Frame;
-use api::keys::{PublicKey, Roster};
 use api::limits;
+use api::member_keys::{PublicKey, Roster};
 
 use crate::io::AccessPolicy;
 use crate::outputs::{Outputs, Refusal};
