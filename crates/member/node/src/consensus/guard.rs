@@ -103,6 +103,7 @@ impl Guard<'_> {
                 if message.term < self.term {
                     return Ok(());
                 }
+                self.check_committed(message.index, message.log_term)?;
                 let mut entries = message.entries.iter();
                 entries.try_for_each(|entry| self.check_committed(entry.index, entry.term))
             }

@@ -24,17 +24,12 @@ impl Running {
         body: PeerBody<'_>,
     ) {
         match body {
-            PeerBody::Raft(_) if self.comparison.conflicts.contains_key(&from) => {}
+            PeerBody::Raft(_) | PeerBody::Offer { .. }
+                if self.comparison.conflicts.contains_key(&from) => {}
             PeerBody::Raft(messages) => {
                 for message in messages {
-                    match self.raft.step(from.0, message) {
-                        Ok(()) => {}
-                        Err(Rejection::Conflict) if self.comparison.compares_after_start => {
-                            return self.comparer(local, state).handle_conflict(from);
-                        }
-                        Err(error) => {
-                            return local.close_if_invalid(link, from, Err(error.to_string()));
-                        }
+                    if let Err(rejection) = self.raft.step(from.0, message) {
+                        return self.reject(local, state, link, from, rejection);
                     }
                 }
                 // Run raft after each frame, so that a burst of appends does not grow into a single
@@ -93,8 +88,10 @@ impl Running {
                 local.close_if_invalid(link, from, taken);
             }
             PeerBody::Offer { id, message } => {
-                let offered = self.transfers(local, state).handle_offer(from, id, message);
-                local.close_if_invalid(link, from, offered);
+                if let Err(rejection) = self.transfers(local, state).handle_offer(from, id, message)
+                {
+                    self.reject(local, state, link, from, rejection);
+                }
             }
             PeerBody::Piece { id, from: revision, next, rows, summary } => {
                 let taken = self.transfers(local, state).handle_piece(
@@ -125,6 +122,23 @@ impl Running {
         if self.raft.leader() == id.0 {
             self.raft.forget_leader();
             self.elections.schedule(local, 10, 150);
+        }
+    }
+
+    /// Handles a message of raft that has failed its check.
+    fn reject(
+        &mut self,
+        local: &mut Local,
+        state: &mut Replicated,
+        link: LinkId,
+        from: RaftId,
+        rejection: Rejection,
+    ) {
+        match rejection {
+            Rejection::Conflict if self.comparison.compares_after_start => {
+                self.comparer(local, state).handle_conflict(from);
+            }
+            _ => local.close_if_invalid(link, from, Err(rejection.to_string())),
         }
     }
 }

@@ -6,6 +6,7 @@ use api::identity::RaftId;
 use mvcc::{Revision, piece};
 use raft::eraftpb::Message;
 
+use crate::consensus::guard::Rejection;
 use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
 use crate::maintenance::snapshots::{Piece, PieceRequest, Slice, Snapshots};
@@ -126,7 +127,7 @@ impl Transfers<'_> {
         from: RaftId,
         id: u64,
         bytes: &[u8],
-    ) -> Result<(), String> {
+    ) -> Result<(), Rejection> {
         let (message, position) = self.raft.check_offer(from.0, bytes)?;
         if position.index <= self.raft.commit()
             || self.raft.term_of(position.index) == Some(position.term)

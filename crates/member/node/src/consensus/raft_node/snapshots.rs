@@ -6,6 +6,7 @@ use raft::eraftpb::{ConfState, Message};
 
 use super::RaftNode;
 use crate::config::StorageLimits;
+use crate::consensus::guard::Rejection;
 use crate::consensus::log::LogPosition;
 
 impl RaftNode {
@@ -68,9 +69,9 @@ impl RaftNode {
         &self,
         sender: u64,
         bytes: &[u8],
-    ) -> Result<(Message, LogPosition), String> {
-        let message = Message::decode(bytes).map_err(|error| error.to_string())?;
-        self.guard(sender).check_offer(&message).map_err(|error| error.to_string())?;
+    ) -> Result<(Message, LogPosition), Rejection> {
+        let message = Message::decode(bytes).map_err(|_| Rejection::Invalid("not a message"))?;
+        self.guard(sender).check_offer(&message)?;
         let metadata = message.get_snapshot().get_metadata();
         let position = LogPosition { index: metadata.index, term: metadata.term };
         Ok((message, position))
