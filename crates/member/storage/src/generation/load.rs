@@ -9,7 +9,8 @@ use mvcc::base::{Damage, Summary};
 use mvcc::base_writer::{BaseWriter as _, index_entry};
 use redb::{Key as _, ReadableTable as _, Table};
 
-use super::{ChangeWriter, to_damage};
+use super::change::ChangeWriter;
+use super::to_damage;
 use crate::backing::FileState;
 use crate::tables::{Key, row_key, seal, seal_version, version_key};
 

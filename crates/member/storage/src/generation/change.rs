@@ -1,0 +1,240 @@
+//! Transactions that change a generation.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use bytes::Bytes;
+use mvcc::base::{Damage, Summary};
+use mvcc::base_writer::BaseWriter;
+use mvcc::{KeyVersion, Revision};
+use redb::{Durability, ReadableTable, Table, TableError, WriteTransaction};
+
+use super::{FIRST, Generation, last_version, open_peak, to_damage, to_file_error};
+use crate::IS_NATIVE;
+use crate::backing::{Changing, FileState};
+use crate::file::FileError;
+use crate::tables::{
+    ATTACHED, BALLAST_KEY, Key, METADATA, PEAK_KEY, ROWS, SUMMARY_KEY, VERSIONS, attached_key,
+    open_row, row_key, seal, seal_version, version_key,
+};
+
+impl Generation {
+    pub(crate) fn change(&self) -> Result<Change, FileError> {
+        // Fail if another transaction is open, which is a bug: `begin_write` would deadlock.
+        let transaction = self.database.try_begin_write();
+        let transaction =
+            transaction.map_err(|error| to_file_error(&self.file_state, &error.to_string()))?;
+        let non_durable_commits = self.non_durable_commits.clone();
+        Ok(Change {
+            transaction,
+            changing: Changing::new(self.file_state.clone()),
+            file_state: self.file_state.clone(),
+            non_durable_commits,
+            changes: 0,
+        })
+    }
+}
+
+/// A transaction that changes a generation. Readers see its changes only after [`Self::commit`]. If
+/// it is dropped, it is rolled back.
+pub(crate) struct Change {
+    pub(super) transaction: WriteTransaction,
+    /// It follows the transaction, so that it is dropped after the rollback.
+    changing: Changing,
+    file_state: Arc<FileState>,
+    non_durable_commits: Arc<AtomicUsize>,
+    /// The number of rows and versions that were inserted or removed.
+    changes: usize,
+}
+
+impl Change {
+    /// Runs `work` with the tables open for writing. If the disk is full, only this change fails
+    /// and is rolled back.
+    pub(crate) fn writer<T>(
+        &mut self,
+        work: impl FnOnce(&mut ChangeWriter<'_>) -> Result<T, Damage>,
+    ) -> Result<T, FileError> {
+        let other = |error: TableError| to_file_error(&self.file_state, &error.to_string());
+        let rows = self.transaction.open_table(ROWS).map_err(other)?;
+        let versions = self.transaction.open_table(VERSIONS).map_err(other)?;
+        let attached = self.transaction.open_table(ATTACHED).map_err(other)?;
+        let (changes, file_state) = (&mut self.changes, &*self.file_state);
+        let mut writer = ChangeWriter { rows, versions, attached, changes, file_state };
+        let done = work(&mut writer);
+        drop(writer);
+        self.check_space()?;
+        done.map_err(|damage| match self.file_state.error() {
+            Some(error) => error,
+            None => FileError::other(damage.0),
+        })
+    }
+
+    pub(crate) fn set_metadata(&mut self, key: &[u8], value: &[u8]) -> Result<(), FileError> {
+        let other = |error: redb::Error| to_file_error(&self.file_state, &error.to_string());
+        let metadata = self.transaction.open_table(METADATA);
+        let mut metadata = metadata.map_err(|error| other(error.into()))?;
+        metadata.insert(key, seal(key, value).as_slice()).map_err(|error| other(error.into()))?;
+        self.check_space()
+    }
+
+    pub(crate) fn changes(&self) -> usize {
+        self.changes
+    }
+
+    /// Whether a transaction that fills a generation is due for its commit, given the bytes of its
+    /// rows. It is large, because each commit takes time in proportion to the whole file. But it is
+    /// only about twice the cache, because a host may hold all writes in memory until a sync.
+    pub(crate) fn is_full(&self, row_bytes: u64, cache_bytes: usize) -> bool {
+        let bytes = row_bytes + self.changes as u64 * CHANGE_OVERHEAD_BYTES;
+        bytes >= (2 * cache_bytes as u64).clamp(FILL_BYTES_MIN, FILL_BYTES_MAX)
+    }
+
+    /// Makes the changes visible, with a new summary if there is one. After a durable commit they
+    /// also survive a crash, and redb opens the file at once instead of checking all of it.
+    pub(crate) fn commit(
+        mut self,
+        summary: Option<&Summary>,
+        durable: bool,
+    ) -> Result<(), FileError> {
+        let file_state = self.file_state.clone();
+        let other = |error: redb::Error| to_file_error(&file_state, &error.to_string());
+        // This opens all tables, and so creates the missing ones: readers need all of them.
+        self.writer(|_| Ok(()))?;
+        {
+            let metadata = self.transaction.open_table(METADATA);
+            let mut metadata = metadata.map_err(|error| other(error.into()))?;
+            if let Some(summary) = summary {
+                let sealed = seal(SUMMARY_KEY, &summary.write());
+                let insert = metadata.insert(SUMMARY_KEY, sealed.as_slice());
+                insert.map_err(|error| other(error.into()))?;
+                let peak = metadata.get(PEAK_KEY).map_err(|error| other(error.into()))?;
+                if peak.map_or(0, |sealed| open_peak(sealed.value())) < summary.bytes {
+                    let sealed = seal(PEAK_KEY, &summary.bytes.to_le_bytes());
+                    let insert = metadata.insert(PEAK_KEY, sealed.as_slice());
+                    insert.map_err(|error| other(error.into()))?;
+                }
+            }
+            // redb writes its page bookkeeping during the commit, when a full disk can no longer be
+            // handled. So grow the file for it now, by inserting and removing a dummy value.
+            let pages = file_state.length() as usize / PAGE_BYTES;
+            let ballast = BALLAST_BYTES + pages / 2 + 64 * self.changes;
+            let ballast = vec![0; ballast + self.bookkeeping_bytes(pages, durable)];
+            let insert = metadata.insert(BALLAST_KEY, ballast.as_slice());
+            insert.map_err(|error| other(error.into()))?;
+            metadata.remove(BALLAST_KEY).map_err(|error| other(error.into()))?;
+        }
+        self.check_space()?;
+        match durable {
+            true => self.transaction.set_quick_repair(true),
+            false => {
+                let set = self.transaction.set_durability(Durability::None);
+                set.map_err(|error| other(error.into()))?;
+            }
+        }
+        // From here on, a page that does not reach the file must be an error.
+        drop(self.changing);
+        self.transaction.commit().map_err(|error| other(error.into()))?;
+        match durable {
+            true => self.non_durable_commits.store(0, Ordering::Relaxed),
+            false => drop(self.non_durable_commits.fetch_add(1, Ordering::Relaxed)),
+        }
+        Ok(())
+    }
+
+    /// The space for redb's deferred bookkeeping of non-durable commits. Each commit preallocates
+    /// it, because the next durable commit may happen on a full disk.
+    fn bookkeeping_bytes(&self, pages: usize, durable: bool) -> usize {
+        match self.non_durable_commits.load(Ordering::Relaxed) + usize::from(!durable) {
+            0 => 0,
+            commits => 8 * pages + PAGE_BYTES * commits.min(COUNTED_COMMITS_MAX),
+        }
+    }
+
+    pub(super) fn check_space(&self) -> Result<(), FileError> {
+        match self.file_state.take_full() {
+            true => Err(FileError::no_space("the store's file cannot grow")),
+            false => Ok(()),
+        }
+    }
+}
+
+/// The bytes that the smallest commit needs in the file, besides its changes.
+const BALLAST_BYTES: usize = 64 * 1024;
+const PAGE_BYTES: usize = 4096;
+/// The least size of a transaction that fills a generation, and what a change adds to its row.
+const FILL_BYTES_MIN: u64 = 2 * 1024 * 1024;
+const CHANGE_OVERHEAD_BYTES: u64 = 256;
+/// The largest transaction that fills a generation. A commit reads all of its pages again for their
+/// checksums, and in wasm it does so on the member's only thread.
+const FILL_BYTES_MAX: u64 = if IS_NATIVE { u64::MAX } else { 16 * 1024 * 1024 };
+/// Caps the commit count in `bookkeeping_bytes`, and so the space that is preallocated.
+const COUNTED_COMMITS_MAX: usize = 1024;
+
+/// The tables of a generation, open for a change.
+pub(crate) struct ChangeWriter<'a> {
+    pub(super) changes: &'a mut usize,
+    pub(super) file_state: &'a FileState,
+    pub(super) rows: Table<'a, Key, &'static [u8]>,
+    pub(super) versions: Table<'a, Key, &'static [u8]>,
+    pub(super) attached: Table<'a, Key, &'static [u8]>,
+}
+
+impl BaseWriter for ChangeWriter<'_> {
+    fn row_from(&self, from: Revision) -> Result<Option<(Revision, Bytes)>, Damage> {
+        let mut rows = self.rows.range::<&[u8]>(row_key(from).as_slice()..).map_err(to_damage)?;
+        let Some(item) = rows.next() else { return Ok(None) };
+        let (key, row) = item.map_err(to_damage)?;
+        open_row(key.value(), row.value()).map(Some)
+    }
+
+    fn version_before(&self, key: &[u8], before: Revision) -> Result<Option<KeyVersion>, Damage> {
+        let (first, end) = (version_key(key, FIRST), version_key(key, before));
+        let versions = self.versions.range::<&[u8]>(first.as_slice()..end.as_slice());
+        last_version(versions.map_err(to_damage)?)
+    }
+
+    fn insert_row(&mut self, at: Revision, row: &[u8]) -> Result<(), Damage> {
+        *self.changes += 1;
+        let key = row_key(at);
+        let sealed = seal(&key, row);
+        self.rows.insert(key.as_slice(), sealed.as_slice()).map_err(to_damage)?;
+        self.file_state.check()
+    }
+
+    fn insert_version(&mut self, key: &[u8], version: KeyVersion) -> Result<(), Damage> {
+        *self.changes += 1;
+        let key = version_key(key, version.at);
+        let sealed = seal_version(&key, version);
+        self.versions.insert(key.as_slice(), sealed.as_slice()).map_err(to_damage)?;
+        self.file_state.check()
+    }
+
+    fn attach(&mut self, lease: i64, key: &[u8], at: Revision) -> Result<(), Damage> {
+        *self.changes += 1;
+        let key = attached_key(lease, key, at);
+        let sealed = seal(&key, &[]);
+        self.attached.insert(key.as_slice(), sealed.as_slice()).map_err(to_damage)?;
+        self.file_state.check()
+    }
+
+    fn remove_row(&mut self, at: Revision) -> Result<Option<Bytes>, Damage> {
+        *self.changes += 1;
+        let key = row_key(at);
+        let Some(sealed) = self.rows.remove(key.as_slice()).map_err(to_damage)? else {
+            return Ok(None);
+        };
+        Ok(Some(open_row(&key, sealed.value())?.1))
+    }
+
+    fn remove_version(&mut self, key: &[u8], at: Revision) -> Result<(), Damage> {
+        *self.changes += 1;
+        self.versions.remove(version_key(key, at).as_slice()).map_err(to_damage)?;
+        Ok(())
+    }
+
+    fn detach(&mut self, lease: i64, key: &[u8], at: Revision) -> Result<(), Damage> {
+        *self.changes += 1;
+        self.attached.remove(attached_key(lease, key, at).as_slice()).map_err(to_damage)?;
+        Ok(())
+    }
+}

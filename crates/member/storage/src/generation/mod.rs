@@ -1,0 +1,225 @@
+//! A generation: one redb file that holds the *base*, the on-disk part of the store. It is read
+//! through a [`view`], and written by a [`change`]. Its *summary* (the revisions and the state
+//! saved with them) is written last, and marks it as complete. The file can also hold a *reserve*:
+//! a table of zeros that is deleted to free space when the disk is full.
+
+mod change;
+mod load;
+mod view;
+
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+
+use mvcc::base::Damage;
+use mvcc::{KeyVersion, Revision};
+use redb::{Builder, Database, ReadableDatabase, ReadableTableMetadata, TableError};
+
+pub(crate) use self::change::Change;
+use crate::backing::{Backing, FileState};
+use crate::file::{File, FileError};
+use crate::tables::{
+    Key, METADATA, PEAK_KEY, RESERVE, RESERVE_PAGE_BYTES, RESERVE_PAGE_HEAD_BYTES, SUMMARY_KEY,
+    damaged, open, open_version,
+};
+
+/// A revision below those of all changes.
+const FIRST: Revision = Revision { main: 0, sub: 0 };
+
+/// The open file of a generation.
+pub(crate) struct Generation {
+    database: Arc<Database>,
+    file_state: Arc<FileState>,
+    /// The number of commits since the last durable one. redb persists their page allocations only
+    /// with the next durable commit.
+    non_durable_commits: Arc<AtomicUsize>,
+    /// Bytes to preallocate in the file, which are released when the disk is full.
+    reserve_bytes: u64,
+}
+
+impl Generation {
+    /// Opens a generation, or creates one in an empty file.
+    pub(crate) fn open<F>(
+        file: F,
+        cache_bytes: usize,
+        reserve_bytes: u64,
+    ) -> Result<Self, FileError>
+    where
+        F: File + Send + Sync + 'static,
+    {
+        let backing = Backing::new(file)?;
+        let file_state = backing.file_state.clone();
+        let opened = Builder::new().set_cache_size(cache_bytes).create_with_backend(backing);
+        // Check for a full disk already here, because redb writes to a new file on opening it.
+        if file_state.take_full() {
+            return Err(FileError::no_space("there is no space for the store's file"));
+        }
+        let database = opened.map_err(|error| to_file_error(&file_state, &error.to_string()))?;
+        let database = Arc::new(database);
+        let generation =
+            Self { database, file_state, non_durable_commits: Arc::default(), reserve_bytes };
+        generation
+            .find_reserve()
+            .map_err(|error| to_file_error(&generation.file_state, &error.to_string()))?;
+        Ok(generation)
+    }
+
+    /// Closes a generation that has no readers. redb then cuts the free pages from the end of its
+    /// file. Returns the length of the pages that are left.
+    pub(crate) fn close(self) -> Result<u64, FileError> {
+        let database = Arc::into_inner(self.database);
+        let closed =
+            database.ok_or_else(|| FileError::other("the store's file is in use"))?.close();
+        if self.file_state.take_full() {
+            return Err(FileError::no_space("there is no space to close the store's file"));
+        }
+        closed.map_err(|error| to_file_error(&self.file_state, &error.to_string()))?;
+        Ok(self.file_state.length())
+    }
+
+    /// Reads the size of the file's reserve.
+    fn find_reserve(&self) -> Result<(), redb::Error> {
+        match self.database.begin_read()?.open_table(RESERVE) {
+            // Full rows are not read, because each takes a megabyte of memory.
+            Ok(table) if table.len()? * RESERVE_PAGE_BYTES == self.reserve_bytes => {
+                self.file_state.set_reserved(self.reserve_bytes);
+            }
+            Ok(table) => {
+                // Measure the stored rows, because an earlier run may have had another size
+                // setting.
+                let row = table.get(&[0][..])?.map_or(0, |row| row.value().len() as u64);
+                let page = row + RESERVE_PAGE_HEAD_BYTES;
+                self.file_state.set_reserved(page * table.len()?);
+            }
+            Err(TableError::TableDoesNotExist(_)) => {}
+            Err(error) => return Err(error.into()),
+        }
+        Ok(())
+    }
+
+    pub(crate) fn length(&self) -> u64 {
+        self.file_state.length()
+    }
+
+    pub(crate) fn has_reserve(&self) -> bool {
+        self.file_state.reserved() > 0
+    }
+
+    pub(crate) fn reserved(&self) -> u64 {
+        self.file_state.reserved()
+    }
+
+    /// Tells the readers the size of the reserve, if the file cannot grow.
+    pub(crate) fn report_room(&self, is_confined: bool) {
+        self.file_state.report_room(is_confined);
+    }
+
+    /// Enlarges the reserve in the file to `bytes`, as a whole or not at all. With `leaves_as_much`
+    /// it fails unless as many bytes remain free.
+    pub(crate) fn allocate_reserve(
+        &self,
+        bytes: u64,
+        leaves_as_much: bool,
+    ) -> Result<(), FileError> {
+        if self.reserved() >= bytes {
+            return Ok(());
+        }
+        let other = |error: redb::StorageError| to_file_error(&self.file_state, &error.to_string());
+        let rows = |bytes: u64| {
+            let count = bytes.div_ceil(RESERVE_PAGE_BYTES).clamp(1, u64::from(u8::MAX));
+            (count, vec![0; (bytes / count).saturating_sub(RESERVE_PAGE_HEAD_BYTES) as usize])
+        };
+        let change = self.change()?;
+        {
+            let table = change.transaction.open_table(RESERVE);
+            let mut table =
+                table.map_err(|error| to_file_error(&self.file_state, &error.to_string()))?;
+            let (first, (count, zeros)) =
+                (table.len().map_err(other)?, rows(bytes - self.reserved()));
+            for number in first..first + count {
+                drop(table.insert(&[number as u8][..], zeros.as_slice()).map_err(other)?);
+                change.check_space()?;
+            }
+            // redb does not count its free pages, so fill them for a moment.
+            let (count, zeros) = rows(bytes);
+            let probes = (0..count as u8).filter(|_| leaves_as_much).map(|number| [number, 0]);
+            for key in probes.clone() {
+                drop(table.insert(&key[..], zeros.as_slice()).map_err(other)?);
+                change.check_space()?;
+            }
+            for key in probes {
+                drop(table.remove(&key[..]).map_err(other)?);
+                change.check_space()?;
+            }
+        }
+        change.commit(None, false)?;
+        self.file_state.set_reserved(bytes);
+        Ok(())
+    }
+
+    /// Releases the reserve, and returns whether there was one. Its pages become free once no
+    /// reader uses the older state and [`Self::free_unused_pages`] has run.
+    pub(crate) fn release_reserve(&self) -> Result<bool, FileError> {
+        if !self.has_reserve() {
+            return Ok(false);
+        }
+        let change = self.change()?;
+        let deleted = change.transaction.delete_table(RESERVE);
+        deleted.map_err(|error| to_file_error(&self.file_state, &error.to_string()))?;
+        change.commit(None, true)?;
+        self.file_state.set_reserved(0);
+        Ok(true)
+    }
+
+    /// Commits an empty transaction, because only a commit makes redb free the pages that no reader
+    /// uses any more.
+    pub(crate) fn free_unused_pages(&self) -> Result<(), FileError> {
+        self.change()?.commit(None, true)
+    }
+
+    /// The summary's bytes, whatever their format; `None` while the generation is incomplete.
+    pub(crate) fn summary_bytes(&self) -> Result<Option<Vec<u8>>, FileError> {
+        self.metadata(SUMMARY_KEY)
+    }
+
+    /// A value of the table of metadata.
+    pub(crate) fn metadata(&self, key: &[u8]) -> Result<Option<Vec<u8>>, FileError> {
+        let to_file_error =
+            |error: redb::Error| to_file_error(&self.file_state, &error.to_string());
+        let transaction =
+            self.database.begin_read().map_err(|error| to_file_error(error.into()))?;
+        let metadata = match transaction.open_table(METADATA) {
+            Err(TableError::TableDoesNotExist(_)) => return Ok(None),
+            metadata => metadata.map_err(|error| to_file_error(error.into()))?,
+        };
+        let sealed = metadata.get(key).map_err(|error| to_file_error(error.into()))?;
+        let value = sealed.map(|sealed| open(key, sealed.value()).map(<[u8]>::to_vec));
+        value.transpose().map_err(|damage| FileError::other(damage.0))
+    }
+}
+
+/// Decodes the value of [`PEAK_KEY`]. Only an estimate depends on it, so a damaged one counts as 0.
+fn open_peak(sealed: &[u8]) -> u64 {
+    let bytes = open(PEAK_KEY, sealed).ok().and_then(|bytes| bytes.try_into().ok());
+    bytes.map_or(0, u64::from_le_bytes)
+}
+
+/// Converts an error of redb, and prefers the underlying I/O error if there is one.
+fn to_file_error(file_state: &FileState, text: &str) -> FileError {
+    match file_state.error() {
+        Some(error) => error,
+        None => FileError::other(format!("the store's file cannot be used: {text}")),
+    }
+}
+
+fn to_damage(error: impl fmt::Display) -> Damage {
+    damaged(&error.to_string())
+}
+
+type Versions<'a> = redb::Range<'a, Key, &'static [u8]>;
+
+fn last_version(mut versions: Versions<'_>) -> Result<Option<KeyVersion>, Damage> {
+    let Some(item) = versions.next_back() else { return Ok(None) };
+    let (key, sealed) = item.map_err(to_damage)?;
+    Ok(Some(open_version(key.value(), sealed.value())?.1))
+}
