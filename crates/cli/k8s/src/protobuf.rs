@@ -1,5 +1,6 @@
 //! Turns Kubernetes' protobuf into the JSON that Go would write for it.
 
+use api::wire;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use prost::encoding::decode_varint;
@@ -41,18 +42,12 @@ impl<'a> Fields<'a> {
     pub(crate) fn parse(mut bytes: &'a [u8]) -> Option<Self> {
         let mut fields = Vec::new();
         while !bytes.is_empty() {
-            let tag = decode_varint(&mut bytes).ok().filter(|tag| tag >> 3 > 0)?;
-            let wire = match tag & 7 {
-                0 => Wire::Number(decode_varint(&mut bytes).ok()?),
-                1 => Wire::Number(u64::from_le_bytes(*bytes.split_off(..8)?.first_chunk()?)),
-                2 => {
-                    let length = usize::try_from(decode_varint(&mut bytes).ok()?).ok()?;
-                    Wire::Bytes(bytes.split_off(..length)?)
-                }
-                5 => Wire::Number(u32::from_le_bytes(*bytes.split_off(..4)?.first_chunk()?).into()),
-                _ => return None,
+            let (number, value) = wire::take_field(&mut bytes).filter(|field| field.0 > 0)?;
+            let wire = match value {
+                wire::Value::Number(value) | wire::Value::Fixed(value) => Wire::Number(value),
+                wire::Value::Bytes(bytes) => Wire::Bytes(bytes),
             };
-            fields.push((tag >> 3, wire));
+            fields.push((number, wire));
         }
         Some(Self(fields))
     }

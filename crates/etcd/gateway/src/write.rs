@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use api::wire::{Value, take_field};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use prost::encoding::decode_varint;
@@ -24,9 +25,8 @@ impl Message {
         out.push('{');
         let mut last = None::<&Field>;
         while !bytes.is_empty() {
-            let key = decode_varint(&mut bytes).ok()?;
-            let value = Value::decode(key & 7, &mut bytes)?;
-            let Some(field) = self.fields.iter().find(|field| u64::from(field.number) == key >> 3)
+            let (number, value) = take_field(&mut bytes)?;
+            let Some(field) = self.fields.iter().find(|field| u64::from(field.number) == number)
             else {
                 continue;
             };
@@ -40,7 +40,7 @@ impl Message {
                 }
             }
             last = Some(field);
-            value.write(field, out)?;
+            write_value(value, field, out)?;
         }
         close_list(last, out);
         out.push('}');
@@ -54,65 +54,43 @@ fn close_list(field: Option<&Field>, out: &mut String) {
     }
 }
 
-enum Value<'a> {
-    Number(u64),
-    Bytes(&'a [u8]),
-    /// A fixed64 or fixed32 value. etcd uses neither, so it is only skipped.
-    Fixed,
-}
-
-impl<'a> Value<'a> {
-    fn decode(wire_type: u64, bytes: &mut &'a [u8]) -> Option<Self> {
-        Some(match wire_type {
-            0 => Self::Number(decode_varint(bytes).ok()?),
-            2 => {
-                let length = usize::try_from(decode_varint(bytes).ok()?).ok()?;
-                Self::Bytes(bytes.split_off(..length)?)
-            }
-            1 => bytes.split_off(..8).map(|_| Self::Fixed)?,
-            5 => bytes.split_off(..4).map(|_| Self::Fixed)?,
-            _ => return None,
-        })
-    }
-
-    fn write(self, field: &Field, out: &mut String) -> Option<()> {
-        match (field.kind, self) {
-            (Kind::Message(message), Self::Bytes(bytes)) => message.write(bytes, out)?,
-            (Kind::String, Self::Bytes(bytes)) => write_string(str::from_utf8(bytes).ok()?, out),
-            (Kind::Bytes, Self::Bytes(bytes)) => {
-                out.push('"');
-                STANDARD.encode_string(bytes, out);
-                out.push('"');
-            }
-            // A packed repeated field: the bytes are a sequence of varints.
-            (_, Self::Bytes(mut bytes)) if field.is_list => {
-                Self::Number(decode_varint(&mut bytes).ok()?).write(field, out)?;
-                while !bytes.is_empty() {
-                    out.push(',');
-                    Self::Number(decode_varint(&mut bytes).ok()?).write(field, out)?;
-                }
-            }
-            (kind, Self::Number(number)) => {
-                let signed = number.cast_signed();
-                match kind {
-                    Kind::Bool => write!(out, "{}", number != 0),
-                    Kind::Int64 => write!(out, "\"{signed}\""),
-                    Kind::Uint32 => write!(out, "{}", number as u32),
-                    Kind::Uint64 => write!(out, "\"{number}\""),
-                    Kind::Enum(names) => {
-                        match names.iter().find(|(_, known)| i64::from(*known) == signed) {
-                            Some((name, _)) => write!(out, "\"{name}\""),
-                            None => write!(out, "{}", signed as i32),
-                        }
-                    }
-                    Kind::String | Kind::Bytes | Kind::Message(_) => return None,
-                }
-                .ok()?;
-            }
-            _ => return None,
+fn write_value(value: Value<'_>, field: &Field, out: &mut String) -> Option<()> {
+    match (field.kind, value) {
+        (Kind::Message(message), Value::Bytes(bytes)) => message.write(bytes, out)?,
+        (Kind::String, Value::Bytes(bytes)) => write_string(str::from_utf8(bytes).ok()?, out),
+        (Kind::Bytes, Value::Bytes(bytes)) => {
+            out.push('"');
+            STANDARD.encode_string(bytes, out);
+            out.push('"');
         }
-        Some(())
+        // A packed repeated field: the bytes are a sequence of varints.
+        (_, Value::Bytes(mut bytes)) if field.is_list => {
+            write_value(Value::Number(decode_varint(&mut bytes).ok()?), field, out)?;
+            while !bytes.is_empty() {
+                out.push(',');
+                write_value(Value::Number(decode_varint(&mut bytes).ok()?), field, out)?;
+            }
+        }
+        (kind, Value::Number(number)) => {
+            let signed = number.cast_signed();
+            match kind {
+                Kind::Bool => write!(out, "{}", number != 0),
+                Kind::Int64 => write!(out, "\"{signed}\""),
+                Kind::Uint32 => write!(out, "{}", number as u32),
+                Kind::Uint64 => write!(out, "\"{number}\""),
+                Kind::Enum(names) => {
+                    match names.iter().find(|(_, known)| i64::from(*known) == signed) {
+                        Some((name, _)) => write!(out, "\"{name}\""),
+                        None => write!(out, "{}", signed as i32),
+                    }
+                }
+                Kind::String | Kind::Bytes | Kind::Message(_) => return None,
+            }
+            .ok()?;
+        }
+        _ => return None,
     }
+    Some(())
 }
 
 /// Writes a JSON string, escaped as Go does.

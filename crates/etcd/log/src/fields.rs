@@ -1,6 +1,6 @@
 //! A schemaless protobuf decoder, for the records and envelopes around etcd's requests.
 
-use api::Bytes;
+use api::{Bytes, wire};
 use prost::encoding::decode_varint;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,20 +15,15 @@ pub(crate) struct Fields(Vec<(u64, Value)>);
 impl Fields {
     /// Decodes a message; `None` if the bytes are invalid.
     pub(crate) fn read(message: &Bytes) -> Option<Self> {
-        let (mut fields, mut rest) = (Vec::new(), message.clone());
+        let (mut fields, mut rest) = (Vec::new(), &message[..]);
         while !rest.is_empty() {
-            let key = decode_varint(&mut rest).ok()?;
-            let value = match key & 7 {
-                0 => Value::Number(decode_varint(&mut rest).ok()?),
-                1 => Value::Bytes(take(&mut rest, 8)?),
-                2 => {
-                    let len = usize::try_from(decode_varint(&mut rest).ok()?).ok()?;
-                    Value::Bytes(take(&mut rest, len)?)
+            match wire::take_field(&mut rest)? {
+                (field, wire::Value::Number(number)) => fields.push((field, Value::Number(number))),
+                (field, wire::Value::Bytes(bytes)) => {
+                    fields.push((field, Value::Bytes(message.slice_ref(bytes))));
                 }
-                5 => Value::Bytes(take(&mut rest, 4)?),
-                _ => return None,
-            };
-            fields.push((key >> 3, value));
+                (_, wire::Value::Fixed(_)) => {}
+            }
         }
         Some(Self(fields))
     }
@@ -73,8 +68,4 @@ impl Fields {
     fn get(&self, field: u64) -> Option<&Value> {
         self.0.iter().rev().find(|(known, _)| *known == field).map(|(_, value)| value)
     }
-}
-
-fn take(rest: &mut Bytes, len: usize) -> Option<Bytes> {
-    (len <= rest.len()).then(|| rest.split_to(len))
 }

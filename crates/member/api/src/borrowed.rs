@@ -3,16 +3,12 @@
 //! would then copy the body of each frame (message between processes) just to read its address.
 
 use prost::Message;
-use prost::encoding::{WireType, decode_varint, encode_key, encode_varint, encoded_len_varint};
+use prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint};
 
 use crate::frame::FrameError;
 use crate::limits;
-
-/// The encoded value of a field.
-pub(crate) enum Value<'a> {
-    Number(u64),
-    Bytes(&'a [u8]),
-}
+pub(crate) use crate::wire::Value;
+use crate::wire::take_field;
 
 /// A Rust type that can be encoded as a protobuf field.
 pub(crate) trait Field<'a>: Default {
@@ -40,24 +36,10 @@ fn decode_field<'a>(
     bytes: &mut &'a [u8],
     visit: &mut impl FnMut(u32, Value<'a>) -> Option<()>,
 ) -> Option<()> {
-    let key = decode_varint(bytes).ok()?;
-    let number = u32::try_from(key >> 3).ok()?;
-    let length = match key & 7 {
-        0 => {
-            let value = decode_varint(bytes).ok()?;
-            return visit(number, Value::Number(value));
-        }
-        1 => 8,
-        2 => usize::try_from(decode_varint(bytes).ok()?).ok()?,
-        5 => 4,
-        _ => return None,
-    };
-    let (value, rest) = bytes.split_at_checked(length)?;
-    *bytes = rest;
-    match key & 7 {
-        2 => visit(number, Value::Bytes(value)),
-        // Skip fixed-width fields: this codec writes none, so they come from a newer version.
-        _ => Some(()),
+    match take_field(bytes)? {
+        // This codec writes no fixed-width fields, so they come from a newer version.
+        (_, Value::Fixed(_)) => Some(()),
+        (number, value) => visit(u32::try_from(number).ok()?, value),
     }
 }
 

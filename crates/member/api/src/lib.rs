@@ -46,6 +46,7 @@ pub mod session;
 pub mod sidecar;
 mod through;
 pub mod watch;
+pub mod wire;
 
 pub use bytes::Bytes;
 pub use error::{Code, Error, Result};

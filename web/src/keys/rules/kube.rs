@@ -1,7 +1,7 @@
 //! Recognises the objects that Kubernetes stores in etcd. The crate `k8s` reads them, in a module
 //! that is loaded on first use.
 
-use prost::encoding::decode_varint;
+use api::wire::{Value, take_field};
 
 /// The beginnings of a built-in kind in protobuf, and of an encrypted value.
 const PROTOBUF: &[u8] = b"k8s\0";
@@ -35,9 +35,10 @@ pub fn summary(value: &[u8]) -> Option<String> {
 
 /// Takes the next field of a message, if it has this number and a length.
 fn field<'a>(message: &mut &'a [u8], number: u64) -> Option<&'a [u8]> {
-    decode_varint(message).ok().filter(|tag| *tag == number << 3 | 2)?;
-    let length = usize::try_from(decode_varint(message).ok()?).ok()?;
-    message.split_off(..length)
+    match take_field(message)? {
+        (found, Value::Bytes(bytes)) if found == number => Some(bytes),
+        _ => None,
+    }
 }
 
 #[cfg(test)]
