@@ -118,7 +118,7 @@ impl Options {
         let mut rng_state = self.seed().map(f64::to_bits);
         let mut random = || match &mut rng_state {
             None => random(),
-            Some(seed) => Ok(splitmix64(seed)),
+            Some(seed) => Ok(node::splitmix64(seed)),
         };
         let missing = |option: &str| format!("the member's options have no {option}");
         Ok(Config {
@@ -213,14 +213,6 @@ impl Options {
         let usual = if self.low_memory() == Some(true) { LOW_CACHE_BYTES } else { CACHE_BYTES };
         self.cache().unwrap_or(usual) as usize
     }
-}
-
-/// Advances the generator's state, and returns its next number.
-fn splitmix64(seed: &mut u64) -> u64 {
-    *seed = seed.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    let z = (*seed ^ (*seed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    z ^ (z >> 31)
 }
 
 /// A random number from the platform.

@@ -51,6 +51,7 @@ pub use config::{
 };
 pub use formation::{converted, from_etcd, restored};
 pub use io::{Input, Output};
+pub use local::rng::splitmix64;
 pub use local::status::Counts;
 pub use maintenance::comparison::{Outcome, Verdict};
 pub use maintenance::schedule::{Retention, Upkeep};
