@@ -138,7 +138,7 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         covers: &["crates/member/wal", "crates/member/storage"],
         round: RoundKind::Proptest {
             package: "storage",
-            tests: "crash",
+            tests: "suite",
             names: &["a_crash", "a_failing_disk", "a_lying_disk"],
             cases: 20_000,
         },

@@ -2,7 +2,7 @@
 
 use api::frame::{ClientKind, Frame, MemberIdentity, Register};
 use api::identity::{Boot, ClusterId, Incarnation, RaftId};
-use api::keys::{KeyPair, MemberKey, Roster};
+use api::member_keys::{KeyPair, MemberKey, Roster};
 use relay::{AccessPolicy, Config, Input, Output, Relay};
 
 const CONSOLE: u64 = 99;

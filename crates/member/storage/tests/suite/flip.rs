@@ -1,10 +1,8 @@
 //! Flips each bit of a synced log in turn.
 
-mod common;
-
 use std::collections::BTreeMap;
 
-use common::{Draft, Model};
+use crate::common::{Draft, Model};
 use storage::{FIRST_FILE, Log, LogError, LogOptions, MemDirectory};
 use wal::Recovered;
 

@@ -1,9 +1,7 @@
 //! Crashes a log at random moments. The recovered log must be a prefix of what was written, and
 //! contain everything that was synced.
 
-mod common;
-
-use common::{Draft, Model};
+use crate::common::{Draft, Model};
 use proptest::prelude::*;
 use proptest::test_runner::FileFailurePersistence;
 use storage::{

@@ -1,0 +1,14 @@
+//! The integration tests of `sim`. They are one program, so that it is linked only once.
+
+mod catch_up;
+mod exits;
+mod formats;
+mod forming;
+mod guests;
+mod impostors;
+mod mutants;
+mod operator;
+mod scripts;
+mod sleep;
+mod users;
+mod vopr;

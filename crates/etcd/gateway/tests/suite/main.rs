@@ -1,0 +1,6 @@
+//! The integration tests of `gateway`. They are one program, so that it is linked only once.
+
+mod definitions;
+mod messages;
+mod scripts;
+mod structs;

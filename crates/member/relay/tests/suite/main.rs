@@ -1,0 +1,6 @@
+//! The integration tests of `relay`. They are one program, so that it is linked only once.
+
+mod isolation;
+mod limits;
+mod member_keys;
+mod scripts;

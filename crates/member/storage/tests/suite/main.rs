@@ -1,0 +1,11 @@
+//! The integration tests of `storage`. They are one program, so that it is linked only once.
+
+mod common;
+mod crash;
+mod flip;
+mod golden;
+mod lost_log;
+mod reserve;
+mod restore;
+mod std_fs;
+mod store_worker;
