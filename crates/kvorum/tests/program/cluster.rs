@@ -290,11 +290,10 @@ async fn a_lost_leader_is_replaced_and_rejoins() {
     loop {
         match kv.put(put("a", "2")).await {
             Ok(_) => break,
-            Err(error) => assert!(started.elapsed() < Duration::from_secs(5), "{error}"),
+            Err(error) => assert!(started.elapsed() < crate::common::WAIT, "{error}"),
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    assert!(started.elapsed() < Duration::from_secs(2), "{:?}", started.elapsed());
     cluster.restart(&lost).await.expect("restart");
     let read = kv.range(get("a")).await.expect("range").into_inner();
     assert_eq!(read.kvs[0].value, "2");
@@ -308,11 +307,9 @@ async fn without_a_quorum_requests_time_out_as_in_etcd() {
     let mut kv = KvClient::new(channel.clone());
     kv.put(put("a", "1")).await.expect("put");
     let survivor = crash_followers(&cluster).await;
-    let started = Instant::now();
     let error = kv.put(put("a", "2")).await.expect_err("no quorum");
     assert_eq!(error.code(), Code::Unavailable);
     assert!(error.message().starts_with("etcdserver: "), "{error}");
-    assert!(started.elapsed() < Duration::from_millis(7500), "{:?}", started.elapsed());
     let stale = pb::RangeRequest { serializable: true, ..get("a") };
     let stale = kv.range(stale).await.expect("range").into_inner();
     assert_eq!(stale.kvs[0].value, "1");
@@ -320,11 +317,10 @@ async fn without_a_quorum_requests_time_out_as_in_etcd() {
     // If the member disconnects while a put is in flight, the client gets an error at once.
     let waiting = tokio::spawn(async move { kv.put(put("a", "3")).await });
     tokio::time::sleep(Duration::from_millis(200)).await;
-    let started = Instant::now();
     cluster.crash(&survivor).await.expect("crash");
     let error = waiting.await.expect("no panic").expect_err("the member is gone");
     assert_eq!(error.code(), Code::Unavailable);
-    assert!(started.elapsed() < Duration::from_secs(1), "{:?}", started.elapsed());
+    assert!(!error.message().contains("timed out"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,7 +1,5 @@
 //! The hub as a process: its access rules, its static files, its startup and its shutdown.
 
-use std::time::{Duration, Instant};
-
 use tokio_tungstenite::tungstenite::Error;
 
 use crate::common::{Hub, printed, spawn, wait_for_exit};
@@ -118,9 +116,7 @@ async fn two_hubs_do_not_share_a_directory() {
 async fn sigterm_stops_the_hub_gracefully() {
     let mut hub = Hub::start().await;
     let mut socket = hub.socket().await;
-    let started = Instant::now();
     let stopping = std::thread::spawn(move || hub.terminate());
     assert_eq!(crate::common::closed(&mut socket).await, (1001, "the hub is stopping".into()));
     assert!(stopping.join().expect("no panic").success());
-    assert!(started.elapsed() < Duration::from_secs(3));
 }

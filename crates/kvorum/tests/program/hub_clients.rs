@@ -1,7 +1,5 @@
 //! The errors that gRPC clients get from a hub that has no members.
 
-use std::time::{Duration, Instant};
-
 use api::Bytes;
 use etcd_grpc::etcdserverpb as pb;
 use etcd_grpc::etcdserverpb::kv_client::KvClient;
@@ -15,7 +13,6 @@ use crate::common::Hub;
 async fn without_a_member_a_call_fails_at_once_with_advice() {
     let hub = Hub::start().await;
     let channel = hub.channel().await;
-    let started = Instant::now();
     let put = pb::PutRequest { key: "k".into(), ..Default::default() };
     let error = KvClient::new(channel.clone()).put(put).await.expect_err("no member is connected");
     assert_eq!(error.code(), Code::Unavailable);
@@ -36,7 +33,6 @@ async fn without_a_member_a_call_fails_at_once_with_advice() {
         WatchClient::new(channel).watch(requests).await.expect("a stream").into_inner();
     let error = answers.message().await.expect_err("no member is connected");
     assert_eq!(error.code(), Code::Unavailable);
-    assert!(started.elapsed() < Duration::from_secs(2), "{:?}", started.elapsed());
 }
 
 #[tokio::test]

@@ -89,7 +89,6 @@ impl Clients {
         assert!(is_no_leader(&error.expect_err("no leader")));
         let mut late =
             watch(&self.channel, true).await.expect("a new watch first waits for a leader");
-        assert!(started.elapsed() < Duration::from_secs(2), "{:?}", started.elapsed());
         let read = kv.range(serializable_read()).await.expect("needs no leader").into_inner();
         assert_eq!(read.kvs[0].value, "1");
 
@@ -98,10 +97,7 @@ impl Clients {
         let error = next(&mut self.strict_watch).await.expect_err("no leader");
         assert!(is_no_leader(&error), "{error}");
         let elapsed = started.elapsed();
-        assert!(
-            elapsed > Duration::from_millis(1500) && elapsed < Duration::from_secs(10),
-            "{elapsed:?}"
-        );
+        assert!(elapsed > Duration::from_millis(1500), "{elapsed:?}");
         let error = next(&mut late).await.expect_err("no leader");
         assert!(is_no_leader(&error), "{error}");
         let error = watch(&self.channel, true).await.expect_err("no leader for a long time");

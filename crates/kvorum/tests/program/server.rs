@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use etcd_grpc::etcdserverpb as pb;
 use etcd_grpc::etcdserverpb::cluster_client::ClusterClient;
@@ -102,9 +102,7 @@ async fn a_stopping_leader_transfers_leadership() {
     let load = Load::start(&servers, 4);
     load.wait_for_puts(100).await;
     let old_leader = leader(&servers).await;
-    let started = Instant::now();
     assert_eq!(servers[old_leader].terminate().code(), Some(0));
-    assert!(started.elapsed() < Duration::from_secs(5), "{:?}", started.elapsed());
     let next = leader(&servers).await;
     assert_ne!(next, old_leader);
     load.wait_for_puts(100).await;

@@ -13,8 +13,6 @@ use std::time::{Duration, Instant, SystemTime};
 
 use sim::random::Random;
 
-/// The default time for a target that only parses.
-pub(crate) const PARSER_SECONDS: u64 = 3;
 /// The maximum number and size of inputs in the in-memory corpus.
 const CORPUS_INPUTS: usize = 4096;
 const INPUT_BYTES: usize = 64 * 1024;
@@ -27,17 +25,17 @@ const INPUT_TIMEOUT: Duration = Duration::from_secs(20);
 /// The variable that tells the process of a target where to write its current input.
 const CURRENT_INPUT: &str = "KVORUM_FUZZ_CURRENT_INPUT";
 
-/// Runs a target with mutations of the valid inputs `seeds`, by default for this many seconds.
+/// Runs a target with mutations of the valid inputs `seeds`, by default with `count` of them.
 /// `run` panics if it finds a bug, and otherwise describes the outcome.
 pub(crate) fn fuzz(
     name: &str,
-    seconds: u64,
+    count: u64,
     seeds: Vec<Vec<u8>>,
     mut run: impl FnMut(&[u8]) -> String,
 ) {
     let Some(current) = std::env::var_os(CURRENT_INPUT) else { return supervise(name) };
     let current = File::create(current).expect("create the file for the current input");
-    let seconds = env_number("KVORUM_FUZZ_SECONDS").unwrap_or(seconds);
+    let time = env_number("KVORUM_FUZZ_SECONDS").map(Duration::from_secs);
     let extends_corpus = std::env::var_os("KVORUM_FUZZ_KEEP").is_some();
     let saved = load_corpus(name);
     // By default the random seed depends only on the corpus, so that failures can be reproduced.
@@ -54,7 +52,7 @@ pub(crate) fn fuzz(
         fuzzer.try_one(input, &mut run);
     }
     let (started, mut inputs, mut saved) = (Instant::now(), 0u64, saved.len());
-    while started.elapsed() < Duration::from_secs(seconds) {
+    while time.map_or(inputs < count, |time| started.elapsed() < time) {
         let input = fuzzer.next_input();
         inputs += 1;
         let new = fuzzer.try_one(input, &mut run);

@@ -8,7 +8,7 @@
 //!
 //! The fuzzer has no coverage instrumentation. Instead, an input joins the corpus if the text of
 //! its outcome, without digits, is new. The corpus begins with valid inputs. `KVORUM_FUZZ_SECONDS`
-//! sets the time for each target, and `KVORUM_FUZZ_SEED` repeats a run. With `KVORUM_FUZZ_KEEP`,
+//! replaces the count by a time, and `KVORUM_FUZZ_SEED` repeats a run. With `KVORUM_FUZZ_KEEP`,
 //! each run uses a new seed, and saves inputs with new outcomes to `tests/corpus`. Inputs that
 //! failed are always saved, and tried first in later runs.
 //!
@@ -24,80 +24,82 @@ mod members;
 mod objects;
 mod protobuf;
 
-use harness::{PARSER_SECONDS, fuzz};
+use harness::fuzz;
 
-/// The default time for each target in the core.
-const SECONDS: u64 = 6;
+/// The default number of inputs for a target that only parses.
+const INPUTS: u64 = 20_000;
+/// The default number of inputs for a target that runs a cluster.
+const CLUSTER_INPUTS: u64 = 400;
 
 #[test]
 fn frame() {
-    fuzz("frame", SECONDS, decoders::frames(), decoders::frame);
+    fuzz("frame", INPUTS, decoders::frames(), decoders::frame);
 }
 
 #[test]
 fn command() {
-    fuzz("command", SECONDS, decoders::commands(), decoders::command);
+    fuzz("command", INPUTS, decoders::commands(), decoders::command);
 }
 
 #[test]
 fn snapshot() {
-    fuzz("snapshot", SECONDS, decoders::snapshots(), decoders::snapshot);
+    fuzz("snapshot", INPUTS, decoders::snapshots(), decoders::snapshot);
 }
 
 #[test]
 fn wal() {
-    fuzz("wal", SECONDS, logs::seeds(), logs::run);
+    fuzz("wal", INPUTS, logs::seeds(), logs::run);
 }
 
 #[test]
 fn node_follower() {
-    fuzz("node_follower", SECONDS, members::seeds(), |input| {
+    fuzz("node_follower", CLUSTER_INPUTS, members::seeds(), |input| {
         members::run(members::Role::Follower, input)
     });
 }
 
 #[test]
 fn node_candidate() {
-    fuzz("node_candidate", SECONDS, members::seeds(), |input| {
+    fuzz("node_candidate", CLUSTER_INPUTS, members::seeds(), |input| {
         members::run(members::Role::Candidate, input)
     });
 }
 
 #[test]
 fn node_leader() {
-    fuzz("node_leader", SECONDS, members::seeds(), |input| {
+    fuzz("node_leader", CLUSTER_INPUTS, members::seeds(), |input| {
         members::run(members::Role::Leader, input)
     });
 }
 
 #[test]
 fn node_learner() {
-    fuzz("node_learner", SECONDS, members::seeds(), |input| {
+    fuzz("node_learner", CLUSTER_INPUTS, members::seeds(), |input| {
         members::run(members::Role::Learner, input)
     });
 }
 
 #[test]
 fn backup() {
-    fuzz("backup", PARSER_SECONDS, files::backups(), files::backup);
+    fuzz("backup", INPUTS, files::backups(), files::backup);
 }
 
 #[test]
 fn etcd_log() {
-    fuzz("etcd_log", PARSER_SECONDS, files::etcd_logs(), files::etcd_log);
+    fuzz("etcd_log", INPUTS, files::etcd_logs(), files::etcd_log);
 }
 
 #[test]
 fn archive() {
-    fuzz("archive", PARSER_SECONDS, files::archives(), files::archive);
+    fuzz("archive", INPUTS, files::archives(), files::archive);
 }
 
 #[test]
 fn gateway() {
-    fuzz("gateway", PARSER_SECONDS, json::seeds(), json::run);
+    fuzz("gateway", INPUTS, json::seeds(), json::run);
 }
 
 #[test]
 fn k8s() {
-    fuzz("k8s", PARSER_SECONDS, objects::seeds(), objects::run);
+    fuzz("k8s", INPUTS / 10, objects::seeds(), objects::run);
 }

@@ -1,7 +1,7 @@
 //! Fuzzing of the parser of signed tokens.
 
 use super::*;
-use crate::fuzz_harness::{PARSER_SECONDS, fuzz};
+use crate::fuzz_harness::fuzz;
 
 const NOW: Duration = Duration::from_secs(1_800_000_000);
 const HEADER: &str = r#"{"alg":"HS256","typ":"JWT"}"#;
@@ -27,7 +27,7 @@ fn token() {
     let (jwt, stranger) = (with_secret("secret"), with_secret("another secret"));
     let claims = r#"{"username":"ann","revision":7,"nbf":1e9,"exp":1800000300.5,"aud":["a"]}"#;
     let seeds = [claims, HEADER, &signed(&stranger, claims.as_bytes())];
-    fuzz("token", PARSER_SECONDS, seeds.map(Vec::from).into(), |input| {
+    fuzz("token", 1000, seeds.map(Vec::from).into(), |input| {
         let text = String::from_utf8_lossy(input);
         assert_eq!(jwt.read_at(&text, NOW), None, "the token was not signed with this key");
         assert_eq!(jwt.read_at(&signed(&stranger, input), NOW), None);

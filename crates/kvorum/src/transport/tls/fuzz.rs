@@ -9,7 +9,7 @@ use rcgen::{
 use rustls::pki_types::alg_id;
 
 use super::*;
-use crate::fuzz_harness::{PARSER_SECONDS, Reader, fuzz, with_length};
+use crate::fuzz_harness::{Reader, fuzz, with_length};
 
 const NOW: UnixTime = UnixTime::since_unix_epoch(Duration::from_secs(1_800_000_000));
 
@@ -105,5 +105,5 @@ fn certificate() {
     };
     let seeds = seeds(&keys);
     seeds.iter().for_each(|seed| assert!(run(seed).starts_with("Ok"), "{}", run(seed)));
-    fuzz("certificate", PARSER_SECONDS, seeds, run);
+    fuzz("certificate", 200, seeds, run);
 }
