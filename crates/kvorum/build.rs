@@ -56,10 +56,14 @@ fn main() {
     println!("cargo::rerun-if-env-changed={SITE_VAR}");
     println!("cargo::rerun-if-changed=build.rs");
     println!("cargo::rerun-if-env-changed={COMMIT_VAR}");
-    let commit = env::var(COMMIT_VAR).ok().or_else(commit).unwrap_or_else(|| "unknown".into());
+    let is_release = env::var("PROFILE").is_ok_and(|profile| profile == "release");
+    // A debug build names no commit, or each commit would compile this crate and its tests again.
+    let commit = env::var(COMMIT_VAR).unwrap_or_else(|_| match is_release {
+        true => commit().unwrap_or_else(|| "unknown".into()),
+        false => "debug".into(),
+    });
     println!("cargo::rustc-env={COMMIT_VAR}={commit}");
     let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets OUT_DIR"));
-    let is_release = env::var("PROFILE").is_ok_and(|profile| profile == "release");
     // Cargo sets this while it compiles the packages that a command names, not their dependencies.
     let is_program = option_env!("CARGO_PRIMARY_PACKAGE").is_some();
     let site = match env::var_os(SITE_VAR) {
