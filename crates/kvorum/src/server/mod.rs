@@ -28,6 +28,7 @@ mod old_format;
 mod peer_http;
 mod peer_links;
 mod peers;
+mod ports;
 mod requests;
 mod restore;
 mod scrape;
@@ -46,34 +47,26 @@ use api::kv::RangeRequest;
 use api::report::MemberReport;
 use api::session::Request;
 use api::sidecar::SidecarTasks;
-use axum::routing::{any, get};
-use axum::{Router, middleware};
 use node::{Config, Input, Node};
 use relay::AccessPolicy;
-use serde_json::json;
 use storage::{Directory, FileError, Opened};
 use tokio::time::{sleep, timeout};
 use tonic_health::ServingStatus;
-use tonic_health::server::{HealthReporter, health_reporter};
+use tonic_health::server::HealthReporter;
 
 use self::disk::Disk;
 use self::faults::MemberFaults;
 use self::flags::{ServerArgs, Settings};
-use self::host::{NodeExit, NodeHandle, Peers};
+use self::host::{NodeExit, NodeHandle};
+use self::ports::Routes;
 use crate::calls::task::CallOptions;
 use crate::log::USER_LOG;
 use crate::metrics::Metrics;
-use crate::services::port::Port;
-use crate::services::relay::{RelayHandle, RelayRoute, Sockets, accept_socket};
+use crate::services::relay::{RelayHandle, RelayRoute, Sockets};
 use crate::services::site::Site;
-use crate::services::{self, Backend, Services};
-use crate::services::{port, site};
-use crate::transport::bind::{Listener, bind};
-use crate::transport::descriptors::Share;
-use crate::transport::origin;
+use crate::services::{Backend, Services};
 use crate::transport::settings::Transport;
-use crate::transport::stop::{self, Stop};
-use crate::transport::tls::Tls;
+use crate::transport::stop;
 use crate::transport::url::ListenUrl;
 
 /// The cluster name that a server uses at its own relay and for gRPC calls.
@@ -112,16 +105,7 @@ where
     let archive = args.archive.open(&settings.data_dir, is_alone).await?;
     let site = Site::or_embedded(args.site.as_ref());
     let build = site.build()?;
-    let (tls, data_dir) = (&args.tls, &settings.data_dir);
-    let Settings { listen_client, listen_http, listen_metrics, listen_peer, .. } = &settings;
-    let client_urls = [listen_client, listen_http, listen_metrics].map(Vec::as_slice).concat();
-    let client_tls = tls.for_clients(data_dir, &client_urls)?;
-    let peer_tls = tls.for_peers(data_dir, listen_peer)?;
-    let (urls, client_listeners) = bind("--listen-client-urls", listen_client).await?;
-    let (http_urls, http_listeners) = bind("--listen-client-http-urls", listen_http).await?;
-    let (metrics_urls, metrics_listeners) = bind("--listen-metrics-urls", listen_metrics).await?;
-    let (peer_urls, peer_listeners) = bind("--listen-peer-urls", listen_peer).await?;
-    settings.fill_in_ports(&urls, &peer_urls);
+    let (client_ports, peer_port) = ports::bind_all(&args, &mut settings).await?;
     let heartbeat = Duration::from_millis(settings.timing.heartbeat_ms);
     let metrics = Metrics::new(settings.measures_calls)
         .with_heartbeat(heartbeat)
@@ -137,8 +121,7 @@ where
     }
     let (sidecar, mut halted) = sidecar_host::start(&node, follow, archive);
 
-    let urls = [urls, http_urls, metrics_urls, settings.advertise_client.clone()].concat();
-    let addresses = args.access.addresses(urls);
+    let addresses = args.access.addresses(client_ports.urls.clone());
     let page = addresses.page();
     let config = relay::Config {
         build: build.clone(),
@@ -164,52 +147,14 @@ where
             false => AccessPolicy::Consoles,
         }
     }));
-    let pages = site::router(&site, &[]).layer(middleware::from_fn(services::unknown));
-    let task = node.task.clone();
-    let services = Services::new(Backend::Node { cluster: CLUSTER, task }, &page)
-        .with_request_bytes(settings.limits.requests.bytes)
-        .logging_calls_slower_than(args.log.slow_request())
-        .counted_by(metrics.clone());
-    let kv = services.kv(addresses.clone());
-    let (health, health_service) = health_reporter();
-    health.set_service_status("", ServingStatus::NotServing).await;
-    let probes = scrape::router(metrics.clone(), node.task.clone());
-    let guard = middleware::from_fn_with_state(addresses, origin::check);
-    let metrics_router = probes.clone().merge(services.probes()).layer(guard.clone());
-    let mut router = Router::new()
-        .route("/relay", any(accept_socket).with_state(client_relay))
-        .merge(probes)
-        .merge(services.router(health_service));
-    if site != Site::None {
-        let file = site::build_file(&build, &json!({ "members": false }));
-        router = router.route("/build.json", get(async || file));
-    }
-    let router = router.fallback_service(pages).layer(guard);
-    let clients = Share::of_clients();
-    let port = |router, kv, connections| Port {
-        kind: "client",
-        tls: client_tls.clone(),
-        transport: Transport::Clients(args.transport),
-        connections,
-        metrics: Some(metrics.clone()),
-        kv,
-        router,
-    };
-    let client_router = match http_listeners.is_empty() {
-        true => router.clone(),
-        false => router.clone().layer(middleware::from_fn(services::grpc_only)),
-    };
-    let ports = [
-        (client_listeners, port(client_router, Some(kv), clients.clone())),
-        (http_listeners, port(router, None, clients)),
-        (metrics_listeners, port(metrics_router, None, Share::of_metrics())),
-    ];
-    for (listeners, port) in ports {
-        for listener in listeners {
-            tokio::spawn(port::accept(listener, port.clone(), client_stop.clone()));
-        }
-    }
-    drop(client_stop);
+    let services =
+        Services::new(Backend::Node { cluster: CLUSTER, task: node.task.clone() }, &page)
+            .with_request_bytes(settings.limits.requests.bytes)
+            .logging_calls_slower_than(args.log.slow_request())
+            .counted_by(metrics.clone());
+    let routes = Routes { services, addresses, site, build, relay: client_relay, metrics };
+    let health =
+        client_ports.serve(routes, Transport::Clients(args.transport), &node, client_stop).await;
     tokio::spawn(bridge_to_relay::bridge_to_relay(node.clone(), relay.clone()));
     tokio::spawn(majority::watch(node.clone()));
     if let Some(retention) = settings.retention {
@@ -220,7 +165,7 @@ where
             compactor::run(retention, node.report(), node.task).await;
         });
     }
-    connect_peers(&settings, (peer_listeners, peer_relay), peer_tls, &node, &stop);
+    peer_port.serve(&settings, peer_relay, &node, &stop);
     // Drop the local `Stop` handle, or `stopper` would wait for it at shutdown.
     drop(stop);
     tracing::info!(target: USER_LOG, "clients are served at {page}");
@@ -334,7 +279,7 @@ where
         format!("cannot use the data directory {}", settings.data_dir.display())
     })?;
     node.void_earlier_logins();
-    let (me, peers) = initial_peers(settings);
+    let (me, peers) = ports::initial_peers(settings);
     node.expect_dials(peers::dialed_names(&me, &peers));
     if settings.compares_before_serving {
         node.compare_before_serving();
@@ -365,52 +310,6 @@ fn config(settings: &Settings) -> Result<Config> {
         timing: settings.timing,
         limits: settings.limits,
     })
-}
-
-/// This member, and the peers that it dials until its node names others.
-fn initial_peers(settings: &Settings) -> (peers::LocalMember, Peers) {
-    let mut known = settings.urls();
-    // A member that has formed dials those that its directory names. The flags may be old, and name
-    // members of another history.
-    known.retain(|name, _| *name != settings.name && !settings.owner.has_formed);
-    let peers = Peers {
-        urls: known.into_iter().map(|(name, urls)| (name, urls.peer)).collect(),
-        has_relayed: settings.is_mixed(),
-        connects_to_relays: settings.is_mixed(),
-    };
-    let me = peers::LocalMember { name: settings.name.clone(), joins: settings.membership.joins };
-    (me, peers)
-}
-
-/// Listens for peers, and dials them and the relays.
-fn connect_peers(
-    settings: &Settings,
-    (listeners, relay): (Vec<Listener>, RelayRoute),
-    tls: Option<Arc<Tls>>,
-    node: &NodeHandle,
-    stop: &Stop,
-) {
-    let router = peers::router(node.clone(), relay, stop.clone());
-    let port = Port {
-        kind: "peer",
-        tls: tls.clone(),
-        transport: Transport::Strict,
-        connections: Share::of_peers(),
-        metrics: None,
-        kv: None,
-        router,
-    };
-    for listener in listeners {
-        tokio::spawn(port::accept(listener, port.clone(), stop.clone()));
-    }
-    let (me, peers) = initial_peers(settings);
-    tokio::spawn(peers::dial_members(me, peers, tls.clone(), node.clone(), stop.clone()));
-    let is_forced = settings.owner.is_forced
-        || settings.owner.has_formed && settings.membership.force_new_cluster;
-    for url in settings.relays.clone() {
-        let (tls, node, stop) = (tls.clone(), node.clone(), stop.clone());
-        tokio::spawn(peers::dial_relay(url, is_forced, tls, node, stop));
-    }
 }
 
 /// Lets the member transfer its leadership, and waits until it has shut down.
