@@ -69,7 +69,8 @@ impl Simulation {
     }
 
     /// Takes a majority back to images of its running disks, after which it accepts other writes.
-    /// Once the others are back, no two members may serve different data without reporting it.
+    /// The others are down or cut off. Once they are back, no two members may serve different data
+    /// without reporting it, and none of them may lose its own.
     pub(super) fn roll_back_majority(&mut self) -> Result<(), Failure> {
         self.stats.count("majority rolled back", 1);
         let (majority, others) = self.split_members();
@@ -84,18 +85,42 @@ impl Simulation {
             self.put_unchecked(&majority[0]);
         }
         self.put_unchecked(&majority[0]);
-        self.members.iter().for_each(|machine| self.cluster.crash(machine, Crash::Lose));
+        let are_cut_off = self.random.in_1000(500);
+        for machine in &self.members {
+            match are_cut_off && others.contains(machine) {
+                true => self.cluster.unlink(machine),
+                false => self.cluster.crash(machine, Crash::Lose),
+            }
+        }
         for (machine, image) in majority.iter().zip(images) {
             self.cluster.set_disk(machine, image);
             self.start_unchecked(machine);
         }
         self.put_unchecked(&majority[0]);
-        others.iter().for_each(|machine| self.start_unchecked(machine));
+        let mut kept = Vec::new();
+        for machine in &others {
+            match are_cut_off {
+                true => self.cluster.link(machine),
+                false => self.start_unchecked(machine),
+            }
+            kept.extend(
+                self.cluster.node(machine).and_then(|node| Some((machine, node.store_hash(0)?))),
+            );
+        }
         self.cluster.run_until(self.cluster.now() + self.scaled_timeout(COMPARE_MS));
         let serves = |machine: &&String| {
             self.cluster.report(machine).is_some_and(|r| !matches!(r.role, Role::Refused(_)))
                 && self.cluster.node(machine).is_some_and(|node| !node.counts().differs)
         };
+        for (machine, old) in kept.iter().filter(|(machine, _)| serves(machine)) {
+            let new = self.cluster.node(machine).and_then(|node| node.store_hash(old.revision));
+            let new = new.filter(|new| new.compact_revision == old.compact_revision);
+            ensure(new.is_none_or(|new| new.hash == old.hash), "data_is_kept", || {
+                format!(
+                    "after {majority:?} were rolled back, their data has replaced that of {machine}"
+                )
+            })?;
+        }
         let hash =
             |machine: &String| Some((machine.clone(), self.cluster.node(machine)?.store_hash(0)?));
         let hashes: Vec<_> = self.members.iter().filter(serves).filter_map(hash).collect();

@@ -12,7 +12,8 @@
 //!
 //! No checkpoint reaches a member whose committed entries the leader lacks or contradicts. It asks
 //! for one all the same, and a leader that has a majority refuses it. Until then it ignores that
-//! leader, so that members whose logs agree can elect another.
+//! leader, so that members whose logs agree can elect another. Before a snapshot replaces data that
+//! is not confirmed, the newest revisions of both are compared.
 //!
 //! A member that is down, has skipped the entry by a snapshot, or has compacted before its hash was
 //! complete, is *not compared*. [`crate::running`] has the exchange, in `compare.rs`.
@@ -119,9 +120,11 @@ impl Round {
 pub(crate) struct Comparison {
     pub(crate) round: Option<Round>,
     pub(crate) outcome: Option<Outcome>,
-    /// Whether no majority has confirmed the data since this member has started again.
+    /// Whether no majority has confirmed the data since this member or a peer has started again.
     pub(crate) is_start_unchecked: bool,
-    /// Whether this member has started again, and is no guest.
+    /// The time at which this member has last learned of a peer's restart.
+    pub(crate) peer_restarted_at: Time,
+    /// Whether this member is no guest, and it or a peer has started again.
     pub(crate) compares_after_start: bool,
     /// The leaders whose logs contradict an entry that is committed here, each with the time until
     /// which raft gets none of its messages.
@@ -164,6 +167,13 @@ impl Comparison {
             checked_at: (now, now),
             ..Self::default()
         }
+    }
+
+    /// Asks for a comparison because a peer has started again, perhaps on an older state of its
+    /// disk. The peer's own comparison may have missed this member; if not, it serves for both.
+    pub(crate) fn handle_peer_restart(&mut self, now: Time) {
+        (self.is_start_unchecked, self.compares_after_start) = (true, true);
+        (self.peer_restarted_at, self.ask_at, self.retries) = (now, now, 0);
     }
 
     /// Whether an entry was in the log at the start. A new leader may overwrite the end of that log

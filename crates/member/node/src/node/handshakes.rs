@@ -205,7 +205,10 @@ impl Node {
         for action in actions {
             match action {
                 Action::Send(link, frame) => self.local.outbox.send_identity(link, frame),
-                Action::RecordBoot { name, boot, record } => {
+                Action::RecordBoot { name, boot, record, restarted } => {
+                    if let Some(peer) = restarted {
+                        self.compare_after_restart_of(peer);
+                    }
                     self.local
                         .outbox
                         .record_identity(vec![record], OnDurable::BootRecorded(name, boot));

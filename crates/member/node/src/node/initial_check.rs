@@ -1,9 +1,12 @@
 //! The [comparison](crate::maintenance::comparison) after a start. The disks of other members may have been
 //! rolled back while this one was down, and raft cannot notice that if the terms happen to agree.
+//! For the same reason, a member compares its data when it learns that a peer has started again.
 //!
 //! A member usually serves its clients meanwhile. With etcd's feature gate `InitialCorruptCheck`
 //! they wait. The member takes part in raft all the same, because the comparison needs a leader.
 //! As in etcd, it then also stops if its data differs from another's and no majority decides.
+
+use api::identity::RaftId;
 
 use super::{Node, Stage};
 use crate::local::Local;
@@ -41,6 +44,17 @@ impl Node {
     /// The state of the check that [`Self::compare_before_serving`] has begun.
     pub fn initial_check(&self) -> InitialCheck {
         self.initial_check
+    }
+
+    /// Has this member's data compared, unless it or the peer that has started again is a guest.
+    pub(super) fn compare_after_restart_of(&mut self, peer: RaftId) {
+        let rules = self.state.rules(&self.local.identity);
+        let is_guest = self.state.members.get(peer).is_some_and(|peer| rules.is_guest(peer));
+        if let Some(running) =
+            self.stage.running().filter(|_| !is_guest && compares_after_start(&self.local))
+        {
+            running.comparison.handle_peer_restart(self.local.now());
+        }
     }
 
     pub(super) fn update_initial_check(&mut self) {

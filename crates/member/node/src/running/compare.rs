@@ -289,6 +289,7 @@ impl Comparer<'_> {
             None => Verdict::Undecided,
         };
         let outcome = self.outcome(round, verdict);
+        let is_outdated = round.began_at < self.comparison.peer_restarted_at;
         let identity = &mut self.local.identity;
         let record = match verdict {
             Verdict::Confirmed => identity.set_unchecked(false),
@@ -299,7 +300,7 @@ impl Comparer<'_> {
         self.local.outbox.record_raft(record.into_iter().collect());
         match verdict {
             Verdict::Undecided => self.comparison.back_off(now),
-            Verdict::Confirmed => self.comparison.is_start_unchecked = false,
+            Verdict::Confirmed => self.comparison.is_start_unchecked &= is_outdated,
             Verdict::Outvoted => {}
         }
         self.comparison.outcome = Some(outcome);

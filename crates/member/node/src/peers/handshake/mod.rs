@@ -58,6 +58,8 @@ pub(crate) enum Action {
         name: String,
         boot: Boot,
         record: Record,
+        /// The peer's id, if this member has seen an earlier boot of it.
+        restarted: Option<RaftId>,
     },
     /// Accept a peer whose boot is recorded already, and send it a hello.
     Accept {
@@ -444,11 +446,12 @@ impl Handshaker<'_> {
 
     fn accept_boot(&mut self, name: &str, member: Option<RaftId>, boot: Boot) -> Action {
         let name = name.to_string();
-        if self.identity.known_boot(&name, member).boot == boot {
+        let seen = self.identity.known_boot(&name, member).boot;
+        if seen == boot {
             return Action::Accept { name, boot };
         }
         let record = self.identity.record_boot(&name, member, boot);
-        Action::RecordBoot { name, boot, record }
+        Action::RecordBoot { name, boot, record, restarted: member.filter(|_| seen.counter > 0) }
     }
 
     /// Runs the checks of a hello that need no answer to the challenge.
