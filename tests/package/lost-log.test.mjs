@@ -50,6 +50,15 @@ scene('a directory in Node that has lost its log is refused', async (stage) => {
   assert.equal(await read(entry, { dir }), 'kept');
 });
 
+scene('a directory in Node that had nothing but its log is refused without it', async (stage) => {
+  const project = await Project.unpack(stage.dir);
+  const entry = pathToFileURL(join(project.dir, 'node_modules/kvorum/node/index.js')).href;
+  const dir = join(stage.dir, 'data');
+  await read(entry, { dir });
+  await rename(join(dir, '1', LOG), join(stage.dir, 'aside'));
+  await assert.rejects(read(entry, { dir }), /are missing or empty, but in-use shows/);
+});
+
 scene('a directory in a browser that has lost its log is refused', async (stage) => {
   const project = await Project.unpack(stage.dir);
   await project.write('index.html', '<!doctype html><link rel="icon" href="data:,">');

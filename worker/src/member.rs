@@ -79,6 +79,7 @@ impl Member {
         };
         let log = options.log(&config);
         let opened = Opened::open(disk.clone(), log, store_worker, node::generation)?;
+        disk.mark_in_use();
         let Opened { journal, store_worker, recovered, base } = opened;
         let mut node = match options.retention() {
             Some(retention) => Node::sleeping(config, millis(now), &recovered, base, retention)?,

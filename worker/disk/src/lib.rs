@@ -20,6 +20,10 @@ extern "C" {
     #[derive(Clone, PartialEq)]
     pub type Files;
 
+    /// Whether these are files of the operating system, which other programs may remove.
+    #[wasm_bindgen(method, getter, js_name = areOnFileSystem)]
+    fn are_on_file_system(this: &Files) -> Option<bool>;
+
     /// The names of the existing files.
     #[wasm_bindgen(method, catch)]
     fn names(this: &Files) -> Result<Vec<String>, JsValue>;
@@ -76,6 +80,14 @@ impl Disk {
     #[must_use]
     pub fn is_memory(&self) -> bool {
         matches!(self.0, Kind::Memory(_))
+    }
+
+    /// Records that the log has begun, so that its loss is noticed even before the first flush.
+    pub fn mark_in_use(&self) {
+        if self.files().is_some_and(|files| files.are_on_file_system() == Some(true)) {
+            // A member must also start on a full disk. The next start tries again.
+            let _ = self.open(storage::IN_USE_FILE);
+        }
     }
 }
 

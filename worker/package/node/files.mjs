@@ -166,6 +166,7 @@ class Handle {
 }
 
 export class NodeFiles {
+  areOnFileSystem = true;
   #path;
 
   // Opens a directory, and makes it if it is missing. Nobody else may have it open.

@@ -23,8 +23,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow};
 use node::StorageLimits;
 use storage::{
-    Batch, Directory, Done, FileError, FreeSpace, IMPORTS_MARKED_FILE, Job, Journal, LogOptions,
-    Opened, Progress, StoreWorker, StoreWorkerOptions,
+    Batch, Directory, Done, FileError, FreeSpace, IMPORTS_MARKED_FILE, IN_USE_FILE, Job, Journal,
+    LogOptions, Opened, Progress, StoreWorker, StoreWorkerOptions,
 };
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::timeout;
@@ -145,7 +145,7 @@ where
 
 /// Whether a member has a file of this name.
 fn is_own_file(name: &str) -> bool {
-    ["lock", "reserve", IMPORTS_MARKED_FILE].contains(&name)
+    ["lock", "reserve", IMPORTS_MARKED_FILE, IN_USE_FILE].contains(&name)
         || name.starts_with("log-")
         || name.starts_with("store-")
 }

@@ -33,7 +33,7 @@ pub use faulty::{Fault, Faults, Faulty, FaultyDirectory};
 pub use file::{File, FileError, FileErrorKind};
 pub use journal::{FreeSpace, Journal};
 pub use log::{FIRST_FILE, Log, LogError, LogOptions, LogUsage};
-pub use lost_log::IMPORTS_MARKED_FILE;
+pub use lost_log::{IMPORTS_MARKED_FILE, IN_USE_FILE};
 pub use memory::{Crash, MemDirectory, MemFile};
 pub use mvcc::base::SharedBase;
 pub use mvcc::job::{Done, Job};

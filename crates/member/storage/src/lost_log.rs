@@ -21,6 +21,12 @@ use crate::store_worker::{KIND, RESERVE};
 /// shows that the directory had a log.
 pub const IMPORTS_MARKED_FILE: &str = "imports-marked";
 
+/// A file that a member in Node or Deno writes once its log has a header, for the same reason.
+pub const IN_USE_FILE: &str = "in-use";
+
+/// The files that only show that the log has a header.
+const MARKS: [&str; 2] = [IMPORTS_MARKED_FILE, IN_USE_FILE];
+
 /// Fails if the files in `directory` show that its log has held more than `recovered`.
 pub(crate) fn check(directory: &impl Directory, recovered: &Recovered) -> Result<(), LogError> {
     if !recovered.slots.is_empty() {
@@ -29,7 +35,7 @@ pub(crate) fn check(directory: &impl Directory, recovered: &Recovered) -> Result
     let mut found = written_after_log(directory).map_err(LogError::File)?;
     let has_header = !recovered.segments.is_empty();
     if has_header {
-        found.retain(|name| name != RESTORED_FILE && name != IMPORTS_MARKED_FILE);
+        found.retain(|name| name != RESTORED_FILE && !MARKS.contains(&name.as_str()));
     }
     let Some(name) = found.first() else { return Ok(()) };
     Err(LogError::Directory(format!(
@@ -51,6 +57,6 @@ fn written_after_log(directory: &impl Directory) -> Result<Vec<String>, FileErro
         }
     }
     let names = directory.names()?.into_iter();
-    found.extend(names.filter(|name| name == RESERVE || name == IMPORTS_MARKED_FILE));
+    found.extend(names.filter(|name| name == RESERVE || MARKS.contains(&name.as_str())));
     Ok(found)
 }

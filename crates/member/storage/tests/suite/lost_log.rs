@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use api::Bytes;
 use storage::{
-    FIRST_FILE, IMPORTS_MARKED_FILE, Log, LogOptions, MemDirectory, OpenError, Opened,
+    FIRST_FILE, IMPORTS_MARKED_FILE, IN_USE_FILE, Log, LogOptions, MemDirectory, OpenError, Opened,
     RESTORED_FILE, Record, Recovered, Restore, StoreWorkerOptions, begin_log,
 };
 
@@ -67,11 +67,12 @@ fn a_missing_or_empty_log_is_refused_until_it_is_put_back() {
         &[(FIRST_FILE, &log[..20])],
         &[("log-00000003", &[]), ("log-00000007", &[]), ("log-00000008", &[])],
     ];
-    let others: [(&str, &[u8]); 4] = [
+    let others: [(&str, &[u8]); 5] = [
         (RESTORED_FILE, &store),
         ("store-00000005", &store),
         ("reserve", &[]),
         (IMPORTS_MARKED_FILE, &[]),
+        (IN_USE_FILE, &[]),
     ];
     for log in logs {
         for other in others {
@@ -96,7 +97,7 @@ fn an_interrupted_first_start_or_restore_leaves_a_new_directory() {
     let directories: [&[(&str, &[u8])]; 6] = [
         &[("lock", &[]), (FIRST_FILE, &[])],
         &[(FIRST_FILE, &header[..20])],
-        &[(FIRST_FILE, &header), (IMPORTS_MARKED_FILE, &[])],
+        &[(FIRST_FILE, &header), (IMPORTS_MARKED_FILE, &[]), (IN_USE_FILE, &[])],
         &[(FIRST_FILE, &[]), (RESTORED_FILE, &[])],
         &[(FIRST_FILE, &header), (RESTORED_FILE, &store[..100])],
         &[(FIRST_FILE, &header), (RESTORED_FILE, &store)],
