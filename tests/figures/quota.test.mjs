@@ -44,7 +44,7 @@ scene(
   'a store at its quota',
   async (stage) => {
     const stores = await Stores.start(stage, {
-      main: await readFile(new URL('../edge/limits-worker.js', import.meta.url), 'utf8'),
+      main: await readFile(new URL('../stores/limits-worker.js', import.meta.url), 'utf8'),
       vars: { STORE_HISTORY: 'all', STORE_QUOTA_BYTES: QUOTA_MIB * MIB },
     });
     // The alarm reads as null while it runs, and so does not tell the end of the work.

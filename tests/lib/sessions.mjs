@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 
 import { Stores } from './stores.mjs';
 
-const source = (name) => readFile(new URL(`../edge/${name}`, import.meta.url), 'utf8');
+const source = (name) => readFile(new URL(`../stores/${name}`, import.meta.url), 'utf8');
 
 export async function startForSessions(stage, options) {
   const files = {

@@ -8,7 +8,7 @@ import { pathToFileURL } from 'node:url';
 
 import { Stores, WebSocket } from './stores.mjs';
 
-const source = (name) => readFile(new URL(`../edge/${name}`, import.meta.url), 'utf8');
+const source = (name) => readFile(new URL(`../stores/${name}`, import.meta.url), 'utf8');
 
 /** Starts `Stores` with clients-worker.js. */
 export async function startForClients(stage, options) {

@@ -60,9 +60,9 @@ export class Stores {
     // workerd has no bundler, so a module stands for each name that the package exports.
     const sources = {
       'main.js':
-        main ?? (await readFile(new URL('../edge/store-worker.js', import.meta.url), 'utf8')),
+        main ?? (await readFile(new URL('../stores/store-worker.js', import.meta.url), 'utf8')),
       'kvorum/cloudflare': `export * from '${join('..', PACKAGE, exports['./cloudflare'].default)}';`,
-      'meter.js': await readFile(new URL('../edge/meter.js', import.meta.url), 'utf8'),
+      'meter.js': await readFile(new URL('../stores/meter.js', import.meta.url), 'utf8'),
       ...files,
     };
     const modules = [];

@@ -73,7 +73,7 @@ export class Workerd {
     const whole = text.replace(MAIN, [...ours, MAIN].join('\n'));
     await writeFile(config, code ? whole.replace(SOCKETS, () => beside(code)) : whole);
     await writeFile(join(made.dir, 'test.js'), OBJECTS);
-    await copyFlat(new URL('../edge/random.js', import.meta.url), made.dir);
+    await copyFlat(new URL('../stores/random.js', import.meta.url), made.dir);
     for (const [name, [from, to]] of Object.entries(edits)) {
       const file = join(made.dir, name);
       const before = await readFile(file, 'utf8');

@@ -1,4 +1,4 @@
-// Runs tests/robustness/mixed, the program with etcd's recording clients and etcd's validation.
+// Runs tests/etcd/robustness/mixed, the program with etcd's recording clients and etcd's validation.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

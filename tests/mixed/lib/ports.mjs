@@ -5,7 +5,7 @@ import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 
-/** The range ends where that of tests/robustness begins. */
+/** The range ends where that of tests/etcd/robustness begins. */
 const [FIRST, END] = [10_000, 20_000];
 
 let last = randomInt(FIRST, END);

@@ -1,4 +1,4 @@
-//! Kubernetes' built-in resources and their messages. `go run -C tests/kubernetes ./table`
+//! Kubernetes' built-in resources and their messages. `go run -C tests/etcd/kubernetes ./table`
 //! generates `table.in`, whose first line names the release. The others are:
 //!
 //! | line | words |

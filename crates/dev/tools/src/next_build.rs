@@ -1,5 +1,5 @@
 //! Tests mixed-version clusters with two builds: the current sources, and the *next build*, which
-//! is the same sources with `tests/next-build/sources.patch`. The patch adds a field and an
+//! is the same sources with `tests/server/next-build/sources.patch`. The patch adds a field and an
 //! operation, and raises the feature level (the version that members agree on), as a later release
 //! would.
 //!
@@ -17,13 +17,13 @@ use anyhow::{Context, Result};
 use crate::copies::{SourceCopy, modified};
 use crate::{root, run};
 
-const PATCH: &str = "tests/next-build/sources.patch";
+const PATCH: &str = "tests/server/next-build/sources.patch";
 
 /// The tests of the next build, and their paths in the copy.
 const TESTS: [(&str, &str); 3] = [
-    ("tests/next-build/binaries.rs", "crates/kvorum/tests/next_build.rs"),
-    ("tests/next-build/simulated/main.rs", "crates/dev/sim/tests/next_build/main.rs"),
-    ("tests/next-build/simulated/member.rs", "crates/dev/sim/tests/next_build/member.rs"),
+    ("tests/server/next-build/binaries.rs", "crates/kvorum/tests/next_build.rs"),
+    ("tests/server/next-build/simulated/main.rs", "crates/dev/sim/tests/next_build/main.rs"),
+    ("tests/server/next-build/simulated/member.rs", "crates/dev/sim/tests/next_build/member.rs"),
 ];
 
 /// Prepares the next build's sources, and returns the command that runs the tests.

@@ -3,11 +3,11 @@
 //! ```text
 //! target/etcd-suite/bin        etcd, a link to Kvorum; etcdctl and etcdutl
 //!                  /fixtures   the certificates of etcd's tests
-//!                  /common     common.test, built by Go from tests/etcd-suite, and run here
+//!                  /common     common.test, built by Go from tests/etcd/suite, and run here
 //!                  /e2e        e2e.test, built and run in the same way
 //! ```
 //!
-//! `tests/etcd-suite/left-out.tsv` lists the tests that are excluded, with the reasons.
+//! `tests/etcd/suite/left-out.tsv` lists the tests that are excluded, with the reasons.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -51,7 +51,7 @@ pub(super) fn short(prepared: &Prepared) -> (Counts, Result<()>) {
 /// Runs all tests that are not in `left-out.tsv`. Uses a release build, because a debug build
 /// misses some of their deadlines.
 pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {
-    let file = root::path("tests/etcd-suite/left-out.tsv");
+    let file = root::path("tests/etcd/suite/left-out.tsv");
     let Ok(left_out) = fs::read_to_string(&file) else {
         return (Counts::default(), Err(anyhow!("cannot read {}", file.display())));
     };
@@ -113,14 +113,14 @@ fn run_selected(
 /// Downloads the modules of the tests with Go.
 fn download() -> Result<()> {
     let mut go = run::command(tools::go()?);
-    go.args(["mod", "download"]).current_dir(root::path("tests/etcd-suite"));
+    go.args(["mod", "download"]).current_dir(root::path("tests/etcd/suite"));
     run::run(go.env("GOTOOLCHAIN", "local"))
 }
 
 /// Builds the tests, and creates the files that they need.
 fn build(prepared: &Prepared, kvorum: &PathBuf) -> Result<PathBuf> {
-    let (dir, source) = (root::target().join("etcd-suite"), root::path("tests/etcd-suite"));
-    let sums = fs::read(source.join("go.sum")).context("tests/etcd-suite/go.sum")?;
+    let (dir, source) = (root::target().join("etcd-suite"), root::path("tests/etcd/suite"));
+    let sums = fs::read(source.join("go.sum")).context("tests/etcd/suite/go.sum")?;
     let last_binary = dir.join(format!("{0}/{0}.test", PACKAGES[1]));
     tools::when_changed("etcd-suite", &sums, &last_binary, || {
         run::step("Building", "etcd's own tests with Go");

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! 3.4        Debian 12's packages, unpacked into target/etcd-3.4; or the program in ETCD34
-//! 3.5, 3.6   built by Go from tests/etcd-versions into target/etcd-VERSION
+//! 3.5, 3.6   built by Go from tests/etcd/versions into target/etcd-VERSION
 //! 3.7        the etcd of all other tests
 //! ```
 
@@ -71,7 +71,7 @@ fn programs(version: &str) -> Result<Env> {
 }
 
 fn build(version: &str) -> Result<PathBuf> {
-    let module = root::path("tests/etcd-versions").join(version);
+    let module = root::path("tests/etcd/versions").join(version);
     let input = [fs::read(module.join("go.mod"))?, fs::read(module.join("go.sum"))?].concat();
     let name = format!("etcd-{version}");
     let etcd = root::target().join(&name).join("etcd");

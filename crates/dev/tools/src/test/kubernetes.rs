@@ -2,7 +2,7 @@
 //! layer.
 //!
 //! ```text
-//! target/kubernetes/kube-apiserver   built by Go from tests/kubernetes
+//! target/kubernetes/kube-apiserver   built by Go from tests/etcd/kubernetes
 //!                  /storage.test     k8s.io/apiserver/pkg/storage/etcd3, which starts Kvorum
 //! ```
 
@@ -35,7 +35,7 @@ pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {
         tests.args(["-test.v", "-test.timeout=900s"]).current_dir(package.trim());
         tests.env("KVORUM", run::workspace_bin("kvorum")?);
         let (mut counts, result) = logged("kubernetes-storage", &mut tests, of_go);
-        let mut tests = node_tests(prepared, &test_files(&root::path("tests/kubernetes"))?);
+        let mut tests = node_tests(prepared, &test_files(&root::path("tests/etcd/kubernetes"))?);
         tests.env("KUBE_APISERVER", server).env("GO", tools::go()?);
         let (more, server_result) = logged("kubernetes", &mut tests, Counts::of_node);
         counts += more;
@@ -67,10 +67,10 @@ fn of_go(log: &str) -> Counts {
 
 /// Builds the storage tests and the API server.
 fn build() -> Result<(PathBuf, PathBuf)> {
-    let (dir, source) = (root::target().join("kubernetes"), root::path("tests/kubernetes"));
+    let (dir, source) = (root::target().join("kubernetes"), root::path("tests/etcd/kubernetes"));
     let (storage, server) = (dir.join("storage.test"), dir.join("kube-apiserver"));
     fs::create_dir_all(&dir)?;
-    let sums = fs::read(source.join("go.sum")).context("tests/kubernetes/go.sum")?;
+    let sums = fs::read(source.join("go.sum")).context("tests/etcd/kubernetes/go.sum")?;
     tools::when_changed("kubernetes", &sums, &server, || {
         run::step("Building", "the Kubernetes API server with Go, which takes several minutes");
         let mut build = go(&["build", "-trimpath", "-ldflags=-s -w", "-o"])?;
@@ -89,7 +89,7 @@ fn build() -> Result<(PathBuf, PathBuf)> {
         // Point go.mod at the copy of this module.
         let go_mod = fs::read_to_string(source.join("go.mod"))?;
         let line = go_mod.lines().find(|line| line.contains(&format!("{MODULE} => ")));
-        let line = line.context("tests/kubernetes/go.mod does not replace the API server")?;
+        let line = line.context("tests/etcd/kubernetes/go.mod does not replace the API server")?;
         let go_mod = go_mod.replace(line, &format!("{MODULE} => {}", copy.display()));
         fs::write(dir.join("go.mod"), go_mod)?;
         fs::write(dir.join("go.sum"), &sums)?;
@@ -100,7 +100,7 @@ fn build() -> Result<(PathBuf, PathBuf)> {
 }
 
 fn go(args: &[&str]) -> Result<Command> {
-    tools::go_command(&root::path("tests/kubernetes"), args)
+    tools::go_command(&root::path("tests/etcd/kubernetes"), args)
 }
 
 #[cfg(test)]

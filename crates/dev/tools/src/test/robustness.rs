@@ -3,7 +3,7 @@
 //! kept their guarantees.
 //!
 //! ```text
-//! target/robustness/source   etcd's tests from their Go module, and the files of tests/robustness
+//! target/robustness/source   etcd's tests from their Go module, and tests/etcd/robustness
 //!                  /tests    the tests, built by Go from the source
 //!                  /checker  the same clients and checks for tests/mixed, built from the source
 //!                  /bin      etcd, a link to Kvorum; etcdctl and etcdutl
@@ -129,7 +129,7 @@ fn build(prepared: &Prepared) -> Result<PathBuf> {
 pub(super) fn checker() -> Result<PathBuf> {
     let dir = root::target().join("robustness");
     let mut input = inputs()?;
-    for entry in fs::read_dir(root::path("tests/robustness/mixed"))? {
+    for entry in fs::read_dir(root::path("tests/etcd/robustness/mixed"))? {
         input.extend(fs::read(entry?.path())?);
     }
     let checker = dir.join("checker");
@@ -144,15 +144,15 @@ pub(super) fn checker() -> Result<PathBuf> {
 fn inputs() -> Result<Vec<u8>> {
     let mut input = format!("{CHANGES:?}").into_bytes();
     for name in ["go.mod", "go.sum"].iter().chain(&OVERRIDES) {
-        let file = root::path("tests/robustness").join(name);
+        let file = root::path("tests/etcd/robustness").join(name);
         input.extend(fs::read(&file).with_context(|| format!("cannot read {}", file.display()))?);
     }
     Ok(input)
 }
 
-/// A command of Go for the module of tests/robustness, with etcd's tests replaced by a new copy.
+/// A command of Go for tests/etcd/robustness, with etcd's tests replaced by a new copy.
 fn go_with_copy(dir: &Path, args: &[&str]) -> Result<Command> {
-    let (our_dir, source) = (root::path("tests/robustness"), dir.join("source"));
+    let (our_dir, source) = (root::path("tests/etcd/robustness"), dir.join("source"));
     copy(&our_dir, &source)?;
     let go_mod = fs::read_to_string(our_dir.join("go.mod"))?;
     let go_mod = format!("{go_mod}\nreplace {MODULE} => {}\n", source.display());

@@ -1,4 +1,4 @@
-//! The long tests in `tests/soak`, which run etcd's Go client against Kvorum and against etcd.
+//! The long tests in `tests/etcd/soak`, which run etcd's Go client against Kvorum and against etcd.
 
 use anyhow::Result;
 
@@ -12,7 +12,7 @@ use crate::root;
 pub(super) fn run(prepared: &Prepared, log: &str, test: &str) -> (Counts, Result<()>) {
     let command = || {
         let kvorum = etcd_suite::build_release()?;
-        let args = ["test", "./soak", "-v", "-count=1", "-timeout=1h", "-run", test];
+        let args = ["test", "./etcd/soak", "-v", "-count=1", "-timeout=1h", "-run", test];
         let mut go = go_command(&root::path("tests"), &args)?;
         with_env(&mut go, &prepared.env).env("KVORUM", kvorum);
         Ok(go)

@@ -80,10 +80,10 @@ pub(crate) const IN_BROWSERS: &[Need] = &[Need::Chromium, Need::Node, Need::Etcd
 pub(super) const MIXED: &[Need] =
     &[Need::Chromium, Need::Node, Need::Etcd, Need::Checker, Need::Site, Need::Edge];
 
-/// The files in `tests/browser` that the step `firefox` runs without `--long`.
+/// The files in `tests/page` that the step `firefox` runs without `--long`.
 const MAIN_BROWSER_TESTS: &[&str] = &["first_steps", "logout", "main_job", "slow"];
 
-/// The files in `tests/browser` that the step `alone` runs, and `browser` only with `--long`.
+/// The files in `tests/page` that the step `alone` runs, and `browser` only with `--long`.
 const ALONE_BROWSER_TESTS: &[&str] = &["frozen", "opening", "quota"];
 
 /// All steps. They begin in this order: the longest parallel ones first, so that both jobs end at
@@ -258,8 +258,7 @@ fn dev_site(prepared: &Prepared) -> (Counts, Result<()>) {
     }
 }
 
-/// Runs the JavaScript tests of a step, which are in `tests/NAME`. With `long`, those that take
-/// minutes run too.
+/// Runs the JavaScript tests of a step. With `long`, those that take minutes run too.
 pub(super) fn step_tests(name: &str, long: bool, prepared: &Prepared) -> (Counts, Result<()>) {
     let files = match step_files(name, long) {
         Ok(files) => files,
@@ -273,18 +272,26 @@ pub(super) fn step_tests(name: &str, long: bool, prepared: &Prepared) -> (Counts
     }
 }
 
-/// The test files of a step. Firefox also runs files of `tests/browser`.
+/// The test files of a step. Firefox also runs files of `tests/page`.
 fn step_files(name: &str, long: bool) -> Result<Vec<PathBuf>> {
-    let path = |name| root::path(&format!("tests/browser/{name}.test.mjs"));
+    let path = |name| root::path(&format!("tests/page/{name}.test.mjs"));
     let alone: Vec<_> = ALONE_BROWSER_TESTS.iter().map(path).collect();
     if name == "alone" {
         return Ok(alone);
     }
-    let mut files = test_files(&root::path(&format!("tests/{name}")))?;
+    let dir = match name {
+        "browser" => "page".into(),
+        "dev-site" | "firefox" | "webkit" => format!("page/{name}"),
+        "edge" => "stores".into(),
+        "node" => "package/node".into(),
+        "fixtures" => "server/fixtures".into(),
+        _ => name.to_owned(),
+    };
+    let mut files = test_files(&root::path("tests").join(dir))?;
     if name == "browser" && !long {
         files.retain(|file| !alone.contains(file));
     } else if name == "firefox" && long {
-        files.extend(test_files(&root::path("tests/browser"))?);
+        files.extend(test_files(&root::path("tests/page"))?);
     } else if name == "firefox" {
         files.extend(MAIN_BROWSER_TESTS.iter().map(path));
     }

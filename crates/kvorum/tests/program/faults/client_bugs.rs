@@ -71,14 +71,14 @@ async fn in_rust_a_lock_must_be_fenced() -> Result<()> {
 #[test]
 #[ignore = "needs Go: cargo xtask test"]
 fn in_go_a_watch_must_list_again() {
-    let run = |test| output(&mut go_test("./client-bugs", test));
+    let run = |test| output(&mut go_test("./server/client-bugs", test));
     assert_only_the_wrong_client_fails(run("Wrong"), "the cache lacks b", run("Right"));
 }
 
 #[test]
 #[ignore = "needs Go: cargo xtask test"]
 fn the_go_client_elects_two_leaders() {
-    let ran = output(&mut go_test("./client-bugs", "OneLeader"));
+    let ran = output(&mut go_test("./server/client-bugs", "OneLeader"));
     assert!(ran.code == Some(1) && ran.out.contains("two leaders:"), "{ran:?}");
 }
 
@@ -87,7 +87,7 @@ fn the_go_client_elects_two_leaders() {
 fn in_python_a_counter_must_not_retry_blindly() {
     let run = |test| {
         let mut python =
-            kvorum(&["test", "--", "python3", "-B", "client-bugs/test_counter.py", test]);
+            kvorum(&["test", "--", "python3", "-B", "server/client-bugs/test_counter.py", test]);
         output(python.current_dir(tests()))
     };
     assert_only_the_wrong_client_fails(run("Test.test_wrong"), "2 != 1", run("Test.test_right"));
@@ -96,7 +96,8 @@ fn in_python_a_counter_must_not_retry_blindly() {
 #[test]
 #[ignore = "needs the real etcd: cargo xtask test"]
 fn the_go_client_sees_the_same_errors_as_with_etcd() {
-    let ran = output(go_test("./faults", "SameErrors").env("ETCD", find_binary("ETCD", "etcd")));
+    let ran =
+        output(go_test("./server/faults", "SameErrors").env("ETCD", find_binary("ETCD", "etcd")));
     assert!(ran.code == Some(0) && ran.out.contains("--- PASS"), "{}{}", ran.out, ran.err);
     println!("{}", ran.out);
 }
@@ -107,8 +108,11 @@ fn the_manual_shows_these_examples() {
     let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
     let page = read("../docs/client-bugs.md");
     for (language, source) in [
-        ("go", read("client-bugs/watch_test.go") + &read("client-bugs/election_test.go")),
-        ("python", read("client-bugs/test_counter.py")),
+        (
+            "go",
+            read("server/client-bugs/watch_test.go") + &read("server/client-bugs/election_test.go"),
+        ),
+        ("python", read("server/client-bugs/test_counter.py")),
         ("rust", include_str!("client_bugs.rs").into()),
     ] {
         let blocks: Vec<_> = page.split(&format!("```{language}\n")).skip(1).collect();
