@@ -69,6 +69,5 @@ export function firstRead(evaluate) {
 export function assertBack({ revision }, { acknowledged, after }) {
   console.log(`# back after ${Math.round(after)} ms`);
   assert.ok(revision >= acknowledged, `it read revision ${revision} of ${acknowledged}`);
-  // In the words of `until`: the machine may have been busy, and the scene is played once more.
   if (after > BACK_MS) throw new Error(`waited ${Math.round(after)} ms for the page to be back`);
 }

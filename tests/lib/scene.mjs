@@ -14,7 +14,7 @@ import { Hub } from './hub.mjs';
 import { NodeMember } from './node.mjs';
 import { servers } from './server.mjs';
 
-const TEST_ENDS_AFTER_MS = 180_000;
+const TEST_ENDS_AFTER_MS = 300_000;
 
 /** Scenes that take a minute, and those that go on for longer: `cargo xtask test --long browser`. */
 export const LONG = process.env.KVORUM_LONG === '1';
@@ -126,24 +126,13 @@ class Scene {
   }
 }
 
-/** What `until` and Playwright say when they have waited in vain. */
-const TIMED_OUT = /^waited \d+ ms|Timeout \d+ms exceeded/;
-
 /**
- * A test that plays on a scene of its own. Browsers on two busy cores may miss any time limit: then
- * the scene is played once more, and the run names it. A wrong result fails at once. `long`: only the
- * long form plays it. `chromium`: the reason why Firefox cannot play it.
+ * A test that plays on a scene of its own. `long`: only the long form plays it. `chromium`: the reason
+ * why Firefox cannot play it.
  */
 export function scene(name, play, { timeout = TEST_ENDS_AFTER_MS, long = false, chromium } = {}) {
-  test(name, { skip: (IN_FIREFOX && chromium) || (long && !LONG && 'in the long form') }, async () => {
-    try {
-      await playOnce(play, timeout);
-    } catch (error) {
-      if (!TIMED_OUT.test(error.message)) throw error;
-      console.log(`AGAIN: ${name}: ${String(error.message).split('\n')[0]}`);
-      await playOnce(play, timeout);
-    }
-  });
+  const skip = (IN_FIREFOX && chromium) || (long && !LONG && 'in the long form');
+  test(name, { skip }, () => playOnce(play, timeout));
 }
 
 async function playOnce(play, timeout) {

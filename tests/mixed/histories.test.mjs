@@ -31,7 +31,7 @@ describe('histories of a mixed cluster', { concurrency: AT_A_TIME }, () => {
       if (!KVORUM_ROUNDS) await assertForgeriesFail(stage, dir);
       await rm(dir, { recursive: true });
     };
-    // The limit of the scene would lead to a second try, so that of the history must come first.
+    // The limit of the history must come first, because it saves a report.
     const options = { timeout: 4 * HISTORY_MS };
     scene(`the history of seed ${seed} is linearizable, and its watches are right`, play, options);
   }

@@ -15,10 +15,7 @@ import { describe, planOf } from './plan.mjs';
 /** The bound on a history, from its first request to its verdict. */
 export const HISTORY_MS = 480_000;
 
-/**
- * Records a history in `dir`, and fails unless it is valid and complete. Only the start of the
- * cluster may fail in a way that makes `scene` try again.
- */
+/** Records a history in `dir`, and fails unless it is valid and complete. */
 export async function playHistory(stage, seed, dir) {
   stage.expects(...HUB_GONE, /ERR_(CONNECTION_RESET|EMPTY_RESPONSE|SOCKET_NOT_CONNECTED)/);
   const plan = planOf(seed);
@@ -36,7 +33,6 @@ export async function playHistory(stage, seed, dir) {
   await mkdir(dir, { recursive: true });
   const logs = stage.members.map(({ name, log }) => `--- ${name}\n${log}`);
   await appendFile(join(dir, 'failure.txt'), [...problems, ...logs].join('\n'));
-  // `scene` looks only at the message for time limits, so the problems are not in it.
   const cause = problems.join('\n');
   console.log(cause);
   throw new Error(`the history of seed ${seed} has failed; its report is in ${dir}`, { cause });

@@ -2,16 +2,12 @@
 
 use std::ops::AddAssign;
 
-use super::quote;
-
 /// Numbers of tests.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Counts {
     pub(crate) passed: u64,
     /// Tests that have failed, and steps that could not run.
     pub(crate) failed: u64,
-    /// The tests that passed only at their second try, each with what ended the first.
-    pub(crate) again: Vec<String>,
 }
 
 impl Counts {
@@ -19,7 +15,7 @@ impl Counts {
     pub(crate) const ONE: Self = Self::new(1, 0);
 
     pub(crate) const fn new(passed: u64, failed: u64) -> Self {
-        Self { passed, failed, again: Vec::new() }
+        Self { passed, failed }
     }
 
     /// Counts the results in lines such as `test result: ok. 3 passed; 0 failed; …` of cargo.
@@ -37,18 +33,8 @@ impl Counts {
         let after = |head: &str| -> u64 {
             log.lines().filter_map(|line| line.strip_prefix(head)?.trim().parse::<u64>().ok()).sum()
         };
-        let failed = after("# fail ") + after("# cancelled ");
-        Self { passed: after("# pass "), failed, again: passed_again(log) }
+        Self::new(after("# pass "), after("# fail ") + after("# cancelled "))
     }
-}
-
-/// The lines `AGAIN: NAME: REASON`, which a test prints before its second try, of the tests that
-/// then passed.
-fn passed_again(log: &str) -> Vec<String> {
-    let failed = quote::failed(log);
-    let has_failed =
-        |text: &str| failed.iter().any(|test| text.starts_with(&format!("{}: ", test.name)));
-    after_marker(log, "AGAIN: ").filter(|text| !has_failed(text)).map(str::to_owned).collect()
 }
 
 /// The texts after `marker` in the output of tests, such as the reasons for skipped tests.
@@ -73,7 +59,6 @@ impl AddAssign for Counts {
     fn add_assign(&mut self, other: Self) {
         self.passed += other.passed;
         self.failed += other.failed;
-        self.again.extend(other.again);
     }
 }
 
@@ -109,12 +94,5 @@ mod tests {
             after_marker(log, "SKIPPED: ").collect::<Vec<_>>(),
             ["no disk space", "no strace"]
         );
-    }
-
-    #[test]
-    fn a_second_try_counts_if_it_passes() {
-        let log = "# AGAIN: a tab: waited 5 ms\nok 1 - a tab\n\
-            # AGAIN: a: waited 9 ms\nnot ok 2 - a\n  ...\n# pass 1\n# fail 1\n";
-        assert_eq!(Counts::of_node(log).again, ["a tab: waited 5 ms"]);
     }
 }

@@ -5,7 +5,7 @@
 //! steps      those that need no wasm run while it is built, and then two at a time; the run goes
 //!            on if one fails; logs in target/test-logs
 //! failures   printed again at the end
-//! summary    the tests that passed only at their second try; N passed, N failed
+//! summary    N passed, N failed
 //! ```
 
 mod count;
@@ -138,7 +138,7 @@ pub(crate) fn test(options: &Options) -> Result<ExitCode> {
     if options.cargo_test_log.is_none() {
         println!("not run: the tests that need only Rust; `cargo test` runs them");
     }
-    print!("{}", summary(&total));
+    println!("{} passed, {} failed", total.passed, total.failed);
     Ok(if failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
@@ -185,13 +185,6 @@ fn cargo_test(log: &Path, code: u8) -> Outcome {
     let result = if code == 0 { Ok(()) } else { Err(anyhow!("it ended with the code {code}")) };
     let (counts, result) = steps::evaluate(log, result, Counts::of_cargo);
     reconcile(counts, result)
-}
-
-/// The last lines of a run.
-fn summary(total: &Counts) -> String {
-    let names: String = total.again.iter().map(|test| format!("  {test}\n")).collect();
-    let (again, Counts { passed, failed, .. }) = (total.again.len(), total);
-    format!("passed only at the second try: {again}\n{names}{passed} passed, {failed} failed\n")
 }
 
 fn list() {
@@ -293,7 +286,6 @@ mod tests {
 
     use super::{
         Counts, Phase, STEPS, Step, cargo_test, prepare, reconcile, run_steps, select_steps,
-        summary,
     };
 
     #[test]
@@ -314,14 +306,6 @@ mod tests {
         assert_eq!((passed.0, passed.1.is_ok()), (Counts::new(3, 0), true));
         assert_eq!((crashed.0, crashed.1.is_ok()), (Counts::new(3, 1), false));
         assert!(cargo_test(&log, 0).1.is_err(), "without a log, no test ran");
-    }
-
-    #[test]
-    fn second_tries_are_named_before_the_last_line() {
-        let mut total = Counts::new(2, 1);
-        total += Counts { again: vec!["a tab: waited 5 ms".into()], ..Counts::ONE };
-        let lines = "passed only at the second try: 1\n  a tab: waited 5 ms\n3 passed, 1 failed\n";
-        assert_eq!(summary(&total), lines);
     }
 
     #[test]

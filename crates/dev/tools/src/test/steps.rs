@@ -366,9 +366,6 @@ pub(super) fn evaluate<C>(
     for text in after_marker(&log, "SKIPPED: ") {
         run::step("Skipped", text);
     }
-    for text in after_marker(&log, "AGAIN: ") {
-        run::step("Again", text);
-    }
     let result = result
         .map_err(|error| anyhow!("{error:#}\n{}\n  (full log: {})", quote(&log), path.display()));
     (counts, result)
