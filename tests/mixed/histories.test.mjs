@@ -12,7 +12,7 @@ import { describe } from 'node:test';
 
 import { scene } from '../lib/scene.mjs';
 import { check } from './lib/checker.mjs';
-import { dropEvent, makeReadStale } from './lib/doctor.mjs';
+import { dropEvent, makeReadStale } from './lib/forge.mjs';
 import { HISTORY_MS, playHistory } from './lib/history.mjs';
 
 /** The seed of a usual run: a guest leads, a learner is promoted, and leaders are cut off and killed. */

@@ -7,11 +7,11 @@ import { need } from '../../lib/env.mjs';
 import { until } from '../../lib/until.mjs';
 
 /**
- * Starts clients at each seat. The returned function ends them, saves their history in `dir`, and
+ * Starts clients at each slot. The returned function ends them, saves their history in `dir`, and
  * returns `{ tallies, error }`: the counts of answers by kind, and why the history is incomplete.
  */
-export async function record(stage, dir, seats) {
-  const run = start('record', dir, ...seats.map(({ kind, url }) => `${kind}=${url}`));
+export async function record(stage, dir, slots) {
+  const run = start('record', dir, ...slots.map(({ kind, url }) => `${kind}=${url}`));
   stage.ends({ end: () => run.child.kill('SIGKILL') });
   await until('the clients to start', () => {
     if (run.out.startsWith('ready\n')) return true;

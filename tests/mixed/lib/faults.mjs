@@ -16,49 +16,49 @@ const UNCERTAIN_OUTAGE_MS = 2500;
 const FAULTS = { lead, kill: outage, stall: outage, reset: outage, remove, add };
 
 export async function inject(cluster, step) {
-  await FAULTS[step.fault](cluster, cluster.seats[step.kind], step);
+  await FAULTS[step.fault](cluster, cluster.slots[step.kind], step);
   await cluster.serve();
   await sleep(DWELL_MS);
 }
 
-function lead(cluster, seat) {
-  return cluster.retry(`${seat.name} to lead`, async () => {
+function lead(cluster, slot) {
+  return cluster.retry(`${slot.name} to lead`, async () => {
     const leader = await cluster.leader();
-    if (leader === seat) return true;
-    await call(leader, 'maintenance/transfer-leadership', { targetID: seat.ids.at(-1) });
-    return (await cluster.leader()) === seat;
+    if (leader === slot) return true;
+    await call(leader, 'maintenance/transfer-leadership', { targetID: slot.ids.at(-1) });
+    return (await cluster.leader()) === slot;
   });
 }
 
 /** Kills a member or cuts it off, and brings it back. Its clients go on trying meanwhile. */
-async function outage(cluster, seat, { fault, keepsMajority }) {
-  if (fault === 'kill') await seat.host.kill();
-  else seat.proxy.cut(fault);
-  const others = [...cluster.present].filter((other) => other !== seat);
+async function outage(cluster, slot, { fault, keepsMajority }) {
+  if (fault === 'kill') await slot.host.kill();
+  else slot.proxy.cut(fault);
+  const others = [...cluster.present].filter((other) => other !== slot);
   await Promise.all([
-    assert.rejects(read(seat, OUTAGE_MS), `${seat.name} answers a linearizable read on its own`),
+    assert.rejects(read(slot, OUTAGE_MS), `${slot.name} answers a linearizable read on its own`),
     sleep(keepsMajority ? OUTAGE_MS : UNCERTAIN_OUTAGE_MS),
     keepsMajority && cluster.serve(others),
   ]);
   await sleep(DWELL_MS);
-  if (fault === 'kill') await seat.host.start();
-  else seat.proxy.heal();
+  if (fault === 'kill') await slot.host.start();
+  else slot.proxy.heal();
 }
 
 /** The removed member is left running, so that its clients go on asking it. */
-async function remove(cluster, seat, { strike }) {
-  cluster.present.delete(seat);
-  await cluster.retry(`the removal of ${seat.name}`, async () => {
+async function remove(cluster, slot, { leaderFault }) {
+  cluster.present.delete(slot);
+  await cluster.retry(`the removal of ${slot.name}`, async () => {
     // An earlier attempt may have had its effect without an answer.
-    if (!(await cluster.entryOf(seat.name))) return true;
-    return call(cluster.any(), 'cluster/member/remove', { ID: seat.ids.at(-1) });
+    if (!(await cluster.entryOf(slot.name))) return true;
+    return call(cluster.any(), 'cluster/member/remove', { ID: slot.ids.at(-1) });
   });
-  await strikeLeader(cluster, strike);
-  await cluster.retry(`${seat.name} to be gone`, async () => !(await cluster.entryOf(seat.name)));
+  await disruptLeader(cluster, leaderFault);
+  await cluster.retry(`${slot.name} to be gone`, async () => !(await cluster.entryOf(slot.name)));
 }
 
-async function add(cluster, seat, { role, strike }) {
-  const name = `${seat.kind}-${seat.ids.length + 1}`;
+async function add(cluster, slot, { role, leaderFault }) {
+  const name = `${slot.kind}-${slot.ids.length + 1}`;
   if (role !== 'guest') {
     const request = { peerURLs: [peerUrl(name)], isLearner: role === 'learner' };
     await cluster.retry(
@@ -67,11 +67,11 @@ async function add(cluster, seat, { role, strike }) {
         (await cluster.entryOf(name)) ?? call(cluster.any(), 'cluster/member/add', request),
     );
   }
-  const link = seat.kind === 'server' ? undefined : await cluster.invite(seat);
-  await cluster.startNewcomer(seat, name, link);
-  await strikeLeader(cluster, strike);
+  const link = slot.kind === 'server' ? undefined : await cluster.invite(slot);
+  await cluster.startNewcomer(slot, name, link);
+  await disruptLeader(cluster, leaderFault);
   if (role === 'learner') await promote(cluster, name);
-  await cluster.admitted(seat);
+  await cluster.admitted(slot);
 }
 
 async function promote(cluster, name) {
@@ -85,8 +85,8 @@ async function promote(cluster, name) {
   });
 }
 
-async function strikeLeader(cluster, strike) {
-  if (!strike) return;
-  await sleep(strike.afterMs);
-  await outage(cluster, await cluster.leader(), { fault: strike.how, keepsMajority: false });
+async function disruptLeader(cluster, leaderFault) {
+  if (!leaderFault) return;
+  await sleep(leaderFault.afterMs);
+  await outage(cluster, await cluster.leader(), { fault: leaderFault.how, keepsMajority: false });
 }

@@ -21,7 +21,7 @@ export async function playHistory(stage, seed, dir) {
   const plan = planOf(seed);
   console.log(`seed ${seed}: ${plan.map(describe).join('; ')}`);
   const cluster = await MixedCluster.start(stage);
-  const finish = await record(stage, dir, Object.values(cluster.seats));
+  const finish = await record(stage, dir, Object.values(cluster.slots));
   let timer;
   const late = new Promise((resolve) => {
     timer = setTimeout(resolve, HISTORY_MS, [`no verdict after ${HISTORY_MS} ms`]);
@@ -69,7 +69,7 @@ async function judge(cluster, { seed, plan, dir, finish }) {
 /** Asserts that each kind has answered its own clients, and that these have met the faults. */
 function assertCoverage(cluster, tallies) {
   for (const kind of KINDS) {
-    const strangers = tallies[kind].memberIds.filter((id) => !cluster.seats[kind].ids.includes(id));
+    const strangers = tallies[kind].memberIds.filter((id) => !cluster.slots[kind].ids.includes(id));
     assert.deepEqual(strangers, [], `other members have answered the clients of the ${kind}`);
   }
   assert.ok(
@@ -80,7 +80,7 @@ function assertCoverage(cluster, tallies) {
 
 /** Ends the members, and puts the logs that are in ordinary files where the checker reads them. */
 async function saveLogs(cluster, dir) {
-  for (const { host } of Object.values(cluster.seats)) await host.kill();
+  for (const { host } of Object.values(cluster.slots)) await host.kill();
   for (const { host, name } of cluster.present) {
     if (!host.dir) continue;
     const filter = (path) => path === host.dir || basename(path).startsWith('log-');

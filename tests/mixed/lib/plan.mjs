@@ -24,9 +24,11 @@ export function planOf(seed) {
 }
 
 /** A step in a few words, such as `add tab learner, kill the leader`. */
-export function describe({ fault, kind, role, strike }) {
+export function describe({ fault, kind, role, leaderFault }) {
   const words = [fault, kind, role].filter(Boolean).join(' ');
-  return strike ? `${words}, ${strike.how} the leader after ${strike.afterMs} ms` : words;
+  return leaderFault
+    ? `${words}, ${leaderFault.how} the leader after ${leaderFault.afterMs} ms`
+    : words;
 }
 
 class Planner {
@@ -56,17 +58,17 @@ class Planner {
 
   #replace(kind, role) {
     if (this.#chance(1 / 2)) this.steps.push({ fault: 'lead', kind });
-    this.steps.push({ fault: 'remove', kind, strike: this.#strike(20) });
+    this.steps.push({ fault: 'remove', kind, leaderFault: this.#leaderFault(20) });
     this.#present.delete(kind);
     if (this.#guest) this.steps.push({ fault: 'lead', kind: this.#guest });
-    this.steps.push({ fault: 'add', kind, role, strike: this.#strike(500) });
+    this.steps.push({ fault: 'add', kind, role, leaderFault: this.#leaderFault(500) });
     this.#present.add(kind);
     if (role === 'guest') this.#guest = kind;
     else this.steps.push({ fault: 'lead', kind });
   }
 
   /** Sometimes an outage of the leader, while the members have not all applied a change. */
-  #strike(withinMs) {
+  #leaderFault(withinMs) {
     if (!this.#chance(1 / 4)) return undefined;
     const how = this.pick(['kill', 'kill', 'stall', 'reset']);
     return { how, afterMs: Math.floor(this.#random() * withinMs) };
