@@ -118,6 +118,13 @@ pub(crate) const STEPS: &[Step] = &[
         run: |prepared| step_tests("fixtures", false, prepared),
     },
     Step {
+        name: "unit",
+        about: "the page's scripts that need no browser",
+        phase: Phase::DuringBuild,
+        needs: &[Need::Node],
+        run: |prepared| step_tests("unit", false, prepared),
+    },
+    Step {
         name: "browser",
         about: "clusters in tabs, driven by Playwright and the real etcdctl",
         phase: Phase::Parallel,
@@ -281,7 +288,7 @@ fn step_files(name: &str, long: bool) -> Result<Vec<PathBuf>> {
     }
     let dir = match name {
         "browser" => "page".into(),
-        "dev-site" | "firefox" | "webkit" => format!("page/{name}"),
+        "dev-site" | "firefox" | "unit" | "webkit" => format!("page/{name}"),
         "edge" => "stores".into(),
         "node" => "package/node".into(),
         "fixtures" => "server/fixtures".into(),

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { continues, withPaste } from '../../web/assets/paste.js';
+import { continues, withPaste } from '../../../web/assets/paste.js';
 
 test('a line goes on where it does in a shell', () => {
   for (const line of ['get a \\', 'get a \\  ', 'put a "b\\', "put '#' a#b \\"])
