@@ -5,6 +5,9 @@ on:
     branches: ["**"]
   pull_request:
   workflow_call:
+    inputs:
+      command:
+        type: string
 permissions:
   contents: read
 jobs:
@@ -14,9 +17,12 @@ jobs:
     container:
       image: rust:1.95-bookworm
       options: --init --shm-size 1g
-    timeout-minutes: 120
+    timeout-minutes: ${{ inputs.command && 360 || 120 }}
     steps:
+      # Some tests build earlier releases.
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
       - uses: actions/setup-go@v5
         with:
           go-version-file: tests/go.mod
@@ -26,4 +32,4 @@ jobs:
           node-version: 20
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
-      - run: .ci/run
+      - run: ${{ inputs.command || '.ci/run' }}

@@ -8,6 +8,14 @@ permissions:
 jobs:
   ci:
     uses: ./.github/workflows/ci.yml
+  # Together these are `cargo xtask test --long release`, in parallel.
+  long:
+    strategy:
+      matrix:
+        product: [server, page, package, stores, mixed, etcd]
+    uses: ./.github/workflows/ci.yml
+    with:
+      command: cargo xtask test --long ${{ matrix.product }}
   dist:
     strategy:
       matrix:
@@ -24,7 +32,7 @@ jobs:
           name: dist-${{ matrix.os }}
           path: target/dist
   release:
-    needs: [ci, dist]
+    needs: [ci, long, dist]
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/download-artifact@v4

@@ -4,7 +4,6 @@ import assert from 'node:assert/strict';
 import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
 
 import { Browser } from './browser.mjs';
 import { need } from './env.mjs';
@@ -13,6 +12,7 @@ import { Firefox, siteForFirefox } from './firefox.mjs';
 import { Hub } from './hub.mjs';
 import { NodeMember } from './node.mjs';
 import { servers } from './server.mjs';
+import { test } from './slow.mjs';
 
 const TEST_ENDS_AFTER_MS = 300_000;
 

@@ -1,12 +1,12 @@
 // No callback of a host calls the wasm module while the module is calling the host.
 
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 
 import { Host } from '../../worker/package/host/host.js';
 import { Stage } from '../../web/scripts/stage.js';
 import { Project } from '../lib/package.mjs';
 import { scene } from '../lib/scene.mjs';
+import { test } from '../lib/slow.mjs';
 
 /**
  * Runs a host on a module that uses every callback in its constructor and in `ask`. Each message to

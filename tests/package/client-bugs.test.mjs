@@ -3,8 +3,8 @@
 
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
-import { test } from 'node:test';
 
+import { test } from '../lib/slow.mjs';
 import { project } from './installed.mjs';
 import { run } from './recipes.mjs';
 

@@ -1,8 +1,8 @@
 // `open` with a Clock, and under the fake timers of a test runner.
 
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 
+import { test } from '../lib/slow.mjs';
 import { enableUsers, kvorum, project } from './installed.mjs';
 
 const { Clock, number, open } = kvorum;

@@ -1,11 +1,11 @@
 // Counters, takes, presence, and leases and locks that are taken up: with members here, and with etcd.
 
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 
 import { checkCounters, checkResuming, pairOf } from '../lib/atomic.mjs';
 import { startEtcd } from '../lib/etcd.mjs';
 import { scene } from '../lib/scene.mjs';
+import { test } from '../lib/slow.mjs';
 import { connectTo } from '../lib/store_clients.mjs';
 import { until } from '../lib/until.mjs';
 import { enableUsers, kvorum, start } from './installed.mjs';

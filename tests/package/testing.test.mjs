@@ -5,13 +5,13 @@ import { execFile } from 'node:child_process';
 import { copyFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
-import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { build } from 'vite';
 
 import { need } from '../lib/env.mjs';
 import { FileServer } from '../lib/files.mjs';
 import { scene } from '../lib/scene.mjs';
+import { test } from '../lib/slow.mjs';
 import { until } from '../lib/until.mjs';
 import { kvorum, project } from './installed.mjs';
 import { story } from './story.mjs';

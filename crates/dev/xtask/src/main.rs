@@ -23,8 +23,8 @@ const TEST_NOTICE: &str = "\
 `cargo xtask test` runs the tests that need more than Rust. `cargo test` runs all others.
 On two cores it takes an hour or more the first time, and about 40 minutes after that.
 It installs what is missing of these:
-  with apt-get, if it is root    Chromium and its driver, Firefox, WebKitGTK's driver, Xvfb,
-                                 Node.js, npm, Go, Python (otherwise it says how to install them)
+  with apt-get, if it is root    Chromium and its driver, Node.js, npm, Go, Python
+                                 (otherwise it says how to install them)
   with rustup                    the target wasm32-unknown-unknown
   with npm, in the repository    Playwright, Deno, Bun, workerd and other packages for the tests
   with Go, in target             etcd and its tests (the sources go to Go's module cache)

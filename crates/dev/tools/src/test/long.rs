@@ -4,7 +4,6 @@
 mod list;
 mod results;
 
-use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow, bail};
@@ -24,8 +23,9 @@ const HISTORIES_TEST: &str = "tests/mixed/histories.test.mjs";
 const KUBECTL_TESTS: [&str; 2] =
     ["tests/etcd/kubectl/kubectl.test.mjs", "tests/etcd/kubectl/model.test.mjs"];
 
-/// Runs rounds for this many minutes, records them, and prints the totals.
-pub(crate) fn run(name: &str, minutes: u64) -> Result<ExitCode> {
+/// Runs rounds for this many minutes, records them, and prints the totals. Returns whether all
+/// have passed.
+pub(crate) fn run(name: &str, minutes: u64) -> Result<bool> {
     let long = LONG_TESTS.iter().find(|long| long.name == name).ok_or_else(|| {
         let names: Vec<_> = LONG_TESTS.iter().map(|long| long.name).collect();
         anyhow!("there is no long test {name}; there are {}", names.join(", "))
@@ -54,11 +54,7 @@ pub(crate) fn run(name: &str, minutes: u64) -> Result<ExitCode> {
         println!("{name}: {} {} in {} s, {}", row.count, long.unit, row.seconds, row.result);
     }
     report(long, &read(&file)?, &row.code);
-    if let Err(error) = result {
-        println!("\nFAILED {name}: {error:#}");
-        return Ok(ExitCode::FAILURE);
-    }
-    Ok(ExitCode::SUCCESS)
+    Ok(result.inspect_err(|error| println!("\nFAILED {name}: {error:#}")).is_ok())
 }
 
 /// Creates this run's row for the results file. Fails if the tested code is not committed.

@@ -15,6 +15,7 @@ mod figures;
 mod kubernetes;
 mod library;
 mod long;
+mod products;
 mod quote;
 mod robustness;
 mod soak;
@@ -35,6 +36,7 @@ use clap::Args;
 
 use self::count::Counts;
 pub(crate) use self::figures::figures;
+use self::products::{PRODUCTS, Product};
 use self::steps::{Need, Phase, STEPS, Step};
 use self::tools::Env;
 use crate::compile::Kind;
@@ -47,10 +49,11 @@ pub(crate) struct Options {
     /// Run one step only.
     #[arg(long, value_name = "NAME", conflicts_with = "long")]
     only: Option<String>,
-    /// Run one long test, and record the result in tests/long-runs.tsv.
+    /// Run one long test, all tests of a product, or with `release` those of all products. The
+    /// results are recorded in tests/long-runs.tsv.
     #[arg(long, value_name = "NAME")]
     long: Option<String>,
-    /// How long the long test runs.
+    /// How long each long test with several rounds runs.
     #[arg(long, value_name = "MINUTES", default_value_t = 10, requires = "long")]
     minutes: u64,
     /// Run the steps one after the other, for a machine that is slow or busy.
@@ -113,7 +116,11 @@ pub(crate) fn test(options: &Options) -> Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     if let Some(name) = &options.long {
-        return long::run(name, options.minutes);
+        let passed = match &products::named(name)[..] {
+            [] => long::run(name, options.minutes)?,
+            products => run_products(products, options.minutes),
+        };
+        return Ok(if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE });
     }
     let steps = select_steps(options.only.as_deref())?;
     let mut total = Counts::default();
@@ -140,6 +147,25 @@ pub(crate) fn test(options: &Options) -> Result<ExitCode> {
     }
     println!("{} passed, {} failed", total.passed, total.failed);
     Ok(if failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Runs all tests of these products, also after a failure. Returns whether all have passed.
+fn run_products(products: &[&Product], minutes: u64) -> bool {
+    let is_chosen = |step: &&Step| products.iter().any(|it| it.steps.contains(&step.name));
+    let steps: Steps = STEPS.iter().filter(is_chosen).collect();
+    let of_steps =
+        run_phases(&steps, false).into_iter().map(|(name, it)| (name, it.1.map(|()| true)));
+    let long = products.iter().flat_map(|product| product.long);
+    let results: Vec<_> =
+        of_steps.chain(long.map(|name| (*name, long::run(name, minutes)))).collect();
+    println!();
+    for (name, result) in &results {
+        match result {
+            Ok(passed) => println!("{name:14} {}", if *passed { "passed" } else { "FAILED" }),
+            Err(error) => println!("{name:14} FAILED: {error:#}"),
+        }
+    }
+    results.iter().all(|(_, result)| matches!(result, Ok(true)))
 }
 
 /// Prepares what the steps need, runs them, and returns the outcome of each.
@@ -194,6 +220,10 @@ fn list() {
     for long in long::LONG_TESTS {
         println!("{:12} {} (--long)", long.name, long.about);
     }
+    for Product { name, steps, long } in PRODUCTS {
+        println!("{name:12} all of {} (--long)", [*steps, *long].concat().join(", "));
+    }
+    println!("{:12} all of these products (--long)", products::RELEASE);
 }
 
 fn select_steps(only: Option<&str>) -> Result<Vec<&'static Step>> {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow, bail};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 
 use super::count::{Counts, after_marker};
 use super::quote::{failed, quote};
@@ -58,7 +58,7 @@ pub(crate) enum Phase {
     DuringBuild,
     /// Two steps at a time.
     Parallel,
-    /// One step at a time, after all others.
+    /// One step at a time, after all builds: with `--serial`.
     Alone,
 }
 
@@ -80,11 +80,8 @@ pub(crate) const IN_BROWSERS: &[Need] = &[Need::Chromium, Need::Node, Need::Etcd
 pub(super) const MIXED: &[Need] =
     &[Need::Chromium, Need::Node, Need::Etcd, Need::Checker, Need::Site, Need::Edge];
 
-/// The files in `tests/page` that the step `firefox` runs without `--long`.
-const MAIN_BROWSER_TESTS: &[&str] = &["first_steps", "logout", "main_job", "slow"];
-
-/// The files in `tests/page` that the step `alone` runs, and `browser` only with `--long`.
-const ALONE_BROWSER_TESTS: &[&str] = &["frozen", "opening", "quota"];
+/// The tests that only long forms run. Lines that name single tests are for `tests/lib/slow.mjs`.
+const SLOW: &str = "tests/slow.txt";
 
 /// All steps. They begin in this order: the longest parallel ones first, so that both jobs end at
 /// about the same time.
@@ -169,13 +166,6 @@ pub(crate) const STEPS: &[Step] = &[
         run: wasm,
     },
     Step {
-        name: "firefox",
-        about: "the main browser tests, in Firefox",
-        phase: Phase::Parallel,
-        needs: &[Need::Firefox, Need::Node, Need::Etcd, Need::Site],
-        run: |prepared| step_tests("firefox", false, prepared),
-    },
-    Step {
         name: "node",
         about: "clusters in Node and Deno, on real files, driven by the real etcdctl",
         phase: Phase::Parallel,
@@ -190,13 +180,6 @@ pub(crate) const STEPS: &[Step] = &[
         run: |prepared| step_tests("mixed", false, prepared),
     },
     Step {
-        name: "webkit",
-        about: "a visitor's first steps, in WebKit",
-        phase: Phase::Parallel,
-        needs: &[Need::WebKit, Need::Node, Need::Etcd, Need::Site],
-        run: |prepared| step_tests("webkit", false, prepared),
-    },
-    Step {
         name: "imports",
         about: "the node's wasm imports what worker/imports.txt lists",
         phase: Phase::Parallel,
@@ -209,13 +192,6 @@ pub(crate) const STEPS: &[Step] = &[
         phase: Phase::Parallel,
         needs: &[Need::Site],
         run: |prepared| check(|| site::sizes(site(prepared)?)?.check()),
-    },
-    Step {
-        name: "alone",
-        about: "the browser tests that miss their time limits beside other tests",
-        phase: Phase::Alone,
-        needs: IN_BROWSERS,
-        run: |prepared| step_tests("alone", false, prepared),
     },
 ];
 
@@ -265,7 +241,7 @@ fn dev_site(prepared: &Prepared) -> (Counts, Result<()>) {
     }
 }
 
-/// Runs the JavaScript tests of a step. With `long`, those that take minutes run too.
+/// Runs the JavaScript tests of a step. With `long`, the slow ones run too.
 pub(super) fn step_tests(name: &str, long: bool, prepared: &Prepared) -> (Counts, Result<()>) {
     let files = match step_files(name, long) {
         Ok(files) => files,
@@ -279,13 +255,8 @@ pub(super) fn step_tests(name: &str, long: bool, prepared: &Prepared) -> (Counts
     }
 }
 
-/// The test files of a step. Firefox also runs files of `tests/page`.
+/// The test files of a step. Firefox also runs the files of `tests/page`.
 fn step_files(name: &str, long: bool) -> Result<Vec<PathBuf>> {
-    let path = |name| root::path(&format!("tests/page/{name}.test.mjs"));
-    let alone: Vec<_> = ALONE_BROWSER_TESTS.iter().map(path).collect();
-    if name == "alone" {
-        return Ok(alone);
-    }
     let dir = match name {
         "browser" => "page".into(),
         "dev-site" | "firefox" | "unit" | "webkit" => format!("page/{name}"),
@@ -295,12 +266,24 @@ fn step_files(name: &str, long: bool) -> Result<Vec<PathBuf>> {
         _ => name.to_owned(),
     };
     let mut files = test_files(&root::path("tests").join(dir))?;
-    if name == "browser" && !long {
-        files.retain(|file| !alone.contains(file));
-    } else if name == "firefox" && long {
+    if name == "firefox" {
         files.extend(test_files(&root::path("tests/page"))?);
-    } else if name == "firefox" {
-        files.extend(MAIN_BROWSER_TESTS.iter().map(path));
+    }
+    if !long {
+        let slow = slow_files(&fs::read_to_string(root::path(SLOW)).context(SLOW)?)?;
+        files.retain(|file| !slow.contains(file));
+    }
+    Ok(files)
+}
+
+/// The files that the list of slow tests names as a whole. Fails if any file in it is missing.
+fn slow_files(list: &str) -> Result<Vec<PathBuf>> {
+    let mut files = Vec::new();
+    for line in list.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        let name = line.split_once(": ").map_or(line, |(name, _)| name);
+        let file = root::path("tests").join(name);
+        ensure!(file.is_file(), "{SLOW}: there is no tests/{name}");
+        files.extend((name == line).then_some(file));
     }
     Ok(files)
 }
@@ -386,7 +369,7 @@ fn run_into(command: &mut Command, log: &Path, max_silence: Duration) -> Result<
 
 #[cfg(test)]
 mod tests {
-    use super::{Counts, STEPS, logged, test_files};
+    use super::{Counts, STEPS, logged, slow_files, step_files, test_files};
     use crate::run;
 
     #[test]
@@ -404,6 +387,14 @@ mod tests {
         let (counts, result) = logged("self-test", command.args(["-c", script]), Counts::of_cargo);
         assert_eq!(counts, Counts::new(2, 1));
         assert!(result.unwrap_err().to_string().contains("| test result: FAILED"));
+    }
+
+    #[test]
+    fn only_long_forms_run_slow_files() {
+        let count = |long| step_files("browser", long).unwrap().len();
+        assert!(count(false) < count(true));
+        assert!(slow_files("# why\npage/keys.test.mjs: a test\n").unwrap().is_empty());
+        assert!(slow_files("page/missing.test.mjs: a test").is_err());
     }
 
     #[test]

@@ -48,6 +48,8 @@ impl LongTest {
     pub(super) fn needs(&self) -> &'static [Need] {
         match self.round {
             RoundKind::InBrowsers { .. } | RoundKind::Kubernetes => IN_BROWSERS,
+            RoundKind::Step("firefox") => &[Need::Firefox, Need::Node, Need::Etcd, Need::Site],
+            RoundKind::Step("webkit") => &[Need::WebKit, Need::Node, Need::Etcd, Need::Site],
             RoundKind::Step(name) => {
                 STEPS.iter().find(|step| step.name == name).map_or(&[], |step| step.needs)
             }
@@ -118,8 +120,7 @@ pub(super) enum RoundKind {
     Kubernetes,
     /// A browser test that repeats `rounds` times, which it reads from `KVORUM_ROUNDS`.
     InBrowsers { test: &'static str, rounds: u64 },
-    /// All tests of the `cargo xtask test` step with this name, including those that take minutes.
-    /// There is only one round.
+    /// All JavaScript tests of this step or browser, also the slow ones. There is only one round.
     Step(&'static str),
 }
 
@@ -246,6 +247,13 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         unit: "tests",
         covers: &["crates", "tests/page", "web", "worker"],
         round: RoundKind::Step("firefox"),
+    },
+    LongTest {
+        name: "webkit",
+        about: "a visitor's first steps, in WebKit",
+        unit: "tests",
+        covers: &["crates", "tests/page/webkit", "web", "worker"],
+        round: RoundKind::Step("webkit"),
     },
     LongTest {
         name: "node",
