@@ -3,7 +3,7 @@
 use std::ops::AddAssign;
 
 /// Numbers of tests.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Counts {
     pub(crate) passed: u64,
     /// Tests that have failed, and steps that could not run.

@@ -4,6 +4,7 @@
 mod list;
 mod results;
 
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow, bail};
@@ -13,7 +14,10 @@ use self::list::{LongTest, RoundKind};
 use self::results::{Row, read, record, sum};
 use super::count::{self, Counts};
 use super::steps::{logged, node_tests, step_tests};
-use super::{Prepared, etcd_suite, etcd_versions, kubernetes, library, prepare, robustness, soak};
+use super::{
+    Outcome, Prepared, etcd_suite, etcd_versions, kubernetes, library, prepare, robustness, soak,
+    tools,
+};
 use crate::digest::Digest;
 use crate::{next_build, root, run, vopr};
 
@@ -90,6 +94,13 @@ fn round(
     runs: &mut VoprTotals,
 ) -> (u64, Result<()>) {
     let log = format!("long-{}", long.name);
+    let in_node = |files: &[&str], env: Result<tools::Env>| {
+        let mut node = node_tests(prepared, &Vec::from_iter(files.iter().map(|it| root::path(it))));
+        env.map_or_else(
+            |error| (0, Err(error)),
+            |env| passed(logged(&log, node.envs(env), Counts::of_node)),
+        )
+    };
     match long.round {
         RoundKind::Proptest { package, tests, names, cases } => {
             let mut cargo = run::cargo();
@@ -142,73 +153,37 @@ fn round(
             let (count, result) = logged(&log, vopr.args(["vopr", "--mutants"]), count_detected);
             (count as u64, result)
         }
-        RoundKind::NextBuild => match next_build::tests() {
-            Ok(mut cargo) => {
-                let (counts, result) = logged(&log, &mut cargo, Counts::of_cargo);
-                (counts.passed, result)
-            }
-            Err(error) => (0, Err(error)),
-        },
-        RoundKind::EtcdSuite => {
-            let (counts, result) = etcd_suite::all(prepared);
-            (counts.passed, result)
-        }
-        RoundKind::EtcdVersions => {
-            let (counts, result) = etcd_versions::all(prepared);
-            (counts.passed, result)
-        }
-        RoundKind::Upgrade => match super::upgrade::tests() {
-            Ok(mut cargo) => {
-                let (counts, result) = logged(&log, &mut cargo, Counts::of_cargo);
-                (counts.passed, result)
-            }
-            Err(error) => (0, Err(error)),
-        },
-        RoundKind::Clients => match super::tools::go() {
-            Ok(go) => {
-                let mut node = node_tests(prepared, &[root::path(CLIENTS_TEST)]);
-                let (counts, result) = logged(&log, node.env("GO", go), Counts::of_node);
-                (counts.passed, result)
-            }
-            Err(error) => (0, Err(error)),
-        },
+        RoundKind::NextBuild => passed_in(&log, next_build::tests(), Counts::of_cargo),
+        RoundKind::EtcdSuite => passed(etcd_suite::all(prepared)),
+        RoundKind::EtcdVersions => passed(etcd_versions::all(prepared)),
+        RoundKind::Upgrade => passed_in(&log, super::upgrade::tests(), Counts::of_cargo),
+        RoundKind::Clients => in_node(&[CLIENTS_TEST], tools::go().map(|go| vec![("GO", go)])),
         RoundKind::Library => (1, library::check()),
-        RoundKind::Soak(test) => {
-            let (counts, result) = soak::run(prepared, &log, test);
-            (counts.passed, result)
-        }
-        RoundKind::Robustness => {
-            let (counts, result) = robustness::round(prepared);
-            (counts.passed, result)
-        }
+        RoundKind::Soak(test) => passed(soak::run(prepared, &log, test)),
+        RoundKind::Robustness => passed(robustness::round(prepared)),
         RoundKind::MixedHistories(histories) => {
             let mut node = node_tests(prepared, &[root::path(HISTORIES_TEST)]);
             node.env("KVORUM_ROUNDS", histories.to_string()).env_remove("KVORUM_SEED");
-            let (counts, result) = logged(&log, &mut node, Counts::of_node);
-            (counts.passed, result)
+            passed(logged(&log, &mut node, Counts::of_node))
         }
-        RoundKind::Kubectl => match kubernetes::release() {
-            Ok(env) => {
-                let mut node = node_tests(prepared, &KUBECTL_TESTS.map(root::path));
-                let (counts, result) = logged(&log, node.envs(env), Counts::of_node);
-                (counts.passed, result)
-            }
-            Err(error) => (0, Err(error)),
-        },
-        RoundKind::Kubernetes => {
-            let (counts, result) = kubernetes::all(prepared);
-            (counts.passed, result)
-        }
+        RoundKind::Kubectl => in_node(&KUBECTL_TESTS, kubernetes::release().map(Vec::from)),
+        RoundKind::Kubernetes => passed(kubernetes::all(prepared)),
         RoundKind::InBrowsers { test, rounds } => {
             let mut node = node_tests(prepared, &[root::path(test)]);
             node.env("KVORUM_ROUNDS", rounds.to_string());
             logged(&log, &mut node, rounds_of_log)
         }
-        RoundKind::Step(step) => {
-            let (counts, result) = step_tests(step, true, prepared);
-            (counts.passed, result)
-        }
+        RoundKind::Step(step) => passed(step_tests(step, true, prepared)),
     }
+}
+
+fn passed((counts, result): Outcome) -> (u64, Result<()>) {
+    (counts.passed, result)
+}
+
+/// Runs the tests of a command, if it could be prepared.
+fn passed_in(log: &str, tests: Result<Command>, count: fn(&str) -> Counts) -> (u64, Result<()>) {
+    tests.map_or_else(|error| (0, Err(error)), |mut it| passed(logged(log, &mut it, count)))
 }
 
 /// Counts lines such as `# round 3: …`, which a test prints after each round.

@@ -49,7 +49,8 @@ pub(super) fn named(name: &str) -> Vec<&'static Product> {
 #[cfg(test)]
 mod tests {
     use super::{RELEASE, named};
-    use crate::test::{STEPS, long::LONG_TESTS};
+    use crate::test::STEPS;
+    use crate::test::long::LONG_TESTS;
 
     #[test]
     fn a_release_runs_every_step_in_full() {
