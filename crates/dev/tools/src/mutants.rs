@@ -4,6 +4,7 @@
 //! The sources are copied to `target/mutants` and patched with all mutants, so one build is enough.
 //! An environment variable selects the active mutant at run time.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::process::Command;
 
@@ -14,6 +15,12 @@ use crate::vopr::SIM;
 use crate::{root, run};
 
 const MUTANTS_FILE: &str = "crates/dev/sim/mutants.txt";
+
+/// The first seed that detects each mutant, and its name. A seed that is out of date costs time.
+const SEEDS_FILE: &str = "tests/mutant-seeds.txt";
+
+/// Seeds, by the names of mutants.
+type Seeds = BTreeMap<String, String>;
 
 /// The variable that names the mutant of a run.
 const ENV_VAR: &str = "KVORUM_MUTANT";
@@ -38,33 +45,74 @@ struct Edit {
     new: Vec<String>,
 }
 
-/// For `cargo xtask verify`: checks that all mutants apply and compile.
+/// For `cargo xtask verify`: checks that all mutants apply.
 pub(crate) fn check() -> Result<()> {
-    run::run(copy(&read()?)?.cargo().args(["check", "--quiet"]).args(SIM))
+    let mutants = read()?;
+    for (mutant, edit) in mutants.iter().flat_map(|m| m.edits.iter().map(move |edit| (m, edit))) {
+        let text = fs::read_to_string(root::path(&edit.file)).with_context(|| edit.file.clone())?;
+        apply(&text, edit, "").with_context(|| format!("`{}`: {}", mutant.name, edit.file))?;
+    }
+    Ok(())
 }
 
 /// Checks that the simulator detects each faulty host and each mutant whose name contains `filter`.
+/// It searches from seed 0 on, and records the seeds that it finds.
 pub(crate) fn run(filter: &str) -> Result<()> {
     run::run(vopr(&mut run::cargo()).args(["mutants", filter]))?;
+    let mut seeds = read_seeds()?;
+    let (found, result) = detect(filter, &Seeds::new());
+    seeds.extend(found);
     let mutants = read()?;
-    let copy = copy(&mutants)?;
-    let mut failed = Vec::new();
-    for Mutant { name, within, by, .. } in mutants.iter().filter(|m| m.name.contains(filter)) {
-        let mut cargo = copy.cargo();
-        let args = ["notice", name, "within", &within.to_string()];
-        if !vopr(&mut cargo)
-            .args(args)
-            .args(by.iter().flat_map(|words| ["by", words]))
-            .env(ENV_VAR, name)
-            .status()
-            .context("cannot start cargo")?
-            .success()
-        {
-            failed.push(name.as_str());
-        }
+    let line = |mutant: &Mutant| Some(format!("{} {}\n", seeds.get(&mutant.name)?, mutant.name));
+    fs::write(root::path(SEEDS_FILE), mutants.iter().filter_map(line).collect::<String>())?;
+    result
+}
+
+/// For a usual run: tries the recorded seed of each mutant first. Returns the number detected.
+pub(crate) fn run_recorded() -> (u64, Result<()>) {
+    match read_seeds().map(|seeds| detect("", &seeds)) {
+        Ok((found, result)) => (found.len() as u64, result),
+        Err(error) => (0, Err(error)),
     }
-    ensure!(failed.is_empty(), "not detected: {}", failed.join("; "));
-    Ok(())
+}
+
+/// Returns the seeds that detect the mutants whose names contain `filter`, and fails if one is not.
+fn detect(filter: &str, first: &Seeds) -> (Seeds, Result<()>) {
+    let mut found = Seeds::new();
+    let mut try_all = || {
+        let mutants = read()?;
+        let copy = copy(&mutants)?;
+        run::run(copy.cargo().args(["build", "--quiet", "--bin", "vopr"]).args(SIM))?;
+        // Another build may replace the program, and `cargo run` would wait for each of them.
+        let program = root::target().join("mutants/vopr");
+        fs::copy(root::target().join("debug/vopr"), &program).context("cannot copy vopr")?;
+        let mut failed = Vec::new();
+        for Mutant { name, within, by, .. } in mutants.iter().filter(|m| m.name.contains(filter)) {
+            let mut vopr = run::command(&program);
+            vopr.args(["notice", name, "within", &within.to_string()]).env(ENV_VAR, name);
+            vopr.args(by.iter().flat_map(|words| ["by", words]));
+            vopr.args(first.get(name).iter().flat_map(|seed| ["first", seed]));
+            let output = vopr.output().context("cannot start vopr")?;
+            let printed = String::from_utf8_lossy(&output.stdout);
+            print!("{printed}");
+            let seed =
+                printed.split(": noticed at seed ").nth(1).and_then(|it| it.split(' ').next());
+            match seed.filter(|_| output.status.success()) {
+                Some(seed) => drop(found.insert(name.clone(), seed.into())),
+                None => failed.push(name.as_str()),
+            }
+        }
+        ensure!(failed.is_empty(), "not detected: {}", failed.join("; "));
+        Ok(())
+    };
+    let result = try_all();
+    (found, result)
+}
+
+fn read_seeds() -> Result<Seeds> {
+    let text = fs::read_to_string(root::path(SEEDS_FILE)).context(SEEDS_FILE)?;
+    let pairs = text.lines().filter_map(|line| line.split_once(' '));
+    Ok(pairs.map(|(seed, name)| (name.into(), seed.into())).collect())
 }
 
 /// Adds the arguments that run the simulator with debug assertions, as in tests.

@@ -10,6 +10,7 @@
 //!  vopr mutants [WORD]            checks that each mutant with WORD in its name is detected
 //!  vopr notice NAME within N      in a build with the mutant NAME: checks that N runs detect it
 //!              [by WORDS]         … by a failure that has these words, and not by any violation
+//!              [first SEED]       … and tries this seed before the others
 //! ```
 //!
 //! Exit codes: 0 for success, 127 for a crash, 128 if a cluster did not recover, 129 if an
@@ -76,6 +77,10 @@ fn main() -> ExitCode {
         ["impostors", rest @ ..] => (Simulator::Impostors, rest),
         all => (Simulator::Faults(None), all),
     };
+    let (arg_strs, first) = match arg_strs {
+        [rest @ .., "first", seed] if rest.first() == Some(&"notice") => (rest, number(seed)),
+        all => (all, None),
+    };
     match arg_strs {
         ["one", seed] => number(seed).map(|seed| run_one(seed, simulator)),
         ["one", seed, "of", name] => {
@@ -97,8 +102,8 @@ fn main() -> ExitCode {
                 name if name.starts_with(IMPOSTORS_MUTANT) => Simulator::Impostors,
                 _ => simulator,
             };
-            number(seeds)
-                .map(|seeds| exit_code(is_detected(name, simulator, seeds, by.last().copied())))
+            let by = by.last().copied();
+            number(seeds).map(|seeds| exit_code(is_detected(name, simulator, (first, seeds), by)))
         }
         ["mutants"] => Some(mutants("")),
         ["mutants", word] => Some(mutants(word)),
@@ -107,7 +112,7 @@ fn main() -> ExitCode {
     .unwrap_or_else(|| {
         eprintln!(
             "vopr [operator|impostors] one SEED [of NAME] | minutes N from SEED | runs N from SEED \
-             | mutants [WORD] | notice NAME within N [by WORDS]"
+             | mutants [WORD] | notice NAME within N [by WORDS] [first SEED]"
         );
         ExitCode::FAILURE
     })
@@ -180,7 +185,7 @@ fn failure_code(failure: &Failure) -> u8 {
 fn mutants(word: &str) -> ExitCode {
     let mutants = MUTANTS.iter().filter(|mutant| mutant.name.contains(word));
     let missed = mutants
-        .filter(|m| !is_detected(m.name, Simulator::Faults(Some(m.fault)), m.within, None))
+        .filter(|m| !is_detected(m.name, Simulator::Faults(Some(m.fault)), (None, m.within), None))
         .count();
     exit_code(missed == 0)
 }
@@ -189,15 +194,22 @@ fn exit_code(success: bool) -> ExitCode {
     if success { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Simulates seeds from 0 on until one fails as the mutant is meant to, and prints that seed. The
-/// failure must have the words `by`; without them, it must be the violation of an invariant.
-fn is_detected(name: &str, simulator: Simulator, within: u64, by: Option<&str>) -> bool {
+/// Simulates the seed `first`, and then those from 0 on, until one fails as the mutant is meant to,
+/// and prints that seed. The failure must have the words `by`; without them, it must be the
+/// violation of an invariant.
+fn is_detected(
+    name: &str,
+    simulator: Simulator,
+    (first, within): (Option<u64>, u64),
+    by: Option<&str>,
+) -> bool {
     let is_meant = |failure: &Failure| match by {
         Some(words) => failure.to_string().contains(words),
         None => matches!(failure, Failure::Safety(_)),
     };
     let failure_of = |seed| simulator.simulate(seed, &[]).result.err().filter(is_meant);
-    let detected = (0..within).find_map(|seed| Some((seed, failure_of(seed)?)));
+    let detected =
+        first.into_iter().chain(0..within).find_map(|seed| Some((seed, failure_of(seed)?)));
     match &detected {
         Some((seed, failure)) => {
             println!("{name}: noticed at seed {seed} of {within}: {:.100}", failure.to_string());

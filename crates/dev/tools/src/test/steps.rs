@@ -11,7 +11,7 @@ use super::count::{Counts, after_marker};
 use super::quote::{failed, quote};
 use super::{Prepared, etcd_suite, robustness, tools, watchdog};
 use crate::packaging::{imports, site};
-use crate::{compile, root, run};
+use crate::{compile, mutants, root, run};
 
 /// A step that prints nothing for this long hangs.
 const MAX_SILENCE: Duration = Duration::from_secs(10 * 60);
@@ -164,6 +164,16 @@ pub(crate) const STEPS: &[Step] = &[
         phase: Phase::Parallel,
         needs: &[Need::Chromium, Need::WasmRunner],
         run: wasm,
+    },
+    Step {
+        name: "mutants",
+        about: "the simulator detects each deliberate bug in a copy of the core",
+        phase: Phase::Parallel,
+        needs: &[],
+        run: |_| {
+            let (detected, result) = mutants::run_recorded();
+            (Counts::new(detected, result.is_err().into()), result)
+        },
     },
     Step {
         name: "node",
