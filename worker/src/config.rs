@@ -59,7 +59,7 @@ extern "C" {
     #[wasm_bindgen(method, getter)]
     fn key(this: &Options) -> Option<String>;
 
-    /// Whether the member runs a branch (a copy of a cluster), so no lease expires; default false.
+    /// Whether the member runs a branch, so no lease expires; default false.
     #[wasm_bindgen(method, getter, js_name = isBranch)]
     pub(crate) fn is_branch(this: &Options) -> Option<bool>;
 

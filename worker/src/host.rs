@@ -7,8 +7,8 @@ extern "C" {
     /// The host's callbacks. They must not call back into the member.
     pub type Host;
 
-    /// Sends a frame on a link (a connection to a peer or a relay), if it is open. Returns true if
-    /// the send queue is nearly full: the member then sends nothing large until `linkRoom`.
+    /// Sends a frame on a link, if it is open. Returns true if the send queue is nearly full: the
+    /// member then sends nothing large until `linkRoom`.
     #[wasm_bindgen(method)]
     pub(crate) fn send(this: &Host, link: u32, frame: Vec<u8>) -> bool;
 

@@ -118,8 +118,8 @@ impl Member {
         self.torn.clone()
     }
 
-    /// Reports a new link (connection), which the host has numbered. It leads to a peer if `peer`
-    /// is set, and otherwise to a relay. `own` is set if the host itself runs that relay.
+    /// Reports a new link, which the host has numbered. It leads to a peer if `peer` is set, and
+    /// otherwise to a relay. `own` is set if the host itself runs that relay.
     #[wasm_bindgen(js_name = linkUp)]
     pub fn link_up(&mut self, now: f64, link: LinkId, peer: bool, own: bool) {
         let kind = match (peer, own) {

@@ -1,4 +1,4 @@
-//! Summarizes a frame (a message between members), to display it or to inject network faults.
+//! Summarizes a frame, to display it or to inject network faults.
 
 use api::frame::Route;
 use wasm_bindgen::prelude::*;

@@ -1,4 +1,7 @@
 //! Thin, safe wrappers of the browser APIs that the page uses.
+//!
+//! Each file wraps one API, or one script in `web/scripts` that is loaded on first use. None of
+//! them knows the state of the page.
 
 pub(crate) mod build;
 pub(crate) mod channel;

@@ -1,5 +1,5 @@
-//! Connects to the SharedWorker that relays frames (messages of members and clients) between the
-//! tabs of this browser. It replaces the hub when the page comes from a static web host.
+//! Connects to the SharedWorker that relays frames between the tabs of this browser. It replaces
+//! the hub when the page comes from a static web host.
 
 use std::cell::Cell;
 use std::rc::Rc;

@@ -31,7 +31,7 @@ pub(crate) struct Start {
     /// The backup to restore if the directory is empty, as `browser.js` takes it; or undefined.
     pub(crate) backup: JsValue,
     pub(crate) is_archiving: bool,
-    /// Whether the member holds a branch (a local copy of another cluster's keys).
+    /// Whether the member holds a branch.
     pub(crate) is_branch: bool,
     /// Whether the data stays in memory, even if the browser has files.
     pub(crate) in_memory: bool,

@@ -1,4 +1,5 @@
-//! The section *Data*: backups, the archive, import and export, compaction, and the browser's quota.
+//! The section *Data*: backups, the archive, import and export, compaction, and the browser's
+//! quota.
 //!
 //! Large jobs read or write in pages, and show their progress. An opened backup is read by a
 //! Worker, which answers the requests of *Keys* as a member would.

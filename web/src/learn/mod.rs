@@ -1,7 +1,7 @@
 //! The section *Learn*: lessons, the first steps of a visitor, and the glossary.
 //!
-//! A lesson is a text in `web/lessons`. Each of its steps has a condition on *facts*, which the page
-//! collects from the members' reports, the keys and the user's requests.
+//! A lesson is a text in `web/lessons`. Each of its steps has a condition on *facts*, which the
+//! page collects from the members' reports, the keys and the user's requests.
 
 /// The logic that needs no browser.
 pub mod rules {

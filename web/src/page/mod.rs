@@ -82,7 +82,7 @@ use crate::page::rules::source::Source;
 use crate::page::state::connection::{Carrier as _, Connection};
 use crate::page::state::{alarms, hosting, hub, ports, restore};
 
-/// The state of the page's link (connection) to the hub.
+/// The state of the page's link to the hub.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Link {
     #[default]
@@ -123,8 +123,7 @@ pub(crate) struct Page {
 
 impl Page {
     /// Opens the page: connects to the hub, then acquires the members that the URL selects. A page
-    /// from a server runs no members, and a branch (a local copy of a server's keys) starts its
-    /// member later.
+    /// from a server runs no members, and a branch starts its member later.
     pub(crate) fn open(address: Address, source: Source) -> Self {
         let (relay, hosting) = (hub::Relay::new(), hosting::Hosting::default());
         let (local, remote) = (hosting.reports, relay.reports);

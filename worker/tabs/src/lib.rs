@@ -49,7 +49,7 @@ impl Tabs {
         self.handle(Input::Opened { conn: conn.into(), policy });
     }
 
-    /// Reports a connection on which only consoles (clients such as the page) may register.
+    /// Reports a connection on which only consoles may register.
     #[wasm_bindgen(js_name = consoleOpened)]
     pub fn console_opened(&mut self, conn: u32) {
         self.handle(Input::Opened { conn: conn.into(), policy: AccessPolicy::Consoles });

@@ -9,8 +9,8 @@ use crate::old::OldLog;
 /// The files of a log are `log-00000001` and so on.
 const PREFIX: &str = "log-";
 
-/// A batch (records that are appended as one unit) is written once it has this size. That is low
-/// enough that its last entry cannot take it over the log's size limit for a batch.
+/// A batch is written once it has this size. That is low enough that its last entry cannot take it
+/// over the log's size limit for a batch.
 const BATCH_BYTES: usize = 16 * 1024;
 
 /// The new log, as a view of the directory: only the files after the gap, renumbered from 1.

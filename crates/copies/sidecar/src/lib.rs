@@ -1,6 +1,6 @@
-//! The sidecar runs in the same process as a node (a running member), and does the work that needs
-//! other systems: it follows another cluster, and writes the archive. The native server and the
-//! JavaScript runtimes share this code.
+//! The sidecar runs in the same process as a node, and does the work that needs other systems: it
+//! follows another cluster, and writes the archive. The native server and the JavaScript runtimes
+//! share this code.
 //!
 //! ```text
 //!                                      ┌─► follow ──── Upstream ──► the followed cluster
@@ -8,8 +8,7 @@
 //!                                      └─► archive ─── Storage ───► a bucket or a directory
 //! ```
 //!
-//! The *host* (the code that runs the node) passes the messages between node and sidecar, and
-//! implements `Upstream` and `Storage`.
+//! The host passes the messages between node and sidecar, and implements `Upstream` and `Storage`.
 
 pub mod archive;
 pub mod follow;

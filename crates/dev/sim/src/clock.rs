@@ -67,7 +67,7 @@ pub(crate) enum Event {
     WireDown { machine: String, wire: u64 },
     /// A frame reaches a member over a direct link.
     WireFrame { machine: String, wire: u64, bytes: Vec<u8> },
-    /// A frame reaches a console (a client of the hub, such as the page).
+    /// A frame reaches a console.
     ToConsole { console: String, bytes: Vec<u8> },
     /// The disk has synced all earlier writes.
     Synced { machine: String, process_id: u64 },

@@ -110,7 +110,7 @@ pub struct Cluster {
     /// The trace of the nodes' outputs.
     pub trace: Trace,
     /// The messages that clients have received, oldest first, each with the name of its machine or
-    /// console (a client of the hub). The caller drains this.
+    /// console. The caller drains this.
     pub replies: Vec<(String, ServerMessage)>,
     /// The frames sent over direct links; `None` disables recording. The caller drains this.
     pub flights: Option<Vec<Flight>>,

@@ -1,5 +1,5 @@
-//! Deliberate bugs of hosts, the code that does the I/O for a node (a running member). The
-//! simulator must detect each of them.
+//! Deliberate bugs of hosts, the code that does the I/O for a node. The simulator must detect each
+//! of them.
 
 use api::session::{ClientMessage, WatchCall};
 use api::watch::WatchRequest;

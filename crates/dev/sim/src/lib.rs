@@ -1,5 +1,5 @@
-//! A deterministic simulation of clusters. Real nodes (running members), a real relay and real logs
-//! run in one thread, with disks in memory and virtual time. Everything random comes from one seed.
+//! A deterministic simulation of clusters. Real nodes, a real relay and real logs run in one
+//! thread, with disks in memory and virtual time. Everything random comes from one seed.
 //!
 //! ```text
 //!   script.rs / a test ──► Cluster ─┬─ Machine "1": Node + Log + Disk ──┐

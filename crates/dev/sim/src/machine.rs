@@ -1,5 +1,5 @@
-//! A machine: a directory and the process that runs on it. The process consists of a *node* (a
-//! running member) and its *host*, which does the node's I/O.
+//! A machine: a directory and the process that runs on it. The process consists of a node and its
+//! *host*, which does the node's I/O.
 
 use api::identity::Incarnation;
 use api::report::MemberReport;

@@ -1,5 +1,4 @@
-//! The network between members. It drops, duplicates and delays frames (network messages), by rules
-//! or at random.
+//! The network between members. It drops, duplicates and delays frames, by rules or at random.
 
 use std::collections::BTreeMap;
 

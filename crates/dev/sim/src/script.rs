@@ -305,7 +305,7 @@ impl Runner {
         Ok(String::new())
     }
 
-    /// Takes the next frame (network message) between two members off the network.
+    /// Takes the next frame between two members off the network.
     fn next_frame(&mut self, from: &str, to: &str) -> Result<Vec<u8>> {
         let until = self.cluster.now() + TIMEOUT_MS;
         Ok(self.cluster.intercept(from, to, until).ok_or("no frame was sent")?)

@@ -1,4 +1,4 @@
-//! A readable trace of a simulation, with one line for each output of a node (a running member). A
+//! A readable trace of a simulation, with one line for each output of a node. A
 //! *frame* is a network message.
 //!
 //! ```text
@@ -357,8 +357,7 @@ impl Trace {
         }
     }
 
-    /// Records a frame that reaches a machine or a console (a client of the hub). Only the hub's
-    /// own frames are shown.
+    /// Records a frame that reaches a machine or a console. Only the hub's own frames are shown.
     pub(crate) fn arrival(&mut self, now: u64, machine: &str, bytes: &[u8]) {
         let text = match Frame::decode(bytes) {
             Ok(Frame::Attached(_)) => "<- attached".into(),

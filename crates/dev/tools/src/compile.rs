@@ -12,7 +12,7 @@ use crate::{root, run};
 /// The wasm target that a page runs.
 pub(crate) const WASM: &str = "wasm32-unknown-unknown";
 
-/// The name of the module with the node (a running member).
+/// The name of the module with the node.
 pub(crate) const NODE: &str = "kvorum_worker";
 
 /// A crate that becomes a wasm module.

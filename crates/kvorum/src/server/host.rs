@@ -1,5 +1,5 @@
-//! The task that owns the node (the member's state machine, which does no I/O), and the handle
-//! through which other tasks reach it. Links are its connections to peers and relays.
+//! The task that owns the node, and the handle through which other tasks reach it. Links are its
+//! connections to peers and relays.
 //!
 //! ```text
 //!  links ─── Frame ───────► inbox ────┐             ┌─► queues of the links

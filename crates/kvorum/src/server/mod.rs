@@ -1,5 +1,5 @@
 //! `kvorum server`: runs a member that keeps its data in a directory. Like a hub, it also serves
-//! the page, and a relay for members in tabs and for consoles (clients such as the page).
+//! the page, and a relay for members in tabs and for consoles.
 //!
 //! ```text
 //!                 client port                                       peer port

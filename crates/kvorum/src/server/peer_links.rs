@@ -1,5 +1,5 @@
-//! Records which peer is at the other end of each link (connection), so that the metrics can count
-//! traffic by peer.
+//! Records which peer is at the other end of each link, so that the metrics can count traffic by
+//! peer.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

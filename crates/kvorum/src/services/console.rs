@@ -1,6 +1,6 @@
 //! The hub has no member, so it forwards gRPC calls to the members at its relay. For each cluster
 //! it registers there as a console: a client that also sees the members and their status. All calls
-//! and watch streams for a cluster share that console's link (its connection to the relay).
+//! and watch streams for a cluster share that console's link.
 //!
 //! ```text
 //!  Put ───┐ TaskRequest ┌──────────┐ Frame::Client ┌───────┐

@@ -1,6 +1,5 @@
-//! A link is a two-way channel for frames (messages). At one end is a task that serves many links:
-//! the relay's or the node's. At the other end is a carrier: a WebSocket, or a client in this
-//! process.
+//! A link is a two-way channel for frames. At one end is a task that serves many links: the relay's
+//! or the node's. At the other end is a carrier: a WebSocket, or a client in this process.
 //!
 //! ```text
 //!  carrier: Link ──LinkEvent──► inbox ─┐           ┌──► Queue ──Outgoing──► carrier: Link

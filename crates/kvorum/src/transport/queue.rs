@@ -1,5 +1,4 @@
-//! The send queue of a link (a connection that carries frames). Sending never waits, so the queue
-//! reports how full it is:
+//! The send queue of a link. Sending never waits, so the queue reports how full it is:
 //!
 //! ```text
 //!  above LINK_QUEUE_BYTES   Fill::Slow        the link has to be closed

@@ -20,7 +20,7 @@ use tokio_tungstenite::tungstenite::Message;
 use super::wait::eventually;
 use super::{Hub, Socket};
 
-/// The id by which the node refers to its only link (connection), the WebSocket to the hub.
+/// The id by which the node refers to its only link, the WebSocket to the hub.
 const RELAY_LINK: u32 = 0;
 
 /// The limit on one read, which members in JavaScript have, too.

@@ -1,6 +1,6 @@
 //! Misbehaving consoles (clients such as the page, which connect by a WebSocket to `/relay`). They
-//! request more than they read, or more than a member can handle. They may lose their own link
-//! (connection to the relay), but must not affect other clients.
+//! request more than they read, or more than a member can handle. They may lose their own link, but
+//! must not affect other clients.
 
 use std::time::Duration;
 

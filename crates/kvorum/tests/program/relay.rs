@@ -1,4 +1,4 @@
-//! Tests the hub's relay with raw frames from fake members and consoles (clients such as the page).
+//! Tests the hub's relay with raw frames from fake members and consoles.
 
 use std::time::{Duration, Instant};
 

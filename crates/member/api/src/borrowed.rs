@@ -1,6 +1,6 @@
 //! A small protobuf codec for messages whose fields borrow from the input buffer. prost cannot do
 //! this: its `Message` has no lifetime, so decoding a `&[u8]` copies every bytes field. A relay
-//! would then copy the body of each frame (message between processes) just to read its address.
+//! would then copy the body of each frame just to read its address.
 
 use prost::Message;
 use prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint};

@@ -1,8 +1,7 @@
 //! The messages by which a read replica applies the history of the cluster that it follows.
 //!
-//! etcd has no such messages. No client can send a [`FollowRequest`]: the replica's sidecar (a task
-//! beside the member) builds them from a backup of the followed cluster, and from the events of a
-//! watch on it.
+//! etcd has no such messages. No client can send a [`FollowRequest`]: the replica's sidecar builds
+//! them from a backup of the followed cluster, and from the events of a watch on it.
 
 use bytes::Bytes;
 use prost::Message;

@@ -1,5 +1,5 @@
-//! Frames: the messages between members, relays and consoles (clients such as the page). They have
-//! the same format on every link (connection).
+//! Frames: the messages between members, relays and consoles. They have the same format on every
+//! link.
 //!
 //! ```text
 //!  byte 0        1 ..

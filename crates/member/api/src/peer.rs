@@ -40,8 +40,8 @@ borrowed_one_of! {
         /// The answer to `AskRoster`.
         Roster(Roster) = 29,
         {
-            /// Another body, authenticated by the secret that the [keys](crate::member_keys) of the two
-            /// members share. Through a relay it is encrypted as well.
+            /// Another body, authenticated by the secret that the [keys](crate::member_keys) of the
+            /// two members share. Through a relay it is encrypted as well.
             Keyed {
                 /// The sender's key, in frames that are routed by name.
                 sender: Option<PublicKey> = 1,

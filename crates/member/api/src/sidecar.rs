@@ -1,4 +1,4 @@
-//! The messages between a node (a running member) and its sidecar.
+//! The messages between a node and its sidecar.
 //!
 //! The sidecar is a task in the node's process that talks to other systems: it follows another
 //! cluster, and writes the archive. Both ends are the same build and no message is stored, so the

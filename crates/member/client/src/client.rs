@@ -1,5 +1,5 @@
-//! The client's state machine. It sends calls and watches over one link (a connection to a member
-//! or a relay), in a session: a numbered exchange of requests and answers with one member.
+//! The client's state machine. It sends calls and watches over one link, in a session: a numbered
+//! exchange of requests and answers with one member.
 
 use std::collections::VecDeque;
 

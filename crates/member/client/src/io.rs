@@ -1,5 +1,4 @@
-//! The client's interface to its host, the code that owns the link (a connection to a member or a
-//! relay) and the timer.
+//! The client's interface to its host, the code that owns the link and the timer.
 
 use api::Error;
 use api::session::Response;

@@ -68,7 +68,7 @@ mod tests {
 
     use super::*;
 
-    /// A snapshot sends the leases, users and members together in one frame (network message).
+    /// A snapshot sends the leases, users and members together in one frame.
     #[test]
     fn the_longest_list_fits_into_a_frame() {
         let last = i64::MAX - LEASES as i64;

@@ -10,8 +10,8 @@ use litemap::LiteMap;
 use crate::auth::SignedTokens;
 use crate::local::rng::Rng;
 
-/// The id of a link: a connection to a relay or a peer. The host (the code that runs the node)
-/// chooses it, and does not reuse it while the link is open.
+/// The id of a link: a connection to a relay or a peer. The host chooses it, and does not reuse it
+/// while the link is open.
 pub type LinkId = u32;
 
 /// The default cluster token. All hosts use etcd's default, so that members of all kinds can form

@@ -8,10 +8,9 @@
 //!                      └───────────────────────────────┴─ batches for the log┘   reply, report
 //! ```
 //!
-//! A *host* (the code that does the I/O) passes any number of events to [`Node::handle`], then
-//! calls [`Node::poll`] until that returns `None`. Events that are passed in a burst before polling
-//! share one batch of log records: one sync, and one message to each peer. Times are milliseconds
-//! on the host's clock.
+//! A host passes any number of events to [`Node::handle`], then calls [`Node::poll`] until that
+//! returns `None`. Events that are passed in a burst before polling share one batch of log records:
+//! one sync, and one message to each peer. Times are milliseconds on the host's clock.
 //!
 //! Every output that depends on a [`Batch`](wal::Batch) is held back until the host reports with
 //! [`Input::Persisted`] that the batch is durable. If a sync fails, the host must drop the node.

@@ -1,6 +1,6 @@
 //! Binds a cluster name to the id of the first cluster that forms (bootstraps) under that name. All
 //! connections that use the name make up a *room*. The binding is durable, and lasts until a
-//! console (a client such as the page) releases the name with `Rebind`.
+//! console releases the name with `Rebind`.
 //!
 //! ```text
 //!             a formed member registers           Saved

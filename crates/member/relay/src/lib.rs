@@ -1,4 +1,4 @@
-//! A sans-IO relay, which forwards frames (messages) between members that cannot dial each other.
+//! A sans-IO relay, which forwards frames between members that cannot dial each other.
 //!
 //! All connections that register with the same cluster name form a *room*. The members in a room
 //! learn of each other, and exchange frames. *Consoles* (clients such as the page) send requests to

@@ -1,6 +1,6 @@
 //! Tells a cluster's members from strangers. Anybody can register under a member's name and ids,
-//! but only the member can prove its [key](api::member_keys). A stranger replaces no member's connection,
-//! and gets no requests of consoles, which may hold passwords.
+//! but only the member can prove its [key](api::member_keys). A stranger replaces no member's
+//! connection, and gets no requests of consoles, which may hold passwords.
 //!
 //! ```text
 //!  member                       relay

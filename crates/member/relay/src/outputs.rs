@@ -60,7 +60,7 @@ impl Outputs {
         self.queue.push_back(Output::Send { conn, frame });
     }
 
-    /// Notifies a console (a client such as the page) that its session with a member is lost.
+    /// Notifies a console that its session with a member is lost.
     pub(crate) fn session_lost(&mut self, console: u64, session: u64, error: Error) {
         let body = ServerMessage::Lost(error).encode_to_vec();
         self.send(console, &Frame::Server { session, body: &body });

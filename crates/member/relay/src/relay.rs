@@ -1,4 +1,4 @@
-//! Accepts connections of members and consoles (clients such as the page), and groups them into
+//! Accepts connections of members and consoles, and groups them into
 //! *rooms*, one for each cluster name.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,4 @@
-//! Forwards requests from consoles (clients such as the page) to members, and the answers back.
+//! Forwards requests from consoles to members, and the answers back.
 //!
 //! A *session* is the exchange between one console and one member. Each console numbers its own
 //! sessions, so the relay translates these numbers into numbers that are unique for the member.

@@ -1,9 +1,9 @@
 //! The file interface, the log, and the part of the store that is on disk.
 //!
-//! The host (the code that runs a member) provides a [`Directory`] of [`File`]s: `std::fs` (feature
-//! `std-fs`), OPFS handles in a browser, `node:fs`, or memory ([`MemDirectory`]). [`Log`] appends
-//! and syncs batches of records there, and recovers them after a restart. [`StoreWorker`] writes
-//! the store's files. [`FaultyDirectory`] wraps any directory and injects disk faults.
+//! The host provides a [`Directory`] of [`File`]s: `std::fs` (feature `std-fs`), OPFS handles in a
+//! browser, `node:fs`, or memory ([`MemDirectory`]). [`Log`] appends and syncs batches of records
+//! there, and recovers them after a restart. [`StoreWorker`] writes the store's files.
+//! [`FaultyDirectory`] wraps any directory and injects disk faults.
 //!
 //! All calls are synchronous. The crate uses no threads and no clock.
 

@@ -26,8 +26,8 @@ use crate::log::{Log, LogError};
 /// The file of the first generation, which a restore writes.
 pub const RESTORED_FILE: &str = "store-00000001";
 
-/// The size at which a new log batch (records that are appended as one unit) begins. It is low
-/// enough that one more record cannot take a batch over the log's size limit.
+/// The size at which a new log batch begins. It is low enough that one more record cannot take a
+/// batch over the log's size limit.
 const BATCH_BYTES: usize = 1024 * 1024;
 
 /// The reason why a backup was not restored.

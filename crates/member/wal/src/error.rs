@@ -1,4 +1,4 @@
-//! Why the log refuses a batch (records written as one unit), or recovery refuses a segment (file).
+//! Why the log refuses a batch, or recovery refuses a segment.
 
 use thiserror::Error;
 

@@ -1,5 +1,5 @@
-//! The binary layout of the headers of segments (log files) and batches (records that are written
-//! as one unit), as in `docs/format.md`. Numbers are little-endian.
+//! The binary layout of the headers of segments and batches, as in `docs/format.md`. Numbers are
+//! little-endian.
 
 /// The format that this program writes, and the newest that it reads.
 pub const FORMAT_VERSION: u32 = 1;

@@ -1,5 +1,5 @@
-//! Recovery: replays the batches (atomic groups of records) in a log's segments (files) at startup,
-//! and distinguishes a torn write from corruption.
+//! Recovery: replays the batches in a log's segments at startup, and distinguishes a torn write
+//! from corruption.
 
 use std::convert::Infallible;
 use std::fmt;

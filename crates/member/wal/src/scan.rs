@@ -1,5 +1,5 @@
-//! Buffered reads of a log file, and the search beyond its last valid batch (group of records). The
-//! search tells a torn write from corruption: a later batch may record that the damage was synced.
+//! Buffered reads of a log file, and the search beyond its last valid batch. The search tells a
+//! torn write from corruption: a later batch may record that the damage was synced.
 
 use bytes::Bytes;
 

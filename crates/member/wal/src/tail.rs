@@ -1,5 +1,4 @@
-//! The end of a log: validates and encodes the next batch (atomic group of records), or the header
-//! of the next segment (file).
+//! The end of a log: validates and encodes the next batch, or the header of the next segment.
 
 use crate::error::BatchError;
 use crate::format::{

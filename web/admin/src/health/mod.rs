@@ -1,4 +1,7 @@
 //! The view *Health*: asks each member for its status, and offers what can be done to it.
+//!
+//! A `survey` has the answers of one moment, `plot` draws them over time, and `operations`
+//! are the actions of an operator.
 
 mod operations;
 mod plot;

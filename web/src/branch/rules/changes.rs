@@ -1,5 +1,5 @@
-//! Tracks the changes in a branch (a local copy of a cluster's keys), and builds the transaction
-//! that applies them to the original cluster.
+//! Tracks the changes in a branch, and builds the transaction that applies them to the original
+//! cluster.
 
 use api::kv::{
     Compare, CompareResult, DeleteRangeRequest, KeyValue, PutRequest, RangeRequest, RequestOp,

@@ -1,5 +1,4 @@
-//! Reads the initial keys of a branch (a copy of a cluster's keys in this tab), from the cluster or
-//! from its archive.
+//! Reads the initial keys of a branch, from the cluster or from its archive.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,4 @@
-//! The page of a branch (a local copy of a cluster's keys). It lists the user's changes above the
-//! keys.
+//! The page of a branch. It lists the user's changes above the keys.
 
 use api::kv::KeyValue;
 use leptos::context::Provider;

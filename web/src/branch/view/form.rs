@@ -1,5 +1,4 @@
-//! The form that creates a branch (a local copy of a cluster's keys), and links to the branches
-//! that are saved in this browser.
+//! The form that creates a branch, and links to the branches that are saved in this browser.
 
 use leptos::prelude::*;
 

@@ -1,5 +1,5 @@
-//! Derives the cards (status boxes on the page) for a cluster of native servers. The only input is
-//! the status report of the page's own server: its role, its leader, and its links to its peers.
+//! Derives the cards for a cluster of native servers. The only input is the status report of the
+//! page's own server: its role, its leader, and its links to its peers.
 
 use std::collections::BTreeSet;
 

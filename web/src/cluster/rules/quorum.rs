@@ -12,8 +12,7 @@ pub struct Quorum {
 }
 
 impl Quorum {
-    /// Counts the voters by the states on their cards (status boxes). `observers` names the
-    /// non-voting members.
+    /// Counts the voters by the states on their cards. `observers` names the non-voting members.
     pub fn of(cards: &[(String, Card)], observers: &[String]) -> Self {
         let voters = || cards.iter().filter(|(name, _)| !observers.contains(name));
         Self {

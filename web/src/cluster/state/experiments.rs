@@ -1,6 +1,6 @@
 //! Experiments with the members of this page: recording their messages, injecting faults into the
-//! links (connections) between them, and freezing them. The Workers' scripts implement this, so the
-//! members' own code is unaware of it.
+//! links between them, and freezing them. The Workers' scripts implement this, so the members' own
+//! code is unaware of it.
 
 use std::collections::BTreeSet;
 

@@ -103,7 +103,7 @@ impl Membership {
         }
     }
 
-    /// Promotes a guest (a member that has joined by invitation) to a voter.
+    /// Promotes a guest to a voter.
     pub(crate) async fn promote(self, name: &str) -> Result<(), String> {
         let Some(id) = self.lookup_raft_id(name).await? else { return Ok(()) };
         self.response(MemberPromoteRequest { id }).await.map(drop)

@@ -1,5 +1,5 @@
-//! The diagram of a cluster: members in a circle, the links (connections) and messages between
-//! them, and their logs below. Its parent component offers the actions on members and links.
+//! The diagram of a cluster: members in a circle, the links and messages between them, and their
+//! logs below. Its parent component offers the actions on members and links.
 
 use leptos::prelude::*;
 use web_sys::KeyboardEvent;

@@ -1,5 +1,5 @@
-//! The live diagram of this page's cluster, and the actions on its members and on the links
-//! (connections) between them.
+//! The live diagram of this page's cluster, and the actions on its members and on the links between
+//! them.
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! Describes the state of the archive (the continuous backup), and decides when to offer the user a
-//! manual backup instead.
+//! Describes the state of the archive, and decides when to offer the user a manual backup instead.
 
 /// The minimum interval between two offers of a backup.
 const OFFER_INTERVAL_MS: f64 = 60.0 * 60.0 * 1000.0;

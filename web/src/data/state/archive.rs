@@ -1,5 +1,5 @@
-//! The archive (continuous backup) of a cluster that runs in this browser. The leader's Worker
-//! writes it to a local folder that the user picks.
+//! The archive of a cluster that runs in this browser. The leader's Worker writes it to a local
+//! folder that the user picks.
 
 use leptos::prelude::*;
 

@@ -1,5 +1,5 @@
-//! The rows of the *Data* panel that show the archive (continuous backup) and, on a read replica,
-//! the state of replication.
+//! The rows of the *Data* panel that show the archive and, on a read replica, the state of
+//! replication.
 
 use js_sys::Date;
 use leptos::prelude::*;

@@ -1,5 +1,4 @@
-//! The notices about problems of the cluster, which are shown above the members' cards (status
-//! boxes).
+//! The notices about problems of the cluster, which are shown above the members' cards.
 
 use api::maintenance::AlarmType;
 

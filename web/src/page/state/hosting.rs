@@ -49,8 +49,8 @@ pub(crate) struct Host {
     pub(crate) worker: Option<Worker>,
     /// Whether [`ToWorker::Start`] was sent to the Worker.
     pub(crate) is_started: bool,
-    /// The member's Web Lock. A branch (a local copy of a server's keys) and a cluster without a
-    /// hub must also work in insecure contexts, which have no Web Locks.
+    /// The member's Web Lock. A branch and a cluster without a hub must also work in insecure
+    /// contexts, which have no Web Locks.
     pub(crate) _lock: Option<LockGuard>,
     /// The lock that marks the member as active for other tabs.
     pub(crate) active_lock: Option<LockGuard>,

@@ -1,6 +1,6 @@
-//! The page's link (connection) to a relay: a WebSocket to the hub, which reconnects when it is
-//! lost, or a port to the relay in this browser. The page registers as a console: a client that
-//! also receives the list of connected members and their status reports.
+//! The page's link to a relay: a WebSocket to the hub, which reconnects when it is lost, or a port
+//! to the relay in this browser. The page registers as a console: a client that also receives the
+//! list of connected members and their status reports.
 
 use api::frame::{Attached, ClientKind, CloseCode, Frame, MemberIdentity, Register};
 use api::report::MemberReport;

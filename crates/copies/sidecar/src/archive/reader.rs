@@ -1,5 +1,5 @@
 //! Serves `ArchiveRange` requests: paged reads of the keys at a past revision or time, rebuilt from
-//! the archive. The web page uses them to open old data as a branch (an editable local copy).
+//! the archive. The web page uses them to open old data as a branch.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};

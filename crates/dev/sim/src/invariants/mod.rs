@@ -51,7 +51,7 @@ pub(crate) fn ensure(holds: bool, property: &'static str, text: impl FnOnce() ->
     if holds { Ok(()) } else { Err(Violation { property, text: text() }) }
 }
 
-/// The state of one node (a running member), for the checks.
+/// The state of one node, for the checks.
 pub struct NodeState<'a> {
     /// The machine on which the node runs.
     pub machine: &'a str,

@@ -1,5 +1,5 @@
-//! The script command `forge`, which replaces a frame (network message) by a raft message that no
-//! correct member sends.
+//! The script command `forge`, which replaces a frame by a raft message that no correct member
+//! sends.
 
 use api::frame::{Frame, MemberIdentity, Route};
 use api::identity::RaftId;

@@ -17,10 +17,10 @@
 //!
 //! # Testing the simulator
 //!
-//! Nodes (running members) and their hosts (the code that does their I/O) are broken on purpose,
-//! and the simulator must detect each bug within some number of seeds. [`mutants::MUTANTS`] lists
-//! the bugs of hosts. `mutants.txt` of this crate lists patches of the node's code, which are
-//! applied to a copy of the sources.
+//! Nodes (running members) and their hosts are broken on purpose, and the simulator must detect
+//! each bug within some number of seeds. [`mutants::MUTANTS`] lists the bugs of hosts.
+//! `mutants.txt` of this crate lists patches of the node's code, which are applied to a copy of the
+//! sources.
 
 mod actions;
 mod after_recovery;

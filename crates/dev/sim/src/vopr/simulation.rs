@@ -48,8 +48,7 @@ const QUIET_MS: u64 = 1500;
 /// The maximum number of quiet periods to wait for delayed requests to be committed.
 const QUIET_PERIODS: u64 = 10;
 
-/// The maximum rate of frames (network messages) between idle members. More indicate an endless
-/// exchange.
+/// The maximum rate of frames between idle members. More indicate an endless exchange.
 const MAX_IDLE_FRAMES_PER_SECOND: u64 = 60;
 
 /// A machine whose directory was wiped or rolled back, and the files of its original directory.
@@ -73,7 +72,7 @@ pub(super) struct Simulation {
     pub(super) watches_to_resume: Vec<Watch>,
     /// By machine: the id of the process to which its client is connected.
     process_ids: std::collections::BTreeMap<String, u64>,
-    /// The name of the connected console (a client that reaches members through the hub), if any.
+    /// The name of the connected console, if any.
     pub(super) console: Option<String>,
     /// The number of consoles so far.
     consoles: u64,

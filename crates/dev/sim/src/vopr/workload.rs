@@ -39,7 +39,7 @@ impl Simulation {
         }
     }
 
-    /// Chooses a client on a running machine, or the console (the client at the hub).
+    /// Chooses a client on a running machine, or the console.
     fn random_client(&mut self) -> Option<String> {
         let index = self.random.between(0, self.members.len() as u64 + 2) as usize;
         match self.members.get(index) {

@@ -1,6 +1,6 @@
-//! Fuzzing of the decoders for frames (network messages), commands (the contents of log entries)
-//! and snapshots. A snapshot consists of *pieces* with rows, and a *summary* with metadata. Each
-//! target returns a description of its outcome, by which the fuzzer recognises new behaviour.
+//! Fuzzing of the decoders for frames, commands (the contents of log entries) and snapshots. A
+//! snapshot consists of *pieces* with rows, and a *summary* with metadata. Each target returns a
+//! description of its outcome, by which the fuzzer recognises new behaviour.
 
 use api::frame::{ClientKind, CloseCode, Frame, PeerBody, Register, Route, VERSION};
 use api::identity::{Boot, ClusterId, RaftId};

@@ -1,9 +1,9 @@
 //! Fuzzing of `Node::handle` with forged messages of peers, in every role.
 //!
-//! The member under test runs in the simulator, partitioned from its peers. It receives frames
-//! (network messages) that are built from the fuzzer's input, and appear to come from those peers.
-//! The member may act on false claims in them. But it must never panic, its log and store must stay
-//! consistent, committed entries must not change, and it must be able to restart.
+//! The member under test runs in the simulator, partitioned from its peers. It receives frames that
+//! are built from the fuzzer's input, and appear to come from those peers. The member may act on
+//! false claims in them. But it must never panic, its log and store must stay consistent, committed
+//! entries must not change, and it must be able to restart.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,9 @@
-//! The bundler: makes the site, the npm package and the project for Cloudflare from the wasm
+//! Makes the site, the npm package and the project for Cloudflare from the wasm
 //! modules and the scripts beside them.
+//!
+//! Each product starts from the same modules: `bindgen` writes their JavaScript, `generated` puts
+//! that beside the package's scripts, and `link` collects what the entry points import. `site`,
+//! `package` and `edge` lay the files out, and `dist` adds the program, the `deb` and the `wheel`.
 
 mod archive;
 mod bindgen;

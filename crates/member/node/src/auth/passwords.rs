@@ -1,5 +1,5 @@
 //! Hashes passwords with bcrypt, as etcd does. This takes about a tenth of a second, so the host
-//! (the code that runs the node) does it in steps, without blocking the node.
+//! does it in steps, without blocking the node.
 //!
 //! ```text
 //!  UserAdd, UserChangePassword, Authenticate ──► Output::Hash(Hashing) ──► step, step, … ──┐

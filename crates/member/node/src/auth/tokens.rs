@@ -10,8 +10,8 @@ use super::AuthInfo;
 use super::passwords::SALT_BYTES;
 use crate::local::clock::Time;
 
-/// Creates and verifies tokens that contain their user, such as JWTs. The host (the code that runs
-/// the node) implements this, because they expire by the wall clock, which a node cannot read.
+/// Creates and verifies tokens that contain their user, such as JWTs. The host implements this,
+/// because they expire by the wall clock, which a node cannot read.
 pub trait SignedTokens: Send + Sync {
     /// Signs a token for a user who has logged in at this auth revision.
     ///

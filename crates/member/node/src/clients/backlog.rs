@@ -1,7 +1,7 @@
-//! Queues the answers for clients behind a link (a connection that also carries raft's messages). A
-//! large answer is split into pieces, and each turn (one round of the node's work) sends one piece
-//! unless the link's send queue is full. So raft's messages never wait long behind an answer.
-//! Besides the watch events of one turn, each link buffers at most one large answer.
+//! Queues the answers for clients behind a link. A large answer is split into pieces, and each turn
+//! (one round of the node's work) sends one piece unless the link's send queue is full. So raft's
+//! messages never wait long behind an answer. Besides the watch events of one turn, each link
+//! buffers at most one large answer.
 //!
 //! ```text
 //!  large answer ──► pieces ──► one per turn, while the link is not full ──► host

@@ -24,8 +24,8 @@ pub(crate) struct Command {
     /// Binds a data directory to a member; set instead of a request.
     #[prost(message, optional, tag = "5")]
     pub(crate) claim: Option<Claim>,
-    /// Changes whether a member votes, and whether it is permanent or a guest (an invited member
-    /// that may leave at any time); set instead of a request.
+    /// Changes whether a member votes, and whether it is permanent or a guest; set instead of a
+    /// request.
     #[prost(message, optional, tag = "6")]
     pub(crate) status_change: Option<StatusChange>,
     /// The wall time of the proposal, if the member sleeps: see [`crate::maintenance::schedule`].

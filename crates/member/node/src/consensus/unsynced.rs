@@ -1,5 +1,5 @@
-//! Counts the bytes of log batches (groups of records) that were handed to the disk but are not
-//! synced yet, so that a hanging disk does not fill the memory.
+//! Counts the bytes of log batches that were handed to the disk but are not synced yet, so that a
+//! hanging disk does not fill the memory.
 
 use std::collections::VecDeque;
 

@@ -34,7 +34,7 @@ impl Add<u64> for Time {
     }
 }
 
-/// Follows the clock of the host (the code that runs the node), and divides time into raft's ticks.
+/// Follows the clock of the host, and divides time into raft's ticks.
 pub(crate) struct Clock {
     now: Time,
     /// The total by which the host's clock has jumped backwards.

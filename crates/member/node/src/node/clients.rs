@@ -1,5 +1,5 @@
-//! The sessions of clients, and of the [sidecar](crate::clients::sidecar). Their requests are passed to the
-//! running member, or refused with the reason why it does not serve.
+//! The sessions of clients, and of the [sidecar](crate::clients::sidecar). Their requests are
+//! passed to the running member, or refused with the reason why it does not serve.
 
 use api::session::{Call, Cancel, ClientMessage, Credentials, Hold, Request, Response, WatchCall};
 use api::sidecar::{FromSidecar, SessionAnswer, SessionMessage};
@@ -95,8 +95,8 @@ impl Node {
         }
     }
 
-    /// Records whether the send queue of a link (a connection) is full. While it is, the watches
-    /// and reads of the link's clients are paused.
+    /// Records whether the send queue of a link is full. While it is, the watches and reads of the
+    /// link's clients are paused.
     pub(super) fn set_link_full(&mut self, link: LinkId, full: bool) {
         let sessions = self.local.sessions.set_link_full(link, full);
         let Some(running) = self.stage.running() else { return };

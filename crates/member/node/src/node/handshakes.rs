@@ -1,5 +1,5 @@
-//! Carries out the handshakes of [`crate::peers::handshake`], by which members accept or refuse each other,
-//! and by which this member forms or joins its cluster.
+//! Carries out the handshakes of [`crate::peers::handshake`], by which members accept or refuse
+//! each other, and by which this member forms or joins its cluster.
 
 use api::frame::{CloseCode, MemberIdentity, PeerBody};
 use api::identity::{Boot, Formation, HistoryOrigin, RaftId};

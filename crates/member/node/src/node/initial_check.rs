@@ -1,6 +1,7 @@
-//! The [comparison](crate::maintenance::comparison) after a start. The disks of other members may have been
-//! rolled back while this one was down, and raft cannot notice that if the terms happen to agree.
-//! For the same reason, a member compares its data when it learns that a peer has started again.
+//! The [comparison](crate::maintenance::comparison) after a start. The disks of other members may
+//! have been rolled back while this one was down, and raft cannot notice that if the terms happen
+//! to agree. For the same reason, a member compares its data when it learns that a peer has started
+//! again.
 //!
 //! A member usually serves its clients meanwhile. With etcd's feature gate `InitialCorruptCheck`
 //! they wait. The member takes part in raft all the same, because the comparison needs a leader.

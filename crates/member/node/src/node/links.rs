@@ -1,4 +1,4 @@
-//! Handles links (connections to peers and relays), and the frames (messages) that arrive on them.
+//! Handles links, and the frames that arrive on them.
 
 use api::Error;
 use api::error::Code;

@@ -1,5 +1,5 @@
-//! The node: dispatches each input from its host (the code that does the I/O), and runs all parts
-//! in *turns*, rounds with a limited amount of work.
+//! The node: dispatches each input from its host, and runs all parts in *turns*, rounds with a
+//! limited amount of work.
 //!
 //! The files here have what a member does in every phase: links, handshakes, sessions, time and
 //! reports. All else is done by [`Running`].

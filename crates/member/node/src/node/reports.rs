@@ -1,5 +1,5 @@
 //! Reports this member's status (role, term, indexes, peers) to its host and, through relays, to
-//! consoles (clients such as the page).
+//! consoles.
 
 use api::identity::RaftId;
 use api::report::{MemberReport, Role};

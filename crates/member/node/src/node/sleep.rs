@@ -1,6 +1,6 @@
 //! A member that sleeps: it is the only one of its cluster, and its host may stop it whenever it
-//! has nothing to do. Its leases end by the wall clock ([`crate::maintenance::schedule`]), so a client's message
-//! may find some of them overdue:
+//! has nothing to do. Its leases end by the wall clock ([`crate::maintenance::schedule`]), so a
+//! client's message may find some of them overdue:
 //!
 //! ```text
 //!  message ──► queued ──► the log is replayed ──► leases that were overdue ──► served

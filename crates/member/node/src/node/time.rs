@@ -1,5 +1,4 @@
-//! Derives raft's ticks, deadlines and the next wake-up from the clock of the host (the code that
-//! runs the node).
+//! Derives raft's ticks, deadlines and the next wake-up from the clock of the host.
 
 use super::{Node, Stage};
 use crate::local::clock::Time;

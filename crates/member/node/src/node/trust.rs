@@ -1,4 +1,5 @@
-//! Keeps this member's [roster](crate::peers::rosters) current, and shares it with peers and relays.
+//! Keeps this member's [roster](crate::peers::rosters) current, and shares it with peers and
+//! relays.
 
 use api::frame::{Frame, PeerBody};
 use api::identity::RaftId;

@@ -1,6 +1,6 @@
-//! Encrypts the frames (messages) that members of a private cluster exchange through relays. A
-//! relay's operator can neither read nor forge them. A replayed frame is detected by the counter in
-//! its route (its plaintext header), or during a handshake by its stale challenge.
+//! Encrypts the frames that members of a private cluster exchange through relays. A relay's
+//! operator can neither read nor forge them. A replayed frame is detected by the counter in its
+//! route (its plaintext header), or during a handshake by its stale challenge.
 //!
 //! ```text
 //!  0        24                              -16

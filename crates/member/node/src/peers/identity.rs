@@ -45,7 +45,8 @@ pub(crate) struct Names {
     /// Whether this is the member whose `--force-new-cluster` has made that origin.
     #[prost(bool, tag = "9")]
     pub(crate) is_forced: bool,
-    /// Whether the data has yet to be [compared](crate::maintenance::comparison) with that of the voters.
+    /// Whether the data has yet to be [compared](crate::maintenance::comparison) with that of the
+    /// voters.
     #[prost(bool, tag = "10")]
     pub(crate) is_unchecked: bool,
     /// If the data was found to differ from that of a majority, the message for the user.

@@ -1,5 +1,5 @@
-//! The other members, and the links (connections) by which this member reaches them. A *boot* is
-//! one run of a member. A handshake consists of hello messages: see [`crate::peers::handshake`].
+//! The other members, and the links by which this member reaches them. A *boot* is one run of a
+//! member. A handshake consists of hello messages: see [`crate::peers::handshake`].
 //!
 //! ```text
 //!  Present ──► handshake begun ──a hello answers the challenge──► boot recorded ──► active ─┐

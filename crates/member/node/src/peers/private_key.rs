@@ -1,9 +1,10 @@
 //! The private key of this member's directory, and the frames that it authenticates.
 //!
-//! Two members derive a key for each direction from the secret that their [keys](api::member_keys) share.
-//! A frame that opens with it was made by the other member, for this route. Through a relay the
-//! body is encrypted, because anybody can register there under a member's name. A replayed frame is
-//! detected by the counter in its route, or during a handshake by its stale boot or challenge.
+//! Two members derive a key for each direction from the secret that their [keys](api::member_keys)
+//! share. A frame that opens with it was made by the other member, for this route. Through a relay
+//! the body is encrypted, because anybody can register there under a member's name. A replayed
+//! frame is detected by the counter in its route, or during a handshake by its stale boot or
+//! challenge.
 
 use std::borrow::Cow;
 

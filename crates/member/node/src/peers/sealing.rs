@@ -1,5 +1,5 @@
-//! Seals and opens the frames of peers: with the [keys](crate::peers::private_key) of two members, and with the
-//! [key of a private cluster](crate::peers::cipher).
+//! Seals and opens the frames of peers: with the [keys](crate::peers::private_key) of two members,
+//! and with the [key of a private cluster](crate::peers::cipher).
 
 use std::borrow::Cow;
 

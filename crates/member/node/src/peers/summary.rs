@@ -1,4 +1,4 @@
-//! Summarizes frames (messages between members), so that a UI can show the traffic.
+//! Summarizes frames, so that a UI can show the traffic.
 
 use api::frame::{Frame, PeerBody, Route};
 use api::report::MessageKind;

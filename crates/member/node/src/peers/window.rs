@@ -1,5 +1,4 @@
-//! Accepts each counter once, so that a duplicated or long-delayed frame (a message from a peer) is
-//! ignored.
+//! Accepts each counter once, so that a duplicated or long-delayed frame is ignored.
 //!
 //! ```text
 //!   highest - 1023                           highest

@@ -300,8 +300,8 @@ pub(super) fn revoke_expired(
     }
 }
 
-/// If this member leads, proposes the highest [level](crate::state::level) that every member's build
-/// supports. `proposed` is the term in which it has last proposed a level, and that level.
+/// If this member leads, proposes the highest [level](crate::state::level) that every member's
+/// build supports. `proposed` is the term in which it has last proposed a level, and that level.
 pub(super) fn raise_level(
     local: &Local,
     state: &Replicated,
@@ -311,8 +311,8 @@ pub(super) fn raise_level(
     if state.level >= local.config.level {
         return;
     }
-    // Ignore disconnected guests (invited, temporary members), so that they cannot block an
-    // upgrade. A guest that returns with too old a build refuses to start.
+    // Ignore disconnected guests, so that they cannot block an upgrade. A guest that returns with
+    // too old a build refuses to start.
     let rules = Rules::new(local.identity.formed().map_or(ClusterId(0), |(id, _)| id), LEVEL);
     let is_required = |id| state.members.get(id).is_none_or(|member| !rules.is_guest(member));
     let level = local.peers.level(is_required).min(local.config.level);

@@ -68,8 +68,8 @@ impl Frontend<'_> {
         {
             return Err(Error::TooManyRequests);
         }
-        // Refuse replication requests from remote clients. Only the sidecar (which follows another
-        // cluster) makes them, from within this process.
+        // Refuse replication requests from remote clients. Only the sidecar makes them, from within
+        // this process.
         let is_for_host = match &request {
             Request::Follow(_) => true,
             Request::HistoryPart(part) => part.incomplete,

@@ -1,5 +1,5 @@
-//! Proposes what the [schedule](crate::maintenance::schedule) of a sleeping member has due, and tells whether
-//! the member needs ticks.
+//! Proposes what the [schedule](crate::maintenance::schedule) of a sleeping member has due, and
+//! tells whether the member needs ticks.
 
 use api::Message;
 use api::kv::CompactionRequest;

@@ -1,5 +1,6 @@
 //! Sends snapshots to followers, and receives them from the leader. A snapshot is the *base* (the
-//! on-disk store), sent in *pieces* of rows. [`crate::maintenance::snapshots`] describes the exchange.
+//! on-disk store), sent in *pieces* of rows. [`crate::maintenance::snapshots`] describes the
+//! exchange.
 
 use api::frame::PeerBody;
 use api::identity::RaftId;

@@ -1,5 +1,5 @@
-//! Promotes members, and demotes and removes guests (invited members that may leave at any time),
-//! by the rules of [`crate::state::voting`]. Only the leader does this.
+//! Promotes members, and demotes and removes guests, by the rules of [`crate::state::voting`]. Only
+//! the leader does this.
 
 use api::cluster::{MemberPromoteRequest, MemberRemoveRequest};
 use api::identity::RaftId;

@@ -31,8 +31,8 @@ pub(crate) struct AppliedState {
     /// The cluster that this cluster follows or has followed as a replica, if any.
     #[prost(message, optional, tag = "6")]
     pub(crate) followed: Option<Followed>,
-    /// The [schedule](crate::maintenance::schedule) of a member that sleeps: for each lease, its id and then its
-    /// deadline.
+    /// The [schedule](crate::maintenance::schedule) of a member that sleeps: for each lease, its id
+    /// and then its deadline.
     #[prost(fixed64, repeated, tag = "7")]
     pub(crate) deadlines: Vec<u64>,
     /// The revision for the schedule's next compaction.

@@ -1,8 +1,7 @@
 //! The state of a replica: which cluster it follows. This is part of the replicated state.
 //!
 //! While a cluster follows another one, its store changes only by [`Request::Follow`]. The sidecar
-//! (the component that talks to the followed cluster) forwards the writes of clients to the
-//! followed cluster.
+//! forwards the writes of clients to the followed cluster.
 
 use api::follow::{FollowRequest, OutOfBand};
 use api::session::Request;

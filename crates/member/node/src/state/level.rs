@@ -68,8 +68,8 @@ pub(crate) fn check_level(agreed: u32, known: u32) -> Result<u32, StartError> {
 }
 
 /// The payload of an entry that raises the level, or that only uses it.
-/// [`Command`](crate::consensus::command::Command) leaves these protobuf tags unused, so the two payloads can
-/// be told apart.
+/// [`Command`](crate::consensus::command::Command) leaves these protobuf tags unused, so the two
+/// payloads can be told apart.
 #[derive(Clone, Copy, PartialEq, Message)]
 pub(crate) struct LevelChange {
     #[prost(uint32, tag = "4")]

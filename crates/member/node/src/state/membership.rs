@@ -13,7 +13,7 @@
 //!
 //! An invitation skips `MemberAdd`: any data directory that presents its key becomes a started
 //! member at once. A member that has joined in this way from a browser tab or a script is a
-//! *guest*, which may leave at any time. [`voting`](crate::state::voting) has the rules for its vote.
+//! *guest*, which may leave at any time. [`voting`](super::voting) has the rules for its vote.
 
 use core::net::Ipv6Addr;
 

@@ -126,8 +126,7 @@ fn member_identity(number: u64) -> MemberIdentity {
     }
 }
 
-/// The inputs of the well-behaved clients, step by step: two members of cluster `a`, and a console
-/// (a client such as the page).
+/// The inputs of the well-behaved clients, step by step: two members of cluster `a`, and a console.
 fn well_behaved_inputs() -> Vec<Vec<Input>> {
     let frame = |conn, frame: Frame<'_>| Input::Frame { conn, bytes: frame.encode().into() };
     let register = |conn, who| {

@@ -7,7 +7,8 @@
 //!  ├──Keyed{Hello{key A, answer b, …}}─────►│
 //! ```
 //!
-//! A keyed hello proves a key. The [roster](crate::peers::rosters) says whether that is the member's.
+//! A keyed hello proves a key. The [roster](crate::peers::rosters) says whether that is the
+//! member's.
 
 use api::cluster::Invitation;
 use api::frame::{Hello, MemberIdentity};

@@ -71,8 +71,7 @@ pub(crate) enum Action {
     Form(Formation),
     /// Propose a peer's directory as a member, if this member leads.
     Claim(Claim),
-    /// Remove a disconnected guest (an invited, temporary member), because the cluster is full and
-    /// another member wants to join.
+    /// Remove a disconnected guest, because the cluster is full and another member wants to join.
     RemoveGuest(RaftId),
     /// Ask the connected members for a newer roster, because a peer is not in this member's.
     AskRoster,
