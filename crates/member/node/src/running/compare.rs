@@ -95,6 +95,16 @@ impl Comparer<'_> {
         }
     }
 
+    /// Asks a leader that was just heard, before raft answers it. If this member has committed more
+    /// entries than the leader has, that answer is invalid, and ends the connection.
+    pub(super) fn ask_before_answering(&mut self) {
+        let (me, now) = (self.raft.id(), self.local.now());
+        let is_idle = self.comparison.round.as_ref().is_none_or(|round| !round.is_open(me, now));
+        if self.comparison.is_start_unchecked && is_idle {
+            self.ask();
+        }
+    }
+
     /// Asks the leader for a checkpoint, if this member needs one.
     fn ask(&mut self) {
         let (me, now) = (self.raft.id(), self.local.now());

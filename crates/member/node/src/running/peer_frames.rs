@@ -32,6 +32,7 @@ impl Running {
                         return self.reject(local, state, link, from, rejection);
                     }
                 }
+                self.comparer(local, state).ask_before_answering();
                 // Run raft after each frame, so that a burst of appends does not grow into a single
                 // batch that is too large for the log.
                 self.run_raft(local, state);
