@@ -69,6 +69,7 @@ mod budget;
 pub mod check;
 mod compact;
 mod counts;
+mod divergence;
 mod encode;
 mod follow;
 mod hash;

@@ -218,28 +218,6 @@ impl Store {
         !self.flushed.is_empty()
     }
 
-    /// Whether a later `base` has another history than this store. Only the newest revisions are
-    /// compared, and only those that the base has not compacted away.
-    ///
-    /// # Errors
-    /// Fails if one of the two is damaged.
-    pub fn has_diverged_from(&self, base: &SharedBase) -> Result<bool> {
-        const COMPARED_REVISIONS: i64 = 16;
-        let (revision, summary) = (self.revision(), base.summary());
-        for main in (revision - COMPARED_REVISIONS).max(0) + 1..=revision {
-            let at = Revision::first(main);
-            let Some(own) = self.find_row(at)? else { continue };
-            let differs = match base.row(at)? {
-                Some(other) => encode::read_row(at, other)? != own,
-                None => main > summary.compact_revision,
-            };
-            if differs {
-                return Ok(true);
-            }
-        }
-        Ok(summary.revision < revision)
-    }
-
     /// The row of a version from the index.
     pub(crate) fn row(&self, version: KeyVersion) -> Result<KeyValue> {
         let Revision { main, sub } = version.at;

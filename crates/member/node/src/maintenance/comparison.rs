@@ -13,7 +13,7 @@
 //! No checkpoint reaches a member whose committed entries the leader lacks or contradicts. It asks
 //! for one all the same, and a leader that has a majority refuses it. Until then it ignores that
 //! leader, so that members whose logs agree can elect another. Before a snapshot replaces data that
-//! is not confirmed, the newest revisions of both are compared.
+//! is not confirmed, the histories of both are compared.
 //!
 //! A member that is down, has skipped the entry by a snapshot, or has compacted before its hash was
 //! complete, is *not compared*. [`crate::running`] has the exchange, in `compare.rs`.

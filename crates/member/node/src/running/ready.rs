@@ -12,14 +12,13 @@ use wal::Record;
 
 use super::Running;
 use super::snapshots::send_piece_request;
+use crate::auth::Users;
 use crate::consensus::log::LogPosition;
 use crate::consensus::raft_node::Step;
 use crate::local::Local;
-use crate::maintenance::comparison::OTHER_HISTORY;
 use crate::maintenance::jobs::{JobKind, Next};
 use crate::peers::identity::Stored;
 use crate::state::applied_state::AppliedState;
-use crate::state::followed::Followed;
 use crate::state::replicated::Replicated;
 
 impl Running {
@@ -121,23 +120,17 @@ impl Running {
         let Some((from, mut message)) = self.snapshots.arrived(summary) else { return };
         let end = Revision::first(summary.revision.saturating_add(1));
         let applied_state = AppliedState::of(summary).unwrap_or_default();
-        let is_replica = state.followed.is_following()
-            || applied_state.followed.is_some_and(Followed::is_following);
+        let auth_revision = applied_state.users.as_ref().map_or(1, Users::revision);
         let (received, conf) = (applied_state.applied, local.members_in(applied_state).conf());
         let me = self.raft.id().0;
         let includes_me = conf.voters.contains(&me) || conf.learners.contains(&me);
-        // Data that is not confirmed yet may be the last copy of writes that the others have lost.
-        // A replica's store is no evidence, because it may have been loaded anew.
-        if self.comparison.is_start_unchecked && !is_replica && state.applied <= received.index {
-            match state.store.has_diverged_from(&base) {
-                Ok(false) => {}
-                Ok(true) => {
-                    let record = local.identity.set_differs(OTHER_HISTORY.into());
-                    local.outbox.record_raft(vec![record]);
-                    return self.snapshots.drop_incoming();
-                }
-                Err(error) => return local.halt(error.to_string()),
-            }
+        let lacks_changes = |state: &Replicated| {
+            let lacks =
+                auth_revision < state.users.revision() || state.store.is_ahead_of(&*base)?;
+            Ok(lacks && state.applied <= received.index)
+        };
+        if self.transfers(local, state).stop_if_diverged(lacks_changes) {
+            return;
         }
         let metadata = message.mut_snapshot().mut_metadata();
         // The base may have grown during the transfer, so update raft's message to the position

@@ -2,6 +2,7 @@
 //! on-disk store), sent in *pieces* of rows. [`crate::maintenance::snapshots`] describes the
 //! exchange.
 
+use api::Bytes;
 use api::frame::PeerBody;
 use api::identity::RaftId;
 use mvcc::{Revision, piece};
@@ -10,6 +11,7 @@ use raft::eraftpb::Message;
 use crate::consensus::guard::Rejection;
 use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
+use crate::maintenance::comparison::OTHER_HISTORY;
 use crate::maintenance::snapshots::{Piece, PieceRequest, Slice, Snapshots};
 use crate::state::applied_state::AppliedState;
 use crate::state::replicated::Replicated;
@@ -31,6 +33,8 @@ pub(super) struct Transfers<'a> {
     pub(super) state: &'a Replicated,
     pub(super) raft: &'a mut RaftNode,
     pub(super) snapshots: &'a mut Snapshots,
+    /// Whether this member's data has yet to be compared after a start.
+    pub(super) is_unchecked: bool,
 }
 
 impl Transfers<'_> {
@@ -159,9 +163,40 @@ impl Transfers<'_> {
     ) -> Result<(), String> {
         let revision = |(main, sub)| Revision { main, sub };
         let piece = Piece { id, from: revision(from), next: next.map(revision), rows, summary };
+        let is_expected = self.snapshots.expects(sender, &piece);
         let request = self.snapshots.handle_piece(sender, &piece, self.local.now())?;
-        send_piece_request(self.local, request);
+        let contradicts =
+            |state: &Replicated| match piece::decode_piece(&Bytes::copy_from_slice(rows)) {
+                Ok(rows) => state.store.contradicts(rows),
+                // The job that writes the piece refuses it.
+                Err(_) => Ok(false),
+            };
+        if !is_expected || !self.stop_if_diverged(contradicts) {
+            send_piece_request(self.local, request);
+        }
         Ok(())
+    }
+
+    /// Stops this member if a snapshot has another history than its own data, and returns whether
+    /// it did. Data that is not compared yet may be the last copy of writes that the others have
+    /// lost. A replica's data is no evidence, because the others may have loaded it anew.
+    pub(super) fn stop_if_diverged(
+        &mut self,
+        has_diverged: impl FnOnce(&Replicated) -> api::Result<bool>,
+    ) -> bool {
+        if !self.is_unchecked || self.state.followed.is_following() {
+            return false;
+        }
+        match has_diverged(self.state) {
+            Ok(false) => return false,
+            Ok(true) => {
+                let record = self.local.identity.set_differs(OTHER_HISTORY.into());
+                self.local.outbox.record_raft(vec![record]);
+            }
+            Err(error) => self.local.halt(error.to_string()),
+        }
+        self.snapshots.drop_incoming();
+        true
     }
 
     /// Adds a slice to the earlier ones, and handles their piece once it is complete.

@@ -465,6 +465,11 @@ impl Snapshots {
         Ok(self.request_more(now))
     }
 
+    /// Whether a piece is the next one of the snapshot that this member receives.
+    pub(crate) fn expects(&self, sender: RaftId, piece: &Piece<'_>) -> bool {
+        self.incoming.as_ref().is_some_and(|it| it.expects(sender, piece.id, piece.from))
+    }
+
     /// The sender of the snapshot and raft's message, if it is complete. `None` if it was dropped
     /// meanwhile.
     pub(crate) fn arrived(&self, summary: &Summary) -> Option<(RaftId, Message)> {
