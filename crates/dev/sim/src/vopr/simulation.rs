@@ -236,6 +236,7 @@ impl Simulation {
             self.write_while_alarm_is_disarmed()?;
         }
         self.clear_alarms()?;
+        self.wait_for_snapshots()?;
         for machine in self.members.clone() {
             self.check_serves(&machine)?;
         }
@@ -283,6 +284,26 @@ impl Simulation {
             true => Ok(()),
             false => Err(Failure::Liveness(format!("the stores stay different: {hashes:?}"))),
         }
+    }
+
+    /// Waits while a member needs a snapshot, and pieces arrive. With tiny pieces, a transfer takes
+    /// longer than a request may.
+    fn wait_for_snapshots(&mut self) -> Result<(), Failure> {
+        let pieces = |it: &Self| it.cluster.trace.jobs.get("pieces of snapshots written").copied();
+        for _ in 0..QUIET_PERIODS {
+            let view = |machine: &String| self.cluster.node(machine)?.raft_view();
+            let views: Vec<_> = self.members.iter().filter_map(view).collect();
+            let anchor = views.iter().find(|view| view.leads).map_or(0, |view| view.anchor.0);
+            if views.iter().all(|view| view.applied >= anchor) {
+                break;
+            }
+            let before = pieces(self);
+            self.run_idle()?;
+            if pieces(self) == before {
+                break;
+            }
+        }
+        Ok(())
     }
 
     fn snapshots_installed(&self) -> u64 {

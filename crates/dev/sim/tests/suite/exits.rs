@@ -26,7 +26,7 @@ fn a_failed_run() {
     let (seed, stdout) = (0..20).find_map(failing_run).expect("a seed violates an invariant");
     let end = format!("FAILED seed {seed}: safety, ");
     let (trace, end) = stdout.split_once(&end).expect("the failure is printed");
-    let lines = trace.lines().filter(|line| line.contains(" append ")).count();
+    let lines = trace.lines().filter(|line| line.contains(" -> ")).count();
     assert!(lines > 0, "the trace is missing:\n{trace}");
     assert!(end.ends_with(&format!("replay with: cargo xtask vopr {seed}\n")), "{end}");
 }
