@@ -20,6 +20,7 @@ use crate::transport::queue::Outgoing;
 
 /// A generous timeout, which only a failing test reaches.
 const WAIT: Duration = Duration::from_secs(20);
+const ELECTION_MS: u64 = 2000;
 
 #[derive(Debug, Default)]
 struct HangState {
@@ -121,14 +122,15 @@ impl SingleMember {
             build: String::new(),
             urls: <_>::default(),
             logins: Logins::new(7),
-            timing: Timing { heartbeat_ms: 10, election_ms: 100, ..Timing::default() },
+            // A leader that gets no CPU for an election timeout steps down, and needs its disk.
+            timing: Timing { heartbeat_ms: 10, election_ms: ELECTION_MS, ..Timing::default() },
             limits,
         };
         let node = Node::new(config, 0, &opened.recovered, opened.base).expect("start the node");
         let disk = Disk::start(opened.journal, opened.store_worker, Metrics::new(false));
         let disk = disk.expect("start the disk threads");
         let (node, end) =
-            NodeHandle::start(node, Instant::now(), disk, Metrics::new(false), 100, None);
+            NodeHandle::start(node, Instant::now(), disk, Metrics::new(false), ELECTION_MS, None);
         tokio::spawn(end);
         let member = Self { node, directory };
         while member.call(put("ready")).await.is_err() {
