@@ -21,7 +21,7 @@ const WORKSPACE: [&str; 4] = ["build", "--bins", "--tests", "--examples"];
 /// What a run of all steps says first, before it compiles or installs anything.
 const TEST_NOTICE: &str = "\
 `cargo xtask test` runs the tests that need more than Rust. `cargo test` runs all others.
-On two cores it takes an hour or more the first time, and about 40 minutes after that.
+On two cores it can take an hour the first time, and much less after that.
 It installs what is missing of these:
   with apt-get, if it is root    Chromium and its driver, Node.js, npm, Go, Python
                                  (otherwise it says how to install them)
