@@ -14,7 +14,7 @@ pub(super) struct Product {
 pub(super) const PRODUCTS: &[Product] = &[
     Product {
         name: "server",
-        steps: &["native"],
+        steps: &["native", "mutants"],
         long: &["fixtures", "native-kill", "next-build", "upgrade"],
     },
     Product {
