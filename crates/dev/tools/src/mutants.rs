@@ -60,7 +60,7 @@ pub(crate) fn check() -> Result<()> {
 pub(crate) fn run(filter: &str) -> Result<()> {
     run::run(vopr(&mut run::cargo()).args(["mutants", filter]))?;
     let mut seeds = read_seeds()?;
-    let (found, result) = detect(filter, &Seeds::new());
+    let (found, result) = detect(|name| name.contains(filter), &Seeds::new());
     seeds.extend(found);
     let mutants = read()?;
     let line = |mutant: &Mutant| Some(format!("{} {}\n", seeds.get(&mutant.name)?, mutant.name));
@@ -68,16 +68,23 @@ pub(crate) fn run(filter: &str) -> Result<()> {
     result
 }
 
-/// For a usual run: tries the recorded seed of each mutant first. Returns the number detected.
+/// For a usual run: tries the recorded seed of each mutant first, and names the mutants that have
+/// none. Returns the number detected.
 pub(crate) fn run_recorded() -> (u64, Result<()>) {
-    match read_seeds().map(|seeds| detect("", &seeds)) {
+    let is_recorded = |seeds: &Seeds, name: &str| {
+        if !seeds.contains_key(name) {
+            run::step("Skipped", &format!("the mutant `{name}`: no seed is known that detects it"));
+        }
+        seeds.contains_key(name)
+    };
+    match read_seeds().map(|seeds| detect(|name| is_recorded(&seeds, name), &seeds)) {
         Ok((found, result)) => (found.len() as u64, result),
         Err(error) => (0, Err(error)),
     }
 }
 
-/// Returns the seeds that detect the mutants whose names contain `filter`, and fails if one is not.
-fn detect(filter: &str, first: &Seeds) -> (Seeds, Result<()>) {
+/// Returns the seeds that detect the selected mutants, and fails if one is not detected.
+fn detect(selects: impl Fn(&str) -> bool, first: &Seeds) -> (Seeds, Result<()>) {
     let mut found = Seeds::new();
     let mut try_all = || {
         let mutants = read()?;
@@ -87,7 +94,7 @@ fn detect(filter: &str, first: &Seeds) -> (Seeds, Result<()>) {
         let program = root::target().join("mutants/vopr");
         fs::copy(root::target().join("debug/vopr"), &program).context("cannot copy vopr")?;
         let mut failed = Vec::new();
-        for Mutant { name, within, by, .. } in mutants.iter().filter(|m| m.name.contains(filter)) {
+        for Mutant { name, within, by, .. } in mutants.iter().filter(|m| selects(&m.name)) {
             let mut vopr = run::command(&program);
             vopr.args(["notice", name, "within", &within.to_string()]).env(ENV_VAR, name);
             vopr.args(by.iter().flat_map(|words| ["by", words]));

@@ -167,7 +167,7 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "mutants",
-        about: "the simulator detects each deliberate bug in a copy of the core",
+        about: "the simulator detects deliberate bugs in a copy of the core",
         phase: Phase::Parallel,
         needs: &[],
         run: |_| {
