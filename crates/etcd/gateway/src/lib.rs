@@ -1,7 +1,7 @@
 //! etcd's JSON gateway: translates JSON requests to protobuf messages of gRPC calls, and the
 //! answers to JSON.
 //!
-//! A table contains the path of each call and the fields of its messages. `tests/definitions.rs`
+//! A table contains the path of each call and the fields of its messages. The test `definitions`
 //! generates it from etcd's `.proto` files, so no code is specific to a message type. This crate
 //! does no I/O; its caller sends and receives the bytes:
 //!

@@ -1,4 +1,4 @@
-//! The calls and messages of etcd, in a table that `tests/definitions.rs` generates.
+//! The calls and messages of etcd, in a table that the test `definitions` generates.
 
 include!("definitions.in");
 
