@@ -6,7 +6,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use crate::bucket::{Bucket, SECRET};
 use crate::common::WAIT;
-use crate::common::ctl::{KVORUM, ctl};
+use crate::common::ctl::{KVORUM, ctl, try_ctl};
 use crate::common::server::{self, Load, Server};
 use crate::common::wait::until_ok;
 
@@ -298,4 +298,33 @@ async fn a_compaction_frees_space_while_changes_are_archived() {
         assert!(started.elapsed() < 3 * WAIT, "the large value is still there: {bytes}");
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_revision_keeps_authentication_on_and_a_time_warns() {
+    let dir = tempfile::tempdir().expect("create a temp dir");
+    let path = |name: &str| dir.path().join(name).display().to_string();
+    let flags = ["--archive", &path("archive"), "--archive-interval", "200ms"];
+    let mut server = server::members(&["default"]).remove(0).with(&flags);
+    server.start_and_wait().await;
+    ctl(&server, &["put", "secret", "1"]);
+    wait_until_archived(&[&server]).await;
+    let time = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
+    wait_until_archived(&[&server]).await;
+    ctl(&server, &["user", "add", "root:secret"]);
+    ctl(&server, &["auth", "enable"]);
+    ctl(&server, &["--user=root:secret", "del", "secret"]);
+    assert!(server.terminate().success());
+
+    let restore = |at: &str, to| {
+        text(&archive(&[], &["restore", &path("archive"), "--at", at, "--data-dir", &path(to)]))
+    };
+    let said = restore(&time, "by-time");
+    assert!(said.contains("Warning: authentication was off at that time"), "{said}");
+    restore("2", "by-revision");
+    let mut restored = server::members(&["default"]).remove(0).at(path("by-revision").into());
+    restored.start();
+    restored.wait_until_printed("ready to serve").await;
+    assert!(try_ctl(&restored, "get secret").err.contains("user name is empty"));
+    assert_eq!(ctl(&restored, &["--user=root:secret", "get", "secret"]), "secret\n1\n");
 }

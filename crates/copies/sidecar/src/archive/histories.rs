@@ -13,7 +13,6 @@
 //! could be that of a deleted store, with other keys at that revision.
 
 use anyhow::{Context, Error, Result, bail, ensure};
-use api::history::StoredAuth;
 use archive::{EndMarker, Name, Rebuilt, RestorePoint, Retention, StateName};
 
 use super::census::Census;
@@ -84,13 +83,6 @@ impl Archive {
                     self.url
                 );
             }
-            // Users have no revisions, so authentication may have protected any revision.
-            if matches!(point, RestorePoint::Revision(_))
-                && !rebuilt.unversioned.auth.enabled
-                && let Some(auth) = self.newest_auth(&source.0).await?.filter(|auth| auth.enabled)
-            {
-                rebuilt.unversioned.auth = auth;
-            }
             census.count.complete_leases(&mut rebuilt.unversioned.leases);
             return Ok(Some(rebuilt));
         }
@@ -128,32 +120,17 @@ impl Archive {
         let (RestorePoint::Revision(revision), Some(later)) = (point, *later) else {
             return self.rebuild(cluster, point, sink).await;
         };
-        self.rebuild_within(cluster, later, revision, sink).await?.with_context(|| {
+        let rebuilt = self.rebuild_within(cluster, later, revision, sink).await?;
+        let mut rebuilt = rebuilt.with_context(|| {
             format!(
                 "{} does not reach back to revision {revision}, which was compacted before an \
                  upload or has expired, so nothing was restored: give a later revision, or \
                  `during` for a history before a restore or a deletion",
                 self.url
             )
-        })
-    }
-
-    /// The users and roles of the last upload that can be read.
-    async fn newest_auth(&self, cluster: &str) -> Result<Option<StoredAuth>> {
-        let catalog = self.catalog(cluster, RestorePoint::Newest).await?;
-        let Some(&(state, marker)) = catalog.states.last() else { return Ok(None) };
-        let changes = catalog.changes_after(state.revision).iter().copied().map(Name::Changes);
-        let names: Vec<_> = catalog.objects_of(state, marker).chain(changes).collect();
-        for name in names.into_iter().rev() {
-            match self.read(cluster, name).await {
-                Ok(part) if part.unversioned.is_some() => {
-                    return Ok(part.unversioned.map(|it| it.auth));
-                }
-                Err(error) if !is_damage(&error) => return Err(error),
-                _ => {}
-            }
-        }
-        Ok(None)
+        })?;
+        self.keep_protected(cluster, point, &mut rebuilt).await?;
+        Ok(rebuilt)
     }
 
     /// Deletes the histories that a later one has replaced for longer than anything is kept.

@@ -1,7 +1,7 @@
 //! Restores from an archive: chooses the cluster, downloads its objects, and rebuilds the store.
 
 use anyhow::{Context, Result, bail, ensure};
-use api::history::HistoryRow;
+use api::history::{HistoryRow, StoredAuth};
 use api::limits::PIECE_BYTES;
 use archive::{Catalog, EndMarker, Moment, Name, Rebuild, Rebuilt, RestorePoint, StateName};
 use async_trait::async_trait;
@@ -96,7 +96,8 @@ impl Archive {
         {
             warn!("{} is in the future: the newest moment is restored", format_time(time_ms));
         }
-        let (rebuilt, gap) = self.rebuild_quietly(cluster, point, sink).await?;
+        let (mut rebuilt, gap) = self.rebuild_quietly(cluster, point, sink).await?;
+        self.keep_protected(cluster, point, &mut rebuilt).await?;
         if let Some(gap) = gap {
             warn!("{gap}: changes before the requested time may be missing");
         }
@@ -104,6 +105,51 @@ impl Archive {
             warn!("a replica has written this archive, and {}", api::follow::USERS_OUTDATED);
         }
         Ok(rebuilt)
+    }
+
+    /// Handles a restore without authentication from a history that ends with it. Users have no
+    /// revisions, so it may have protected any revision, which then gets the users of the end. A
+    /// time is exact, and only causes a warning.
+    pub(super) async fn keep_protected(
+        &self,
+        cluster: &str,
+        point: RestorePoint,
+        rebuilt: &mut Rebuilt,
+    ) -> Result<()> {
+        if point == RestorePoint::Newest || rebuilt.unversioned.auth.enabled {
+            return Ok(());
+        }
+        match (self.newest_auth(cluster).await?.filter(|auth| auth.enabled), point) {
+            (None, _) => {}
+            (Some(auth), RestorePoint::Revision(_)) => {
+                warn!("authentication stays on, with the newest users and roles of the archive");
+                rebuilt.unversioned.auth = auth;
+            }
+            (Some(_), _) => warn!(
+                "authentication was off at that time, so anybody can read and write the restored \
+                 keys. To keep it on, restore revision {} instead",
+                rebuilt.moment.revision
+            ),
+        }
+        Ok(())
+    }
+
+    /// The users and roles of the last upload that can be read.
+    async fn newest_auth(&self, cluster: &str) -> Result<Option<StoredAuth>> {
+        let catalog = self.catalog(cluster, RestorePoint::Newest).await?;
+        let Some(&(state, marker)) = catalog.states.last() else { return Ok(None) };
+        let changes = catalog.changes_after(state.revision).iter().copied().map(Name::Changes);
+        let names: Vec<_> = catalog.objects_of(state, marker).chain(changes).collect();
+        for name in names.into_iter().rev() {
+            match self.read(cluster, name).await {
+                Ok(part) if part.unversioned.is_some() => {
+                    return Ok(part.unversioned.map(|it| it.auth));
+                }
+                Err(error) if !is_damage(&error) => return Err(error),
+                _ => {}
+            }
+        }
+        Ok(None)
     }
 
     /// Rebuilds a revision from the history within a later full state. Returns `None` if the state
