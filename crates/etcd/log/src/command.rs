@@ -1,5 +1,7 @@
 //! Decodes the payloads of etcd's log entries.
 
+use std::collections::BTreeSet;
+
 use api::Bytes;
 use api::session::Request;
 
@@ -127,6 +129,30 @@ pub(crate) fn name(data: &Bytes) -> Option<Change> {
         str::from_utf8(&path).ok()?.strip_prefix("/0/members/")?.strip_suffix("/attributes")?;
     let Member { name, .. } = serde_json::from_slice(&request.bytes(4)).ok()?;
     Some(Change::Name { id: u64::from_str_radix(id, 16).ok()?, name })
+}
+
+/// Applies a normal entry to the paths of users' keys, if it is a write of the v2 API. Conditions
+/// and expiry are ignored, so a key may be listed that does not exist.
+pub(crate) fn apply_v2(data: &Bytes, index: u64, keys: &mut BTreeSet<String>) -> Option<()> {
+    let is_write = |method: &Bytes| [&b"PUT"[..], b"POST", b"DELETE"].contains(&&**method);
+    let fields = Fields::read(data)?;
+    let inner = fields.bytes(V2);
+    let request = if is_write(&inner) { fields } else { Fields::read(&inner)? };
+    let (method, path) = (request.bytes(2), request.bytes(3));
+    let path = String::from_utf8_lossy(&path);
+    let path = path.strip_prefix("/1").filter(|path| path.starts_with('/'))?.trim_end_matches('/');
+    let is_directory = request.number(5) != 0;
+    match &*method {
+        b"PUT" if !is_directory => drop(keys.insert(path.into())),
+        b"POST" if !is_directory => drop(keys.insert(format!("{path}/{index:020}"))),
+        b"DELETE" => {
+            keys.remove(path);
+            // `0` is the character after `/`.
+            keys.extract_if(format!("{path}/")..format!("{path}0"), |_| true).for_each(drop);
+        }
+        _ => {}
+    }
+    Some(())
 }
 
 /// Decodes an entry that changes the members.

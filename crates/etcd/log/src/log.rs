@@ -1,9 +1,11 @@
 //! etcd's raft log, recovered from the records in its WAL files.
 
+use std::collections::BTreeSet;
+
 use api::Bytes;
 
 use crate::Invalid;
-use crate::command::{Change, command, member, name};
+use crate::command::{Change, apply_v2, command, member, name};
 use crate::fields::Fields;
 use crate::frames::{ENTRY, End, Frames, METADATA, SNAPSHOT, STATE};
 use crate::members::{Database, Members};
@@ -126,6 +128,18 @@ impl Log {
             to if to >= next => Err(Invalid::Missing { from: next, to }),
             _ => snapshot.members.replay(&changes, database),
         }
+    }
+
+    /// The keys that users have written by the v2 API, after the last entry.
+    #[must_use]
+    pub fn v2_keys(&self, snapshot: &Snapshot) -> BTreeSet<String> {
+        let mut keys = snapshot.v2_keys.clone();
+        for entry in self.entries.iter().filter(|entry| entry.at.index > snapshot.at.index) {
+            if entry.kind == 0 {
+                apply_v2(&entry.data, entry.at.index, &mut keys);
+            }
+        }
+        keys
     }
 
     /// The term of an entry, if it is known.

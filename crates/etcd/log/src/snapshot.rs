@@ -6,9 +6,10 @@
 //!                                  /0/members/ID/attributes       name
 //!                                  /0/members/ID/raftAttributes   peer URLs
 //!                                  /0/removed_members/ID
+//!                                  /1/…                           the keys of the v2 API
 //! ```
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::Bytes;
 use serde::Deserialize;
@@ -23,6 +24,8 @@ pub struct Snapshot {
     /// The last entry that the snapshot includes.
     pub at: Position,
     pub(crate) members: Members,
+    /// The paths of the keys that users have written by the v2 API.
+    pub(crate) v2_keys: BTreeSet<String>,
 }
 
 #[derive(Deserialize)]
@@ -74,11 +77,25 @@ impl Snapshot {
         for id in removed.into_iter().flat_map(BTreeMap::keys) {
             members.removed.insert(u64::from_str_radix(id, 16).ok()?);
         }
-        Some(Self { at: Position { index: metadata.number(2), term: metadata.number(3) }, members })
+        let mut v2_keys = BTreeSet::new();
+        root.get(&["1"]).into_iter().for_each(|keys| keys.collect_keys("", &mut v2_keys));
+        let at = Position { index: metadata.number(2), term: metadata.number(3) };
+        Some(Self { at, members, v2_keys })
     }
 }
 
 impl Node {
+    /// Adds the paths of all keys below this directory, which has the path `path`.
+    fn collect_keys(&self, path: &str, keys: &mut BTreeSet<String>) {
+        for (name, child) in self.children.iter().flatten() {
+            let path = format!("{path}/{name}");
+            match child.children {
+                Some(_) => child.collect_keys(&path, keys),
+                None => drop(keys.insert(path)),
+            }
+        }
+    }
+
     fn get(&self, path: &[&str]) -> Option<&Self> {
         path.iter().try_fold(self, |node, name| node.children.as_ref()?.get(*name))
     }

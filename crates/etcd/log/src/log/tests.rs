@@ -220,3 +220,26 @@ fn changes_of_members_keep_etcds_data() {
     let change = Change::Member { kind: 3, id: 77, member: "{}".into() };
     assert_eq!(entries[0].change, change);
 }
+
+#[test]
+fn keys_of_the_v2_api_are_found() {
+    let mut writer = Writer::begin();
+    let requests = [
+        ("PUT", "/0/members/5/attributes"),
+        ("PUT", "/1/service/a"),
+        ("PUT", "/1/services"),
+        ("POST", "/1/queue"),
+        ("QGET", "/1/read"),
+        ("DELETE", "/1/service"),
+    ];
+    for (index, (method, path)) in (1..).zip(requests) {
+        let request = message(&[(2, &method.as_bytes()), (3, &path.as_bytes())]);
+        // etcd 3.4 logs such a request as it is, and later versions inside of their own message.
+        let wrapped = message(&[(2, &&*request)]);
+        writer.entry((index, 1), if index % 2 == 0 { &request } else { &wrapped });
+    }
+    let mut log = Log::default();
+    log.read("0.wal", writer.file.into(), true).expect("a valid log");
+    let keys = Vec::from_iter(log.v2_keys(&Snapshot::default()));
+    assert_eq!(keys, ["/queue/00000000000000000004", "/services"]);
+}
