@@ -23,9 +23,10 @@ const platform = {
   module: wasmModule,
 
   thread(script) {
-    // Node 20 has it since 20.10, and asks to be told that it is wanted.
+    // Node 20 has it since 20.10, and asks to be told that it is wanted. A thread inherits neither
+    // the flags nor the globals of this one.
     const flag = '--experimental-websocket';
-    const isAsked = !globalThis.WebSocket && process.allowedNodeEnvironmentFlags.has(flag);
+    const isAsked = !globalThis.Deno && !globalThis.Bun && process.allowedNodeEnvironmentFlags.has(flag);
     const execArgv = isAsked ? [flag] : [];
     const worker = new Worker(threadScript(script), { execArgv });
     const one = {
