@@ -1,8 +1,9 @@
 //! Logging in plain text, or in JSON as etcd writes it.
 
 use std::fmt;
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, IsTerminal as _, Write, stderr, stdout};
+use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -118,7 +119,10 @@ fn writer(outputs: &[String]) -> Result<BoxMakeWriter> {
             "default" | "stderr" | "systemd/journal" => BoxMakeWriter::new(stderr),
             "stdout" => BoxMakeWriter::new(stdout),
             path => {
-                let file = File::options().create(true).append(true).open(path);
+                let path = path.strip_prefix("file://").unwrap_or(path);
+                let created = Path::new(path).parent().map_or(Ok(()), fs::create_dir_all);
+                let file =
+                    created.and_then(|()| File::options().create(true).append(true).open(path));
                 let file = file.with_context(|| format!("cannot log to {path} (--log-outputs)"))?;
                 BoxMakeWriter::new(Arc::new(file))
             }
