@@ -60,6 +60,11 @@ impl OpenFile {
         }
     }
 
+    /// Hides the last bytes of the file.
+    pub(crate) fn without_last(self, bytes: u64) -> Self {
+        Self { size: self.size.into_inner().saturating_sub(bytes).into(), file: self.file }
+    }
+
     pub(crate) fn clear(&self) -> Result<(), String> {
         self.size.store(0, Ordering::Relaxed);
         self.file.set_len(0).map_err(|error| format!("cannot empty a temporary file: {error}"))

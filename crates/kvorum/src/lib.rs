@@ -38,6 +38,7 @@ mod grpc_client;
 mod library;
 mod log;
 mod long_work;
+mod member_database;
 mod metrics;
 mod restored;
 mod server;

@@ -12,7 +12,7 @@
 
 use std::fs::{self, Permissions};
 use std::io::{ErrorKind, Write as _};
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::JoinHandle;
@@ -20,11 +20,12 @@ use std::thread::JoinHandle;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use api::history::HistoryRow;
 use backup::{Import, Metadata};
-use storage::std_fs::StdDirectory;
+use storage::std_fs::{FILE_MODE, StdDirectory};
 use storage::{RESTORED_FILE, Restore};
 use units::progress::size;
 
 use crate::files;
+use crate::server::member_dir;
 
 const STAGING_DIR: &str = "member.new";
 const MEMBER_DIR: &str = "member";
@@ -55,7 +56,8 @@ enum Step {
 }
 
 impl Restoring {
-    /// Creates `dir`. If it exists, it must be empty, but for the rest of an interrupted restore.
+    /// Creates `dir`. If it exists, it must be empty, but for the rest of an interrupted restore,
+    /// or the files of a member whose `member` was wiped. The first start moves those aside.
     pub(crate) fn create(dir: &Path) -> Result<Self> {
         let create =
             |dir: &Path| files::create_dir(&dir.to_string_lossy()).map_err(anyhow::Error::msg);
@@ -65,7 +67,11 @@ impl Restoring {
             drop(StdDirectory::open(&staging)?);
             fs::remove_dir_all(&staging)?;
         }
-        create(dir)?;
+        match member_dir::is_wiped(dir) {
+            // The lock shows whether that member still runs.
+            true => drop(StdDirectory::open(dir)?),
+            false => create(dir)?,
+        }
         // The owner of a mounted directory may be another user. The files are private anyway.
         let _ = fs::set_permissions(dir, Permissions::from_mode(0o700));
         create(&staging)?;
@@ -151,12 +157,18 @@ fn write_store(directory: &StdDirectory, path: &Path, steps: &Receiver<Step>) ->
 }
 
 pub(crate) fn write_synced(path: &Path, text: &str) -> Result<()> {
-    let written = fs::File::create(path)
+    let mut options = fs::File::options();
+    let written = options
+        .write(true)
+        .create(true)
+        .truncate(true)
+        .mode(FILE_MODE)
+        .open(path)
         .and_then(|mut file| file.write_all(text.as_bytes()).and_then(|()| file.sync_all()));
     written.with_context(|| format!("cannot write {}", path.display()))
 }
 
-fn sync_dir(dir: &Path) -> Result<()> {
+pub(crate) fn sync_dir(dir: &Path) -> Result<()> {
     let synced = fs::File::open(dir).and_then(|dir| dir.sync_all());
     synced.with_context(|| format!("cannot sync {}", dir.display()))
 }

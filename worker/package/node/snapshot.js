@@ -17,7 +17,8 @@ import { loadSidecar } from './parts.js';
 export async function sendSnapshot(cluster, { format, output, signal, token }, write) {
   const answers = snapshot(
     loadSidecar,
-    (method, request) => cluster.call(method, request, signal, token),
+    (method, request, isAbandoned) =>
+      cluster.call(method, request, isAbandoned ? undefined : signal, token),
     format,
   );
   for await (const answer of answers) {

@@ -38,6 +38,12 @@ impl Snapshot {
         self.export.next().map(|request| request.encode_to_vec())
     }
 
+    /// The `HistoryPartRequest` that abandons the backup; none if the member keeps nothing for it.
+    #[must_use]
+    pub fn abandon(&self) -> Option<Vec<u8>> {
+        self.export.notice(true).map(|request| request.encode_to_vec())
+    }
+
     /// Takes the member's `HistoryPartResponse`. All answers for the previous one must be taken.
     pub fn take(&mut self, part: Vec<u8>) -> Result<(), JsError> {
         let part = HistoryPartResponse::decode(Bytes::from(part))

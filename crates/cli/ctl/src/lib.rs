@@ -90,6 +90,7 @@ pub(crate) enum Action {
     Fault,
     SnapshotStatus,
     SnapshotRestore,
+    SnapshotSalvage,
     FileHashKv,
     DirDefrag,
     DirMigrate,
@@ -245,6 +246,7 @@ async fn dispatch<H: Host>(
             return Err(Failure::error("write `kvorum ctl fault …`, without flags before it"));
         }
         Action::SnapshotStatus => return utl::status(&shell),
+        Action::SnapshotSalvage => return utl::salvage(&shell),
         Action::SnapshotRestore => return utl::restore(&shell),
         Action::FileHashKv => return utl::hash_kv(&shell),
         Action::DirDefrag => return utl::defrag(&shell),

@@ -66,6 +66,13 @@ const SNAPSHOT_STATUS: Command = command(
     &[],
     SnapshotStatus,
 );
+const SNAPSHOT_SALVAGE: Command = command(
+    "salvage",
+    "DATABASE FILE",
+    "Make a backup from the database of a stopped member, without its log",
+    &[],
+    SnapshotSalvage,
+);
 const SNAPSHOT_RESTORE: Command = command(
     "restore",
     "FILE",
@@ -129,7 +136,12 @@ pub(crate) static UTL: Command = Command {
         SHOW_HELP,
     ],
     kind: CommandKind::Group(&[
-        group("snapshot", "Inspect and restore backups", &[], &[SNAPSHOT_RESTORE, SNAPSHOT_STATUS]),
+        group(
+            "snapshot",
+            "Inspect and restore backups",
+            &[],
+            &[SNAPSHOT_RESTORE, SNAPSHOT_SALVAGE, SNAPSHOT_STATUS],
+        ),
         command(
             "hashkv",
             "FILE",
@@ -438,6 +450,7 @@ const COMMANDS: &[Command] = &[
         &[
             command("save", "FILE", "Write all of a member's data to a file", &[], SnapshotSave),
             SNAPSHOT_RESTORE,
+            SNAPSHOT_SALVAGE,
             SNAPSHOT_STATUS,
         ],
     ),

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use api::Error;
 use backup::{Import, Invalid, Tally};
 use units::progress::Amount;
 
 use crate::go;
-use crate::host::{DataDir as _, Host, RestoredMember};
+use crate::host::{DataDir as _, File as _, Host, RestoredMember};
 use crate::long_work::Progress;
 use crate::print::{Format, table};
-use crate::shell::{Failure, Shell, text};
+use crate::shell::{Failure, Shell, error_text, text};
 
 /// The highest revision that `--bump-revision` may produce. Half of `i64` remains for later writes.
 const BUMPED_REVISION_MAX: i64 = 1 << 62;
@@ -175,6 +176,45 @@ pub(crate) fn restore<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
     let dir = if is_plain { dir.clone() } else { format!("'{}'", dir.replace('\'', r"'\''")) };
     let summary = format!("restored {keys} keys of {path} at revision {revision}");
     host.print_error(format!("{summary}: {}\n", host.step_after_restore(&dir, &member)).as_bytes());
+    Ok(())
+}
+
+/// Writes a backup with a checksum from a database without one.
+pub(crate) fn salvage<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
+    let ([from, to], host) = match &*shell.input.args {
+        [from, to] => ([text(from), text(to)], shell.host),
+        _ => return Err(Failure::args("snapshot salvage requires a database and a file name")),
+    };
+    if host.open(&to).is_ok() {
+        return Err(Failure::error(format!("{to} exists: give the backup another name")));
+    }
+    let database = Import::open(host.open(&from).map_err(Failure::error)?)?;
+    let (metadata, mut tally) = (database.metadata()?, Tally::default());
+    for rows in database.parts(true) {
+        rows?.iter().try_for_each(|row| tally.add(row))?;
+    }
+    let rows = || {
+        database.parts(false).flat_map(|rows| match rows {
+            Ok(rows) => rows.into_iter().map(Ok).collect(),
+            Err(why) => vec![Err(Error::Invalid(why.to_string()))],
+        })
+    };
+    let mut file = host.create(&to).map_err(Failure::error)?;
+    let (mut progress, mut written) = (Progress::new(host, "saving"), 0);
+    let saved = backup::write(&metadata, rows, |bytes| {
+        written += bytes.len() as u64;
+        progress.show(Amount::Bytes(written, database.file_size().max(written)));
+        file.append(bytes).map_err(Error::Invalid)
+    });
+    saved.map_err(|error| Failure::error(error_text(&error)))?;
+    file.finish().map_err(Failure::error)?;
+    drop(progress);
+    let (keys, revision) = (tally.keys(), tally.revision.max(metadata.compact_revision).max(1));
+    let summary = format!(
+        "saved {keys} keys to {to}. It has the writes up to revision {revision}, and lacks any \
+         later ones\n"
+    );
+    host.print(summary.as_bytes());
     Ok(())
 }
 

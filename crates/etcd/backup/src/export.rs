@@ -1,6 +1,6 @@
 //! Streams a backup file from a member's history.
 
-use api::history::{GrantedLease, HistoryPartRequest, HistoryPartResponse, StoredAuth};
+use api::history::{GrantedLease, HistoryPartRequest, HistoryPartResponse, NEW_BACKUP, StoredAuth};
 use api::{ETCD_CLUSTER_VERSION, Error, Message, Result};
 
 use crate::hash::FileHash;
@@ -11,9 +11,8 @@ use crate::{
 };
 
 /// A backup in progress. The file's first page contains the id of its last page, so the history is
-/// read in two passes: the first counts the pages, and the second writes them. A compaction between
-/// the passes is harmless, because it only removes rows. The member ensures that no rows are
-/// removed during a pass.
+/// read in two passes: the first counts the pages, and the second writes them. The member keeps
+/// the rows until the end. One of an earlier release may remove some between the passes.
 ///
 /// ```text
 ///  while let Some(request) = export.next() {
@@ -23,6 +22,8 @@ use crate::{
 /// ```
 pub struct Export {
     next: Option<HistoryPartRequest>,
+    /// The member's id of the backup; 0 if it has given none.
+    id: u64,
     revision: i64,
     leases: Vec<GrantedLease>,
     auth: StoredAuth,
@@ -48,7 +49,8 @@ impl Export {
     #[must_use]
     pub fn new() -> Self {
         Self {
-            next: Some(HistoryPartRequest::default()),
+            next: Some(HistoryPartRequest { backup: NEW_BACKUP, ..<_>::default() }),
+            id: 0,
             revision: 0,
             leases: Vec::new(),
             auth: StoredAuth::default(),
@@ -64,6 +66,14 @@ impl Export {
         self.next
     }
 
+    /// A request for no rows. It tells the member that the backup goes on, or with `ends` that it
+    /// is abandoned. `None` if the member keeps nothing for it.
+    #[must_use]
+    pub fn notice(&self, ends: bool) -> Option<HistoryPartRequest> {
+        let next = self.next.filter(|_| self.id != 0)?;
+        Some(HistoryPartRequest { main: i64::MAX, is_last_pass: ends, ..next })
+    }
+
     /// The length of the file; `None` during the first pass.
     #[must_use]
     pub fn length(&self) -> Option<u64> {
@@ -76,7 +86,7 @@ impl Export {
     /// Fails if the history has grown since the first pass.
     pub fn take(&mut self, part: HistoryPartResponse) -> Result<Vec<u8>> {
         if self.revision == 0 {
-            self.revision = part.header.revision;
+            (self.id, self.revision) = (part.backup, part.header.revision);
             self.leases = part.leases;
             self.auth = part.auth.unwrap_or_default();
         }
@@ -93,7 +103,9 @@ impl Export {
         if self.root_page.is_none() {
             self.root_page = Some(root_page);
             self.file = File::new(root_page);
-            self.next = Some(HistoryPartRequest { revision: self.revision, ..<_>::default() });
+            let (revision, backup) = (self.revision, self.id);
+            let again = HistoryPartRequest { revision, backup, ..<_>::default() };
+            self.next = Some(HistoryPartRequest { is_last_pass: true, ..again });
             return Ok(Vec::new());
         }
         self.hash.update(&bytes);

@@ -30,6 +30,12 @@ pub enum Invalid {
     /// The file is compressed or packed with this program.
     #[error("this is not a backup of etcd, but a file of {0}: unpack it first")]
     Packed(&'static str),
+    /// The file is the database of a member of Kvorum.
+    #[error(
+        "this is the database of a member of Kvorum: `kvorum ctl snapshot salvage DATABASE FILE` \
+         makes a backup of it"
+    )]
+    Store,
     /// A page is damaged.
     #[error("the backup is damaged: page {0} cannot be read")]
     Page(u64),
@@ -74,6 +80,10 @@ const PACKED: [(&[u8], &str); 5] = [
     (b"BZh", "bzip2"),
     (b"PK\x03\x04", "zip"),
 ];
+
+/// The bytes by which a store file of Kvorum is known, and their offsets in the two copies of its
+/// header.
+const STORE_MAGIC: (&[u8], [u64; 2]) = (b"KVRMSTO\n", [4096, 12_288]);
 
 /// The data of a database other than its rows.
 #[derive(Clone, Debug, Default)]
@@ -120,9 +130,15 @@ impl Import {
         // Tell a file that cannot be read from one that is not a backup.
         let first = read(0)?.unwrap_or_default();
         let packed = PACKED.iter().find(|(magic, _)| first.starts_with(magic));
-        let foreign = packed.map_or(Invalid::Foreign, |(_, program)| Invalid::Packed(program));
+        let (magic, offsets) = STORE_MAGIC;
+        let has_magic = |at| read(at).ok().flatten().is_some_and(|bytes| bytes.starts_with(magic));
+        let foreign = || match packed {
+            Some((_, program)) => Invalid::Packed(program),
+            None if offsets.into_iter().any(has_magic) => Invalid::Store,
+            None => Invalid::Foreign,
+        };
         let meta = newest_meta(|offset| read(offset).ok()?);
-        let Meta { page_size, root, pages, .. } = meta.ok_or(foreign)?;
+        let Meta { page_size, root, pages, .. } = meta.ok_or_else(foreign)?;
         let mut import = Self { source, page_size, pages, buckets: BTreeMap::new() };
         for item in import.pairs(Some(&Bucket::Root(root))) {
             match item.map_err(|error| if import.is_cut_off() { Invalid::CutOff } else { error })? {

@@ -63,7 +63,6 @@ const UNUSED: &[&str] = &[
     "raft-read-timeout",
     "raft-write-timeout",
     "snapshot-catchup-entries",
-    "v2-deprecation",
     "wal-dir",
 ];
 

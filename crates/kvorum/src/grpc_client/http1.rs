@@ -5,8 +5,9 @@ use std::sync::Arc;
 use axum::body::Body;
 use http::header::HOST;
 use http::request::Builder;
-use hyper::Response;
 use hyper::client::conn::http1::handshake;
+use hyper::rt::{Read, Write};
+use hyper::{Request, Response};
 
 use super::address::{Address, connect};
 
@@ -24,6 +25,14 @@ pub(crate) async fn send(
     let request =
         request.header(HOST, host).body(body.into()).map_err(|error| error.to_string())?;
     let stream = connect(address).await.map_err(|error| error.to_string())?;
+    send_over(stream, request).await
+}
+
+/// Like [`send`], over a connection that is open.
+pub(crate) async fn send_over(
+    stream: impl Read + Write + Unpin + Send + 'static,
+    request: Request<Body>,
+) -> Result<Response<Body>, String> {
     let (mut sender, connection) = handshake(stream).await.map_err(|error| error.to_string())?;
     // Drive the connection. Its error can be ignored, because reading the answer then fails too.
     tokio::spawn(async { drop(connection.await) });

@@ -6,6 +6,7 @@
 //!  DIR/log-00000001 …   its log; see docs/format.md
 //!  DIR/store-00000001   the part of its store that is not in memory
 //!  DIR/reserve          space that the store reserves for when the disk is full
+//!  DIR/member           what etcd's scripts look for: see `member_dir`
 //!
 //!  node ─ batch 7 ─┐
 //!  node ─ batch 8 ─┼─► append, append, append ─► one sync ─► durable: 9 ─► node
@@ -18,18 +19,20 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow};
 use node::StorageLimits;
 use storage::{
     Batch, Directory, Done, FileError, FreeSpace, IMPORTS_MARKED_FILE, IN_USE_FILE, Job, Journal,
-    LogOptions, Opened, Progress, StoreWorker, StoreWorkerOptions,
+    LogError, LogOptions, OpenError, Opened, Progress, StoreWorker, StoreWorkerOptions,
 };
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::timeout;
 use units::progress::{Amount, Output};
 
+use super::member_dir::{self, CLAIM, DATABASE, MemberDir};
 use super::old_format::{self, PeerUrls};
 use crate::file_modes;
 use crate::files;
@@ -71,13 +74,39 @@ where
     }
     let directory = open(dir).with_context(context)?;
     file_modes::restrict(dir, is_own_file);
-    let open = |directory| open_files(directory, log_id, cache_bytes, limits);
+    // The database must not lead to a generation that is removed as obsolete. A failure is
+    // reported when `member` is claimed.
+    let relink = |generation: Option<u64>| {
+        if generation.is_some() || dir.join(DATABASE).exists() {
+            drop(member_dir::relink(dir, generation));
+        }
+    };
+    let open = |directory| open_files(directory, (log_id, cache_bytes), limits, relink);
     let opened = old_format::open(&directory, (log_id, cache_bytes), peer_urls, open);
-    let opened = opened.with_context(context)?;
+    let opened = opened.map_err(|error| with_salvage_advice(error, dir)).with_context(context)?;
     if let Some(torn) = &opened.recovered.torn {
         tracing::warn!("{torn}");
     }
     Ok(opened)
+}
+
+/// Adds to the error of a log that the database can be saved without it.
+pub(super) fn with_salvage_advice(error: anyhow::Error, dir: &Path) -> anyhow::Error {
+    let files = fs::read_dir(dir).into_iter().flatten().flatten();
+    let store = files.filter(|file| file.file_name().as_encoded_bytes().starts_with(b"store-"));
+    let log = match (error.downcast_ref(), error.downcast_ref()) {
+        (Some(OpenError::Log(error)), _) | (_, Some(migrate::MigrateError::Log(error))) => {
+            Some(error)
+        }
+        _ => error.downcast_ref(),
+    };
+    match (log, store.map(|file| file.path()).min()) {
+        (Some(LogError::Refused { .. } | LogError::Directory(_)), Some(store)) => anyhow!(
+            "{error:#}. `kvorum ctl snapshot salvage {} FILE` makes a backup from the database alone",
+            store.display()
+        ),
+        _ => error,
+    }
 }
 
 /// Fits the limits to the space that a member can have: what is free, and what its files take.
@@ -92,12 +121,13 @@ pub(super) fn fit_limits(limits: StorageLimits, dir: &Path) -> StorageLimits {
     limits.for_disk(free.saturating_add(bytes_of(is_own_file)), store_bytes)
 }
 
-/// Opens the log and the store in a member's directory.
+/// Opens the log and the store in a member's directory. `on_generation` gets the generation that
+/// the log names, before the others are removed.
 pub(crate) fn open_files<D>(
     directory: D,
-    log_id: u64,
-    cache_bytes: usize,
+    (log_id, cache_bytes): (u64, usize),
     limits: &StorageLimits,
+    on_generation: impl Fn(Option<u64>),
 ) -> Result<Opened<D>>
 where
     D: Directory + Clone,
@@ -115,7 +145,8 @@ where
     };
     // Catch panics, because redb (the store's database engine) panics on some damaged files.
     let open = AssertUnwindSafe(|| {
-        Opened::open(directory, log, store_worker, node::generation)?.with_reserve()
+        let generation = |log: &_| node::generation(log).inspect(|number| on_generation(*number));
+        Opened::open(directory, log, store_worker, generation)?.with_reserve()
     });
     let opened = catch_unwind(open).map_err(|_| {
         anyhow!(
@@ -145,7 +176,12 @@ where
 
 /// Whether a member has a file of this name.
 fn is_own_file(name: &str) -> bool {
-    ["lock", "reserve", IMPORTS_MARKED_FILE, IN_USE_FILE].contains(&name)
+    ["lock", CLAIM].contains(&name) || is_data_file(name)
+}
+
+/// Whether a file of this name has a member's data, or shows that there was some.
+pub(super) fn is_data_file(name: &str) -> bool {
+    ["log", "reserve", IMPORTS_MARKED_FILE, IN_USE_FILE].contains(&name)
         || name.starts_with("log-")
         || name.starts_with("store-")
 }
@@ -153,12 +189,7 @@ fn is_own_file(name: &str) -> bool {
 /// Whether a directory holds neither a log, nor what remains of a member that has lost its log.
 pub(super) fn is_empty(dir: &Path) -> bool {
     let Ok(entries) = fs::read_dir(dir) else { return true };
-    let is_data = |name: &str| name == "log" || is_own_file(name) && name != "lock";
-    !entries.flatten().any(|entry| entry.file_name().to_str().is_some_and(is_data))
-}
-
-pub(super) fn has_etcd_files(dir: &Path) -> bool {
-    dir.join("member").exists()
+    !entries.flatten().any(|entry| entry.file_name().to_str().is_some_and(is_data_file))
 }
 
 /// Syncs the parent of `dir`, so that a newly created `dir` survives a power failure.
@@ -171,14 +202,33 @@ pub(crate) enum DiskEvent {
     /// Batches up to this one are durable.
     Durable(u64),
     FreeSpace(FreeSpace),
-    Done(Done),
+    /// The result of a job, and the free bytes of the disk after it.
+    Done(Done, Option<u64>),
+}
+
+/// The work of the store thread.
+enum StoreWork {
+    Job(Job),
+    /// Marks the store's file as one that has the whole log, and ends the thread.
+    Seal,
+}
+
+/// The directory `member`, which both threads update. A member in memory has none.
+#[derive(Clone)]
+struct SharedMemberDir(Option<Arc<Mutex<MemberDir>>>);
+
+impl SharedMemberDir {
+    fn with<T>(&self, f: impl FnOnce(&mut MemberDir) -> T) -> Option<T> {
+        Some(f(&mut self.0.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner)))
+    }
 }
 
 /// A handle to the disk's threads.
 pub(crate) struct Disk {
     durable_at_start: u64,
     batches: Sender<Batch>,
-    jobs: Sender<Job>,
+    jobs: Sender<StoreWork>,
+    has_member_dir: bool,
     events: UnboundedReceiver<Result<DiskEvent>>,
 }
 
@@ -187,6 +237,7 @@ impl Disk {
     pub(crate) fn start<D>(
         journal: Journal<D>,
         store_worker: StoreWorker<D>,
+        member_dir: Option<MemberDir>,
         metrics: Metrics,
     ) -> Result<Self>
     where
@@ -198,12 +249,17 @@ impl Disk {
         let (jobs, job_queue) = mpsc::channel();
         let (sender, events) = unbounded_channel();
         let (log_sender, log_metrics) = (sender.clone(), metrics.clone());
-        spawn("log", sender.clone(), move || run_log(journal, &queue, &log_sender, &log_metrics))?;
+        let has_member_dir = member_dir.is_some();
+        let member_dir = SharedMemberDir(member_dir.map(|dir| Arc::new(Mutex::new(dir))));
+        let log_dir = member_dir.clone();
+        spawn("log", sender.clone(), move || {
+            run_log(journal, &queue, &log_sender, &log_dir, &log_metrics)
+        })?;
         let store_sender = sender.clone();
         spawn("store", sender, move || {
-            run_store(store_worker, &job_queue, &store_sender, &metrics)
+            run_store(store_worker, &job_queue, &store_sender, &member_dir, &metrics)
         })?;
-        Ok(Self { durable_at_start, batches, jobs, events })
+        Ok(Self { durable_at_start, batches, jobs, has_member_dir, events })
     }
 
     /// The number of the last batch that was durable when the threads started.
@@ -218,7 +274,17 @@ impl Disk {
     }
 
     pub(crate) fn start_job(&self, job: Job) {
-        let _ = self.jobs.send(job);
+        let _ = self.jobs.send(StoreWork::Job(job));
+    }
+
+    /// Whether users may copy the store's file as `member/snap/db`.
+    pub(crate) fn has_member_dir(&self) -> bool {
+        self.has_member_dir
+    }
+
+    /// Marks the store's file as one that has the whole log. The file must have no readers.
+    pub(crate) fn seal(&self) {
+        let _ = self.jobs.send(StoreWork::Seal);
     }
 
     /// Waits until the threads have closed their files, but at most for [`CLOSE_TIMEOUT`]: a hung
@@ -263,17 +329,22 @@ fn run_log<D: Directory>(
     mut journal: Journal<D>,
     queue: &Receiver<Batch>,
     sender: &UnboundedSender<Result<DiskEvent>>,
+    member_dir: &SharedMemberDir,
     metrics: &Metrics,
 ) -> Result<()> {
+    let announced = |batch| {
+        member_dir.with(|dir| dir.before_append(&batch));
+        batch
+    };
     loop {
         match next_batch(queue, journal.needs_retry()) {
-            Ok(batch) => journal.append(batch)?,
+            Ok(batch) => journal.append(announced(batch))?,
             Err(RecvTimeoutError::Timeout) => {}
             // The node has ended.
             Err(RecvTimeoutError::Disconnected) => return Ok(()),
         }
         while let Ok(batch) = queue.try_recv() {
-            journal.append(batch)?;
+            journal.append(announced(batch))?;
         }
         // Report the free space before the sync, because batches that arrive meanwhile need space,
         // too.
@@ -310,8 +381,9 @@ fn next_batch(
 
 fn run_store<D>(
     mut store_worker: StoreWorker<D>,
-    job_queue: &Receiver<Job>,
+    job_queue: &Receiver<StoreWork>,
     sender: &UnboundedSender<Result<DiskEvent>>,
+    member_dir: &SharedMemberDir,
     metrics: &Metrics,
 ) -> Result<()>
 where
@@ -319,7 +391,11 @@ where
     D::File: Send + Sync + 'static,
 {
     let mut copying = None;
-    while let Ok(job) = job_queue.recv() {
+    while let Ok(work) = job_queue.recv() {
+        let StoreWork::Job(job) = work else { return Ok(store_worker.seal()?) };
+        if matches!(job, Job::Switch) {
+            member_dir.with(|dir| dir.use_generation(store_worker.generations().1));
+        }
         store_worker.begin(job);
         let done = loop {
             let started = Instant::now();
@@ -329,6 +405,10 @@ where
                 break done;
             }
         };
+        if matches!(done, Done::Base(_)) {
+            member_dir.with(|dir| dir.use_generation(store_worker.generations().0));
+        }
+        let free_bytes = member_dir.with(|dir| dir.path()).and_then(|dir| files::free_bytes(&dir));
         let copied = store_worker.copied();
         metrics.set_defrag_progress(copied.unwrap_or_default());
         copying = copied.map(|(done, total)| {
@@ -337,7 +417,7 @@ where
             progress.show(Amount::Bytes(done, total));
             progress
         });
-        if sender.send(Ok(DiskEvent::Done(done))).is_err() {
+        if sender.send(Ok(DiskEvent::Done(done, free_bytes))).is_err() {
             return Ok(());
         }
     }

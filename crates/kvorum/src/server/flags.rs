@@ -14,17 +14,16 @@ use node::{
 };
 use units::duration::parse_period;
 
-use super::CLUSTER;
 use super::access::AccessArgs;
 use super::compactor::{self, Retention};
 use super::discovery::DiscoveryArgs;
-use super::disk;
 use super::faults::Hook;
 use super::follow::FollowArgs;
 use super::jwt::Jwt;
 use super::old_format::PeerUrls;
 use super::requests::RequestArgs;
 use super::security::TlsArgs;
+use super::{CLUSTER, disk, member_dir};
 use crate::archive::ArchiveArgs;
 use crate::log::LogArgs;
 use crate::services::site::Site;
@@ -106,6 +105,10 @@ pub(crate) struct ServerArgs {
     #[arg(long, value_name = "BOOL", default_value_t = false, num_args = 0..=1,
         require_equals = true, default_missing_value = "true", action = ArgAction::Set)]
     force_new_cluster: bool,
+    /// `write-only-skip-check` takes over the directory of an etcd that has keys of the v2 API, and
+    /// leaves these behind
+    #[arg(long, value_name = "STAGE")]
+    v2_deprecation: Option<String>,
     /// Distinguishes clusters whose members have the same names
     #[arg(long, default_value = DEFAULT_TOKEN)]
     initial_cluster_token: String,
@@ -214,6 +217,15 @@ pub(crate) enum ClusterState {
     Existing,
 }
 
+/// Where the files of a member are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Location {
+    Memory,
+    Directory,
+    /// In the data directory, where this start has made them from what `member` holds.
+    Imported,
+}
+
 /// The validated flags.
 #[derive(Debug)]
 pub(crate) struct Settings {
@@ -223,6 +235,10 @@ pub(crate) struct Settings {
     /// Clients see this name instead.
     pub(crate) shown_name: String,
     pub(crate) data_dir: PathBuf,
+    /// Where the member's files are, once they are open.
+    pub(super) location: Location,
+    /// Whether a take-over may leave keys of etcd's v2 API behind.
+    pub(super) skips_v2_keys: bool,
     pub(crate) listen_client: Vec<ListenUrl>,
     pub(crate) listen_http: Vec<ListenUrl>,
     pub(crate) listen_metrics: Vec<ListenUrl>,
@@ -265,8 +281,7 @@ impl ServerArgs {
     /// Discovers the other initial members, if the flags ask for it and this is the first start.
     pub(crate) async fn discover(&mut self) -> Result<()> {
         let Some(token) = self.discovery.token().map(str::to_owned) else { return Ok(()) };
-        let has_data = std::fs::read_dir(self.data_dir()).is_ok_and(|mut dir| dir.next().is_some());
-        if !has_data {
+        if is_new(&self.data_dir()) {
             let own = format_members(&self.name, &self.peer_urls());
             self.initial_cluster = Some(self.discovery.find(&token, &own).await?);
         }
@@ -274,7 +289,7 @@ impl ServerArgs {
         Ok(())
     }
 
-    fn data_dir(&self) -> PathBuf {
+    pub(super) fn data_dir(&self) -> PathBuf {
         self.data_dir.clone().unwrap_or_else(|| PathBuf::from(format!("{}.kvorum", self.name)))
     }
 
@@ -291,7 +306,6 @@ impl ServerArgs {
         let mut first_start_error = checked.err();
         // Fail now only if the directory is new. One with data, Kvorum's or etcd's, may record its
         // own membership, which overrides the flags.
-        let is_new = |dir: &Path| disk::is_empty(dir) && !disk::has_etcd_files(dir);
         if let Some(error) = first_start_error.take_if(|_| is_new(&self.data_dir())) {
             return Err(error);
         }
@@ -306,6 +320,10 @@ impl ServerArgs {
             name: self.name.clone(),
             shown_name: String::new(),
             data_dir: self.data_dir(),
+            location: Location::Memory,
+            skips_v2_keys: self.v2_deprecation.as_deref().is_some_and(|stage| {
+                ["write-only-skip-check", "write-only-drop-data", "gone"].contains(&stage)
+            }),
             listen_client,
             listen_http: self.listen_client_http_urls.clone(),
             listen_metrics: self.listen_metrics_urls.clone(),
@@ -444,7 +462,7 @@ impl ServerArgs {
             return Ok(());
         }
         let missing: Vec<&ListenUrl> =
-            listed.iter().filter(|url| !advertised.contains(url)).collect();
+            listed.iter().filter(|url| !has_url(advertised, url)).collect();
         if !missing.is_empty() {
             bail!(
                 "--initial-cluster has {} but missing from --initial-advertise-peer-urls={}",
@@ -453,7 +471,7 @@ impl ServerArgs {
             );
         }
         let missing: Vec<&ListenUrl> =
-            advertised.iter().filter(|url| !listed.contains(url)).collect();
+            advertised.iter().filter(|url| !has_url(listed, url)).collect();
         if !missing.is_empty() {
             bail!(
                 "--initial-advertise-peer-urls has {} but missing from --initial-cluster={}",
@@ -468,9 +486,7 @@ impl ServerArgs {
 impl Settings {
     /// Whether this is the first start of a member that forms a cluster.
     pub(super) fn is_new(&self) -> bool {
-        !self.membership.joins
-            && disk::is_empty(&self.data_dir)
-            && !disk::has_etcd_files(&self.data_dir)
+        !self.membership.joins && is_new(&self.data_dir)
     }
 
     /// Replaces port 0 in the advertised URLs by the port at which the member listens.
@@ -540,6 +556,16 @@ impl Settings {
         });
         members.collect()
     }
+}
+
+/// Whether a directory has no data, neither of a member nor for an import.
+fn is_new(dir: &Path) -> bool {
+    disk::is_empty(dir) && !member_dir::has_import(dir)
+}
+
+/// Whether one of the URLs leads to the same socket as `url`.
+pub(super) fn has_url(urls: &[ListenUrl], url: &ListenUrl) -> bool {
+    urls.contains(url) || urls.iter().any(|other| other.resolves_like(url))
 }
 
 fn or_default(urls: &[ListenUrl], default: ListenUrl) -> Vec<ListenUrl> {

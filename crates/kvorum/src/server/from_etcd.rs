@@ -6,23 +6,25 @@
 //!  DIR/member/snap/*.snap members at 100      ──► with the changes in 101 … 130, the members
 //! ```
 //!
-//! etcd's files are not modified. After a crash, the last acknowledged writes are only in etcd's
+//! The import only reads etcd's files. After a crash, the last acknowledged writes are only in etcd's
 //! WAL, and the node applies them like its own entries. The membership comes from etcd's data: as
 //! in etcd, the `--initial-…` flags apply only to a new cluster.
 
 mod members;
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
 use std::sync::Arc;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result, anyhow, ensure};
 use backup::Import;
 use etcd_log::{Change, Entry, Invalid, Log, Members, UrlUpdate};
 use node::Config;
 use node::from_etcd::{EtcdChange, EtcdCommand, EtcdEntry, EtcdState};
 
+use super::flags::Settings;
 use super::restore::NewMember;
 use crate::files::OpenFile;
 
@@ -108,13 +110,13 @@ fn read_records(path: &Path) -> io::Result<Vec<u8>> {
 
 /// Makes the store from etcd's database, and a log that continues etcd's.
 pub(super) fn take_over(
-    dir: &Path,
+    settings: &Settings,
     mut database: Import,
     log: &Log,
     member: NewMember,
     config: &Config,
 ) -> Result<()> {
-    let snapshot = log.snapshot().index;
+    let (dir, snapshot) = (&settings.data_dir, log.snapshot().index);
     if snapshot > database.applied()?.0 {
         // etcd received a snapshot from its leader, but stopped before installing it. Use that
         // snapshot instead of the outdated database.
@@ -133,7 +135,8 @@ pub(super) fn take_over(
     let term = log.term_of(applied).unwrap_or(stored_term);
     let state = EtcdState { applied: (applied, term), commit: log.commit, term: log.term };
     let entries = log.entries_after(applied).map_err(|why| log_error(&dir.join(WAL_DIR), &why))?;
-    let members = members::read(dir, &database)?;
+    let (members, v2_keys) = members::read(dir, &database)?;
+    check_v2_keys(&v2_keys, settings.skips_v2_keys)?;
     let cluster = members::cluster(log, &members, config)?;
     let applied_state = cluster.applied_state(state, database.auth()?, database.alarms()?);
     let count = entries.len();
@@ -142,10 +145,24 @@ pub(super) fn take_over(
     member.begin_log(cluster.records(config, state, entries))?;
     tracing::warn!(
         "this member continues from etcd's data in {}: its database, and {count} entries of its \
-         log. These files are not modified. Do not start etcd here again: it would miss all writes \
-         from now on",
+         log. The IDs of the cluster and its members change, and logins end. etcd can start here \
+         again until the first write, which moves its files away",
         dir.join("member").display()
     );
+    Ok(())
+}
+
+/// Refuses keys of the v2 API, as etcd 3.7 does, unless they may be left behind.
+fn check_v2_keys(keys: &BTreeSet<String>, may_skip: bool) -> Result<()> {
+    let Some(first) = keys.first() else { return Ok(()) };
+    let found = format!("{} keys of the v2 API, such as {first:?}", keys.len());
+    ensure!(
+        may_skip,
+        "detected disallowed custom content in v2store: etcd has {found}, and Kvorum serves only \
+         v3. Start etcd again and move them to v3, or leave them behind with \
+         --v2-deprecation=write-only-skip-check"
+    );
+    tracing::warn!("{found}, are left behind in etcd's files");
     Ok(())
 }
 

@@ -30,11 +30,11 @@ use api::frame::CloseCode;
 use api::report::{LinkState, MemberReport, Role};
 use api::session::{Answer, Cancel, ClientMessage, End as SessionEnd, Hold, ServerMessage};
 use api::sidecar::{FromSidecar, ToSidecar};
-use node::{Hashing, InitialCheck, Input, LinkId, LinkKind, Node, Outcome, Output};
+use node::{FinalFlush, Hashing, InitialCheck, Input, LinkId, LinkKind, Node, Outcome, Output};
 use storage::{Done, FreeSpace};
 use tokio::sync::{Mutex, Semaphore, mpsc, oneshot, watch};
 use tokio::task::{JoinSet, spawn_blocking, yield_now};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::disk::{Disk, DiskEvent};
 use super::faults::MemberFaults;
@@ -58,6 +58,11 @@ const MAX_BURST: usize = 256;
 /// session, identified by the stream's id, because the node assigns watch ids for each session.
 const CALLS_SESSION: u64 = 0;
 
+/// The longest time for which a change is only in the log, and so not in `member/snap/db`.
+const FLUSH_INTERVAL: Duration = Duration::from_secs(30);
+/// How long the flush of a member that has left may take.
+pub(super) const FINAL_FLUSH_TIMEOUT: Duration = Duration::from_secs(4);
+
 /// The error of a member that was removed from its cluster.
 #[derive(Debug)]
 pub(crate) struct Removed(String);
@@ -68,8 +73,12 @@ impl std::fmt::Display for Removed {
     }
 }
 
-const FULL_DISK_ADVICE: &str = "Writes are refused until there is space: delete keys and compact, \
-    or free space on the disk, then run `etcdctl alarm disarm`";
+const FULL_DISK_ADVICE: &str = "This member refuses writes until there is space on its disk. If no \
+    majority has space, the alarm NOSPACE stops all writes: then delete keys and compact, or free \
+    space, and run `etcdctl alarm disarm`";
+
+/// A full disk can last for days while the cluster goes on, and the log may be on the same disk.
+const FULL_DISK_WARNING_INTERVAL: Duration = Duration::from_secs(30);
 
 /// An event in the inbox of the node's task.
 pub(crate) enum Event {
@@ -171,6 +180,7 @@ impl NodeHandle {
             comparison: None,
             initial_check: InitialCheck::Off,
             data_warning: None,
+            full_disk_warned_at: None,
         };
         tokio::spawn(async move {
             // This fails only if the process is exiting.
@@ -265,6 +275,7 @@ struct Host {
     initial_check: InitialCheck,
     /// The last [warning](Node::data_warning) that was logged.
     data_warning: Option<String>,
+    full_disk_warned_at: Option<Instant>,
 }
 
 impl Host {
@@ -278,17 +289,28 @@ impl Host {
         mut events: mpsc::Receiver<Event>,
         mut requests: mpsc::UnboundedReceiver<TaskRequest>,
     ) -> Result<()> {
-        let mut due = Instant::now();
+        let (mut due, mut flushed_at) = (Instant::now(), Instant::now());
         loop {
             let began = Instant::now();
+            if began >= flushed_at + FLUSH_INTERVAL && self.disk.has_member_dir() {
+                flushed_at = began;
+                self.node.request_flush();
+            }
             let has_left = self.drain()?;
             self.metrics.observe_turn((due, began), self.node.counts(), self.callers.streams());
             self.log_comparison();
             self.log_initial_check();
             self.log_data_warning();
+            self.peers.log_other_cluster(self.report_sender.borrow().as_ref());
             if has_left {
+                drop(requests);
+                self.callers.fail_calls(&Error::Stopped);
+                let is_flushed = timeout(FINAL_FLUSH_TIMEOUT, self.flush()).await == Ok(true);
                 // Drop these first: they may hold readers that keep the store's file open.
-                drop((self.node, self.callers, requests));
+                drop((self.node, self.callers));
+                if is_flushed {
+                    self.disk.seal();
+                }
                 self.disk.close().await;
                 return Ok(());
             }
@@ -322,6 +344,30 @@ impl Host {
         }
     }
 
+    /// Flushes the store of a member that has left, so that a copy of its database has all its
+    /// data. Returns whether that has succeeded.
+    async fn flush(&mut self) -> bool {
+        let mut result = None;
+        while self.disk.has_member_dir() {
+            match self.node.flush_after_leaving(result.take()) {
+                FinalFlush::Output(Output::Persist(batch)) => self.disk.write(batch),
+                FinalFlush::Output(Output::Job(job)) => self.disk.start_job(job),
+                FinalFlush::Output(_) => {}
+                FinalFlush::Waiting => match self.disk.next().await {
+                    Ok(DiskEvent::Durable(number)) => result = Some(Input::Persisted { number }),
+                    Ok(DiskEvent::Done(done, _)) => result = Some(Input::Done(done)),
+                    Ok(DiskEvent::FreeSpace(_)) => {}
+                    Err(error) => {
+                        tracing::warn!("the database cannot be flushed: {error:#}");
+                        break;
+                    }
+                },
+                FinalFlush::Done { is_complete } => return is_complete,
+            }
+        }
+        false
+    }
+
     fn log_data_warning(&mut self) {
         let data_warning = self.node.data_warning();
         if let Some(why) = data_warning.as_ref().filter(|_| data_warning != self.data_warning) {
@@ -346,6 +392,13 @@ impl Host {
         }
     }
 
+    fn warn_of_full_disk(&mut self, problem: &str) {
+        if self.full_disk_warned_at.is_none_or(|at| at.elapsed() >= FULL_DISK_WARNING_INTERVAL) {
+            self.full_disk_warned_at = Some(Instant::now());
+            tracing::warn!("{problem}. {FULL_DISK_ADVICE}");
+        }
+    }
+
     fn handle_disk_event(&mut self, event: DiskEvent) {
         match event {
             DiskEvent::Durable(number) => {
@@ -354,16 +407,16 @@ impl Host {
             }
             DiskEvent::FreeSpace(FreeSpace { bytes, low }) => {
                 if low {
-                    tracing::warn!(
-                        "the disk is full, or nearly so: the log has {bytes} bytes left. \
-                         {FULL_DISK_ADVICE}"
-                    );
+                    self.warn_of_full_disk(&format!(
+                        "the disk is full, or nearly so: the log has {bytes} bytes left"
+                    ));
                 }
                 self.handle(Input::FreeSpace { bytes, low });
             }
-            DiskEvent::Done(done) => {
+            DiskEvent::Done(done, free_bytes) => {
+                self.node.set_disk_free(free_bytes);
                 if let Done::NoSpace { why, .. } = &done {
-                    tracing::warn!("no space for the store: {why}. {FULL_DISK_ADVICE}");
+                    self.warn_of_full_disk(&format!("no space for the store: {why}"));
                 }
                 self.handle(Input::Done(done));
             }

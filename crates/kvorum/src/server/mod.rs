@@ -12,6 +12,7 @@
 //! ```
 
 mod access;
+mod advice;
 mod bridge_to_relay;
 mod compactor;
 mod discovery;
@@ -21,8 +22,9 @@ pub(crate) mod flags;
 pub(crate) mod follow;
 mod from_etcd;
 pub(crate) mod host;
+mod joining;
 mod jwt;
-mod majority;
+pub(crate) mod member_dir;
 pub(crate) mod offline;
 mod old_format;
 mod peer_http;
@@ -56,8 +58,9 @@ use tonic_health::server::HealthReporter;
 
 use self::disk::Disk;
 use self::faults::MemberFaults;
-use self::flags::{ServerArgs, Settings};
-use self::host::{NodeExit, NodeHandle};
+use self::flags::{Location, ServerArgs, Settings};
+use self::host::{FINAL_FLUSH_TIMEOUT, NodeExit, NodeHandle};
+use self::member_dir::MemberDir;
 use self::ports::Routes;
 use crate::calls::task::CallOptions;
 use crate::log::USER_LOG;
@@ -99,6 +102,7 @@ where
     D: Directory + Clone + Send + 'static,
     D::File: Send + Sync + 'static,
 {
+    member_dir::prepare(&args.data_dir())?;
     args.discover().await?;
     let mut settings = args.settings()?;
     let is_alone = settings.is_new().then_some(settings.initial.len() == 1);
@@ -113,8 +117,10 @@ where
     let follow = args.follow.source(&settings.data_dir)?;
     let sidecar_tasks = SidecarTasks { follows: follow.is_some(), archives: archive.is_some() };
     let faults = args.faults.as_ref().map(|hook| hook.faults.clone());
-    let (node, mut end) =
-        start_member(&mut settings, open, sidecar_tasks, metrics.clone(), faults)?;
+    let opened = open(&mut settings)?;
+    settings.adopt(node::owner(&opened.recovered)?)?;
+    joining::adopt_listing(&mut settings, peer_port.tls.as_deref()).await;
+    let (node, mut end) = start_member(&settings, opened, sidecar_tasks, metrics.clone(), faults)?;
     if let Some(hook) = args.faults.take() {
         // This fails if the cluster is stopping.
         let _ = hook.started.send(node.clone());
@@ -156,7 +162,7 @@ where
     let health =
         client_ports.serve(routes, Transport::Clients(args.transport), &node, client_stop).await;
     tokio::spawn(bridge_to_relay::bridge_to_relay(node.clone(), relay.clone()));
-    tokio::spawn(majority::watch(node.clone()));
+    tokio::spawn(advice::watch(node.clone(), advice::awaited(&settings)));
     if let Some(retention) = settings.retention {
         let (sidecar, node) = (sidecar.clone(), node.clone());
         tokio::spawn(async move {
@@ -238,12 +244,17 @@ where
     D::File: Send + Sync + 'static,
 {
     let is_new = disk::is_empty(&settings.data_dir);
-    restore::restore(settings, random()?)?;
+    settings.location = Location::Directory;
+    restore::restore(settings, random()?)
+        .map_err(|error| disk::with_salvage_advice(error, &settings.data_dir))?;
     settings.limits = disk::fit_limits(settings.limits, &settings.data_dir);
     let options = (random()?, settings.cache_bytes);
     let opened =
         disk::open(&settings.data_dir, open, options, &settings.limits, &settings.initial)?;
-    if !disk::has_etcd_files(&settings.data_dir) {
+    if settings.location != Location::Imported {
+        restore::adopt_earlier(settings, &opened.recovered)?;
+    }
+    if !member_dir::has_import(&settings.data_dir) {
         restore::expect_marks(&settings.data_dir, is_new);
     }
     Ok(opened)
@@ -258,10 +269,10 @@ where
     disk::open_memory(directory, random()?, settings.cache_bytes)
 }
 
-/// Opens the log and the store, and starts the node on them.
+/// Starts the node on its log and its store.
 fn start_member<D>(
-    settings: &mut Settings,
-    open: impl FnOnce(&mut Settings) -> Result<Opened<D>>,
+    settings: &Settings,
+    opened: Opened<D>,
     sidecar_tasks: SidecarTasks,
     metrics: Metrics,
     faults: Option<MemberFaults>,
@@ -270,8 +281,6 @@ where
     D: Directory + Clone + Send + 'static,
     D::File: Send + Sync + 'static,
 {
-    let opened = open(settings)?;
-    settings.adopt(node::owner(&opened.recovered)?)?;
     let started = Instant::now();
     let config = config(settings)?;
     let Opened { journal, store_worker, recovered, base } = opened;
@@ -285,8 +294,9 @@ where
         node.compare_before_serving();
     }
     node.handle(0, Input::Sidecar(sidecar_tasks.into()));
+    let member_dir = MemberDir::claim(settings, &recovered, node.incarnation())?;
     drop(recovered);
-    let disk = Disk::start(journal, store_worker, metrics.clone())?;
+    let disk = Disk::start(journal, store_worker, member_dir, metrics.clone())?;
     Ok(NodeHandle::start(node, started, disk, metrics, settings.timing.election_ms, faults))
 }
 
@@ -319,7 +329,7 @@ async fn leave(node: &NodeHandle, end: NodeExit) -> Result<()> {
         node.leave().await;
         end.await
     };
-    match timeout(LEAVE_TIMEOUT, left).await {
+    match timeout(LEAVE_TIMEOUT + FINAL_FLUSH_TIMEOUT, left).await {
         Ok(Ok(ended)) => ended,
         Ok(Err(_)) => Err(anyhow!("the member's task has failed")),
         // Exiting is safe: the peers detect it, and all acknowledged writes are durable.

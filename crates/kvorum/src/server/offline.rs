@@ -19,7 +19,8 @@ use storage::std_fs::StdDirectory;
 use tokio::time::timeout;
 
 use super::flags::ServerArgs;
-use super::{disk, open_directory, start_member};
+use super::member_dir::{CLAIM, MEMBER};
+use super::{disk, member_dir, open_directory, start_member};
 use crate::calls::task::CallOptions;
 use crate::metrics::Metrics;
 
@@ -35,18 +36,25 @@ struct Flags {
 /// Returns a function that reads ranges from the directory. Dropping it removes the copy.
 pub(crate) async fn open<'a>(dir: &Path) -> Result<ReadRange<'a>> {
     ensure!(
-        !disk::is_empty(dir) || disk::has_etcd_files(dir),
+        !disk::is_empty(dir) || member_dir::has_import(dir),
         "it is not a data directory of a member"
     );
     let copy = tempfile::tempdir().context("cannot create a temporary directory")?;
     let data = copy.path().join("data");
-    copy_files(dir, &data)?;
-    let flags = ["kvorum", "--force-new-cluster", "--data-dir"].map(Path::new);
+    // Beside a member's own files, `member` has nothing that they lack.
+    let has_own = member_dir::is_claimed(dir) && !member_dir::has_import(dir);
+    let is_needed = |name: &str| {
+        name == "lock" || disk::is_data_file(name) || !has_own && [MEMBER, CLAIM].contains(&name)
+    };
+    copy_files(dir, &data, &is_needed)?;
+    member_dir::prepare(&data)?;
+    let flags = ["kvorum", "--force-new-cluster", "--v2-deprecation=gone", "--data-dir"];
+    let flags = flags.map(Path::new);
     let flags = Flags::try_parse_from(flags.into_iter().chain([&*data]))?;
-    let open =
-        |settings: &mut _| open_directory(settings, |dir| StdDirectory::open(dir).map(Arc::new));
     let mut settings = flags.server.settings()?;
-    let (node, _) = start_member(&mut settings, open, <_>::default(), Metrics::new(false), None)?;
+    let opened = open_directory(&mut settings, |dir| StdDirectory::open(dir).map(Arc::new))?;
+    settings.adopt(node::owner(&opened.recovered)?)?;
+    let (node, _) = start_member(&settings, opened, <_>::default(), Metrics::new(false), None)?;
     let has_applied = |report: &Option<MemberReport>| {
         report
             .as_ref()
@@ -67,13 +75,16 @@ pub(crate) async fn open<'a>(dir: &Path) -> Result<ReadRange<'a>> {
     }))
 }
 
-fn copy_files(from: &Path, to: &Path) -> Result<()> {
+fn copy_files(from: &Path, to: &Path, is_needed: &dyn Fn(&str) -> bool) -> Result<()> {
     fs::DirBuilder::new().mode(disk::DIR_MODE).create(to)?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;
+        if !is_needed(&entry.file_name().to_string_lossy()) {
+            continue;
+        }
         let (from, to) = (entry.path(), to.join(entry.file_name()));
         if from.is_dir() {
-            copy_files(&from, &to)?;
+            copy_files(&from, &to, &|_| true)?;
         } else if from.is_file() {
             let is_locked =
                 matches!(File::open(&from)?.try_lock_shared(), Err(TryLockError::WouldBlock));

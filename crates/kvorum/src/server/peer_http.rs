@@ -9,30 +9,36 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response as HttpResponse};
 use axum::routing::get;
 use http::header::CONTENT_TYPE;
-use http::{HeaderName, StatusCode};
-use serde::Serialize;
+use http::{HeaderName, HeaderValue, StatusCode};
+use serde::{Deserialize, Serialize};
 
-use crate::calls::task::{CallOptions, TaskHandle};
+use super::host::NodeHandle;
+use crate::calls::task::CallOptions;
 use crate::services;
 
 /// The header in which etcd's answers name the cluster.
 const CLUSTER_ID: HeaderName = HeaderName::from_static("x-etcd-cluster-id");
 
-pub(crate) fn router(task: TaskHandle) -> Router {
-    let members = get(members).with_state(task);
+/// The header with the names by which the members know each other, once for each. Clients may see
+/// other names.
+pub(super) const PEER_NAMES: HeaderName = HeaderName::from_static("x-kvorum-peer-name");
+
+pub(crate) fn router(node: NodeHandle) -> Router {
+    let members = get(members).with_state(node);
     Router::new().route("/version", get(services::version)).route("/members", members)
 }
 
 /// A member as etcd's `/members` encodes it. The JSON gateway uses a different format.
-#[derive(Serialize)]
-struct MemberJson {
-    id: u64,
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct MemberJson {
+    pub(super) id: u64,
     #[serde(rename = "peerURLs")]
-    peer_urls: Vec<String>,
+    pub(super) peer_urls: Vec<String>,
     #[serde(rename = "isLearner", skip_serializing_if = "is_false")]
     is_learner: bool,
     #[serde(skip_serializing_if = "String::is_empty")]
-    name: String,
+    pub(super) name: String,
     #[serde(rename = "clientURLs", skip_serializing_if = "Vec::is_empty")]
     client_urls: Vec<String>,
 }
@@ -50,9 +56,9 @@ impl From<Member> for MemberJson {
 }
 
 /// Lists the members from the local state, without consulting the leader.
-async fn members(State(task): State<TaskHandle>) -> HttpResponse {
+async fn members(State(node): State<NodeHandle>) -> HttpResponse {
     let request = Request::MemberList(MemberListRequest { linearizable: false });
-    let list = match task.call(request, CallOptions::internal()).await {
+    let list = match node.task.call(request, CallOptions::internal()).await {
         Ok(Response::MemberList(list)) => list,
         Ok(_) => return StatusCode::INTERNAL_SERVER_ERROR.into_response(),
         Err(error) => return unavailable(&error),
@@ -62,7 +68,14 @@ async fn members(State(task): State<TaskHandle>) -> HttpResponse {
     match serde_json::to_string(&members) {
         Ok(json) => {
             let headers = [(CONTENT_TYPE, "application/json".into()), (CLUSTER_ID, cluster)];
-            (headers, json + "\n").into_response()
+            let mut response = (headers, json + "\n").into_response();
+            for report in node.report().borrow().iter() {
+                let names = report.peers.iter().map(|peer| &peer.name).chain([&report.name]);
+                for name in names.filter_map(|name| HeaderValue::from_bytes(name.as_bytes()).ok()) {
+                    response.headers_mut().append(PEER_NAMES, name);
+                }
+            }
+            response
         }
         Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
     }

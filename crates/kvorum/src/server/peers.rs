@@ -73,7 +73,7 @@ struct PeerRoute {
 
 /// The routes of the peer port. They reject requests from browsers.
 pub(crate) fn router(node: NodeHandle, relay: relay::RelayRoute, stop: Stop) -> Router {
-    let http = peer_http::router(node.task.clone());
+    let http = peer_http::router(node.clone());
     let route = PeerRoute { node, permits: Arc::new(Semaphore::new(MAX_CONNECTIONS)), stop };
     let not_found = async || {
         let text = "this is the peer port (/peer); clients use the client port\n";

@@ -39,7 +39,7 @@ pub(super) struct ClientPorts {
 /// The bound port for peers.
 pub(super) struct PeerPort {
     listeners: Vec<Listener>,
-    tls: Option<Arc<Tls>>,
+    pub(super) tls: Option<Arc<Tls>>,
 }
 
 /// What the ports for clients serve.

@@ -26,13 +26,12 @@ use storage::std_fs::StdDirectory;
 use storage::{Directory as _, Log, LogOptions, RESTORED_FILE, Record, Recovered, Restore};
 use units::progress::{Amount, Output};
 
-pub(super) use self::imported::expect_marks;
-use super::flags::Settings;
+pub(super) use self::imported::{expect_marks, mark_as_own};
+use super::flags::{Location, Settings};
+use super::member_dir::{self, DATABASE};
 use super::{config, disk, from_etcd};
 use crate::long_work::Progress;
 use crate::restored::{self, Restored};
-
-const DATABASE: &str = "member/snap/db";
 
 /// Imports what is in `member`, unless there is nothing or it was imported before. Fails if the
 /// directory holds other data, too.
@@ -41,7 +40,7 @@ pub(super) fn restore(settings: &mut Settings, log_id: u64) -> Result<()> {
     if disk::is_empty(&dir) {
         restored::check_finished(&dir)?;
     }
-    if !disk::has_etcd_files(&dir) {
+    if !member_dir::has_import(&dir) {
         return Ok(());
     }
     imported::check_not_nested(&dir)?;
@@ -57,9 +56,10 @@ pub(super) fn restore(settings: &mut Settings, log_id: u64) -> Result<()> {
         let has_etcd_run_since = has_etcd_run_since(&dir);
         let (_log, recovered) = open()?.log;
         if !recovered.slots.is_empty() {
-            return resume(settings, &recovered, has_etcd_run_since);
+            return resume(&dir, &recovered, has_etcd_run_since);
         }
     }
+    settings.location = Location::Imported;
     match Restored::find(&dir)? {
         Some(restored) => {
             members::adopt(settings, None)?;
@@ -73,15 +73,17 @@ pub(super) fn restore(settings: &mut Settings, log_id: u64) -> Result<()> {
 }
 
 /// Checks `member` in a directory whose log has begun.
-fn resume(settings: &mut Settings, recovered: &Recovered, has_etcd_run_since: bool) -> Result<()> {
-    let dir = settings.data_dir.clone();
-    if let Some(restored) = Restored::find(&dir)? {
-        ensure!(!restored.has_store(), imported::conflict(&dir));
-        restored.close()?;
+fn resume(dir: &Path, recovered: &Recovered, has_etcd_run_since: bool) -> Result<()> {
+    if let Some(restored) = Restored::find(dir)? {
+        ensure!(!restored.has_store(), imported::conflict(dir));
+        return restored.close();
+    }
+    if member_dir::is_claimed(dir) {
+        return Ok(());
     }
     // A directory of an early version is checked once it has been converted.
     let Ok(Some(owner)) = node::owner(recovered) else { return Ok(()) };
-    imported::check(&dir, &owner)?;
+    imported::check(dir, &owner)?;
     if has_etcd_run_since {
         tracing::warn!(
             "etcd seems to have run in {} after it was taken over, and this member does not have \
@@ -90,8 +92,14 @@ fn resume(settings: &mut Settings, recovered: &Recovered, has_etcd_run_since: bo
             dir.display()
         );
     }
+    Ok(())
+}
+
+/// Applies what an import at an earlier start has decided.
+pub(super) fn adopt_earlier(settings: &mut Settings, recovered: &Recovered) -> Result<()> {
+    let Some(owner) = node::owner(recovered)? else { return Ok(()) };
     if let Some(converted) = node::from_etcd::converted_members(recovered) {
-        from_etcd::warn_of_omitted_voters(&dir, &converted);
+        from_etcd::warn_of_omitted_voters(&member_dir::kept_in(&settings.data_dir), &converted);
     }
     match !owner.has_formed && node::restored::digest_in(&owner.token).is_some() {
         true => members::adopt(settings, Some(owner.name)),
@@ -108,7 +116,8 @@ fn import(settings: &mut Settings, open: impl Fn() -> Result<NewMember>) -> Resu
     let context = || format!("cannot restore {}", path.display());
     if let Some(log) = from_etcd::read_log(&dir, &database)? {
         let (member, config) = (open()?, config(settings)?);
-        return from_etcd::take_over(&dir, database, &log, member, &config).with_context(context);
+        return from_etcd::take_over(settings, database, &log, member, &config)
+            .with_context(context);
     }
     members::adopt(settings, None)?;
     tracing::info!("restoring {DATABASE}");

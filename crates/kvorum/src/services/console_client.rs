@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use api::frame::Frame;
-use api::session::{Call, Request};
+use api::session::Call;
 use api::{Bytes, Error};
 use client::{CallId, Client, Input, Output, StreamId, Timeouts};
 use node::Timing;
@@ -82,8 +82,7 @@ impl ConsoleClient {
         let now = self.now();
         match self.callers.handle_request(now, task_request) {
             Some(ToMember::Call(Call { id, request, credentials })) => {
-                let is_long = matches!(request, Request::Defragment(_));
-                let timeouts = if is_long { NO_TIMEOUT } else { CALL_TIMEOUT };
+                let timeouts = if request.is_long() { NO_TIMEOUT } else { CALL_TIMEOUT };
                 let call = self.client.call_as(now, credentials, &request, timeouts);
                 self.calls.insert(call, id);
             }

@@ -2,6 +2,8 @@
 //! turns the part before it into pages and hashes them, and the one before that is sent. Nothing
 //! runs further ahead, however slow the client is.
 
+use std::time::Duration;
+
 use api::Bytes;
 use api::history::{HistoryPartRequest, HistoryPartResponse};
 use backup::Export;
@@ -9,6 +11,7 @@ use etcd_grpc::etcdserverpb as pb;
 use futures_util::stream::try_unfold;
 use tokio::sync::mpsc;
 use tokio::task::{JoinError, JoinHandle, spawn_blocking};
+use tokio::time::timeout;
 use tonic::codegen::BoxStream;
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Extensions, Request, Result, Status};
@@ -18,8 +21,11 @@ use super::Services;
 /// The size of the parts in which a backup is sent, as in etcd.
 const BLOB_BYTES: usize = 32 * 1024;
 
-/// How often a snapshot is restarted if history is compacted while it is being read.
+/// How often a backup is restarted if it is interrupted before its first bytes are sent.
 const RETRIES: u32 = 5;
+
+/// How often the member is told that a backup goes on, while its client takes no bytes.
+const NOTICE_INTERVAL: Duration = Duration::from_secs(20);
 
 const INTERRUPTED: &str = "kvorum: the backup was interrupted";
 
@@ -81,14 +87,32 @@ struct Exporter {
 impl Exporter {
     /// Runs until the file is complete, a step fails, or the client has gone.
     async fn run(mut self, sender: mpsc::Sender<Result<Pages>>) {
-        while let Some(request) = self.export.next()
-            && let Ok(permit) = sender.reserve().await
-        {
+        while let Some(request) = self.export.next() {
+            let permit = match timeout(NOTICE_INTERVAL, sender.reserve()).await {
+                Ok(Ok(permit)) => permit,
+                Ok(Err(_)) => break,
+                Err(_) => {
+                    self.notify(false).await;
+                    continue;
+                }
+            };
             match self.step(request).await {
                 Ok(bytes) if bytes.is_empty() => {}
                 Ok(bytes) => permit.send(Ok((bytes, self.export.length().unwrap_or_default()))),
-                Err(status) => return permit.send(Err(status)),
+                Err(status) => {
+                    permit.send(Err(status));
+                    break;
+                }
             }
+        }
+        self.notify(true).await;
+    }
+
+    /// Tells the member that the backup goes on, or that it `ends` before it is complete.
+    async fn notify(&self, ends: bool) {
+        if let Some(notice) = self.export.notice(ends) {
+            // An interruption fails the next read, too, and the member forgets an idle backup.
+            let _ = self.read(notice).await;
         }
     }
 
@@ -96,13 +120,13 @@ impl Exporter {
     async fn step(&mut self, request: HistoryPartRequest) -> Result<Bytes> {
         let reading = self.reading.take().unwrap_or_else(|| self.read(request));
         match reading.await.map_err(interrupted)? {
-            // The store has removed compacted history during the read. No bytes were sent yet, so
-            // restart.
+            // The member has interrupted the backup. No bytes were sent yet, so restart.
             Err(status)
                 if status.code() == Code::Unavailable
                     && self.retries > 0
                     && self.export.length().is_none() =>
             {
+                self.notify(true).await;
                 (self.export, self.retries) = (Export::new(), self.retries - 1);
                 Ok(Bytes::new())
             }

@@ -1,7 +1,7 @@
 //! The URLs in flags.
 
 use std::fmt;
-use std::net::IpAddr;
+use std::net::{IpAddr, ToSocketAddrs as _};
 use std::str::FromStr;
 
 use http::uri::Authority;
@@ -47,6 +47,21 @@ impl ListenUrl {
             true => server_name(&self.host),
             false => &self.host,
         }
+    }
+
+    /// Whether both URLs lead to the same socket. As in etcd, host names that differ are resolved,
+    /// which blocks the thread.
+    pub(crate) fn resolves_like(&self, other: &Self) -> bool {
+        let addresses = |url: &Self| -> Vec<_> {
+            let resolved = (&*url.host, url.port).to_socket_addrs().into_iter().flatten();
+            resolved.map(|address| address.ip().to_canonical()).collect()
+        };
+        let is_alike = !self.is_unix && (self.port, self.scheme()) == (other.port, other.scheme());
+        self == other
+            || is_alike && {
+                let theirs = addresses(other);
+                addresses(self).iter().any(|address| theirs.contains(address))
+            }
     }
 
     pub(crate) fn ip(&self) -> Option<IpAddr> {

@@ -502,11 +502,8 @@ pub(crate) async fn assert_has_keys(server: &Server, keys: &[String]) {
     assert!(answer.kvs.iter().all(|pair| pair.key == pair.value), "a value differs from its key");
 }
 
-/// Copies the files of a data directory.
+/// Copies a data directory as `cp -r` does, which makes two files of a hard link.
 pub(crate) fn copy_dir(from: &Path, to: &Path) {
-    std::fs::create_dir_all(to).expect("create the directory");
-    for entry in std::fs::read_dir(from).expect("list the directory") {
-        let entry = entry.expect("list the directory");
-        std::fs::copy(entry.path(), to.join(entry.file_name())).expect("copy the file");
-    }
+    let copied = Command::new("cp").arg("-r").arg(from.join(".")).arg(to).status();
+    assert!(copied.expect("run cp").success());
 }

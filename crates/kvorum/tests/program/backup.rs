@@ -10,6 +10,7 @@ use etcd_grpc::etcdserverpb as pb;
 use etcd_grpc::etcdserverpb::maintenance_client::MaintenanceClient;
 use serde_json::Value;
 
+use crate::common::ctl::ctl;
 use crate::common::etcd::{Etcd, find_binary, run};
 use crate::common::server::{self, Server};
 use crate::common::wait::eventually;
@@ -220,7 +221,8 @@ async fn backups_of_machines_with_larger_pages_are_read() {
 }
 
 /// A backup streams the history in parts. If it has sent a key's put, a concurrent compaction must
-/// not drop the key's tombstone, or the restore would bring the key back.
+/// not drop the key's tombstone, or the restore would bring the key back. The backup also outlasts a
+/// defragmentation and its login.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_has_no_key_that_was_deleted_before_it() {
     let server = server::start_one().await;
@@ -240,8 +242,12 @@ async fn a_backup_has_no_key_that_was_deleted_before_it() {
         .expect("start the snapshot")
         .into_inner();
     let mut file = backup.message().await.expect("receive").expect("a part").blob.to_vec();
-    let compaction = pb::CompactionRequest { revision: last_revision, physical: false };
+    kv.put(server::put("a", "after the backup")).await.expect("put");
+    let compaction = pb::CompactionRequest { revision: last_revision + 1, physical: true };
     kv.compact(compaction).await.expect("compact");
+    for line in ["defrag", "user add root:secret", "auth enable"] {
+        ctl(&server, &line.split(' ').collect::<Vec<_>>());
+    }
     tokio::time::sleep(Duration::from_millis(500)).await;
     while let Some(part) = backup.message().await.expect("receive") {
         file.extend_from_slice(&part.blob);

@@ -164,10 +164,22 @@ fn the_clusters_and_the_archives_of_releases_are_opened() {
 /// The release has taken over an etcd with the key `before`, and has then put `after`.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_directory_that_a_release_took_over_from_etcd_is_opened() {
+    for is_member_deleted in [false, true] {
+        open_taken_over(is_member_deleted).await;
+    }
+}
+
+/// The manual of the release advises to delete `member`.
+async fn open_taken_over(is_member_deleted: bool) {
     let mut server = members(&["taken-over"]).remove(0);
     fs::create_dir(server.data()).expect("create a directory");
     tar(&["-xzf"], &Path::new(FIXTURES).join("fec41e93/taken-over.tar.gz"), &server.data(), &[]);
+    if is_member_deleted {
+        fs::remove_dir_all(server.data().join("member")).expect("remove the directory");
+    }
     server.start_and_wait().await;
+    assert!(server.data().join("member/snap/db").exists());
+    assert!(!server.data().join("member/wal").exists());
     let keys = |server: &Server| ctl(server, &[&ALL_KEYS[..], &["--keys-only"]].concat());
     assert_eq!(keys(&server), "after\n\nbefore\n\n");
     ctl(&server, &["put", "new", "value"]);

@@ -256,7 +256,7 @@ async fn fill_at_once(names: &[&str], mib: u32) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_disk_of_one_member_does_not_affect_the_others() {
-    // Also try large values, of which a few fill the disk before the alarm can be raised.
+    // Also try large values, of which a few fill the disk before the member can report it.
     for bytes in [100_000, 1_000_000] {
         fill_one_disk(bytes).await;
     }
@@ -272,19 +272,31 @@ async fn fill_one_disk(bytes: usize) {
     let load = Load::start(&servers, 4);
     load.wait_for_puts(200).await;
     mount.fill();
-    put_until_refused(&servers[1], "k", bytes).await;
-    let keys = load.stop().await;
-    for server in &servers {
-        let error = server.kv().put(put("more", "1")).await.expect_err("the alarm is raised");
-        assert_eq!(error.message(), NO_SPACE);
-        assert_has_keys(server, &keys).await;
+    // Write more than the full member's log has reserved. A put can fail while that member hands
+    // over its leadership.
+    let value = "v".repeat(bytes);
+    for n in 0..30_000_000 / bytes {
+        put_with_retries(&servers[1], &format!("k{:04}", n % 20), &value).await;
     }
+    let keys = load.stop().await;
+    assert_eq!(alarms(&servers[1]).await, []);
+    let error = servers[0].kv().put(put("more", "1")).await.expect_err("its disk is full");
+    assert_eq!(error.code(), Code::Unavailable, "{error}");
+    assert!(error.message().contains("this member's disk is full"), "{error}");
     assert_ne!(leader(&servers).await, 0, "the member with the full disk must not lead");
     mount.clear();
-    // Retry the disarming, because the member needs some time to notice the free space.
     for server in &servers {
-        disarm_until_writable(server).await;
+        put_with_retries(server, "again", "1").await;
+        assert_has_keys(server, &keys).await;
     }
+}
+
+async fn put_with_retries(server: &Server, key: &str, value: &str) {
+    until_ok_every(Duration::from_millis(200), async || {
+        let written = server.kv().put(put(key, value)).await;
+        written.map_err(|error| format!("{error}: {}", server.printed()))
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -443,6 +455,7 @@ async fn damaged_rows_are_never_returned() {
     let images: Vec<_> = fs::read_dir(server.data())
         .expect("list the directory")
         .map(|entry| entry.expect("list the directory").path())
+        .filter(|path| path.is_file())
         .map(|path| (path.clone(), fs::read(path).expect("read the file")))
         .collect();
     let good = fs::read(&store).expect("read the file");

@@ -107,18 +107,21 @@ async fn continues_after(stop_etcd: fn(Etcd) -> tempfile::TempDir) {
 
     let mut ours = server().at(dir.path().join("data"));
     ours.start_and_wait().await;
-    assert!(ours.printed().contains("Do not start etcd here again"), "{}", ours.printed());
+    assert!(ours.printed().contains("until the first write"), "{}", ours.printed());
     let theirs = Etcd::start_in(copied, &etcd, &etcdctl);
     let restored = dump(&etcdctl, &ours.address());
     assert_eq!(restored, dump(&etcdctl, &theirs.address));
     assert!(restored[0].contains(&format!("\"Revision\" : {last_revision}")), "{}", restored[0]);
 
-    // Later writes must go to Kvorum's own files, and leave etcd's untouched.
+    // Later writes must go to Kvorum's own files, and leave etcd's untouched, under another name.
+    assert_eq!(checksums(&dir.path().join("data/member")), before, "etcd's files must not change");
     run_line(&etcdctl, &ours.address(), "put new x");
     ours.kill();
     ours.start_and_wait().await;
     assert!(run_line(&etcdctl, &ours.address(), "get new").contains('x'));
-    assert_eq!(checksums(&dir.path().join("data/member")), before, "etcd's files must not change");
+    let folders = ours.data().read_dir().expect("list the directory").flatten();
+    let mut kept = folders.filter(|it| it.file_name().to_string_lossy().starts_with("member.etcd"));
+    assert_eq!(checksums(&kept.next().expect("etcd's files").path()), before);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -173,7 +176,7 @@ fn checksums(dir: &Path) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real etcd: cargo xtask test"]
-async fn a_server_warns_if_etcd_has_run_after_the_take_over() {
+async fn a_server_warns_if_etcd_has_run_after_the_take_over_of_an_earlier_release() {
     let mut etcd = run_by_etcd(server::members(&["default"]).remove(0));
     etcd.start_and_wait().await;
     etcd.kv().put(put("a", "1")).await.expect("put");
@@ -188,6 +191,7 @@ async fn a_server_warns_if_etcd_has_run_after_the_take_over() {
     etcd.start_and_wait().await;
     etcd.kv().put(put("a", "2")).await.expect("put");
     etcd.terminate();
+    std::fs::remove_file(ours.data().join("owns-member")).expect("remove the claim");
     ours.start_and_wait().await;
     assert!(ours.printed().contains("etcd seems to have run"), "{}", ours.printed());
 }

@@ -121,7 +121,7 @@ async fn a_restored_directory_does_not_join_another_history() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real etcd"]
-async fn only_the_member_that_was_imported_may_stay_in_a_directory() {
+async fn only_the_member_that_was_imported_may_stay_in_a_directory_without_a_claim() {
     let etcdutl = find_binary("ETCDUTL", "etcdutl");
     let (backup, other) = (Backup::with("saved").await, Backup::with("other").await);
     let mut server = members(&["a"]).remove(0);
@@ -130,6 +130,7 @@ async fn only_the_member_that_was_imported_may_stay_in_a_directory() {
         let _ = fs::remove_dir_all(to);
         backup.restore(Some(&etcdutl), server, &scratch);
         fs::rename(scratch.join("member"), to).expect("move");
+        let _ = fs::remove_file(server.data().join("owns-member"));
     };
     // The directory has never imported anything.
     server.start_and_wait().await;
@@ -146,7 +147,7 @@ async fn only_the_member_that_was_imported_may_stay_in_a_directory() {
     }
     // An earlier release has left no marks, and a copy has other times.
     let forget = || {
-        for file in ["member/imported", "imports-marked", "lock"] {
+        for file in ["member/imported", "imports-marked", "lock", "owns-member"] {
             let _ = fs::remove_file(member.with_file_name(file));
         }
         let lock = fs::File::create(member.with_file_name("lock")).expect("create");
@@ -171,9 +172,12 @@ async fn only_the_member_that_was_imported_may_stay_in_a_directory() {
         .expect("set");
     assert_eq!(refusals(&mut server), 4, "the same, in a copy that is newer than the restore");
 
+    fs::remove_dir_all(server.data()).expect("remove");
+    fs::create_dir(server.data()).expect("create");
     move_in(&backup, &server, &member);
     server.start_and_wait().await;
     server.kill();
+    fs::remove_file(server.data().join("owns-member")).expect("remove");
     backup.restore(Some(&etcdutl), &server, &scratch);
     fs::copy(scratch.join("member/snap/db"), member.join("snap/db")).expect("copy");
     assert_eq!(refusals(&mut server), 5, "the same backup, copied over the one with the mark");

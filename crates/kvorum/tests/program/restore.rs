@@ -64,15 +64,20 @@ fn refusal_at(data: &Path) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn member_can_be_moved_but_not_beside_the_data_of_another_member() {
+async fn member_can_be_moved_but_not_into_that_of_another_member() {
     let backup = Backup::save().await;
     let moved = backup.dir.path().join("moved");
     fs::create_dir(&moved).expect("create a directory");
     fs::rename(backup.restore("first").join("member"), moved.join("member")).expect("move");
     assert_eq!(value_at(&moved).await, "saved\n");
 
-    fs::remove_dir_all(moved.join("member")).expect("remove");
-    fs::rename(backup.restore("second").join("member"), moved.join("member")).expect("move");
+    server::copy_dir(&backup.restore("second"), &moved);
+    let refusal = refusal_at(&moved);
+    assert!(refusal.contains("a restored backup was copied into"), "{refusal}");
+
+    // A directory of an earlier release cannot tell that `member` was its own.
+    fs::remove_file(moved.join("owns-member")).expect("remove");
+    fs::remove_dir_all(moved.join("member/snap")).expect("remove");
     let refusal = refusal_at(&moved);
     assert!(refusal.contains("has both a restored backup"), "{refusal}");
 }

@@ -26,7 +26,9 @@ fn open_files(dir: &Path) -> Vec<String> {
 fn open_all_files(dir: &Path) {
     for entry in fs::read_dir(dir).expect("list") {
         let path = entry.expect("an entry").path();
-        fs::set_permissions(path, Permissions::from_mode(0o664)).expect("set the mode");
+        if path.is_file() {
+            fs::set_permissions(path, Permissions::from_mode(0o664)).expect("set the mode");
+        }
     }
 }
 

@@ -30,7 +30,17 @@ pub struct HistoryPartRequest {
     /// that was not read yet, so that its key would look alive.
     #[prost(uint64, tag = "5")]
     pub purges: u64,
+    /// [`NEW_BACKUP`] to begin a backup, and then its [id](HistoryPartResponse::backup); 0 for
+    /// other reads. The member keeps the history of a backup, whatever is compacted meanwhile.
+    #[prost(fixed64, tag = "6")]
+    pub backup: u64,
+    /// Whether the backup ends with the last part of this pass over the history.
+    #[prost(bool, tag = "7")]
+    pub is_last_pass: bool,
 }
+
+/// The value of [`HistoryPartRequest::backup`] that begins a backup. All ids are higher.
+pub const NEW_BACKUP: u64 = 1;
 
 /// The answer to a [`HistoryPartRequest`].
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -50,9 +60,13 @@ pub struct HistoryPartResponse {
     /// All leases, if the request's revision was 0.
     #[prost(message, repeated, tag = "5")]
     pub leases: Vec<GrantedLease>,
-    /// Users and roles.
+    /// Users and roles. Of a backup, only the first part has them.
     #[prost(message, optional, tag = "6")]
     pub auth: Option<StoredAuth>,
+    /// The id of the backup; 0 for other reads, and from a member of an earlier release. It is a
+    /// secret, because requests with it need no token.
+    #[prost(fixed64, tag = "7")]
+    pub backup: u64,
 }
 
 /// Asks for about a megabyte of keys, as they were at a point in the archived history.

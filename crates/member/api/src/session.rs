@@ -284,6 +284,16 @@ impl Request {
         ) || self.changes_members()
     }
 
+    /// Whether the request takes longer on a larger store, so that only its caller limits its time.
+    #[must_use]
+    pub fn is_long(&self) -> bool {
+        match self {
+            Self::AskMember(ask) => ask.inner().is_some_and(|request| request.is_long()),
+            Self::Compact(compaction) => compaction.physical,
+            request => matches!(request, Self::Defragment(_) | Self::HashKv(_)),
+        }
+    }
+
     /// Whether the request changes the members of the cluster.
     #[must_use]
     pub fn changes_members(&self) -> bool {

@@ -4,7 +4,7 @@ use api::history::{GrantedLease, HistoryPartRequest, HistoryPartResponse, Histor
 use api::kv::KeyValue;
 use api::{Error, Result, limits};
 
-use crate::base::{Damage, FRESH_REVISION, Summary};
+use crate::base::{Base, Damage, FRESH_REVISION, Summary};
 use crate::budget::Budget;
 use crate::encode;
 use crate::key_version::{KeyVersion, Revision};
@@ -23,7 +23,7 @@ pub struct HistoryCursor {
 impl HistoryCursor {
     /// Begins to read the requested part.
     pub fn new(store: &Store, request: &HistoryPartRequest) -> Result<Self> {
-        let mut part = HistoryPartResponse::default();
+        let mut part = HistoryPartResponse { backup: request.backup, ..<_>::default() };
         part.header.revision = request.revision;
         if request.revision == 0 {
             part.header.revision = store.revision;
@@ -36,17 +36,24 @@ impl HistoryCursor {
         Ok(Self { next, part, bytes: 0, request: *request })
     }
 
+    /// The request that this cursor answers.
+    #[must_use]
+    pub fn request(&self) -> &HistoryPartRequest {
+        &self.request
+    }
+
     /// Continues as far as the budget allows. Returns the part once it is complete.
     ///
     /// # Errors
-    /// [`Error::Compacted`] if history was compacted beyond the last revision to read.
+    /// [`Error::Compacted`] if history was compacted beyond the last revision to read. That does
+    /// not hold for a backup, whose caller has to postpone the purge.
     pub fn step(
         &mut self,
         store: &Store,
         budget: &mut Budget,
     ) -> Result<Option<HistoryPartResponse>> {
         let revision = self.part.header.revision;
-        if revision < store.compact_revision {
+        if revision < store.compact_revision && self.request.backup == 0 {
             return Err(Error::Compacted);
         }
         for item in store.rows(self.next, revision) {
@@ -68,6 +75,24 @@ impl HistoryCursor {
         self.part.compact_revision = store.compact_revision;
         Ok(Some(std::mem::take(&mut self.part)))
     }
+}
+
+/// All rows of a base. The last item is an error if they do not add up to its summary.
+pub fn rows_of(base: &dyn Base) -> impl Iterator<Item = Result<HistoryRow>> {
+    let (mut rows, mut missing) = (base.rows(Revision::first(0)), Some(base.summary().bytes));
+    std::iter::from_fn(move || {
+        let bytes = missing.take()?;
+        let read = |(at, row)| Ok((at, encode::read_row(at, row)?));
+        Some(match rows.next().map(|item| item.and_then(read)) {
+            Some(Ok((at, row))) => {
+                missing = Some(bytes.wrapping_sub(encode::row_bytes(&row)));
+                Ok(history_row(at, &row))
+            }
+            Some(Err(damage)) => Err(damage.into()),
+            None if bytes == 0 => return None,
+            None => Err(Error::Damaged("its rows do not add up to its size".into())),
+        })
+    })
 }
 
 /// Encodes a change as a row. For a deletion, `row` has only its key and `mod_revision`.

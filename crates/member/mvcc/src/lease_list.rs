@@ -40,7 +40,9 @@ impl LeaseList {
         LeaseKeys::new(saved.filter_map(|(id, keys)| Some((*id, keys.checked_sub(1)?))).collect())
     }
 
-    pub(crate) fn to_map(&self) -> BTreeMap<i64, i64> {
+    /// The granted TTL of each lease, by its id.
+    #[must_use]
+    pub fn to_map(&self) -> BTreeMap<i64, i64> {
         self.ids.iter().copied().zip(self.seconds.iter().copied()).collect()
     }
 

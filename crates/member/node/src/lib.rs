@@ -50,11 +50,12 @@ pub use config::{
 };
 pub use formation::{converted, from_etcd, restored};
 pub use io::{Input, Output};
+pub use local::advice::Advice;
 pub use local::rng::splitmix64;
 pub use local::status::Counts;
 pub use maintenance::comparison::{Outcome, Verdict};
 pub use maintenance::schedule::{Retention, Upkeep};
-pub use node::{InitialCheck, Node};
+pub use node::{FinalFlush, InitialCheck, Node};
 pub use peers::cipher::Cipher;
 pub use peers::handshake::REMOVED;
 pub use peers::identity::{DirectoryOwner, generation, owner};

@@ -14,15 +14,18 @@
 //!
 //! `count` increases with each write, and the valid copy with the higher count is current. The
 //! format version is in the trailer so that it can be checked before redb opens the file, because
-//! redb writes to a file as soon as it opens it.
+//! redb writes to a file as soon as it opens it. A [`stamp`] may follow each trailer.
+
+pub(crate) mod stamp;
 
 use std::fmt;
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use mvcc::base::Damage;
 
+use self::stamp::LogProgress;
 use crate::file::{self, File, FileError, FileErrorKind};
 
 const PAGE: usize = 4096;
@@ -62,6 +65,8 @@ pub(crate) struct FileState {
     /// The pages beyond that offset that redb has evicted from its cache.
     missing_pages: Mutex<Pages>,
     error: Mutex<Option<FileError>>,
+    /// The log whose progress is written with each header.
+    log: OnceLock<LogProgress>,
 }
 
 /// Lives as long as a transaction can be rolled back. A single insert that finds the disk full can
@@ -84,6 +89,11 @@ impl Drop for Changing {
 }
 
 impl FileState {
+    /// Stamps each header from now on with the progress of this log.
+    pub(crate) fn stamp_with(&self, log: &LogProgress) {
+        self.log.get_or_init(|| log.clone());
+    }
+
     /// Whether the disk was full since the last call. Clears the flag.
     pub(crate) fn take_full(&self) -> bool {
         self.full.swap(false, Ordering::Relaxed)
@@ -198,12 +208,15 @@ impl<F: File> Backing<F> {
         self.header.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn write_header(&self, offset: usize, data: &[u8]) -> Result<(), FileError> {
+    fn write_header(&self, offset: usize, data: &[u8], seals: bool) -> Result<(), FileError> {
         let mut header = self.header();
         header.page[offset..offset + data.len()].copy_from_slice(data);
         header.count += 1;
         header.written = true;
-        let copy = header.encode();
+        let mut copy = header.encode();
+        if let Some(log) = self.file_state.log.get() {
+            copy.extend(log.encode(header.count, seals));
+        }
         self.file.write_at((1 - header.synced_copy) * STRIDE, &copy)
     }
 
@@ -327,7 +340,7 @@ impl<F: File + Send + Sync + 'static> redb::StorageBackend for Backing<F> {
         }
         let (head, rest) = data.split_at(in_header(offset, data.len()));
         if !head.is_empty() {
-            let written = self.write_header(offset as usize, head);
+            let written = self.write_header(offset as usize, head, false);
             written.map_err(|error| self.file_state.fail(error))?;
         }
         if rest.is_empty() {

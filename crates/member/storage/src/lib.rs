@@ -22,6 +22,8 @@ mod restore;
 mod row_finder;
 #[cfg(feature = "std-fs")]
 pub mod std_fs;
+#[cfg(feature = "std-fs")]
+mod store_copy;
 mod store_worker;
 mod tables;
 #[cfg(feature = "testing")]
@@ -36,10 +38,13 @@ pub use log::{FIRST_FILE, Log, LogError, LogOptions, LogUsage};
 pub use lost_log::{IMPORTS_MARKED_FILE, IN_USE_FILE};
 pub use memory::{Crash, MemDirectory, MemFile};
 pub use mvcc::base::SharedBase;
+pub use mvcc::history::rows_of;
 pub use mvcc::job::{Done, Job};
 pub use opened::{OpenError, Opened};
 pub use restore::{RESTORED_FILE, Restore, RestoreError, RowsDigest, begin_log};
-pub use store_worker::{Progress, StoreWorker, StoreWorkerOptions};
+#[cfg(feature = "std-fs")]
+pub use store_copy::StoreCopy;
+pub use store_worker::{Progress, StoreWorker, StoreWorkerOptions, store_file};
 pub use wal::{Batch, Record, Recovered};
 
 /// Whether this build is for a native host. A wasm module leaves out the code that only makes large

@@ -12,6 +12,7 @@ use litemap::LiteMap;
 use thiserror::Error;
 use wal::{Batch, BatchError, FIRST_NUMBER, Record, RecoverError, Recovered, Refused, Tail};
 
+use crate::backing::stamp::LogProgress;
 use crate::directory::{Directory, name_of, numbered};
 use crate::file::{self, File, FileError, FileErrorKind};
 use crate::lost_log;
@@ -124,6 +125,8 @@ pub struct Log<D: Directory> {
     tail: Tail,
     /// The last batch known to be synced; 0 if none is.
     durable: u64,
+    /// The same number for the store's files, which record it.
+    progress: LogProgress,
     /// The end of the preallocated zeros in the last file.
     reserved: u64,
     /// Whether the disk had no space for the whole reserve.
@@ -156,7 +159,8 @@ impl<D: Directory> Log<D> {
     }
 
     /// Like [`open`](Self::open), but refuses a directory whose other files show that its log is
-    /// lost. Every start uses this. Only a caller that has just restored the store may do without.
+    /// lost or old. Every start uses this. Only a caller that has just restored the store may do
+    /// without.
     ///
     /// # Errors
     /// As [`open`](Self::open). Nothing is changed if the log is lost.
@@ -166,6 +170,9 @@ impl<D: Directory> Log<D> {
     ) -> Result<(Self, Recovered), LogError> {
         let found = find(&directory)?;
         lost_log::check(&directory, &found.recovered)?;
+        if let Some(tail) = &found.tail {
+            lost_log::check_age(&directory, tail)?;
+        }
         Self::open_found(directory, options, found)
     }
 
@@ -205,6 +212,7 @@ impl<D: Directory> Log<D> {
             reserved: file.len().map_err(LogError::File)?,
             file,
             durable: 0,
+            progress: LogProgress::new(tail.log_id()),
             low: false,
             spare: None,
             slots: recovered.slots.clone(),
@@ -238,6 +246,7 @@ impl<D: Directory> Log<D> {
         let mut log = Self {
             segments: VecDeque::from([Segment { number, first, highest: 0 }]),
             file,
+            progress: LogProgress::new(tail.log_id()),
             tail,
             durable: 0,
             reserved: 0,
@@ -312,6 +321,10 @@ impl<D: Directory> Log<D> {
         self.durable
     }
 
+    pub(crate) fn progress(&self) -> LogProgress {
+        self.progress.clone()
+    }
+
     /// The number of bytes that can still be appended even if the disk is full.
     #[must_use]
     pub fn free_space(&self) -> u64 {
@@ -351,6 +364,7 @@ impl<D: Directory> Log<D> {
     fn sync_file(&mut self) -> Result<(), LogError> {
         self.file.sync().map_err(|error| self.fail(error))?;
         self.durable = self.tail.next() - 1;
+        self.progress.set_durable(self.durable);
         Ok(())
     }
 
@@ -491,6 +505,9 @@ impl<D: Directory> Log<D> {
         match begun {
             Ok(()) => {
                 self.sync_file()?;
+                if self.tail.position() + header.len() as u64 <= old_reserved {
+                    self.point_to_next(&old, &header)?;
+                }
                 self.tail = tail;
                 self.segments.push_back(Segment { number, first, highest: 0 });
                 Ok(true)
@@ -505,6 +522,15 @@ impl<D: Directory> Log<D> {
                 Ok(false)
             }
             Err(error) => Err(error),
+        }
+    }
+
+    /// Ends a segment with the header of the next one. Without that, a log that has lost its newest
+    /// file would look complete.
+    fn point_to_next(&mut self, old: &D::File, header: &[u8]) -> Result<(), LogError> {
+        match old.write_at(self.tail.position(), header).and_then(|()| old.sync()) {
+            Err(error) if error.kind != FileErrorKind::NoSpace => Err(self.fail(error)),
+            _ => Ok(()),
         }
     }
 

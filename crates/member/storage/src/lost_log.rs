@@ -1,4 +1,5 @@
-//! Tells a directory that has lost its log from a new one, whose start removes all store files.
+//! Tells a directory that has lost its log from a new one, whose start removes all store files, and
+//! an old copy of the log from the one that the store's files were written with.
 //!
 //! The log's header is synced before any other data is written to a directory, also by a restore.
 //! A member's first batch then sets a slot. So a log without slots means:
@@ -9,8 +10,9 @@
 //! | yes | only the first store file | has an interrupted restore, whose source still exists |
 //! | either | anything else | has lost its log |
 
-use wal::Recovered;
+use wal::{Recovered, Tail};
 
+use crate::backing::stamp;
 use crate::directory::{Directory, name_of, numbered};
 use crate::file::{File as _, FileError};
 use crate::log::LogError;
@@ -44,6 +46,26 @@ pub(crate) fn check(directory: &impl Directory, recovered: &Recovered) -> Result
          Nothing was changed. Put them back; if they are lost, keep this directory, and replace \
          this member or restore a backup in a new one"
     )))
+}
+
+/// Fails if a store file was written beside another log, or beside a later state of this one. The
+/// start would remove such a file, or apply entries to it that do not follow its own.
+pub(crate) fn check_age(directory: &impl Directory, tail: &Tail) -> Result<(), LogError> {
+    for number in numbered(directory, KIND).map_err(LogError::File)? {
+        let name = name_of(KIND, number);
+        let file = directory.open(&name).map_err(LogError::File)?;
+        let problem = match file.and_then(|file| stamp::newest(&file)) {
+            Some(stamp) if stamp.log_id != tail.log_id() => "belong to another directory than",
+            Some(stamp) if stamp.batch >= tail.next() => "are older than",
+            _ => continue,
+        };
+        return Err(LogError::Directory(format!(
+            "the files log-* {problem} {name}. Nothing was changed. Put back the files of the \
+             member's last run; if they are lost, keep this directory, and replace this member or \
+             restore a backup in a new one"
+        )));
+    }
+    Ok(())
 }
 
 /// The names of the files that are written only after the log's header, store files first.

@@ -56,7 +56,8 @@ where
         let (log, recovered) = Log::open_unless_lost(directory.clone(), log)?;
         let generation = generation_of(&recovered)
             .map_err(|error| OpenError::InvalidGeneration(error.to_string()))?;
-        let (store_worker, base) = StoreWorker::open(directory, store_worker, generation)?;
+        let (mut store_worker, base) = StoreWorker::open(directory, store_worker, generation)?;
+        store_worker.log = Some(log.progress());
         Ok(Self { journal: Journal::new(log), store_worker, recovered, base })
     }
 

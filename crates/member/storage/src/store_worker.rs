@@ -25,12 +25,19 @@ pub(crate) use self::reserve::RESERVE;
 use self::reserve::Reserve;
 use crate::IS_NATIVE;
 use crate::backing;
+use crate::backing::stamp::{self, LogProgress};
 use crate::directory::{Directory, name_of, numbered};
 use crate::file::{File, FileError, FileErrorKind};
 use crate::generation::{Change, Generation};
 
 /// The files of generations are `store-00000001` and so on.
 pub(crate) const KIND: &str = "store";
+
+/// The name of a generation's file.
+#[must_use]
+pub fn store_file(generation: u64) -> String {
+    name_of(KIND, generation)
+}
 
 /// A flush's transaction may be this many times larger than that of other jobs. Most layers then
 /// fit in one transaction, which is fastest. Very large layers are still split, because redb writes
@@ -92,6 +99,8 @@ pub struct StoreWorker<D: Directory> {
     /// Whether redb needs an empty commit after a full disk, to free the pages that the released
     /// reserve or a dropped reader held.
     needs_empty_commit: bool,
+    /// The log whose progress the generations record.
+    pub(crate) log: Option<LogProgress>,
 }
 
 struct Store {
@@ -183,6 +192,7 @@ where
             partial_flush: None,
             reserve: Reserve::new(),
             needs_empty_commit: false,
+            log: None,
         };
         let mut base = None;
         if let Some(number) = current {
@@ -199,7 +209,9 @@ where
             })?;
             let generation = Generation::open(file, options.cache_bytes, options.reserve_bytes)?;
             let found = generation.base()?.ok_or_else(|| {
-                FileError::other(format!("{name} is not a complete store; replace this member"))
+                FileError::other(format!(
+                    "{name} is empty or incomplete. Restore the file, or replace this member"
+                ))
             })?;
             let summary = found.summary().clone();
             store_worker.current = Some(Store { number, generation, summary });
@@ -207,6 +219,14 @@ where
             if options.resumes_copy && numbers.contains(&(number + 1)) {
                 store_worker.next = store_worker.open_copy(number + 1);
             }
+        }
+        // A crash leaves at most the next generation behind. The first snapshot becomes the second.
+        if let Some(&later) = numbers.last().filter(|last| **last > current.unwrap_or(1) + 1) {
+            return Err(FileError::other(format!(
+                "the files log-* are older than {}. Nothing was removed. Put back the files of the \
+                 member's last run, or replace this member",
+                name_of(KIND, later)
+            )));
         }
         let kept = [current, store_worker.next.as_ref().map(|next| next.store.number)];
         for number in numbers.into_iter().filter(|number| !kept.contains(&Some(*number))) {
@@ -227,6 +247,24 @@ where
         self.work.is_some()
     }
 
+    /// The numbers of the current generation and of the next one.
+    pub fn generations(&self) -> (Option<u64>, Option<u64>) {
+        let next = self.next.as_ref().map(|next| next.store.number);
+        (self.current.as_ref().map(|store| store.number), next)
+    }
+
+    /// Closes the current generation, and marks its file as one that has all changes of the log.
+    ///
+    /// # Errors
+    /// Fails on an I/O error, or if the generation still has a reader.
+    pub fn seal(mut self) -> Outcome<()> {
+        (self.work, self.next) = (None, None);
+        let Some((store, log)) = self.current.take().zip(self.log.take()) else { return Ok(()) };
+        store.generation.close()?;
+        let file = self.directory.open(&name_of(KIND, store.number))?;
+        file.map_or(Ok(()), |file| stamp::seal(file, &log))
+    }
+
     /// While the current generation is being copied: the bytes of rows in the copy, and in all.
     pub fn copied(&self) -> Option<(u64, u64)> {
         let copy = self.next.as_ref().filter(|next| next.copy.is_some())?;
@@ -239,6 +277,11 @@ where
     /// Fails on an I/O error. The contents of the disk are then unknown, and the member must stop.
     pub fn step(&mut self) -> Outcome<Progress> {
         let Some(work) = self.work.take() else { return Ok(Progress::Waiting) };
+        // Stamp only with a job, when the node has accepted that the log and the store fit.
+        if let Some(log) = &self.log {
+            let stores = self.current.iter().chain(self.next.iter().map(|next| &next.store));
+            stores.for_each(|store| store.generation.stamp_with(log));
+        }
         let fills_next = work.fills_next();
         let stepped = match work {
             Work::Job(job) => self.start(job),

@@ -156,6 +156,9 @@ pub enum Refusal {
         /// The index of the first missing entry.
         index: u64,
     },
+    /// The last segment says that the log goes on in another one.
+    #[error("the log's next file is missing or empty. Restore that file if you can. {REPLACE}")]
+    Continued,
     /// An entry does not follow the entries before it.
     #[error("entry {index} does not follow the entries {first} to {last} before it. {REPLACE}")]
     Hole {

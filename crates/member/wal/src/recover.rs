@@ -94,6 +94,7 @@ impl fmt::Display for Torn {
 ///                      it begins with n ───────┼──────────► continue there
 ///                      it begins later ────────┼──────────► refused: n was synced
 ///                                              │ no: search the rest of the file
+///                      the header of a next segment ────────────► refused: that is lost
 ///                      a later batch proves that n was synced ──► refused
 ///                      only zeros ──────────────────────────────► the end
 ///                      anything else ───────────────────────────► the end is torn
@@ -151,6 +152,11 @@ pub fn recover<E>(
             }
             Some(_) => {}
             None => {
+                let next = reader.get(tail.position, SEGMENT_HEADER_BYTES);
+                if *next.map_err(RecoverError::Read)? == tail.next_segment().0 {
+                    let (at, why) = (tail.position, Refusal::Continued);
+                    return Err(Refused { segment, at, why }.into());
+                }
                 let tail_scan =
                     find_later_batch(&mut reader, tail.log_id, tail.position, tail.next)
                         .map_err(RecoverError::Read)?;

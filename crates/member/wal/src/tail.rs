@@ -37,7 +37,8 @@ impl Tail {
     }
 
     /// Begins the next segment. Returns its header, which may be written only once all earlier
-    /// batches are synced, and the tail after the header.
+    /// batches are synced, and the tail after the header. Once the header is synced, a copy of it
+    /// at this tail's position lets recovery notice the loss of the next segment.
     #[must_use]
     pub fn next_segment(&self) -> ([u8; SEGMENT_HEADER_BYTES], Self) {
         let next_index = self.indexes.next;
@@ -69,6 +70,12 @@ impl Tail {
     #[must_use]
     pub fn position(&self) -> u64 {
         self.position
+    }
+
+    /// The random id of the log.
+    #[must_use]
+    pub fn log_id(&self) -> u64 {
+        self.log_id
     }
 
     /// The number of the next batch.

@@ -2,7 +2,7 @@
 //! They speak the client protocol over a message port, and the page's own client forwards their
 //! requests. A client may also have a session with one particular member of this page.
 
-use api::session::{Answer, Call, ClientMessage, Request, ServerMessage};
+use api::session::{Answer, Call, ClientMessage, ServerMessage};
 use api::{Error, Message};
 use client::Timeouts;
 use leptos::prelude::*;
@@ -106,7 +106,7 @@ impl Ports {
                     Some(error) => reply(Err(error)),
                     None => {
                         let Call { credentials, request, .. } = call;
-                        let timeouts = if is_long(&request) { LONG_TIMEOUTS } else { TIMEOUTS };
+                        let timeouts = if request.is_long() { LONG_TIMEOUTS } else { TIMEOUTS };
                         self.connection
                             .call_as(credentials, &request, timeouts, move |a| reply(a.result));
                     }
@@ -137,12 +137,5 @@ impl Ports {
             Some(ClientMessage::Hold(_) | ClientMessage::Cancel(_) | ClientMessage::Nothing)
             | None => {}
         });
-    }
-}
-
-fn is_long(request: &Request) -> bool {
-    match request {
-        Request::AskMember(ask) => ask.inner().as_ref().is_some_and(is_long),
-        request => matches!(request, Request::Defragment(_) | Request::HashKv(_)),
     }
 }

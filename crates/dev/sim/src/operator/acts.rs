@@ -14,7 +14,7 @@ use crate::vopr::Failure;
 
 type Act = fn(&mut Operator) -> Result<(), Failure>;
 
-const ACTS: [(&str, Act); 7] = [
+const ACTS: [(&str, Act); 9] = [
     ("copy forced elsewhere", Operator::look_into_copy),
     ("backup restored elsewhere", Operator::restore_elsewhere),
     ("directory moved", Operator::move_directory),
@@ -22,10 +22,12 @@ const ACTS: [(&str, Act); 7] = [
     ("majority lost", Operator::force_survivor),
     ("all restored", Operator::restore_all),
     ("change of members in an outage", Operator::change_in_outage),
+    ("file lost", Operator::lose_file),
+    ("rolling copies put back", Operator::put_back_rolling_copies),
 ];
 
 /// The time within which members have met, and have accepted or refused each other.
-const MEETING_MS: u64 = 4000;
+pub(super) const MEETING_MS: u64 = 4000;
 
 impl Operator {
     pub(super) fn act(&mut self) -> Result<(), Failure> {
@@ -59,7 +61,7 @@ impl Operator {
     }
 
     /// Starts a machine once with `--force-new-cluster`. It may crash before it is alone.
-    fn force(&mut self, machine: &str) -> Result<(), Failure> {
+    pub(super) fn force(&mut self, machine: &str) -> Result<(), Failure> {
         self.cluster.set_membership(
             machine,
             MembershipConfig { force_new_cluster: true, ..<_>::default() },
@@ -77,7 +79,7 @@ impl Operator {
     }
 
     /// Adds a member at `at`. Returns its machine, which is not started.
-    fn add_member(
+    pub(super) fn add_member(
         &mut self,
         at: &str,
         name: &str,
@@ -101,7 +103,7 @@ impl Operator {
     }
 
     /// Adds members until the cluster has three.
-    fn fill_up(&mut self) -> Result<(), Failure> {
+    pub(super) fn fill_up(&mut self) -> Result<(), Failure> {
         while self.live.len() < 3 {
             let at = self.any_live();
             let machine = self.add_member(&at, &self.new_name(), self.members())?;
@@ -113,14 +115,23 @@ impl Operator {
     }
 
     /// Removes a machine's member, unless that has happened already.
-    fn remove(&mut self, machine: &str, id: u64) -> Result<(), Failure> {
+    pub(super) fn remove(&mut self, machine: &str, id: u64) -> Result<(), Failure> {
         self.live.retain(|live| live != machine);
         let at = self.any_live();
         self.insist(&at, &MemberRemoveRequest { id }.into(), Some(&Error::MemberNotFound))
     }
 
-    fn id_of(&self, machine: &str) -> u64 {
+    pub(super) fn id_of(&self, machine: &str) -> u64 {
         self.cluster.raft_id(machine).expect("the member has served")
+    }
+
+    /// An empty directory cannot tell its cluster from a stray that knows a member of its name.
+    pub(super) fn stop_strays(&mut self) {
+        for stray in self.cluster.machines() {
+            if !self.live.contains(&stray) {
+                self.crash(&stray);
+            }
+        }
     }
 
     /// Runs a forced copy beside the cluster, and sometimes gives it a member of its own.
@@ -188,12 +199,7 @@ impl Operator {
         let (name, id) = (self.member_of(&lost), self.id_of(&lost));
         self.try_wrong_directory(&lost)?;
         self.remove(&lost, id)?;
-        // An empty directory cannot tell its cluster from a stray that knows a member of its name.
-        for stray in self.cluster.machines() {
-            if !self.live.contains(&stray) {
-                self.crash(&stray);
-            }
-        }
+        self.stop_strays();
         let at = self.any_live();
         let machine = self.add_member(&at, &name, self.members())?;
         if self.random.in_1000(600) {

@@ -1,9 +1,11 @@
 //! Random simulations of an operator, each determined by a seed. Among the usual faults it copies,
-//! restores, forces, wipes and replaces directories, and starts them with wrong flags.
+//! restores, forces, wipes and replaces directories, loses single files, starts members with wrong
+//! flags, and follows the advice in their logs.
 //!
 //! ```text
 //!  seed ─► a cluster ─► an act ─► does the cluster serve? ─► the next act …
 //!                        │ acts.rs: what the operator does, and does wrong
+//!                        │ files.rs: acts with files and old copies, and the advice after them
 //!                        └ invariants.rs: checked after every step
 //! ```
 //!
@@ -11,6 +13,7 @@
 //! operator wants; all other machines are *strays*.
 
 mod acts;
+mod files;
 mod invariants;
 
 use api::auth::AuthRoleAddRequest;

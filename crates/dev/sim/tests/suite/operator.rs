@@ -22,7 +22,7 @@ fn an_operator_cannot_mix_histories() {
     }
     if stats.runs >= SEEDS {
         assert!(
-            stats.faults.len() == 8 && stats.faults.values().all(|times| *times > 5),
+            stats.faults.len() == 10 && stats.faults.values().all(|times| *times > 5),
             "{stats:?}"
         );
     }

@@ -20,6 +20,7 @@ use crate::commands::child;
 use crate::files::{self, OpenFile};
 use crate::grpc_client::members::Members;
 use crate::long_work;
+use crate::member_database::{self, Converted};
 use crate::restored::{self, Restoring};
 use crate::server::flags::parse_members;
 use crate::server::offline;
@@ -140,6 +141,18 @@ impl Host for Terminal {
             ErrorKind::NotFound => format!("stat {path}: no such file or directory"),
             _ => format!("cannot read {path}: {error}"),
         })?;
+        let file = Arc::new(file);
+        let converted = member_database::convert(&file);
+        let converted = converted.map_err(|why| format!("cannot read {path}: {why:#}"))?;
+        let Some(Converted { file, incomplete_after }) = converted else { return Ok(file) };
+        if let Some(revision) = incomplete_after {
+            let warning = format!(
+                "Warning: {path} is the database of a member that was running, or was not stopped \
+                 cleanly. It ends at revision {revision}. Later writes, also those of leases and \
+                 users, were only in the member's log, and may be missing\n"
+            );
+            self.print_error(warning.as_bytes());
+        }
         Ok(Arc::new(file))
     }
 

@@ -10,20 +10,19 @@ use etcd_log::{Database, Log, Members, Snapshot};
 use node::Config;
 use node::from_etcd::{EtcdCluster, EtcdMember};
 
-use super::{OTHER_WAYS, WAL_DIR, read_files};
+use super::{OTHER_WAYS, read_files};
+use crate::server::member_dir::MEMBER;
 
-const SNAP_DIR: &str = "member/snap";
-
-/// Reads the members as of the end of etcd's log.
-pub(super) fn read(dir: &Path, database: &Import) -> Result<Members> {
+/// Reads the members and the keys of the v2 API, as of the end of etcd's log.
+pub(super) fn read(dir: &Path, database: &Import) -> Result<(Members, BTreeSet<String>)> {
     let database = Database { applied: database.applied()?.0, member_ids: database.member_ids()? };
-    read_with(dir, &database)
+    read_with(&dir.join(MEMBER), &database)
 }
 
 /// Replays the log from the newest snapshot file that it names, as etcd does at its start. A file
 /// that the log does not name is left over from a crash.
-fn read_with(dir: &Path, database: &Database) -> Result<Members> {
-    let snap_dir = dir.join(SNAP_DIR);
+fn read_with(member: &Path, database: &Database) -> Result<(Members, BTreeSet<String>)> {
+    let (snap_dir, wal_dir) = (member.join("snap"), member.join("wal"));
     let files = fs::read_dir(&snap_dir);
     let files = files.with_context(|| format!("cannot read {}", snap_dir.display()))?;
     let paths = files.flatten().map(|file| file.path());
@@ -33,16 +32,17 @@ fn read_with(dir: &Path, database: &Database) -> Result<Members> {
     snapshots.sort_by_key(|snapshot| snapshot.at.index);
     let (snapshot, log) = loop {
         let snapshot = snapshots.pop().unwrap_or_default();
-        let log = read_files(&dir.join(WAL_DIR), snapshot.at.index)?.unwrap_or_default();
+        let log = read_files(&wal_dir, snapshot.at.index)?.unwrap_or_default();
         if snapshot.at.index == 0 || log.has_snapshot(snapshot.at) {
             break (snapshot, log);
         }
     };
-    log.members(snapshot, database).map_err(|why| {
+    let v2_keys = log.v2_keys(&snapshot);
+    log.members(snapshot, database).map(|members| (members, v2_keys)).map_err(|why| {
         anyhow!(
             "the members of this etcd cluster cannot be established: {why} in {}, and {} has no \
              intact .snap file that includes them. {OTHER_WAYS}",
-            dir.join(WAL_DIR).display(),
+            wal_dir.display(),
             snap_dir.display()
         )
     })
@@ -105,10 +105,11 @@ fn describe(member: &EtcdMember) -> String {
 }
 
 /// Warns if a directory was converted without some of etcd's voters, as earlier versions did with
-/// those that have no name in etcd's database. `converted` has etcd's ids of the initial members.
-pub(crate) fn warn_of_omitted_voters(dir: &Path, converted: &[u64]) {
+/// those that have no name in etcd's database. `converted` has etcd's ids of the initial members,
+/// and `etcd_files` is what was etcd's `member`.
+pub(crate) fn warn_of_omitted_voters(etcd_files: &Path, converted: &[u64]) {
     // The directory does not need etcd's files any more, so they may be incomplete.
-    let Ok(members) = read_with(dir, &Database::default()) else { return };
+    let Ok((members, _)) = read_with(etcd_files, &Database::default()) else { return };
     let omitted = members.current.iter().filter(|(id, member)| {
         !member.is_learner && !member.name.is_empty() && !converted.contains(id)
     });
@@ -118,9 +119,9 @@ pub(crate) fn warn_of_omitted_voters(dir: &Path, converted: &[u64]) {
             "an earlier version took this directory over from etcd without the members {}. If they \
              run with etcd's directories, they may accept writes as a separate cluster: compare \
              `member list` on all of them, keep the cluster with the right data, and add the \
-             others to it with empty directories. Deleting {} ends this warning",
-            omitted.join(", "),
-            dir.join("member").display()
+             others to it with empty directories. Deleting the folder `member.etcd-…` ends this \
+             warning",
+            omitted.join(", ")
         );
     }
 }

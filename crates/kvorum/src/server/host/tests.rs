@@ -105,7 +105,7 @@ impl SingleMember {
     async fn start(limits: StorageLimits) -> Self {
         let (inner, name) = (MemDirectory::default(), String::new());
         let directory = Hanging { inner, name, hangs: Arc::default() };
-        let opened = open_files(directory.clone(), 1, 1024 * 1024, &limits).expect("open");
+        let opened = open_files(directory.clone(), (1, 1024 * 1024), &limits, drop).expect("open");
         let config = Config {
             cluster: "default".into(),
             cluster_key: None,
@@ -127,7 +127,7 @@ impl SingleMember {
             limits,
         };
         let node = Node::new(config, 0, &opened.recovered, opened.base).expect("start the node");
-        let disk = Disk::start(opened.journal, opened.store_worker, Metrics::new(false));
+        let disk = Disk::start(opened.journal, opened.store_worker, None, Metrics::new(false));
         let disk = disk.expect("start the disk threads");
         let (node, end) =
             NodeHandle::start(node, Instant::now(), disk, Metrics::new(false), ELECTION_MS, None);

@@ -1,5 +1,6 @@
 //! Tells the `member` that a directory has imported from one that an operator has put there since.
-//! The first must never stop a start, and the second must never be ignored.
+//! The first must never stop a start, and the second must never be ignored. This is for directories
+//! that have not [claimed](crate::server::member_dir) their `member` yet.
 //!
 //! ```text
 //!  DIR/member/imported   the directory that has imported this backup, and the state of its file
@@ -114,6 +115,16 @@ pub(super) fn mark(dir: &Path, incarnation: Incarnation) {
         let _ = file.set_modified(time);
     }
     write_expectation(dir, "");
+}
+
+/// Marks a `member` that holds no import. Release 0.2.0 and members in Node would otherwise take
+/// its database for a backup, and refuse the directory.
+pub(crate) fn mark_as_own(dir: &Path, Incarnation(incarnation): Incarnation) -> Result<()> {
+    let mark = format!("{incarnation:x} 0 0\n");
+    match fs::read_to_string(dir.join(MARK)).is_ok_and(|found| found == mark) {
+        true => Ok(()),
+        false => write_synced(&dir.join(MARK), &mark),
+    }
 }
 
 /// Records that a directory without `member` imports no backup from now on.

@@ -9,8 +9,8 @@ use anyhow::{Context, Result, ensure};
 use super::DATABASE;
 use crate::restored;
 use crate::server::flags::{DEFAULT_NAME, Settings, parse_members};
-use crate::server::from_etcd;
 use crate::server::old_format::PeerUrls;
+use crate::server::{from_etcd, member_dir};
 
 /// What a restore records if it has no `--initial-cluster`.
 const DEFAULT_CLUSTER: &str = "default=http://localhost:2380";
@@ -82,7 +82,7 @@ fn use_stored(settings: &mut Settings, stored_name: String, mut members: PeerUrl
 /// The name of the member, and all members, as Kvorum's restore or etcdutl has recorded them.
 fn read(dir: &Path, may_be_unknown: bool) -> Result<Option<(String, PeerUrls)>> {
     let members = match restored::members(dir)? {
-        None if dir.join(DATABASE).exists() => {
+        None if dir.join(DATABASE).exists() && member_dir::has_import(dir) => {
             let database = from_etcd::read_database(&dir.join(DATABASE))?;
             let members = from_etcd::restored_members(dir)?;
             ensure!(

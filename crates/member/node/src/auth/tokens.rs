@@ -23,7 +23,7 @@ pub trait SignedTokens: Send + Sync {
     fn read(&self, token: &str) -> Option<(String, u64)>;
 }
 
-/// A generator of unpredictable values: tokens, invitation keys and password salts.
+/// A generator of unpredictable values: tokens, invitation keys, password salts and ids of backups.
 #[derive(Clone)]
 pub(crate) struct SecretRng {
     seed: u128,
@@ -52,6 +52,10 @@ impl SecretRng {
 
     pub(crate) fn invitation(&mut self) -> Bytes {
         Bytes::copy_from_slice(&self.next()[..Invitation::KEY_BYTES])
+    }
+
+    pub(crate) fn backup_id(&mut self) -> u64 {
+        u64::from_le_bytes(self.next().as_chunks().0[0])
     }
 
     /// The random prefix of a token: 16 letters, as in etcd.

@@ -98,6 +98,7 @@ impl Waiting {
         self.passwords.abandon(|other| other == caller);
         // A write whose authorization has failed waits among the reads.
         self.reads.remove(&|read| read.caller == caller);
+        self.waits.retain(|wait| wait.caller != caller);
     }
 
     /// Answers a client, or a member that has asked this one as its leader.

@@ -68,7 +68,7 @@ pub(crate) struct Admission {
     /// Free bytes for this member's log, as the host last reported them. The figure may not reflect
     /// the latest writes.
     free_bytes: u64,
-    /// Free bytes for the log of the peer whose disk is the fullest.
+    /// Free bytes for the log of the fullest voter, unless a majority has room without it.
     min_peer_free_bytes: u64,
     /// Whether flushes lag, so that too many applied changes are only in memory.
     store_behind: bool,

@@ -142,6 +142,30 @@ pub fn etcd_cluster_in(token: &str) -> Option<u64> {
     u64::from_str_radix(token.strip_prefix(TOKEN_PREFIX)?, 16).ok()
 }
 
+/// Whether a batch has a write that etcd's files lack: one that a member of Kvorum has proposed, or
+/// a snapshot.
+#[must_use]
+pub fn has_new_write(batch: &wal::Batch) -> bool {
+    let command = |payload: &Bytes| {
+        let entry = Entry::decode(payload.clone()).ok()?;
+        match entry.entry_type() {
+            EntryType::EntryNormal => Command::decode(&*entry.data).ok(),
+            _ => Command::decode(&*ConfChange::decode(&*entry.data).ok()?.context).ok(),
+        }
+    };
+    batch.records.iter().any(|record| match record {
+        Record::Append { payload, .. } => {
+            command(payload).is_some_and(|Command { id, request, .. }| {
+                id.raft != RaftId(0)
+                    && request.is_change()
+                    && !matches!(request, Request::Authenticate(_))
+            })
+        }
+        Record::Reset { .. } => true,
+        Record::Set { .. } | Record::Cut { .. } => false,
+    })
+}
+
 /// Whether a cluster was converted from etcd's data directories.
 pub(crate) fn is_converted(formation: &Formation) -> bool {
     formation.token.starts_with(TOKEN_PREFIX)

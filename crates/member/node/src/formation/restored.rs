@@ -4,6 +4,7 @@
 use api::history::StoredAuth;
 use api::{Bytes, Message};
 use mvcc::Store;
+use mvcc::base::Summary;
 use mvcc::job::FIRST_GENERATION;
 use raft::eraftpb::HardState;
 use sha2::{Digest, Sha256};
@@ -15,6 +16,7 @@ use crate::consensus::log::LogPosition;
 use crate::local::slot;
 use crate::peers::identity::{Names, Stored};
 use crate::state::applied_state::AppliedState;
+use crate::state::followed::Followed;
 
 /// The position of the log entry that the backup counts as.
 const BACKUP: LogPosition = LogPosition { index: 1, term: 1 };
@@ -26,6 +28,18 @@ const FROM_BACKUP: &str = " from backup ";
 #[must_use]
 pub fn applied_state(auth: StoredAuth) -> Bytes {
     AppliedState::restored(BACKUP, Users::restored(auth)).encode_to_vec().into()
+}
+
+/// The users and roles in a store's file, for a backup of that file.
+///
+/// # Errors
+/// Fails if its state cannot be read, or if it is that of a replica whose history has a gap.
+pub fn auth_in(summary: &Summary) -> Result<StoredAuth, String> {
+    let state = AppliedState::of(summary).map_err(|error| error.to_string())?;
+    if state.followed.is_some_and(Followed::is_incomplete) {
+        return Err("it is the database of a replica that has not loaded all keys".into());
+    }
+    Ok(state.into_parts().1.stored())
 }
 
 /// The first records of the log. All members of a cluster must start from the same backup, so its

@@ -1,6 +1,7 @@
 //! The parts that a member has in every phase, and that are not replicated: who it is, its time,
 //! and its connections to its host, its peers and its clients.
 
+pub(crate) mod advice;
 pub(crate) mod clock;
 pub(crate) mod outbox;
 pub(crate) mod phase;

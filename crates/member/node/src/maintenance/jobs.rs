@@ -15,6 +15,7 @@ use wal::Record;
 use crate::consensus::log::LogPosition;
 use crate::local::clock::Time;
 use crate::local::slot;
+use crate::maintenance::backups::Backups;
 use crate::peers::identity::Stored;
 
 /// The kind of a job, without its data.
@@ -74,6 +75,9 @@ pub(crate) struct StoreScheduler {
     pub(crate) purges: u64,
     /// The time until which purges are postponed, because a client reads the history.
     pub(crate) history_until: Time,
+    pub(crate) backups: Backups,
+    /// Whether the host has asked for a flush of all applied entries.
+    pub(crate) is_flush_requested: bool,
     /// Jobs that need disk space are not tried before `space_retry_at`, and copies not before
     /// `copy_retry_at`.
     pub(crate) space_retry_at: Time,
@@ -109,9 +113,12 @@ impl StoreScheduler {
         self.flush_generation() + 1
     }
 
-    /// Drops the pending flush, because a snapshot has replaced the store.
+    /// Drops the pending flush and ends all reads of the history, because a snapshot has replaced
+    /// the store. The snapshot may be purged further.
     pub(crate) fn forget_store(&mut self) {
         (self.pending_flush, self.copied_bytes) = (None, 0);
+        self.purges += 1;
+        self.backups.interrupt("had fallen behind, and has received a snapshot");
     }
 
     /// The job that copies the store's file to a new one. It is due if the file is mostly free

@@ -5,6 +5,7 @@
 //! followers. A member that sleeps has no running timers, and works by a [`schedule`] instead.
 //! These modules hold the state; [`crate::running`] has the steps that use it.
 
+pub(crate) mod backups;
 pub(crate) mod comparison;
 pub(crate) mod jobs;
 pub(crate) mod leases;

@@ -1,25 +1,42 @@
-//! Free space on the disks and in the quota. If there is too little, this member raises the NOSPACE
-//! alarm while there is still space for raft's own records, deletions and compactions.
+//! Free space on the disks and in the quota. A full disk stops only its member, while a majority of
+//! the voters has room. Otherwise, and at the quota, this member raises the NOSPACE alarm while
+//! there is still space for raft's own records, deletions and compactions.
 //!
 //! ```text
 //!  disk nearly full ──► this member refuses writes that need space, transfers leadership, and
-//!                       proposes the alarm ──applied──► all members refuse such writes
-//!  an operator deletes, compacts, disarms ────────────► all members accept them again
+//!                       tells its peers
+//!  the rest are no majority ──► it proposes the alarm ──► all members refuse such writes
+//!  an operator deletes, compacts, disarms ──────────────► all members accept them again
 //! ```
 
 use api::identity::RaftId;
 use litemap::LiteMap;
 
 use crate::local::clock::Time;
+use crate::state::membership::Members;
 
 /// The time after which the alarm is proposed again if it was not applied.
 pub(crate) const ALARM_RETRY_MS: u64 = 2000;
+
+/// What a member whose disk is full says in its status, and to writes while there is no alarm.
+pub(crate) const FULL_DISK: &str = "kvorum: this member's disk is full";
+
+/// How long a disk counts as full after it had no space for a snapshot.
+const SNAPSHOT_FULL_MS: u64 = 3000;
+
+/// Whether the voters for which `is_full` does not hold are a majority.
+pub(crate) fn majority_has_room(members: &Members, is_full: impl Fn(RaftId) -> bool) -> bool {
+    let voters = || members.iter().filter(|member| member.votes);
+    2 * voters().filter(|voter| !is_full(voter.id)).count() > voters().count()
+}
 
 /// The free space of this member and of its peers.
 #[derive(Debug, Default)]
 pub(crate) struct Space {
     /// Free bytes on the log's disk; `None` until they are first reported.
     pub(crate) free_space: Option<u64>,
+    /// Free bytes on the store's disk, if the host measures them.
+    pub(crate) disk_free: Option<u64>,
     /// Free bytes of the peers whose disks are nearly full, with the time of their last report.
     pub(crate) peers: LiteMap<RaftId, (u64, Time)>,
     /// Whether the log's disk is full, except for the space that the log has reserved.
@@ -32,9 +49,13 @@ pub(crate) struct Space {
     /// Whether the disk is the cause of the present alarm, even if a cut of the log has freed a
     /// little since.
     pub(crate) was_disk_low: bool,
-    /// Whether the quota was exceeded, or a snapshot found no space. Then the alarm has to be
-    /// raised, even if there is space again by then.
-    alarm_wanted: bool,
+    /// After a snapshot has found no space: the time until which the disk counts as full.
+    snapshot_full_until: Option<Time>,
+    /// Whether a write was refused because of the quota. Then the alarm has to be raised, even if
+    /// there is space again by then.
+    refused_for_quota: bool,
+    /// The same for this member's disk, unless a majority of the voters has room.
+    refused_for_disk: bool,
     /// The time at which the alarm was last proposed.
     pub(crate) alarm_proposed_at: Option<Time>,
     /// The time at which leadership was last transferred because this disk is nearly full or stuck.
@@ -60,30 +81,35 @@ impl Space {
         self.store_full = full;
     }
 
-    /// Requests the alarm, even if there is space again by the time it is raised.
-    pub(crate) fn request_alarm(&mut self) {
-        self.alarm_wanted = true;
+    /// Records that a snapshot has found no space.
+    pub(crate) fn refuse_snapshot(&mut self, now: Time) {
+        self.snapshot_full_until = Some(now + SNAPSHOT_FULL_MS);
     }
 
     /// Requests the alarm after a refused write, if this member's disk is the cause.
     pub(crate) fn request_alarm_if_disk_low(&mut self) {
-        self.alarm_wanted |= self.is_disk_low();
+        self.refused_for_disk |= self.is_disk_low();
     }
 
     /// Whether a write that makes the store `size` bytes large may be proposed.
     pub(crate) fn admits_write(&mut self, size: u64, quota: u64) -> bool {
-        self.alarm_wanted |= size > quota;
+        self.refused_for_quota |= size > quota;
         self.request_alarm_if_disk_low();
-        !self.alarm_wanted
+        !self.is_alarm_wanted()
     }
 
     pub(crate) fn is_disk_low(&self) -> bool {
-        self.log_low || self.store_full || self.store_low
+        self.log_low || self.store_full || self.store_low || self.snapshot_full_until.is_some()
+    }
+
+    /// Whether a refused write still waits for the alarm.
+    pub(crate) fn is_alarm_wanted(&self) -> bool {
+        self.refused_for_quota || self.refused_for_disk
     }
 
     /// Whether the disk is low, or the alarm is still to be raised.
     pub(crate) fn is_short(&self) -> bool {
-        self.is_disk_low() || self.alarm_wanted
+        self.is_disk_low() || self.is_alarm_wanted()
     }
 
     /// Records the free space that a peer has reported; `u64::MAX` if it has enough.
@@ -94,18 +120,38 @@ impl Space {
         };
     }
 
-    /// The free bytes of the fullest peer. A peer that has not reported since `since` has space
-    /// again, or is gone.
-    pub(crate) fn min_peer_free_bytes(&mut self, since: Time) -> u64 {
+    /// Forgets the peers that have not reported since `since`: they have space again, or are gone.
+    pub(crate) fn expire(&mut self, since: Time, now: Time) {
         self.peers.retain(|_, (_, at)| *at >= since);
-        self.peers.values().map(|(bytes, _)| *bytes).min().unwrap_or(u64::MAX)
+        self.snapshot_full_until.take_if(|until| *until <= now);
     }
 
-    /// Whether to propose the alarm now, if it is not raised.
-    pub(crate) fn is_alarm_due(&mut self, is_raised: bool, now: Time) -> bool {
+    /// The free bytes that limit a leader's appends: none while the connected voters with room are
+    /// a majority, and otherwise those of the fullest voter.
+    pub(crate) fn peer_free_bytes(&self, members: &Members, is_up: impl Fn(RaftId) -> bool) -> u64 {
+        let is_full = |id| self.peers.contains_key(&id) || !is_up(id);
+        if self.peers.is_empty() || majority_has_room(members, is_full) {
+            return u64::MAX;
+        }
+        let voters = members.iter().filter(|member| member.votes);
+        voters.filter_map(|voter| Some(self.peers.get(&voter.id)?.0)).min().unwrap_or(u64::MAX)
+    }
+
+    /// Whether the member `me` proposes the alarm now, if it is not raised. A voter that is down
+    /// counts as having room, because the alarm would outlast its return.
+    pub(crate) fn is_alarm_due(
+        &mut self,
+        (me, members): (RaftId, &Members),
+        is_raised: bool,
+        now: Time,
+    ) -> bool {
         self.was_disk_low = self.is_disk_low()
             || self.was_disk_low && (is_raised || self.alarm_proposed_at.is_some());
-        if !self.is_disk_low() && !self.alarm_wanted {
+        let stops_cluster = (self.is_disk_low() || self.refused_for_disk)
+            && members.get(me).is_some_and(|me| me.votes)
+            && !majority_has_room(members, |id| id == me || self.peers.contains_key(&id));
+        self.refused_for_disk &= stops_cluster;
+        if !stops_cluster && !self.refused_for_quota {
             // The proposal may be applied only after the disk has recovered.
             self.alarm_proposed_at.take_if(|at| is_raised || *at + ALARM_RETRY_MS <= now);
             return false;
@@ -113,7 +159,8 @@ impl Space {
         if is_raised {
             // Reset the retry timer, so that the alarm can be proposed at once after it is
             // disarmed.
-            (self.alarm_wanted, self.alarm_proposed_at) = (false, None);
+            (self.refused_for_quota, self.refused_for_disk) = (false, false);
+            self.alarm_proposed_at = None;
             return false;
         }
         self.alarm_proposed_at.is_none_or(|at| at + ALARM_RETRY_MS <= now)

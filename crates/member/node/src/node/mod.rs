@@ -6,6 +6,7 @@
 
 mod bootstrap;
 mod clients;
+mod flush;
 mod handshakes;
 mod initial_check;
 mod life;
@@ -20,7 +21,7 @@ mod view;
 
 use std::collections::VecDeque;
 
-use api::identity::Formation;
+use api::identity::{Formation, Incarnation};
 use api::limits::BOOTS_KEPT;
 use api::session::{ClientMessage, Hold};
 use api::sidecar::SidecarTasks;
@@ -28,6 +29,7 @@ use mvcc::Budget;
 use mvcc::base::SharedBase;
 use wal::Recovered;
 
+pub use self::flush::FinalFlush;
 pub use self::initial_check::InitialCheck;
 use crate::auth::SecretRng;
 use crate::clients::caller::Origin;
@@ -196,6 +198,12 @@ impl Node {
         if let Stage::Forming(start, _) = &mut self.stage {
             start.tokens.ignore_up_to(start.raft.last_index());
         }
+    }
+
+    /// The id of this member's directory.
+    #[must_use]
+    pub fn incarnation(&self) -> Incarnation {
+        self.local.identity.incarnation()
     }
 
     /// Handles an event. `now` is the time of the host's clock, preferably one that never steps

@@ -140,6 +140,7 @@ impl Identity {
         backup: impl FnOnce() -> u64,
     ) -> Result<(Self, Vec<Record>), StartError> {
         let mut names = match read(slots, slot::IDENTITY)? {
+            Some(names) if is_corrected(config, &names, slots) => Names::new(config),
             Some(names) => names,
             None if slots.is_empty() => Names::new(config),
             None => return Err(StartError::Corrupt("it has no identity".into())),
@@ -451,7 +452,8 @@ pub(crate) fn raft_start(
     let LogPosition { index, term } = stored.map(|stored| stored.anchor).unwrap_or_default();
     if applied < index {
         return Err(corrupt(format!(
-            "it begins after entry {index}, but the store ends at entry {applied}"
+            "it begins after entry {index}, but the store ends at entry {applied}, so the store's \
+             file is an older copy. Put the newest one back, or replace this member"
         )));
     }
     let mut entries = Vec::with_capacity(recovered.entries.len());
@@ -467,6 +469,15 @@ pub(crate) fn raft_start(
         entries.push(entry);
     }
     Ok(RaftStart { hard_state, anchor: LogPosition { index, term }, entries, applied })
+}
+
+/// Whether a server's directory without a cluster and without data is started with another name or
+/// token. It then counts as an empty directory.
+fn is_corrected(config: &Config, names: &Names, slots: &LiteMap<u8, Bytes>) -> bool {
+    let is_blank = names.formation.is_none() && !slots.contains_key(&slot::STORED);
+    is_blank
+        && config.membership.is_permanent
+        && (&names.name, &names.token) != (&config.name, &config.token)
 }
 
 fn check_names(config: &Config, names: &Names) -> Result<(), StartError> {

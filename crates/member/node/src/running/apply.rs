@@ -30,6 +30,7 @@ use crate::consensus::log::LogPosition;
 use crate::consensus::raft_node::RaftNode;
 use crate::consensus::request_id::RequestId;
 use crate::local::Local;
+use crate::local::clock::Time;
 use crate::maintenance::comparison::Comparison;
 use crate::maintenance::leases::Leases;
 use crate::state::alarms::Alarms;
@@ -399,7 +400,8 @@ impl Applier<'_> {
         match purges.filter(|revision| result.is_ok() && !self.state.is_purged(*revision)) {
             Some(revision) => {
                 let until = Until::Purged { revision, applied_at: self.local.now() };
-                self.waiting.wait(caller, until, self.local.request_deadline());
+                // There is no deadline: the time depends on the size of the history.
+                self.waiting.wait(caller, until, Time::NEVER);
             }
             None => self.answer(caller, result),
         }

@@ -13,7 +13,7 @@ use mvcc::{Budget, LeaseKeysCursor, Store};
 
 use crate::local::Local;
 use crate::maintenance::leases::{Leases, MAX_REVOKING};
-use crate::maintenance::space::{Space, Tombstones};
+use crate::maintenance::space::{Space, Tombstones, majority_has_room};
 use crate::state::level::ORIGINS;
 use crate::state::replicated::Replicated;
 
@@ -131,8 +131,13 @@ fn deletable(local: &Local, state: &Replicated, space: &Space) -> Option<u64> {
 fn keys_left(local: &Local, state: &Replicated, space: &mut Space) -> Option<i64> {
     let since = local.now().minus(REPORT_ELECTION_TIMEOUTS * local.config.timing.election_ms);
     space.deletable_at_peers.retain(|_, (_, at)| *at >= since);
-    let at_peers = space.deletable_at_peers.values().map(|(keys, _)| *keys);
-    let max = at_peers.chain(deletable(local, state, space)).min();
+    let (own, peers) = (deletable(local, state, space), &space.deletable_at_peers);
+    let is_me = |id| local.identity.formed().is_some_and(|(_, me)| me == id);
+    let is_full = |id| peers.contains_key(&id) || own.is_some() && is_me(id);
+    // The disks of peers limit deletions only if the cluster depends on them.
+    let is_needed = !peers.is_empty() && !majority_has_room(&state.members, is_full);
+    let voters = state.members.iter().filter(|member| is_needed && member.votes);
+    let max = voters.filter_map(|voter| Some(peers.get(&voter.id)?.0)).chain(own).min();
     let compact_revision = state.store.compact_revision();
     // Without an alarm each deletion counts alone, so that locks go on being released.
     if state.alarms.is_empty() || space.tombstones.compact_revision != compact_revision {

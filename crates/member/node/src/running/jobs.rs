@@ -14,6 +14,7 @@
 //! ```
 
 use api::Bytes;
+use api::maintenance::AlarmType;
 use mvcc::base::SharedBase;
 use mvcc::job::{Done, Job, Source};
 use prost::Message;
@@ -52,7 +53,23 @@ impl Jobs<'_> {
         if self.scheduler.in_progress.is_some() {
             return;
         }
-        let Some((kind, job)) = self.choose_job() else { return };
+        let job = self.choose_job();
+        self.begin(job);
+    }
+
+    /// Like [`Self::start_job`] for a member that has left: it only flushes what it has applied.
+    pub(super) fn start_final_job(&mut self) {
+        let job = match self.scheduler.next {
+            _ if self.scheduler.in_progress.is_some() => None,
+            Next::Recorded { .. } => self.choose_job(),
+            _ if self.state.applied > self.scheduler.flushed.index => self.freeze(),
+            _ => None,
+        };
+        self.begin(job);
+    }
+
+    fn begin(&mut self, job: Option<(JobKind, Job)>) {
+        let Some((kind, job)) = job else { return };
         self.scheduler.in_progress = Some(kind);
         self.local.outbox.push(Output::Job(job));
     }
@@ -94,9 +111,11 @@ impl Jobs<'_> {
             let job = self.scheduler.pending_flush.take_if(|_| due)?;
             return Some((JobKind::Flush, job));
         }
-        if !self.is_flush_due() {
-            return None;
-        }
+        self.is_flush_due().then(|| self.freeze()).flatten()
+    }
+
+    /// The flush of all changes in memory.
+    fn freeze(&mut self) -> Option<(JobKind, Job)> {
         let term = self.raft.term_of(self.state.applied)?;
         let applied = LogPosition { index: self.state.applied, term };
         let (alarms, level) = (self.state.alarms.clone(), self.state.level);
@@ -111,6 +130,7 @@ impl Jobs<'_> {
         self.state.schedule.save(&mut applied_state);
         let applied_state = applied_state.encode_to_vec();
         let layer = self.state.store.freeze(Bytes::from(applied_state))?;
+        self.scheduler.is_flush_requested = false;
         Some((JobKind::Flush, Job::Flush { generation: self.scheduler.flush_generation(), layer }))
     }
 
@@ -125,6 +145,7 @@ impl Jobs<'_> {
         let may_recover = self.space.store_low || self.space.log_low && entries > 0;
         base.is_some() && may_recover && self.local.now() >= self.scheduler.recovery_at
             || self.scheduler.has_freed
+            || self.scheduler.is_flush_requested
             || unflushed.rows >= limits.flush_rows
             || unflushed.bytes >= limits.flush_bytes
             || entries >= limits.flush_entries
@@ -132,10 +153,10 @@ impl Jobs<'_> {
             || self.raft.base_lacks_member()
     }
 
-    fn purge_job(&self) -> Option<(JobKind, Job)> {
+    fn purge_job(&mut self) -> Option<(JobKind, Job)> {
         let idle =
             self.scheduler.next == Next::None && self.local.now() >= self.scheduler.space_retry_at;
-        // A purge restarts snapshot transfers, and breaks backups that read the history in several
+        // A purge restarts snapshot transfers, and breaks reads of the history that take several
         // requests. So it waits for both, unless an alarm is raised, a caller waits, or the next
         // write may exceed the quota: compacted revisions count until they are purged.
         let limits = self.local.config.limits;
@@ -149,7 +170,28 @@ impl Jobs<'_> {
         let base = self.state.store.base().filter(|_| due)?;
         let is_ready =
             base.summary().needs_purge() && !awaits_archive(self.local, self.state, self.space);
-        is_ready.then_some((JobKind::Purge, Job::Purge))
+        if !is_ready || self.scheduler.backups.hold_purges(self.local.now()) && !self.is_tight(base)
+        {
+            return None;
+        }
+        self.scheduler.backups.interrupt(
+            "is short of space, and had to delete compacted history. Make space on its disk, or \
+             raise its quota",
+        );
+        Some((JobKind::Purge, Job::Purge))
+    }
+
+    /// Whether the quota or the disk may run out if a purge waits for the backups.
+    fn is_tight(&self, base: &SharedBase) -> bool {
+        let limits = self.local.config.limits;
+        let margin = (limits.requests.bytes as u64).max(limits.quota_bytes / 16);
+        // The file grows by doubling, which may be due once it has no pages that purges have freed.
+        let cannot_double = self.space.disk_free.is_some_and(|free| free < base.size());
+        self.state.store.bytes().saturating_add(margin) > limits.quota_bytes
+            || self.state.alarms.has(AlarmType::NoSpace)
+            || self.space.is_short()
+            || base.room().is_some()
+            || cannot_double && base.size_in_use() >= base.size()
     }
 
     /// Handles the result of a job, other than a complete snapshot.
@@ -228,7 +270,7 @@ impl Jobs<'_> {
             JobKind::Begin(Source::Peer) | JobKind::Fill | JobKind::Finish(Source::Peer) => {
                 self.scheduler.next = Next::None;
                 self.snapshots.drop_incoming();
-                self.space.request_alarm();
+                self.space.refuse_snapshot(self.local.now());
             }
         }
     }

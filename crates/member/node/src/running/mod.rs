@@ -47,7 +47,7 @@ use crate::consensus::raft_node::{RaftNode, RaftStart};
 use crate::local::Local;
 use crate::local::clock::Time;
 use crate::maintenance::comparison::Comparison;
-use crate::maintenance::jobs::StoreScheduler;
+use crate::maintenance::jobs::{Next, StoreScheduler};
 use crate::maintenance::leases::Leases;
 use crate::maintenance::snapshots::Snapshots;
 use crate::maintenance::space::Space;
@@ -196,8 +196,29 @@ impl Running {
     /// The second part of a turn: hands the host a job, a batch for the log, and raft's messages.
     pub(crate) fn emit(&mut self, local: &mut Local, state: &mut Replicated) {
         self.jobs(local, state).start_job();
+        self.reader(local, state).begin_backups();
         local.outbox.flush();
         self.send_raft(local, state);
+    }
+
+    pub(crate) fn request_flush(&mut self, state: &Replicated) {
+        self.scheduler.is_flush_requested = state.applied > self.scheduler.flushed.index;
+    }
+
+    /// Continues the flush of a member that has left. Once it is over, returns whether the base has
+    /// the whole log.
+    pub(crate) fn flush_finally(
+        &mut self,
+        local: &mut Local,
+        state: &mut Replicated,
+    ) -> Option<bool> {
+        if self.space.is_disk_low() {
+            return Some(false);
+        }
+        self.jobs(local, state).start_final_job();
+        let StoreScheduler { in_progress, next, flushed, .. } = self.scheduler;
+        let is_over = in_progress.is_none() && !matches!(next, Next::Recorded { .. });
+        is_over.then(|| flushed.index == self.raft.last_index())
     }
 
     /// Whether there is work to do without any new input.

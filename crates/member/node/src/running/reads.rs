@@ -1,7 +1,7 @@
 //! Reads this member's state for a request that may see it. A large read takes several *turns*
 //! (rounds of the node's work).
 
-use api::history::HistoryPartRequest;
+use api::history::{HistoryPartRequest, HistoryPartResponse, NEW_BACKUP};
 use api::lease::{LeaseTimeToLiveRequest, LeaseTimeToLiveResponse};
 use api::session::{Request, Response};
 use api::{Bytes, Error, Result};
@@ -14,7 +14,7 @@ use crate::clients::paged_read::PagedRead;
 use crate::clients::waiting::Waiting;
 use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
-use crate::maintenance::jobs::StoreScheduler;
+use crate::maintenance::jobs::{JobKind, StoreScheduler};
 use crate::maintenance::leases::Leases;
 use crate::state::replicated::Replicated;
 
@@ -57,6 +57,9 @@ impl Reader<'_> {
                 let leases = self.leases.list(&self.state.store, &self.state.schedule);
                 return self.answer(caller, Ok(Response::LeaseLeases(leases)));
             }
+            Request::HistoryPart(part) if part.backup == NEW_BACKUP && self.is_purging() => {
+                return self.scheduler.backups.starting.push(caller);
+            }
             _ => {}
         }
         if let Some(mut result) = self.state.users.answer(request) {
@@ -78,22 +81,38 @@ impl Reader<'_> {
         }
     }
 
+    /// Begins the backups that have waited for a purge, unless another job purges by now.
+    pub(super) fn begin_backups(&mut self) {
+        if self.scheduler.backups.starting.is_empty() || self.is_purging() {
+            return;
+        }
+        let request = HistoryPartRequest { backup: NEW_BACKUP, ..<_>::default() }.into();
+        for caller in std::mem::take(&mut self.scheduler.backups.starting) {
+            if self.local.sessions.origin(caller.session).is_some() {
+                self.read_state(caller, &request, &mut Budget::new(1));
+            }
+        }
+    }
+
+    fn is_purging(&self) -> bool {
+        self.scheduler.in_progress == Some(JobKind::Purge)
+    }
+
     /// Reads as far as the budget allows. Most reads are complete after their first step.
     pub(super) fn resume_read(&mut self, caller: Caller, mut read: PagedRead, budget: &mut Budget) {
         match read.step(&self.state.store, budget) {
             Ok(None) => self.waiting.paged_reads.push_back((caller, read)),
             Ok(Some(Response::LeaseTimeToLive(lease))) => self.ask_for_ttl(caller, lease),
-            Ok(Some(Response::HistoryPart(mut part))) => {
-                let auth = part.auth.insert(self.state.users.stored());
-                auth.is_from_replica = self.state.followed.is_following();
-                self.answer(caller, Ok(part.into()));
-            }
-            Ok(Some(answer)) => match read {
-                PagedRead::Check(_, request) if is_leader_request(&request) => {
+            Ok(Some(answer)) => match (read, answer) {
+                (PagedRead::History(cursor), Response::HistoryPart(part)) => {
+                    let part = self.complete_part(cursor.request(), part);
+                    self.answer(caller, part.map(Response::HistoryPart));
+                }
+                (PagedRead::Check(_, request), _) if is_leader_request(&request) => {
                     self.ask_leader(caller, request, Vec::new());
                 }
-                PagedRead::Check(_, request) => self.read_state(caller, &request, budget),
-                _ => self.answer(caller, Ok(answer)),
+                (PagedRead::Check(_, request), _) => self.read_state(caller, &request, budget),
+                (_, answer) => self.answer(caller, Ok(answer)),
             },
             Err(error) => self.answer_or_halt(caller, Err(error)),
         }
@@ -144,6 +163,18 @@ impl Reader<'_> {
     /// Postpones purges while a client reads the history in parts. Fails if a purge has run since
     /// the first part.
     fn track_history_read(&mut self, part: HistoryPartRequest) -> Result<HistoryPartRequest> {
+        let (store, backups) = (&self.state.store, &mut self.scheduler.backups);
+        if part.backup == NEW_BACKUP {
+            let revisions = (store.revision(), store.compact_revision());
+            let backup =
+                backups.begin(self.local.secret.backup_id(), revisions, self.local.now())?;
+            return Ok(HistoryPartRequest { backup, ..<_>::default() });
+        }
+        if part.backup != 0 {
+            // The request has no user, so it must not read beyond the revision of its backup.
+            let revision = backups.renew(part.backup, self.local.now())?.revision;
+            return Ok(HistoryPartRequest { revision, ..part });
+        }
         // Do not track reads of recent changes: archives and replicas poll every few seconds, and
         // would postpone purges for ever. They notice a purge by `MemberState::purged`.
         if part.purges == 0 && part.main > 1 {
@@ -157,6 +188,27 @@ impl Reader<'_> {
         }
         self.scheduler.history_until = self.local.now() + PURGE_DELAY_MS;
         Ok(HistoryPartRequest { purges, ..part })
+    }
+
+    /// Adds what the store does not know to a part of the history. Fails if its backup was
+    /// interrupted while the part was read.
+    fn complete_part(
+        &mut self,
+        request: &HistoryPartRequest,
+        mut part: HistoryPartResponse,
+    ) -> Result<HistoryPartResponse> {
+        if request.backup != 0 {
+            let backups = &mut self.scheduler.backups;
+            part.compact_revision = backups.renew(part.backup, self.local.now())?.compact_revision;
+            if request.is_last_pass && part.next.is_none() {
+                backups.end(part.backup);
+            }
+        }
+        if request.backup == 0 || request.revision == 0 {
+            let auth = part.auth.insert(self.state.users.stored());
+            auth.is_from_replica = self.state.followed.is_following();
+        }
+        Ok(part)
     }
 
     /// Answers a request, and halts this member if its store is damaged.

@@ -26,7 +26,7 @@ use crate::local::clock::Time;
 use crate::maintenance::comparison::Comparison;
 use crate::maintenance::jobs::StoreScheduler;
 use crate::maintenance::leases::Leases;
-use crate::maintenance::space::Space;
+use crate::maintenance::space::{FULL_DISK, Space};
 use crate::state::replicated::Replicated;
 
 /// The keys of a lease whose permissions are checked as soon as its renewal arrives. The check of
@@ -313,6 +313,9 @@ impl Frontend<'_> {
             status.errors.push(Error::NoLeader.text().into());
         }
         status.errors.extend(self.state.alarms.errors());
+        if self.space.is_disk_low() && self.state.alarms.is_empty() {
+            status.errors.push(FULL_DISK.into());
+        }
         status.errors.extend(self.comparison.dispute());
         let leads = self.raft.is_leader();
         status.errors.extend(self.local.sidecar.status_lines(&self.state.followed, leads));

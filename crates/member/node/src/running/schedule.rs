@@ -93,5 +93,6 @@ impl Running {
         !self.waiting.is_empty()
             || self.space.is_short()
             || needs_purge && local.now() < self.scheduler.history_until
+            || needs_purge && self.scheduler.backups.hold_purges(local.now())
     }
 }

@@ -60,9 +60,12 @@ impl Disk<'_> {
 
     /// Sends the free space of this log to all peers, as any of them may lead.
     fn send_free_space(&mut self) {
-        let Some(bytes) = self.space.free_space.filter(|_| !self.local.is_refused()) else {
+        if self.local.is_refused() {
             return;
-        };
+        }
+        // `u64::MAX` means that the disk has room, also for the store.
+        let most = u64::MAX - u64::from(self.space.is_disk_low());
+        let bytes = self.space.free_space.unwrap_or(most).min(most);
         for peer in self.local.peers.up() {
             self.local.send_to(RaftId(peer), &PeerBody::FreeSpace { bytes });
         }
@@ -71,7 +74,7 @@ impl Disk<'_> {
     /// Repeats the reports to peers while this disk is nearly full, and raises the alarm if it is
     /// due.
     pub(super) fn tick(&mut self) {
-        if self.space.log_low {
+        if self.space.is_disk_low() {
             self.send_free_space();
             self.transfer_to_healthy_disk();
         }
@@ -98,7 +101,8 @@ impl Disk<'_> {
     pub(super) fn raise_alarm(&mut self) {
         let me = self.raft.id();
         let (raised, now) = (self.state.alarms.is_raised(no_space_alarm(me)), self.local.now());
-        if !self.space.is_alarm_due(raised, now) || self.raft.leader() == 0 {
+        let is_due = self.space.is_alarm_due((me, &self.state.members), raised, now);
+        if !is_due || self.raft.leader() == 0 {
             return;
         }
         self.space.alarm_proposed_at = Some(now);
@@ -106,16 +110,18 @@ impl Disk<'_> {
         propose_alarm(self.local, self.state, self.proposals, alarm, now + ALARM_RETRY_MS);
     }
 
-    /// Updates the leader's admission control: whether flushes lag, and how much space the fullest
-    /// peer has.
+    /// Updates the leader's admission control: whether flushes lag, and how much space the peers
+    /// have.
     pub(super) fn update_admission(&mut self) {
         let store = &self.state.store;
         let limits = self.local.config.limits.for_room(store.room());
         // A replica cannot flush before it has the rest of a revision, so it must accept that.
         let awaits_rest = self.state.followed.is_following() && store.has_incomplete_revision();
         let behind = store.recent_size().bytes >= limits.max_unflushed_bytes() && !awaits_rest;
-        let since = self.local.now().minus(self.local.config.timing.election_ms);
-        let min_peer_free_bytes = self.space.min_peer_free_bytes(since);
+        let (now, me) = (self.local.now(), self.raft.id());
+        self.space.expire(now.minus(self.local.config.timing.election_ms), now);
+        let is_up = |id| id == me || self.local.peers.up_since(id).is_some();
+        let min_peer_free_bytes = self.space.peer_free_bytes(&self.state.members, is_up);
         self.raft.admission().set_behind(behind);
         self.raft.admission().set_peers_free_bytes(min_peer_free_bytes);
     }

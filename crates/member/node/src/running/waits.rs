@@ -39,6 +39,8 @@ impl Running {
                 let gives_up = awaits_archive(local, state, &self.space)
                     && (local.sidecar.archived.is_failing
                         || local.now() >= applied_at + ARCHIVE_WAIT_MS);
+                // As in etcd, a compaction does not wait for a backup either.
+                let gives_up = gives_up || self.scheduler.backups.hold_purges(local.now());
                 let header = ResponseHeader { revision: state.store.revision(), ..<_>::default() };
                 (state.is_purged(revision) && !self.scheduler.has_freed || gives_up)
                     .then(|| Ok(Response::Compact(CompactionResponse { header })))

@@ -4,6 +4,7 @@
 use api::cluster::{Invitation, MemberAddRequest, MemberRemoveRequest};
 use api::lease::LeaseGrantRequest;
 use api::limits::{self, LEARNERS};
+use api::maintenance::AlarmType;
 use api::session::Request;
 use api::{Error, Result};
 
@@ -15,7 +16,7 @@ use crate::clients::waiting::{Until, Waiting};
 use crate::consensus::raft_node::RaftNode;
 use crate::io::Output;
 use crate::local::Local;
-use crate::maintenance::space::Space;
+use crate::maintenance::space::{FULL_DISK, Space};
 use crate::state::alarms::needs_space;
 use crate::state::level::{LEVEL, level_of};
 use crate::state::replicated::Replicated;
@@ -67,8 +68,7 @@ impl Writer<'_> {
             self.complete_grant(grant);
         }
         if !self.has_space_for(&request) {
-            self.refuse_for_space(caller);
-            return Ok(());
+            return self.refuse_for_space(caller);
         }
         let me = (self.raft.id(), self.local.identity.boot().nonce);
         let deadline = self.local.request_deadline();
@@ -189,11 +189,18 @@ impl Writer<'_> {
 
     /// Fails a write only after the alarm is raised, so that the client finds it in the list of
     /// alarms, as with etcd. Without a leader the alarm cannot be raised, and the write fails at
-    /// the deadline.
-    fn refuse_for_space(&mut self, caller: Caller) {
+    /// the deadline. If only this member lacks space, it fails at once, and another can take it.
+    fn refuse_for_space(&mut self, caller: Caller) -> Result<()> {
         let Self { local, state, raft, waiting, space } = self;
         Disk { local, state, raft, proposals: &mut waiting.proposals, space }.raise_alarm();
+        if state.alarms.has(AlarmType::NoSpace) && !space.is_alarm_wanted() {
+            return Err(Error::NoSpace);
+        }
+        if !space.is_alarm_wanted() {
+            return Err(Error::Unavailable(FULL_DISK.into()));
+        }
         waiting.wait(caller, Until::NoSpaceAlarm, local.now() + local.config.timing.election_ms);
+        Ok(())
     }
 }
 

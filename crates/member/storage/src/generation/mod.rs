@@ -16,6 +16,7 @@ use mvcc::{KeyVersion, Revision};
 use redb::{Builder, Database, ReadableDatabase, ReadableTableMetadata, TableError};
 
 pub(crate) use self::change::Change;
+use crate::backing::stamp::LogProgress;
 use crate::backing::{Backing, FileState};
 use crate::file::{File, FileError};
 use crate::tables::{
@@ -95,6 +96,11 @@ impl Generation {
             Err(error) => return Err(error.into()),
         }
         Ok(())
+    }
+
+    /// Records the progress of this log with each commit.
+    pub(crate) fn stamp_with(&self, log: &LogProgress) {
+        self.file_state.stamp_with(log);
     }
 
     pub(crate) fn length(&self) -> u64 {

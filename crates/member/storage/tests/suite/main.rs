@@ -5,6 +5,7 @@ mod crash;
 mod flip;
 mod golden;
 mod lost_log;
+mod mixed_files;
 mod reserve;
 mod restore;
 mod std_fs;

@@ -1,0 +1,128 @@
+//! A backup in progress delays purges, and nothing else.
+
+use std::sync::Arc;
+
+use api::history::HistoryPartResponse;
+use api::kv::{CompactionRequest, PutRequest, RangeRequest};
+use api::session::{Call, ClientMessage, Request, Response, ServerMessage};
+use api::{Bytes, Error};
+use backup::{Export, Import};
+use node::StorageLimits;
+use sim::{Cluster, Settings};
+
+const PUTS: i64 = 30;
+const VALUE_BYTES: usize = 100_000;
+
+/// A single member with several parts of history for one key.
+struct Member {
+    cluster: Cluster,
+    export: Export,
+    file: Vec<u8>,
+}
+
+impl Member {
+    /// Begins a backup, and reads its first part.
+    fn backing_up(quota_bytes: u64) -> Self {
+        let limits = StorageLimits { quota_bytes, ..StorageLimits::NATIVE };
+        let mut cluster = Cluster::new(Settings { limits, ..Settings::default() });
+        cluster.add("1", "1", "default", "token", &["1".into()]);
+        cluster.start("1").unwrap();
+        assert!(cluster.run_to(10_000, Cluster::has_leader));
+        let mut member = Self { cluster, export: Export::new(), file: Vec::new() };
+        member.put(PUTS);
+        member.read_part().unwrap();
+        member
+    }
+
+    fn call(&mut self, request: impl Into<Request>) -> api::Result<Response> {
+        self.cluster.replies.clear();
+        self.cluster.send_message("1", &ClientMessage::Request(Call::new(1, request.into())));
+        self.cluster.run_to(self.cluster.now() + 60_000, |cluster| !cluster.replies.is_empty());
+        let Some((_, ServerMessage::Response(answer))) = self.cluster.replies.pop() else {
+            panic!("no answer")
+        };
+        answer.result
+    }
+
+    fn put(&mut self, count: i64) {
+        for _ in 0..count {
+            let value = vec![7; VALUE_BYTES].into();
+            self.call(PutRequest { key: "k".into(), value, ..<_>::default() }).unwrap();
+        }
+    }
+
+    fn read_part(&mut self) -> api::Result<()> {
+        let part = HistoryPartResponse::try_from(self.call(self.export.next().unwrap())?);
+        self.file.extend(self.export.take(part.unwrap())?);
+        Ok(())
+    }
+
+    /// Compacts beyond the revision of the backup.
+    fn compact(&mut self) {
+        self.put(1);
+        self.call(CompactionRequest { revision: PUTS + 2, physical: true }).unwrap();
+    }
+
+    /// Whether the compacted history is deleted after this time.
+    fn is_purged_after(&mut self, ms: u64) -> bool {
+        self.cluster.run_until(self.cluster.now() + ms);
+        self.cluster.node("1").unwrap().counts().store_bytes < PUTS as u64 * VALUE_BYTES as u64
+    }
+
+    fn interruption(&mut self) -> String {
+        match self.read_part() {
+            Err(Error::Unavailable(text)) => text,
+            other => panic!("{other:?}"),
+        }
+    }
+}
+
+#[test]
+fn a_slow_backup_keeps_its_history_through_a_compaction() {
+    let mut member = Member::backing_up(u64::MAX);
+    member.compact();
+    let old = RangeRequest { key: "k".into(), revision: PUTS, ..<_>::default() };
+    assert_eq!(member.call(old), Err(Error::Compacted));
+    while member.export.next().is_some() {
+        assert!(!member.is_purged_after(100_000));
+        member.read_part().unwrap();
+    }
+    assert!(member.is_purged_after(1000));
+    let backup = Import::open(Arc::new(Bytes::from(member.file))).unwrap();
+    assert_eq!(backup.parts(true).map(|rows| rows.unwrap().len()).sum::<usize>(), PUTS as usize);
+    assert_eq!(backup.metadata().unwrap().compact_revision, 0);
+}
+
+#[test]
+fn a_backup_that_is_abandoned_or_idle_holds_no_purge() {
+    for is_abandoned in [true, false] {
+        let mut member = Member::backing_up(u64::MAX);
+        member.compact();
+        if is_abandoned {
+            member.call(member.export.notice(true).unwrap()).unwrap();
+        }
+        assert!(member.is_purged_after(if is_abandoned { 1000 } else { 121_000 }));
+        assert!(member.interruption().contains("was idle"));
+    }
+}
+
+#[test]
+fn a_backup_fails_before_the_quota_is_reached() {
+    let mut member = Member::backing_up(6_000_000);
+    member.compact();
+    assert!(!member.is_purged_after(1000));
+    member.put(40);
+    assert!(member.interruption().contains("is short of space"));
+}
+
+#[test]
+fn the_id_of_a_backup_reads_no_later_revision() {
+    let mut member = Member::backing_up(u64::MAX);
+    member.put(1);
+    let mut request = member.export.next().unwrap();
+    (request.revision, request.main) = (0, PUTS + 2);
+    let part = HistoryPartResponse::try_from(member.call(request).unwrap()).unwrap();
+    assert!(part.rows.is_empty() && part.auth.is_none());
+    request.backup ^= 2;
+    assert!(member.call(request).is_err());
+}

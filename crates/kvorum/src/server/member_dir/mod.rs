@@ -1,0 +1,228 @@
+//! The directory `member`, by which etcd's scripts tell whether a member has data, wipe it, and
+//! rescue it. The member's own files are beside it, and the *claim* ties the two together.
+//!
+//! ```text
+//!  DIR/owns-member          the claim: an id, and where the data came from
+//!  DIR/member/snap/owner    the same id
+//!  DIR/member/snap/db       a hard link to the current DIR/store-…
+//!  DIR/member.etcd-ID/      etcd's files, from the first write after their import
+//!  DIR/wiped-ID/            the member's files, after `member` was removed or replaced
+//! ```
+//!
+//! [`start`] compares the two before a start. [`MemberDir`] keeps `member` current while the member
+//! runs. A directory of an earlier release has no claim until its first start.
+
+mod aside;
+mod database;
+mod etcd_files;
+mod start;
+
+use std::fs::{self, DirBuilder};
+use std::io::ErrorKind;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result};
+use api::identity::Incarnation;
+use serde::{Deserialize, Serialize};
+use storage::{Batch, Record, Recovered};
+
+pub(super) use self::database::relink;
+pub(super) use self::etcd_files::kept_in;
+pub(super) use self::start::prepare;
+use super::disk::DIR_MODE;
+use super::flags::{Location, Settings};
+use crate::restored::{sync_dir, write_synced};
+
+pub(super) const CLAIM: &str = "owns-member";
+pub(super) const MEMBER: &str = "member";
+pub(super) const DATABASE: &str = "member/snap/db";
+const SNAP: &str = "member/snap";
+const OWNER: &str = "member/snap/owner";
+
+/// What a data directory knows of its `member`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Claim {
+    id: String,
+    /// Whether the data began as that of an etcd. The manual of 0.2.0 advises to delete `member`
+    /// then, so its absence may be no wipe.
+    is_taken_over: bool,
+    /// While `member` still has the files that were imported: their [state](etcd_files::state).
+    etcd_files: Option<String>,
+}
+
+impl Claim {
+    fn read(dir: &Path) -> Result<Option<Self>> {
+        let path = dir.join(CLAIM);
+        let context = || format!("cannot read {}; remove it to start without it", path.display());
+        match fs::read(&path) {
+            Err(error)
+                if [ErrorKind::NotFound, ErrorKind::NotADirectory].contains(&error.kind()) =>
+            {
+                Ok(None)
+            }
+            bytes => serde_json::from_slice(&bytes.with_context(context)?).with_context(context),
+        }
+    }
+
+    fn write(&self, dir: &Path) -> Result<()> {
+        let new = dir.join(format!("{CLAIM}.new"));
+        write_synced(&new, &(serde_json::to_string(self)? + "\n"))?;
+        fs::rename(new, dir.join(CLAIM))?;
+        sync_dir(dir)
+    }
+}
+
+/// The id in `member`, if a member of Kvorum has made it its own.
+fn owner(dir: &Path) -> Option<String> {
+    let text = fs::read_to_string(dir.join(OWNER)).ok()?;
+    let id = text.trim();
+    u64::from_str_radix(id, 16).is_ok().then(|| id.to_owned())
+}
+
+/// Whether `member` has a restored backup or etcd's data, or a part of these.
+pub(super) fn has_import(dir: &Path) -> bool {
+    let has = |name: &&str| dir.join(MEMBER).join(name).exists();
+    let mut snap = fs::read_dir(dir.join(SNAP)).into_iter().flatten().flatten();
+    ["digest", storage::RESTORED_FILE, MEMBER].iter().any(has)
+        || owner(dir).is_none() && (has(&"wal") || snap.any(|file| file.file_name() != "owner"))
+}
+
+pub(super) fn is_claimed(dir: &Path) -> bool {
+    dir.join(CLAIM).exists()
+}
+
+/// Whether `member` was removed from a directory that has claimed it.
+pub(crate) fn is_wiped(dir: &Path) -> bool {
+    is_claimed(dir) && !dir.join(MEMBER).exists()
+}
+
+fn create_dir(path: &Path) -> Result<()> {
+    let created = DirBuilder::new().recursive(true).mode(DIR_MODE).create(path);
+    created.with_context(|| format!("cannot create {}", path.display()))
+}
+
+/// What `member` holds while the member runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Content {
+    /// No database, because the member has no data yet.
+    Nothing,
+    /// The files that were imported. They are current until the first write.
+    EtcdFiles,
+    Database,
+    /// It could not be written, and is left alone until the next start.
+    Unknown,
+}
+
+/// The `member` of a running member. Its failures are only warnings: the data is not in there.
+pub(crate) struct MemberDir {
+    dir: PathBuf,
+    claim: Claim,
+    incarnation: Incarnation,
+    generation: Option<u64>,
+    content: Content,
+}
+
+impl MemberDir {
+    /// Claims `member` for the member that has opened the directory; `None` for one in memory.
+    pub(super) fn claim(
+        settings: &Settings,
+        recovered: &Recovered,
+        incarnation: Incarnation,
+    ) -> Result<Option<Self>> {
+        if settings.location == Location::Memory {
+            return Ok(None);
+        }
+        let (dir, generation) = (settings.data_dir.clone(), node::generation(recovered)?);
+        let (found, identity) = (Claim::read(&dir)?, &settings.owner);
+        // An earlier release may have taken any number of writes since its import.
+        let is_unchanged = settings.location == Location::Imported || !identity.has_formed;
+        let claim = match &found {
+            Some(claim) => claim.clone(),
+            None => Claim {
+                id: owner(&dir).unwrap_or(format!("{:016x}", super::random()?)),
+                is_taken_over: node::from_etcd::etcd_cluster_in(&identity.token).is_some()
+                    && !identity.has_joined,
+                etcd_files: (is_unchanged && has_import(&dir))
+                    .then(|| etcd_files::state(&dir).unwrap_or_default()),
+            },
+        };
+        let content = match () {
+            () if claim.etcd_files.is_some() && has_import(&dir) => Content::EtcdFiles,
+            () if generation.is_some() || !recovered.entries.is_empty() => Content::Database,
+            () => Content::Nothing,
+        };
+        let mut member = Self { dir, claim, incarnation, generation, content };
+        let claimed = match content {
+            Content::EtcdFiles if found.is_some() => Ok(()),
+            Content::EtcdFiles => member.claim.write(&member.dir),
+            _ => member.make_own(),
+        };
+        member.report(claimed);
+        Ok(Some(member))
+    }
+
+    /// Prepares `member` for a batch of the log. A write reaches a majority only after these members
+    /// have put etcd's files away, so etcd never starts without it.
+    pub(super) fn before_append(&mut self, batch: &Batch) {
+        let is_entry = |record: &Record| !matches!(record, Record::Set { .. });
+        let updated = match self.content {
+            Content::Nothing if batch.records.iter().any(is_entry) => {
+                self.content = Content::Database;
+                relink(&self.dir, self.generation)
+            }
+            Content::EtcdFiles if node::from_etcd::has_new_write(batch) => {
+                self.content = Content::Database;
+                self.make_own()
+            }
+            _ => Ok(()),
+        };
+        self.report(updated);
+    }
+
+    /// Links the database to a generation. The one before it must not be removed yet.
+    pub(super) fn use_generation(&mut self, generation: Option<u64>) {
+        if std::mem::replace(&mut self.generation, generation) != generation
+            && matches!(self.content, Content::Nothing | Content::Database)
+        {
+            self.content = Content::Database;
+            let linked = relink(&self.dir, generation);
+            self.report(linked);
+        }
+    }
+
+    /// The data directory.
+    pub(super) fn path(&self) -> PathBuf {
+        self.dir.clone()
+    }
+
+    /// Marks `member` as this directory's, and replaces etcd's files in it. The next start repeats
+    /// what a crash has interrupted.
+    fn make_own(&mut self) -> Result<()> {
+        let Self { dir, claim, .. } = self;
+        if owner(dir).as_ref() != Some(&claim.id) {
+            create_dir(&dir.join(SNAP))?;
+            write_synced(&dir.join(OWNER), &format!("{}\n", claim.id))?;
+            [SNAP, MEMBER, "."].iter().try_for_each(|path| sync_dir(&dir.join(path)))?;
+        }
+        super::restore::mark_as_own(dir, self.incarnation)?;
+        etcd_files::keep_database(dir, &claim.id)?;
+        if self.content == Content::Database {
+            relink(dir, self.generation)?;
+        }
+        etcd_files::keep_rest(dir, &claim.id)?;
+        claim.etcd_files = None;
+        match Claim::read(dir)?.as_ref() == Some(claim) {
+            true => Ok(()),
+            false => claim.write(dir),
+        }
+    }
+
+    fn report(&mut self, result: Result<()>) {
+        if let Err(error) = result {
+            self.content = Content::Unknown;
+            let path = self.dir.join(DATABASE);
+            tracing::warn!("{} is not this member's database: {error:#}", path.display());
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! Compares `member` with the files beside it, before a start reads either.
+//!
+//! | `member` | the start |
+//! |---|---|
+//! | is that of these files | goes on, unless its database was replaced |
+//! | is that of files that were moved aside | brings these back |
+//! | has the imported files, unchanged | goes on |
+//! | is gone, or has other data | moves the files aside, and begins anew |
+//! | the same after a take-over | is refused, unless `member` is known to be newer |
+
+use std::path::Path;
+
+use anyhow::{Context, Result, bail, ensure};
+use storage::RESTORED_FILE;
+use storage::std_fs::StdDirectory;
+
+use super::{CLAIM, Claim, DATABASE, MEMBER, aside, database, etcd_files, has_import, owner};
+use crate::restored;
+use crate::server::disk;
+
+/// Makes `member` and the other files of a data directory agree, or fails without a change.
+pub(in crate::server) fn prepare(dir: &Path) -> Result<()> {
+    let prepare = || {
+        if Claim::read(dir)?.is_none() && owner(dir).is_none() {
+            return Ok(());
+        }
+        let _locked = StdDirectory::open(dir)?;
+        let claim = Claim::read(dir)?;
+        let by_database =
+            || claim.as_ref().filter(|_| database::is_own(dir)).map(|it| it.id.clone());
+        match (owner(dir).or_else(by_database), claim) {
+            (Some(id), claim) => check_own(dir, &id, claim.as_ref()),
+            (None, Some(claim)) => check_other(dir, &claim),
+            (None, None) => Ok(()),
+        }
+    };
+    prepare().with_context(|| format!("cannot use the data directory {}", dir.display()))
+}
+
+/// Checks a `member` that the files with this id have made their own.
+fn check_own(dir: &Path, id: &str, claim: Option<&Claim>) -> Result<()> {
+    ensure!(
+        !dir.join(MEMBER).join(RESTORED_FILE).exists(),
+        "a restored backup was copied into the `member` of a member that has run here. To start \
+         from the backup, remove `member`, and restore it again. To keep the data, remove \
+         member/{RESTORED_FILE} and member/digest"
+    );
+    let other = claim.filter(|claim| claim.id != id);
+    if aside::has(dir, id) {
+        if let Some(other) = other {
+            aside::move_aside(dir, &other.id, "an earlier `member` is back")?;
+        }
+        aside::bring_back(dir, id)?;
+    } else if other.is_some() || disk::is_empty(dir) && dir.join(DATABASE).exists() {
+        bail!(
+            "`member` is here without the files log-* that were beside it, which have the member's \
+             identity and its newest writes. Nothing was changed. Put back the whole data \
+             directory that it came from. If that is lost, {}",
+            database::restore_advice(dir)
+        );
+    }
+    // An interrupted start or first write has yet to put etcd's database away.
+    let is_etcds = Claim::read(dir)?.is_none_or(|claim| claim.etcd_files.is_some());
+    if is_etcds && etcd_files::has_database(dir) { Ok(()) } else { database::check(dir) }
+}
+
+/// Handles a `member` that is gone, or has data that no member of Kvorum has made its own.
+fn check_other(dir: &Path, claim: &Claim) -> Result<()> {
+    let is_restored = dir.join(MEMBER).join("digest").exists();
+    let has_import = has_import(dir);
+    let is_newer = match &claim.etcd_files {
+        _ if is_restored || !has_import => is_restored,
+        // This member has taken no write, so it has nothing that `member` lacks.
+        Some(imported) => match etcd_files::state(dir) {
+            Some(state) if state != *imported => true,
+            _ => return Ok(()),
+        },
+        None => etcd_files::is_restored(dir),
+    };
+    restored::check_finished(dir)?;
+    if claim.is_taken_over && !is_newer {
+        let (found, other_way) = match has_import {
+            true => (
+                "has the data of an etcd again",
+                "continue from that, move `member` into an empty data directory",
+            ),
+            false => ("is gone", "start empty, move the whole data directory away"),
+        };
+        bail!(
+            "this member has taken over from etcd, and its `member` {found}. Nothing was changed. \
+             To keep the member's data, remove the file {CLAIM}{}. To {other_way}",
+            if has_import { ", and move `member` away" } else { "" }
+        );
+    }
+    let reason = if has_import { "`member` has other data" } else { "`member` is gone" };
+    aside::move_aside(dir, &claim.id, reason)
+}
