@@ -62,6 +62,8 @@ pub struct Rebuild {
     unversioned_revision: i64,
     /// The revision at which `unversioned[0]` was read, or 0.
     earlier_revision: i64,
+    /// Whether no sample shows that `unversioned[1]` was read before the restore point.
+    is_unversioned_undated: bool,
 }
 
 /// The contents of the store at the restore point, other than its rows.
@@ -89,6 +91,7 @@ impl Rebuild {
             unversioned: Default::default(),
             unversioned_revision: 0,
             earlier_revision: 0,
+            is_unversioned_undated: false,
         }
     }
 
@@ -132,11 +135,12 @@ impl Rebuild {
             if revision != self.unversioned_revision || new != self.unversioned[1] {
                 self.unversioned.rotate_left(1);
                 self.earlier_revision = self.unversioned_revision;
+                self.is_unversioned_undated = true;
             }
             (self.unversioned[1], self.unversioned_revision) = (new, revision);
         }
         // Skip samples from before the full state, which may lack the rows of their revisions.
-        let known = self.moment.revision;
+        let (known, has_samples) = (self.moment.revision, !part.moments.is_empty());
         for moment in part.moments.into_iter().filter(|moment| moment.revision >= known) {
             if matches!(self.point, RestorePoint::Time(time_ms) if moment.time_ms > time_ms) {
                 self.is_complete = true;
@@ -147,6 +151,9 @@ impl Rebuild {
                 self.moment = moment;
             }
         }
+        // The last sample of an upload is the time at which it was read.
+        let ends_upload = has_samples && part.revision >= self.unversioned_revision;
+        self.is_unversioned_undated &= self.is_complete || !ends_upload;
         // Even if the revision is reached, continue until a part has supplied the leases, users and
         // roles. A full state has them only in its last object.
         self.is_complete |= self.unversioned_revision > 0
@@ -171,7 +178,10 @@ impl Rebuild {
     pub fn finish(self) -> Rebuilt {
         let last_revision = self.last_revision();
         let [before, mut unversioned] = self.unversioned;
-        if self.unversioned_revision > last_revision {
+        let is_by_time = matches!(self.point, RestorePoint::Time(_));
+        if self.unversioned_revision > last_revision
+            || is_by_time && self.is_complete && self.is_unversioned_undated
+        {
             // The restore point lies between the two versions, so keys may use leases of either.
             // Keep both sets: a surplus lease just expires.
             let leases = before.leases.into_iter().chain(unversioned.leases);
@@ -313,6 +323,23 @@ mod tests {
             assert!(is_protected(point, [false, true]) && is_protected(point, [true, false]));
         }
         assert!(!is_protected(RestorePoint::Time(1500), [false, true]));
+    }
+
+    #[test]
+    fn a_time_has_its_own_users_even_if_no_key_has_changed_since() {
+        let is_protected = |time_ms| {
+            let parts = [(0, 1000, true), (5, 3000, false), (5, 5000, false)];
+            let mut rebuild = Rebuild::new(RestorePoint::Time(time_ms), Moment::default());
+            for (after, read_ms, enabled) in parts {
+                let mut part = part(after, 5, &[(read_ms, 5)]);
+                part.unversioned.as_mut().expect("the part has users").auth.enabled = enabled;
+                if !rebuild.is_complete() {
+                    rebuild.add_part(part).expect("there is no gap");
+                }
+            }
+            rebuild.finish().unversioned.auth.enabled
+        };
+        assert_eq!([2000, 3000, 4000, 6000].map(is_protected), [true, false, false, false]);
     }
 
     #[test]
