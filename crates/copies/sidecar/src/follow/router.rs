@@ -241,6 +241,10 @@ impl Router {
         probe: Request,
         token: &str,
     ) -> Result<Route> {
+        // The id of a backup stands for the login that has begun it, and the member checks the id.
+        if matches!(request, Request::HistoryPart(part) if part.backup > api::history::NEW_BACKUP) {
+            return Ok(Route::Local);
+        }
         let is_backup = matches!(request, Request::HistoryPart(part) if part.revision == 0);
         let acts_on_source =
             is_backup || matches!(request, Request::Finish(_) | Request::Verify(_));
