@@ -73,9 +73,9 @@ impl std::fmt::Display for Removed {
     }
 }
 
-const FULL_DISK_ADVICE: &str = "This member refuses writes until there is space on its disk. If no \
-    majority has space, the alarm NOSPACE stops all writes: then delete keys and compact, or free \
-    space, and run `etcdctl alarm disarm`";
+const FULL_DISK_ADVICE: &str = "This member refuses writes and falls behind, until you free or \
+    enlarge its disk, or replace it. If no majority has space, the alarm NOSPACE stops all writes: \
+    then delete keys and compact, or free space, and run `etcdctl alarm disarm`";
 
 /// A full disk can last for days while the cluster goes on, and the log may be on the same disk.
 const FULL_DISK_WARNING_INTERVAL: Duration = Duration::from_secs(30);

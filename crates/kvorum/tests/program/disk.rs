@@ -15,6 +15,7 @@ use tonic::{Code, Status};
 
 use crate::backup_contents::{backup_of, restore_to, row};
 use crate::common::WAIT;
+use crate::common::ctl::try_ctl;
 use crate::common::mount::Mount;
 use crate::common::server::{Load, Server, assert_has_keys, get, leader, members, put, start_all};
 use crate::common::wait::{eventually, until_ok_every, wait_until};
@@ -284,6 +285,12 @@ async fn fill_one_disk(bytes: usize) {
     assert_eq!(error.code(), Code::Unavailable, "{error}");
     assert!(error.message().contains("this member's disk is full"), "{error}");
     assert_ne!(leader(&servers).await, 0, "the member with the full disk must not lead");
+    let backup = try_ctl(&servers[0], &format!("snapshot save {}.db", servers[1].data().display()));
+    assert!(backup.err.contains("its data may be old"), "{backup:?}");
+    let mut read = tonic::Request::new(pb::RangeRequest { serializable: true, ..get("k") });
+    read.metadata_mut().insert("hasleader", "true".parse().expect("ASCII"));
+    let error = servers[0].kv().range(read).await.expect_err("it cannot follow its leader");
+    assert_eq!(error.message(), "etcdserver: no leader");
     mount.clear();
     for server in &servers {
         put_with_retries(server, "again", "1").await;

@@ -54,7 +54,7 @@ pub(crate) struct Space {
     /// Whether a write was refused because of the quota. Then the alarm has to be raised, even if
     /// there is space again by then.
     refused_for_quota: bool,
-    /// The same for this member's disk, unless a majority of the voters has room.
+    /// Whether a write was refused because of this disk, unless a majority of the voters has room.
     refused_for_disk: bool,
     /// The time at which the alarm was last proposed.
     pub(crate) alarm_proposed_at: Option<Time>,
@@ -93,13 +93,25 @@ impl Space {
 
     /// Whether a write that makes the store `size` bytes large may be proposed.
     pub(crate) fn admits_write(&mut self, size: u64, quota: u64) -> bool {
-        self.refused_for_quota |= size > quota;
+        // A member with a full disk may be far behind, so its store says nothing about the quota.
+        self.refused_for_quota |= size > quota && !self.is_disk_low();
         self.request_alarm_if_disk_low();
         !self.is_alarm_wanted()
     }
 
     pub(crate) fn is_disk_low(&self) -> bool {
         self.log_low || self.store_full || self.store_low || self.snapshot_full_until.is_some()
+    }
+
+    /// Whether the others go on without the member `me`, because only its disk is full. Its data
+    /// may then be of any age.
+    pub(crate) fn is_left_behind(&self, me: RaftId, members: &Members) -> bool {
+        self.is_disk_low() && self.others_have_room(me, members)
+    }
+
+    fn others_have_room(&self, me: RaftId, members: &Members) -> bool {
+        !members.get(me).is_some_and(|me| me.votes)
+            || majority_has_room(members, |id| id == me || self.peers.contains_key(&id))
     }
 
     /// Whether a refused write still waits for the alarm.
@@ -147,10 +159,11 @@ impl Space {
     ) -> bool {
         self.was_disk_low = self.is_disk_low()
             || self.was_disk_low && (is_raised || self.alarm_proposed_at.is_some());
-        let stops_cluster = (self.is_disk_low() || self.refused_for_disk)
-            && members.get(me).is_some_and(|me| me.votes)
-            && !majority_has_room(members, |id| id == me || self.peers.contains_key(&id));
+        let stops_cluster =
+            (self.is_disk_low() || self.refused_for_disk) && !self.others_have_room(me, members);
         self.refused_for_disk &= stops_cluster;
+        // A member that is left behind would never apply its alarm, and would keep raising it.
+        self.refused_for_quota &= !self.is_left_behind(me, members);
         if !stops_cluster && !self.refused_for_quota {
             // The proposal may be applied only after the disk has recovered.
             self.alarm_proposed_at.take_if(|at| is_raised || *at + ALARM_RETRY_MS <= now);

@@ -88,10 +88,15 @@ impl Node {
             observers: self.state.members.observers(),
             ..self.local.bare_report()
         };
-        if let Some(raft) = self.stage.raft() {
+        if let Stage::Running(running) = &self.stage {
+            let (raft, members) = (&running.raft, &self.state.members);
+            // Clients that require a leader must leave a voter that cannot follow it.
+            let is_left_behind = members.get(raft.id()).is_some_and(|me| me.votes)
+                && running.space.is_left_behind(raft.id(), members);
             report.leader = match RaftId(raft.leader()) {
                 RaftId(0) => None,
                 leader if leader == raft.id() => Some(report.name.clone()),
+                _ if is_left_behind => None,
                 leader => self.local.peers.name_of(leader).cloned(),
             };
             (report.term, report.commit) = (raft.term(), raft.commit());

@@ -186,12 +186,14 @@ impl Jobs<'_> {
         let limits = self.local.config.limits;
         let margin = (limits.requests.bytes as u64).max(limits.quota_bytes / 16);
         // The file grows by doubling, which may be due once it has no pages that purges have freed.
-        let cannot_double = self.space.disk_free.is_some_and(|free| free < base.size());
+        // The log and the next flushes take space, too, before a purge can free any.
+        let in_flight = (limits.max_unflushed_bytes() + limits.keep_bytes) as u64;
+        let cannot_double = self.space.disk_free.is_some_and(|free| free < base.size() + in_flight);
         self.state.store.bytes().saturating_add(margin) > limits.quota_bytes
             || self.state.alarms.has(AlarmType::NoSpace)
             || self.space.is_short()
             || base.room().is_some()
-            || cannot_double && base.size_in_use() >= base.size()
+            || cannot_double && base.size_in_use() + in_flight >= base.size()
     }
 
     /// Handles the result of a job, other than a complete snapshot.

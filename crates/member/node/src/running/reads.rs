@@ -16,6 +16,7 @@ use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
 use crate::maintenance::jobs::{JobKind, StoreScheduler};
 use crate::maintenance::leases::Leases;
+use crate::maintenance::space::{FULL_DISK, Space};
 use crate::state::replicated::Replicated;
 
 /// How long each request for a part of the history postpones purges (the deletion of compacted
@@ -30,6 +31,7 @@ pub(super) struct Reader<'a> {
     pub(super) waiting: &'a mut Waiting,
     pub(super) leases: &'a Leases,
     pub(super) scheduler: &'a mut StoreScheduler,
+    pub(super) space: &'a Space,
 }
 
 impl Reader<'_> {
@@ -165,6 +167,10 @@ impl Reader<'_> {
     fn track_history_read(&mut self, part: HistoryPartRequest) -> Result<HistoryPartRequest> {
         let (store, backups) = (&self.state.store, &mut self.scheduler.backups);
         if part.backup == NEW_BACKUP {
+            if self.space.is_left_behind(self.raft.id(), &self.state.members) {
+                let text = format!("{FULL_DISK}, so its data may be old: back up another member");
+                return Err(Error::Unavailable(text));
+            }
             let revisions = (store.revision(), store.compact_revision());
             let backup =
                 backups.begin(self.local.secret.backup_id(), revisions, self.local.now())?;

@@ -332,8 +332,8 @@ impl Frontend<'_> {
     }
 
     fn reader(&mut self) -> Reader<'_> {
-        let Self { local, state, raft, waiting, leases, scheduler, .. } = self;
-        Reader { local, state, raft, waiting, leases, scheduler }
+        let Self { local, state, raft, waiting, leases, scheduler, space, .. } = self;
+        Reader { local, state, raft, waiting, leases, scheduler, space }
     }
 
     pub(super) fn answer(&mut self, caller: Caller, result: Result<Response>) {

@@ -51,8 +51,8 @@ impl Running {
         local: &'a mut Local,
         state: &'a Replicated,
     ) -> Reader<'a> {
-        let Self { raft, waiting, leases, scheduler, .. } = self;
-        Reader { local, state, raft, waiting, leases, scheduler }
+        let Self { raft, waiting, leases, scheduler, space, .. } = self;
+        Reader { local, state, raft, waiting, leases, scheduler, space }
     }
 
     pub(super) fn proposer<'a>(
