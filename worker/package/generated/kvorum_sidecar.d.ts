@@ -12,6 +12,7 @@ export function instantiate(module: WebAssembly.Module): Promise<{
     request(): Uint8Array | undefined;
     take(part: Uint8Array): void;
     restart(): boolean;
+    abandon(): Uint8Array | undefined;
     protobuf(): Uint8Array | undefined;
     json(): string | undefined;
   };

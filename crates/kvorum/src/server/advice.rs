@@ -66,9 +66,9 @@ pub(super) fn awaited(settings: &Settings) -> String {
             "this member waits for a leader of its cluster to accept its invitation".into()
         }
         (None, true) => format!(
-            "this member waits to be admitted. That needs a member without a name and with the peer \
-             URLs {urls:?} in `etcdctl member list`, and a leader that it can reach. Add it, or \
-             correct its URLs with `etcdctl member update`. If the cluster has no leader, start \
+            "this member waits to be admitted. That needs a member without a name and with the \
+             peer URLs {urls:?} in `etcdctl member list`, and a leader that it can reach. Add it, \
+             or correct its URLs with `etcdctl member update`. If the cluster has no leader, start \
              its other members: this one gets its vote only after its admission"
         ),
         (None, false) => "this member waits for a majority of the initial members, with the same \

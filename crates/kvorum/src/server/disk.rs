@@ -102,7 +102,8 @@ pub(super) fn with_salvage_advice(error: anyhow::Error, dir: &Path) -> anyhow::E
     };
     match (log, store.map(|file| file.path()).min()) {
         (Some(LogError::Refused { .. } | LogError::Directory(_)), Some(store)) => anyhow!(
-            "{error:#}. `kvorum ctl snapshot salvage {} FILE` makes a backup from the database alone",
+            "{error:#}. `kvorum ctl snapshot salvage {} FILE` makes a backup from the database \
+             alone",
             store.display()
         ),
         _ => error,

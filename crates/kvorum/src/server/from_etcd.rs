@@ -6,9 +6,9 @@
 //!  DIR/member/snap/*.snap members at 100      ──► with the changes in 101 … 130, the members
 //! ```
 //!
-//! The import only reads etcd's files. After a crash, the last acknowledged writes are only in etcd's
-//! WAL, and the node applies them like its own entries. The membership comes from etcd's data: as
-//! in etcd, the `--initial-…` flags apply only to a new cluster.
+//! The import only reads etcd's files. After a crash, the last acknowledged writes are only in
+//! etcd's WAL, and the node applies them like its own entries. The membership comes from etcd's
+//! data: as in etcd, the `--initial-…` flags apply only to a new cluster.
 
 mod members;
 
@@ -145,8 +145,8 @@ pub(super) fn take_over(
     member.begin_log(cluster.records(config, state, entries))?;
     tracing::warn!(
         "this member continues from etcd's data in {}: its database, and {count} entries of its \
-         log. The IDs of the cluster and its members change, and logins end. etcd can start here \
-         again until the first write, which moves its files away",
+         log. The IDs of the cluster and its members change, and logins end. Until the first \
+         write, which moves its files away, etcd can be started again, on all members",
         dir.join("member").display()
     );
     Ok(())

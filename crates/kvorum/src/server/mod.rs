@@ -24,7 +24,7 @@ mod from_etcd;
 pub(crate) mod host;
 mod joining;
 mod jwt;
-pub(crate) mod member_dir;
+mod member_dir;
 pub(crate) mod offline;
 mod old_format;
 mod peer_http;

@@ -62,6 +62,14 @@ pub(super) fn restore(settings: &mut Settings, log_id: u64) -> Result<()> {
     settings.location = Location::Imported;
     match Restored::find(&dir)? {
         Some(restored) => {
+            ensure!(
+                !member_dir::has_etcd_files(&dir),
+                "`member` in {} has both a restored backup and the files of an etcd. Nothing was \
+                 changed. To start from the backup, move member/snap and member/wal away. To start \
+                 from etcd's files, move member/{RESTORED_FILE}, member/digest and member/members \
+                 away",
+                dir.display()
+            );
             members::adopt(settings, None)?;
             let member = open()?;
             restored.move_store()?;
@@ -87,8 +95,9 @@ fn resume(dir: &Path, recovered: &Recovered, has_etcd_run_since: bool) -> Result
     if has_etcd_run_since {
         tracing::warn!(
             "etcd seems to have run in {} after it was taken over, and this member does not have \
-             its newer writes. To take it over anew, copy `member` into an empty data directory, \
-             on all members",
+             its newer writes. They stay in etcd's files, which move to the folder \
+             `member.etcd-…`. To take them over anew, copy that folder into an empty data \
+             directory as `member`, on all members",
             dir.display()
         );
     }

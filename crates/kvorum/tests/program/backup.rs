@@ -221,8 +221,8 @@ async fn backups_of_machines_with_larger_pages_are_read() {
 }
 
 /// A backup streams the history in parts. If it has sent a key's put, a concurrent compaction must
-/// not drop the key's tombstone, or the restore would bring the key back. The backup also outlasts a
-/// defragmentation and its login.
+/// not drop the key's tombstone, or the restore would bring the key back. The backup also outlasts
+/// a defragmentation and its login.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_has_no_key_that_was_deleted_before_it() {
     let server = server::start_one().await;

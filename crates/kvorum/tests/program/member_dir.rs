@@ -2,6 +2,7 @@
 //! back.
 
 use std::fs;
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -181,16 +182,55 @@ async fn a_replaced_database_is_neither_ignored_nor_lost() {
     ctl(&server, &["snapshot", "save", &beside(&server, "backup.db").to_string_lossy()]);
     assert!(server.terminate().success());
     sh(&server, "rm -r member && cp -a ../old member");
-    assert!(refusal(&mut server).contains("is not the same as a file store-*"));
+    assert!(refusal(&mut server).contains("is not the same as store-00000001"));
     sh(&server, "cmp member/snap/db ../old/snap/db && rm member/snap/db");
     assert_eq!(keys_after_start(&mut server).await, "a b");
 
-    sh(&server, "mv store-00000001 ..");
-    assert!(refusal(&mut server).contains("replaced or removed"));
+    sh(&server, "rm store-00000001");
+    let missing = refusal(&mut server);
+    sh(&server, missing.split('`').find(|it| it.starts_with("ln ")).expect(&missing));
+    assert_eq!(keys_after_start(&mut server).await, "a b");
+    // Without the claim, a backup in the place of the database is still noticed.
+    sh(&server, "rm owns-member member/snap/db && cp ../backup.db member/snap/db");
+    assert!(refusal(&mut server).contains("is not the same as store-00000001"));
+    sh(&server, "rm member/snap/db");
+    assert_eq!(keys_after_start(&mut server).await, "a b");
     // A copy onto the link overwrites the store, as it overwrites the database of an etcd.
-    sh(&server, "mv ../store-00000001 . && cp ../backup.db member/snap/db");
-    assert!(refusal(&mut server).contains("snapshot restore"));
+    sh(&server, "cp ../backup.db member/snap/db");
+    assert!(refusal(&mut server).contains("has overwritten store-00000001"));
     sh(&server, "cmp member/snap/db ../backup.db");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_database_that_an_earlier_release_has_left_behind_is_replaced() {
+    let mut server = stopped().await;
+    sh(&server, "cp member/snap/db ../old.db");
+    server.start_and_wait().await;
+    ctl(&server, &["put", "b", "1"]);
+    assert!(server.terminate().success());
+    // An earlier release writes no stamps, and does not link the database.
+    let store = fs::File::options().write(true).open(server.data().join("store-00000001"));
+    let store = store.expect("open the store");
+    for stamp in [4120, 8192 + 4120] {
+        store.write_all_at(&[0; 29], stamp).expect("erase a stamp");
+    }
+    sh(&server, "mv ../old.db member/snap/db");
+    assert_eq!(keys_after_start(&mut server).await, "a b");
+    sh(&server, "test member/snap/db -ef store-00000001 -a -s outdated-db");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restored_directory_has_a_database_before_its_first_start() {
+    let server = stopped().await;
+    let [restored, copy, second] = ["restored", "copy", "second"].map(|it| beside(&server, it));
+    restore(&server.data().join(DATABASE), &restored);
+    restore(&restored.join(DATABASE), &second);
+    copy_dir(&second, &copy);
+    for dir in [restored, second, copy] {
+        let mut started = members(&["default"]).remove(0).at(dir);
+        assert_eq!(keys_after_start(&mut started).await, "a");
+        sh(&started, "test member/snap/db -ef store-00000001 -a ! -e member.etcd-*");
+    }
 }
 
 /// Kvorum and the real etcd, for one directory. etcd has put the key `old`, and is stopped.
@@ -250,4 +290,40 @@ async fn etcd_never_starts_on_the_directory_of_a_member() {
         refusal(&mut run_by_etcd(members(&["default"]).remove(0)).in_directory(&ours));
         assert_eq!(keys_after_start(&mut ours).await, "a");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the real etcd: cargo xtask test"]
+async fn etcd_never_shares_a_restored_directory() {
+    let (server, mut ours) = (stopped().await, members(&["default"]).remove(0));
+    restore(&server.data().join(DATABASE), &ours.data());
+    let mut etcd = run_by_etcd(members(&["default"]).remove(0)).in_directory(&ours);
+    refusal(&mut etcd);
+    // The restores of earlier releases have no database there.
+    sh(&ours, "rm -r member/snap");
+    etcd.start_and_wait().await;
+    etcd.terminate();
+    assert!(refusal(&mut ours).contains("both a restored backup and the files of an etcd"));
+    sh(&ours, "mv member/snap member/wal ..");
+    assert_eq!(keys_after_start(&mut ours).await, "a");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the real etcd: cargo xtask test"]
+async fn writes_count_even_if_they_have_left_the_files_of_etcd_in_place() {
+    let (mut ours, mut etcd) = after_etcd().await;
+    assert_eq!(keys_after_start(&mut ours).await, "old");
+    sh(&ours, "cp -a member owns-member ..");
+    ours.start_and_wait().await;
+    ctl(&ours, &["put", "new", "1"]);
+    ours.kill();
+    // An earlier release takes writes, and changes neither `member` nor the claim.
+    let undo = "rm -r member member.etcd-* && cp -a ../member ../owns-member .";
+    sh(&ours, undo);
+    assert_eq!(keys_after_start(&mut ours).await, "new old");
+    sh(&ours, "test member/snap/db -ef store-00000001");
+    sh(&ours, undo);
+    etcd.start_and_wait().await;
+    etcd.terminate();
+    assert!(refusal(&mut ours).contains("each lacks writes of the other"));
 }

@@ -42,10 +42,13 @@ pub use mvcc::history::rows_of;
 pub use mvcc::job::{Done, Job};
 pub use opened::{OpenError, Opened};
 pub use restore::{RESTORED_FILE, Restore, RestoreError, RowsDigest, begin_log};
-#[cfg(feature = "std-fs")]
-pub use store_copy::StoreCopy;
 pub use store_worker::{Progress, StoreWorker, StoreWorkerOptions, store_file};
 pub use wal::{Batch, Record, Recovered};
+#[cfg(feature = "std-fs")]
+pub use {
+    log::read_log,
+    store_copy::{StoreCopy, is_superseded},
+};
 
 /// Whether this build is for a native host. A wasm module leaves out the code that only makes large
 /// stores faster or smaller, because every visitor of the page loads the module.

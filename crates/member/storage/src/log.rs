@@ -125,7 +125,7 @@ pub struct Log<D: Directory> {
     tail: Tail,
     /// The last batch known to be synced; 0 if none is.
     durable: u64,
-    /// The same number for the store's files, which record it.
+    /// The last synced batch as the store's files record it.
     progress: LogProgress,
     /// The end of the preallocated zeros in the last file.
     reserved: u64,
@@ -577,6 +577,15 @@ struct LogFiles<F> {
     files: Vec<F>,
     recovered: Recovered,
     tail: Option<Tail>,
+}
+
+/// Reads a log without changing it. Returns its contents, and its id if it has begun.
+///
+/// # Errors
+/// Fails on an I/O error, or if the log is refused.
+#[cfg(feature = "std-fs")]
+pub fn read_log(directory: &impl Directory) -> Result<(Recovered, Option<u64>), LogError> {
+    find(directory).map(|found| (found.recovered, found.tail.map(|tail| tail.log_id())))
 }
 
 fn find<D: Directory>(directory: &D) -> Result<LogFiles<D::File>, LogError> {

@@ -39,6 +39,13 @@ impl StoreCopy {
     }
 }
 
+/// Whether `old` is a store file of the log `log_id`, and a release that writes no stamps has gone
+/// on with the file `current` since.
+pub fn is_superseded(old: &impl File, current: &impl File, log_id: u64) -> bool {
+    stamp::newest(old).is_some_and(|stamp| stamp.log_id == log_id)
+        && stamp::current(current).is_none()
+}
+
 /// A file whose writes stay in memory. redb writes a few pages whenever it opens or closes one.
 struct CopyOnWrite<R> {
     read: R,

@@ -18,6 +18,7 @@ const LAYERS: &[&str] = &[
     "flags",
     "log",
     "long_work",
+    "member_database",
     "restored",
     "metrics",
     "transport",

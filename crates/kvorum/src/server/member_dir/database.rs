@@ -5,12 +5,17 @@ use std::fs;
 use std::os::unix::fs::{MetadataExt as _, symlink};
 use std::path::Path;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
+use storage::Directory as _;
+use storage::std_fs::StdDirectory;
 
 use super::{DATABASE, SNAP, etcd_files, owner};
 use crate::files::OpenFile;
 use crate::member_database::{PLACEHOLDER, header};
 use crate::restored::{sync_dir, write_synced};
+
+/// The name of a database that an earlier release has not kept current.
+const OUTDATED: &str = "outdated-db";
 
 /// Links the database to a generation, or makes it a placeholder. It does nothing in a `member`
 /// that was wiped meanwhile, or still has the database of an etcd.
@@ -24,7 +29,7 @@ pub(in crate::server) fn relink(dir: &Path, generation: Option<u64>) -> Result<(
     let is_current = match &store {
         // A missing store file stops the start, and the database may be its last copy.
         Some(store) => inode(store).is_none_or(|store| Some(store) == inode(&database)),
-        None => first_bytes(&database).as_deref() == Some(PLACEHOLDER.as_bytes()),
+        None => is_placeholder(dir),
     };
     if is_current {
         return Ok(());
@@ -46,7 +51,11 @@ pub(in crate::server) fn relink(dir: &Path, generation: Option<u64>) -> Result<(
     sync_dir(&dir.join(SNAP))
 }
 
-fn first_bytes(path: &Path) -> Option<api::Bytes> {
+pub(super) fn is_placeholder(dir: &Path) -> bool {
+    first_bytes(&dir.join(DATABASE)).as_deref() == Some(PLACEHOLDER.as_bytes())
+}
+
+pub(super) fn first_bytes(path: &Path) -> Option<api::Bytes> {
     header(&OpenFile::open(path).ok()?)
 }
 
@@ -67,21 +76,55 @@ pub(super) fn is_own(dir: &Path) -> bool {
 }
 
 /// Fails if the database has data that the member's own files do not have.
-pub(super) fn check(dir: &Path) -> Result<()> {
-    let is_empty = !dir.join(DATABASE).metadata().is_ok_and(|file| file.len() > 0);
+pub(super) fn check(dir: &Path, directory: &StdDirectory) -> Result<()> {
+    let database = dir.join(DATABASE);
+    if !database.metadata().is_ok_and(|file| file.len() > 0) || is_own(dir) {
+        return Ok(());
+    }
+    let (log, log_id) = storage::read_log(directory)?;
+    let (store, advice) = (node::generation(&log)?.map(storage::store_file), restore_advice(dir));
+    let Some((store, log_id)) = store.zip(log_id) else {
+        bail!(
+            "{DATABASE} does not belong to the files log-* beside `member`, which name no \
+             database. Nothing was changed. Put back the files of the member's last run, or move \
+             {DATABASE} away to start from the log alone. Otherwise {advice}"
+        );
+    };
+    if !dir.join(&store).exists() {
+        bail!(
+            "{store} is missing. Nothing was changed. Unless {DATABASE} was replaced, it is the \
+             same file: run `ln {} {}`, and start again. Otherwise {advice}",
+            database.display(),
+            dir.join(&store).display()
+        );
+    }
+    if first_bytes(&database) == first_bytes(&dir.join(&store)) {
+        bail!(
+            "a database of etcd was copied onto {DATABASE}, and through that link it has \
+             overwritten {store}. Put back a copy of the whole directory, or {advice}"
+        );
+    }
+    let files = directory.open(DATABASE)?.zip(directory.open(&store)?);
     ensure!(
-        is_empty || is_own(dir),
-        "{DATABASE} is not the same as a file store-* beside `member`, so one of the two was \
-         replaced or removed. Nothing was changed. To start from the file store-*, move {DATABASE} \
-         away. To start from {DATABASE} instead, {}",
-        restore_advice(dir)
+        files.is_some_and(|(old, current)| storage::is_superseded(&old, &current, log_id)),
+        "{DATABASE} is not the same as {store}, so one of the two was replaced. Nothing was \
+         changed. To go on with {store} and the log, move {DATABASE} away. Otherwise {advice}"
+    );
+    let outdated = dir.join(OUTDATED);
+    fs::rename(&database, &outdated).context("cannot move an outdated database away")?;
+    tracing::warn!(
+        "an earlier release has run here, and has left {DATABASE} behind. That outdated copy is \
+         now {}, which you can delete",
+        outdated.display()
     );
     Ok(())
 }
 
+/// The ways on without a usable directory.
 pub(super) fn restore_advice(dir: &Path) -> String {
     format!(
-        "begin a new cluster with `kvorum ctl snapshot restore {} --skip-hash-check --data-dir NEW`",
+        "replace this member, if its cluster runs without it. Only if the whole cluster is lost, \
+         begin a new one with `kvorum ctl snapshot restore {} --skip-hash-check --data-dir NEW`",
         dir.join(DATABASE).display()
     )
 }

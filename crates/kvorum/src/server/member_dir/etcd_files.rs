@@ -5,8 +5,9 @@ use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 
+use super::database::{first_bytes, is_own};
 use super::{Claim, DATABASE, MEMBER, SNAP, create_dir, owner};
 use crate::restored::sync_dir;
 use crate::server::from_etcd;
@@ -48,26 +49,28 @@ pub(in crate::server) fn kept_in(dir: &Path) -> PathBuf {
     kept.filter(|folder| folder.exists()).unwrap_or_else(|| dir.join(MEMBER))
 }
 
-/// Whether etcd's database has its second name.
+/// Whether the database in `member` is among the kept files, too.
 pub(super) fn is_kept(dir: &Path) -> bool {
-    owner(dir).is_some_and(|id| folder(dir, &id).join("snap/db").exists())
+    let kept = owner(dir).and_then(|id| first_bytes(&folder(dir, &id).join("snap/db")));
+    kept.is_some() && kept == first_bytes(&dir.join(DATABASE))
 }
 
 /// Gives etcd's database a second name. It keeps its first one until the member's database takes
 /// that, because without one etcd would start empty.
 pub(super) fn keep_database(dir: &Path, id: &str) -> Result<()> {
     let (from, folder) = (dir.join(DATABASE), folder(dir, id));
-    let is_etcds =
-        from.metadata().is_ok_and(|file| file.len() > 0) && !super::database::is_own(dir);
+    let is_etcds = from.metadata().is_ok_and(|file| file.len() > 0) && !is_own(dir);
     if !is_etcds || is_kept(dir) {
         return Ok(());
     }
     let to = folder.join("snap/db");
+    ensure!(!to.exists(), "{} has another database", to.display());
     create_dir(&folder.join("snap"))?;
     let kept = fs::hard_link(&from, &to).or_else(|_| fs::rename(&from, &to));
     kept.with_context(|| format!("cannot move {} to {}", from.display(), to.display()))?;
     tracing::warn!(
-        "etcd's files lack this member's writes, and are now in {}. You can delete them",
+        "etcd's files lack this member's writes, and are now in {}. Unless etcd has taken writes \
+         after they were imported, you can delete them",
         folder.display()
     );
     [&folder.join("snap"), &folder, dir].into_iter().try_for_each(sync_dir)

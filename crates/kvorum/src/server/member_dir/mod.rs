@@ -32,12 +32,10 @@ pub(super) use self::etcd_files::kept_in;
 pub(super) use self::start::prepare;
 use super::disk::DIR_MODE;
 use super::flags::{Location, Settings};
-use crate::restored::{sync_dir, write_synced};
+pub(super) use crate::restored::{CLAIM, DATABASE};
+use crate::restored::{SNAP, sync_dir, write_synced};
 
-pub(super) const CLAIM: &str = "owns-member";
 pub(super) const MEMBER: &str = "member";
-pub(super) const DATABASE: &str = "member/snap/db";
-const SNAP: &str = "member/snap";
 const OWNER: &str = "member/snap/owner";
 
 /// What a data directory knows of its `member`.
@@ -49,9 +47,17 @@ struct Claim {
     is_taken_over: bool,
     /// While `member` still has the files that were imported: their [state](etcd_files::state).
     etcd_files: Option<String>,
+    /// The anchor of the log after the import, if no write had followed it.
+    anchor: Option<u64>,
 }
 
 impl Claim {
+    /// Whether a log has nothing that the imported files lack. An earlier release, or a failure to
+    /// move these files, leaves the claim as it was, so only the log can tell.
+    fn is_unwritten(&self, log: &Recovered) -> bool {
+        self.anchor.is_some() && self.anchor == node::from_etcd::anchor_if_unwritten(log)
+    }
+
     fn read(dir: &Path) -> Result<Option<Self>> {
         let path = dir.join(CLAIM);
         let context = || format!("cannot read {}; remove it to start without it", path.display());
@@ -84,17 +90,21 @@ fn owner(dir: &Path) -> Option<String> {
 pub(super) fn has_import(dir: &Path) -> bool {
     let has = |name: &&str| dir.join(MEMBER).join(name).exists();
     let mut snap = fs::read_dir(dir.join(SNAP)).into_iter().flatten().flatten();
+    let is_foreign = |file: fs::DirEntry| match file.file_name().to_str() {
+        Some("db") => !database::is_placeholder(dir),
+        name => !matches!(name, Some("owner" | "db.new")),
+    };
     ["digest", storage::RESTORED_FILE, MEMBER].iter().any(has)
-        || owner(dir).is_none() && (has(&"wal") || snap.any(|file| file.file_name() != "owner"))
+        || owner(dir).is_none() && (has(&"wal") || snap.any(is_foreign))
+}
+
+/// Whether `member` has the database or the log of an etcd.
+pub(super) fn has_etcd_files(dir: &Path) -> bool {
+    etcd_files::has_database(dir) || dir.join(MEMBER).join("wal").exists()
 }
 
 pub(super) fn is_claimed(dir: &Path) -> bool {
     dir.join(CLAIM).exists()
-}
-
-/// Whether `member` was removed from a directory that has claimed it.
-pub(crate) fn is_wiped(dir: &Path) -> bool {
-    is_claimed(dir) && !dir.join(MEMBER).exists()
 }
 
 fn create_dir(path: &Path) -> Result<()> {
@@ -143,27 +153,35 @@ impl MemberDir {
                 id: owner(&dir).unwrap_or(format!("{:016x}", super::random()?)),
                 is_taken_over: node::from_etcd::etcd_cluster_in(&identity.token).is_some()
                     && !identity.has_joined,
-                etcd_files: (is_unchanged && has_import(&dir))
-                    .then(|| etcd_files::state(&dir).unwrap_or_default()),
+                etcd_files: has_import(&dir).then(|| etcd_files::state(&dir).unwrap_or_default()),
+                anchor: node::from_etcd::anchor_if_unwritten(recovered).filter(|_| is_unchanged),
             },
         };
         let content = match () {
-            () if claim.etcd_files.is_some() && has_import(&dir) => Content::EtcdFiles,
+            () if claim.etcd_files.is_some()
+                && claim.is_unwritten(recovered)
+                && has_import(&dir) =>
+            {
+                Content::EtcdFiles
+            }
             () if generation.is_some() || !recovered.entries.is_empty() => Content::Database,
             () => Content::Nothing,
         };
         let mut member = Self { dir, claim, incarnation, generation, content };
-        let claimed = match content {
-            Content::EtcdFiles if found.is_some() => Ok(()),
-            Content::EtcdFiles => member.claim.write(&member.dir),
-            _ => member.make_own(),
+        // The claim tells the next start that the database of an etcd in `member` is expected.
+        let mut claimed = match found.is_none() && member.claim.etcd_files.is_some() {
+            true => member.claim.write(&member.dir),
+            false => Ok(()),
         };
+        if content != Content::EtcdFiles {
+            claimed = claimed.and_then(|()| member.make_own());
+        }
         member.report(claimed);
         Ok(Some(member))
     }
 
-    /// Prepares `member` for a batch of the log. A write reaches a majority only after these members
-    /// have put etcd's files away, so etcd never starts without it.
+    /// Prepares `member` for a batch of the log. A write reaches a majority only after these
+    /// members have put etcd's files away, so etcd never starts without it.
     pub(super) fn before_append(&mut self, batch: &Batch) {
         let is_entry = |record: &Record| !matches!(record, Record::Set { .. });
         let updated = match self.content {
@@ -222,7 +240,11 @@ impl MemberDir {
         if let Err(error) = result {
             self.content = Content::Unknown;
             let path = self.dir.join(DATABASE);
-            tracing::warn!("{} is not this member's database: {error:#}", path.display());
+            tracing::warn!(
+                "{} is not this member's database, so neither copy it nor start etcd on it: \
+                 {error:#}",
+                path.display()
+            );
         }
     }
 }

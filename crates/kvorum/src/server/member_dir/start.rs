@@ -24,13 +24,15 @@ pub(in crate::server) fn prepare(dir: &Path) -> Result<()> {
         if Claim::read(dir)?.is_none() && owner(dir).is_none() {
             return Ok(());
         }
-        let _locked = StdDirectory::open(dir)?;
+        let locked = StdDirectory::open(dir)?;
         let claim = Claim::read(dir)?;
-        let by_database =
-            || claim.as_ref().filter(|_| database::is_own(dir)).map(|it| it.id.clone());
+        let by_database = || {
+            let is_own = database::is_own(dir) && !dir.join(MEMBER).join("digest").exists();
+            claim.as_ref().filter(|_| is_own).map(|claim| claim.id.clone())
+        };
         match (owner(dir).or_else(by_database), claim) {
-            (Some(id), claim) => check_own(dir, &id, claim.as_ref()),
-            (None, Some(claim)) => check_other(dir, &claim),
+            (Some(id), claim) => check_own(dir, &locked, &id, claim.as_ref()),
+            (None, Some(claim)) => check_other(dir, &locked, &claim),
             (None, None) => Ok(()),
         }
     };
@@ -38,7 +40,7 @@ pub(in crate::server) fn prepare(dir: &Path) -> Result<()> {
 }
 
 /// Checks a `member` that the files with this id have made their own.
-fn check_own(dir: &Path, id: &str, claim: Option<&Claim>) -> Result<()> {
+fn check_own(dir: &Path, directory: &StdDirectory, id: &str, claim: Option<&Claim>) -> Result<()> {
     ensure!(
         !dir.join(MEMBER).join(RESTORED_FILE).exists(),
         "a restored backup was copied into the `member` of a member that has run here. To start \
@@ -60,24 +62,33 @@ fn check_own(dir: &Path, id: &str, claim: Option<&Claim>) -> Result<()> {
         );
     }
     // An interrupted start or first write has yet to put etcd's database away.
-    let is_etcds = Claim::read(dir)?.is_none_or(|claim| claim.etcd_files.is_some());
-    if is_etcds && etcd_files::has_database(dir) { Ok(()) } else { database::check(dir) }
+    let is_etcds = Claim::read(dir)?.is_some_and(|claim| claim.etcd_files.is_some());
+    if is_etcds && etcd_files::has_database(dir) { Ok(()) } else { database::check(dir, directory) }
 }
 
 /// Handles a `member` that is gone, or has data that no member of Kvorum has made its own.
-fn check_other(dir: &Path, claim: &Claim) -> Result<()> {
+fn check_other(dir: &Path, directory: &StdDirectory, claim: &Claim) -> Result<()> {
     let is_restored = dir.join(MEMBER).join("digest").exists();
     let has_import = has_import(dir);
     let is_newer = match &claim.etcd_files {
         _ if is_restored || !has_import => is_restored,
-        // This member has taken no write, so it has nothing that `member` lacks.
         Some(imported) => match etcd_files::state(dir) {
-            Some(state) if state != *imported => true,
+            // A member that has taken no write has nothing that `member` lacks.
+            Some(state) if state != *imported => {
+                claim.is_unwritten(&storage::read_log(directory)?.0) || etcd_files::is_restored(dir)
+            }
             _ => return Ok(()),
         },
         None => etcd_files::is_restored(dir),
     };
     restored::check_finished(dir)?;
+    ensure!(
+        is_newer || !has_import || claim.etcd_files.is_none(),
+        "etcd has run on `member` again, and this member has taken writes too, so each lacks \
+         writes of the other. Nothing was changed. To keep the member's data, remove the file \
+         {CLAIM}, and move `member` away. To continue from etcd's, move `member` into an empty \
+         data directory"
+    );
     if claim.is_taken_over && !is_newer {
         let (found, other_way) = match has_import {
             true => (

@@ -146,23 +146,29 @@ pub fn etcd_cluster_in(token: &str) -> Option<u64> {
 /// a snapshot.
 #[must_use]
 pub fn has_new_write(batch: &wal::Batch) -> bool {
-    let command = |payload: &Bytes| {
-        let entry = Entry::decode(payload.clone()).ok()?;
-        match entry.entry_type() {
-            EntryType::EntryNormal => Command::decode(&*entry.data).ok(),
-            _ => Command::decode(&*ConfChange::decode(&*entry.data).ok()?.context).ok(),
-        }
-    };
     batch.records.iter().any(|record| match record {
-        Record::Append { payload, .. } => {
-            command(payload).is_some_and(|Command { id, request, .. }| {
-                id.raft != RaftId(0)
-                    && request.is_change()
-                    && !matches!(request, Request::Authenticate(_))
-            })
-        }
+        Record::Append { payload, .. } => is_new_write(payload),
         Record::Reset { .. } => true,
         Record::Set { .. } | Record::Cut { .. } => false,
+    })
+}
+
+/// The index of the anchor of a log that has no [new write](has_new_write). If that differs from
+/// the anchor after the import, such a write may have been cut off.
+#[must_use]
+pub fn anchor_if_unwritten(recovered: &wal::Recovered) -> Option<u64> {
+    let stored = Stored::decode(&**recovered.slots.get(&slot::STORED)?).ok()?;
+    let is_written = recovered.entries.iter().any(|(_, payload)| is_new_write(payload));
+    (!is_written).then_some(stored.anchor.index)
+}
+
+fn is_new_write(payload: &Bytes) -> bool {
+    let command = Entry::decode(payload.clone()).ok().and_then(|entry| match entry.entry_type() {
+        EntryType::EntryNormal => Command::decode(&*entry.data).ok(),
+        _ => Command::decode(&*ConfChange::decode(&*entry.data).ok()?.context).ok(),
+    });
+    command.is_some_and(|Command { id, request, .. }| {
+        id.raft != RaftId(0) && request.is_change() && !matches!(request, Request::Authenticate(_))
     })
 }
 

@@ -1,5 +1,5 @@
 //! What a member that cannot serve advises its operator to do. One member cannot know whether the
-//! others are lost or only out of reach, so each advice states the condition under which it is safe.
+//! others are lost or only out of reach, so each advice states when it is safe.
 
 use std::fmt;
 

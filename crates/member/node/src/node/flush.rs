@@ -7,7 +7,10 @@ use crate::local::phase::Phase;
 
 /// The next step of the flush after a member has left.
 #[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "it is only returned, like `Output`")]
+#[cfg_attr(
+    target_pointer_width = "64",
+    expect(clippy::large_enum_variant, reason = "it is only returned, like `Output`")
+)]
 pub enum FinalFlush {
     /// A job for the store, or a batch for the log.
     Output(Output),

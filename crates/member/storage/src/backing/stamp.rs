@@ -77,6 +77,12 @@ pub(crate) fn seal(file: impl File, log: &LogProgress) -> Result<(), FileError> 
 /// Whether nothing has opened a file since it was [sealed](seal).
 #[cfg(feature = "std-fs")]
 pub(crate) fn is_sealed(file: &impl File) -> bool {
-    let both = newest(file).zip(super::read_header(file).ok());
-    both.is_some_and(|(stamp, header)| stamp.is_sealed && stamp.count == header.count)
+    current(file).is_some_and(|stamp| stamp.is_sealed)
+}
+
+/// The stamp of a file's header; `None` if the header was last written without one.
+#[cfg(feature = "std-fs")]
+pub(crate) fn current(file: &impl File) -> Option<Stamp> {
+    let count = super::read_header(file).ok()?.count;
+    newest(file).filter(|stamp| stamp.count == count)
 }

@@ -1,5 +1,5 @@
-//! Each file of a directory is missing, empty, older than the others, or from another directory. The
-//! start then finds all data, or is refused and removes nothing.
+//! Each file of a directory is missing, empty, older than the others, or from another directory.
+//! The start then finds all data, or is refused and removes nothing.
 
 use std::collections::BTreeMap;
 
