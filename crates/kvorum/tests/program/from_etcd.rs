@@ -107,7 +107,7 @@ async fn continues_after(stop_etcd: fn(Etcd) -> tempfile::TempDir) {
 
     let mut ours = server().at(dir.path().join("data"));
     ours.start_and_wait().await;
-    assert!(ours.printed().contains("until the first write"), "{}", ours.printed());
+    assert!(ours.printed().contains("Until the first write"), "{}", ours.printed());
     let theirs = Etcd::start_in(copied, &etcd, &etcdctl);
     let restored = dump(&etcdctl, &ours.address());
     assert_eq!(restored, dump(&etcdctl, &theirs.address));
