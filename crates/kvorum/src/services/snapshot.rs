@@ -29,6 +29,9 @@ const NOTICE_INTERVAL: Duration = Duration::from_secs(20);
 
 const INTERRUPTED: &str = "kvorum: the backup was interrupted";
 
+/// The beginning of a member's refusal while the others go on without it.
+const FULL_DISK: &str = "kvorum: this member's disk is full";
+
 type Reading = JoinHandle<Result<HistoryPartResponse>>;
 
 /// Bytes of the file, and the length of the whole file.
@@ -120,6 +123,10 @@ impl Exporter {
     async fn step(&mut self, request: HistoryPartRequest) -> Result<Bytes> {
         let reading = self.reading.take().unwrap_or_else(|| self.read(request));
         match reading.await.map_err(interrupted)? {
+            // etcd's client would repeat the call for ever after `Unavailable`.
+            Err(status) if status.message().starts_with(FULL_DISK) => {
+                Err(Status::failed_precondition(status.message()))
+            }
             // The member has interrupted the backup. No bytes were sent yet, so restart.
             Err(status)
                 if status.code() == Code::Unavailable

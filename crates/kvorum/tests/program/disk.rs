@@ -15,7 +15,6 @@ use tonic::{Code, Status};
 
 use crate::backup_contents::{backup_of, restore_to, row};
 use crate::common::WAIT;
-use crate::common::ctl::try_ctl;
 use crate::common::mount::Mount;
 use crate::common::server::{Load, Server, assert_has_keys, get, leader, members, put, start_all};
 use crate::common::wait::{eventually, until_ok_every, wait_until};
@@ -285,8 +284,11 @@ async fn fill_one_disk(bytes: usize) {
     assert_eq!(error.code(), Code::Unavailable, "{error}");
     assert!(error.message().contains("this member's disk is full"), "{error}");
     assert_ne!(leader(&servers).await, 0, "the member with the full disk must not lead");
-    let backup = try_ctl(&servers[0], &format!("snapshot save {}.db", servers[1].data().display()));
-    assert!(backup.err.contains("its data may be old"), "{backup:?}");
+    let backup =
+        MaintenanceClient::new(servers[0].channel()).snapshot(pb::SnapshotRequest {}).await;
+    let error =
+        backup.expect("a stream").into_inner().message().await.expect_err("its data is old");
+    assert_eq!(error.code(), Code::FailedPrecondition, "{error}");
     let mut read = tonic::Request::new(pb::RangeRequest { serializable: true, ..get("k") });
     read.metadata_mut().insert("hasleader", "true".parse().expect("ASCII"));
     let error = servers[0].kv().range(read).await.expect_err("it cannot follow its leader");
