@@ -2,6 +2,7 @@
 //! tools take the database of etcd. It is converted to that format, in a temporary file.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Result, anyhow, ensure};
@@ -18,6 +19,10 @@ use crate::long_work::Progress;
 /// The content of `member/snap/db` until the member's first flush. etcd refuses to start on it.
 pub(crate) const PLACEHOLDER: &str =
     "This member of Kvorum has not written its database yet. Its data is in the files log-*.\n";
+
+/// The content of `member/snap/db` in a restored directory, until its first start.
+pub(crate) const RESTORED_PLACEHOLDER: &str =
+    "This directory was restored by Kvorum. Its data is in the other files of `member`.\n";
 
 /// The bytes at the start of a store file that change whenever it is opened or committed.
 pub(crate) const HEADER_BYTES: usize = 16 * 1024;
@@ -44,6 +49,11 @@ pub(crate) fn convert(file: &Arc<OpenFile>) -> Result<Option<Converted>> {
         let file = write(&Metadata::default(), 0, std::iter::empty)?;
         return Ok(Some(Converted { file, incomplete_after: Some(1) }));
     }
+    ensure!(
+        before.as_deref() != Some(RESTORED_PLACEHOLDER.as_bytes()),
+        "its directory was restored and has not started yet, so the data is in \
+         member/store-00000001"
+    );
     if Import::open(file.clone()).err() != Some(Invalid::Store) {
         return Ok(None);
     }
@@ -53,11 +63,22 @@ pub(crate) fn convert(file: &Arc<OpenFile>) -> Result<Option<Converted>> {
     converted.unwrap_or_else(|_| Err(anyhow!("it is damaged"))).map(Some)
 }
 
-fn convert_store(file: Arc<OpenFile>) -> Result<Converted> {
-    let store = StoreCopy::open(file.size(), move |at, into| {
+/// The last revision in a member's database; `None` if it cannot be read.
+pub(crate) fn revision(path: &Path) -> Option<i64> {
+    let file = Arc::new(OpenFile::open(path).ok()?);
+    let revision = || Some(open_store(file).ok()?.base.summary().revision);
+    catch_unwind(AssertUnwindSafe(revision)).ok()?
+}
+
+fn open_store(file: Arc<OpenFile>) -> Result<StoreCopy, FileError> {
+    StoreCopy::open(file.size(), move |at, into| {
         into.copy_from_slice(&file.read(at, into.len()).map_err(FileError::other)?);
         Ok(())
-    })?;
+    })
+}
+
+fn convert_store(file: Arc<OpenFile>) -> Result<Converted> {
+    let store = open_store(file)?;
     let summary = store.base.summary();
     let leases = summary.leases.to_map().into_iter().map(|(id, ttl)| GrantedLease { id, ttl });
     let metadata = Metadata {

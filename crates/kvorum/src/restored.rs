@@ -3,7 +3,7 @@
 //! ```text
 //!  DIR/member.new/…              while the restore runs; renamed to `member` once it is complete
 //!  DIR/member/store-00000001     the store; the first start moves it to DIR, and begins the log
-//!  DIR/member/snap/db            a hard link to it: scripts see data, and etcd refuses to start
+//!  DIR/member/snap/db            a line of text: scripts see data, and etcd refuses to start
 //!  DIR/member/digest             the digest of its rows, until the log has begun
 //!  DIR/member/members            the restore's --name and --initial-cluster, a line each
 //!  DIR/member/archive            the id of the archived cluster, if it comes from an archive
@@ -26,14 +26,12 @@ use storage::{RESTORED_FILE, Restore};
 use units::progress::size;
 
 use crate::files;
-use crate::member_database::PLACEHOLDER;
+use crate::member_database::RESTORED_PLACEHOLDER;
 
 const STAGING_DIR: &str = "member.new";
 const MEMBER_DIR: &str = "member";
 /// The file by which a data directory claims its `member`.
 pub(crate) const CLAIM: &str = "owns-member";
-pub(crate) const SNAP: &str = "member/snap";
-pub(crate) const DATABASE: &str = "member/snap/db";
 const DIGEST_FILE: &str = "digest";
 const MEMBERS_FILE: &str = "members";
 const ORIGIN_FILE: &str = "archive";
@@ -114,9 +112,9 @@ impl Restoring {
         let staging = self.dir.join(STAGING_DIR);
         let snap = staging.join("snap");
         files::create_dir(&snap.to_string_lossy()).map_err(anyhow::Error::msg)?;
-        if fs::hard_link(staging.join(RESTORED_FILE), snap.join("db")).is_err() {
-            write_synced(&snap.join("db"), PLACEHOLDER)?;
-        }
+        // A link to the store would invite a copy onto the database of a member that has run, whose
+        // log would then be applied to it.
+        write_synced(&snap.join("db"), RESTORED_PLACEHOLDER)?;
         sync_dir(&snap)?;
         sync_dir(&staging)?;
         fs::rename(staging, self.dir.join(MEMBER_DIR))?;
@@ -258,14 +256,6 @@ impl Restored {
     /// Moves the store to the member's files, unless an interrupted start has done so.
     pub(crate) fn move_store(&self) -> Result<()> {
         let member = self.dir.join(MEMBER_DIR);
-        // The database may be a copy of the store by now. The member links it to its own.
-        if self.dir.join(DATABASE).exists() {
-            let new = self.dir.join(SNAP).join("db.new");
-            let _ = fs::remove_file(&new);
-            write_synced(&new, PLACEHOLDER)?;
-            fs::rename(new, self.dir.join(DATABASE))?;
-            sync_dir(&self.dir.join(SNAP))?;
-        }
         let (from, to) = (member.join(RESTORED_FILE), self.dir.join(RESTORED_FILE));
         let context = || format!("cannot move {} to {}", from.display(), to.display());
         match fs::rename(&from, &to) {

@@ -63,11 +63,11 @@ pub(super) fn restore(settings: &mut Settings, log_id: u64) -> Result<()> {
     match Restored::find(&dir)? {
         Some(restored) => {
             ensure!(
-                !member_dir::has_etcd_files(&dir),
-                "`member` in {} has both a restored backup and the files of an etcd. Nothing was \
-                 changed. To start from the backup, move member/snap and member/wal away. To start \
-                 from etcd's files, move member/{RESTORED_FILE}, member/digest and member/members \
-                 away",
+                !member_dir::has_other_files(&dir),
+                "`member` in {} has both a restored backup and other data, in member/snap or \
+                 member/wal. Nothing was changed. To start from the backup, move these two away. \
+                 To start from the other data, move member/{RESTORED_FILE}, member/digest and \
+                 member/members away",
                 dir.display()
             );
             members::adopt(settings, None)?;

@@ -214,23 +214,26 @@ async fn a_database_that_an_earlier_release_has_left_behind_is_replaced() {
     for stamp in [4120, 8192 + 4120] {
         store.write_all_at(&[0; 29], stamp).expect("erase a stamp");
     }
-    sh(&server, "mv ../old.db member/snap/db");
+    sh(&server, "mv ../old.db member/snap/db && mv store-00000001 .. && touch store-00000001");
+    assert!(refusal(&mut server).contains("is not the same as"), "an empty store is not newer");
+    sh(&server, "mv ../store-00000001 .");
     assert_eq!(keys_after_start(&mut server).await, "a b");
     sh(&server, "test member/snap/db -ef store-00000001 -a -s outdated-db");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restored_directory_has_a_database_before_its_first_start() {
-    let server = stopped().await;
-    let [restored, copy, second] = ["restored", "copy", "second"].map(|it| beside(&server, it));
-    restore(&server.data().join(DATABASE), &restored);
-    restore(&restored.join(DATABASE), &second);
-    copy_dir(&second, &copy);
-    for dir in [restored, second, copy] {
-        let mut started = members(&["default"]).remove(0).at(dir);
-        assert_eq!(keys_after_start(&mut started).await, "a");
-        sh(&started, "test member/snap/db -ef store-00000001 -a ! -e member.etcd-*");
-    }
+    let mut server = stopped().await;
+    let mut restored = members(&["default"]).remove(0).at(beside(&server, "restored"));
+    restore(&server.data().join(DATABASE), &restored.data());
+    sh(&restored, "mv member/snap/db ../text && cp ../data/member/snap/db member/snap");
+    assert!(refusal(&mut restored).contains("both a restored backup and other data"));
+    sh(&restored, "cmp member/snap/db ../data/member/snap/db && cp ../text member/snap/db");
+    assert_eq!(keys_after_start(&mut restored).await, "a");
+    sh(&restored, "test member/snap/db -ef store-00000001 -a ! -e member.etcd-*");
+    // The file of a restore cannot replace the database of another member.
+    sh(&server, "mv ../text member/snap/db");
+    assert!(refusal(&mut server).contains("is not the same as"));
 }
 
 /// Kvorum and the real etcd, for one directory. etcd has put the key `old`, and is stopped.
@@ -303,7 +306,7 @@ async fn etcd_never_shares_a_restored_directory() {
     sh(&ours, "rm -r member/snap");
     etcd.start_and_wait().await;
     etcd.terminate();
-    assert!(refusal(&mut ours).contains("both a restored backup and the files of an etcd"));
+    assert!(refusal(&mut ours).contains("both a restored backup and other data"));
     sh(&ours, "mv member/snap member/wal ..");
     assert_eq!(keys_after_start(&mut ours).await, "a");
 }

@@ -11,7 +11,7 @@ use storage::std_fs::StdDirectory;
 
 use super::{DATABASE, SNAP, etcd_files, owner};
 use crate::files::OpenFile;
-use crate::member_database::{PLACEHOLDER, header};
+use crate::member_database::{PLACEHOLDER, RESTORED_PLACEHOLDER, header, revision};
 use crate::restored::{sync_dir, write_synced};
 
 /// The name of a database that an earlier release has not kept current.
@@ -52,7 +52,8 @@ pub(in crate::server) fn relink(dir: &Path, generation: Option<u64>) -> Result<(
 }
 
 pub(super) fn is_placeholder(dir: &Path) -> bool {
-    first_bytes(&dir.join(DATABASE)).as_deref() == Some(PLACEHOLDER.as_bytes())
+    first_bytes(&dir.join(DATABASE))
+        .is_some_and(|text| text == PLACEHOLDER || text == RESTORED_PLACEHOLDER)
 }
 
 pub(super) fn first_bytes(path: &Path) -> Option<api::Bytes> {
@@ -81,6 +82,10 @@ pub(super) fn check(dir: &Path, directory: &StdDirectory) -> Result<()> {
     if !database.metadata().is_ok_and(|file| file.len() > 0) || is_own(dir) {
         return Ok(());
     }
+    // A crash has interrupted the first start of a restored directory.
+    if is_placeholder(dir) && !super::is_claimed(dir) {
+        return Ok(());
+    }
     let (log, log_id) = storage::read_log(directory)?;
     let (store, advice) = (node::generation(&log)?.map(storage::store_file), restore_advice(dir));
     let Some((store, log_id)) = store.zip(log_id) else {
@@ -100,21 +105,28 @@ pub(super) fn check(dir: &Path, directory: &StdDirectory) -> Result<()> {
     }
     if first_bytes(&database) == first_bytes(&dir.join(&store)) {
         bail!(
-            "a database of etcd was copied onto {DATABASE}, and through that link it has \
+            "another file was copied onto {DATABASE}, and through that link it has \
              overwritten {store}. Put back a copy of the whole directory, or {advice}"
         );
     }
     let files = directory.open(DATABASE)?.zip(directory.open(&store)?);
-    ensure!(
-        files.is_some_and(|(old, current)| storage::is_superseded(&old, &current, log_id)),
-        "{DATABASE} is not the same as {store}, so one of the two was replaced. Nothing was \
-         changed. To go on with {store} and the log, move {DATABASE} away. Otherwise {advice}"
-    );
+    let is_older = || {
+        let revisions = revision(&database).zip(revision(&dir.join(&store)));
+        revisions.is_some_and(|(old, current)| old <= current)
+    };
     let outdated = dir.join(OUTDATED);
+    ensure!(
+        files.is_some_and(|(old, current)| storage::is_superseded(&old, &current, log_id))
+            && !outdated.exists()
+            && is_older(),
+        "{DATABASE} is not the same as {store}, so one of the two was replaced. Nothing was \
+         changed. To go on with {store} and the log, move {DATABASE} away. To go on with \
+         {DATABASE} and the log, move {store} away, and start again. Otherwise {advice}"
+    );
     fs::rename(&database, &outdated).context("cannot move an outdated database away")?;
     tracing::warn!(
         "an earlier release has run here, and has left {DATABASE} behind. That outdated copy is \
-         now {}, which you can delete",
+         now {}, which you can delete once the member runs",
         outdated.display()
     );
     Ok(())

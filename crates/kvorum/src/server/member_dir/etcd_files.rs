@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 
-use super::database::{first_bytes, is_own};
+use super::database::{first_bytes, is_own, is_placeholder};
 use super::{Claim, DATABASE, MEMBER, SNAP, create_dir, owner};
 use crate::restored::sync_dir;
 use crate::server::from_etcd;
@@ -59,7 +59,8 @@ pub(super) fn is_kept(dir: &Path) -> bool {
 /// that, because without one etcd would start empty.
 pub(super) fn keep_database(dir: &Path, id: &str) -> Result<()> {
     let (from, folder) = (dir.join(DATABASE), folder(dir, id));
-    let is_etcds = from.metadata().is_ok_and(|file| file.len() > 0) && !is_own(dir);
+    let is_etcds =
+        from.metadata().is_ok_and(|file| file.len() > 0) && !is_own(dir) && !is_placeholder(dir);
     if !is_etcds || is_kept(dir) {
         return Ok(());
     }

@@ -32,10 +32,12 @@ pub(super) use self::etcd_files::kept_in;
 pub(super) use self::start::prepare;
 use super::disk::DIR_MODE;
 use super::flags::{Location, Settings};
-pub(super) use crate::restored::{CLAIM, DATABASE};
-use crate::restored::{SNAP, sync_dir, write_synced};
+pub(super) use crate::restored::CLAIM;
+use crate::restored::{sync_dir, write_synced};
 
 pub(super) const MEMBER: &str = "member";
+pub(super) const DATABASE: &str = "member/snap/db";
+const SNAP: &str = "member/snap";
 const OWNER: &str = "member/snap/owner";
 
 /// What a data directory knows of its `member`.
@@ -89,18 +91,18 @@ fn owner(dir: &Path) -> Option<String> {
 /// Whether `member` has a restored backup or etcd's data, or a part of these.
 pub(super) fn has_import(dir: &Path) -> bool {
     let has = |name: &&str| dir.join(MEMBER).join(name).exists();
+    ["digest", storage::RESTORED_FILE, MEMBER].iter().any(has) || has_other_files(dir)
+}
+
+/// Whether `member` has files in etcd's places that neither a member nor a restore of Kvorum has
+/// put there.
+pub(super) fn has_other_files(dir: &Path) -> bool {
     let mut snap = fs::read_dir(dir.join(SNAP)).into_iter().flatten().flatten();
-    let is_foreign = |file: fs::DirEntry| match file.file_name().to_str() {
+    let is_other = |file: fs::DirEntry| match file.file_name().to_str() {
         Some("db") => !database::is_placeholder(dir),
         name => !matches!(name, Some("owner" | "db.new")),
     };
-    ["digest", storage::RESTORED_FILE, MEMBER].iter().any(has)
-        || owner(dir).is_none() && (has(&"wal") || snap.any(is_foreign))
-}
-
-/// Whether `member` has the database or the log of an etcd.
-pub(super) fn has_etcd_files(dir: &Path) -> bool {
-    etcd_files::has_database(dir) || dir.join(MEMBER).join("wal").exists()
+    owner(dir).is_none() && (dir.join(MEMBER).join("wal").exists() || snap.any(is_other))
 }
 
 pub(super) fn is_claimed(dir: &Path) -> bool {

@@ -26,10 +26,8 @@ pub(in crate::server) fn prepare(dir: &Path) -> Result<()> {
         }
         let locked = StdDirectory::open(dir)?;
         let claim = Claim::read(dir)?;
-        let by_database = || {
-            let is_own = database::is_own(dir) && !dir.join(MEMBER).join("digest").exists();
-            claim.as_ref().filter(|_| is_own).map(|claim| claim.id.clone())
-        };
+        let by_database =
+            || claim.as_ref().filter(|_| database::is_own(dir)).map(|it| it.id.clone());
         match (owner(dir).or_else(by_database), claim) {
             (Some(id), claim) => check_own(dir, &locked, &id, claim.as_ref()),
             (None, Some(claim)) => check_other(dir, &locked, &claim),

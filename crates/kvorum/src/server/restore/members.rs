@@ -82,7 +82,7 @@ fn use_stored(settings: &mut Settings, stored_name: String, mut members: PeerUrl
 /// The name of the member, and all members, as Kvorum's restore or etcdutl has recorded them.
 fn read(dir: &Path, may_be_unknown: bool) -> Result<Option<(String, PeerUrls)>> {
     let members = match restored::members(dir)? {
-        None if member_dir::has_etcd_files(dir) && dir.join(DATABASE).exists() => {
+        None if member_dir::has_other_files(dir) && dir.join(DATABASE).exists() => {
             let database = from_etcd::read_database(&dir.join(DATABASE))?;
             let members = from_etcd::restored_members(dir)?;
             ensure!(
