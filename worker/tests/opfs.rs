@@ -112,6 +112,15 @@ async fn a_file_reports_its_length() {
 }
 
 #[wasm_bindgen_test]
+async fn a_file_can_be_opened_again_at_once() {
+    let files = open_empty("again-test").await;
+    let open = || disk(&files).open(FIRST_FILE).expect("open the file").expect("already open");
+    open().write_at(0, b"abc").expect("write the file");
+    assert_eq!(open().len(), Ok(3));
+    files.close();
+}
+
+#[wasm_bindgen_test]
 async fn files_open_asynchronously_and_are_removed_after_closing() {
     let files = open_empty("names-test").await;
     let disk = disk(&files);

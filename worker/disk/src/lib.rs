@@ -24,6 +24,11 @@ extern "C" {
     #[wasm_bindgen(method, getter, js_name = areOnFileSystem)]
     fn are_on_file_system(this: &Files) -> Option<bool>;
 
+    /// Whether the host closes the handles itself. One that opens files asynchronously must, or a
+    /// start could not open a file for a second time.
+    #[wasm_bindgen(method, getter, js_name = closesHandles)]
+    fn closes_handles(this: &Files) -> Option<bool>;
+
     /// The names of the existing files.
     #[wasm_bindgen(method, catch)]
     fn names(this: &Files) -> Result<Vec<String>, JsValue>;
@@ -169,7 +174,7 @@ pub enum DiskFile {
     Memory(SparseFile),
 }
 
-/// An index into the thread's table of handles. Dropping it closes the handle.
+/// An index into the thread's table of handles. Dropping it releases the handle.
 #[derive(Debug)]
 pub struct HandleIndex(usize);
 
@@ -191,7 +196,9 @@ impl Drop for HandleIndex {
     fn drop(&mut self) {
         let entry = HANDLES.with_borrow_mut(|table| table.get_mut(self.0).and_then(Option::take));
         let Some(Entry { handle, files, name, removed }) = entry else { return };
-        handle.close();
+        if files.closes_handles() != Some(true) {
+            handle.close();
+        }
         if removed {
             // If this fails, the file is removed at the next start.
             let _ = files.remove(&name);

@@ -29,6 +29,7 @@ export async function holdsData(directory) {
 }
 
 export class OpfsFiles {
+  closesHandles = true;
   #directory;
   #names = new Set();
   #handles = new Map();
