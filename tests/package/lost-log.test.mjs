@@ -50,6 +50,30 @@ scene('a directory in Node that has lost its log is refused', async (stage) => {
   assert.equal(await read(entry, { dir }), 'kept');
 });
 
+scene('a directory with data that a new cluster would ignore is refused', async (stage) => {
+  const project = await Project.unpack(stage.dir);
+  const entry = pathToFileURL(join(project.dir, 'node_modules/kvorum/node/index.js')).href;
+  const dir = join(stage.dir, 'data');
+  await read(entry, { dir, members: 3 });
+  await assert.rejects(read(entry, { dir: join(dir, '1') }), /is the directory of a server/);
+  await rename(join(dir, 'members-3'), join(stage.dir, 'aside'));
+  await assert.rejects(read(entry, { dir }), /open it once with 3 members/);
+  await read(entry, { dir, members: 3 });
+});
+
+scene('a member in Node leaves no old database in the `member` of a server', async (stage) => {
+  const project = await Project.unpack(stage.dir);
+  const entry = pathToFileURL(join(project.dir, 'node_modules/kvorum/node/index.js')).href;
+  const dir = join(stage.dir, 'data');
+  await fill(entry, dir);
+  const snap = join(dir, '1/member/snap');
+  await mkdir(snap, { recursive: true });
+  await writeFile(join(snap, 'owner'), '1\n');
+  await writeFile(join(snap, 'db'), await readFile(join(dir, '1', STORE)));
+  assert.equal(await read(entry, { dir }), 'kept');
+  assert.match(await readFile(join(snap, 'db'), 'utf8'), /Its data is in the files log-\*/);
+});
+
 scene('a directory in Node that had nothing but its log is refused without it', async (stage) => {
   const project = await Project.unpack(stage.dir);
   const entry = pathToFileURL(join(project.dir, 'node_modules/kvorum/node/index.js')).href;

@@ -14,6 +14,7 @@ import { member } from './member.js';
 import { shown, warnOfOptions } from '../client/options.js';
 import { sleep } from '../client/pauses.js';
 import { REAL_TIME, clientTime } from '../client/time.js';
+import { checkUnused } from './unused-directory.js';
 
 // A cluster that has not begun to serve by then will not. On a busy machine it takes seconds.
 const START_MS = 60_000;
@@ -166,6 +167,7 @@ async function formation(platform, dir, wanted) {
   }
   const [known] = names.flatMap((name) => /^members-(\d+)$/.exec(name)?.[1] ?? []).map(Number);
   if (known === undefined) {
+    checkUnused(dir, names, wanted ?? 1);
     await platform.mark(dir, `members-${wanted ?? 1}`);
     return wanted ?? 1;
   }

@@ -1,0 +1,26 @@
+// `open({ dir })` keeps each member in a folder of `dir`, and notes their number in a file
+// `members-N`. A directory without that file must not have data that a new cluster would ignore.
+
+/** The files of `kvorum server`, of a restore, and of etcd. */
+const OF_A_SERVER = /^((log|store)-\d{8}|owns-member|member)$/;
+const MEMBER_FOLDER = /^[1-9]$/;
+
+/**
+ * Throws if a cluster of `count` members must not begin in a directory.
+ *
+ * @param {string} dir
+ * @param {string[]} names what the directory has
+ * @param {number} count
+ */
+export function checkUnused(dir, names, count) {
+  const found = names.find((name) => OF_A_SERVER.test(name));
+  if (found) {
+    throw new Error(`${dir} has \`${found}\`, so it is the directory of a server or a restored backup: `
+      + 'start `kvorum server` on it, or choose another directory');
+  }
+  const folders = names.filter((name) => MEMBER_FOLDER.test(name)).length;
+  if (names.includes('1') && folders > 1 && folders !== count) {
+    throw new Error(`${dir} has the folders of ${folders} members, but has lost its file `
+      + `members-${folders}: open it once with ${folders} members`);
+  }
+}
