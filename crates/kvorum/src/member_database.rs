@@ -51,8 +51,8 @@ pub(crate) fn convert(file: &Arc<OpenFile>) -> Result<Option<Converted>> {
     }
     ensure!(
         before.as_deref() != Some(RESTORED_PLACEHOLDER.as_bytes()),
-        "its directory was restored and has not started yet, so the data is in \
-         member/store-00000001"
+        "its directory was restored and has not started yet, so this file has no data. Move the \
+         whole `member`, or use the backup"
     );
     if Import::open(file.clone()).err() != Some(Invalid::Store) {
         return Ok(None);

@@ -13,7 +13,7 @@
 
 use std::fs::{self, Permissions};
 use std::io::{ErrorKind, Write as _};
-use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::JoinHandle;
@@ -35,6 +35,10 @@ pub(crate) const CLAIM: &str = "owns-member";
 const DIGEST_FILE: &str = "digest";
 const MEMBERS_FILE: &str = "members";
 const ORIGIN_FILE: &str = "archive";
+
+/// The text in the store of a restore until its first start, and its position, which the store's
+/// header does not use. Such a store must never get the log of another member.
+const UNSTARTED: (&[u8], u64) = (b"restored, and not started", 6144);
 
 /// The size of the store's cache during a restore.
 const CACHE_BYTES: usize = 64 * 1024 * 1024;
@@ -110,6 +114,7 @@ impl Restoring {
         self.send(Step::Finish(metadata))?;
         self.join()?;
         let staging = self.dir.join(STAGING_DIR);
+        write_mark(&staging.join(RESTORED_FILE), UNSTARTED.0)?;
         let snap = staging.join("snap");
         files::create_dir(&snap.to_string_lossy()).map_err(anyhow::Error::msg)?;
         // A link to the store would invite a copy onto the database of a member that has run, whose
@@ -163,6 +168,26 @@ fn write_store(directory: &StdDirectory, path: &Path, steps: &Receiver<Step>) ->
         }
     }
     Ok(())
+}
+
+fn write_mark(store: &Path, mark: &[u8]) -> Result<()> {
+    let file = fs::File::options().write(true).open(store);
+    let written =
+        file.and_then(|file| file.write_all_at(mark, UNSTARTED.1).and_then(|()| file.sync_all()));
+    written.with_context(|| format!("cannot write {}", store.display()))
+}
+
+/// Whether a file is the store of a restore that no member has started from.
+pub(crate) fn is_unstarted(store: &Path) -> bool {
+    let mut found = vec![0; UNSTARTED.0.len()];
+    let read = fs::File::open(store).and_then(|file| file.read_exact_at(&mut found, UNSTARTED.1));
+    read.is_ok() && found == UNSTARTED.0
+}
+
+/// Records that the member in `dir` has started from its restored store, if it has one.
+pub(crate) fn mark_as_started(dir: &Path) -> Result<()> {
+    let store = dir.join(RESTORED_FILE);
+    if is_unstarted(&store) { write_mark(&store, &vec![0; UNSTARTED.0.len()]) } else { Ok(()) }
 }
 
 pub(crate) fn write_synced(path: &Path, text: &str) -> Result<()> {

@@ -218,7 +218,7 @@ async fn a_database_that_an_earlier_release_has_left_behind_is_replaced() {
     assert!(refusal(&mut server).contains("is not the same as"), "an empty store is not newer");
     sh(&server, "mv ../store-00000001 .");
     assert_eq!(keys_after_start(&mut server).await, "a b");
-    sh(&server, "test member/snap/db -ef store-00000001 -a -s outdated-db");
+    sh(&server, "test member/snap/db -ef store-00000001 -a -s outdated-db-*");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -226,6 +226,12 @@ async fn a_restored_directory_has_a_database_before_its_first_start() {
     let mut server = stopped().await;
     let mut restored = members(&["default"]).remove(0).at(beside(&server, "restored"));
     restore(&server.data().join(DATABASE), &restored.data());
+    sh(&restored, "cp member/store-00000001 ../store && mkdir -p ../part/member");
+    sh(&restored, "cp -r member/snap ../part/member");
+    let mut part = members(&["default"]).remove(0).at(beside(&server, "part"));
+    assert!(refusal(&mut part).contains("is only a placeholder"));
+    sh(&part, "rm -r member && touch members-3");
+    assert!(refusal(&mut part).contains("npx kvorum"));
     sh(&restored, "mv member/snap/db ../text && cp ../data/member/snap/db member/snap");
     assert!(refusal(&mut restored).contains("both a restored backup and other data"));
     sh(&restored, "cmp member/snap/db ../data/member/snap/db && cp ../text member/snap/db");
@@ -234,6 +240,9 @@ async fn a_restored_directory_has_a_database_before_its_first_start() {
     // The file of a restore cannot replace the database of another member.
     sh(&server, "mv ../text member/snap/db");
     assert!(refusal(&mut server).contains("is not the same as"));
+    sh(&server, "ln -f store-00000001 member/snap/db && cp ../store member/snap/db");
+    assert!(refusal(&mut server).contains("the store of a restored backup was copied onto"));
+    assert_eq!(keys_after_start(&mut restored).await, "a");
 }
 
 /// Kvorum and the real etcd, for one directory. etcd has put the key `old`, and is stopped.

@@ -12,9 +12,9 @@ use storage::std_fs::StdDirectory;
 use super::{DATABASE, SNAP, etcd_files, owner};
 use crate::files::OpenFile;
 use crate::member_database::{PLACEHOLDER, RESTORED_PLACEHOLDER, header, revision};
-use crate::restored::{sync_dir, write_synced};
+use crate::restored::{is_unstarted, sync_dir, write_synced};
 
-/// The name of a database that an earlier release has not kept current.
+/// The beginning of the name of a database that an earlier release has not kept current.
 const OUTDATED: &str = "outdated-db";
 
 /// Links the database to a generation, or makes it a placeholder. It does nothing in a `member`
@@ -60,11 +60,12 @@ pub(super) fn first_bytes(path: &Path) -> Option<api::Bytes> {
     header(&OpenFile::open(path).ok()?)
 }
 
+fn is_store(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"store-"))
+}
+
 /// Whether the database is what [`relink`] has made, or a copy that was made with the directory.
 pub(super) fn is_own(dir: &Path) -> bool {
-    let is_store = |path: &Path| {
-        path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"store-"))
-    };
     let database = dir.join(DATABASE);
     let mut files = fs::read_dir(dir).into_iter().flatten().flatten().map(|file| file.path());
     let is_copy = |own: api::Bytes| {
@@ -79,6 +80,16 @@ pub(super) fn is_own(dir: &Path) -> bool {
 /// Fails if the database has data that the member's own files do not have.
 pub(super) fn check(dir: &Path, directory: &StdDirectory) -> Result<()> {
     let database = dir.join(DATABASE);
+    let mut files = fs::read_dir(dir)?.flatten().map(|file| file.path());
+    if let Some(store) =
+        files.find(|file| super::is_claimed(dir) && is_store(file) && is_unstarted(file))
+    {
+        bail!(
+            "the store of a restored backup was copied onto {}, and does not belong to the log \
+             beside it. To start from that backup, remove `member`, and restore it here",
+            store.display()
+        );
+    }
     if !database.metadata().is_ok_and(|file| file.len() > 0) || is_own(dir) {
         return Ok(());
     }
@@ -114,15 +125,14 @@ pub(super) fn check(dir: &Path, directory: &StdDirectory) -> Result<()> {
         let revisions = revision(&database).zip(revision(&dir.join(&store)));
         revisions.is_some_and(|(old, current)| old <= current)
     };
-    let outdated = dir.join(OUTDATED);
     ensure!(
         files.is_some_and(|(old, current)| storage::is_superseded(&old, &current, log_id))
-            && !outdated.exists()
             && is_older(),
         "{DATABASE} is not the same as {store}, so one of the two was replaced. Nothing was \
          changed. To go on with {store} and the log, move {DATABASE} away. To go on with \
          {DATABASE} and the log, move {store} away, and start again. Otherwise {advice}"
     );
+    let outdated = dir.join(format!("{OUTDATED}-{:08x}", crate::server::random()? as u32));
     fs::rename(&database, &outdated).context("cannot move an outdated database away")?;
     tracing::warn!(
         "an earlier release has run here, and has left {DATABASE} behind. That outdated copy is \

@@ -147,6 +147,9 @@ impl MemberDir {
         }
         let (dir, generation) = (settings.data_dir.clone(), node::generation(recovered)?);
         let (found, identity) = (Claim::read(&dir)?, &settings.owner);
+        if found.is_none() {
+            crate::restored::mark_as_started(&dir)?;
+        }
         // An earlier release may have taken any number of writes since its import.
         let is_unchanged = settings.location == Location::Imported || !identity.has_formed;
         let claim = match &found {

@@ -8,19 +8,23 @@
 //! | is gone, or has other data | moves the files aside, and begins anew |
 //! | the same after a take-over | is refused, unless `member` is known to be newer |
 
+use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
 use storage::RESTORED_FILE;
 use storage::std_fs::StdDirectory;
 
-use super::{CLAIM, Claim, DATABASE, MEMBER, aside, database, etcd_files, has_import, owner};
+use super::{
+    CLAIM, Claim, DATABASE, MEMBER, aside, database, etcd_files, has_import, is_claimed, owner,
+};
 use crate::restored;
 use crate::server::disk;
 
 /// Makes `member` and the other files of a data directory agree, or fails without a change.
 pub(in crate::server) fn prepare(dir: &Path) -> Result<()> {
     let prepare = || {
+        check_not_partial(dir)?;
         if Claim::read(dir)?.is_none() && owner(dir).is_none() {
             return Ok(());
         }
@@ -37,13 +41,42 @@ pub(in crate::server) fn prepare(dir: &Path) -> Result<()> {
     prepare().with_context(|| format!("cannot use the data directory {}", dir.display()))
 }
 
+/// Fails if the member would start empty, although the directory shows that there is data.
+fn check_not_partial(dir: &Path) -> Result<()> {
+    let is_new = disk::is_empty(dir);
+    let is_alone = owner(dir).is_none() && !dir.join(MEMBER).join("digest").exists();
+    ensure!(
+        !(is_alone
+            && database::is_placeholder(dir)
+            && (is_new || is_claimed(dir) && !database::is_own(dir))),
+        "{DATABASE} is only a placeholder, and the files with the data are not here. Nothing was \
+         changed. Bring the whole `member` of a restore, or the whole directory of a member. To \
+         start empty, remove `member`"
+    );
+    let names = fs::read_dir(dir).into_iter().flatten().flatten().map(|file| file.file_name());
+    let is_of_node = |name: &str| {
+        name.starts_with("joined-")
+            || name.strip_prefix("members-").is_some_and(|count| count.parse::<u8>().is_ok())
+    };
+    if let Some(name) =
+        names.filter_map(|name| name.into_string().ok()).find(|name| is_new && is_of_node(name))
+    {
+        bail!(
+            "its file {name} shows that it has the members of `npx kvorum` or `open()`, each in a \
+             folder. Start those on it, or choose another directory"
+        );
+    }
+    Ok(())
+}
+
 /// Checks a `member` that the files with this id have made their own.
 fn check_own(dir: &Path, directory: &StdDirectory, id: &str, claim: Option<&Claim>) -> Result<()> {
     ensure!(
         !dir.join(MEMBER).join(RESTORED_FILE).exists(),
         "a restored backup was copied into the `member` of a member that has run here. To start \
          from the backup, remove `member`, and restore it again. To keep the data, remove \
-         member/{RESTORED_FILE} and member/digest"
+         member/{RESTORED_FILE} and member/digest; but if the copy has written to {DATABASE}, it \
+         has overwritten the member's database through that link"
     );
     let other = claim.filter(|claim| claim.id != id);
     if aside::has(dir, id) {
