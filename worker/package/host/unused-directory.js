@@ -15,12 +15,16 @@ const MEMBER_FOLDER = /^[1-9]$/;
 export function checkUnused(dir, names, count) {
   const found = names.find((name) => OF_A_SERVER.test(name));
   if (found) {
-    throw new Error(`${dir} has \`${found}\`, so it is the directory of a server or a restored backup: `
-      + 'start `kvorum server` on it, or choose another directory');
+    throw new Error(
+      `${dir} has \`${found}\`, so it is the directory of a server or a restored backup: ` +
+        'start `kvorum server` on it, or choose another directory',
+    );
   }
   const folders = names.filter((name) => MEMBER_FOLDER.test(name)).length;
   if (names.includes('1') && folders > 1 && folders !== count) {
-    throw new Error(`${dir} has the folders of ${folders} members, but has lost its file `
-      + `members-${folders}: open it once with ${folders} members`);
+    throw new Error(
+      `${dir} has the folders of ${folders} members, but has lost its file ` +
+        `members-${folders}: open it once with ${folders} members`,
+    );
   }
 }

@@ -1,11 +1,21 @@
 // `kvorum server` keeps `member/snap/db` in its directory as a hard link to its database. A member
 // in Node does not, so the link would become an old copy, and would keep its space.
 
-import { closeSync, existsSync, openSync, readSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  openSync,
+  readSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 
 /** The text that the server writes before its first flush. etcd refuses to start on it. */
-const PLACEHOLDER = 'This member of Kvorum has not written its database yet. Its data is in the files log-*.\n';
+const PLACEHOLDER =
+  'This member of Kvorum has not written its database yet. Its data is in the files log-*.\n';
 /** The bytes at the start of a database that change whenever it is opened. */
 const HEADER_BYTES = 16 * 1024;
 
@@ -18,7 +28,10 @@ const HEADER_BYTES = 16 * 1024;
 export function removeDatabaseLink(dir) {
   const link = join(dir, 'member/snap/db');
   if (!existsSync(join(dir, 'member/snap/owner')) || !existsSync(link)) return;
-  const [linked, stores] = [header(link), readdirSync(dir).filter((name) => name.startsWith('store-'))];
+  const [linked, stores] = [
+    header(link),
+    readdirSync(dir).filter((name) => name.startsWith('store-')),
+  ];
   if (!stores.some((name) => header(join(dir, name)).equals(linked))) return;
   // A crash of the server may have left another link under this name.
   rmSync(`${link}.new`, { force: true });
