@@ -25,13 +25,11 @@ const HEADER_BYTES = 16 * 1024;
  *
  * @param {string} dir
  */
-export function removeDatabaseLink(dir) {
+export function replaceDatabaseLink(dir) {
   const link = join(dir, 'member/snap/db');
   if (!existsSync(join(dir, 'member/snap/owner')) || !existsSync(link)) return;
-  const [linked, stores] = [
-    header(link),
-    readdirSync(dir).filter((name) => name.startsWith('store-')),
-  ];
+  const linked = header(link);
+  const stores = readdirSync(dir).filter((name) => name.startsWith('store-'));
   if (!stores.some((name) => header(join(dir, name)).equals(linked))) return;
   // A crash of the server may have left another link under this name.
   rmSync(`${link}.new`, { force: true });

@@ -7,7 +7,7 @@ import {
 import { dirname, join } from 'node:path';
 import { getEnvironmentData, isMainThread, setEnvironmentData } from 'node:worker_threads';
 
-import { removeDatabaseLink } from './database-link.js';
+import { replaceDatabaseLink } from './database-link.js';
 
 // A process that has a directory has a file of this name with its number in there.
 const LOCK = /^lock-(\d+)$/;
@@ -178,7 +178,7 @@ export class NodeFiles {
     this.#path = realpathSync(path);
     refuseRestored(this.#path);
     this.#lock();
-    removeDatabaseLink(this.#path);
+    replaceDatabaseLink(this.#path);
     for (const name of this.names()) if (DATA.test(name)) restrict(join(this.#path, name));
   }
 

@@ -24,7 +24,8 @@ use crate::server::disk;
 /// Makes `member` and the other files of a data directory agree, or fails without a change.
 pub(in crate::server) fn prepare(dir: &Path) -> Result<()> {
     let prepare = || {
-        check_not_partial(dir)?;
+        check_not_placeholder_only(dir)?;
+        check_not_of_npm_package(dir)?;
         if Claim::read(dir)?.is_none() && owner(dir).is_none() {
             return Ok(());
         }
@@ -41,32 +42,40 @@ pub(in crate::server) fn prepare(dir: &Path) -> Result<()> {
     prepare().with_context(|| format!("cannot use the data directory {}", dir.display()))
 }
 
-/// Fails if the member would start empty, although the directory shows that there is data.
-fn check_not_partial(dir: &Path) -> Result<()> {
-    let is_new = disk::is_empty(dir);
-    let is_alone = owner(dir).is_none() && !dir.join(MEMBER).join("digest").exists();
+/// Fails if the database is a placeholder that was copied here without the data.
+fn check_not_placeholder_only(dir: &Path) -> Result<()> {
+    if !database::is_placeholder(dir) || owner(dir).is_some() || is_restored(dir) {
+        return Ok(());
+    }
+    let replaces_own = is_claimed(dir) && !database::is_own(dir);
     ensure!(
-        !(is_alone
-            && database::is_placeholder(dir)
-            && (is_new || is_claimed(dir) && !database::is_own(dir))),
+        !disk::is_empty(dir) && !replaces_own,
         "{DATABASE} is only a placeholder, and the files with the data are not here. Nothing was \
          changed. Bring the whole `member` of a restore, or the whole directory of a member. To \
          start empty, remove `member`"
     );
-    let names = fs::read_dir(dir).into_iter().flatten().flatten().map(|file| file.file_name());
-    let is_of_node = |name: &str| {
+    Ok(())
+}
+
+/// Fails if a new member would start beside the data of the npm package's members.
+fn check_not_of_npm_package(dir: &Path) -> Result<()> {
+    let is_marker = |name: &String| {
         name.starts_with("joined-")
             || name.strip_prefix("members-").is_some_and(|count| count.parse::<u8>().is_ok())
     };
-    if let Some(name) =
-        names.filter_map(|name| name.into_string().ok()).find(|name| is_new && is_of_node(name))
-    {
-        bail!(
+    let files = fs::read_dir(dir).into_iter().flatten().flatten();
+    match files.filter_map(|file| file.file_name().into_string().ok()).find(is_marker) {
+        Some(name) if disk::is_empty(dir) => bail!(
             "its file {name} shows that it has the members of `npx kvorum` or `open()`, each in a \
              folder. Start those on it, or choose another directory"
-        );
+        ),
+        _ => Ok(()),
     }
-    Ok(())
+}
+
+/// Whether `member` is from a restore by Kvorum, and has not been imported yet.
+fn is_restored(dir: &Path) -> bool {
+    dir.join(MEMBER).join("digest").exists()
 }
 
 /// Checks a `member` that the files with this id have made their own.
@@ -99,7 +108,7 @@ fn check_own(dir: &Path, directory: &StdDirectory, id: &str, claim: Option<&Clai
 
 /// Handles a `member` that is gone, or has data that no member of Kvorum has made its own.
 fn check_other(dir: &Path, directory: &StdDirectory, claim: &Claim) -> Result<()> {
-    let is_restored = dir.join(MEMBER).join("digest").exists();
+    let is_restored = is_restored(dir);
     let has_import = has_import(dir);
     let is_newer = match &claim.etcd_files {
         _ if is_restored || !has_import => is_restored,
