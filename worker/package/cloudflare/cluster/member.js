@@ -16,6 +16,7 @@ import { hostWithServices } from '../object/hosting.js';
 import { DATABASE_BYTES, QUOTA_MAX_BYTES } from '../object/limits.js';
 import { loadMember } from '../object/modules.js';
 import { Links, PEER_PATH } from './links.js';
+import { objectClock } from './object-clock.js';
 import { openSidecar } from '../object/sidecar.js';
 import { bytesOf, listOf, members, objects } from './variables.js';
 
@@ -146,6 +147,7 @@ function optionsOf(env, name) {
     cluster: 'default',
     member: name,
     members: members(env),
+    clock: objectClock(),
     // Objects share the 128 MB of their isolate.
     lowMemory: true,
     quotaBytes,
