@@ -34,10 +34,11 @@ class Events {
 export class SteadyClock extends Events {
   #lost = 0;
   #due = new Map();
+  #firstDue = Infinity;
 
   now() {
     const now = REAL_TIME.now() - this.#lost;
-    const late = now - Math.min(...this.#due.values()) - LATE_MS;
+    const late = now - this.#firstDue - LATE_MS;
     if (!(late > 0)) return now;
     this.#lost += late;
     return now - late;
@@ -47,17 +48,23 @@ export class SteadyClock extends Events {
     const timer = REAL_TIME.setTimeout(() => {
       // Asked for while the timer still counts, or its delay would pass for time.
       this.now();
-      this.#due.delete(timer);
+      this.#forget(timer);
       then();
     }, ms);
     timer.unref?.();
     this.#due.set(timer, REAL_TIME.now() - this.#lost + ms);
+    this.#firstDue = Math.min(...this.#due.values());
     return timer;
   }
 
   clearTimeout(timer) {
     REAL_TIME.clearTimeout(timer);
+    this.#forget(timer);
+  }
+
+  #forget(timer) {
     this.#due.delete(timer);
+    this.#firstDue = Math.min(...this.#due.values());
   }
 }
 

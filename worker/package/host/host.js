@@ -603,7 +603,7 @@ export class Host {
   #turnSoon() {
     if (this.#due.turn) return;
     this.#due.turn = true;
-    queueMicrotask(() => {
+    (this.#clock.microtask ?? queueMicrotask)(() => {
       this.#due.turn = false;
       this.#enter('turn', (m) => m.turn(this.#now()));
       this.#noteRest();

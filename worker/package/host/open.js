@@ -14,6 +14,7 @@ import { member } from './member.js';
 import { shown, warnOfOptions } from '../client/options.js';
 import { sleep } from '../client/pauses.js';
 import { REAL_TIME, clientTime } from '../client/time.js';
+import { withPromptSyncs } from './prompt-syncs.js';
 import { checkUnused } from './unused-directory.js';
 
 // A cluster that has not begun to serve by then will not. On a busy machine it takes seconds.
@@ -69,6 +70,8 @@ async function start(platform, options, names) {
   const apart = threads ?? (seed === undefined && !clock && !isSmall);
   const time = apart ? undefined : clock ?? new SteadyClock();
   const ports = wire(names, platform.thread ? clock : time);
+  // With a seed, the order of events must not depend on how long they take.
+  const isPrompt = isSmall && !apart && !clock && seed === undefined;
   const module = await platform.module(wasm);
   const members = names.map(() => (apart ? platform.thread(thread) : here(platform)));
   try {
@@ -78,7 +81,7 @@ async function start(platform, options, names) {
         cluster: NAME,
         member: names[place],
         members: names,
-        clock: time,
+        clock: isPrompt ? withPromptSyncs(time) : time,
         seed: seed === undefined ? undefined : seed + place / VOTERS,
         ...platform.limits,
         quotaBytes: quotaBytes ?? platform.limits?.quotaBytes,

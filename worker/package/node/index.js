@@ -8,7 +8,8 @@ import { batched, ports } from '../host/batch.js';
 import { connect as connectBy } from '../common.js';
 import { NodeFiles } from './files.mjs';
 import { opener } from '../host/open.js';
-import { holdProcess, useTimers } from '../client/time.js';
+import { useTimers } from '../client/time.js';
+import { holdBetweenCalls } from './hold.js';
 import { secured } from './https.js';
 import { threadScript, wasmModule } from './parts.js';
 import { listen } from './server.js';
@@ -53,7 +54,7 @@ const platform = {
 
   openSidecar,
 
-  hold: holdProcess,
+  hold: holdBetweenCalls,
 };
 
 export const open = opener(platform);
