@@ -4,14 +4,17 @@
 
 import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
+import { build } from 'esbuild';
 
 import { FileServer } from '../lib/files.mjs';
 import { Project } from '../lib/package.mjs';
 import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 const STORES = {
   raw: 'raw write + flush',
   kvorum: 'Kvorum, one member',
+  modules: 'the same without a bundler',
   indexeddb: 'IndexedDB, strict',
   sqlite: 'sqlite-wasm 3.55, OPFS pool, full',
   pglite: 'PGlite 0.6, OPFS pool',
@@ -19,6 +22,7 @@ const STORES = {
 const OTHERS = ['@sqlite.org/sqlite-wasm@3.55.0-build1', '@electric-sql/pglite@0.6.3'];
 const TURNS = 4 * Number(process.env.BENCH_SECONDS ?? 6);
 const TURN_MS = 250;
+const OPEN_MS = 200_000;
 const CALLERS = [1, 100, 1000];
 
 const at = (times, part) => times.sort((a, b) => a - b)[Math.floor(times.length * part)];
@@ -31,12 +35,42 @@ async function pageOf(stage, others = []) {
   await project.write('index.html', '<!doctype html><link rel="icon" href="data:,">');
   await cp(new URL('stores/store.js', import.meta.url), join(project.dir, 'store.js'));
   const server = stage.ends(await FileServer.start(project.dir));
-  return (await (await stage.browser(server)).open()).page;
+  const browser = await stage.browser(server);
+  return { project, server, browser, page: (await browser.open()).page };
+}
+
+/** Bundles the package as an application does. The other stores are published as bundles. */
+async function bundle({ dir }) {
+  const [from, to] = [join(dir, 'node_modules/kvorum'), join(dir, 'bundled')];
+  const [script, wasm] = ['browser/index.js', 'kvorum_worker_bg.wasm'];
+  await build({ entryPoints: [join(from, script)], outfile: join(to, script), bundle: true, format: 'esm' });
+  await cp(join(from, wasm), join(to, wasm));
+}
+
+/**
+ * Opens all stores, and returns the page again. Nobody drives the browser meanwhile: a driver is told
+ * of every request, which slows down the loading of files.
+ */
+async function openAlone({ project, server, browser, page }) {
+  for (const name of ['state.txt', 'opened.txt']) await project.write(name, '');
+  await page.evaluate((names) => void (async () => {
+    while (await (await fetch('/state.txt', { cache: 'no-store' })).text() !== 'alone') {
+      await new Promise((resume) => setTimeout(resume, 200));
+    }
+    globalThis.opened = {};
+    for (const name of names) opened[name] = await ask(name, 'open').catch(String);
+    await fetch('/opened.txt');
+  })(), Object.keys(STORES));
+  await browser.playwright.close();
+  await project.write('state.txt', 'alone');
+  await until('the stores to open', () => server.asked.includes('/opened.txt'), OPEN_MS);
+  return (await browser.connectAnew()).find((tab) => tab.page.url().startsWith(server.url)).page;
 }
 
 scene('stores of a page', async (stage) => {
-  const page = await pageOf(stage, OTHERS);
-  await page.evaluate(() => {
+  const site = await pageOf(stage, OTHERS);
+  await bundle(site.project);
+  await site.page.evaluate(() => {
     const workers = {};
     globalThis.ask = (name, what, ms) => new Promise((resolve, reject) => {
       workers[name] ??= new Worker(`/store.js?${name}`, { type: 'module' });
@@ -47,10 +81,12 @@ scene('stores of a page', async (stage) => {
       workers[name].postMessage({ what, ms });
     });
   });
+  const page = await openAlone(site);
   const ask = (...about) => page.evaluate((about) => globalThis.ask(...about), about);
   const done = {};
-  for (const name of Object.keys(STORES)) {
-    done[name] = { open: await ask(name, 'open'), put: [], get: [] };
+  for (const [name, open] of Object.entries(await page.evaluate(() => globalThis.opened))) {
+    if (typeof open === 'string') throw new Error(open);
+    done[name] = { open, put: [], get: [] };
   }
   for (let turn = 0; turn < TURNS; turn += 1) {
     for (const [name, { put, get }] of Object.entries(done)) {
@@ -68,7 +104,7 @@ scene('stores of a page', async (stage) => {
 }, { timeout: 300_000 });
 
 scene('puts of a page', async (stage) => {
-  const page = await pageOf(stage);
+  const { page } = await pageOf(stage);
   line('callers in the page', 'callers', 'puts/s', 'p50 ms', 'p99 ms');
   line('---', '---:', '---:', '---:', '---:');
   for (const [members, what] of [[1, 'one member'], [3, 'three members']]) {

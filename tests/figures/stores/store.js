@@ -24,8 +24,13 @@ const STORES = {
   },
 
   async kvorum() {
-    const { open } = await import(`${PACKAGES}/kvorum/browser/index.js`);
+    const { open } = await import('/bundled/browser/index.js');
     return open({ dir: 'kvorum-here', threads: false });
+  },
+
+  async modules() {
+    const { open } = await import(`${PACKAGES}/kvorum/browser/index.js`);
+    return open({ dir: 'kvorum-modules', threads: false });
   },
 
   async indexeddb() {
