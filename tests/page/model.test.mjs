@@ -190,3 +190,45 @@ scene("the model leaves a real Kubernetes' data alone", async (stage) => {
   assert.match(await run('kubectl create ns a'), /^error: this cluster has the data of a real/);
   assert.equal(await run('get / --prefix --keys-only'), '/registry/clusterroles/admin\n\n');
 });
+
+scene("the model asks before it acts on a visitor's objects", async (stage) => {
+  const { hub, tab, run, pods } = await openLesson(stage);
+  const { page } = tab;
+  const put = (kind, name, metadata, rest) => {
+    const object = {
+      apiVersion: 'v1',
+      kind,
+      metadata: { name, namespace: 'default', ...metadata },
+    };
+    const key = `/registry/${kind.toLowerCase()}s/default/${name}`;
+    return hub.etcdctl.run('put', key, JSON.stringify({ ...object, ...rest }));
+  };
+  const ownerReferences = [{ apiVersion: 'apps/v1', kind: 'Deployment', name: 'gone', uid: 'u' }];
+  const contents = () => hub.etcdctl.run('get', '/registry/', '--prefix');
+  const orphan = () => hub.etcdctl.value('/registry/configmaps/default/orphan');
+  const question = page.locator('.permission');
+
+  await put('ConfigMap', 'orphan', { ownerReferences }, { data: { a: 'precious' } });
+  const before = await contents();
+  await tab.section('Learn');
+  await press(tab, 'Kubernetes is keys and watches');
+  await question.waitFor();
+  assert.match(await run('kubectl create ns a'), /objects below \/registry\/ that the model has/);
+  assert.equal(await contents(), before);
+  const href = await question.getByRole('link').getAttribute('href');
+  assert.equal(href, '?cluster=practice&hub=none&lesson=kubernetes');
+
+  // Without that object the model runs, until the next one appears.
+  await hub.etcdctl.run('del', '/registry/configmaps/default/orphan');
+  await tab.says('[data-part=manager]', /leads/);
+  await put('ConfigMap', 'orphan', { ownerReferences }, { data: { a: 'precious' } });
+  await put('Pod', 'mine', {}, { spec: { containers: [{ name: 'a', image: 'b' }] } });
+  await question.waitFor();
+  await tab.says('[data-part=manager]', /leaderelection lost/);
+  assert.match(await orphan(), /precious/);
+  assert.match(await hub.etcdctl.value('/registry/pods/default/mine'), /^\{"apiVersion"/);
+
+  await press(tab, 'Let the model change them');
+  await pods(1);
+  await until('the garbage collector', async () => (await orphan()) === undefined);
+});

@@ -4,7 +4,7 @@
 use api::Bytes;
 use serde_json::{Value, json};
 
-use super::Status;
+use super::{Status, origin};
 use crate::kind::{Kind, Name, Stored};
 use crate::runtime::Runtime;
 
@@ -46,7 +46,7 @@ pub(super) fn admit(
     let name = Name::of(json).ok_or_else(|| Status::BadRequest("the kind is unknown".into()))?;
     add_defaults(&name, json);
     match old {
-        None => begin(runtime, name.kind, json),
+        None => begin(runtime, &name, json),
         Some(old) if old.number("/metadata/generation") > 0 => {
             // Encoding hides differences such as that between an empty and a missing field.
             let spec = |json: &Value| {
@@ -82,15 +82,13 @@ pub(super) fn encode(json: &Value) -> Result<Bytes, Status> {
 }
 
 /// Gives a new object its identity and its first status.
-fn begin(runtime: &Runtime, kind: Kind, json: &mut Value) {
+fn begin(runtime: &Runtime, name: &Name, json: &mut Value) {
+    let kind = name.kind;
     if let Some(metadata) = json["metadata"].as_object_mut() {
         let is_own = |field: &str| field == "namespace" && !kind.is_namespaced();
         metadata.retain(|field, _| !OWN_METADATA.contains(&&**field) && !is_own(field));
     }
-    let hex = format!("{:016x}{:016x}", runtime.random(), runtime.random());
-    let uid =
-        format!("{}-{}-4{}-8{}-{}", &hex[..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..]);
-    json["metadata"]["uid"] = uid.into();
+    json["metadata"]["uid"] = origin::new_uid(runtime, name).into();
     json["metadata"]["creationTimestamp"] = runtime.timestamp().into();
     json["status"] = match kind {
         Kind::Pod => json!({"phase": "Pending", "qosClass": "BestEffort"}),

@@ -5,6 +5,7 @@
 
 mod admission;
 mod cache;
+mod origin;
 mod reflector;
 mod status;
 mod writers;
@@ -37,6 +38,9 @@ const SERVICES: &str = "/registry/services/";
 const FOREIGN: &str = "this cluster has the data of a real Kubernetes: keys below \
     /registry/services/, or objects of other kinds. The model does not touch it. Open the page \
     with ?cluster=practice&hub=none for a cluster of its own";
+const NOT_ALLOWED: &str = "this cluster has objects below /registry/ that the model has not \
+    created, and its controllers could change or delete them. Allow that in the drawing, or use \
+    the practice cluster";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum State {
@@ -59,6 +63,8 @@ pub(crate) struct ApiServer {
     pub(crate) writers: RefCell<Writers>,
     /// Whether the watch is to be asked how far it is.
     wants_progress: Cell<bool>,
+    /// Whether it may serve objects that the model has not created.
+    may_change_all: Cell<bool>,
 }
 
 /// What a transaction has found.
@@ -71,14 +77,26 @@ enum Swap {
 
 impl ApiServer {
     pub(crate) fn new(runtime: Rc<Runtime>) -> Self {
-        let (cache, starts, lists, writers, wants_progress) = <_>::default();
+        let (cache, starts, lists, writers, wants_progress, may_change_all) = <_>::default();
         let state = State::Starting.into();
-        Self { runtime, state, cache, starts, lists, writers, wants_progress }
+        Self { runtime, state, cache, starts, lists, writers, wants_progress, may_change_all }
     }
 
     pub(crate) fn restart(&self) {
         self.state.replace(State::Starting);
         self.starts.update(|starts| starts + 1);
+    }
+
+    pub(crate) fn allow_all(&self) {
+        self.may_change_all.set(true);
+        if self.needs_permission() {
+            self.restart();
+        }
+    }
+
+    /// Whether it has stopped at an object that the model has not created.
+    pub(crate) fn needs_permission(&self) -> bool {
+        self.state() == State::Failed(Status::Foreign(NOT_ALLOWED))
     }
 
     pub(crate) fn state(&self) -> State {
@@ -204,6 +222,10 @@ impl ApiServer {
     }
 
     async fn replace(&self, by: Writer, old: &Stored, value: Option<Bytes>) -> Result<(), Status> {
+        // An object that was read from etcd may be one that the watch has not reported.
+        if !self.may_change_all.get() && !origin::is_of_model(old) {
+            return Err(self.stop(NOT_ALLOWED));
+        }
         match self.swap(by, &old.name, old.revision, value).await? {
             Swap::Done => Ok(()),
             Swap::Missing => Err(Status::NotFound(old.name.clone())),
@@ -244,11 +266,7 @@ impl ApiServer {
                 return Ok(Swap::Done);
             }
             [ResponseOp::Range(own), ResponseOp::Range(all)] if all.count == 0 => own.kvs.first(),
-            _ => {
-                self.restart();
-                self.state.replace(State::Failed(Status::Foreign(FOREIGN)));
-                return Err(Status::Foreign(FOREIGN));
-            }
+            _ => return Err(self.stop(FOREIGN)),
         };
         Ok(match found {
             // An earlier attempt, whose answer was lost, has taken effect.
@@ -260,6 +278,13 @@ impl ApiServer {
             Some(_) => Swap::Changed,
             None => Swap::Missing,
         })
+    }
+
+    /// Serves nothing until a new list finds the data in order.
+    fn stop(&self, why: &'static str) -> Status {
+        self.restart();
+        self.state.replace(State::Failed(Status::Foreign(why)));
+        Status::Foreign(why)
     }
 
     async fn range(&self, range: RangeRequest) -> Result<RangeResponse, Status> {

@@ -1,10 +1,10 @@
 //! Keeps the cache up to date: lists once, watches from the next revision on, and lists again only
-//! if etcd has compacted that revision.
+//! if etcd has compacted that revision, or if an object appears that the model must not change.
 
-use api::kv::RangeRequest;
+use api::kv::{KeyValue, RangeRequest};
 use api::watch::{WatchCreateRequest, WatchProgressRequest, WatchRequest};
 
-use super::{ApiServer, FOREIGN, RETRY_MS, State, Status, cache};
+use super::{ApiServer, FOREIGN, NOT_ALLOWED, RETRY_MS, State, Status, cache, origin};
 use crate::kind::ROOT;
 use crate::runtime::unless;
 
@@ -51,8 +51,16 @@ impl ApiServer {
         if list.kvs.iter().any(cache::is_foreign) {
             return Err(Status::Foreign(FOREIGN));
         }
+        if list.kvs.iter().any(|pair| self.is_protected(pair)) {
+            return Err(Status::Foreign(NOT_ALLOWED));
+        }
         self.cache.borrow_mut().replace(&list);
         Ok(())
+    }
+
+    /// Whether an object must stay out of the cache, where the controllers would find it.
+    fn is_protected(&self, pair: &KeyValue) -> bool {
+        !self.may_change_all.get() && origin::is_of_visitor(pair)
     }
 
     /// Follows a watch until it ends. Returns whether another one can go on where it has ended.
@@ -81,7 +89,7 @@ impl ApiServer {
                 _ => return true,
             };
             is_silent = false;
-            if response.canceled {
+            if response.canceled || response.events.iter().any(|one| self.is_protected(&one.kv)) {
                 return false;
             }
             let cache = &mut *self.cache.borrow_mut();

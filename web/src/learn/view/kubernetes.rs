@@ -7,7 +7,8 @@ use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 use web_sys::MessagePort;
 
-use crate::browser::{js, script};
+use crate::browser::{js, script, visit};
+use crate::learn::rules::lesson::Lesson;
 use crate::learn::view::course::Lessons;
 use crate::page::state::ports::Ports;
 use crate::page::view::context::{connection, page};
@@ -23,9 +24,11 @@ pub(crate) fn Kubernetes(lessons: Lessons) -> impl IntoView {
         page.lesson_facts.set_of_model(&facts);
     });
     let tell = tell.into_js_value();
+    let is_practice = visit::is_practice();
     let is_needed = Memo::new(move |_| {
-        lessons.lesson().is_some_and(|lesson| lesson.needs_kubernetes)
-            && page.roster.is_proven_own()
+        // Outside the practice cluster, a task is only a link.
+        let runs = |lesson: Lesson| lesson.needs_kubernetes && (is_practice || !lesson.is_task);
+        lessons.lesson().is_some_and(runs) && page.roster.is_proven_own()
     });
     let was_started = StoredValue::new(false);
     let stop = move || {
@@ -38,8 +41,12 @@ pub(crate) fn Kubernetes(lessons: Lessons) -> impl IntoView {
         lessons.begun.track();
         let Some(element) = node.get().filter(|_| is_needed.get()) else { return stop() };
         was_started.set_value(true);
-        let parts =
-            [("element", element.clone().into()), ("serve", serve.clone()), ("tell", tell.clone())];
+        let parts = [
+            ("element", element.clone().into()),
+            ("serve", serve.clone()),
+            ("tell", tell.clone()),
+            ("isPractice", is_practice.into()),
+        ];
         spawn_local(async move {
             if script::call(SCRIPT, "start", js::object(&parts)).await.is_err() {
                 element.set_inner_text("The model could not be loaded. Reload the page.");
