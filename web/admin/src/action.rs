@@ -61,7 +61,8 @@ impl Actions {
                 Ok(text) => Progress::Done(text),
                 Err(error @ api::Error::Unhealthy) => Progress::Failed(format!(
                     "Refused ({error}): this change is not safe while members are down. Start or \
-                     remove those first."
+                     remove those first. A member that has just connected counts after five \
+                     seconds."
                 )),
                 Err(error) if error.code() == Code::Unavailable => {
                     Progress::Failed(explain(&error) + " It may still take effect.")

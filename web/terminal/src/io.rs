@@ -20,6 +20,10 @@ use crate::model::Model;
 use crate::origins;
 use crate::session::Session;
 
+const UNHEALTHY_HINT: &str = "Hint: etcd changes its members only if a majority is left running, \
+    and counts a member once it has been connected for five seconds. Wait, and try again. \
+    `etcdctl endpoint health --cluster` shows which members are down.";
+
 #[wasm_bindgen]
 extern "C" {
     /// The input and output of one command, implemented in `web/assets/terminal.js`.
@@ -200,6 +204,9 @@ impl Host for Terminal {
         // The summary of a restore goes to the standard error, and must not look like an error.
         match String::from_utf8_lossy(bytes) {
             text if text.starts_with("restored ") => self.io.print(&text),
+            text if text.contains(api::Error::Unhealthy.text()) => {
+                self.io.complain(&format!("{}\n{UNHEALTHY_HINT}\n", text.trim_end()));
+            }
             text => self.io.complain(&text),
         }
     }
