@@ -45,7 +45,7 @@ scene('lessons leave the data of a server alone', async (stage) => {
   // A guest runs a member of the server's cluster.
   const { hash } = new URL((await ctl(server, 'member', 'invite')).trim());
   const guest = await browser.open(`/?lesson=compaction${hash}`);
-  await guest.says('.lessons', /they get a cluster of their own/);
+  await guest.page.getByRole('link', { name: 'Open the lessons in a new tab' }).waitFor();
   assert.equal(await guest.page.locator('.lessons .steps').count(), 0);
 });
 
@@ -65,11 +65,16 @@ async function ownedCluster(stage) {
 scene('no link changes the cluster of another browser', async (stage) => {
   const { hub, contents, before } = await ownedCluster(stage);
   const stranger = await stage.browser(hub);
+  await stranger.context.addInitScript(() => {
+    const look = () => (self.sawLesson ||= Boolean(document.querySelector('.lessons .steps')));
+    new MutationObserver(look).observe(document, { childList: true, subtree: true });
+  });
   // A page takes the members' locks before it knows the owner, so each visit is a new race.
   for (let visit = 0; visit < 3; visit += 1) {
     const tab = await stranger.open('/?lesson=kubernetes');
     await tab.leader();
-    await tab.says('.lessons', /they get a cluster of their own/);
+    await tab.page.getByRole('link', { name: 'Open the lessons in a new tab' }).waitFor();
+    assert.equal(await tab.page.evaluate(() => self.sawLesson), false);
     await tab.close();
   }
   await ready(await stranger.open('/?lesson=exam-deleted&seed=7'));
@@ -95,6 +100,24 @@ scene('a link that only seems to name the practice cluster is redirected', async
   const task = await browser.open('/?cluster=practice&hub=none&%63luster=default&lesson=exam-save');
   await ready(task);
   assert.doesNotMatch(task.page.url(), /default/);
+});
+
+scene('a task is known by its file, and not by its name', async (stage) => {
+  const browser = await stage.browser(await stage.hub());
+  const task = await browser.open('/?lesson=./exam-save');
+  await until('the redirection', () => task.page.url().includes('?cluster=practice&hub=none'));
+  await ready(task);
+});
+
+scene('a fragment that names the practice cluster starts no task', async (stage) => {
+  const { owner, contents, before } = await ownedCluster(stage);
+  await owner.page.evaluate(() => {
+    history.pushState(null, '', '?lesson=exam-deleted&seed=7');
+    location.hash = 'cluster=practice&hub=none';
+  });
+  await owner.page.getByRole('link', { name: 'Open the lessons in a new tab' }).waitFor();
+  assert.equal(await owner.page.locator('.kubernetes > *').count(), 0, 'the model does not run');
+  assert.deepEqual(await contents(), before);
 });
 
 scene("a step asks before it overwrites the visitor's keys", async (stage) => {

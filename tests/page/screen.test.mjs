@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { need } from '../lib/env.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
+import { PREPARED_MS, ready } from './lib/learner.mjs';
 import { press } from './lib/page.mjs';
 import { openTerminal } from './lib/terminal.mjs';
 
@@ -114,6 +115,23 @@ scene('a lesson on Kubernetes fits the screen, and names who writes', async (sta
     assert.equal(await page.locator('.card:visible, .ways:visible, #invite:visible').count(), 0);
   }
 });
+
+for (const name of ['member', 'majority']) {
+  scene(`the task on a lost ${name} fits the screen, and so does its verdict`, async (stage) => {
+    const tab = await (await stage.browser(await stage.hub())).open(`/?lesson=exam-${name}&seed=7`);
+    const { page } = tab;
+    await ready(tab);
+    await page.setViewportSize(LAPTOP);
+    await inSight(tab, '.node .body, .kubernetes .api, .live .condition, .dock .line', 6);
+    const overflow = (main) => main.scrollHeight - main.clientHeight;
+    assert.equal(await page.locator('.workspace > main').evaluate(overflow), 0);
+
+    await page.setViewportSize(PHONE);
+    await press(tab, 'Check my work');
+    await page.locator('#verdict').waitFor({ timeout: PREPARED_MS });
+    await inSight(tab, '#verdict, .marked > :nth-child(1 of [data-reached=false])', 2);
+  });
+}
 
 scene(
   'the drawing shows a request, a running timer and a store that is behind',

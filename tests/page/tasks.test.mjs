@@ -156,6 +156,26 @@ scene('a lost member is replaced, and cannot be restarted', async (stage) => {
   await expect('✓✓✓✓');
 });
 
+scene('a refused removal has a hint, and a new start has three voters', async (stage) => {
+  const { tab, run } = await openTask(stage, 'member');
+  const members = async () => (await run('etcdctl member list')).trim().split('\n');
+  const idOf = async (name) =>
+    (await members()).find((line) => line.includes(`, ${name},`)).split(',')[0];
+  // Beside the lost member, the removal of a running one would leave no majority.
+  const [running] = Object.entries(await tab.cards()).find(([, card]) => card.role !== 'stopped');
+  const refusal = await run(`etcdctl member remove ${await idOf(running)}`);
+  assert.match(refusal, /unhealthy cluster\nHint: .* five seconds/);
+
+  await press(tab, 'Add a member');
+  await until('the promotion', async () =>
+    /promoted/.test(await run(`etcdctl member promote ${await idOf('4')}`)),
+  );
+  await press(tab, 'Start again');
+  await ready(tab);
+  assert.equal((await members()).length, 3);
+  assert.equal(await tab.page.locator('[data-node]').count(), 3);
+});
+
 scene('a lost majority is recovered with the solution that the task shows', async (stage) => {
   const { learner, page, run, check, expect } = await openTask(stage, 'majority');
   assert.equal(await check(), '✕✕✕✕✕');

@@ -24,7 +24,7 @@ pub mod parts {
     pub use crate::browser::time::{now_ms, sleep};
     pub use crate::browser::visit::prefers_reduced_motion;
     pub use crate::cluster::view::diagram::{Diagram, Part};
-    pub use crate::learn::state::stagehand::{Order, Work, wait_until};
+    pub use crate::learn::state::orders::{Order, Work, wait_until};
     pub use crate::learn::view::course::Lessons;
     pub use crate::learn::view::lessons::{LessonPanel, prose};
     pub use crate::page::view::header::{Logo, NavLinks};
@@ -38,6 +38,7 @@ use wasm_bindgen_futures::spawn_local;
 
 use crate::cluster::rules::name;
 use crate::cluster::view::guest::with_member;
+use crate::learn::view::course::names_task_elsewhere;
 use crate::page::rules::address::Address;
 use crate::page::rules::plan;
 use crate::page::rules::source::Source;
@@ -48,6 +49,8 @@ pub fn start() {
     spawn_local(async {
         let location = window().location();
         let address = browser::visit::address();
+        // This call fixes the answer for this address, before a link can change the fragment.
+        browser::visit::is_practice();
         let source = match &address {
             Ok(address) if address.is_without_hub => Source::Static,
             Ok(address) if address.has_own_hub() => Source::Hub,
@@ -60,7 +63,7 @@ pub fn start() {
             _ => source,
         };
         if let Some(lesson) = browser::visit::parameter("lesson")
-            && (source == Source::Server || browser::visit::is_task_elsewhere(&lesson))
+            && (source == Source::Server || names_task_elsewhere(&lesson).await)
         {
             // Navigating fails only if the page is being closed.
             let _ = location.replace(&browser::visit::practice_url(&lesson));

@@ -1,5 +1,7 @@
 //! The page's URL, how the user navigated to it, and properties of the user's device.
 
+use std::sync::OnceLock;
+
 use leptos::prelude::window;
 use wasm_bindgen::JsValue;
 
@@ -81,13 +83,12 @@ pub(crate) fn address() -> Result<Address, String> {
 }
 
 /// Whether the page is that of the practice cluster, which lessons may change unasked.
+///
+/// The first answer stays, because a link can change the URL's fragment while the page goes on
+/// with the cluster that it was loaded for.
 pub(crate) fn is_practice() -> bool {
-    address().is_ok_and(|address| address.is_practice())
-}
-
-/// Whether a lesson is one of the exam's tasks, and this is not the page on which they run.
-pub(crate) fn is_task_elsewhere(lesson: &str) -> bool {
-    lesson.starts_with("exam-") && !is_practice()
+    static IS_PRACTICE: OnceLock<bool> = OnceLock::new();
+    *IS_PRACTICE.get_or_init(|| address().is_ok_and(|address| address.is_practice()))
 }
 
 /// The relative URL of a lesson on the practice cluster, with the seed of this page's URL.

@@ -15,7 +15,7 @@ pub(crate) mod state {
     pub(crate) mod attempt;
     pub(crate) mod lesson_facts;
     pub(crate) mod live_lessons;
-    pub(crate) mod stagehand;
+    pub(crate) mod orders;
 }
 
 #[allow(unreachable_pub, reason = "`#[component]` makes its items public")]

@@ -71,7 +71,7 @@ fn LabPage() -> impl IntoView {
     let player = Player::open(&hash());
     provide_context(player);
     let lessons = Lessons::new(Stage::Lab, facts(player), Signal::stored(true));
-    lessons.set_stagehand(move |order| Box::pin(player.carry_out(order)));
+    lessons.set_executor(move |order| Box::pin(player.carry_out(order)));
     lessons.show_if_requested();
     keep_lesson_in_address(lessons);
     let on_key = window_event_listener(ev::keydown, move |event| handle_key(player, &event));

@@ -6,7 +6,7 @@ use wasm_bindgen_futures::spawn_local;
 
 use crate::browser::time;
 use crate::learn::rules::lesson::{Facts, Lesson, LessonProgress, Mark, Preparation};
-use crate::learn::state::stagehand::{Order, wait_until};
+use crate::learn::state::orders::{Order, wait_until};
 use crate::learn::view::course::Lessons;
 
 /// How often a preparation is tried. An election, or a learner that is still behind, fails one.

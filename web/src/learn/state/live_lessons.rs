@@ -5,19 +5,24 @@ use leptos::prelude::*;
 use wasm_bindgen::prelude::*;
 use web_sys::MessagePort;
 
-use crate::browser::{js, script};
+use crate::browser::{js, script, storage, time, visit};
 use crate::cluster::rules::card::{Location, State};
 use crate::cluster::rules::live;
 use crate::cluster::rules::scene::{FaultKind, Scene};
 use crate::cluster::state::membership::Membership;
 use crate::learn::rules::lesson::{Facts, Stage};
-use crate::learn::state::stagehand::{Order, wait_until};
+use crate::learn::state::orders::{Order, wait_until};
 use crate::learn::view::course::Lessons;
 use crate::page::Page;
 use crate::page::state::ports::Ports;
 use crate::reactive::follow;
 
 const SCRIPT: &str = "assets/lesson-commands.js";
+
+/// How often the removal of a member is tried. The cluster refuses it until the other members have
+/// been connected for five seconds.
+const REMOVALS_MAX: u32 = 30;
+const REMOVAL_DELAY_MS: u32 = 500;
 
 const IN_OTHER_TAB: &str =
     "its members run in another tab. Do the task there, or close that tab and reload this one";
@@ -47,20 +52,20 @@ pub(crate) fn open(page: Page, scene: RwSignal<Scene>, is_in_browser: Memo<bool>
         page.connection.login.number.track();
         page.lesson_facts.watch_keys(page.connection.of_login(), needed.get());
     });
-    let hand = Hand { page, lessons, keys: needed };
-    lessons.set_stagehand(move |order| Box::pin(hand.carry_out(order)));
+    let executor = Executor { page, lessons, keys: needed };
+    lessons.set_executor(move |order| Box::pin(executor.carry_out(order)));
     // Remove all faults when a lesson is opened, because lessons assume a healthy cluster.
     Effect::new(move |_| {
         lessons.begun.track();
         if lessons.open.get().is_some() && is_in_browser.get_untracked() {
-            untrack(|| hand.revive());
+            untrack(|| executor.revive());
         }
     });
     // Bring back the members that a task has crashed, when it is closed.
-    let is_task = Memo::new(move |_| hand.is_task());
+    let is_task = Memo::new(move |_| executor.is_task());
     Effect::new(move |was_task: Option<bool>| {
         if !is_task.get() && was_task == Some(true) {
-            untrack(|| hand.revive());
+            untrack(|| executor.revive());
         }
         is_task.get()
     });
@@ -88,14 +93,14 @@ fn facts(page: Page, scene: RwSignal<Scene>) -> Facts {
 
 /// Carries out orders on the members of this page.
 #[derive(Clone, Copy)]
-struct Hand {
+struct Executor {
     page: Page,
     lessons: Lessons,
     /// The keys that the open lesson watches.
     keys: Memo<Vec<String>>,
 }
 
-impl Hand {
+impl Executor {
     async fn carry_out(self, order: Order) -> Result<String, String> {
         wait_until("members of this browser", || self.page.roster.is_proven_own()).await?;
         match order {
@@ -138,7 +143,7 @@ impl Hand {
     }
 
     /// Brings back all initial members, with new data if they were removed, and gives the model of
-    /// Kubernetes a new cache.
+    /// Kubernetes a new cache. On the practice cluster, also removes the members that were added.
     async fn heal(self) -> Result<(), String> {
         let page = self.page;
         let is_member = |name: &String| page.roster.votes().iter().any(|(other, _)| other == name);
@@ -174,6 +179,11 @@ impl Hand {
             }
             wait_until("a member to vote", || is_whole(name)).await?;
         }
+        for name in untrack(|| page.roster.names()) {
+            if visit::is_practice() && !initial.contains(&name) {
+                self.remove(membership, &name).await?;
+            }
+        }
         let is_drawn = || self.fact("running").parse().unwrap_or(0) >= initial.len();
         wait_until("all members", || {
             self.lessons.is_settled.get() && initial.iter().all(is_whole) && is_drawn()
@@ -191,6 +201,21 @@ impl Hand {
             .await?;
         }
         Ok(())
+    }
+
+    /// Removes a member from the cluster, ends it, and deletes its data.
+    async fn remove(self, membership: Membership, name: &str) -> Result<(), String> {
+        let (page, mut attempts) = (self.page, 1);
+        while let Err(why) = membership.remove_member(name).await {
+            if attempts == REMOVALS_MAX {
+                return Err(why);
+            }
+            attempts += 1;
+            time::sleep(REMOVAL_DELAY_MS).await;
+        }
+        page.release_member(name);
+        storage::remove_member(&page.address().cluster, name).await?;
+        wait_until("the removal", || !page.roster.is_voter(name)).await
     }
 
     async fn run(self, line: String) -> Result<String, String> {

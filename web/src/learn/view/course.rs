@@ -7,7 +7,7 @@ use wasm_bindgen_futures::spawn_local;
 
 use crate::browser::{self, storage, visit};
 use crate::learn::rules::lesson::{Facts, Lesson, LessonProgress, Stage};
-use crate::learn::state::stagehand::{Order, Work};
+use crate::learn::state::orders::{Order, Work};
 use crate::page::rules::section::Section;
 use crate::page::view::sections::go_to;
 use crate::shared::view::focus;
@@ -20,7 +20,7 @@ const FINISHED_STORAGE_KEY: &str = "kvorum/lessons";
 /// The key in session storage of the open lesson and its progress, for a reload.
 const OPEN_STORAGE_KEY: &str = "kvorum/lesson";
 
-type Stagehand = Rc<dyn Fn(Order) -> Work>;
+type Executor = Rc<dyn Fn(Order) -> Work>;
 
 /// The state of the lessons. Copies share it.
 #[derive(Clone, Copy)]
@@ -45,7 +45,7 @@ pub struct Lessons {
     pub(crate) is_settled: Signal<bool>,
     /// Whether the facts include the keys of the open lesson.
     pub(crate) knows_keys: Signal<bool>,
-    stagehand: StoredValue<Option<Stagehand>, LocalStorage>,
+    executor: StoredValue<Option<Executor>, LocalStorage>,
 }
 
 impl Lessons {
@@ -65,17 +65,17 @@ impl Lessons {
             resumed: StoredValue::default(),
             is_settled,
             knows_keys: Signal::stored(true),
-            stagehand: StoredValue::default(),
+            executor: StoredValue::default(),
         }
     }
 
     /// Sets who carries out the orders of lessons.
-    pub fn set_stagehand(self, carry_out: impl Fn(Order) -> Work + 'static) {
-        self.stagehand.set_value(Some(Rc::new(carry_out)));
+    pub fn set_executor(self, carry_out: impl Fn(Order) -> Work + 'static) {
+        self.executor.set_value(Some(Rc::new(carry_out)));
     }
 
     pub(crate) async fn order(self, order: Order) -> Result<String, String> {
-        self.stagehand.get_value().expect("the page has set a stagehand")(order).await
+        self.executor.get_value().expect("the page has set an executor")(order).await
     }
 
     /// Goes on with the lesson that was open before a reload. Otherwise shows the lessons if the
@@ -161,6 +161,14 @@ impl Lessons {
         self.all.with(|all| all.iter().find_map(found))
     }
 
+    /// Whether a file of the catalogue is a task, and this is not the page on which tasks run.
+    pub(crate) fn is_task_elsewhere(self, file: &str) -> bool {
+        let is_it = |(name, lesson): &(String, Result<Lesson, String>)| {
+            name == file && lesson.as_ref().is_ok_and(|lesson| lesson.is_task)
+        };
+        !visit::is_practice() && self.all.read().iter().any(is_it)
+    }
+
     /// Records that a lesson was finished, also for later visits.
     pub(crate) fn finish(self, file: String) {
         self.finished.update(|finished| {
@@ -202,10 +210,20 @@ impl Lessons {
         self.all.set(files.iter().map(|file| (file.clone(), unread())).collect());
         for (index, file) in files.into_iter().enumerate() {
             spawn_local(async move {
-                let text = browser::text::read(&format!("lessons/{file}")).await;
-                let lesson = text.and_then(|text| Lesson::parse(&text));
+                let lesson = read_lesson(&file).await;
                 self.all.update(|all| all[index].1 = lesson);
             });
         }
     }
+}
+
+/// Whether a lesson's name is that of a task, and this is not the page on which tasks run.
+pub(crate) async fn names_task_elsewhere(name: &str) -> bool {
+    !name.is_empty()
+        && !visit::is_practice()
+        && read_lesson(&format!("{name}.md")).await.is_ok_and(|lesson| lesson.is_task)
+}
+
+async fn read_lesson(file: &str) -> Result<Lesson, String> {
+    Lesson::parse(&browser::text::read(&format!("lessons/{file}")).await?)
 }

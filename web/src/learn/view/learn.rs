@@ -2,7 +2,6 @@
 
 use leptos::prelude::*;
 
-use crate::browser::visit;
 use crate::learn::rules::lesson::{Lesson, Stage};
 use crate::learn::view::course::Lessons;
 use crate::learn::view::lessons::{PracticeLink, prose};
@@ -114,7 +113,7 @@ pub(crate) fn Opener(
     children: Children,
 ) -> impl IntoView {
     // Leaving this page would end its members, so a task gets a new tab.
-    let is_elsewhere = is_elsewhere || visit::is_task_elsewhere(&file);
+    let is_elsewhere = is_elsewhere || untrack(|| lessons.is_task_elsewhere(&file));
     if stage == lessons.stage && !is_elsewhere {
         let begin = move |_| lessons.begin(file.clone());
         return view! { <button type="button" class=class on:click=begin>{children()}</button> }

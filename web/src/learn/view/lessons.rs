@@ -12,6 +12,8 @@ use crate::learn::view::task::TaskView;
 use crate::learn::view::word::Word;
 use crate::shared::view::focus;
 
+const STARTING: &str = "The cluster is starting…";
+
 /// The panel of lessons, if it is visible.
 #[component]
 pub fn LessonPanel(lessons: Lessons) -> impl IntoView {
@@ -47,14 +49,16 @@ pub fn LessonPanel(lessons: Lessons) -> impl IntoView {
     }
 }
 
-/// Replaces the panel of lessons on the page of a cluster that they must not change.
+/// Replaces the panel of lessons on the page of a cluster that they must not change. While
+/// `may_be_own`, the page does not know yet whose cluster it is.
 #[component]
-pub(crate) fn PracticeOffer(lessons: Lessons) -> impl IntoView {
+pub(crate) fn PracticeOffer(lessons: Lessons, may_be_own: Memo<bool>) -> impl IntoView {
     view! {
         <Show when=move || lessons.shown.get()>
             <aside class="panel lessons" aria-labelledby="lesson-title">
                 <ListHeader lessons/>
-                <PracticeLink lessons/>
+                <p class="waiting" hidden=move || !may_be_own.get()>{STARTING}</p>
+                <div class="intro" hidden=move || may_be_own.get()><PracticeLink lessons/></div>
             </aside>
         </Show>
     }
@@ -107,7 +111,7 @@ pub(crate) fn next_button(lessons: Lessons) -> Option<impl IntoView> {
 /// Says why the learner has to wait, or why the page could not prepare a step.
 pub(crate) fn status_line(attempt: Attempt) -> impl IntoView {
     let text = move || match attempt.status.get() {
-        Status::Starting => "The cluster is starting…".into(),
+        Status::Starting => STARTING.into(),
         Status::Preparing => "The page is preparing the cluster…".into(),
         Status::Failed(why) => format!(
             "The cluster could not be prepared: {}. Start again, or wipe the cluster under Data.",

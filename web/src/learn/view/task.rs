@@ -99,7 +99,7 @@ fn Sheet(attempt: Attempt) -> impl IntoView {
             if let (true, Some(open)) = (untrack(is_passed), lessons.open.get_untracked()) {
                 lessons.finish(open);
             }
-            focus::move_after_render(&["#verdict"]);
+            set_timeout(show_verdict, Duration::ZERO);
         });
     };
     let result = move || {
@@ -132,6 +132,14 @@ fn Sheet(attempt: Attempt) -> impl IntoView {
             </button>
             {result}
         </div>
+    }
+}
+
+/// Scrolls the verdict to the top of the panel, so that the checks below it are in sight, too.
+fn show_verdict() {
+    focus::move_to("#verdict");
+    if let Some(verdict) = document().get_element_by_id("verdict") {
+        verdict.scroll_into_view();
     }
 }
 

@@ -84,6 +84,10 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
         .into_any();
     }
     keep_lesson_in_address(lessons);
+    // The proof lapses for a moment when the hub connects, and that must not end the lesson.
+    let is_own = Memo::new(move |was_own: Option<&bool>| {
+        is_in_browser.get() && (was_own == Some(&true) || page.roster.is_proven_own())
+    });
     let cluster_view = if source == Source::Server { Section::Health } else { Section::Cluster };
     let lists_lessons = visit::parameter("lesson").is_some_and(|name| name.is_empty());
     let first = if lists_lessons { Section::Learn } else { cluster_view };
@@ -107,8 +111,8 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
                 <PerLogin connection><AllSections live lessons is_in_browser/></PerLogin>
             </main>
             <Show
-                when=move || is_in_browser.get()
-                fallback=move || view! { <PracticeOffer lessons/> }
+                when=move || is_own.get()
+                fallback=move || view! { <PracticeOffer lessons may_be_own=is_in_browser/> }
             >
                 <LessonPanel lessons/>
             </Show>

@@ -9,10 +9,13 @@ use crate::learn::view::course::Lessons;
 use crate::page::Page;
 use crate::page::rules::address::{self, PRACTICE};
 
+/// The way in that is a task. The first screen does not load the catalogue of lessons.
+const TASK: &str = "exam-save";
+
 /// The ways in, each with its lesson, its name, and what awaits the visitor.
 const WAYS: [(&str, &str, &str); 3] = [
     ("leader", "Break a cluster", "Crash the leader, and watch the others vote."),
-    ("exam-save", "Practise for the CKA", "The exam’s tasks on etcd, against the clock."),
+    (TASK, "Practise for the CKA", "The exam’s tasks on etcd, against the clock."),
     ("kubernetes-restore", "Rescue from a backup", "Delete a Deployment, and get it back."),
 ];
 
@@ -28,7 +31,7 @@ pub(crate) fn FirstScreen(
     is_in_browser: Memo<bool>,
 ) -> impl IntoView {
     let way = move |(lesson, name, about): (&'static str, &'static str, &'static str)| {
-        let runs_here = move || is_in_browser.get() && !visit::is_task_elsewhere(lesson);
+        let runs_here = move || is_in_browser.get() && (lesson != TASK || visit::is_practice());
         let href = move || match runs_here() {
             true => address::with_parameter(&visit::query(), "lesson", Some(lesson)),
             false => format!("?{PRACTICE}&lesson={lesson}"),

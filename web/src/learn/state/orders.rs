@@ -1,4 +1,4 @@
-//! What a lesson can order its cluster to do. The page and the Lab each have a *stagehand*, which
+//! What a lesson can order its cluster to do. The page and the Lab each have an executor, which
 //! carries out these orders.
 
 use std::pin::Pin;
@@ -11,7 +11,7 @@ const POLL_MS: u32 = 50;
 /// The number of looks before a wait fails. It counts no time in which the page is suspended.
 const POLLS_MAX: u32 = 1200;
 
-/// An order to the stagehand.
+/// An order of a lesson.
 pub enum Order {
     /// Bring back all members and links.
     Heal,
