@@ -2,15 +2,15 @@
 //! in their own module, which has none of these rules. JavaScript moves the bytes between the two.
 //!
 //! ```text
-//!  clients ── ask ──► Front: callers ──► filter ── send ──► a member's `client`
-//!          ◄─ answer ─                          ◄─ reply ──
+//!  clients ── ask ──► Interceptor: callers ──► filter ── send ──► a member's `client`
+//!          ◄─ answer ─                                ◄─ reply ──
 //!  test ── fault ──► Run ── step ──► orders: start, crash, freeze, wait, …
 //! ```
 //!
 //! No method calls JavaScript, which fetches each member's [outputs](Rules::outputs) instead.
 //! Members are given by their indexes, and times in milliseconds.
 
-mod front;
+mod interceptor;
 mod orders;
 
 use api::Message;
@@ -20,7 +20,7 @@ use faults::{Failover, Faults, Run, Settings, View, member_name};
 use serde::Serialize;
 use wasm_bindgen::prelude::*;
 
-use crate::front::Front;
+use crate::interceptor::Interceptor;
 
 /// The election timeout of the members, which JavaScript cannot change.
 const ELECTION_MS: u64 = 1000;
@@ -30,8 +30,8 @@ const ELECTION_MS: u64 = 1000;
 pub struct Rules {
     faults: Faults,
     views: Vec<View>,
-    /// The front of each member that runs.
-    fronts: Vec<Option<Front>>,
+    /// The interceptor of each member that runs.
+    interceptors: Vec<Option<Interceptor>>,
     /// The latest fault, or why its words are none.
     run: Result<Run, faults::Error>,
     /// The members that have got the latest order, if that is a call.
@@ -53,7 +53,7 @@ impl Rules {
         let faults = Faults::new(settings);
         Self {
             views: vec![View::Down; members],
-            fronts: (0..members).map(|_| None).collect(),
+            interceptors: (0..members).map(|_| None).collect(),
             run: Ok(Run::start(&faults, Vec::new())),
             called: Vec::new(),
             faults,
@@ -63,12 +63,12 @@ impl Rules {
     /// Notes that a member starts.
     pub fn boot(&mut self, member: usize) {
         self.views[member] = View::Starting;
-        self.fronts[member] = Some(Front::new(&self.faults, member));
+        self.interceptors[member] = Some(Interceptor::new(&self.faults, member));
     }
 
     /// Notes that a member has ended. There is a reason if it has stopped by itself.
     pub fn stop(&mut self, member: usize, is_removed: bool, reason: Option<String>) {
-        self.fronts[member] = None;
+        self.interceptors[member] = None;
         self.views[member] = match reason {
             _ if is_removed => View::Removed,
             Some(why) => View::Stopped(format!("{} has stopped: {why}", member_name(member))),
@@ -78,17 +78,17 @@ impl Rules {
 
     /// Notes that a member is paused, or goes on.
     pub fn freeze(&mut self, now: f64, member: usize, is_frozen: bool) {
-        let Some(front) = &mut self.fronts[member] else { return };
-        front.freeze(now as u64, is_frozen);
-        self.views[member] = front.view();
+        let Some(interceptor) = &mut self.interceptors[member] else { return };
+        interceptor.freeze(now as u64, is_frozen);
+        self.views[member] = interceptor.view();
     }
 
     /// Takes a `MemberReport`. Returns whether the member's role, leader or peers have changed.
     pub fn report(&mut self, now: f64, member: usize, report: JsValue) -> Result<bool, JsValue> {
         let report: MemberReport = serde_wasm_bindgen::from_value(report)?;
-        let Some(front) = &mut self.fronts[member] else { return Ok(false) };
-        let has_changed = front.note_report(now as u64, report);
-        self.views[member] = front.view();
+        let Some(interceptor) = &mut self.interceptors[member] else { return Ok(false) };
+        let has_changed = interceptor.note_report(now as u64, report);
+        self.views[member] = interceptor.view();
         Ok(has_changed)
     }
 
@@ -104,7 +104,7 @@ impl Rules {
         token: Option<String>,
     ) {
         let (session, id) = (caller[0] as u64, caller[1] as u64);
-        self.pass(now, member, session, |Front { callers, outputs, .. }| {
+        self.pass(now, member, session, |Interceptor { callers, outputs, .. }| {
             callers.ask((session, id), path, json, token, outputs)
         });
     }
@@ -121,39 +121,45 @@ impl Rules {
         token: Option<String>,
     ) {
         let (session, id) = (caller[0] as u64, caller[1] as u64);
-        self.pass(now, member, session, |Front { callers, outputs, .. }| {
+        self.pass(now, member, session, |Interceptor { callers, outputs, .. }| {
             callers.ask_bytes((session, id), path, message, token, outputs)
         });
     }
 
     /// Cancels a call whose caller no longer waits.
     pub fn cancel(&mut self, member: usize, session: f64, id: f64) {
-        if let Some(front) = &mut self.fronts[member] {
-            front.callers.cancel((session as u64, id as u64));
+        if let Some(interceptor) = &mut self.interceptors[member] {
+            interceptor.callers.cancel((session as u64, id as u64));
         }
     }
 
     /// Holds or releases the events of a session whose client reads too slowly.
     pub fn hold(&mut self, now: f64, member: usize, session: f64, is_held: bool) {
-        self.pass(now, member, session as u64, |front| front.callers.hold(session as u64, is_held));
+        self.pass(now, member, session as u64, |interceptor| {
+            interceptor.callers.hold(session as u64, is_held)
+        });
     }
 
     /// Ends a session, and its watches.
     pub fn end(&mut self, now: f64, member: usize, session: f64) {
-        self.pass(now, member, session as u64, |front| front.callers.end(session as u64));
+        self.pass(now, member, session as u64, |interceptor| {
+            interceptor.callers.end(session as u64)
+        });
     }
 
     /// Takes a member's `ServerMessage`. It is assumed valid: both modules are built together.
     pub fn reply(&mut self, now: f64, member: usize, session: f64, body: &[u8]) {
-        if let Some(front) = &mut self.fronts[member] {
+        if let Some(interceptor) = &mut self.interceptors[member] {
             let message = ServerMessage::decode(body).unwrap_or_default();
-            front.reply(now as u64, session as u64, message);
+            interceptor.reply(now as u64, session as u64, message);
         }
     }
 
-    /// Takes all that is due for a member and for its clients: a list of `front::Output`.
+    /// Takes all that is due for a member and for its clients: a list of `interceptor::Output`.
     pub fn outputs(&mut self, now: f64, member: usize) -> JsValue {
-        let outputs = self.fronts[member].as_mut().map(|front| front.take_outputs(now as u64));
+        let outputs = self.interceptors[member]
+            .as_mut()
+            .map(|interceptor| interceptor.take_outputs(now as u64));
         to_js(&outputs.unwrap_or_default())
     }
 
@@ -161,14 +167,16 @@ impl Rules {
     #[wasm_bindgen(js_name = wakeAt)]
     #[must_use]
     pub fn wake_at(&self, member: usize) -> Option<f64> {
-        self.fronts[member].as_ref()?.wake_at().map(|at| at as f64)
+        self.interceptors[member].as_ref()?.wake_at().map(|at| at as f64)
     }
 
     /// Whether a member refuses a call, or a stream, that requires a leader.
     #[wasm_bindgen(js_name = lacksLeader)]
     #[must_use]
     pub fn lacks_leader(&self, now: f64, member: usize, is_stream: bool) -> bool {
-        self.fronts[member].as_ref().is_some_and(|front| front.refuses(now as u64, is_stream))
+        self.interceptors[member]
+            .as_ref()
+            .is_some_and(|interceptor| interceptor.refuses(now as u64, is_stream))
     }
 
     /// The time that a frame takes between two members; infinite if their link is cut.
@@ -211,19 +219,19 @@ impl Rules {
         now: f64,
         member: usize,
         session: u64,
-        translate: impl FnOnce(&mut Front) -> Option<api::session::ClientMessage>,
+        translate: impl FnOnce(&mut Interceptor) -> Option<api::session::ClientMessage>,
     ) {
-        if let Some(front) = &mut self.fronts[member]
-            && let Some(message) = translate(front)
+        if let Some(interceptor) = &mut self.interceptors[member]
+            && let Some(message) = translate(interceptor)
         {
-            front.request(now as u64, session, message);
+            interceptor.request(now as u64, session, message);
         }
     }
 
     /// The first error of the called members, or else any response; `None` until all have answered.
     fn answer(&self) -> Option<api::Result<Response>> {
-        let answer_of = |member: &usize| match &self.fronts[*member] {
-            Some(front) => front.own_answer.clone(),
+        let answer_of = |member: &usize| match &self.interceptors[*member] {
+            Some(interceptor) => interceptor.own_answer.clone(),
             None => Some(Err(api::Error::Stopped)),
         };
         let answers: Vec<_> = self.called.iter().map(answer_of).collect::<Option<_>>()?;

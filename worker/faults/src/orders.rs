@@ -88,13 +88,17 @@ impl Rules {
             Order::Links => task("links", &[]),
             Order::Call { members, request, within_ms } => {
                 for &member in &members {
-                    self.fronts[member].iter_mut().for_each(|front| front.call(request.clone()));
+                    self.interceptors[member]
+                        .iter_mut()
+                        .for_each(|interceptor| interceptor.call(request.clone()));
                 }
                 self.called = members;
                 Task { ms: within_ms.unwrap_or(CALL_MS) as f64, ..task("call", &self.called) }
             }
             Order::Watches(member, step) => {
-                self.fronts[member].iter_mut().for_each(|front| front.step_watches(step));
+                self.interceptors[member]
+                    .iter_mut()
+                    .for_each(|interceptor| interceptor.step_watches(step));
                 task("flush", &[member])
             }
             Order::Sleep(ms) => Task { ms: ms as f64, ..task("sleep", &[]) },

@@ -54,10 +54,11 @@ export class Line {
       /** @param {Stream} args */
       stream: (...args) => this.#stream(member, ...args),
       leaderless: {
-        /** @type {import('./front.js').Front['requireLeader']} */
+        /** @type {import('./interceptor.js').Interceptor['requireLeader']} */
         require: (isStream, refuse) =>
-          member.boot?.front.requireLeader(isStream, (error) => this.#pass(() => refuse(error))) ??
-          (() => {}),
+          member.boot?.interceptor.requireLeader(isStream, (error) =>
+            this.#pass(() => refuse(error)),
+          ) ?? (() => {}),
       },
     };
   }

@@ -1,7 +1,7 @@
 // One member of a test: its files, which outlive a crash, and the host and the ports of its current
 // boot.
 //
-//   clients ──► Line ──► Front ──► Host ──► MemoryFiles
+//   clients ──► Line ──► Interceptor ──► Host ──► MemoryFiles
 
 import { Code, EtcdError } from '../client/error.js';
 import { Host } from '../host/host.js';
@@ -9,7 +9,7 @@ import { endHost, startHost } from '../host/lifecycle.js';
 import { instantiate } from '../generated/kvorum_worker.js';
 import { seededRandom } from '../client/time.js';
 import { MemoryFiles } from './files.js';
-import { Front } from './front.js';
+import { Interceptor } from './interceptor.js';
 
 /** @typedef {import('../host/messages.js').Message} Message */
 /** @typedef {import('../host/cluster.js').Cluster} Sessions */
@@ -42,7 +42,7 @@ const REMOVED = 'the member has been permanently removed';
 export class Member {
   isFrozen = false;
   hasLeader = false;
-  /** @type {{ host: Host, front: Front } | undefined} Set while it runs. */
+  /** @type {{ host: Host, interceptor: Interceptor } | undefined} Set while it runs. */
   boot;
 
   #index;
@@ -119,7 +119,7 @@ export class Member {
       if (this.boot?.host === host) this.#hear(message);
     });
     rules.boot(this.#index);
-    this.boot = { host, front: new Front(this.#index, host, this.#shared) };
+    this.boot = { host, interceptor: new Interceptor(this.#index, host, this.#shared) };
     try {
       startHost(host, wasm, this.#files);
     } catch (cause) {
@@ -148,7 +148,7 @@ export class Member {
     this.#files = new MemoryFiles(this.#files.synced());
     endHost(boot.host);
     this.#shared.rules.stop(this.#index, Boolean(reason?.includes(REMOVED)), reason);
-    boot.front.end();
+    boot.interceptor.end();
     this.#shared.changed();
     this.#shared.answered();
   }
@@ -167,14 +167,14 @@ export class Member {
     rules.freeze(clock.now(), this.#index, isFrozen);
     this.boot?.host[isFrozen ? 'freeze' : 'thaw']();
     // After a thaw, the member first hears its peers, in a turn that is queued now, and then its clients.
-    if (isFrozen) this.boot?.front.freeze(true);
-    else queueMicrotask(() => this.boot?.front.freeze(this.isFrozen));
+    if (isFrozen) this.boot?.interceptor.freeze(true);
+    else queueMicrotask(() => this.boot?.interceptor.freeze(this.isFrozen));
     this.#shared.changed();
   }
 
   dropConnections() {
     for (const server of this.#servers.values()) server.dropConnections();
-    this.boot?.front.sessions.disconnect();
+    this.boot?.interceptor.sessions.disconnect();
   }
 
   /** @returns {import('./state.js').SavedMember} */
@@ -189,13 +189,13 @@ export class Member {
 
   /** @type {Sessions['call']} */
   call(path, request, signal, token) {
-    const sessions = this.boot?.front.sessions;
+    const sessions = this.boot?.interceptor.sessions;
     return sessions?.call(path, request, signal, token) ?? Promise.reject(this.#refusal());
   }
 
   /** @type {Sessions['stream']} */
   stream(path, request, heard, token) {
-    if (this.boot) return this.boot.front.sessions.stream(path, request, heard, token);
+    if (this.boot) return this.boot.interceptor.sessions.stream(path, request, heard, token);
     heard.lost(this.#refusal());
     return { say() {}, pause() {}, end() {} };
   }
@@ -203,12 +203,12 @@ export class Member {
   /** @param {Message} message */
   #hear({ type, report, session, body, reason }) {
     if (type === 'server') {
-      this.boot?.front.reply(session, body);
+      this.boot?.interceptor.reply(session, body);
     } else if (type === 'report') {
       const { clock, rules } = this.#shared;
       this.hasLeader = Boolean(report.leader);
       if (!rules.report(clock.now(), this.#index, report)) return;
-      this.boot?.front.flush();
+      this.boot?.interceptor.flush();
       this.#shared.changed();
     } else if (reason?.includes(REMOVED)) {
       this.crash(reason);

@@ -176,11 +176,11 @@ export class Members {
       case 'links':
         return this.#updateLinks();
       case 'flush':
-        return members[0].boot?.front.flush();
+        return members[0].boot?.interceptor.flush();
       case 'call':
         return this.#wait(ms, (end) => {
           this.#onAnswer = () => this.rules.isAnswered() && end();
-          for (const { boot } of members) boot?.front.flush();
+          for (const { boot } of members) boot?.interceptor.flush();
           this.#onAnswer();
         });
       case 'sleep':

@@ -8,7 +8,7 @@ import { Cluster } from '../host/cluster.js';
 
 /** @typedef {import('../host/messages.js').Message} Message */
 
-export class Front {
+export class Interceptor {
   #index;
   #host;
   #shared;

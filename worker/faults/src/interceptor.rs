@@ -15,7 +15,7 @@ const MOVED_SESSIONS: u64 = RECIPE_SESSIONS / 2;
 /// The session of the calls by which faults change the cluster.
 const OWN_SESSION: u64 = MOVED_SESSIONS - 1;
 
-pub(crate) struct Front {
+pub(crate) struct Interceptor {
     pub(crate) callers: Callers,
     pub(crate) outputs: Outputs,
     /// The answer to the latest [`call`](Self::call).
@@ -46,7 +46,7 @@ pub(crate) enum Output {
     NoLeader,
 }
 
-impl Front {
+impl Interceptor {
     pub(crate) fn new(faults: &Faults, member: usize) -> Self {
         Self {
             callers: Callers::new(api::limits::RequestLimits::DEFAULT),
