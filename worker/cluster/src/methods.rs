@@ -5,14 +5,15 @@ use api::history::HistoryPartResponse;
 use api::kv::{RangeRequest, RangeResponse, RangeStreamResponse};
 use api::maintenance::{HashKvResponse, HashResponse, SnapshotResponse, StatusResponse};
 use api::session::{RangePartRequest, RangePartResponse};
-use api::{Bytes, Error, Message, Result};
+use api::{Bytes, Code, Error, Message, Result};
 use backup::Export;
 use faults::member_name;
 
 /// The size of the parts in which a backup is sent, as in etcd.
 const BLOB_BYTES: usize = 32 * 1024;
-/// The answer of gRPC's health service that says SERVING.
+/// The answers of gRPC's health service.
 const SERVING: [u8; 2] = [8, 1];
+const SERVICE_UNKNOWN: [u8; 2] = [8, 3];
 
 /// A method, with the state of one call of it.
 pub(crate) enum Method {
@@ -74,7 +75,14 @@ impl Method {
     /// Takes a message of the client.
     pub(crate) fn request(&mut self, message: Vec<u8>) -> Result<Next> {
         Ok(match self {
-            Self::Health { is_stream } => Next::answer(SERVING.into(), !*is_stream),
+            Self::Health { is_stream } => {
+                // The request is one text, the name of a service. etcd has only the empty name.
+                match decode::<String>(&message)?.is_empty() {
+                    true => Next::answer(SERVING.into(), !*is_stream),
+                    false if *is_stream => Next::answer(SERVICE_UNKNOWN.into(), false),
+                    false => return Err(Error::Other(Code::NotFound, "unknown service".into())),
+                }
+            }
             Self::Downgrade => {
                 let text = "kvorum: members in WebAssembly have no Downgrade; it needs the real \
                             server, which `kvorum test` runs";

@@ -45,6 +45,15 @@ impl Host {
         self.answer(id)
     }
 
+    /// Makes a call in gRPC at the first member. Returns its code.
+    fn grpc(&mut self, path: &str, message: &[u8]) -> u32 {
+        let connection = self.send(5, 0, &[]);
+        let id = self.send(7, connection, format!("grpc\n{path}\n\n").as_bytes());
+        self.inputs.push(8, id, 0, message);
+        self.inputs.push(9, id, 0, &[]);
+        self.answer(id).0
+    }
+
     /// Steps until a request ends. Returns its status, and all its bytes.
     fn answer(&mut self, wanted: u32) -> (u32, String) {
         let (mut status, mut text) = (None, String::new());
@@ -55,7 +64,7 @@ impl Host {
             while let Some((kind, id, number, bytes)) = records::split(&mut rest) {
                 match kind {
                     1 | 2 if id == wanted => {
-                        text += str::from_utf8(bytes).unwrap();
+                        text += &String::from_utf8_lossy(bytes);
                         status = (kind == 2).then_some(number);
                     }
                     3 => self.inputs.push(4, id, 1, format!("http://port-{id}").as_bytes()),
@@ -145,6 +154,26 @@ fn wrong_requests_are_explained() {
     assert_eq!(host.post(0, "/v3/nothing", false, "").0, 404);
     assert_eq!(host.post(0, "/health", false, "").1, r#"{"health":"true","reason":""}"#);
     assert!(host.post(0, "/v3/maintenance/downgrade", false, "").1.contains("the real server"));
+}
+
+#[test]
+fn a_method_is_known_only_in_its_own_service() {
+    let mut host = Host::started(r#"{"members":1}"#).unwrap();
+    let (put, unimplemented) = (b"\x0a\x01k", api::Code::Unimplemented as u32);
+    for path in ["/foo.Bar/Put", "/etcdserverpb.Lease/Put", "/etcdserverpb.KV/put", "/Put"] {
+        assert_eq!(host.grpc(path, put), unimplemented, "{path}");
+    }
+    assert!(!host.post(0, "/v3/kv/range", false, KEY).1.contains("count"));
+    assert_eq!(host.grpc("/etcdserverpb.KV/Put", put), 0);
+    assert_eq!(host.grpc("/etcdserverpb.KV/RangeStream", put), 0);
+    assert_eq!(host.grpc("/etcdserverpb.Maintenance/Snapshot", b""), 0);
+}
+
+#[test]
+fn only_the_whole_server_has_a_health() {
+    let mut host = Host::started(r#"{"members":1}"#).unwrap();
+    let codes = [&b""[..], b"\x0a\x03foo"].map(|it| host.grpc("/grpc.health.v1.Health/Check", it));
+    assert_eq!(codes, [0, api::Code::NotFound as u32]);
 }
 
 #[test]

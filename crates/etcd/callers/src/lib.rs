@@ -29,6 +29,9 @@ const NO_CALL: u64 = 0;
 /// The path of a watch in gRPC.
 const WATCH_METHOD: &str = "/etcdserverpb.Watch/Watch";
 
+/// The path by which a backup reads history. etcd has no such method.
+const HISTORY_METHOD: &str = "/kvorumpb.History/HistoryPart";
+
 /// The prefix of paths in etcd's gateway. All other paths are health checks, such as `/health`.
 const GATEWAY_PREFIX: &str = "/v3";
 
@@ -239,7 +242,7 @@ impl Callers {
         };
         // Reject `Follow` here, because the node would trust it. Only the code that replicates
         // another cluster may send it.
-        if name.eq_ignore_ascii_case("Follow") {
+        if name.eq_ignore_ascii_case("Follow") || !is_known(method) {
             return Err(unknown_method(method));
         }
         lists::check_request(name, body, &self.limits)?;
@@ -293,6 +296,14 @@ impl Callers {
             Err(error) => send_error(clients, (session_id, id), &error),
         }
     }
+}
+
+/// Whether a path in gRPC names a method together with its own service. A host may also name a
+/// request of the node without any path.
+fn is_known(method: &str) -> bool {
+    !method.contains('/')
+        || method == HISTORY_METHOD
+        || gateway::calls().any(|call| call.method == method)
 }
 
 /// The error for a path that etcd does not have.
