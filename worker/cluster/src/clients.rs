@@ -1,12 +1,10 @@
 //! The ports for clients, and the connections to them. The host has the sockets.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use crate::Time;
 use crate::records::Outputs;
-
-/// A client of several members connects to all of them within this time.
-const DIAL_SPREAD_MS: u64 = 100;
 
 pub(crate) struct Clients {
     /// By member.
@@ -141,15 +139,13 @@ impl Clients {
 
     /// Cuts the connection to each member that was made nearest to a time. Returns their number.
     fn cut_nearest(&mut self, made: Time) -> usize {
-        let cut = |member| {
-            let near = self.connections.values_mut().filter(|other| {
-                let port = &self.ports[other.port];
-                let is_near = other.made.abs_diff(made) <= DIAL_SPREAD_MS;
-                is_near && port.member == member && port.client.is_none()
-            });
-            near.min_by_key(|other| other.made.abs_diff(made)).map(|nearest| nearest.is_cut = true)
-        };
-        (0..self.doors.len()).filter_map(cut).count()
+        let others = self.connections.iter().filter_map(|(&id, other)| {
+            let Port { member, client: None, .. } = self.ports[other.port] else { return None };
+            Some((id, member, Duration::from_millis(other.made.abs_diff(made))))
+        });
+        let ids = faults::guess_client(others);
+        self.connections.iter_mut().for_each(|(id, other)| other.is_cut |= ids.contains(id));
+        ids.len()
     }
 
     /// Tells the host which connections begin or cease to pass bytes.

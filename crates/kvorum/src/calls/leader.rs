@@ -9,24 +9,20 @@
 use std::collections::BTreeMap;
 
 use api::report::{MemberReport, Role};
-
-/// The number of election timeouts without a leader after which streams end.
-const MAX_LEADERLESS_TIMEOUTS: u64 = 3;
+use callers::Leaderless;
 
 /// Tracks whether any connected member has a leader. Times are in milliseconds.
 pub(crate) struct LeaderTracker {
     /// By member name: whether it is serving and has a leader; `None` before its first status
     /// report.
     members: BTreeMap<String, Option<bool>>,
-    /// The time since which no member has known a leader.
-    leaderless_since: Option<u64>,
-    election_ms: u64,
+    leaderless: Leaderless,
 }
 
 impl LeaderTracker {
     /// `election_ms` is the election timeout of the members.
     pub(crate) fn new(election_ms: u64) -> Self {
-        Self { members: BTreeMap::new(), leaderless_since: None, election_ms }
+        Self { members: BTreeMap::new(), leaderless: Leaderless::new(election_ms) }
     }
 
     pub(crate) fn add_member(&mut self, now: u64, name: String) {
@@ -47,25 +43,24 @@ impl LeaderTracker {
 
     pub(crate) fn clear(&mut self) {
         self.members.clear();
-        self.leaderless_since = None;
+        self.leaderless.note(0, true);
     }
 
     /// Whether all connected members report that they have no leader. False if no member is
     /// connected, because that case has a more specific error.
     pub(crate) fn is_leaderless(&self) -> bool {
-        self.leaderless_since.is_some()
+        self.leaderless.refuses_from(false).is_some()
     }
 
     /// Whether there has been no leader for so long that streams end and new ones are refused.
     pub(crate) fn is_leaderless_too_long(&self, now: u64) -> bool {
-        self.leaderless_since
-            .is_some_and(|since| since + MAX_LEADERLESS_TIMEOUTS * self.election_ms <= now)
+        self.leaderless.refuses_from(true).is_some_and(|from| from <= now)
     }
 
     fn update(&mut self, now: u64) {
         let is_leaderless = !self.members.is_empty()
             && self.members.values().all(|has_leader| *has_leader == Some(false));
-        self.leaderless_since = is_leaderless.then(|| self.leaderless_since.unwrap_or(now));
+        self.leaderless.note(now, !is_leaderless);
     }
 }
 

@@ -108,9 +108,9 @@ impl Chaos {
     pub(super) fn new(plan: Option<&Plan>, members: usize, faults: &Arc<Faults>) -> Self {
         faults.rules.lock().schedule = match plan {
             Some(Plan::Seeded { seed, name, kinds, is_early }) => {
-                let cards = Dealer::new(*seed, name, kinds, members);
-                let cards = cards.map(|(pause, words)| (pause.as_millis() as Time, words));
-                Schedule::seeded(Box::new(cards), *is_early)
+                let steps = Dealer::new(*seed, name, kinds, members);
+                let steps = steps.map(|(pause, words)| (pause.as_millis() as Time, words));
+                Schedule::seeded(Box::new(steps), *is_early)
             }
             Some(Plan::Recorded(steps)) => Schedule::recorded(steps.clone()),
             None => Schedule::default(),
@@ -145,6 +145,9 @@ impl Chaos {
             let waits = matches!(order, Order::Pause { .. } | Order::Sleep(_) | Order::Call { .. });
             if is_met_under_way && waits {
                 self.change(Schedule::struck);
+            } else if waits {
+                // The rules open the gate themselves while `compact` holds events.
+                self.faults.schedule.send_replace(());
             }
         };
         // An earlier fault may prevent this one. The timeline has the error.

@@ -5,15 +5,12 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::{Context, Result};
 use tokio::sync::watch;
 
 use crate::server::faults::Faults;
-
-/// A client of several members connects to all of them within this time.
-const DIAL_SPREAD: Duration = Duration::from_millis(100);
 
 #[derive(Default)]
 pub(super) struct Clients {
@@ -64,15 +61,10 @@ impl Clients {
         if let Some(name) = &chosen.name {
             return Ok(Client::Named(name.clone()));
         }
-        let mut nearest = BTreeMap::new();
-        for (&id, other) in known.connections.iter().filter(|(_, other)| other.name.is_none()) {
-            let apart = other.made.max(chosen.made) - other.made.min(chosen.made);
-            if apart <= DIAL_SPREAD {
-                let best = nearest.entry(other.member).or_insert((apart, id));
-                *best = (apart, id).min(*best);
-            }
-        }
-        Ok(Client::Guessed(nearest.into_values().map(|(_, id)| id).collect()))
+        let unnamed = known.connections.iter().filter(|(_, other)| other.name.is_none());
+        let apart = |made: Instant| made.max(chosen.made) - made.min(chosen.made);
+        let others = unnamed.map(|(&id, other)| (id, other.member, apart(other.made)));
+        Ok(Client::Guessed(faults::guess_client(others)))
     }
 
     pub(super) fn cut(&self, client: Client) {

@@ -33,13 +33,14 @@ mod route;
 mod settings;
 mod tls;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
 use api::Bytes;
-use faults::{Fault, Lease, Scheduled};
+use faults::{Deviation, Fault, Lease, Scheduled};
 use tokio::sync::oneshot;
 
 pub(crate) use self::chaos::Kinds;
@@ -78,12 +79,10 @@ pub(crate) struct Summary {
     pub(crate) steps: Vec<Scheduled>,
     /// What those have done to the clients.
     pub(crate) hits: faults::Hits,
-    /// The number of those that a replay has caused without their recorded calls.
-    pub(crate) displaced: usize,
+    /// Those that have not hit their recorded calls in a replay, by their indexes.
+    pub(crate) deviations: BTreeMap<usize, Deviation>,
     /// The faults that were armed, and never fired.
     pub(crate) unfired: Vec<String>,
-    /// The number of faults that have had no effect, and the reason for the first.
-    pub(crate) misses: Option<(usize, String)>,
 }
 
 #[allow(clippy::missing_errors_doc, reason = "the type says when a fault fails")]
@@ -278,9 +277,8 @@ impl Cluster {
             suspicions: state.traffic.to_string(),
             steps: state.schedule.taken().to_vec(),
             hits: state.schedule.hits().clone(),
-            displaced: state.schedule.displaced(),
+            deviations: state.schedule.deviations(),
             unfired: state.unfired(),
-            misses: state.timeline.misses.clone(),
         }
     }
 

@@ -27,7 +27,7 @@ const HEADER: &str = "\
 # After #@ is the call that it has hit. A replay waits for that call, instead of the time.
 ";
 /// Precedes the place of a fault. Version 0.2.0 takes that for a comment.
-const PLACE_SIGN: &str = "@ ";
+const PLACE_PREFIX: &str = "@ ";
 
 /// The faults of one cluster.
 #[derive(Clone, Debug)]
@@ -83,7 +83,7 @@ pub(crate) fn file<'a>(clusters: impl Iterator<Item = (&'a str, &'a [Scheduled])
         for Scheduled { at, words, place } in steps {
             let _ = write!(text, "{:3}.{:03}s  {words}", at / 1000, at % 1000);
             if *place != Place::default() {
-                let _ = write!(text, "  #{PLACE_SIGN}{place}");
+                let _ = write!(text, "  #{PLACE_PREFIX}{place}");
             }
             text.push('\n');
         }
@@ -110,7 +110,7 @@ fn parse_step(line: &str) -> Result<Scheduled> {
     let form = "write a time and a fault, such as `1.5s crash leader`";
     let mut parts = line.split(" #");
     let (line, comment) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
-    let place = comment.strip_prefix(PLACE_SIGN).map(Place::parse).transpose();
+    let place = comment.strip_prefix(PLACE_PREFIX).map(Place::parse).transpose();
     let place = place.map_err(|form| anyhow!("after #@, {form}"))?.unwrap_or_default();
     let (time, words) = line.split_once(char::is_whitespace).context(form)?;
     let at = units::duration::parse_duration(time).map_err(|error| anyhow!("{error}; {form}"))?;

@@ -20,19 +20,26 @@ const ENDED_TOKEN: &str = "ended.0";
 #[derive(Default)]
 pub(crate) struct CallFaults {
     pub(crate) leadership: Leadership,
-    /// For each answer to lose, the key that the call writes; `None` for any key.
-    lost_answers: Vec<Option<Bytes>>,
+    lost_answers: Vec<LostAnswer>,
     /// The first of those that were disarmed before a call had met them.
-    disarmed: Vec<Option<Bytes>>,
+    disarmed: Vec<LostAnswer>,
     /// The tokens that were issued since all have ended; `None` if they never have.
     fresh_tokens: Option<BTreeSet<String>>,
 }
 
+/// An answer that waits to be lost.
+pub(crate) struct LostAnswer {
+    /// The key that the call writes; `None` for any key.
+    key: Option<Bytes>,
+    /// Whether chaos has armed it, and not the test.
+    pub(crate) is_chaos: bool,
+}
+
 impl CallFaults {
     /// Loses the answer to the next write of this key, or of any key.
-    pub(crate) fn lose_answer(&mut self, key: Option<Bytes>) -> Result<()> {
+    pub(crate) fn lose_answer(&mut self, key: Option<Bytes>, is_chaos: bool) -> Result<()> {
         ensure(self.lost_answers.len() < LOST_ANSWERS, Error::TooManyLostAnswers(LOST_ANSWERS))?;
-        self.lost_answers.push(key);
+        self.lost_answers.push(LostAnswer { key, is_chaos });
         Ok(())
     }
 
@@ -42,7 +49,7 @@ impl CallFaults {
     }
 
     pub(crate) fn unfired(&self) -> Vec<String> {
-        let words = |key: &Option<Bytes>| match key {
+        let words = |LostAnswer { key, .. }: &LostAnswer| match key {
             Some(key) => format!("lose-answer {}", Keys::new(key, b"")),
             None => "lose-next-answer".into(),
         };
@@ -70,18 +77,18 @@ impl CallFaults {
         fresh.insert(token.into());
     }
 
-    /// Whether this answer is one to lose. It then counts as lost.
-    pub(crate) fn loses(&mut self, request: &Request, response: &Response) -> bool {
+    /// Takes the fault that loses this answer, if there is one.
+    pub(crate) fn loses(&mut self, request: &Request, response: &Response) -> Option<LostAnswer> {
         if self.lost_answers.is_empty() {
-            return false;
+            return None;
         }
         let written: Vec<Keys> =
             accesses::of(request, response).iter().filter_map(Access::written).collect();
-        let is_written = |key: &Option<Bytes>| {
+        let is_written = |LostAnswer { key, .. }: &LostAnswer| {
             written.iter().any(|keys| key.as_ref().is_none_or(|key| keys.contains(key)))
         };
         let found = self.lost_answers.iter().position(is_written);
-        found.map(|index| self.lost_answers.remove(index)).is_some()
+        found.map(|index| self.lost_answers.remove(index))
     }
 }
 
@@ -92,10 +99,10 @@ mod tests {
     #[test]
     fn lost_answers_and_fresh_tokens_are_limited() {
         let mut faults = CallFaults::default();
-        (0..LOST_ANSWERS).for_each(|_| faults.lose_answer(None).expect("below the limit"));
-        faults.lose_answer(None).expect_err("above the limit");
+        (0..LOST_ANSWERS).for_each(|_| faults.lose_answer(None, false).expect("below the limit"));
+        faults.lose_answer(None, false).expect_err("above the limit");
         faults.disarm();
-        faults.lose_answer(Some("k".into())).expect("below the limit");
+        faults.lose_answer(Some("k".into()), false).expect("below the limit");
         assert_eq!(faults.unfired()[LOST_ANSWERS - 1..], ["lose-next-answer", "lose-answer \"k\""]);
         faults.disarm();
         assert_eq!(faults.unfired().len(), LOST_ANSWERS);

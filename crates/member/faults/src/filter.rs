@@ -302,9 +302,15 @@ impl Member {
                 self.record(state, now, name, "the lease has expired");
             }
             Ok(response) => {
-                let is_lost = state.calls.loses(request, response);
-                state.traffic.note_answer(now, request, response, is_lost);
-                if is_lost {
+                if let Response::Compact(_) = response {
+                    state.schedule.hits.note_own_compaction();
+                }
+                let lost = state.calls.loses(request, response);
+                state.traffic.note_answer(now, request, response, lost.is_some());
+                if let Some(lost) = lost {
+                    if lost.is_chaos {
+                        state.schedule.hits.note_lost_answer();
+                    }
                     // This is etcd's answer to a write whose fate it does not know.
                     self.record(state, now, name, &format!("{}, but was applied", Error::Timeout));
                     *result = Err(Error::Timeout);
@@ -322,6 +328,7 @@ impl Member {
     ) {
         for event in response.events.iter().filter(|event| event.kind() == EventType::Delete) {
             state.traffic.note_deletion(now, &event.kv.key, event.kv.mod_revision);
+            state.schedule.hits.note_traffic();
         }
         let ended = self.watches.answer(session, response);
         if response.compact_revision != 0 {

@@ -11,85 +11,266 @@ use crate::Fault;
 pub struct Hits {
     /// Whether the fault under way is one of chaos.
     pub(crate) is_chaos: bool,
+    /// Whether a call waits at the gate for that fault.
+    has_held_call: bool,
+    /// That fault, until it has taken effect, and whether a client has met it so far.
+    attempt: Option<(Evidence, bool)>,
+    /// What would show that a client has met one of the faults that have taken effect.
+    expected: BTreeSet<Evidence>,
     has_hit: bool,
-    /// The errors by which earlier faults would show that they have hit.
-    signs: BTreeSet<String>,
+    /// Whether a fault has come that a client can meet without a member's knowledge.
+    has_unobservable: bool,
+    /// Whether a fault has kept clients from reaching a member.
+    has_outage: bool,
+    /// Whether there has been traffic since an outage, which may have waited for its end.
+    may_have_waited: bool,
+    has_effect: bool,
+    failures: Option<(usize, String)>,
+}
+
+/// Whether a fault of chaos has hit a client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// A client has met a fault.
+    Hit,
+    /// No member has seen that, but members cannot see it all, such as a refused connection.
+    Unknown,
+    /// No client has met a fault.
+    Missed,
+}
+
+/// What shows that a client has met a fault.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Evidence {
+    /// Traffic or an error from now on.
+    LaterTraffic,
+    /// The same, until `heal` or `recover`.
+    TrafficUntilHealed,
+    /// The same, until `recover`.
+    TrafficUntilRecovered,
+    /// The same, while the fault is under way.
+    TrafficMeanwhile,
+    CompactedError,
+    TokenError,
+    NoSpaceError,
+    /// The loss of the very answer that chaos has armed.
+    LostAnswer,
 }
 
 impl Hits {
-    /// Whether it is certain that no fault has hit. A compaction also adds revisions, which can
-    /// fail a test without any error.
+    /// Whether a fault has hit, given whether the tests have failed.
     #[must_use]
-    pub fn is_missed(&self, has_failed: bool) -> bool {
-        let has_compacted = self.signs.contains(Error::Compacted.text());
-        !(self.has_hit || (has_failed && has_compacted))
-    }
-
-    /// Notes a fault that begins. `has_target` tells whether clients have used what it aims at.
-    pub(crate) fn note_fault(&mut self, fault: &Fault, has_target: bool) {
-        if !self.is_chaos {
-            return;
+    pub fn verdict(&self, has_failed: bool) -> Verdict {
+        if self.has_hit || matches!(self.attempt, Some((_, true))) {
+            return Verdict::Hit;
         }
-        let (has_hit, sign) = match fault {
-            Fault::Save | Fault::Heal | Fault::Recover | Fault::EndChaos | Fault::Thaw(_) => return,
-            Fault::Find(_) | Fault::Client(_) | Fault::ExpireLease(_) => return,
-            Fault::Compact(_) => (has_target, Some(Error::Compacted)),
-            Fault::EndTokens => (has_target, Some(Error::InvalidAuthToken)),
-            Fault::LoseAnswer(_) => (false, Some(Error::Timeout)),
-            _ => (true, None),
-        };
-        self.has_hit |= has_hit;
-        self.signs.extend(sign.map(|error| error.text().to_owned()));
+        // The events that `compact` holds back can fail a test, even before the compaction.
+        let is_holding = matches!(self.attempt, Some((Evidence::CompactedError, _)));
+        match self.may_have_waited || (has_failed && (self.has_unobservable || is_holding)) {
+            true => Verdict::Unknown,
+            false => Verdict::Missed,
+        }
     }
 
-    /// Notes that an expiry has found a lease.
-    pub(crate) fn note_expiry(&mut self) {
-        self.has_hit |= self.is_chaos;
+    /// Whether a harmful fault has taken effect.
+    #[must_use]
+    pub fn has_effect(&self) -> bool {
+        self.has_effect
+    }
+
+    /// The number of faults that have failed or have found no lease, and the line of the first.
+    #[must_use]
+    pub fn failures(&self) -> Option<&(usize, String)> {
+        self.failures.as_ref()
+    }
+
+    pub(crate) fn begin_chaos(&mut self, has_held_call: bool) {
+        (self.is_chaos, self.has_held_call) = (true, has_held_call);
+    }
+
+    pub(crate) fn end_chaos(&mut self) {
+        self.is_chaos = false;
+        self.expected.remove(&Evidence::TrafficMeanwhile);
+    }
+
+    /// Notes a fault that begins, be it one of chaos or of the test.
+    pub(crate) fn note_fault(&mut self, fault: &Fault) {
+        let ended: &[_] = match fault {
+            Fault::Heal => &[Evidence::TrafficUntilHealed],
+            Fault::Recover | Fault::EndChaos => &[
+                Evidence::TrafficUntilHealed,
+                Evidence::TrafficUntilRecovered,
+                Evidence::NoSpaceError,
+            ],
+            _ => &[],
+        };
+        self.expected.retain(|evidence| !ended.contains(evidence));
+        let Some(evidence) = Evidence::of(fault) else { return };
+        if self.is_chaos {
+            self.attempt = Some((evidence, self.has_held_call && evidence.is_traffic()));
+        } else if !evidence.is_traffic() {
+            // From now on, the test's own fault explains the error.
+            self.expected.remove(&evidence);
+        }
+    }
+
+    /// Notes that the fault under way has taken effect.
+    pub(crate) fn note_effect(&mut self) {
+        let Some((evidence, is_met)) = self.attempt.take() else { return };
+        self.expected.insert(evidence);
+        self.has_effect = true;
+        self.has_hit |= is_met;
+        // A compaction adds revisions, which can fail a test without any error.
+        self.has_unobservable |= evidence.is_outage() || evidence == Evidence::CompactedError;
+        self.has_outage |= evidence.is_outage();
+    }
+
+    /// Notes that the fault under way has failed.
+    pub(crate) fn note_failure(&mut self, line: &str) {
+        if self.is_chaos {
+            self.attempt = None;
+            self.failures.get_or_insert_with(|| (0, line.into())).0 += 1;
+        }
+    }
+
+    /// Notes a call that waits at the gate.
+    pub(crate) fn note_held_call(&mut self) {
+        self.has_held_call = true;
+        if let Some((evidence, is_met)) = &mut self.attempt {
+            *is_met |= evidence.is_traffic();
+        }
+    }
+
+    /// Notes a request that reaches a member, or a deletion that a watch reports.
+    pub(crate) fn note_traffic(&mut self) {
+        self.may_have_waited |= self.has_outage;
+        self.observe(Evidence::is_traffic);
     }
 
     /// Notes an error that a client is given.
-    pub(crate) fn note_error(&mut self, error: &str) {
-        self.has_hit |= self.signs.iter().any(|sign| error.contains(sign.as_str()));
+    pub(crate) fn note_error(&mut self, text: &str) {
+        let is_given = |error: Error| text.contains(error.text());
+        self.observe(|evidence| evidence.is_traffic() || evidence.error().is_some_and(is_given));
+    }
+
+    /// Notes that an answer is lost because chaos has armed that.
+    pub(crate) fn note_lost_answer(&mut self) {
+        self.has_hit = true;
+    }
+
+    /// Notes that a client has compacted the history itself.
+    pub(crate) fn note_own_compaction(&mut self) {
+        self.expected.remove(&Evidence::CompactedError);
+    }
+
+    fn observe(&mut self, is_shown: impl Fn(Evidence) -> bool) {
+        self.has_hit |= self.expected.iter().any(|evidence| is_shown(*evidence));
+        if let Some((evidence, is_met)) = &mut self.attempt {
+            *is_met |= is_shown(*evidence);
+        }
+    }
+}
+
+impl Evidence {
+    /// `None` if the fault does no harm.
+    fn of(fault: &Fault) -> Option<Self> {
+        Some(match fault {
+            Fault::Save | Fault::Heal | Fault::Recover | Fault::EndChaos => return None,
+            Fault::Thaw(_) | Fault::Find(_) | Fault::Client(_) => return None,
+            Fault::ExpireLease(_) | Fault::Rewind => Self::LaterTraffic,
+            Fault::Isolate(_) | Fault::Split(_) | Fault::Slow(..) => Self::TrafficUntilHealed,
+            Fault::Crash(_) | Fault::Freeze(_) | Fault::LoseMajority | Fault::CutClient(_) => {
+                Self::TrafficUntilRecovered
+            }
+            Fault::Restart(_) | Fault::DropConnections(_) => Self::TrafficMeanwhile,
+            Fault::Compact(_) => Self::CompactedError,
+            Fault::EndTokens => Self::TokenError,
+            Fault::NoSpace => Self::NoSpaceError,
+            Fault::LoseAnswer(_) => Self::LostAnswer,
+        })
+    }
+
+    fn error(self) -> Option<Error> {
+        match self {
+            Self::CompactedError => Some(Error::Compacted),
+            Self::TokenError => Some(Error::InvalidAuthToken),
+            Self::NoSpaceError => Some(Error::NoSpace),
+            _ => None,
+        }
+    }
+
+    fn is_traffic(self) -> bool {
+        self.is_outage() || matches!(self, Self::LaterTraffic | Self::TrafficUntilHealed)
+    }
+
+    /// Whether the fault keeps clients from reaching a member.
+    fn is_outage(self) -> bool {
+        matches!(self, Self::TrafficUntilRecovered | Self::TrafficMeanwhile)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::Verdict::{Hit, Missed, Unknown};
     use super::*;
 
-    fn after(words: &str, is_chaos: bool) -> Hits {
-        let mut hits = Hits { is_chaos, ..Hits::default() };
-        hits.note_fault(&Fault::parse(words.as_bytes()).expect("a fault"), false);
-        hits
+    /// The verdicts for tests that pass and that fail. An event is a fault of chaos, one that
+    /// `fails`, one of the test's `own`, a `call`, a `held` call, or an `error`.
+    fn verdicts(events: &str) -> [Verdict; 2] {
+        let mut hits = Hits::default();
+        let fault = |words: &str| Fault::parse(words.as_bytes()).expect("a fault");
+        for event in events.split(", ") {
+            match event.split_once(' ').unwrap_or((event, "")) {
+                ("call", _) => hits.note_traffic(),
+                ("error", text) => hits.note_error(text),
+                ("own", words) => hits.note_fault(&fault(words)),
+                (kind, words) => {
+                    let is_held = kind == "held" || kind == "fails";
+                    hits.begin_chaos(is_held);
+                    hits.note_fault(&fault(if is_held { words } else { event }));
+                    if kind == "fails" {
+                        hits.note_failure(event)
+                    } else {
+                        hits.note_effect()
+                    }
+                    hits.end_chaos();
+                }
+            }
+        }
+        [false, true].map(|has_failed| hits.verdict(has_failed))
     }
 
     #[test]
-    fn only_a_harmful_fault_of_chaos_hits() {
-        for words in ["save", "heal", "recover", "expire-lease any"] {
-            assert!(after(words, true).is_missed(true), "{words}");
-        }
-        assert!(!after("no-space", true).is_missed(false));
-        assert!(after("no-space", false).is_missed(false));
-        for is_chaos in [false, true] {
-            let mut hits = after("expire-lease any", is_chaos);
-            hits.note_expiry();
-            assert_eq!(hits.is_missed(false), !is_chaos);
-        }
-    }
-
-    #[test]
-    fn a_fault_without_a_target_hits_when_a_client_gets_its_error() {
-        for (words, error) in [
-            ("compact", Error::Compacted.to_string()),
-            ("end-tokens", Error::InvalidAuthToken.to_string()),
-            ("lose-next-answer", format!("{}, but was applied", Error::Timeout)),
+    fn a_fault_hits_only_if_it_takes_effect_and_a_client_meets_it() {
+        for (events, expected) in [
+            ("held save, held heal, held recover, call", [Missed, Missed]),
+            ("own crash m1, call", [Missed, Missed]),
+            ("fails cut-client, call", [Missed, Missed]),
+            ("call, isolate m1, recover, call", [Missed, Missed]),
+            ("isolate m1, call", [Hit, Hit]),
+            ("call, expire-lease any", [Missed, Missed]),
+            ("expire-lease any, recover, call", [Hit, Hit]),
+            ("held restart m1", [Hit, Hit]),
+            ("call, crash m1", [Missed, Unknown]),
+            ("crash m1, call", [Hit, Hit]),
+            ("crash m1, recover, call", [Unknown, Unknown]),
+            ("held compact, call", [Missed, Unknown]),
+            ("held lose-next-answer, error etcdserver: request timed out", [Missed, Missed]),
         ] {
-            let mut hits = after(words, true);
-            hits.note_error(Error::NoSpace.text());
-            assert!(hits.is_missed(false), "{words}");
-            assert_eq!(hits.is_missed(true), words != "compact");
-            hits.note_error(&error);
-            assert!(!hits.is_missed(false), "{words}");
+            assert_eq!(verdicts(events), expected, "{events}");
+        }
+    }
+
+    #[test]
+    fn an_error_counts_unless_the_test_has_caused_it_itself() {
+        for (words, error) in [
+            ("compact", Error::Compacted),
+            ("end-tokens", Error::InvalidAuthToken),
+            ("no-space", Error::NoSpace),
+        ] {
+            assert_eq!(verdicts(&format!("held {words}, call, error other"))[0], Missed);
+            assert_eq!(verdicts(&format!("{words}, error {error}"))[0], Hit);
+            assert_eq!(verdicts(&format!("{words}, own {words}, error {error}"))[0], Missed);
         }
     }
 }

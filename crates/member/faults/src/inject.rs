@@ -47,8 +47,7 @@ impl Cluster {
         self.faults.lock().calls.leadership.note_fault(false);
         self.end_failover().await?;
         if let Err(error) = &result {
-            let text = format!("{} has failed: {error}", fault.name());
-            self.faults.lock().timeline.miss(self.now, text);
+            self.note_failure(format!("{} has failed: {error}", fault.name()));
         }
         result.map(names)
     }
@@ -56,7 +55,7 @@ impl Cluster {
     async fn carry_out(&mut self, fault: &Fault) -> Result<Vec<usize>> {
         let mut members = self.find(fault.members()).await?;
         self.check(fault, &members)?;
-        self.faults.lock().schedule.note_fault(fault);
+        self.faults.lock().schedule.hits.note_fault(fault);
         if !matches!(fault, Fault::Find(_) | Fault::ExpireLease(_) | Fault::CutClient(_)) {
             self.record(fault, &members, None);
         }
@@ -77,13 +76,11 @@ impl Cluster {
             Fault::Recover | Fault::EndChaos => self.recover().await?,
             Fault::ExpireLease(choice) => {
                 let Some(id) = self.find_lease(choice).await? else {
-                    let text = "expire-lease has found no lease".into();
-                    self.faults.lock().timeline.miss(self.now, text);
+                    self.note_failure("expire-lease has found no lease".into());
                     return Ok(members);
                 };
                 let description = self.describe_lease(id).await?;
                 self.record(fault, &[], Some(description));
-                self.faults.lock().schedule.hits.note_expiry();
                 self.revoke(id).await?;
             }
             Fault::Compact(held) => self.compact(*held).await?,
@@ -93,7 +90,10 @@ impl Cluster {
                 self.each(&self.those(|at| !self.is_down(at)), Order::DropConnections).await?;
             }
             Fault::NoSpace => self.raise_no_space().await?,
-            Fault::LoseAnswer(key) => self.faults.lock().calls.lose_answer(key.clone())?,
+            Fault::LoseAnswer(key) => {
+                let state = &mut *self.faults.lock();
+                state.calls.lose_answer(key.clone(), state.schedule.hits.is_chaos)?;
+            }
             Fault::CutClient(name) => {
                 let turn = self.faults.lock().roster.next_turn();
                 let client = self.order(Order::CutClient { name: name.clone(), turn }).await?.pop();
@@ -102,6 +102,7 @@ impl Cluster {
             Fault::Save => self.save().await?,
             Fault::Rewind => self.rewind().await?,
         }
+        self.faults.lock().schedule.note_effect();
         let majority = self.majority();
         if let Some(lost) = leader.filter(|leader| !majority.contains(leader)) {
             match fault {
@@ -176,6 +177,12 @@ impl Cluster {
             words.push(format!("({role})"));
         }
         self.note(words.join(" "));
+    }
+
+    fn note_failure(&self, line: String) {
+        let state = &mut *self.faults.lock();
+        state.schedule.hits.note_failure(&line);
+        state.timeline.fault(self.now, line);
     }
 
     async fn each(&mut self, members: &[usize], order: impl Fn(usize) -> Order) -> Result<()> {
@@ -344,12 +351,31 @@ impl Cluster {
         let (leader, majority) = (self.leader().await?, self.majority());
         self.each(&majority, |index| Order::Watches(index, WatchStep::Hold)).await?;
         if !held.is_zero() {
-            self.order(Order::Sleep(milliseconds(held))).await?;
+            self.hold_events(milliseconds(held)).await?;
         }
         let compacted = self.compact_history(leader).await;
+        if compacted.is_ok() {
+            // A client may end as soon as its watch does.
+            self.faults.lock().schedule.note_effect();
+        }
         let release = WatchStep::Release(compacted.as_ref().ok().copied());
         self.each(&majority, |index| Order::Watches(index, release)).await?;
         compacted.map(|revision| self.note_compaction(revision))
+    }
+
+    /// Waits for the compaction's turn. Under chaos, the schedule ties that to a call.
+    async fn hold_events(&mut self, ms: u64) -> Result<()> {
+        if !self.faults.lock().schedule.hits.is_chaos {
+            return self.order(Order::Sleep(ms)).await.map(drop);
+        }
+        self.faults.lock().schedule.hold_events(self.now, ms);
+        loop {
+            let Some(until) = self.faults.lock().schedule.wake_at() else { return Ok(()) };
+            self.order(Order::Pause { until }).await?;
+            if self.faults.lock().schedule.take_due(self.now).is_some() {
+                return Ok(());
+            }
+        }
     }
 
     /// Returns the revision of the compaction, once the majority has applied it.

@@ -9,17 +9,12 @@
 //!    ├──────── the gate is closed ───────────┼── an election ──┼── the next pause
 //! ```
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
-use api::kv::{RequestOp, TxnRequest};
-use api::session::Request;
-use api::watch::WatchRequest;
+use crate::generator::Generator;
+use crate::place::{Counter, Fingerprint, Place, Sent};
+use crate::{Fault, FaultSequence, Hits, Time};
 
-use crate::marks::{Counter, Mark, Place, Sent};
-use crate::{Fault, Hits, Time};
-
-/// The time for which a fault that is due waits for a call. The next pause is that much shorter.
-const CALL_WAIT_MS: Time = 100;
 /// The longest time for which the gate stays closed under a seed, and in a replay. The former is
 /// short, because the wait counts against the timeouts of clients.
 const SEEDED_HOLD_MS: Time = 500;
@@ -29,13 +24,8 @@ const PATIENCE_FACTOR: Time = 10;
 const PATIENCE_MS: Time = 10_000;
 /// The next steps of a replay whose calls are looked for.
 const LOOKAHEAD: usize = 256;
-/// The first early fault comes before one of this many calls.
-const EARLY_CALLS: u64 = 3;
-/// The cards that an early fault may skip at once, because they would hit nothing.
-const SKIPPED_CARDS: usize = 32;
-
-/// The words of faults, each with the pause before it.
-pub type Cards = Box<dyn Iterator<Item = (Time, String)> + Send>;
+/// The words of the second step of a `compact` that holds events first. They are no fault.
+const COMPACTION: &str = "compaction";
 
 /// A fault of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,26 +49,47 @@ pub struct Due {
     pub follower: Option<String>,
 }
 
+/// Why a fault of a replay has not hit its recorded call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Deviation {
+    /// The fault has come, but its call has not, or not in the recorded order.
+    CallMissing,
+    /// The gate has let the call pass before the fault had struck.
+    TooSlow,
+    /// The cluster has ended while the fault was under way.
+    Unfinished,
+    /// The record has the call at which `compact` began, but none for the compaction.
+    CompactionByClock,
+}
+
 /// The faults that come by themselves in one cluster.
 #[derive(Default)]
 pub struct Schedule {
     /// `None` in a replay.
-    deck: Option<Deck>,
-    /// The steps of a replay, or the one that the deck has made due.
+    generator: Option<Generator>,
+    /// The steps of a replay, or the one that the generator has made due.
     pending: VecDeque<Pending>,
     taken: Vec<Scheduled>,
-    /// The number of steps that did not come at their recorded call.
-    displaced: usize,
+    /// By the index of a step of a replay.
+    deviations: BTreeMap<usize, Deviation>,
+    /// The steps that have come during a silence, each with the call that has yet to meet it.
+    awaited: VecDeque<(usize, Fingerprint)>,
+    /// Whether the step that was taken last has yet to strike.
+    is_striking: bool,
+    /// Whether that step was due at a call, and not at a time.
+    has_call: bool,
     pub(crate) hits: Hits,
     counter: Counter,
     began: Option<Time>,
-    last_call: Option<(Time, Mark)>,
+    last_call: Option<(Time, Fingerprint)>,
     /// The time at which the last fault ended, and its recorded time.
     last_fault: (Time, Time),
     closed_until: Time,
 }
 
 struct Pending {
+    /// The index of the fault among those of the run.
+    index: usize,
     step: Scheduled,
     /// The member at which the call after the fault waits, once that has arrived.
     reached_at: Option<String>,
@@ -86,47 +97,30 @@ struct Pending {
     due: Option<(Time, String)>,
 }
 
-struct Deck {
-    cards: Cards,
-    /// `None` while a fault is under way.
-    upcoming: Option<Upcoming>,
-    /// The time for which the last fault has waited for a call.
-    waited: Time,
-    /// For early faults: the fewest calls before the next one.
-    fewest_calls: Option<u64>,
-    targets: Targets,
-}
-
-struct Upcoming {
-    words: String,
-    due: Time,
-    /// For an early fault: the calls that may still pass before it.
-    calls_left: Option<u64>,
-}
-
-/// What the clients have used so far.
-#[derive(Default)]
-struct Targets {
-    has_lease: bool,
-    has_watch: bool,
-    has_login: bool,
-}
-
 impl Schedule {
-    /// Takes the faults from cards. If `is_early`, each comes after its pause or after a number of
-    /// calls, whichever is first. That number doubles from fault to fault.
+    /// Takes the faults from a sequence. If `is_early`, each comes after its pause or after a
+    /// number of calls, whichever is first. That number doubles from fault to fault.
     #[must_use]
-    pub fn seeded(cards: Cards, is_early: bool) -> Self {
-        let (fewest_calls, targets) = (is_early.then_some(0), Targets::default());
-        let deck = Deck { cards, upcoming: None, waited: 0, fewest_calls, targets };
-        Self { deck: Some(deck), ..Self::default() }
+    pub fn seeded(faults: FaultSequence, is_early: bool) -> Self {
+        Self { generator: Some(Generator::new(faults, is_early)), ..Self::default() }
     }
 
     /// Repeats the steps of an earlier run.
     #[must_use]
     pub fn recorded(steps: Vec<Scheduled>) -> Self {
-        let pending = steps.into_iter().map(|step| Pending { step, reached_at: None, due: None });
-        Self { pending: pending.collect(), ..Self::default() }
+        let mut pending = VecDeque::new();
+        for (index, Scheduled { at, words, mut place }) in steps.into_iter().enumerate() {
+            let compaction = match (Fault::parse(words.as_bytes()), place.then.take()) {
+                (Ok(Fault::Compact(held)), Some(then)) if !held.is_zero() && then.has_call() => {
+                    let at = at.saturating_add(held.as_millis() as Time);
+                    Some(Pending::new(index, at, COMPACTION.into(), *then))
+                }
+                _ => None,
+            };
+            pending.push_back(Pending::new(index, at, words, place));
+            pending.extend(compaction);
+        }
+        Self { pending, ..Self::default() }
     }
 
     /// Whether a client's request may go on to its member. If not, the host asks again after each
@@ -136,22 +130,31 @@ impl Schedule {
             self.began = Some(now);
             self.finish(now);
         }
-        let Some(call) = self.counter.mark(member, sent) else { return true };
-        if now < self.closed_until {
+        let Some(call) = self.counter.fingerprint(member, sent) else {
+            self.hits.note_traffic();
+            return true;
+        };
+        self.awaited.retain(|(_, awaited)| !self.counter.is_same(awaited, &call));
+        if now < self.closed_until || self.generate(now, Some(&call)) || self.reach(now, &call) {
+            self.hits.note_held_call();
             return false;
         }
-        if self.deal(now, Some(&call)) || self.reach(now, &call) {
-            return false;
+        if self.closed_until != 0 {
+            self.note_overrun();
         }
+        self.hits.note_traffic();
         for Pending { step, due, .. } in self.pending.iter_mut().take(LOOKAHEAD) {
             let after = step.place.after.as_ref();
             let after = after.filter(|(_, after)| self.counter.is_same(after, &call));
             *due = due.take().or(after.map(|(wait, _)| (now + wait, member.into())));
         }
-        let unplaced = self.taken.iter_mut().rev().take_while(|step| step.place.before.is_none());
-        unplaced.for_each(|step| step.place.before = Some(call.clone()));
-        if let Some(deck) = &mut self.deck {
-            deck.note(sent);
+        for step in self.taken.iter_mut().rev() {
+            if !step.place.note_next_call(&call) {
+                break;
+            }
+        }
+        if let Some(generator) = &mut self.generator {
+            generator.note(sent);
         }
         self.counter.count(&call);
         self.last_call = Some((now, call));
@@ -169,7 +172,7 @@ impl Schedule {
     pub fn wake_at(&self) -> Option<Time> {
         let began = self.began?;
         let Some(Pending { step: first, .. }) = self.pending.front() else {
-            return self.deck.as_ref()?.wake_at();
+            return self.generator.as_ref()?.wake_at();
         };
         let (ended, recorded) = self.last_fault;
         let latest = match &first.place {
@@ -191,21 +194,30 @@ impl Schedule {
     /// The fault that is due, if one is. The host calls [`finish`](Self::finish) after it.
     pub fn take_due(&mut self, now: Time) -> Option<Due> {
         self.wake_at().filter(|due| *due <= now)?;
-        self.deal(now, None);
-        let Pending { step: Scheduled { at, words, place }, reached_at, due } =
+        self.generate(now, None);
+        let Pending { index, step: Scheduled { at, words, place }, reached_at, due } =
             self.pending.pop_front()?;
-        self.displaced += usize::from(place.has_call() && reached_at.is_none() && due.is_none());
-        self.hits.is_chaos = true;
-        self.last_fault.1 = at;
-        let own = match (&self.deck, &reached_at) {
+        match &place.before {
+            _ if reached_at.is_some() => {}
+            Some(call) if due.is_some() => self.await_call(index, call.clone()),
+            _ if place.has_call() && due.is_none() => self.deviate(index, Deviation::CallMissing),
+            _ => {}
+        }
+        (self.is_striking, self.has_call, self.last_fault.1) = (true, place.has_call(), at);
+        let own = match (&self.generator, &reached_at) {
             (Some(_), Some(_)) => Place { before: place.before.clone(), ..Place::default() },
             _ => {
-                let after = self.last_call.clone().map(|(at, call)| (now - at, call));
+                let after = self.last_call.clone().map(|(at, call)| (now.saturating_sub(at), call));
                 Place { after, ..Place::default() }
             }
         };
-        self.taken.push(Scheduled { at: now - self.began?, words: words.clone(), place: own });
-        if place.has_call() || self.deck.is_some() {
+        if words == COMPACTION {
+            self.taken.last_mut()?.place.then = Some(own.into());
+        } else {
+            self.hits.begin_chaos(reached_at.is_some());
+            self.taken.push(Scheduled { at: now - self.began?, words: words.clone(), place: own });
+        }
+        if place.has_call() || self.generator.is_some() {
             self.close(now);
         }
         // If the call has gone to another member this time, the two members swap their parts.
@@ -232,7 +244,6 @@ impl Schedule {
     #[must_use]
     pub fn is_met_under_way(fault: &Fault) -> bool {
         match fault {
-            Fault::Compact(held) => !held.is_zero(),
             Fault::Crash(_) | Fault::Restart(_) | Fault::Freeze(_) | Fault::LoseMajority => true,
             fault => matches!(fault, Fault::Isolate(_) | Fault::Split(_) | Fault::Slow(..)),
         }
@@ -240,24 +251,47 @@ impl Schedule {
 
     /// Opens the gate, unless a call waits for a further fault.
     pub fn struck(&mut self) {
-        if self.pending.iter().take(LOOKAHEAD).all(|next| next.reached_at.is_none()) {
-            self.closed_until = 0;
+        self.is_striking = false;
+        self.open();
+    }
+
+    /// Begins the time for which a `compact` of chaos holds events. Its compaction is the next step
+    /// to be due, so that it has a place of its own.
+    pub(crate) fn hold_events(&mut self, now: Time, held: Time) {
+        self.last_fault.0 = now;
+        if let Some(generator) = &mut self.generator {
+            generator.plan(now, held, COMPACTION.into(), None);
+        } else if self.pending.front().is_none_or(|next| next.step.words != COMPACTION) {
+            let (index, at) = (self.taken.len() - 1, now + held - self.began.unwrap_or(now));
+            self.pending.push_front(Pending::new(index, at, COMPACTION.into(), Place::default()));
+            if self.has_call {
+                self.deviate(index, Deviation::CompactionByClock);
+            }
         }
+        self.open();
+    }
+
+    /// Notes that the fault under way has taken effect. The gate stays as it is.
+    pub(crate) fn note_effect(&mut self) {
+        self.is_striking = false;
+        self.hits.note_effect();
     }
 
     /// Begins the pause before the next fault.
     pub fn finish(&mut self, now: Time) {
+        // A `compact` that has failed leaves its second step behind.
+        self.pending.pop_front_if(|next| next.step.words == COMPACTION);
         self.struck();
-        self.hits.is_chaos = false;
+        self.hits.end_chaos();
         self.last_fault.0 = now;
-        if let Some(deck) = &mut self.deck {
-            deck.draw(now);
+        if let Some(generator) = &mut self.generator {
+            generator.draw(now);
         }
     }
 
     /// Lets no more faults come.
     pub fn end(&mut self) {
-        (self.deck, self.closed_until) = (None, 0);
+        (self.generator, self.closed_until) = (None, 0);
         self.pending.clear();
     }
 
@@ -267,10 +301,14 @@ impl Schedule {
         &self.taken
     }
 
-    /// The number of faults of a replay that have come although their call has not.
+    /// The faults of a replay that were taken but have not hit their calls, by their indexes.
     #[must_use]
-    pub fn displaced(&self) -> usize {
-        self.displaced
+    pub fn deviations(&self) -> BTreeMap<usize, Deviation> {
+        let awaited = self.awaited.iter().map(|(index, _)| (*index, Deviation::CallMissing));
+        let mut all = BTreeMap::from_iter(awaited);
+        all.extend(self.deviations.range(..self.taken.len()));
+        all.extend(self.is_striking.then(|| (self.taken.len() - 1, Deviation::Unfinished)));
+        all
     }
 
     /// What the faults so far have done.
@@ -279,28 +317,19 @@ impl Schedule {
         &self.hits
     }
 
-    /// Notes that a fault is possible, and begins.
-    pub(crate) fn note_fault(&mut self, fault: &Fault) {
-        let targets = self.deck.as_ref().map(|deck| &deck.targets);
-        self.hits.note_fault(fault, targets.is_none_or(|used| used.has_one_for(fault.name())));
-    }
-
-    /// Makes the upcoming card pending if it is due, before this call or during a silence.
-    fn deal(&mut self, now: Time, call: Option<&Mark>) -> bool {
-        let Some(words) = self.deck.as_mut().and_then(|deck| deck.take(now)) else { return false };
+    /// Makes the generator's next fault pending if it is due, before this call or during a silence.
+    fn generate(&mut self, now: Time, call: Option<&Fingerprint>) -> bool {
+        let Some(words) = self.generator.as_mut().and_then(|it| it.take(now)) else { return false };
         let place = Place { before: call.cloned(), ..Place::default() };
         let reached_at = call.map(|call| call.member.clone());
-        self.pending.push_back(Pending {
-            step: Scheduled { at: 0, words, place },
-            reached_at,
-            due: None,
-        });
+        let step = Pending::new(self.taken.len(), 0, words, place);
+        self.pending.push_back(Pending { reached_at, ..step });
         self.close(now);
         true
     }
 
     /// Closes the gate if a step of the replay has to come before this call.
-    fn reach(&mut self, now: Time, call: &Mark) -> bool {
+    fn reach(&mut self, now: Time, call: &Fingerprint) -> bool {
         let mut is_reached = false;
         for Pending { step, reached_at, .. } in self.pending.iter_mut().take(LOOKAHEAD) {
             let before = step.place.before.as_ref().filter(|_| reached_at.is_none());
@@ -318,87 +347,56 @@ impl Schedule {
         is_reached
     }
 
+    /// Notes the steps that a call overtakes because the gate has been closed for too long.
+    fn note_overrun(&mut self) {
+        let reached = self.pending.iter().take(LOOKAHEAD).filter(|next| next.reached_at.is_some());
+        let mut late = Vec::from_iter(reached.map(|next| next.index));
+        late.extend(self.is_striking.then(|| self.taken.len() - 1));
+        late.into_iter().for_each(|index| self.deviate(index, Deviation::TooSlow));
+    }
+
+    fn await_call(&mut self, index: usize, call: Fingerprint) {
+        if self.awaited.len() == LOOKAHEAD
+            && let Some((oldest, _)) = self.awaited.pop_front()
+        {
+            self.deviate(oldest, Deviation::CallMissing);
+        }
+        self.awaited.push_back((index, call));
+    }
+
+    fn deviate(&mut self, index: usize, deviation: Deviation) {
+        self.deviations.entry(index).or_insert(deviation);
+    }
+
+    fn open(&mut self) {
+        if self.pending.iter().take(LOOKAHEAD).all(|next| next.reached_at.is_none()) {
+            self.closed_until = 0;
+        }
+    }
+
     fn close(&mut self, now: Time) {
-        self.closed_until = now + if self.deck.is_some() { SEEDED_HOLD_MS } else { REPLAY_HOLD_MS };
+        let hold = if self.generator.is_some() { SEEDED_HOLD_MS } else { REPLAY_HOLD_MS };
+        self.closed_until = now + hold;
     }
 }
 
-impl Deck {
-    /// An expiry by the clock waits for no call: it has to hit a holder in the middle of its work.
-    fn wake_at(&self) -> Option<Time> {
-        let Upcoming { words, due, calls_left } = self.upcoming.as_ref()?;
-        let waits = calls_left.is_some() || !words.starts_with("expire-lease");
-        Some(if waits { *due + CALL_WAIT_MS } else { *due })
+impl Pending {
+    fn new(index: usize, at: Time, words: String, place: Place) -> Self {
+        Self { index, step: Scheduled { at, words, place }, reached_at: None, due: None }
     }
-
-    fn draw(&mut self, now: Time) {
-        let Some((pause, words)) = self.cards.next() else { return };
-        // The pause is the source of chance, so that a seed gives early faults the same cards.
-        let calls_left = self.fewest_calls.map(|fewest| fewest + pause % (fewest + EARLY_CALLS));
-        self.fewest_calls = self.fewest_calls.map(|fewest| (2 * fewest + 1).min(u32::MAX.into()));
-        let due = now + pause.saturating_sub(self.waited.min(CALL_WAIT_MS));
-        self.upcoming = Some(Upcoming { words, due, calls_left });
-    }
-
-    /// The words of the upcoming fault, if it is due.
-    fn take(&mut self, now: Time) -> Option<String> {
-        let upcoming = self.upcoming.as_mut();
-        let upcoming = upcoming.filter(|next| next.due <= now || next.calls_left == Some(0))?;
-        let mut others = self.cards.by_ref().take(SKIPPED_CARDS);
-        while self.fewest_calls.is_some() && !self.targets.has_one_for(&upcoming.words) {
-            let Some((_, words)) = others.next() else {
-                upcoming.due = now;
-                return None;
-            };
-            upcoming.words = words;
-        }
-        self.waited = now.saturating_sub(upcoming.due);
-        self.upcoming.take().map(|upcoming| upcoming.words)
-    }
-
-    fn note(&mut self, sent: Sent) {
-        if let Some(Upcoming { calls_left: Some(left), .. }) = &mut self.upcoming {
-            *left = left.saturating_sub(1);
-        }
-        let targets = &mut self.targets;
-        match sent {
-            Sent::Watch(WatchRequest::Create(_)) => targets.has_watch = true,
-            Sent::Call(Request::Authenticate(_)) => targets.has_login = true,
-            Sent::Call(Request::Put(put)) => targets.has_lease |= put.lease != 0,
-            Sent::Call(Request::Txn(txn)) => targets.has_lease |= uses_lease(txn),
-            _ => {}
-        }
-    }
-}
-
-impl Targets {
-    fn has_one_for(&self, words: &str) -> bool {
-        match words.split(' ').next() {
-            Some("expire-lease") => self.has_lease,
-            Some("compact") => self.has_watch,
-            Some("end-tokens") => self.has_login,
-            _ => true,
-        }
-    }
-}
-
-fn uses_lease(txn: &TxnRequest) -> bool {
-    txn.success.iter().chain(&txn.failure).any(|operation| match operation {
-        RequestOp::Put(put) => put.lease != 0,
-        RequestOp::Txn(txn) => uses_lease(txn),
-        _ => false,
-    })
 }
 
 #[cfg(test)]
 mod tests {
     use api::kv::PutRequest;
+    use api::session::Request;
 
     use super::*;
+    use crate::generator::CALL_WAIT_MS;
 
-    fn seeded(cards: &[(Time, &str)], is_early: bool) -> Schedule {
-        let cards = Vec::from_iter(cards.iter().map(|&(pause, words)| (pause, words.to_owned())));
-        Schedule::seeded(Box::new(cards.into_iter().cycle()), is_early)
+    fn seeded(faults: &[(Time, &str)], is_early: bool) -> Schedule {
+        let faults = Vec::from_iter(faults.iter().map(|&(pause, words)| (pause, words.to_owned())));
+        Schedule::seeded(Box::new(faults.into_iter().cycle()), is_early)
     }
 
     fn put(key: &str, lease: i64) -> Request {
@@ -414,7 +412,12 @@ mod tests {
                 while let Some(at) = schedule.wake_at().filter(|at| *at <= now) {
                     let at = if at == 0 { now } else { at };
                     faults.extend(schedule.take_due(at).map(|due| (number, due.words)));
-                    schedule.finish(at);
+                    match faults.last() {
+                        Some((_, words)) if words == "compact 300ms" => {
+                            schedule.hold_events(at, 300);
+                        }
+                        _ => schedule.finish(at),
+                    }
                 }
                 if schedule.admit(now, "m1", Sent::Call(&request)) {
                     break;
@@ -430,14 +433,22 @@ mod tests {
 
     #[test]
     fn a_replay_hits_the_same_calls_at_any_speed() {
+        let sequence = [(130, "no-space"), (150, "compact 300ms"), (250, "recover")];
         for recorded_pause in [7, 900] {
-            let mut first = seeded(&[(130, "no-space"), (250, "recover")], false);
+            let mut first = seeded(&sequence, false);
             let faults = run(&mut first, 200, recorded_pause);
-            assert!(faults.len() > 5, "{faults:?}");
+            assert!(faults.iter().any(|(_, words)| words == COMPACTION), "{faults:?}");
             for pause in [0, recorded_pause / 7, recorded_pause, recorded_pause * 9] {
                 let mut again = Schedule::recorded(first.taken().to_vec());
-                assert_eq!(run(&mut again, 200, pause), faults, "{recorded_pause}, {pause}");
-                assert_eq!(again.displaced(), 0);
+                let mut replayed = run(&mut again, 200, pause);
+                // A record that has ended during a hold has no call for the compaction.
+                let mut deviations = again.deviations();
+                if faults.last().is_some_and(|(_, words)| words == "compact 300ms") {
+                    assert!(deviations.remove(&(first.taken().len() - 1)).is_some());
+                    replayed.pop_if(|(_, words)| words == COMPACTION);
+                }
+                assert_eq!(replayed, faults, "{recorded_pause}, {pause}");
+                assert_eq!(deviations, BTreeMap::new());
             }
         }
     }
@@ -467,14 +478,46 @@ mod tests {
     }
 
     #[test]
-    fn a_step_whose_call_never_comes_is_displaced() {
+    fn a_step_whose_call_never_comes_deviates() {
         let (absent, present) =
             ("before call 9 of Txn at m1", r#"before call 1 of Put "k3" (key 4) at m1"#);
         let mut schedule =
             Schedule::recorded(vec![step(1, absent), step(2, present), step(7, absent)]);
         assert_eq!(run(&mut schedule, 5, 1), [(3, "heal".into()), (3, "heal".into())]);
         assert_eq!(schedule.wake_at(), Some(3 + 5 * PATIENCE_FACTOR + PATIENCE_MS));
-        assert_eq!(schedule.displaced(), 1);
+        assert_eq!(Vec::from_iter(schedule.deviations()), [(0, Deviation::CallMissing)]);
+    }
+
+    #[test]
+    fn a_step_in_a_silence_deviates_until_the_call_after_it_comes() {
+        let place = r#"1ms after call 1 of Put "k0" (key 1) at m1; before call 1 of Put at m1"#;
+        let mut schedule = Schedule::recorded(vec![step(1, place)]);
+        assert_eq!(run(&mut schedule, 2, 5).len(), 1);
+        assert_eq!(Vec::from_iter(schedule.deviations()), [(0, Deviation::CallMissing)]);
+        assert!(schedule.admit(9, "m1", Sent::Call(&put("", 0))));
+        assert!(schedule.deviations().is_empty());
+    }
+
+    #[test]
+    fn a_step_that_its_call_overtakes_deviates() {
+        let mut schedule = Schedule::recorded(vec![step(0, "before call 1 of Put at m1")]);
+        assert!(!schedule.admit(0, "m1", Sent::Call(&put("", 0))));
+        schedule.take_due(0).expect("a fault");
+        assert_eq!(Vec::from_iter(schedule.deviations()), [(0, Deviation::Unfinished)]);
+        assert!(schedule.admit(REPLAY_HOLD_MS, "m1", Sent::Call(&put("", 0))));
+        schedule.finish(REPLAY_HOLD_MS);
+        assert_eq!(Vec::from_iter(schedule.deviations()), [(0, Deviation::TooSlow)]);
+    }
+
+    #[test]
+    fn a_compaction_without_a_place_goes_by_its_time() {
+        let at_call = r#"before call 1 of Put "k0" (key 1) at m1"#;
+        for (place, deviation) in [("", None), (at_call, Some(&Deviation::CompactionByClock))] {
+            let compact = Scheduled { words: "compact 300ms".into(), ..step(1, place) };
+            let mut schedule = Schedule::recorded(vec![compact]);
+            assert_eq!(run(&mut schedule, 9, 120).pop(), Some((3, COMPACTION.into())));
+            assert_eq!(schedule.deviations().get(&0), deviation);
+        }
     }
 
     #[test]

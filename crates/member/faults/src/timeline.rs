@@ -16,8 +16,6 @@ pub(crate) struct TimeOfDay(pub(crate) Time);
 pub struct Timeline {
     lines: Vec<Line>,
     omitted: u64,
-    /// The number of faults that have had no effect, and the line of the first.
-    pub misses: Option<(usize, String)>,
 }
 
 struct Line {
@@ -32,12 +30,6 @@ impl Timeline {
     /// Records a fault.
     pub fn fault(&mut self, now: Time, text: String) {
         self.push(now, None, text);
-    }
-
-    /// Records a fault that was not possible.
-    pub fn miss(&mut self, now: Time, text: String) {
-        self.misses.get_or_insert_with(|| (0, text.clone())).0 += 1;
-        self.fault(now, text);
     }
 
     /// Records an error. Those that are equal between two faults share one line.

@@ -107,12 +107,13 @@ pub(super) async fn run(args: TestArgs) -> Result<u8> {
         (ENDPOINTS_VARIABLE, cluster.endpoints().join(",")),
         (CLUSTERS_VARIABLE, clusters.url.clone()),
     ];
+    let chaos_flags = args.chaos_flags();
     let ended = process::run(with_original_bytes(args.command), &variables, open_files).await?;
     let mut summaries = vec![(String::new(), cluster.summary())];
     summaries.extend(clusters.shutdown().await);
     if !matches!(ended, Ended::NotStarted(_)) {
         let (plans, has_failed) = (plans.as_deref(), ended != Ended::Code(0));
-        Report { summaries, plans, has_failed, record: args.record }.print();
+        Report { summaries, plans, has_failed, chaos_flags, record: args.record }.print();
     }
     cluster.shutdown().await?;
     Ok(ended.imitate())
@@ -144,6 +145,19 @@ impl TestArgs {
             None if self.quick_failover => builder.quick_failover(),
             None => builder,
         }
+    }
+
+    /// The flags that determine the faults, apart from the seed.
+    fn chaos_flags(&self) -> String {
+        let list = |flag, all: &[String]| all.first().map(|_| format!("{flag} {}", all.join(",")));
+        let flags = [
+            (self.members != MEMBERS).then(|| format!("--members {}", self.members)),
+            Some("--chaos".into()),
+            list("--faults", &self.faults),
+            list("--exclude-faults", &self.exclude_faults),
+            self.early.then(|| "--early".into()),
+        ];
+        Vec::from_iter(flags.into_iter().flatten()).join(" ")
     }
 
     fn plans(&self) -> Result<Option<Plans>> {

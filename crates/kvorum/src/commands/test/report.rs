@@ -3,20 +3,22 @@
 use std::fs;
 use std::path::PathBuf;
 
-use faults::Scheduled;
+use faults::{Deviation, Scheduled, Verdict};
 
 use super::say;
 use crate::testing::Summary;
 use crate::testing::plan::{self, Plans};
 
-/// The clusters without a fault that the report names.
-const NAMED_CLUSTERS: usize = 20;
+/// The clusters without a fault, and the faults that were not replayed, that the report names.
+const NAMED: usize = 20;
 
 pub(super) struct Report<'a> {
     /// Each cluster with its name. The shared one is the first, and has none.
     pub(super) summaries: Vec<(String, Summary)>,
     pub(super) plans: Option<&'a Plans>,
     pub(super) has_failed: bool,
+    /// The flags that determine the faults, apart from the seed.
+    pub(super) chaos_flags: String,
     pub(super) record: Option<PathBuf>,
 }
 
@@ -53,15 +55,18 @@ impl Report<'_> {
         if let Plans::Recorded(recorded) = plans {
             recorded.iter().for_each(|(name, steps)| self.print_replay(name, steps));
         }
-        for (name, Summary { steps, misses, .. }) in &self.summaries {
+        for (name, Summary { hits, .. }) in &self.summaries {
             // A seed draws some faults in vain, which is no news unless they are all.
-            let is_news = |count| count >= steps.len() || matches!(plans, Plans::Recorded(_));
-            if let Some((count, first)) = misses.as_ref().filter(|(count, _)| is_news(*count)) {
+            let is_news = !hits.has_effect() || matches!(plans, Plans::Recorded(_));
+            if let Some((count, first)) = hits.failures().filter(|_| is_news) {
                 say(&format!("faults without effect in {}: {count}. {first}\n", shown(name)));
             }
         }
         if let Plans::Seeded { is_early, .. } = plans {
-            self.print_missed(*is_early);
+            let advice = if *is_early { "" } else { ". --early reaches short tests" };
+            self.print_clusters(Verdict::Missed, "no fault has hit", advice);
+            let reason = ". Members do not see all that a client meets, such as a closed port";
+            self.print_clusters(Verdict::Unknown, "no fault is known to have hit", reason);
         }
         if !any(|summary| !summary.steps.is_empty()) {
             let unused = match plans {
@@ -75,50 +80,47 @@ impl Report<'_> {
                  small for the chosen ones{unused}\n"
             ));
         }
-        let Plans::Seeded { seed, is_early, .. } = plans else { return };
+        let Plans::Seeded { seed, .. } = plans else { return };
         if self.has_failed {
             self.leave_record(*seed);
         }
-        let early = if *is_early { " --early" } else { "" };
-        say(&format!("--chaos{early} --seed {seed} repeats these faults\n"));
+        say(&format!("{} --seed {seed} repeats these faults\n", self.chaos_flags));
     }
 
     /// Says where the replay of a cluster has departed from its recorded steps.
     fn print_replay(&self, name: &str, recorded: &[Scheduled]) {
         let own = self.summaries.iter().find(|(own, one)| own == name && one.has_client);
         let name = shown(name);
-        let Some((_, Summary { steps, displaced, .. })) = own else {
+        let Some((_, Summary { steps, deviations, .. })) = own else {
             return say(&format!(
                 "the faults for {name} were not replayed: it has had no client\n"
             ));
         };
-        if *displaced > 0 {
-            say(&format!("faults in {name} whose recorded calls have not come: {displaced}\n"));
+        for (index, deviation) in deviations.iter().take(NAMED) {
+            let (step, reason) = (line(&recorded[*index]), reason(*deviation));
+            say(&format!("not replayed in {name}, because {reason}: {step}\n"));
         }
-        if let Some(Scheduled { words, place, .. }) = recorded.get(steps.len()) {
+        if deviations.len() > NAMED {
+            say(&format!("not replayed in {name}: {} more faults\n", deviations.len() - NAMED));
+        }
+        if let Some(next) = recorded.get(steps.len()).map(line) {
             let (done, all) = (steps.len(), recorded.len());
-            let next = format!("{words} {place}");
-            let next = next.trim_end();
             say(&format!("{name} has ended after {done} of its {all} faults; next was: {next}\n"));
         }
     }
 
-    /// Names the clusters whose clients have met no fault.
-    fn print_missed(&self, is_early: bool) {
+    /// Names the clusters with this verdict.
+    fn print_clusters(&self, verdict: Verdict, title: &str, advice: &str) {
         let used = Vec::from_iter(self.summaries.iter().filter(|(_, one)| one.has_client));
-        let missed = used.iter().filter(|(_, one)| one.hits.is_missed(self.has_failed));
-        let mut names = Vec::from_iter(missed.map(|(name, _)| shown(name).to_owned()));
+        let found = used.iter().filter(|(_, one)| one.hits.verdict(self.has_failed) == verdict);
+        let mut names = Vec::from_iter(found.map(|(name, _)| shown(name).to_owned()));
         let (count, all) = (names.len(), used.len());
-        if count > NAMED_CLUSTERS {
-            names.truncate(NAMED_CLUSTERS);
-            names.push(format!("and {} more", count - NAMED_CLUSTERS));
+        if count > NAMED {
+            names.truncate(NAMED);
+            names.push(format!("and {} more", count - NAMED));
         }
-        let advice = if is_early { "" } else { ". --early reaches short tests" };
         if count > 0 {
-            say(&format!(
-                "no fault has hit {count} of {all} clusters: {}{advice}\n",
-                names.join(", ")
-            ));
+            say(&format!("{title} {count} of {all} clusters: {}{advice}\n", names.join(", ")));
         }
     }
 
@@ -130,6 +132,19 @@ impl Report<'_> {
             Ok(()) => format!("the faults are in a file that you can edit: --replay {shown}\n"),
             Err(error) => format!("cannot write {shown}: {error}. It would be:\n{text}"),
         });
+    }
+}
+
+fn line(Scheduled { words, place, .. }: &Scheduled) -> String {
+    format!("{words} {place}").trim_end().into()
+}
+
+fn reason(deviation: Deviation) -> &'static str {
+    match deviation {
+        Deviation::CallMissing => "its call has not come",
+        Deviation::TooSlow => "it has taken so long that its call went first",
+        Deviation::Unfinished => "the clients have ended before it struck",
+        Deviation::CompactionByClock => "no call is recorded for the compaction",
     }
 }
 

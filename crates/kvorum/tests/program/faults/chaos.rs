@@ -27,13 +27,69 @@ fn a_replay_waits_for_the_recorded_call_whatever_the_time() {
     let first = output(script(&flags, PUTS).current_dir(&dir));
     let text = std::fs::read_to_string(dir.path().join("kvorum-chaos-1.txt")).expect("the file");
     assert!(text.contains("lose-next-answer  #@ before call 1 of Put \"k"), "{text}{first:?}");
-    assert!(first.err.ends_with("--chaos --early --seed 1 repeats these faults\n"), "{first:?}");
+    let hint = ": --members 1 --chaos --faults lose-answer --early --seed 1 repeats these faults\n";
+    assert!(first.err.ends_with(hint), "{first:?}");
 
     let file = r#"1000s lose-next-answer #@ before call 1 of Put "k4" (key 4) at m1"#;
     assert_eq!(replay(dir.path(), "1", file, PUTS).out, "k4\n");
     let unmet = replay(dir.path(), "1", file, "ctl put other v");
     let next = "after 0 of its 1 faults; next was: lose-next-answer before call 1 of Put \"k4\"";
     assert!(unmet.code == Some(0) && unmet.err.contains(next), "{unmet:?}");
+}
+
+#[test]
+fn a_replay_compacts_before_the_recorded_call_or_says_that_it_has_not() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let reads = |rounds: u32, pause: &str| {
+        format!(
+            "ctl put a v >/dev/null; for i in $(seq {rounds}); do sleep {pause}
+            ctl get a --rev 2 --command-timeout=60s >/dev/null || {{ echo $i; exit 3; }}; done"
+        )
+    };
+    let flags = ["--members=1", "--chaos", "--seed=1", "--faults=compact", "--record=record"];
+    let first = output(script(&flags, &reads(1000, "0.02")).current_dir(&dir));
+    let text = std::fs::read_to_string(dir.path().join("record")).expect("the file");
+    assert!(text.contains("; then before call "), "{text}{first:?}");
+
+    let call = |number| format!(r#"before call {number} of Range "a" (key 1) at m1"#);
+    let file = |hold| format!("0s compact {hold} #@ {}; then {}", call(2), call(4));
+    for hold in ["1ms", "20s"] {
+        let again = replay(dir.path(), "1", &file(hold), &reads(6, "0"));
+        assert!(again.out == "4\n" && !again.err.contains("not replayed"), "{again:?}");
+    }
+    let short = replay(dir.path(), "1", &file("20s"), &reads(3, "0"));
+    let said = "not replayed in the shared cluster, because the clients have ended before it \
+        struck: compact 20s before call 2";
+    assert!(short.code == Some(0) && short.err.contains(said), "{short:?}");
+}
+
+/// Runs a script with one kind of fault, and checks that the report names the cluster as missed.
+fn assert_missed(kind: &str, lines: &str) -> String {
+    let flags = ["--members=1", "--chaos", "--seed=1", "--faults", kind];
+    let CommandOutput { code, err, .. } = output(&mut script(&flags, lines));
+    assert!(code == Some(0) && err.contains("no fault has hit 1 of 1"), "{kind}: {err}");
+    err
+}
+
+#[test]
+fn a_fault_that_has_failed_is_no_hit() {
+    let err = assert_missed("cut-client", "ctl put a v; sleep 3");
+    assert!(err.contains("faults without effect") && err.contains("no client is connected"));
+}
+
+#[test]
+fn a_fault_after_the_last_call_is_no_hit() {
+    for kind in ["crash", "no-space"] {
+        assert!(assert_missed(kind, "ctl put a v; sleep 2").contains(&format!("  {kind}")));
+    }
+}
+
+#[test]
+fn a_fault_of_the_test_itself_is_no_hit() {
+    let lines = r#"ctl get a; sleep 2; "$0" ctl fault end-chaos; "$0" ctl fault thaw m1
+        "$0" ctl fault lose-answer x; ! ctl put x v"#;
+    let err = assert_missed("lose-answer", lines);
+    assert!(err.contains("but was applied") && !err.contains("without effect"), "{err}");
 }
 
 #[test]
@@ -70,14 +126,14 @@ fn a_fault_that_a_client_has_met_is_a_hit() {
     // The revocation may come before any key has the lease.
     let renewals = repeat(r#"ctl lease timetolive "$l" | grep -q granted"#);
     let own = r#""$0" ctl fault lose-answer x"#;
-    for (faults, lines, sign) in [
+    for (faults, lines, shown) in [
         ("expire-lease", format!("{lease}; {renewals}"), ", without keys"),
         ("compact", repeat("ctl get a --rev 1"), "has been compacted"),
         ("no-space", format!("{own}; {}", repeat("ctl put a v")), "database space exceeded"),
     ] {
         let flags = ["--members=1", "--chaos", "--seed=1", "--faults", faults];
         let ended = output(&mut script(&flags, &lines));
-        assert!(ended.err.contains(sign) && !ended.err.contains("no fault has hit"), "{ended:?}");
+        assert!(ended.err.contains(shown) && !ended.err.contains("no fault "), "{ended:?}");
     }
 }
 

@@ -38,7 +38,8 @@ fn a_failing_run_of_chaos_leaves_a_file_that_repeats_it() {
     let run = |flags: &[&str]| output(script(flags, lines).current_dir(&dir));
     let first =
         run(&["--chaos", "--seed=7", "--faults=lose-answer,crash", "--exclude-faults=crash"]);
-    let end = "--replay kvorum-chaos-7.txt\nkvorum test: --chaos --seed 7 repeats these faults\n";
+    let end = "--replay kvorum-chaos-7.txt\nkvorum test: --chaos --faults lose-answer,crash \
+        --exclude-faults crash --seed 7 repeats these faults\n";
     assert!(first.code == Some(3) && first.err.ends_with(end), "{first:?}");
     assert!(first.err.contains("  lose-next-answer\n") && first.err.contains("but was applied"));
 

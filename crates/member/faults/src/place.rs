@@ -1,4 +1,5 @@
-//! Marks name a call so that another run of the same test can recognize it, at any speed.
+//! The place of a fault in the traffic. A fingerprint names a call so that another run of the same
+//! test can recognize it, at any speed.
 //!
 //! ```text
 //! before call 2 of Put "jobs/7" (key 8) at m1; leader m2
@@ -15,15 +16,15 @@ use api::watch::WatchRequest;
 
 use crate::Time;
 
-/// The bytes at the end of a key that a mark keeps.
+/// The bytes at the end of a key that a fingerprint keeps.
 const KEY_BYTES: usize = 100;
 /// The keys whose calls are counted separately. Calls of further keys count as without a key.
 const KEYS: usize = 100_000;
-/// Keys that differ in this many signs are taken for two draws of a random key. Those that differ
+/// Keys that differ in this many bytes are taken for two draws of a random key. Those that differ
 /// in fewer are taken for neighbours, such as the keys of two workers.
-const RANDOM_SIGNS: usize = 4;
-const FORM: &str = "write `before CALL`, `20ms after CALL`, `leader m1` or `follower m2`, where \
-    CALL is like `call 1 of Put \"k\" (key 1) at m1`";
+const RANDOM_BYTES: usize = 4;
+const FORM: &str = "write `before CALL`, `20ms after CALL`, `leader m1`, `follower m2` or \
+    `then before CALL`, where CALL is like `call 1 of Put \"k\" (key 1) at m1`";
 
 /// What a client sends to a member.
 #[derive(Clone, Copy)]
@@ -36,7 +37,7 @@ pub enum Sent<'a> {
 
 /// One call of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Mark {
+pub(crate) struct Fingerprint {
     name: String,
     /// The first key of the call, escaped. It is empty if the call has none.
     key: String,
@@ -51,12 +52,14 @@ pub(crate) struct Mark {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Place {
     /// The first call that met the fault.
-    pub(crate) before: Option<Mark>,
+    pub(crate) before: Option<Fingerprint>,
     /// For a fault that came while the clients were silent: their last call, and the time since.
-    pub(crate) after: Option<(Time, Mark)>,
+    pub(crate) after: Option<(Time, Fingerprint)>,
     /// The members that the words `leader` and `follower` meant.
     pub(crate) leader: Option<String>,
     pub(crate) follower: Option<String>,
+    /// For a `compact` that holds events first: the place of the compaction itself.
+    pub(crate) then: Option<Box<Place>>,
 }
 
 /// Counts the calls of all clients of a cluster.
@@ -68,9 +71,9 @@ pub(crate) struct Counter {
 }
 
 impl Counter {
-    /// The mark that this call gets if it is counted next. Renewals get none, because a timer sends
-    /// them, whatever the test is doing.
-    pub(crate) fn mark(&self, member: &str, sent: Sent) -> Option<Mark> {
+    /// The fingerprint that this call gets if it is counted next. Renewals get none, because a
+    /// timer sends them, whatever the test is doing.
+    pub(crate) fn fingerprint(&self, member: &str, sent: Sent) -> Option<Fingerprint> {
         let (name, key) = match sent {
             Sent::Watch(WatchRequest::Create(create)) => ("Watch", &*create.key),
             Sent::Watch(_) | Sent::Call(Request::LeaseKeepAlive(_)) => return None,
@@ -86,25 +89,25 @@ impl Counter {
             None => (self.keys.len() + 1, None),
         };
         let number = earlier.map_or(1, |earlier| earlier + 1);
-        Some(Mark { name: name.into(), key, position, number, member: member.into() })
+        Some(Fingerprint { name: name.into(), key, position, number, member: member.into() })
     }
 
-    pub(crate) fn count(&mut self, mark: &Mark) {
-        let calls = match mark.position {
+    pub(crate) fn count(&mut self, call: &Fingerprint) {
+        let calls = match call.position {
             0 => &mut self.without_key,
-            at => &mut self.keys.entry(mark.key.clone()).or_insert((at, BTreeMap::new())).1,
+            at => &mut self.keys.entry(call.key.clone()).or_insert((at, BTreeMap::new())).1,
         };
-        calls.insert(mark.name.clone(), mark.number);
+        calls.insert(call.name.clone(), call.number);
     }
 
     /// Whether a call of this run is the one that an earlier run has recorded. The member does not
     /// matter, because a client of several members picks one at random.
-    pub(crate) fn is_same(&self, recorded: &Mark, call: &Mark) -> bool {
+    pub(crate) fn is_same(&self, recorded: &Fingerprint, call: &Fingerprint) -> bool {
         let is_drawn_anew = || {
             let pairs = recorded.key.bytes().zip(call.key.bytes());
             let same = pairs.filter(|(one, other)| one == other).count();
             let differences = recorded.key.len().max(call.key.len()) - same;
-            differences >= RANDOM_SIGNS && !self.keys.contains_key(&recorded.key)
+            differences >= RANDOM_BYTES && !self.keys.contains_key(&recorded.key)
         };
         (recorded.number, &recorded.name) == (call.number, &call.name)
             && (recorded.key == call.key || recorded.position == call.position && is_drawn_anew())
@@ -119,12 +122,20 @@ impl Place {
     pub fn parse(text: &str) -> Result<Self, &'static str> {
         let mut place = Self::default();
         for part in text.split(';') {
-            match Vec::from_iter(part.split_whitespace())[..] {
+            let words = Vec::from_iter(part.split_whitespace());
+            let (place, words) = match &words[..] {
+                ["then", rest @ ..] => (&mut **place.then.get_or_insert_default(), rest),
+                words => (&mut place, words),
+            };
+            match *words {
                 [] => {}
-                ["before", ref call @ ..] => place.before = Some(Mark::parse(call).ok_or(FORM)?),
+                ["before", ref call @ ..] => {
+                    place.before = Some(Fingerprint::parse(call).ok_or(FORM)?)
+                }
                 [time, "after", ref call @ ..] => {
                     let ms = time.strip_suffix("ms").and_then(|ms| ms.parse::<u32>().ok());
-                    place.after = Some((ms.ok_or(FORM)?.into(), Mark::parse(call).ok_or(FORM)?));
+                    place.after =
+                        Some((ms.ok_or(FORM)?.into(), Fingerprint::parse(call).ok_or(FORM)?));
                 }
                 ["leader", name] => place.leader = Some(name.into()),
                 ["follower", name] => place.follower = Some(name.into()),
@@ -137,9 +148,30 @@ impl Place {
     pub(crate) fn has_call(&self) -> bool {
         self.before.is_some() || self.after.is_some()
     }
+
+    /// Records a call as the first after the fault, unless there was one. Returns whether it is.
+    pub(crate) fn note_next_call(&mut self, call: &Fingerprint) -> bool {
+        if let Some(then) = &mut self.then {
+            then.note_next_call(call);
+        }
+        let is_first = self.before.is_none();
+        self.before.get_or_insert_with(|| call.clone());
+        is_first
+    }
+
+    fn parts(&self) -> Vec<String> {
+        let own = [
+            self.after.as_ref().map(|(ms, call)| format!("{ms}ms after {call}")),
+            self.before.as_ref().map(|call| format!("before {call}")),
+            self.leader.as_ref().map(|name| format!("leader {name}")),
+            self.follower.as_ref().map(|name| format!("follower {name}")),
+        ];
+        let then = self.then.iter().flat_map(|then| then.parts());
+        own.into_iter().flatten().chain(then.map(|part| format!("then {part}"))).collect()
+    }
 }
 
-impl Mark {
+impl Fingerprint {
     fn parse(words: &[&str]) -> Option<Self> {
         let ["call", number, "of", name, ref key @ .., "at", member] = *words else { return None };
         let (key, position) = match key {
@@ -157,17 +189,11 @@ impl Mark {
 
 impl fmt::Display for Place {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let parts = [
-            self.after.as_ref().map(|(ms, call)| format!("{ms}ms after {call}")),
-            self.before.as_ref().map(|call| format!("before {call}")),
-            self.leader.as_ref().map(|name| format!("leader {name}")),
-            self.follower.as_ref().map(|name| format!("follower {name}")),
-        ];
-        f.write_str(&Vec::from_iter(parts.into_iter().flatten()).join("; "))
+        f.write_str(&self.parts().join("; "))
     }
 }
 
-impl fmt::Display for Mark {
+impl fmt::Display for Fingerprint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { name, key, position, number, member } = self;
         match key.is_empty() {
@@ -197,7 +223,7 @@ fn first_key(request: &Request) -> &[u8] {
     }
 }
 
-/// A key as one word, without the signs that separate the parts of a place.
+/// A key as one word, without the characters that separate the parts of a place.
 fn escape(key: &[u8]) -> String {
     let mut word = String::new();
     for &byte in key {
@@ -215,11 +241,12 @@ mod tests {
 
     use super::*;
 
-    fn put(counter: &mut Counter, key: &[u8]) -> Mark {
+    fn put(counter: &mut Counter, key: &[u8]) -> Fingerprint {
         let request = PutRequest { key: key.to_vec().into(), ..<_>::default() }.into();
-        let mark = counter.mark("m1", Sent::Call(&request)).expect("a put has a mark");
-        counter.count(&mark);
-        mark
+        let call =
+            counter.fingerprint("m1", Sent::Call(&request)).expect("a put has a fingerprint");
+        counter.count(&call);
+        call
     }
 
     #[test]
@@ -228,10 +255,13 @@ mod tests {
         let [_, _, odd, none] =
             [&b"a"[..], b"\xff; \"#", b"\xff; \"#", b""].map(|k| put(counter, k));
         let leader = Some("m2".into());
-        let place = Place { before: Some(odd), after: Some((7, none)), leader, follower: None };
+        let then = Some(Place { before: Some(none.clone()), ..Place::default() }.into());
+        let (before, after) = (Some(odd), Some((7, none)));
+        let place = Place { before, after, leader, follower: None, then };
         let text = concat!(
             "7ms after call 1 of Put at m1; ",
-            r#"before call 2 of Put "\xff\x3b\x20\x22#" (key 2) at m1; leader m2"#
+            r#"before call 2 of Put "\xff\x3b\x20\x22#" (key 2) at m1; leader m2"#,
+            "; then before call 1 of Put at m1"
         );
         assert_eq!((place.to_string(), Place::parse(text)), (text.into(), Ok(place)));
         for wrong in ["before", "before call x of Put at m1", "7 after call 1 of Put at m1", "m1"] {
