@@ -1,4 +1,4 @@
-//! `kvorum bench compare`: starts Kvorum and etcd, gives both the same work, and prints the table
+//! `kvorum bench compare`: starts Kvorum and etcd, gives both the same work, and prints the tables
 //! of docs/performance.md. Each group of rows gets new servers, whose data is removed after it.
 
 use std::path::PathBuf;
@@ -9,6 +9,7 @@ use clap::{Args, Command, FromArgMatches as _, ValueEnum};
 use etcd_grpc::etcdserverpb as pb;
 use pb::maintenance_client::MaintenanceClient;
 
+use crate::commands::bench::control_plane::{self, ControlPlaneArgs};
 use crate::commands::bench::report::Outcome;
 use crate::commands::bench::resources::{VALUE_BYTES, check_count, fill};
 use crate::commands::bench::server::Server;
@@ -31,11 +32,15 @@ pub(crate) struct CompareArgs {
     /// Multiply the numbers of keys and requests by this factor; use 0.01 for a quick test
     #[arg(long, default_value_t = 1.0)]
     scale: f64,
+    #[command(flatten)]
+    control_plane: ControlPlaneArgs,
 }
 
 /// The parts of the table that can be chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Row {
+    /// Writes and watches of Kubernetes during maintenance, in a table of their own
+    Kubernetes,
     /// Small puts, by one caller and by 100
     Put,
     /// Small gets
@@ -63,6 +68,13 @@ enum Row {
 pub(super) async fn run(args: &CompareArgs) -> Result<()> {
     ensure!(args.scale > 0.0 && args.scale <= 10.0, "--scale must be above 0, and at most 10");
     let mut comparison = Comparison { args, started: Instant::now(), lines: Vec::new() };
+    if comparison.wants(&[Row::Kubernetes]) {
+        let announce = |work| drop(comparison.announce(work));
+        let table = control_plane::compare(&args.control_plane, &args.etcd, args.scale, &announce);
+        println!("{}\n", table.await?);
+    } else if args.control_plane.is_given() {
+        bail!("--objects and --api-server only affect the rows `kubernetes`; add those to --rows");
+    }
     let result = comparison.run().await;
     // A failure in a late row should not lose the earlier ones.
     if !comparison.lines.is_empty() {
@@ -257,7 +269,13 @@ impl Comparison<'_> {
     ) -> Result<()> {
         let work = self.announce(work.to_owned());
         let (line, result) = send(clusters, flags, total).await?;
-        self.lines.push(Line { work, unit: Unit::Milliseconds, result, p99_ms: None, ..line });
+        self.lines.push(Line {
+            work,
+            unit: Unit::MedianMilliseconds,
+            result,
+            p99_ms: None,
+            ..line
+        });
         Ok(())
     }
 

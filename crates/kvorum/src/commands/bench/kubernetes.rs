@@ -115,17 +115,30 @@ impl Client {
         let object = number.wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(31) % self.args.objects;
         let put = self.put(object, number);
         let get = pb::RangeRequest { key: put.key.clone(), ..Default::default() };
-        let read = self.kv.range(get.clone()).await?.into_inner();
+        let read = self.kv.range(get).await?.into_inner();
         let revision = read.kvs.first().map_or(0, |kv| kv.mod_revision);
-        let unchanged = pb::Compare::new(
-            put.key.clone(),
-            pb::CompareResult::Equal,
-            pb::TargetUnion::ModRevision(revision),
-        );
-        let (success, failure) = (vec![pb::RequestOp::Put(put)], vec![pb::RequestOp::Range(get)]);
-        self.kv.txn(pb::TxnRequest { compare: vec![unchanged], success, failure }).await?;
+        self.kv.txn(update_txn(put, revision)).await?;
         Ok(())
     }
+}
+
+/// The API server's update: it puts the key if that still has this revision, and else gets it.
+pub(super) fn update_txn(put: pb::PutRequest, revision: i64) -> pb::TxnRequest {
+    let get = pb::RangeRequest { key: put.key.clone(), ..Default::default() };
+    let unchanged = pb::Compare::new(
+        put.key.clone(),
+        pb::CompareResult::Equal,
+        pb::TargetUnion::ModRevision(revision),
+    );
+    let (success, failure) = (vec![pb::RequestOp::Put(put)], vec![pb::RequestOp::Range(get)]);
+    pb::TxnRequest { compare: vec![unchanged], success, failure }
+}
+
+/// The API server's watch of a resource, whose events have the previous values.
+pub(super) fn watch_request(prefix: &api::Bytes) -> pb::WatchRequest {
+    let (key, range_end) = api::prefix_range(prefix);
+    let create = pb::WatchCreateRequest { key, range_end, prev_kv: true, ..Default::default() };
+    pb::WatchRequest::Create(create)
 }
 
 fn all_objects() -> pb::RangeRequest {
@@ -135,9 +148,7 @@ fn all_objects() -> pb::RangeRequest {
 /// Watches all objects, and drains the events in a background task.
 async fn watch(connection: Connection) -> Result<JoinHandle<()>> {
     let (sender, requests) = mpsc::unbounded_channel();
-    let (key, range_end) = (PREFIX.into(), RANGE_END.into());
-    let create = pb::WatchCreateRequest { key, range_end, prev_kv: true, ..Default::default() };
-    sender.send(pb::WatchRequest::Create(create))?;
+    sender.send(watch_request(&PREFIX.into()))?;
     let mut client = WatchClient::new(connection).max_decoding_message_size(usize::MAX);
     let mut events = client.watch(UnboundedReceiverStream::new(requests)).await?.into_inner();
     let created = events.message().await?;

@@ -5,6 +5,7 @@
 
 mod ceiling;
 mod compare;
+mod control_plane;
 mod kubernetes;
 mod large;
 mod process;

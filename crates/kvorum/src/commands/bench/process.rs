@@ -27,7 +27,7 @@ impl Usage {
         Self {
             cpu: process.as_deref().and_then(cpu),
             memory: process.as_deref().and_then(memory).map(|memory| memory.current),
-            syncs: syncs(address).await,
+            syncs: metric(address, "etcd_disk_wal_fsync_duration_seconds_count").await,
         }
     }
 }
@@ -87,14 +87,18 @@ pub(super) fn reset_peak(process: &str) {
     let _ = fs::write(format!("{process}/clear_refs"), "5");
 }
 
-/// The number of syncs of the log, from a metric that both etcd and Kvorum have.
-async fn syncs(address: &str) -> Option<f64> {
+/// The value of a server's metric without labels.
+pub(super) async fn metric(address: &str, name: &str) -> Option<f64> {
     let mut stream = TcpStream::connect(address).await.ok()?;
     let request = format!("GET /metrics HTTP/1.1\r\nConnection: close\r\nHost: {address}\r\n\r\n");
     stream.write_all(request.as_bytes()).await.ok()?;
     let mut response = Vec::new();
     stream.read_to_end(&mut response).await.ok()?;
     let response = String::from_utf8_lossy(&response).into_owned();
-    let name = "etcd_disk_wal_fsync_duration_seconds_count ";
-    response.lines().find_map(|line| line.strip_prefix(name))?.trim().parse().ok()
+    response
+        .lines()
+        .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))?
+        .trim()
+        .parse()
+        .ok()
 }

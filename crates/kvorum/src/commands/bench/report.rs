@@ -127,7 +127,7 @@ impl Outcome {
 }
 
 /// A quantile of sorted latencies, in milliseconds.
-fn quantile_ms(latencies: &[Duration], quantile: f64) -> f64 {
+pub(super) fn quantile_ms(latencies: &[Duration], quantile: f64) -> f64 {
     let index = (latencies.len() as f64 * quantile) as usize;
     let latency = latencies.get(index.min(latencies.len().saturating_sub(1)));
     latency.copied().unwrap_or_default().as_secs_f64() * 1000.0

@@ -1,7 +1,9 @@
 //! Servers that a benchmark starts, kills and restarts.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::net::TcpListener;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -15,12 +17,14 @@ use tonic::transport::{Channel, Endpoint};
 use crate::commands::bench::process::{self, Memory};
 
 /// The limit on any wait for a server. It is long enough to load the largest store.
-const WAIT_TIMEOUT: Duration = Duration::from_secs(3600);
+pub(super) const WAIT_TIMEOUT: Duration = Duration::from_secs(3600);
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// A quota that no benchmark reaches.
 const QUOTA: &str = "--quota-backend-bytes=17179869184";
 /// The lines of a failed program's output that an error quotes.
 const QUOTED_LINES: usize = 5;
+/// The unit in which `stat` counts the blocks of a file.
+const BLOCK_BYTES: u64 = 512;
 
 /// A member of Kvorum or etcd. Dropping this kills the server and removes its data.
 pub(super) struct Server {
@@ -40,27 +44,27 @@ pub(super) struct Server {
 
 /// A directory that is removed when this is dropped. It is created in the current directory, so
 /// that the user can choose the disk.
-struct Scratch(tempfile::TempDir);
+pub(super) struct Scratch(tempfile::TempDir);
 
 impl Scratch {
-    fn new() -> Result<Self> {
+    pub(super) fn new() -> Result<Self> {
         let dir = tempfile::Builder::new().prefix(".kvorum-bench-").tempdir_in(".");
         Ok(Self(dir.context("cannot create a directory in the current one")?))
     }
 
-    fn path(&self, name: &str) -> PathBuf {
+    pub(super) fn path(&self, name: &str) -> PathBuf {
         self.0.path().join(name)
     }
 
     /// Starts a program whose messages go to a file in this directory.
-    fn spawn(&self, command: &mut Command) -> Result<Child> {
+    pub(super) fn spawn(&self, command: &mut Command) -> Result<Child> {
         let output = File::create(self.path("output"))?;
         let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(output).spawn();
         child.with_context(|| format!("{} cannot be started", command.get_program().display()))
     }
 
     /// The last messages of the program that was started last.
-    fn output(&self) -> String {
+    pub(super) fn output(&self) -> String {
         let output = fs::read_to_string(self.path("output")).unwrap_or_default();
         let lines: Vec<&str> = output.lines().collect();
         lines[lines.len().saturating_sub(QUOTED_LINES)..].join("\n")
@@ -80,7 +84,7 @@ impl Scratch {
     }
 }
 
-struct KillOnDrop(Child);
+pub(super) struct KillOnDrop(pub(super) Child);
 
 impl Drop for KillOnDrop {
     fn drop(&mut self) {
@@ -243,6 +247,22 @@ impl Server {
         total_size(&self.scratch.path("data"), prefixes)
     }
 
+    /// The bytes that the file system has allocated to the whole data directory. A file with
+    /// several names counts once.
+    pub(super) fn allocated(&self) -> Result<u64> {
+        let (mut blocks, mut dirs) = (BTreeMap::new(), vec![self.scratch.path("data")]);
+        while let Some(dir) = dirs.pop() {
+            for entry in fs::read_dir(dir)? {
+                let entry = entry?;
+                // The server may have removed the file since it was listed.
+                let Ok(metadata) = entry.metadata() else { continue };
+                blocks.insert(metadata.ino(), metadata.blocks());
+                dirs.extend(metadata.is_dir().then(|| entry.path()));
+            }
+        }
+        Ok(blocks.values().sum::<u64>() * BLOCK_BYTES)
+    }
+
     pub(super) fn memory(&self) -> Result<Memory> {
         let child = self.child.as_ref().context("the server does not run")?;
         memory_of(&child.0).context("cannot read the memory usage")
@@ -270,7 +290,7 @@ fn memory_of(child: &Child) -> Option<Memory> {
     process::memory(&format!("/proc/{}", child.id()))
 }
 
-fn free_port() -> Result<u16> {
+pub(super) fn free_port() -> Result<u16> {
     Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?.port())
 }
 

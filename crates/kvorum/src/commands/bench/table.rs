@@ -1,4 +1,4 @@
-//! The Markdown table of `kvorum bench compare`.
+//! The Markdown tables of `kvorum bench compare`.
 
 /// The figures of Kvorum and etcd, in this order.
 pub(super) type Pair = [f64; 2];
@@ -8,9 +8,11 @@ pub(super) enum Unit {
     /// The only unit of which more is better.
     #[default]
     PerSecond,
+    MedianMilliseconds,
     Milliseconds,
     Seconds,
     Mib,
+    Count,
 }
 
 /// A line of the table. Figures that say nothing about its work are `None`.
@@ -28,21 +30,34 @@ pub(super) const HEAD: &str = "\
     | work | unit | Kvorum | etcd | ratio | p99 ms | CPU µs | peak MiB |\n\
     | --- | --- | ---: | ---: | ---: | ---: | ---: | ---: |";
 
+/// A table with only the results of its lines. `title` heads the first column.
+pub(super) fn short_table(title: &str, lines: impl Iterator<Item = Line>) -> String {
+    let alignments = "| --- | --- | ---: | ---: | ---: |";
+    let head = format!("| {title} | unit | Kvorum | etcd | ratio |\n{alignments}");
+    lines.fold(head, |table, line| table + "\n" + &line.results())
+}
+
 impl Line {
-    /// The line in Markdown. Its ratio is above 1 if Kvorum is better.
+    /// The line in Markdown, for the table with [`HEAD`].
     pub(super) fn markdown(&self) -> String {
+        let both = |pair: Pair| pair.map(number).join(" / ");
+        let more = [self.p99_ms, self.cpu_us, self.peak_mib].map(|pair| pair.map(both));
+        format!("{} {} |", self.results(), more.map(Option::unwrap_or_default).join(" | "))
+    }
+
+    /// The cells up to the ratio. That is above 1 if Kvorum is better; a zero divisor gives none.
+    fn results(&self) -> String {
         let [kvorum, etcd] = self.result;
         let (unit, ratio) = match self.unit {
             Unit::PerSecond => ("per second", kvorum / etcd),
-            Unit::Milliseconds => ("p50 ms", etcd / kvorum),
+            Unit::MedianMilliseconds => ("p50 ms", etcd / kvorum),
+            Unit::Milliseconds => ("ms", etcd / kvorum),
             Unit::Seconds => ("s", etcd / kvorum),
             Unit::Mib => ("MiB", etcd / kvorum),
+            Unit::Count => return format!("| {} | | {kvorum} | {etcd} | |", self.work),
         };
-        let both = |pair: Pair| pair.map(number).join(" / ");
-        let more = [self.p99_ms, self.cpu_us, self.peak_mib].map(|pair| pair.map(both));
-        let more = more.map(Option::unwrap_or_default).join(" | ");
-        let (work, kvorum, etcd) = (&self.work, number(kvorum), number(etcd));
-        format!("| {work} | {unit} | {kvorum} | {etcd} | {ratio:.2} | {more} |")
+        let ratio = if ratio.is_finite() { format!("{ratio:.2}") } else { String::new() };
+        format!("| {} | {unit} | {} | {} | {ratio} |", self.work, number(kvorum), number(etcd))
     }
 }
 
