@@ -13,11 +13,12 @@ use async_trait::async_trait;
 use futures_util::StreamExt as _;
 use http::{Method, StatusCode};
 use http_body_util::BodyExt as _;
+use hyper::body::Incoming;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use crate::commands::bench::control_plane::https::{Client, SERVER_NAME};
+use crate::commands::bench::control_plane::https::{Client, SERVER_NAME, body_of};
 use crate::commands::bench::control_plane::load::{Event, Events, Update, WRITERS, Writer, shares};
 use crate::commands::bench::control_plane::objects::{Object, POD, Template, random_digits};
 use crate::commands::bench::control_plane::{Access, Filled, VERSIONS};
@@ -117,8 +118,7 @@ impl Access for ApiServer {
         let cached = |resource| format!("{NAMESPACE}/{resource}?resourceVersion=0");
         for path in ["/readyz".to_owned(), cached("pods"), cached("configmaps")] {
             loop {
-                let answer = self.client.call(Method::GET, &path, Bytes::new());
-                let answer = timeout(START_TIMEOUT, answer).await;
+                let answer = timeout(START_TIMEOUT, self.client.list(&path)).await;
                 let Err(error) = answer.context("the API server does not answer")? else { break };
                 if let Some(status) = child.0.try_wait()? {
                     bail!("the API server has ended ({status}):\n{}", self.scratch.output());
@@ -143,22 +143,48 @@ impl Access for ApiServer {
     }
 
     async fn watch(&self) -> Result<Events> {
-        let (mut client, pods) = (self.client.another(), format!("{NAMESPACE}/pods"));
-        let list = client.call(Method::GET, &format!("{pods}?limit=1"), Bytes::new()).await?;
-        let path = format!("{pods}?watch=1&resourceVersion={}", revision_in(&list)?);
-        let response = client.send(Method::GET, &path, Bytes::new()).await?;
-        ensure!(response.status().is_success(), "{path}: {}", response.status());
-        let mut rest = Vec::new();
-        let events = response.into_body().into_data_stream().map(move |part| {
-            rest.extend_from_slice(&part?);
-            let whole = rest.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
-            let events =
-                rest[..whole].split_inclusive(|byte| *byte == b'\n').map(event_of).collect();
-            rest.drain(..whole);
-            events
-        });
-        Ok(events.boxed())
+        let mut client = self.client.another();
+        let revision = revision_in(&client.list(&format!("{NAMESPACE}/pods?limit=1")).await?)?;
+        let body = open_watch(&client, revision).await?;
+        let watch = PodWatch { client, body, rest: Vec::new(), revision };
+        Ok(futures_util::stream::try_unfold(watch, PodWatch::next).boxed())
     }
+}
+
+/// A watch of the Pods. The API server ends a watch that falls behind, so this resumes it, as the
+/// clients of Kubernetes do.
+struct PodWatch {
+    client: Client,
+    body: Incoming,
+    /// The beginning of a line whose end has not arrived yet.
+    rest: Vec<u8>,
+    /// The revision of the last event.
+    revision: i64,
+}
+
+impl PodWatch {
+    async fn next(mut self) -> Result<Option<(Vec<Event>, Self)>> {
+        let Some(frame) = self.body.frame().await else {
+            eprintln!("the API server has ended the watch; it resumes after {}", self.revision);
+            self.rest.clear();
+            self.body = open_watch(&self.client, self.revision).await?;
+            return Ok(Some((Vec::new(), self)));
+        };
+        self.rest.extend_from_slice(&frame?.into_data().unwrap_or_default());
+        let whole = self.rest.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
+        let lines = self.rest[..whole].split_inclusive(|byte| *byte == b'\n');
+        let events: Vec<Event> = lines.map(event_of).collect::<Result<_>>()?;
+        self.rest.drain(..whole);
+        self.revision = events.last().map_or(self.revision, |event| event.revision);
+        Ok(Some((events, self)))
+    }
+}
+
+async fn open_watch(client: &Client, after: i64) -> Result<Incoming> {
+    let path = format!("{NAMESPACE}/pods?watch=1&resourceVersion={after}");
+    let response = client.another().send(Method::GET, &path, Bytes::new()).await?;
+    ensure!(response.status().is_success(), "{path}: {}", response.status());
+    Ok(response.into_body())
 }
 
 #[async_trait]
@@ -167,13 +193,14 @@ impl Writer for Client {
         let (path, revision) = (path_of(object), object.revision.to_string());
         let annotations = json!({"example.com/version": object.version.to_string()});
         let patch = json!({"metadata": {"resourceVersion": revision, "annotations": annotations}});
-        let (status, answer) = self.try_call(Method::PATCH, &path, body(&patch)).await?;
-        if status == StatusCode::CONFLICT {
+        let answer = self.send(Method::PATCH, &path, body(&patch)).await?;
+        if answer.status() == StatusCode::CONFLICT {
+            // The connection is free for the next request only once this answer is read.
+            answer.into_body().collect().await?;
             let current = self.call(Method::GET, &path, Bytes::new()).await?;
             return Ok(Update::Conflict(revision_in(&current)?));
         }
-        ensure!(status.is_success(), "{path}: {status}: {}", String::from_utf8_lossy(&answer));
-        Ok(Update::Written(revision_in(&answer)?))
+        Ok(Update::Written(revision_in(&body_of(&path, answer).await?)?))
     }
 }
 

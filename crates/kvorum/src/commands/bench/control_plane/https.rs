@@ -6,7 +6,7 @@ use std::sync::Arc;
 use anyhow::{Result, ensure};
 use api::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST};
-use http::{Method, Request, Response, StatusCode};
+use http::{Method, Request, Response};
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{SendRequest, handshake};
@@ -19,8 +19,8 @@ use tokio_rustls::TlsConnector;
 /// The name in the server's certificate.
 pub(super) const SERVER_NAME: &str = "localhost";
 /// Whole objects would cost this client CPU time that the servers need.
-const ONLY_METADATA: &str = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,\
-    application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json";
+const METADATA: &str = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
+const METADATA_LIST: &str = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
 
 /// A client with one connection, which it opens when it needs it.
 pub(super) struct Client {
@@ -50,19 +50,12 @@ impl Client {
 
     /// Sends a request, and returns the body of its answer. Fails unless that reports success.
     pub(super) async fn call(&mut self, method: Method, path: &str, body: Bytes) -> Result<Bytes> {
-        let (status, body) = self.try_call(method, path, body).await?;
-        ensure!(status.is_success(), "{path}: {status}: {}", String::from_utf8_lossy(&body));
-        Ok(body)
+        body_of(path, self.send(method, path, body).await?).await
     }
 
-    pub(super) async fn try_call(
-        &mut self,
-        method: Method,
-        path: &str,
-        body: Bytes,
-    ) -> Result<(StatusCode, Bytes)> {
-        let response = self.send(method, path, body).await?;
-        Ok((response.status(), response.into_body().collect().await?.to_bytes()))
+    /// Like [`Self::call`], for a GET whose answer is a list or plain text.
+    pub(super) async fn list(&mut self, path: &str) -> Result<Bytes> {
+        body_of(path, self.request(Method::GET, path, METADATA_LIST, Bytes::new()).await?).await
     }
 
     /// Sends a request, and returns as soon as its answer begins.
@@ -72,11 +65,21 @@ impl Client {
         path: &str,
         body: Bytes,
     ) -> Result<Response<Incoming>> {
+        self.request(method, path, METADATA, body).await
+    }
+
+    async fn request(
+        &mut self,
+        method: Method,
+        path: &str,
+        accept: &str,
+        body: Bytes,
+    ) -> Result<Response<Incoming>> {
         let is_patch = method == Method::PATCH;
         let kind = if is_patch { "application/merge-patch+json" } else { "application/json" };
         let request = Request::builder().method(method).uri(path).header(HOST, SERVER_NAME);
         let request = request.header(AUTHORIZATION, format!("Bearer {}", self.token));
-        let request = request.header(ACCEPT, ONLY_METADATA).header(CONTENT_TYPE, kind);
+        let request = request.header(ACCEPT, accept).header(CONTENT_TYPE, kind);
         let mut connection = match self.connection.take().filter(|it| !it.is_closed()) {
             Some(connection) => connection,
             None => self.connect().await?,
@@ -95,4 +98,11 @@ impl Client {
         tokio::spawn(connection);
         Ok(sender)
     }
+}
+
+/// Reads the body of an answer. Fails unless that reports success.
+pub(super) async fn body_of(path: &str, response: Response<Incoming>) -> Result<Bytes> {
+    let (status, body) = (response.status(), response.into_body().collect().await?.to_bytes());
+    ensure!(status.is_success(), "{path}: {status}: {}", String::from_utf8_lossy(&body));
+    Ok(body)
 }

@@ -134,7 +134,8 @@ pub(super) async fn during<T>(
 
     let mut seen = Seen::default();
     while seen.times.len() < writes.len() || !arrivals.is_empty() {
-        let Ok(Some((time, response))) = timeout(PATIENCE, arrivals.recv()).await else { break };
+        let Ok(arrival) = timeout(PATIENCE, arrivals.recv()).await else { break };
+        let (time, response) = arrival.context("the server has ended the watches")?;
         response.context("a watch has failed")?.iter().try_for_each(|it| seen.add(it, time))?;
     }
     let failures = progress.failures.load(Ordering::Relaxed);
