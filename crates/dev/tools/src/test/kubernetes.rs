@@ -1,5 +1,5 @@
-//! Runs the real Kubernetes API server on Kvorum, and Kubernetes' own tests of its etcd storage
-//! layer.
+//! Runs the real Kubernetes API server on Kvorum, also under load, and Kubernetes' own tests of its
+//! etcd storage layer.
 //!
 //! ```text
 //! target/kubernetes/kube-apiserver   built by Go from tests/etcd/kubernetes
@@ -12,10 +12,9 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 
-use super::Prepared;
 use super::count::Counts;
 use super::steps::{logged, node_tests, test_files};
-use super::tools;
+use super::{Prepared, etcd_suite, tools};
 use crate::{root, run};
 
 const MODULE: &str = "k8s.io/apiserver";
@@ -24,6 +23,9 @@ const API_SERVER: &str = "k8s.io/kubernetes/cmd/kube-apiserver";
 /// The packages with the API server, the controller manager and kubectl.
 const RELEASE: [&str; 2] = ["kubernetes-server=1.34", "kubernetes-client=1.34"];
 const RELEASE_DIR: &str = "KUBERNETES_BIN";
+/// The variable with the MiB of history for [`load`], and what the benchmark writes at scale 1.
+const LOAD_MIB: &str = "KVORUM_KUBERNETES_MIB";
+const FULL_LOAD_MIB: u32 = 2048;
 
 /// Runs all tests of the storage, and then tests of the API server.
 pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {
@@ -44,8 +46,27 @@ pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {
     run().unwrap_or_else(|error| (Counts::default(), Err(error)))
 }
 
+/// Measures Kvorum and etcd through a released API server, and prints the table.
+pub(super) fn load(prepared: &Prepared) -> Result<()> {
+    let mib = std::env::var(LOAD_MIB).map_or(Ok(FULL_LOAD_MIB), |mib| mib.parse());
+    let mib = mib.with_context(|| format!("{LOAD_MIB} must be a number of MiB"))?;
+    let etcd = prepared.env.iter().find(|(name, _)| *name == "ETCD");
+    let (_, etcd) = etcd.context("etcd is not prepared")?;
+    let api_server = release_dir()?.join("kube-apiserver");
+    let mut bench = run::command(etcd_suite::build_release()?);
+    bench.args(["bench", "compare", "--rows=kubernetes", "--etcd"]).arg(etcd);
+    bench.arg(format!("--scale={}", f64::from(mib) / f64::from(FULL_LOAD_MIB)));
+    // The servers keep their data in the current directory.
+    run::run(bench.arg("--api-server").arg(api_server).current_dir(root::target()))
+}
+
 /// The variables that name Go, and the directory with the programs of a release of Kubernetes.
 pub(super) fn release() -> Result<[(&'static str, PathBuf); 2]> {
+    Ok([(RELEASE_DIR, release_dir()?), ("GO", tools::go()?)])
+}
+
+/// The directory with the programs of a release of Kubernetes. They are installed if necessary.
+fn release_dir() -> Result<PathBuf> {
     let dir = root::target().join("kubernetes/release");
     let given = std::env::var_os(RELEASE_DIR).map(PathBuf::from);
     if given.is_none() {
@@ -56,7 +77,7 @@ pub(super) fn release() -> Result<[(&'static str, PathBuf); 2]> {
             run::run(&mut install).context("install micromamba, or set KUBERNETES_BIN")
         })?;
     }
-    Ok([(RELEASE_DIR, given.unwrap_or_else(|| dir.join("bin"))), ("GO", tools::go()?)])
+    Ok(given.unwrap_or_else(|| dir.join("bin")))
 }
 
 /// Counts lines such as `--- PASS: TestList (0.10s)`. Lines of subtests are indented, and ignored.

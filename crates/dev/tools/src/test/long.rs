@@ -178,6 +178,7 @@ fn round(
         }
         RoundKind::Kubectl => in_node(&KUBECTL_TESTS, kubernetes::release().map(Vec::from)),
         RoundKind::Kubernetes => passed(kubernetes::all(prepared)),
+        RoundKind::KubernetesLoad => (1, kubernetes::load(prepared)),
         RoundKind::InBrowsers { test, rounds } => {
             let mut node = node_tests(prepared, &[root::path(test)]);
             node.env("KVORUM_ROUNDS", rounds.to_string());

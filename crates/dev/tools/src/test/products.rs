@@ -37,6 +37,7 @@ pub(super) const PRODUCTS: &[Product] = &[
             "soak",
             "renewals",
             "kubernetes",
+            "kubernetes-load",
             "kubectl",
         ],
     },

@@ -20,8 +20,8 @@ impl LongTest {
     /// Whether a second round would only repeat the first.
     pub(super) fn has_one_round(&self) -> bool {
         use RoundKind::{
-            Clients, EtcdSuite, EtcdVersions, FaultCalls, Kubectl, Kubernetes, Library, Mutants,
-            NextBuild, Soak, Step, Upgrade,
+            Clients, EtcdSuite, EtcdVersions, FaultCalls, Kubectl, Kubernetes, KubernetesLoad,
+            Library, Mutants, NextBuild, Soak, Step, Upgrade,
         };
         matches!(
             self.round,
@@ -31,6 +31,7 @@ impl LongTest {
                 | FaultCalls
                 | Kubectl
                 | Kubernetes
+                | KubernetesLoad
                 | Library
                 | Mutants
                 | NextBuild
@@ -57,6 +58,7 @@ impl LongTest {
             RoundKind::EtcdSuite
             | RoundKind::EtcdVersions
             | RoundKind::FaultCalls
+            | RoundKind::KubernetesLoad
             | RoundKind::Robustness
             | RoundKind::Soak(_) => &[Need::Etcd],
             RoundKind::MixedHistories(_) => MIXED,
@@ -122,6 +124,8 @@ pub(super) enum RoundKind {
     Kubectl,
     /// The Kubernetes API server and the tests of its storage. There is only one round.
     Kubernetes,
+    /// The benchmark through the Kubernetes API server. There is only one round.
+    KubernetesLoad,
     /// A browser test that repeats `rounds` times, which it reads from `KVORUM_ROUNDS`.
     InBrowsers { test: &'static str, rounds: u64 },
     /// All JavaScript tests of this step or browser, also the slow ones. There is only one round.
@@ -371,6 +375,13 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         unit: "tests",
         covers: &["crates", "tests/etcd/kubernetes", "web", "worker"],
         round: RoundKind::Kubernetes,
+    },
+    LongTest {
+        name: "kubernetes-load",
+        about: "maintenance of 2 GiB under the load of the real Kubernetes API server, beside etcd",
+        unit: "tests",
+        covers: &["crates"],
+        round: RoundKind::KubernetesLoad,
     },
     LongTest {
         name: "kubectl",
