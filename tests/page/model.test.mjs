@@ -216,7 +216,7 @@ scene("the model asks before it acts on a visitor's objects", async (stage) => {
   assert.match(await run('kubectl create ns a'), /objects below \/registry\/ that the model has/);
   assert.equal(await contents(), before);
   const href = await question.getByRole('link').getAttribute('href');
-  assert.equal(href, '?cluster=practice&hub=none&lesson=kubernetes');
+  assert.equal(href, '?cluster=~practice&hub=none&lesson=kubernetes');
 
   // Without that object the model runs, until the next one appears.
   await hub.etcdctl.run('del', '/registry/configmaps/default/orphan');

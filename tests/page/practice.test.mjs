@@ -85,7 +85,7 @@ scene('a task runs on the practice cluster, in one tab, until it is closed', asy
   const { hub, browser, contents, before } = await ownedCluster(stage);
   const task = await browser.open('/?lesson=exam-majority&seed=7');
   await ready(task);
-  assert.match(task.page.url(), /\?cluster=practice&hub=none&lesson=exam-majority&seed=7/);
+  assert.match(task.page.url(), /\?cluster=~practice&hub=none&lesson=exam-majority&seed=7/);
   await hub.etcdctl.run('put', 'still', 'writable');
   assert.deepEqual(await contents(), before);
   await task.page.getByRole('button', { name: 'Close the lessons' }).click();
@@ -93,11 +93,57 @@ scene('a task runs on the practice cluster, in one tab, until it is closed', asy
 
   const second = await browser.open('/?lesson=exam-save');
   await second.says('.lessons .waiting', /its members run in another tab/);
+  assert.doesNotMatch(await second.page.locator('.lessons .waiting').textContent(), /wipe/);
+});
+
+scene("a task leaves the visitor's cluster named practice alone", async (stage) => {
+  const browser = await stage.browser(await stage.hub());
+  const keys = ['finance', 'shop', 'staging'].map((space) => `/registry/configmaps/${space}/mine`);
+  const own = await browser.open('/?cluster=practice');
+  await own.leader();
+  await (
+    await openTerminal(own)
+  )(...keys.map((key) => `put ${key} precious`));
+  await own.close();
+  // Version 0.2.0 has stored its practice cluster under this address.
+  const released = '/?cluster=practice&hub=none';
+  const task = await browser.open(`${released}&lesson=exam-deleted&seed=7`);
+  await ready(task);
+  await task.close();
+  const again = await browser.open(released);
+  await again.leader();
+  const stored = await (await openTerminal(again))('get /registry --prefix --keys-only');
+  assert.deepEqual(stored.match(/\S+/g), keys);
+});
+
+scene("a step asks before it replaces one of the visitor's members", async (stage) => {
+  const tab = await (await stage.browser(await stage.hub())).open('/?lesson=purpose');
+  await ready(tab);
+  const run = await openTerminal(tab);
+  const members = () => run('member list');
+  const [id] = (await members()).match(/^\w+(?=, \w+, 3,)/m);
+  // Like etcd, members refuse this until they have been connected for some seconds.
+  await until(
+    'the removal',
+    async () => !(await run(`member remove ${id}`, 'member list')).includes(', 3,'),
+  );
+  await tab.page.locator('[data-node="3"]').waitFor({ state: 'detached' });
+  const again = tab.page.locator('.again > button');
+  await again.click();
+  await tab.says('.again', /^Replace or promote members \(3\)/);
+  assert.doesNotMatch(await members(), /, 3,/);
+  // The terminal has taken the focus, which withdraws the question.
+  await again.click();
+  await again.click();
+  await until('the new member', async () => /started, 3,/.test(await members()));
+  await ready(tab);
 });
 
 scene('a link that only seems to name the practice cluster is redirected', async (stage) => {
   const browser = await stage.browser(await stage.hub());
-  const task = await browser.open('/?cluster=practice&hub=none&%63luster=default&lesson=exam-save');
+  const task = await browser.open(
+    '/?cluster=~practice&hub=none&%63luster=default&lesson=exam-save',
+  );
   await ready(task);
   assert.doesNotMatch(task.page.url(), /default/);
 });
@@ -105,7 +151,7 @@ scene('a link that only seems to name the practice cluster is redirected', async
 scene('a task is known by its file, and not by its name', async (stage) => {
   const browser = await stage.browser(await stage.hub());
   const task = await browser.open('/?lesson=./exam-save');
-  await until('the redirection', () => task.page.url().includes('?cluster=practice&hub=none'));
+  await until('the redirection', () => task.page.url().includes('?cluster=~practice&hub=none'));
   await ready(task);
 });
 
@@ -113,7 +159,7 @@ scene('a fragment that names the practice cluster starts no task', async (stage)
   const { owner, contents, before } = await ownedCluster(stage);
   await owner.page.evaluate(() => {
     history.pushState(null, '', '?lesson=exam-deleted&seed=7');
-    location.hash = 'cluster=practice&hub=none';
+    location.hash = 'cluster=~practice&hub=none';
   });
   await owner.page.getByRole('link', { name: 'Open the lessons in a new tab' }).waitFor();
   assert.equal(await owner.page.locator('.kubernetes > *').count(), 0, 'the model does not run');

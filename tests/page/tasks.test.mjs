@@ -36,14 +36,14 @@ scene('a snapshot counts only at its path and with certificates, and seeds vary'
   const [, file, report] = first;
   await tab.says('[role=timer]', /^\d+:\d\d (left|over the time)$/);
   assert.equal(await page.locator('.lessons').getByRole('button', { name: /^Run/ }).count(), 0);
-  assert.equal(await check(), '✕✕✕✕✓');
+  assert.equal(await check(), '✕✕✕✕✓✓');
   // Certificates for another file do not count. The write makes the two snapshots differ.
   await run(`etcdctl ${TLS} snapshot save /tmp/other.db`, 'etcdctl put between 1');
   await run(`etcdctl snapshot save ${file}`);
-  assert.equal(await check(), '✓✓✕✕✓');
+  assert.equal(await check(), '✓✓✕✕✓✓');
   await tab.says('.marked', /A real etcd refuses a client without/);
   await run(`etcdutl snapshot status ${file} -w fields > ${report}`);
-  assert.equal(await check(), '✓✓✕✓✓');
+  assert.equal(await check(), '✓✓✕✓✓✓');
   assert.match(await run('kubeclt get pods'), /did you mean kubectl/);
   const pod = 'kubectl describe pod etcd-controlplane -n kube-system';
   assert.match(await run(`${pod} | grep cert-file`), /^ +- --cert-file=\S+server.crt\n$/);
@@ -54,12 +54,12 @@ scene('a snapshot counts only at its path and with certificates, and seeds vary'
     `sudo etcdctl --endpoints=https://127.0.0.1:2379 ${TLS} snapshot save ${file}`,
     `etcdctl --write-out=table snapshot status ${file} > ${report}`,
   );
-  assert.equal(await check(), '✓✓✓✓✓');
+  assert.equal(await check(), '✓✓✓✓✓✓');
   await tab.says('#verdict', /^Passed, in \d+:\d\d\.$/);
 
   await press(tab, 'Start again');
   await ready(tab);
-  assert.deepEqual([await details(), await check()], [first, '✕✕✕✕✓']);
+  assert.deepEqual([await details(), await check()], [first, '✕✕✕✕✓✓']);
   await page.goto(page.url().replace('seed=7', 'seed=8'));
   await ready(tab);
   assert.notDeepEqual(await details(), first);
@@ -72,16 +72,16 @@ scene('a restore counts once etcd runs on it and the API server knows', async (s
     'etcdctl snapshot save /tmp/own.db',
     `etcdutl snapshot restore /tmp/own.db --data-dir ${directory}`,
   );
-  assert.equal(await check(), '✕✕✕✕', 'only the given snapshot counts');
+  assert.equal(await check(), '✕✕✕✕✓', 'only the given snapshot counts');
   await run(`rm -rf ${directory}`);
   await run(`ETCDCTL_API=3 etcdctl snapshot restore ${file} --data-dir=${directory}`);
   assert.equal(await page.locator('kvorum-terminal .err', { hasText: 'restored ' }).count(), 0);
-  assert.equal(await check(), '✓✕✕✕');
+  assert.equal(await check(), '✓✕✕✕✓');
   assert.ok(await learner.startFrom(directory));
-  await expect('✓✓✓✕');
+  await expect('✓✓✓✕✓');
   assert.match(await run('systemctl restart kubelet'), /has started from \S+ already/);
   await learner.moveApiServer();
-  await expect('✓✓✓✓');
+  await expect('✓✓✓✓✓');
 
   // The way of Kubernetes' own manual: stop the whole control plane first.
   await press(tab, 'Start again');
@@ -96,7 +96,7 @@ scene('a restore counts once etcd runs on it and the API server knows', async (s
     `mv /tmp/held/*.yaml ${MANIFESTS}/`,
   );
   await learner.confirmRestore();
-  await expect('✓✓✓✓');
+  await expect('✓✓✓✓✓');
   assert.match(await run('k get deploy'), new RegExp(app));
 });
 
@@ -107,7 +107,7 @@ scene(
     const [space, file, answer] = await details();
     await run(`etcdutl snapshot restore ${file} --data-dir /var/lib/etcd-all`);
     await learner.startFrom('/var/lib/etcd-all');
-    await expect('✕✓✕');
+    await expect('✕✓✕✓');
 
     await press(tab, 'Start again');
     await ready(tab);
@@ -116,17 +116,17 @@ scene(
     const saved = await names(`kvorum kubectl --file ${file} get cm`);
     const [lost] = saved.filter((name) => !left.includes(name));
     await run(`echo db-settings feature-flags mail-relay > ${answer}`);
-    assert.equal(await check(), '✕✕✓');
+    assert.equal(await check(), '✕✕✓✓');
     await run(`echo ${lost} > ${answer}`, `kubectl create cm ${lost} -n ${space}`);
-    assert.equal(await check(), '✓✕✓');
+    assert.equal(await check(), '✓✕✓✓');
     const recover = (name) =>
       run(`kvorum kubectl recover cm ${name} -n ${space} --file ${file} | kubectl apply -f -`);
     const kept = left.find((name) => saved.includes(name) && !name.startsWith('kube-'));
     await recover(lost);
     await run(`kubectl delete cm ${kept} -n ${space}`);
-    assert.equal(await check(), '✓✓✕');
+    assert.equal(await check(), '✓✓✕✓');
     await recover(kept);
-    assert.equal(await check(), '✓✓✓');
+    assert.equal(await check(), '✓✓✓✓');
   },
 );
 
@@ -146,14 +146,14 @@ scene('a lost member is replaced, and cannot be restarted', async (stage) => {
     /removed/.test(await run(`etcdctl ${TLS} member remove ${await idOf(lost)}`)),
   );
   assert.match(await run('etcdctl member add new --peer-urls=https://a:2380'), /Add a member/);
-  await expect('✓✕✓✓');
+  await expect('✓✕✓✓✓');
   await press(tab, 'Add a member');
   await tab.says(`[data-node="${lost}"]`, /learner/);
-  await expect('✓✕✓✓');
+  await expect('✓✕✓✓✓');
   await until('the promotion', async () =>
     /promoted/.test(await run(`etcdctl member promote ${await idOf(lost)}`)),
   );
-  await expect('✓✓✓✓');
+  await expect('✓✓✓✓✓');
 });
 
 scene('a refused removal has a hint, and a new start has three voters', async (stage) => {
@@ -178,8 +178,89 @@ scene('a refused removal has a hint, and a new start has three voters', async (s
 
 scene('a lost majority is recovered with the solution that the task shows', async (stage) => {
   const { learner, page, run, check, expect } = await openTask(stage, 'majority');
-  assert.equal(await check(), '✕✕✕✕✕');
+  assert.equal(await check(), '✕✕✕✕✕✓');
   await run(...(await page.locator('.solution pre').textContent()).split('\n'));
   await learner.confirmRestore();
-  await expect('✓✓✓✓✓');
+  await expect('✓✓✓✓✓✓');
+});
+
+const ETCD = `${MANIFESTS}/etcd.yaml`;
+const API_SERVER = `${MANIFESTS}/kube-apiserver.yaml`;
+
+/** The commands that replace a text in a manifest, and that undo this. */
+const edit = (path, from, to) => [
+  `sed -i 's#${from}#${to}#' ${path}`,
+  `sed -i 's#${to}#${from}#' ${path}`,
+];
+const away = (path) => [`mv ${path} /tmp/away.yaml`, `mv /tmp/away.yaml ${path}`];
+
+for (const name of ['restore', 'majority']) {
+  scene(`the task ${name} passes only while the manifest names its directory`, async (stage) => {
+    const { learner, page, run, details, check, expect } = await openTask(stage, name);
+    const words = await details();
+    const directory = words.find((word) => word.startsWith('/var/lib/'));
+    const file = words.find((word) => word.endsWith('.db'));
+    await check();
+    await run(...(await page.locator('.solution pre').textContent()).split('\n'));
+    await learner.confirmRestore();
+    // A check that passes ends the task, so the faults come first.
+    const rest = name === 'restore' ? '✓✓' : '✓✓✓';
+    for (const [fault, undo] of [
+      edit(ETCD, '--data-dir=/var/lib/etcd', `--data-dir=${directory}`),
+      edit(ETCD, ` path: ${directory}`, ' path: /var/lib/etcd'),
+      away(ETCD),
+    ]) {
+      await run(fault);
+      await expect(`✓✕${rest}✕`);
+      await run(undo);
+    }
+    const bump = '--bump-revision 2000000000 --mark-compacted';
+    await run(`etcdutl snapshot restore ${file} --data-dir /var/lib/other ${bump}`);
+    assert.ok(await learner.startFrom('/var/lib/other'));
+    await expect(`✓✕${rest}✓`);
+    // etcd does not go back to a directory on which it has run before.
+    await run(`sed -i 's#/var/lib/other#${directory}#' ${ETCD}`);
+    await expect(`✓✕${rest}✕`);
+  });
+}
+
+for (const name of ['save', 'deleted', 'member']) {
+  scene(`the task ${name} needs both manifests`, async (stage) => {
+    const { tab, run, check } = await openTask(stage, name);
+    for (const [[fault, undo], advice] of [
+      [away(ETCD), /There is no \S+etcd.yaml/],
+      [away(API_SERVER), /There is no \S+apiserver.yaml/],
+      [edit(ETCD, 'kind: Pod', 'kind: {Pod'), /cannot read/],
+      [edit(ETCD, 'image: etcd', 'image: other'), /has to keep/],
+      [edit(ETCD, ' path: /etc/kubernetes', ' path: /mnt'), /finds no \S+ca.crt/],
+      [edit(API_SERVER, ':2379', ':2380'), /needs --etcd-servers/],
+    ]) {
+      await run(fault);
+      assert.match(await check(), /✕$/, fault);
+      await tab.says('.marked > :last-child', advice);
+      await run(undo);
+    }
+    assert.match(await check(), /✓$/);
+  });
+}
+
+scene('a deleted object counts only with exactly its data, in its namespace', async (stage) => {
+  const { run, details, check } = await openTask(stage, 'deleted');
+  const [space, file, answer] = await details();
+  const saved = (rest) => `kvorum kubectl -n ${space} --file ${file} ${rest}`;
+  const [lost] = (await run(saved('get cm -o name'))).match(/db-settings|feature-flags|mail-relay/);
+  const [release] = (await run(saved(`get cm ${lost} -o yaml`))).match(/(?<=release: )r\d+/);
+  await run(`echo ${lost} > ${answer}`);
+  for (const data of [
+    `release=${release}0`,
+    `old-release=${release}`,
+    `release=${release} --from-literal=more=1`,
+  ]) {
+    await run(`kubectl create cm ${lost} -n ${space} --from-literal=${data}`);
+    assert.match(await check(), /^✓✕✓/, data);
+    await run(`kubectl delete cm ${lost} -n ${space}`);
+  }
+  await run(`${saved(`recover cm ${lost}`)} | kubectl apply -f -`);
+  await run(`etcdctl del /registry/namespaces/${space}`);
+  assert.match(await check(), /^✓.✕/);
 });

@@ -114,8 +114,8 @@ export class Drawing {
     this.#find('.permission').hidden = !isNeeded;
     if (!isNeeded) return;
     const lesson = new URLSearchParams(location.search).get('lesson') ?? '';
-    const query = new URLSearchParams({ cluster: 'practice', hub: 'none', lesson });
-    this.#find('.permission a').setAttribute('href', `?${query}`);
+    const query = new URLSearchParams({ hub: 'none', lesson });
+    this.#find('.permission a').setAttribute('href', `?cluster=~practice&${query}`);
   }
 
   /** @param {Change[]} changes */

@@ -13,12 +13,10 @@ export const PREPARED_MS = 240_000;
 /** The bound of a scene with several preparations. */
 export const SCENE_MS = 900_000;
 
+const READY = '.lessons :is(.goals, .guess, .task, footer .over)';
+
 /** Waits until a lesson shows its step, or a task its text. What is done before does not count. */
-export const ready = ({ page }) =>
-  page
-    .locator('.lessons :is(.goals, .guess, .task, footer .over)')
-    .first()
-    .waitFor({ timeout: PREPARED_MS });
+export const ready = ({ page }) => page.locator(READY).first().waitFor({ timeout: PREPARED_MS });
 
 /** Opens a lesson in a new browser, on a page without a hub. */
 export async function openLessonTab(stage, query) {
@@ -58,7 +56,10 @@ export class Learner {
         await new Promise((resolve) => setTimeout(resolve));
       }
     });
-    await ready(this.tab);
+    // A removed member may show only once there is a leader again, and then needs a new question.
+    const refusal = this.page.locator('.lessons .waiting', { hasText: 'only if you agree' });
+    await refusal.or(this.page.locator(READY)).first().waitFor({ timeout: PREPARED_MS });
+    if (await refusal.count()) await this.startAgain();
   }
 
   /** Gives the first answer, if the step asks a question. */

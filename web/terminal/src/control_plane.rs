@@ -18,6 +18,8 @@ const DATA_DIR: &str = "/var/lib/etcd";
 pub(crate) const DATABASE: &str = "member/snap/db";
 /// A file that a data directory has once etcd has run on it.
 const IN_USE: &str = "member/wal/0.tmp";
+/// The file that names the restored directory from which etcd has started last.
+const STARTED: &str = "/etc/kubernetes/.started";
 
 /// A file that the node has as soon as it is set up.
 const INSTALLED: &str = "/var/lib/kubelet/config.yaml";
@@ -159,12 +161,25 @@ pub(crate) fn database(files: &Files, manifest: &str) -> Result<Bytes, String> {
 pub(crate) fn note_started(files: &mut Files) {
     if let Some(dir) = named_directory(files) {
         files.write(&format!("{dir}/{IN_USE}"), Vec::new());
+        files.write(STARTED, dir.into());
     }
 }
 
-/// The restored directory that the manifest names, if etcd has started from it.
+/// The restored directory that the manifest names, if etcd has started from it last.
 pub(crate) fn started_directory(files: &Files) -> Option<String> {
-    named_directory(files).filter(|dir| files.get(&format!("{dir}/{IN_USE}")).is_some())
+    let dir = named_directory(files)?;
+    let has = |name| files.get(&format!("{dir}/{name}")).is_some();
+    (files.get(STARTED)? == dir && has(IN_USE) && has(DATABASE)).then_some(dir)
+}
+
+/// The directory that the manifest names, if it has the data that the members serve.
+pub(crate) fn served_directory(files: &Files) -> Option<String> {
+    if files.get(STARTED).is_some() {
+        return started_directory(files);
+    }
+    // Only the node's first directory has an empty database.
+    let is_first = files.get(&format!("{DATA_DIR}/{DATABASE}"))?.is_empty();
+    named_directory(files).filter(|dir| is_first && dir == DATA_DIR)
 }
 
 fn named_directory(files: &Files) -> Option<String> {
@@ -172,31 +187,45 @@ fn named_directory(files: &Files) -> Option<String> {
 }
 
 /// Follows `--data-dir` through the container's mounts to a directory of the node.
-fn host_directory(pod: &Value) -> Result<String, String> {
-    fn items(list: &Value) -> impl Iterator<Item = &Value> {
-        list.as_sequence().into_iter().flatten()
-    }
-    let container = &pod["spec"]["containers"][0];
-    let mut flags = items(&container["command"]).filter_map(Value::as_str);
-    let data_dir = flags.find_map(|flag| flag.strip_prefix("--data-dir=")).map(absolute);
+pub(crate) fn host_directory(pod: &Value) -> Result<String, String> {
+    let data_dir = flag(pod, "--data-dir").map(absolute);
     let data_dir = data_dir.ok_or("The command lacks --data-dir, so etcd would start empty.")?;
-    let mounts = items(&container["volumeMounts"]).filter_map(|mount| {
-        let rest = data_dir.strip_prefix(&absolute(mount["mountPath"].as_str()?))?;
-        (rest.is_empty() || rest.starts_with('/')).then_some((&mount["name"], rest))
-    });
-    let (name, rest) = mounts.min_by_key(|(_, rest)| rest.len()).ok_or_else(|| {
+    host_path(pod, &data_dir).ok_or_else(|| {
         format!(
             "--data-dir is a path inside the container, and no volume is mounted at {data_dir}: \
              etcd would start with no keys at all. Leave --data-dir and mountPath as they were, \
              and change the path under hostPath."
         )
-    })?;
+    })?
+}
+
+/// The node's path for a path inside the container; `None` if no volume is mounted there.
+pub(crate) fn host_path(pod: &Value, inside: &str) -> Option<Result<String, String>> {
+    let mounts = items(&pod["spec"]["containers"][0]["volumeMounts"]).filter_map(|mount| {
+        let rest = inside.strip_prefix(&absolute(mount["mountPath"].as_str()?))?;
+        (rest.is_empty() || rest.starts_with('/')).then_some((&mount["name"], rest))
+    });
+    let (name, rest) = mounts.min_by_key(|(_, rest)| rest.len())?;
     let volume = items(&pod["spec"]["volumes"]).find(|volume| volume["name"] == *name);
-    match volume.and_then(|volume| volume["hostPath"]["path"].as_str()) {
+    Some(match volume.and_then(|volume| volume["hostPath"]["path"].as_str()) {
         Some(path) if path.starts_with('/') => Ok(absolute(path) + rest),
         Some(path) => Err(format!("A hostPath begins with a slash: write {}.", absolute(path))),
-        None => Err("The mount of the data has no volume with a hostPath of that name.".into()),
-    }
+        None => Err(format!("The mount of {inside} has no volume with a hostPath of that name.")),
+    })
+}
+
+/// The words of a pod's command.
+pub(crate) fn command(pod: &Value) -> impl Iterator<Item = &str> {
+    items(&pod["spec"]["containers"][0]["command"]).filter_map(Value::as_str)
+}
+
+/// The value of a flag in a pod's command. Of several, the last one counts.
+pub(crate) fn flag<'a>(pod: &'a Value, name: &str) -> Option<&'a str> {
+    command(pod).filter_map(|word| word.strip_prefix(name)?.strip_prefix('=')).last()
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_sequence().into_iter().flatten()
 }
 
 #[cfg(test)]

@@ -24,6 +24,7 @@ mod origins;
 mod pipeline;
 mod saved;
 mod session;
+mod static_pods;
 mod utilities;
 mod words;
 mod yaml;

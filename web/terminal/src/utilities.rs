@@ -4,7 +4,7 @@ use crate::control_plane::{self, MANIFEST};
 use crate::files::{Files, HOME, absolute};
 use crate::kubelet::API_SERVER_HINT;
 use crate::options::Options;
-use crate::{file_changes, grep, origins};
+use crate::{file_changes, grep, origins, static_pods};
 
 /// The most bytes of a file that are shown.
 const SHOWN_BYTES: usize = 64 * 1024;
@@ -67,6 +67,10 @@ pub(crate) fn run(files: &mut Files, words: &[String]) -> Option<Result<Outcome,
         "sed" => file_changes::substitute(files, rest).map(|()| nothing()),
         "fingerprint" if let [path] = rest => {
             files.read(path).map(|contents| Outcome::Printed(origins::fingerprint(&contents)))
+        }
+        "static-pods" => Ok(Outcome::Printed(static_pods::report(files) + "\n")),
+        "data-directory" => {
+            static_pods::etcd_directory(files).map(|dir| Outcome::Printed(dir + "\n"))
         }
         "watch" if repeats_program(rest) => Err(NO_WATCH.into()),
         "systemctl" | "service" if has("kube-apiserver") || has("kube-apiserver.service") => {

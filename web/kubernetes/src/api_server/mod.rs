@@ -37,7 +37,7 @@ const RETRY_MS: u64 = 250;
 const SERVICES: &str = "/registry/services/";
 const FOREIGN: &str = "this cluster has the data of a real Kubernetes: keys below \
     /registry/services/, or objects of other kinds. The model does not touch it. Open the page \
-    with ?cluster=practice&hub=none for a cluster of its own";
+    with ?cluster=~practice&hub=none for a cluster of its own";
 const NOT_ALLOWED: &str = "this cluster has objects below /registry/ that the model has not \
     created, and its controllers could change or delete them. Allow that in the drawing, or use \
     the practice cluster";

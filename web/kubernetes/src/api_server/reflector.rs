@@ -11,7 +11,7 @@ use crate::runtime::unless;
 /// The most keys below [`ROOT`] with which the model starts.
 const KEYS_MAX: i64 = 2000;
 const TOO_MANY: &str = "this cluster has over 2,000 keys below /registry/, which are too many for \
-    the model. Open the page with ?cluster=practice&hub=none for a cluster of its own";
+    the model. Open the page with ?cluster=~practice&hub=none for a cluster of its own";
 /// How often a list is tried again that has failed, or has found foreign data.
 const RELIST_MS: u64 = 2000;
 /// After this long without a response, a watch is asked for its progress, and then replaced.

@@ -10,7 +10,7 @@ use crate::cluster::rules::card::{Location, State};
 use crate::cluster::rules::live;
 use crate::cluster::rules::scene::{FaultKind, Scene};
 use crate::cluster::state::membership::Membership;
-use crate::learn::rules::lesson::{Facts, Stage};
+use crate::learn::rules::lesson::{Facts, IN_OTHER_TABS, Stage, TO_RENEW};
 use crate::learn::state::orders::{Order, wait_until};
 use crate::learn::view::course::Lessons;
 use crate::page::Page;
@@ -24,8 +24,7 @@ const SCRIPT: &str = "assets/lesson-commands.js";
 const REMOVALS_MAX: u32 = 30;
 const REMOVAL_DELAY_MS: u32 = 500;
 
-const IN_OTHER_TAB: &str =
-    "its members run in another tab. Do the task there, or close that tab and reload this one";
+const IN_OTHER_TAB: &str = "its members run in another tab";
 
 /// Creates the lessons about this page's cluster, which is drawn as `scene`.
 pub(crate) fn open(page: Page, scene: RwSignal<Scene>, is_in_browser: Memo<bool>) -> Lessons {
@@ -88,7 +87,23 @@ fn facts(page: Page, scene: RwSignal<Scene>) -> Facts {
         let id = page.roster.raft_id_of(name).map(|id| format!("{id:x}"));
         facts.set_if(format!("id of {name}"), id);
     }
+    let mut initial = page.address().initial;
+    facts.set(IN_OTHER_TABS, initial.iter().filter(|name| runs_in_other_tab(page, name)).count());
+    initial.retain(|name| is_lost(page, name) || roster.contains(&(name.clone(), false)));
+    facts.set_if(TO_RENEW, (!initial.is_empty()).then(|| initial.join(", ")));
     facts
+}
+
+/// Whether a member has lost its data, or a leader says that it was removed.
+fn is_lost(page: Page, name: &str) -> bool {
+    let (card, roster) = (page.roster.card(name), page.roster.votes());
+    let is_removed = !roster.is_empty() && roster.iter().all(|(other, _)| other != name);
+    card.can_replace || is_removed && card.state != State::Waiting
+}
+
+fn runs_in_other_tab(page: Page, name: &str) -> bool {
+    let card = page.roster.card(name);
+    card.location == Location::OtherTab && card.state.runs()
 }
 
 /// Carries out orders on the members of this page.
@@ -104,7 +119,7 @@ impl Executor {
     async fn carry_out(self, order: Order) -> Result<String, String> {
         wait_until("members of this browser", || self.page.roster.is_proven_own()).await?;
         match order {
-            Order::Heal => self.heal().await?,
+            Order::Heal(agreed) => self.heal(&agreed).await?,
             Order::ResetFiles => drop(script::call(SCRIPT, "resetNode", JsValue::NULL).await?),
             Order::Run(line) => return self.run(line).await,
             Order::ReadKeys => {
@@ -144,25 +159,19 @@ impl Executor {
 
     /// Brings back all initial members, with new data if they were removed, and gives the model of
     /// Kubernetes a new cache. On the practice cluster, also removes the members that were added.
-    async fn heal(self) -> Result<(), String> {
+    /// On any other, replaces and promotes only the `agreed` members.
+    async fn heal(self, agreed: &str) -> Result<(), String> {
         let page = self.page;
         let is_member = |name: &String| page.roster.votes().iter().any(|(other, _)| other == name);
-        let is_lost = |name: &String| {
-            let card = page.roster.card(name);
-            card.can_replace || !is_member(name) && card.state != State::Waiting
-        };
         let runs = |name: &String| page.roster.card(name).state.runs() && is_member(name);
         let initial = page.address().initial;
-        let runs_in_other_tab = |name: &String| {
-            let card = page.roster.card(name);
-            card.location == Location::OtherTab && card.state.runs()
-        };
         // A task has to crash and restore the members, which only their own tab can do.
-        let is_taken = || self.is_task() && initial.iter().any(runs_in_other_tab);
+        let is_taken =
+            || self.is_task() && initial.iter().any(|name| runs_in_other_tab(page, name));
         // Members that are still stopping can be restarted only a moment later.
         wait_until("a majority of the members", || {
             self.revive();
-            let are_back = initial.iter().all(|name| runs(name) || is_lost(name));
+            let are_back = initial.iter().all(|name| runs(name) || is_lost(page, name));
             is_taken() || self.lessons.is_settled.get() && are_back
         })
         .await?;
@@ -172,10 +181,14 @@ impl Executor {
         let is_whole = |name: &String| runs(name) && page.roster.is_voter(name);
         let membership = Membership::new(page, page.connection.of_login());
         for name in &initial {
-            if untrack(|| is_lost(name)) {
-                membership.replace(name.clone()).await?;
-            } else if untrack(|| !page.roster.is_voter(name)) {
-                membership.promote(name).await?;
+            let may_renew = visit::is_practice() || agreed.split(", ").any(|one| one == name);
+            match untrack(|| (is_lost(page, name), page.roster.is_voter(name))) {
+                (false, true) => {}
+                _ if !may_renew => {
+                    return Err(format!("member {name} is replaced or promoted only if you agree"));
+                }
+                (true, _) => membership.replace(name.clone()).await?,
+                (false, false) => membership.promote(name).await?,
             }
             wait_until("a member to vote", || is_whole(name)).await?;
         }

@@ -13,8 +13,9 @@ const POLLS_MAX: u32 = 1200;
 
 /// An order of a lesson.
 pub enum Order {
-    /// Bring back all members and links.
-    Heal,
+    /// Bring back all members and links. The learner has agreed that the members in this value of
+    /// the fact `members to renew` are replaced or promoted.
+    Heal(String),
     /// Give the terminal the first files of the control plane node again.
     ResetFiles,
     /// Run a command of the terminal, unseen.

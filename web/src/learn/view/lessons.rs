@@ -113,10 +113,7 @@ pub(crate) fn status_line(attempt: Attempt) -> impl IntoView {
     let text = move || match attempt.status.get() {
         Status::Starting => STARTING.into(),
         Status::Preparing => "The page is preparing the cluster…".into(),
-        Status::Failed(why) => format!(
-            "The cluster could not be prepared: {}. Start again, or wipe the cluster under Data.",
-            why.trim_end_matches(['.', '\n'])
-        ),
+        Status::Failed(why) => format!("The cluster could not be prepared: {why}"),
         Status::Ready => String::new(),
     };
     view! { <p class="waiting" role="status">{text}</p> }

@@ -45,8 +45,8 @@ pub(crate) fn LessonView(
     };
     let asks = lessons.stage == Stage::Live && !visit::is_practice();
     let question = Signal::derive(move || {
-        let question = attempt.lesson.read_value().question_before_again(current.get());
-        question.filter(|_| asks).map(String::from)
+        let (lesson, facts) = (attempt.lesson.read_value(), lessons.facts.read());
+        lesson.question_before_again(current.get(), &facts).filter(|_| asks)
     });
     let name = Signal::<String>::derive(again);
     let step = |(step_index, step)| view! { <StepItem step_index step attempt/> };

@@ -23,7 +23,11 @@ pub const DEFAULT_CLUSTER: &str = "default";
 
 /// The query of the cluster on which tasks always run, and lessons if the page's own cluster has
 /// members outside this browser.
-pub const PRACTICE: &str = "cluster=practice&hub=none";
+pub const PRACTICE: &str = "cluster=~practice&hub=none";
+
+/// The name of that cluster. No other cluster can have it, or the data that is stored under it,
+/// because their names have no `~`.
+const PRACTICE_CLUSTER: &str = "~practice";
 
 /// A query, with its `?`, in which a parameter is set or removed. The others stay as they are.
 pub fn with_parameter(query: &str, name: &str, value: Option<&str>) -> String {
@@ -71,6 +75,7 @@ impl Address {
         };
         for pair in query.trim_start_matches('?').split(['&', '#']) {
             match pair.split_once('=') {
+                Some(("cluster", PRACTICE_CLUSTER)) => address.cluster = PRACTICE_CLUSTER.into(),
                 Some(("cluster", name)) => address.cluster = validate_name("cluster", name)?,
                 Some(("member", name)) => address.member = Some(validate_name("member", name)?),
                 Some(("members", names)) => address.initial = member_names(names)?,
@@ -82,6 +87,7 @@ impl Address {
                 _ => {}
             }
         }
+        address.is_without_hub |= address.is_practice();
         address.hub.take_if(|_| address.is_without_hub);
         match &address.member {
             Some(member) if address.is_mixed() && !address.initial.contains(member) => {
@@ -97,7 +103,7 @@ impl Address {
 
     /// Whether this is the cluster of [`PRACTICE`].
     pub fn is_practice(&self) -> bool {
-        self.cluster == "practice" && self.is_without_hub
+        self.cluster == PRACTICE_CLUSTER
     }
 
     /// Whether a member is not an initial one, and joins the cluster.
@@ -366,7 +372,14 @@ mod tests {
             let other = parse(&query);
             assert_eq!((other.is_without_hub, other.hub), (true, None));
         }
-        assert_eq!((practice.cluster.as_str(), practice.hub), ("practice", None));
+        assert_eq!((practice.cluster.as_str(), practice.hub), (PRACTICE_CLUSTER, None));
+    }
+
+    #[test]
+    fn no_cluster_of_a_user_has_the_name_of_the_practice_cluster() {
+        assert!(validate_name("cluster", PRACTICE_CLUSTER).is_err());
+        assert!(!parse("?cluster=practice&hub=none").is_practice());
+        assert_eq!(parse("?cluster=~practice"), parse(PRACTICE));
     }
 
     #[test]

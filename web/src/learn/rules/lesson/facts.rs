@@ -61,14 +61,19 @@ impl Facts {
         self.0.extend(other.0.clone());
     }
 
-    /// Replaces `{names}` in a text by their values.
+    /// Replaces `{names}` in a text by their values. A name begins with a letter or a digit, so the
+    /// braces of JSON and of a JSONPath stay.
     pub fn fill(&self, text: &str) -> String {
         let mut filled = String::with_capacity(text.len());
         let mut rest = text;
         while let Some((before, inside)) = rest.split_once('{') {
-            let Some((name, after)) = inside.split_once('}') else { break };
+            let named = inside
+                .split_once('}')
+                .filter(|_| inside.starts_with(|c: char| c.is_ascii_alphanumeric()));
+            let (value, after) =
+                named.map_or(("{", inside), |(name, after)| (self.get(name), after));
             filled += before;
-            filled += self.get(name);
+            filled += value;
             rest = after;
         }
         filled + rest
@@ -228,5 +233,6 @@ mod tests {
     fn facts_are_inserted_into_texts() {
         let facts = facts(&[("leader", "2")]);
         assert_eq!(facts.fill("Member {leader} of {size}, {open"), "Member 2 of none, {open");
+        assert_eq!(facts.fill(r#"{.a} {"b":"{leader}"}"#), r#"{.a} {"b":"2"}"#);
     }
 }
