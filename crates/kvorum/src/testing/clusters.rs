@@ -137,9 +137,15 @@ impl List {
         let is_line = name.len() <= NAME_BYTES && !name.contains(char::is_control);
         ensure!(is_line, "the name of a cluster is one line of up to {NAME_BYTES} bytes");
         let name = if name.is_empty() { "cluster" } else { name };
-        let uses = self.uses.entry(name.into()).or_default();
-        (self.last_id, *uses) = (self.last_id + 1, *uses + 1);
-        Ok((self.last_id, if *uses == 1 { name.into() } else { format!("{name} ({uses})") }))
+        let mut unique = name.to_owned();
+        while self.uses.contains_key(&unique) {
+            let uses = self.uses.entry(name.into()).or_default();
+            *uses += 1;
+            unique = format!("{name} ({uses})");
+        }
+        self.uses.insert(unique.clone(), 1);
+        self.last_id += 1;
+        Ok((self.last_id, unique))
     }
 }
 

@@ -120,8 +120,8 @@ impl Hits {
         self.expected.insert(evidence);
         self.has_effect = true;
         self.has_hit |= is_met;
-        // A compaction adds revisions, which can fail a test without any error.
-        self.has_unobservable |= evidence.is_outage() || evidence == Evidence::CompactedError;
+        // Other faults can fail a test without any error: by an alarm, a revision or a closed port.
+        self.has_unobservable |= evidence != Evidence::LostAnswer;
         self.has_outage |= evidence.is_outage();
     }
 
@@ -166,7 +166,8 @@ impl Hits {
     fn observe(&mut self, is_shown: impl Fn(Evidence) -> bool) {
         self.has_hit |= self.expected.iter().any(|evidence| is_shown(*evidence));
         if let Some((evidence, is_met)) = &mut self.attempt {
-            *is_met |= is_shown(*evidence);
+            // While `compact` still holds events, its error has another cause.
+            *is_met |= *evidence != Evidence::CompactedError && is_shown(*evidence);
         }
     }
 }
@@ -246,9 +247,11 @@ mod tests {
             ("held save, held heal, held recover, call", [Missed, Missed]),
             ("own crash m1, call", [Missed, Missed]),
             ("fails cut-client, call", [Missed, Missed]),
-            ("call, isolate m1, recover, call", [Missed, Missed]),
+            ("call, isolate m1, recover, call", [Missed, Unknown]),
             ("isolate m1, call", [Hit, Hit]),
-            ("call, expire-lease any", [Missed, Missed]),
+            ("call, expire-lease any", [Missed, Unknown]),
+            ("call, rewind", [Missed, Unknown]),
+            ("no-space, call", [Missed, Unknown]),
             ("expire-lease any, recover, call", [Hit, Hit]),
             ("held restart m1", [Hit, Hit]),
             ("call, crash m1", [Missed, Unknown]),
@@ -259,6 +262,15 @@ mod tests {
         ] {
             assert_eq!(verdicts(events), expected, "{events}");
         }
+    }
+
+    #[test]
+    fn an_error_before_the_compaction_is_no_hit() {
+        let mut hits = Hits::default();
+        hits.begin_chaos(true);
+        hits.note_fault(&Fault::parse(b"compact 300ms").expect("a fault"));
+        hits.note_error(Error::Compacted.text());
+        assert_eq!(hits.verdict(false), Missed);
     }
 
     #[test]

@@ -95,7 +95,7 @@ impl Cluster {
                 state.calls.lose_answer(key.clone(), state.schedule.hits.is_chaos)?;
             }
             Fault::CutClient(name) => {
-                let turn = self.faults.lock().roster.next_turn();
+                let turn = self.next_turn();
                 let client = self.order(Order::CutClient { name: name.clone(), turn }).await?.pop();
                 self.record(fault, &[], client);
             }
@@ -320,8 +320,13 @@ impl Cluster {
             let (traffic, revision) = (&mut self.faults.lock().traffic, list.header.revision);
             leases = traffic.leases_to_expire(*choice == Lease::Holder, leases, revision);
         }
-        let turn = self.faults.lock().roster.next_turn();
+        let turn = self.next_turn();
         choice.choose(leases, turn)
+    }
+
+    fn next_turn(&self) -> usize {
+        let state = &mut *self.faults.lock();
+        state.schedule.turn(state.roster.next_turn())
     }
 
     /// The id of a lease and its first keys, for the timeline.

@@ -23,8 +23,8 @@ const KEYS: usize = 100_000;
 /// Keys that differ in this many bytes are taken for two draws of a random key. Those that differ
 /// in fewer are taken for neighbours, such as the keys of two workers.
 const RANDOM_BYTES: usize = 4;
-const FORM: &str = "write `before CALL`, `20ms after CALL`, `leader m1`, `follower m2` or \
-    `then before CALL`, where CALL is like `call 1 of Put \"k\" (key 1) at m1`";
+const FORM: &str = "write `before CALL`, `20ms after CALL`, `leader m1`, `follower m2`, \
+    `turn 3` or `then before CALL`, where CALL is like `call 1 of Put \"k\" (key 1) at m1`";
 
 /// What a client sends to a member.
 #[derive(Clone, Copy)]
@@ -58,6 +58,8 @@ pub struct Place {
     /// The members that the words `leader` and `follower` meant.
     pub(crate) leader: Option<String>,
     pub(crate) follower: Option<String>,
+    /// The number that has chosen among several leases or clients.
+    pub(crate) turn: Option<usize>,
     /// For a `compact` that holds events first: the place of the compaction itself.
     pub(crate) then: Option<Box<Place>>,
 }
@@ -100,6 +102,11 @@ impl Counter {
         calls.insert(call.name.clone(), call.number);
     }
 
+    /// Whether a client has used the key of a recorded call.
+    pub(crate) fn has_key_of(&self, recorded: &Fingerprint) -> bool {
+        self.keys.contains_key(&recorded.key)
+    }
+
     /// Whether a call of this run is the one that an earlier run has recorded. The member does not
     /// matter, because a client of several members picks one at random.
     pub(crate) fn is_same(&self, recorded: &Fingerprint, call: &Fingerprint) -> bool {
@@ -107,7 +114,7 @@ impl Counter {
             let pairs = recorded.key.bytes().zip(call.key.bytes());
             let same = pairs.filter(|(one, other)| one == other).count();
             let differences = recorded.key.len().max(call.key.len()) - same;
-            differences >= RANDOM_BYTES && !self.keys.contains_key(&recorded.key)
+            differences >= RANDOM_BYTES && !self.has_key_of(recorded)
         };
         (recorded.number, &recorded.name) == (call.number, &call.name)
             && (recorded.key == call.key || recorded.position == call.position && is_drawn_anew())
@@ -139,6 +146,7 @@ impl Place {
                 }
                 ["leader", name] => place.leader = Some(name.into()),
                 ["follower", name] => place.follower = Some(name.into()),
+                ["turn", turn] => place.turn = Some(turn.parse().map_err(|_| FORM)?),
                 _ => return Err(FORM),
             }
         }
@@ -165,6 +173,7 @@ impl Place {
             self.before.as_ref().map(|call| format!("before {call}")),
             self.leader.as_ref().map(|name| format!("leader {name}")),
             self.follower.as_ref().map(|name| format!("follower {name}")),
+            self.turn.map(|turn| format!("turn {turn}")),
         ];
         let then = self.then.iter().flat_map(|then| then.parts());
         own.into_iter().flatten().chain(then.map(|part| format!("then {part}"))).collect()
@@ -172,6 +181,10 @@ impl Place {
 }
 
 impl Fingerprint {
+    pub(crate) fn has_same_key(&self, other: &Self) -> bool {
+        self.key == other.key
+    }
+
     fn parse(words: &[&str]) -> Option<Self> {
         let ["call", number, "of", name, ref key @ .., "at", member] = *words else { return None };
         let (key, position) = match key {
@@ -257,11 +270,11 @@ mod tests {
         let leader = Some("m2".into());
         let then = Some(Place { before: Some(none.clone()), ..Place::default() }.into());
         let (before, after) = (Some(odd), Some((7, none)));
-        let place = Place { before, after, leader, follower: None, then };
+        let place = Place { before, after, leader, follower: None, turn: Some(3), then };
         let text = concat!(
             "7ms after call 1 of Put at m1; ",
             r#"before call 2 of Put "\xff\x3b\x20\x22#" (key 2) at m1; leader m2"#,
-            "; then before call 1 of Put at m1"
+            "; turn 3; then before call 1 of Put at m1"
         );
         assert_eq!((place.to_string(), Place::parse(text)), (text.into(), Ok(place)));
         for wrong in ["before", "before call x of Put at m1", "7 after call 1 of Put at m1", "m1"] {

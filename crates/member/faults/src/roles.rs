@@ -23,8 +23,9 @@ impl Cluster {
         if !(names("leader") || names("follower") || fault == Fault::LoseMajority) {
             return Ok(words);
         }
+        let recorded = [leader.clone().filter(|_| !names("follower")), follower.clone()];
         if let Some(wanted) = leader {
-            // If this fails, the fault hits the present leader.
+            // If this fails, the fault hits the present leader, which is reported below.
             let _ = self.let_lead(&wanted).await;
         }
         let leader = self.faults.leader(&self.views);
@@ -36,7 +37,11 @@ impl Cluster {
             None => words,
         };
         let follower = follower.or(followers.into_iter().next());
-        self.faults.lock().schedule.note_roles(leader.map(member_name), follower);
+        let (schedule, leader) = (&mut self.faults.lock().schedule, leader.map(member_name));
+        if recorded.iter().zip([&leader, &follower]).any(|(old, new)| old.is_some() && old != new) {
+            schedule.note_other_member();
+        }
+        schedule.note_roles(leader, follower);
         Ok(words)
     }
 

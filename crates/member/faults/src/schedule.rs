@@ -60,6 +60,10 @@ pub enum Deviation {
     Unfinished,
     /// The record has the call at which `compact` began, but none for the compaction.
     CompactionByClock,
+    /// Another key was taken for a new draw of the recorded one, which has then come, too.
+    OtherKey,
+    /// The recorded leader or follower could not get its part.
+    OtherMember,
 }
 
 /// The faults that come by themselves in one cluster.
@@ -74,6 +78,10 @@ pub struct Schedule {
     deviations: BTreeMap<usize, Deviation>,
     /// The steps that have come during a silence, each with the call that has yet to meet it.
     awaited: VecDeque<(usize, Fingerprint)>,
+    /// The steps whose recorded calls were recognized only by the positions of their keys.
+    guessed: Vec<(usize, Fingerprint)>,
+    /// The recorded turn of the step that was taken last.
+    turn: Option<usize>,
     /// Whether the step that was taken last has yet to strike.
     is_striking: bool,
     /// Whether that step was due at a call, and not at a time.
@@ -143,9 +151,11 @@ impl Schedule {
             self.note_overrun();
         }
         self.hits.note_traffic();
-        for Pending { step, due, .. } in self.pending.iter_mut().take(LOOKAHEAD) {
-            let after = step.place.after.as_ref();
+        for Pending { index, step, due, .. } in self.pending.iter_mut().take(LOOKAHEAD) {
+            let after = step.place.after.as_ref().filter(|_| due.is_none());
             let after = after.filter(|(_, after)| self.counter.is_same(after, &call));
+            let guess = after.filter(|(_, after)| !after.has_same_key(&call));
+            self.guessed.extend(guess.map(|(_, after)| (*index, after.clone())));
             *due = due.take().or(after.map(|(wait, _)| (now + wait, member.into())));
         }
         for step in self.taken.iter_mut().rev() {
@@ -204,6 +214,7 @@ impl Schedule {
             _ => {}
         }
         (self.is_striking, self.has_call, self.last_fault.1) = (true, place.has_call(), at);
+        self.turn = place.turn;
         let own = match (&self.generator, &reached_at) {
             (Some(_), Some(_)) => Place { before: place.before.clone(), ..Place::default() },
             _ => {
@@ -236,6 +247,20 @@ impl Schedule {
     pub fn note_roles(&mut self, leader: Option<String>, follower: Option<String>) {
         if let Some(Scheduled { place, .. }) = self.taken.last_mut() {
             (place.leader, place.follower) = (leader, follower);
+        }
+    }
+
+    /// Notes that the fault under way means another member than in its record.
+    pub(crate) fn note_other_member(&mut self) {
+        self.deviate(self.taken.len().saturating_sub(1), Deviation::OtherMember);
+    }
+
+    /// The number that chooses the lease or the client of the fault under way: the recorded one, or
+    /// else `next`. So a line that is deleted from a record does not change the turns of the others.
+    pub(crate) fn turn(&mut self, next: usize) -> usize {
+        match self.taken.last_mut().filter(|_| self.hits.is_chaos) {
+            Some(step) => *step.place.turn.insert(self.turn.unwrap_or(next)),
+            None => next,
         }
     }
 
@@ -306,6 +331,10 @@ impl Schedule {
     pub fn deviations(&self) -> BTreeMap<usize, Deviation> {
         let awaited = self.awaited.iter().map(|(index, _)| (*index, Deviation::CallMissing));
         let mut all = BTreeMap::from_iter(awaited);
+        let is_wrong = |(index, recorded): &&(usize, Fingerprint)| {
+            *index < self.taken.len() && self.counter.has_key_of(recorded)
+        };
+        all.extend(self.guessed.iter().filter(is_wrong).map(|(at, _)| (*at, Deviation::OtherKey)));
         all.extend(self.deviations.range(..self.taken.len()));
         all.extend(self.is_striking.then(|| (self.taken.len() - 1, Deviation::Unfinished)));
         all
@@ -331,9 +360,10 @@ impl Schedule {
     /// Closes the gate if a step of the replay has to come before this call.
     fn reach(&mut self, now: Time, call: &Fingerprint) -> bool {
         let mut is_reached = false;
-        for Pending { step, reached_at, .. } in self.pending.iter_mut().take(LOOKAHEAD) {
+        for Pending { index, step, reached_at, .. } in self.pending.iter_mut().take(LOOKAHEAD) {
             let before = step.place.before.as_ref().filter(|_| reached_at.is_none());
-            if before.is_some_and(|before| self.counter.is_same(before, call)) {
+            if let Some(before) = before.filter(|before| self.counter.is_same(before, call)) {
+                self.guessed.extend((!before.has_same_key(call)).then(|| (*index, before.clone())));
                 (*reached_at, is_reached) = (Some(call.member.clone()), true);
                 // This fault may end the call uncounted. Later ones then have met its retry.
                 if step.place.after.is_none() {
@@ -486,6 +516,26 @@ mod tests {
         assert_eq!(run(&mut schedule, 5, 1), [(3, "heal".into()), (3, "heal".into())]);
         assert_eq!(schedule.wake_at(), Some(3 + 5 * PATIENCE_FACTOR + PATIENCE_MS));
         assert_eq!(Vec::from_iter(schedule.deviations()), [(0, Deviation::CallMissing)]);
+    }
+
+    #[test]
+    fn a_step_deviates_once_the_key_comes_that_it_took_for_a_random_one() {
+        let place = r#"before call 1 of Put "orders" (key 1) at m1"#;
+        let mut schedule = Schedule::recorded(vec![step(1, place)]);
+        assert_eq!(run(&mut schedule, 2, 1).len(), 1);
+        assert!(schedule.deviations().is_empty());
+        assert!(schedule.admit(9, "m1", Sent::Call(&put("orders", 0))));
+        assert_eq!(Vec::from_iter(schedule.deviations()), [(0, Deviation::OtherKey)]);
+    }
+
+    #[test]
+    fn a_step_keeps_its_recorded_turn() {
+        for (place, turn) in [("turn 4", 4), ("", 1)] {
+            let mut schedule = Schedule::recorded(vec![step(0, place)]);
+            assert!(schedule.admit(0, "m1", Sent::Call(&put("k", 0))));
+            schedule.take_due(0).expect("a fault");
+            assert_eq!((schedule.turn(1), schedule.taken()[0].place.turn), (turn, Some(turn)));
+        }
     }
 
     #[test]

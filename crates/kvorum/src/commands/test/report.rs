@@ -145,6 +145,8 @@ fn reason(deviation: Deviation) -> &'static str {
         Deviation::TooSlow => "it has taken so long that its call went first",
         Deviation::Unfinished => "the clients have ended before it struck",
         Deviation::CompactionByClock => "no call is recorded for the compaction",
+        Deviation::OtherKey => "it has hit a call of another key",
+        Deviation::OtherMember => "its recorded member could not get the same part",
     }
 }
 

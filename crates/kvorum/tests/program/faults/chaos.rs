@@ -155,3 +155,14 @@ async fn a_cluster_stops_in_the_middle_of_a_restart() -> Result<(), kvorum::Erro
     }
     Ok(())
 }
+
+#[test]
+fn a_replay_reports_a_recorded_leader_that_is_down() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let call = r#"before call 1 of Put "k" (key 1) at m1"#;
+    let file = format!("0s crash m2 #@ {call}\n1s drop-connections leader #@ {call}; leader m2");
+    let lines = r#""$0" ctl --endpoints="${ETCD_ENDPOINTS%%,*}" --command-timeout=60s put k v
+        "$0" ctl fault leader"#;
+    let ended = replay(dir.path(), "3", &file, lines);
+    assert!(ended.err.contains("could not get the same part: drop-connections"), "{ended:?}");
+}
