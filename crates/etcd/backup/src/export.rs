@@ -4,15 +4,15 @@ use api::history::{GrantedLease, HistoryPartRequest, HistoryPartResponse, NEW_BA
 use api::{ETCD_CLUSTER_VERSION, Error, Message, Result};
 
 use crate::hash::FileHash;
-use crate::pages::{Pages, Tree};
+use crate::pages::{PAGE, Pages, Tree};
 use crate::{
     ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, KEY, LEASE, MEMBERS, META, ROLES,
     SCHEDULED_COMPACTION, USERS,
 };
 
-/// A backup in progress. The file's first page contains the id of its last page, so the history is
-/// read in two passes: the first counts the pages, and the second writes them. The member keeps
-/// the rows until the end. One of an earlier release may remove some between the passes.
+/// A backup in progress. The file's first page contains the id of its last page. That id is derived
+/// from the size of the history, and unused pages make up the difference. A member of an earlier
+/// release tells no size, so its history is read in two passes, of which the first counts the pages.
 ///
 /// ```text
 ///  while let Some(request) = export.next() {
@@ -30,6 +30,8 @@ pub struct Export {
     /// The id of the last page, which is the root; `None` during the first pass.
     root_page: Option<u64>,
     file: File,
+    /// The contents of the root page, once all rows and buckets are written.
+    root: Option<Tree>,
     hash: FileHash,
 }
 
@@ -55,7 +57,8 @@ impl Export {
             leases: Vec::new(),
             auth: StoredAuth::default(),
             root_page: None,
-            file: File::new(0),
+            file: File::new(0, Tree::default()),
+            root: None,
             hash: FileHash::default(),
         }
     }
@@ -77,40 +80,94 @@ impl Export {
     /// The length of the file; `None` during the first pass.
     #[must_use]
     pub fn length(&self) -> Option<u64> {
-        self.root_page.map(|root_page| (root_page + 1) * crate::pages::PAGE as u64 + HASH_BYTES)
+        self.root_page.map(|root_page| (root_page + 1) * PAGE as u64 + HASH_BYTES)
     }
 
     /// Adds the member's response, and returns the next bytes of the file.
     ///
     /// # Errors
-    /// Fails if the history has grown since the first pass.
+    /// Fails if the history is larger than its size, or has grown since the first pass.
     pub fn take(&mut self, part: HistoryPartResponse) -> Result<Vec<u8>> {
         if self.revision == 0 {
             (self.id, self.revision) = (part.backup, part.header.revision);
             self.leases = part.leases;
             self.auth = part.auth.unwrap_or_default();
+            if let Some(size) = part.size {
+                // A file without rows has all other buckets, and one leaf for the rows.
+                let mut empty = File::new(0, Tree::default());
+                empty.write_buckets(1, &self.leases, &self.auth);
+                self.begin_file(empty.pages.next - 1 + Tree::max_wide_pages(size), Tree::wide());
+            }
+        }
+        if self.root.is_some() {
+            return Ok(self.pad());
         }
         for row in &part.rows {
             self.file.keys.add(&mut self.file.pages, &row.key, &row.value);
         }
+        // The member forgets the backup after the last part of a second pass.
+        let has_ended = self.next.is_some_and(|request| request.is_last_pass);
         self.next = part.next;
-        if part.next.is_some() {
-            return Ok(self.drain_output());
+        if part.next.is_none() {
+            let root = self.file.write_buckets(part.compact_revision, &self.leases, &self.auth);
+            if self.root_page.is_none() {
+                self.begin_file(self.file.pages.next, Tree::default());
+                self.next = Some(HistoryPartRequest { is_last_pass: true, ..self.request() });
+                return Ok(Vec::new());
+            }
+            self.root = Some(root);
         }
-        let file = std::mem::replace(&mut self.file, File::new(0));
-        let (root_page, mut bytes) =
-            file.finish(self.root_page, part.compact_revision, &self.leases, &self.auth)?;
-        if self.root_page.is_none() {
-            self.root_page = Some(root_page);
-            self.file = File::new(root_page);
-            let (revision, backup) = (self.revision, self.id);
-            let again = HistoryPartRequest { revision, backup, ..<_>::default() };
-            self.next = Some(HistoryPartRequest { is_last_pass: true, ..again });
-            return Ok(Vec::new());
+        if self.root_page.is_some_and(|root_page| self.file.pages.next > root_page) {
+            let reason = "the member's history changed below the backup's revision";
+            return Err(Error::Damaged(reason.into()));
         }
+        if self.root.is_some() {
+            if has_ended || self.id == 0 {
+                return Ok(self.finish());
+            }
+            self.request_padding();
+        }
+        Ok(self.drain_output())
+    }
+
+    fn begin_file(&mut self, root_page: u64, keys: Tree) {
+        (self.root_page, self.file) = (Some(root_page), File::new(root_page, keys));
+    }
+
+    fn request(&self) -> HistoryPartRequest {
+        HistoryPartRequest { revision: self.revision, backup: self.id, ..<_>::default() }
+    }
+
+    /// The unused pages that have to be written before the root.
+    fn missing_pages(&self) -> u64 {
+        self.root_page.unwrap_or_default().saturating_sub(self.file.pages.next)
+    }
+
+    /// Unused pages are written in parts, too, each after a request for no rows. The last of these
+    /// requests ends the backup in the member.
+    fn request_padding(&mut self) {
+        let is_last_pass = self.missing_pages() <= PADDING_PAGES;
+        self.next = Some(HistoryPartRequest { main: i64::MAX, is_last_pass, ..self.request() });
+    }
+
+    fn pad(&mut self) -> Vec<u8> {
+        if self.missing_pages() <= PADDING_PAGES {
+            return self.finish();
+        }
+        self.file.pages.skip_to(self.file.pages.next + PADDING_PAGES);
+        self.request_padding();
+        self.drain_output()
+    }
+
+    /// Returns the last bytes of the file, which end with the root page and the hash.
+    fn finish(&mut self) -> Vec<u8> {
+        self.next = None;
+        self.file.pages.skip_to(self.root_page.unwrap_or_default());
+        self.root.take().unwrap_or_default().finish(&mut self.file.pages);
+        let mut bytes = std::mem::take(&mut self.file.pages.out);
         self.hash.update(&bytes);
         bytes.extend(std::mem::take(&mut self.hash).finish());
-        Ok(bytes)
+        bytes
     }
 
     fn drain_output(&mut self) -> Vec<u8> {
@@ -121,7 +178,8 @@ impl Export {
         }
         self.hash.update(out);
         // The next part has about the same size.
-        let next = Vec::with_capacity(out.len() + out.len() / 8);
+        let is_last = self.root.is_some();
+        let next = Vec::with_capacity(if is_last { 0 } else { out.len() + out.len() / 8 });
         std::mem::replace(out, next)
     }
 }
@@ -129,29 +187,30 @@ impl Export {
 /// The length of the SHA-256 at the end of the file.
 pub(crate) const HASH_BYTES: u64 = 32;
 
+/// The most unused pages in one part of the file.
+const PADDING_PAGES: u64 = 256;
+
 /// The usual bytes of a lease in the file, and of the buckets after the leases.
 const LEASE_BYTES: usize = 50;
 const REST_BYTES: usize = 64 * 1024;
 
 impl File {
-    fn new(root_page: u64) -> Self {
+    fn new(root_page: u64, keys: Tree) -> Self {
         let mut pages = Pages { next: 0, out: Vec::new() };
         pages.write_meta(root_page);
         pages.write_meta(root_page);
-        Self { pages, keys: Tree::default() }
+        Self { pages, keys }
     }
 
-    /// Writes the remaining buckets, then the root page, at id `root_page` if that is known.
-    /// Returns the root's id and the bytes that were not output yet.
-    fn finish(
-        mut self,
-        root_page: Option<u64>,
+    /// Writes the rest of the rows and all other buckets. Returns the contents of the root page.
+    fn write_buckets(
+        &mut self,
         compact_revision: i64,
         leases: &[GrantedLease],
         stored: &StoredAuth,
-    ) -> Result<(u64, Vec<u8>)> {
+    ) -> Tree {
         let pages = &mut self.pages;
-        let keys = self.keys.finish(pages);
+        let keys = std::mem::take(&mut self.keys).finish(pages);
         // A buffer that doubles would take up to three times the memory.
         pages.out.reserve_exact(leases.len() * LEASE_BYTES + REST_BYTES);
         let lease = write_bucket(pages, leases, |lease| lease.id.to_be_bytes());
@@ -178,13 +237,6 @@ impl File {
         let roles = write_bucket(pages, &stored.roles, |role| role.name.as_bytes());
         let [alarm, members, removed] = [(); 3].map(|()| Tree::default().finish(pages));
 
-        if let Some(root_page) = root_page {
-            pages.skip_to(root_page);
-            if pages.next > root_page {
-                let reason = "the member's history changed below the backup's revision";
-                return Err(Error::Damaged(reason.into()));
-            }
-        }
         let mut root = Tree::default();
         for (name, bucket) in [
             (ALARM, alarm),
@@ -200,8 +252,7 @@ impl File {
         ] {
             root.add_bucket(pages, name, bucket);
         }
-        let root_page = root.finish(pages);
-        Ok((root_page, self.pages.out))
+        root
     }
 }
 
@@ -227,10 +278,60 @@ mod tests {
 
     use api::Bytes;
     use api::auth::{Role, User};
+    use api::history::{HistoryRow, HistorySize};
 
     use super::*;
     use crate::import::Item;
     use crate::{Import, Metadata};
+
+    const ROWS: i64 = 3000;
+    const SIZE: HistorySize = HistorySize { rows: ROWS as u64, bytes: ROWS as u64 * 1017 };
+
+    fn row(main: i64) -> HistoryRow {
+        let key = [&main.to_be_bytes()[..], b"_", &[0; 8]].concat().into();
+        HistoryRow { key, value: vec![main as u8; 1000].into() }
+    }
+
+    /// Backs up a member that tells this size. Returns the parts of the file, and the rows read.
+    fn export(backup: u64, size: Option<HistorySize>) -> Result<(Vec<Vec<u8>>, usize)> {
+        let (mut export, mut parts, mut read, mut has_ended) = (Export::new(), vec![], 0, false);
+        while let Some(request) = export.next() {
+            assert!(!has_ended, "the member has forgotten the backup");
+            let end = request.main.saturating_add(500).min(ROWS);
+            let rows: Vec<_> = (request.main..end).map(row).collect();
+            let next = (end < ROWS).then_some(HistoryPartRequest { main: end, ..request });
+            (read, has_ended) = (read + rows.len(), request.is_last_pass && next.is_none());
+            let mut part = HistoryPartResponse { rows, next, backup, size, ..<_>::default() };
+            part.header.revision = ROWS;
+            parts.push(export.take(part)?);
+        }
+        assert!(has_ended);
+        let file = Bytes::from(parts.concat());
+        assert_eq!(Some(file.len() as u64), export.length());
+        let rows = Import::open(Arc::new(file)).unwrap().parts(true).flat_map(|rows| rows.unwrap());
+        assert!(rows.eq((0..ROWS).map(row)));
+        Ok((parts, read))
+    }
+
+    #[test]
+    fn a_history_of_known_size_is_read_once_and_any_other_twice() {
+        assert_eq!(export(7, Some(SIZE)).unwrap().1, ROWS as usize);
+        for backup in [0, 7] {
+            assert_eq!(export(backup, None).unwrap().1, 2 * ROWS as usize);
+        }
+    }
+
+    #[test]
+    fn unused_pages_come_in_parts() {
+        let (parts, _) = export(7, Some(HistorySize { bytes: 3 * SIZE.bytes, ..SIZE })).unwrap();
+        assert!(parts.iter().all(|part| part.len() < (PADDING_PAGES as usize + 2) * PAGE));
+    }
+
+    #[test]
+    fn a_history_beyond_its_size_fails_the_backup() {
+        let failed = export(7, Some(HistorySize { bytes: SIZE.bytes * 9 / 10, ..SIZE }));
+        assert!(matches!(failed, Err(Error::Damaged(_))));
+    }
 
     #[test]
     fn the_keys_of_all_buckets_are_in_the_order_of_their_bytes() {

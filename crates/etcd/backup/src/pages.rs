@@ -17,6 +17,8 @@
 
 use std::ops::Range;
 
+use api::history::HistorySize;
+
 /// The size of pages in the files that are written here.
 pub(crate) const PAGE: usize = 4096;
 /// The page sizes that bbolt accepts.
@@ -43,6 +45,9 @@ pub(crate) const META_BYTES: usize = HEADER + CHECKSUM + 8;
 /// The number of children of a full branch; the last one of a level may have one more. With
 /// revision keys of 17 or 18 bytes, a branch then fits into one page.
 const FANOUT: usize = 100;
+
+/// The size from which a leaf of a [wide](Tree::wide) tree is complete.
+const WIDE_LEAF_BYTES: usize = 16 * PAGE;
 
 /// A page that is being filled.
 #[derive(Default)]
@@ -150,9 +155,28 @@ pub(crate) struct Tree {
     leaf: Page,
     /// The unfinished branch page at each level of the tree, lowest level first.
     branches: Vec<Page>,
+    is_wide: bool,
 }
 
 impl Tree {
+    /// A tree whose leaves have overflow pages, as bbolt writes them for large values. Only a leaf's
+    /// last page has unused space, so the size of the tree is known in advance within a few percent.
+    pub(crate) fn wide() -> Self {
+        Self { is_wide: true, ..Self::default() }
+    }
+
+    /// The most pages of a wide tree with these rows.
+    pub(crate) fn max_wide_pages(HistorySize { rows, bytes }: HistorySize) -> u64 {
+        let bytes = bytes.saturating_add(rows.saturating_mul(ELEMENT as u64));
+        let mut level = (bytes / (WIDE_LEAF_BYTES - HEADER) as u64 + 1).min(rows.max(1));
+        let mut pages = bytes.saturating_add(level * HEADER as u64) / PAGE as u64 + level;
+        while level > 1 {
+            level = level.div_ceil(FANOUT as u64);
+            pages += level;
+        }
+        pages
+    }
+
     pub(crate) fn add(&mut self, pages: &mut Pages, key: &[u8], value: &[u8]) {
         self.push(pages, 0, key, value);
     }
@@ -164,8 +188,11 @@ impl Tree {
     }
 
     fn push(&mut self, pages: &mut Pages, flags: u32, key: &[u8], value: &[u8]) {
-        let bytes = self.leaf.bytes() + ELEMENT + key.len() + value.len();
-        if bytes > PAGE && !self.leaf.elements.is_empty() {
+        let is_full = match self.is_wide {
+            true => self.leaf.bytes() >= WIDE_LEAF_BYTES,
+            false => self.leaf.bytes() + ELEMENT + key.len() + value.len() > PAGE,
+        };
+        if is_full && !self.leaf.elements.is_empty() {
             let id = pages.write(LEAF, &self.leaf);
             self.add_child(pages, 0, &self.leaf.first_key(), id);
             // The next leaf uses the same memory.
@@ -279,6 +306,23 @@ fn fnv(bytes: &[u8]) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_wide_tree_stays_within_its_bound_and_near_it() {
+        let edge = WIDE_LEAF_BYTES - HEADER - ELEMENT - 18;
+        let lengths = [0, 1, 1000, PAGE, edge - 1, edge, edge + 1, 70_000];
+        for (length, rows) in lengths.into_iter().flat_map(|n| [0, 1, 2, 203].map(|rows| (n, rows)))
+        {
+            let (mut pages, mut tree) = (Pages { next: 0, out: Vec::new() }, Tree::wide());
+            let (rows, value) = (if length < PAGE { rows * 40 } else { rows }, vec![0; length]);
+            (0..rows).for_each(|_| tree.add(&mut pages, &[0; 18], &value));
+            tree.finish(&mut pages);
+            let most =
+                Tree::max_wide_pages(HistorySize { rows, bytes: rows * (18 + length as u64) });
+            let near = pages.next..=pages.next + pages.next / 15 + 2;
+            assert!(near.contains(&most), "{rows} rows of {length}: {most} is not in {near:?}");
+        }
+    }
 
     #[test]
     fn each_branch_has_two_children_or_more() {

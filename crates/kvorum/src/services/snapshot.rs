@@ -119,7 +119,7 @@ impl Exporter {
         }
     }
 
-    /// Returns the next bytes of the file. There are none during the first pass.
+    /// Returns the next bytes of the file, if this part has completed any.
     async fn step(&mut self, request: HistoryPartRequest) -> Result<Bytes> {
         let reading = self.reading.take().unwrap_or_else(|| self.read(request));
         match reading.await.map_err(interrupted)? {

@@ -56,6 +56,35 @@ async fn random_contents_move_from_etcd_to_a_server_and_back() {
     }
 }
 
+/// The leaves of a server's backup have overflow pages, which etcd has to split and to merge.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the real etcd: cargo xtask test"]
+async fn etcd_changes_and_compacts_a_backup_with_many_leaves() {
+    let new = || server::members(&["default"]).remove(0);
+    let (mut ours, mut etcd) = (new(), run_by_etcd(new()));
+    ours.start_and_wait().await;
+    let write = async |server: &Server, keys: Vec<usize>| {
+        for keys in keys.chunks(100) {
+            let put = |key: &usize| server::put(&format!("k{key}"), &"v".repeat(key * 7 % 3000));
+            let success = keys.iter().map(put).map(pb::RequestOp::Put).collect();
+            server.kv().txn(pb::TxnRequest { success, ..<_>::default() }).await.expect("put");
+        }
+    };
+    write(&ours, (0..6000).collect()).await;
+    restore(&find_binary("ETCDUTL", "etcdutl"), &Client::of(&ours).await.save().await, &etcd);
+    etcd.start();
+    let (one, other) = (Client::of(&ours).await, Client::of(&etcd).await);
+    assert_eq!(one.answers().await, other.answers().await);
+    for server in [&ours, &etcd] {
+        write(server, (0..6000).filter(|key| key % 3 == 0 || *key < 2000).collect()).await;
+        let put = server.kv().put(server::put("last", "")).await.expect("put").into_inner();
+        let compaction = pb::CompactionRequest { revision: put.header.revision, physical: true };
+        server.kv().compact(compaction).await.expect("compact");
+    }
+    assert_eq!(one.answers().await, other.answers().await);
+    assert!(contents(one.save().await).0 == contents(other.save().await).0);
+}
+
 /// Each value, and the roles together, are larger than a frame.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_no_frame_holds_reaches_a_new_member_and_a_replica() {

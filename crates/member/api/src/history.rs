@@ -67,6 +67,20 @@ pub struct HistoryPartResponse {
     /// secret, because requests with it need no token.
     #[prost(fixed64, tag = "7")]
     pub backup: u64,
+    /// In the first part of a backup: the size of all parts. Earlier releases do not send it.
+    #[prost(message, optional, tag = "8")]
+    pub size: Option<HistorySize>,
+}
+
+/// Upper bounds of the size of a history.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub struct HistorySize {
+    /// The number of rows.
+    #[prost(uint64, tag = "1")]
+    pub rows: u64,
+    /// The bytes of their keys and values.
+    #[prost(uint64, tag = "2")]
+    pub bytes: u64,
 }
 
 /// Asks for about a megabyte of keys, as they were at a point in the archived history.

@@ -130,6 +130,11 @@ pub trait Base: Debug + Send + Sync {
         None
     }
 
+    /// An upper bound of the number of rows, if it is known without reading them.
+    fn row_count(&self) -> Option<u64> {
+        None
+    }
+
     /// The newest version of a key at or before `at`, tombstones included.
     fn version(&self, key: &[u8], at: Revision) -> Result<Option<KeyVersion>, Damage>;
 
@@ -153,6 +158,16 @@ pub trait Base: Debug + Send + Sync {
     fn row_zero_copy(&self, at: Revision) -> Result<Option<Bytes>, Damage> {
         self.row(at)
     }
+
+    /// Whether [`rows_in_parallel`](Self::rows_in_parallel) reads any rows.
+    fn reads_in_parallel(&self) -> bool {
+        false
+    }
+
+    /// Like [`row_zero_copy`](Self::row_zero_copy) for many changes, which the host reads on several
+    /// threads. Each thread stops after about `bytes`. A row that was not read for any reason stays
+    /// `None`.
+    fn rows_in_parallel(&self, _rows: &mut [(Revision, Option<Bytes>)], _bytes: usize) {}
 
     /// The rows of the changes from a revision on, in order.
     fn rows(&self, from: Revision) -> Items<'_, (Revision, Bytes)>;

@@ -28,6 +28,12 @@ impl Budget {
         self.keys == 0 || self.bytes == 0
     }
 
+    /// The pairs of this size that the turn can still read, and their bytes.
+    pub(crate) fn remaining(&self, pair_bytes: usize) -> (usize, usize) {
+        let bytes = self.bytes.min(BYTES);
+        (self.keys.min(bytes.div_ceil(pair_bytes.max(1))), bytes)
+    }
+
     /// Spends the rest of the budget, which ends the turn.
     pub fn exhaust(&mut self) {
         self.keys = 0;

@@ -1,8 +1,10 @@
 //! Reads the history as rows (one per change, in etcd's encoding) for backups, and restores it.
 
-use api::history::{GrantedLease, HistoryPartRequest, HistoryPartResponse, HistoryRow};
+use api::history::{
+    GrantedLease, HistoryPartRequest, HistoryPartResponse, HistoryRow, HistorySize,
+};
 use api::kv::KeyValue;
-use api::{Error, Result, limits};
+use api::{Bytes, Error, Result, limits};
 
 use crate::base::{Base, Damage, FRESH_REVISION, Summary};
 use crate::budget::Budget;
@@ -30,6 +32,7 @@ impl HistoryCursor {
             let granted = |(id, ttl)| GrantedLease::new(id, ttl);
             part.leases.reserve_exact(store.leases.len());
             part.leases.extend(store.leases.iter().map(granted));
+            part.size = size_of_history(store).filter(|_| request.backup != 0);
         } else if request.revision > store.revision {
             return Err(Error::FutureRev);
         }
@@ -62,8 +65,8 @@ impl HistoryCursor {
         if revision < store.compact_revision && self.request.backup == 0 {
             return Err(Error::Compacted);
         }
-        for item in store.rows(self.next, revision) {
-            let (at, row) = item?;
+        for item in store.stored_rows(self.next, revision) {
+            let (at, row, encoded) = item?;
             if budget.is_spent() {
                 self.next = at;
                 return Ok(None);
@@ -73,7 +76,7 @@ impl HistoryCursor {
                 self.part.next = Some(HistoryPartRequest { revision, main, sub, ..self.request });
                 break;
             }
-            let row = history_row(at, &row);
+            let row = encode_row(at, &row, encoded);
             budget.spend(row.value.len());
             self.bytes += row.key.len() + row.value.len();
             self.part.rows.push(row);
@@ -81,6 +84,13 @@ impl HistoryCursor {
         self.part.compact_revision = store.compact_revision;
         Ok(Some(std::mem::take(&mut self.part)))
     }
+}
+
+/// The size of all rows of a store; `None` if its base does not count them.
+fn size_of_history(store: &Store) -> Option<HistorySize> {
+    let in_base = store.base().map_or(Some(0), |base| base.row_count())?;
+    let in_memory: u64 = store.layers().map(|layer| layer.len() as u64).sum();
+    Some(HistorySize { rows: in_base + in_memory, bytes: store.bytes() })
 }
 
 /// All rows of a base. The last item is an error if they do not add up to its summary.
@@ -104,14 +114,24 @@ pub fn rows_of(base: &dyn Base) -> impl Iterator<Item = Result<HistoryRow>> {
 /// Encodes a change as a row. For a deletion, `row` has only its key and `mod_revision`.
 #[must_use]
 pub fn history_row(at: Revision, row: &KeyValue) -> HistoryRow {
+    encode_row(at, row, None)
+}
+
+/// Like [`history_row`], but it takes the value from `encoded` if that has the right encoding.
+fn encode_row(at: Revision, row: &KeyValue, encoded: Option<Bytes>) -> HistoryRow {
     let version = KeyVersion::of(at, row);
     // With exact sizes, the vectors never grow, and become `Bytes` without another allocation.
     let key_bytes = encode::stored_bytes(0, version) as usize;
     let value_bytes = encode::row_bytes(row) as usize - key_bytes;
-    let (mut key, mut value) = (Vec::with_capacity(key_bytes), Vec::with_capacity(value_bytes));
+    let mut key = Vec::with_capacity(key_bytes);
     encode::row_key(version, &mut key);
-    encode::row_value(row, &mut value);
-    HistoryRow { key: key.into(), value: value.into() }
+    // A restored row is longer if it has fields that this release does not know.
+    let value = encoded.filter(|encoded| encoded.len() == value_bytes).unwrap_or_else(|| {
+        let mut value = Vec::with_capacity(value_bytes);
+        encode::row_value(row, &mut value);
+        value.into()
+    });
+    HistoryRow { key: key.into(), value }
 }
 
 /// Decodes the revision from the key of a row. Fails if the key is malformed.

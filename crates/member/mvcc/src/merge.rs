@@ -83,16 +83,25 @@ impl Store {
         from: Revision,
         to: i64,
     ) -> impl Iterator<Item = Result<(Revision, KeyValue)>> {
+        self.stored_rows(from, to).map(|item| item.map(|(at, row, _)| (at, row)))
+    }
+
+    /// Like [`Self::rows`]. A row from the base also has the bytes that it was decoded from.
+    pub(crate) fn stored_rows(
+        &self,
+        from: Revision,
+        to: i64,
+    ) -> impl Iterator<Item = Result<(Revision, KeyValue, Option<Bytes>)>> {
         // Skip the base if all its rows are older than `from`.
         let overlapping = self.base.iter().filter(move |base| from.main <= base.summary().revision);
         let base = overlapping.flat_map(move |base| base.rows(from)).map(|item| {
             let (at, bytes) = item?;
-            Ok((at, encode::read_row(at, bytes)?))
+            Ok((at, encode::read_row(at, bytes.clone())?, Some(bytes)))
         });
         let flushing = self.flushing.iter().flat_map(move |layer| layer.changes.rows(from));
-        let memory = flushing.chain(self.recent.rows(from)).cloned().map(Ok);
-        base.chain(memory)
-            .take_while(move |item| item.as_ref().map_or(true, |(at, _)| at.main <= to))
+        let memory = flushing.chain(self.recent.rows(from));
+        base.chain(memory.map(|(at, row)| Ok((*at, row.clone(), None))))
+            .take_while(move |item| item.as_ref().map_or(true, |(at, ..)| at.main <= to))
     }
 }
 

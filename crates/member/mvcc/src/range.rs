@@ -14,6 +14,7 @@ use api::kv::{KeyValue, RangeRequest, RangeResponse, SortOrder, SortTarget};
 use api::{Error, Result, limits};
 
 use crate::budget::Budget;
+use crate::encode;
 use crate::key_range::KeyRange;
 use crate::key_version::KeyVersion;
 use crate::ranking::Ranking;
@@ -62,6 +63,9 @@ pub struct RangeCursor {
 
 /// Bytes that a pair takes in an answer besides key and value, estimated.
 pub(crate) const PAIR_BYTES: usize = 32;
+
+/// The fewest pairs that are worth reading on several threads.
+const PARALLEL_PAIRS_MIN: usize = 64;
 
 impl RangeCursor {
     /// Begins to read the whole range.
@@ -201,8 +205,16 @@ impl RangeCursor {
     /// Visits the keys of `range`, until the budget is spent or the rest only has to be counted.
     fn scan(&mut self, store: &Store, budget: &mut Budget) -> Result<()> {
         let Some(range) = self.range.take() else { return Ok(()) };
-        for item in store.keys(&range, self.at) {
+        let mut keys = store.keys(&range, self.at);
+        let (count, bytes) = self.parallel_share(store, budget);
+        let ahead = keys.by_ref().take(count).collect::<Result<Vec<_>>>()?;
+        let live = ahead.iter().filter_map(|(_, version)| Some((version.as_ref()?.at, None)));
+        let mut rows: Vec<_> = live.collect();
+        store.base.iter().for_each(|base| base.rows_in_parallel(&mut rows, bytes));
+        let mut rows = rows.into_iter().peekable();
+        for item in ahead.into_iter().map(Ok).chain(keys) {
             let (key, version) = item?;
+            let row = version.and_then(|version| rows.next_if(|(at, _)| *at == version.at)?.1);
             if !self.settle(store, budget)? || budget.is_spent() || self.more {
                 self.range = Some(range.starting_at(key));
                 return Ok(());
@@ -220,7 +232,7 @@ impl RangeCursor {
                     self.rank(key, version, store, budget)?;
                 }
                 Some(version) if self.kvs.len() < self.limit => {
-                    let bytes = self.fetch(key, version, store, budget)?;
+                    let bytes = self.fetch((key, version, row), store, budget)?;
                     self.fill_part(bytes);
                 }
                 Some(_) => {
@@ -230,6 +242,19 @@ impl RangeCursor {
             }
         }
         Ok(())
+    }
+
+    /// The next keys whose rows are read on several threads, and the bytes of these rows. There are
+    /// none in a read's first turn, which shows the size of its pairs.
+    fn parallel_share(&self, store: &Store, budget: &Budget) -> (usize, usize) {
+        let fetches_all = self.ranking.is_none() && !has_revision_filters(&self.request);
+        let is_parallel = store.base().is_some_and(|base| base.reads_in_parallel());
+        if self.kvs.is_empty() || !fetches_all || self.request.keys_only || !is_parallel {
+            return (0, 0);
+        }
+        let (pairs, bytes) = budget.remaining(self.bytes / self.kvs.len());
+        let pairs = pairs.min(self.limit - self.kvs.len());
+        (if pairs < PARALLEL_PAIRS_MIN { 0 } else { pairs }, bytes)
     }
 
     fn fill_part(&mut self, bytes: usize) {
@@ -286,21 +311,23 @@ impl RangeCursor {
                 self.reversed_from = self.kvs.len();
                 return Ok(true);
             };
-            self.fetch(key, version, store, budget)?;
+            self.fetch((key, version, None), store, budget)?;
         }
         Ok(false)
     }
 
-    /// Adds a pair to the answer. Returns its size.
+    /// Adds a pair to the answer, and reads its row unless that is given. Returns its size.
     fn fetch(
         &mut self,
-        key: Bytes,
-        version: KeyVersion,
+        (key, version, row): (Bytes, KeyVersion, Option<Bytes>),
         store: &Store,
         budget: &mut Budget,
     ) -> Result<usize> {
         // `keys_only` reads the row, too, because the index does not have the lease.
-        let mut kv = store.row_zero_copy(version)?;
+        let mut kv = match row {
+            Some(row) => encode::read_row(version.at, row)?,
+            None => store.row_zero_copy(version)?,
+        };
         budget.spend(kv.key.len() + kv.value.len());
         if self.request.keys_only {
             // Take the key from the index: the row's own would keep its value in memory.

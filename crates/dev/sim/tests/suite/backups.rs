@@ -94,6 +94,13 @@ fn a_slow_backup_keeps_its_history_through_a_compaction() {
 }
 
 #[test]
+fn a_backup_begins_with_the_first_part_of_the_history() {
+    let member = Member::backing_up(u64::MAX);
+    let (length, values) = (member.export.length().unwrap(), PUTS as u64 * VALUE_BYTES as u64);
+    assert!(member.file.len() > VALUE_BYTES && (values..values * 107 / 100).contains(&length));
+}
+
+#[test]
 fn a_backup_that_is_abandoned_or_idle_holds_no_purge() {
     for is_abandoned in [true, false] {
         let mut member = Member::backing_up(u64::MAX);
