@@ -1,5 +1,7 @@
 //! Creates and reads the files and directories of backups and restores, and files that flags name.
 
+mod write_behind;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, ErrorKind, Read as _, Write as _};
@@ -12,6 +14,9 @@ use api::Bytes;
 use ctl::File;
 use sidecar::follow::Spool;
 use units::progress::size;
+
+use self::write_behind::Syncer;
+pub(crate) use self::write_behind::WriteBehind;
 
 /// The free space on the disk of `path`, which need not exist yet; `None` if it is not known.
 pub(crate) fn free_bytes(path: &Path) -> Option<u64> {
@@ -140,23 +145,46 @@ pub(crate) fn create(path: &str) -> Result<impl File + use<>, String> {
     let mut options = fs::OpenOptions::new();
     let file = options.write(true).create_new(true).mode(0o600).open(&temp_path);
     let file = file.map_err(|error| format!("cannot create {}: {error}", temp_path.display()))?;
-    Ok(PartialFile { file, temp_path, path })
+    Ok(PartialFile { file, temp_path, path, syncer: None, unsynced_bytes: 0 })
 }
+
+/// The bytes of a new file after which a sync begins in the background.
+const SYNC_BYTES: usize = 16 * 1024 * 1024;
 
 struct PartialFile {
     file: fs::File,
     temp_path: PathBuf,
     path: PathBuf,
+    /// `None` while the file is small.
+    syncer: Option<Syncer<io::Error>>,
+    unsynced_bytes: usize,
+}
+
+impl PartialFile {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.file.write_all(bytes)?;
+        self.unsynced_bytes += bytes.len();
+        if self.unsynced_bytes >= SYNC_BYTES {
+            self.unsynced_bytes = 0;
+            if self.syncer.is_none() {
+                let file = self.file.try_clone()?;
+                self.syncer = Some(Syncer::start(move || file.sync_all())?);
+            }
+            self.syncer.iter().for_each(Syncer::request);
+        }
+        Ok(())
+    }
 }
 
 impl File for PartialFile {
     fn append(&mut self, bytes: &[u8]) -> Result<(), String> {
-        let written = self.file.write_all(bytes);
+        let written = self.write(bytes);
         written.map_err(|error| format!("cannot write {}: {error}", self.temp_path.display()))
     }
 
-    fn finish(self) -> Result<(), String> {
-        let result = self.file.sync_all().and_then(|()| fs::rename(&self.temp_path, &self.path));
+    fn finish(mut self) -> Result<(), String> {
+        let synced = self.syncer.take().map_or_else(|| self.file.sync_all(), Syncer::finish);
+        let result = synced.and_then(|()| fs::rename(&self.temp_path, &self.path));
         result.map_err(|error| format!("cannot write {}: {error}", self.path.display()))
     }
 }

@@ -19,13 +19,14 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::JoinHandle;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
+use api::Bytes;
 use api::history::HistoryRow;
 use backup::{Import, Metadata};
-use storage::std_fs::{FILE_MODE, StdDirectory};
+use storage::std_fs::{FILE_MODE, StdDirectory, StdFile};
 use storage::{RESTORED_FILE, Restore};
 use units::progress::size;
 
-use crate::files;
+use crate::files::{self, WriteBehind};
 use crate::member_database::RESTORED_PLACEHOLDER;
 
 const STAGING_DIR: &str = "member.new";
@@ -84,7 +85,10 @@ impl Restoring {
         create(&staging)?;
         let (directory, (steps, queue)) =
             (StdDirectory::open(&staging)?, sync_channel(QUEUED_PARTS));
-        let write = move || write_store(&directory, &staging, &queue);
+        let write = move || {
+            let _locked = directory;
+            write_store(&staging, &queue)
+        };
         let thread = std::thread::Builder::new().name("restore".into()).spawn(write)?;
         Ok(Self { dir: dir.to_owned(), writer: Some((steps, thread)) })
     }
@@ -150,19 +154,44 @@ impl Drop for Restoring {
     }
 }
 
-fn write_store(directory: &StdDirectory, path: &Path, steps: &Receiver<Step>) -> Result<()> {
-    let mut store = Restore::begin(directory, CACHE_BYTES)?;
+/// The store of a restore, while it is being written.
+pub(crate) struct NewStore {
+    store: Restore,
+    file: WriteBehind<StdFile>,
+}
+
+impl NewStore {
+    /// Creates the store's file in `dir`, or empties it. The caller must hold the directory's lock.
+    pub(crate) fn begin(dir: &Path) -> Result<Self> {
+        let file = WriteBehind::new(StdFile::open(dir.join(RESTORED_FILE))?)?;
+        Ok(Self { store: Restore::begin_in(file.clone(), CACHE_BYTES)?, file })
+    }
+
+    pub(crate) fn add(&mut self, rows: Vec<HistoryRow>) -> Result<()> {
+        Ok(self.store.add(rows.into_iter().map(|row| (row.key, row.value)))?)
+    }
+
+    /// Completes the store, and makes it durable. Returns the digest of its rows.
+    pub(crate) fn finish(self, metadata: &Metadata, applied_state: Bytes) -> Result<u64> {
+        let leases = metadata.leases.iter().map(|lease| (lease.id, lease.ttl)).collect();
+        let digest = self.store.finish(metadata.compact_revision, leases, applied_state)?;
+        self.file.finish()?;
+        Ok(digest)
+    }
+}
+
+fn write_store(path: &Path, steps: &Receiver<Step>) -> Result<()> {
+    let mut store = NewStore::begin(path)?;
     for step in steps {
         match step {
             Step::Restart => {
                 drop(store);
-                store = Restore::begin(directory, CACHE_BYTES)?;
+                store = NewStore::begin(path)?;
             }
-            Step::Rows(rows) => store.add(rows.into_iter().map(|row| (row.key, row.value)))?,
-            Step::Finish(Metadata { compact_revision, leases, auth }) => {
-                let leases = leases.iter().map(|lease| (lease.id, lease.ttl)).collect();
-                let applied_state = node::restored::applied_state(auth);
-                let digest = store.finish(compact_revision, leases, applied_state)?;
+            Step::Rows(rows) => store.add(rows)?,
+            Step::Finish(metadata) => {
+                let applied_state = node::restored::applied_state(metadata.auth.clone());
+                let digest = store.finish(&metadata, applied_state)?;
                 return write_synced(&path.join(DIGEST_FILE), &format!("{digest:016x}\n"));
             }
         }

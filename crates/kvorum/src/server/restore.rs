@@ -21,9 +21,9 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use api::Bytes;
-use backup::{Import, Metadata};
+use backup::Import;
 use storage::std_fs::StdDirectory;
-use storage::{Directory as _, Log, LogOptions, RESTORED_FILE, Record, Recovered, Restore};
+use storage::{Directory as _, Log, LogOptions, RESTORED_FILE, Record, Recovered};
 use units::progress::{Amount, Output};
 
 pub(super) use self::imported::{expect_marks, mark_as_own};
@@ -31,7 +31,7 @@ use super::flags::{Location, Settings};
 use super::member_dir::{self, DATABASE};
 use super::{config, disk, from_etcd};
 use crate::long_work::Progress;
-use crate::restored::{self, Restored};
+use crate::restored::{self, NewStore, Restored};
 
 /// Imports what is in `member`, unless there is nothing or it was imported before. Fails if the
 /// directory holds other data, too.
@@ -45,9 +45,8 @@ pub(super) fn restore(settings: &mut Settings, log_id: u64) -> Result<()> {
     }
     imported::check_not_nested(&dir)?;
     let options = LogOptions::new(log_id, settings.limits.log_reserve_bytes());
-    let cache_bytes = settings.cache_bytes;
     let open = || {
-        NewMember::open(&dir, options, cache_bytes)
+        NewMember::open(&dir, options)
             .with_context(|| format!("cannot use the data directory {}", dir.display()))
     };
     // The last step of an import writes a slot (a metadata record) to the log, so a log without
@@ -151,18 +150,17 @@ pub(super) struct NewMember {
     path: PathBuf,
     directory: Arc<StdDirectory>,
     log: (Log<Arc<StdDirectory>>, Recovered),
-    cache_bytes: usize,
 }
 
 impl NewMember {
-    fn open(path: &Path, options: LogOptions, cache_bytes: usize) -> Result<Self> {
+    fn open(path: &Path, options: LogOptions) -> Result<Self> {
         let directory = Arc::new(StdDirectory::open(path)?);
         // No member has used a restored store while its digest exists.
         let log = match Restored::find(path)?.is_some_and(|restored| !restored.has_store()) {
             true => Log::open(directory.clone(), options)?,
             false => Log::open_unless_lost(directory.clone(), options)?,
         };
-        Ok(Self { path: path.to_owned(), directory, log, cache_bytes })
+        Ok(Self { path: path.to_owned(), directory, log })
     }
 
     /// Makes the store from a database of etcd, and returns the digest of its rows.
@@ -176,17 +174,15 @@ impl NewMember {
             // Free the space of an interrupted attempt first.
             self.directory.remove(RESTORED_FILE)?;
             restored::check_space(&self.path, database)?;
-            let mut store = Restore::begin(&self.directory, self.cache_bytes)?;
+            let mut store = NewStore::begin(&self.path)?;
             let (mut parts, mut progress) =
                 (database.parts(false), Progress::new(activity, Output::Log));
             while let Some(rows) = parts.next() {
-                store.add(rows?.into_iter().map(|row| (row.key, row.value)))?;
+                store.add(rows?)?;
                 let (done, total) = parts.progress();
                 progress.show(Amount::Bytes(done, total));
             }
-            let Metadata { compact_revision, leases, .. } = database.metadata()?;
-            let leases = leases.iter().map(|lease| (lease.id, lease.ttl)).collect();
-            Ok(store.finish(compact_revision, leases, applied_state)?)
+            store.finish(&database.metadata()?, applied_state)
         };
         // If the incomplete file cannot be removed, the next start removes it.
         write().inspect_err(|_| drop(self.directory.remove(RESTORED_FILE)))

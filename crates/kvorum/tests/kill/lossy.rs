@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use storage::std_fs::{StdDirectory, StdFile};
-use storage::{Directory, File, FileError};
+use storage::{Directory, File, FileError, Paced};
 
 const PAGE_BYTES: u64 = 4096;
 
@@ -65,7 +65,7 @@ impl Directory for LossyDirectory {
 
 #[derive(Debug)]
 pub(crate) struct LossyFile {
-    inner: StdFile,
+    inner: Paced<StdFile>,
     unsynced: Mutex<UnsyncedWrites>,
     syncs_left: Arc<AtomicU64>,
 }

@@ -26,7 +26,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use mvcc::base::Damage;
 
 use self::stamp::LogProgress;
-use crate::file::{self, File, FileError, FileErrorKind};
+use crate::file::{self, File, FileError, FileErrorKind, ForkJoin};
 
 const PAGE: usize = 4096;
 const MAGIC: [u8; 8] = *b"KVRMSTO\n";
@@ -67,6 +67,7 @@ pub(crate) struct FileState {
     error: Mutex<Option<FileError>>,
     /// The log whose progress is written with each header.
     log: OnceLock<LogProgress>,
+    pub(crate) fork_join: Option<ForkJoin>,
 }
 
 /// Lives as long as a transaction can be rolled back. A single insert that finds the disk full can
@@ -196,7 +197,7 @@ impl<F: File> Backing<F> {
             file.sync()?;
             header = read_header(&file)?;
         }
-        let file_state = Arc::<FileState>::default();
+        let file_state = Arc::new(FileState { fork_join: file.fork_join(), ..<_>::default() });
         // Round down to whole pages: a crash may have left an unused partial page at the end.
         let pages = length.saturating_sub(SHIFT) / PAGE as u64;
         file_state.length.store(pages * PAGE as u64, Ordering::Relaxed);

@@ -48,7 +48,15 @@ pub trait File {
     /// Fails on an I/O error. All writes since the last sync then count as lost, because a later
     /// successful sync does not prove that they are durable.
     fn sync(&self) -> Result<(), FileError>;
+
+    /// The host's way to read this file on two threads at once, if it has one.
+    fn fork_join(&self) -> Option<ForkJoin> {
+        None
+    }
 }
+
+/// Runs two tasks at the same time, and returns when both are done.
+pub type ForkJoin = fn(&mut dyn FnMut(), &mut (dyn FnMut() + Send));
 
 /// For hosts that choose the kind of file at run time.
 impl<F: File + ?Sized> File for Box<F> {
@@ -70,6 +78,10 @@ impl<F: File + ?Sized> File for Box<F> {
 
     fn sync(&self) -> Result<(), FileError> {
         (**self).sync()
+    }
+
+    fn fork_join(&self) -> Option<ForkJoin> {
+        (**self).fork_join()
     }
 }
 

@@ -5,7 +5,7 @@
 //! there, and recovers them after a restart. [`StoreWorker`] writes the store's files.
 //! [`FaultyDirectory`] wraps any directory and injects disk faults.
 //!
-//! All calls are synchronous. The crate uses no threads and no clock.
+//! All calls are synchronous. The crate uses no clock, and no threads outside of `std-fs`.
 
 mod backing;
 mod convert;
@@ -18,6 +18,8 @@ mod log;
 mod lost_log;
 mod memory;
 mod opened;
+#[cfg(feature = "std-fs")]
+mod paced;
 mod restore;
 mod row_finder;
 #[cfg(feature = "std-fs")]
@@ -32,7 +34,7 @@ pub mod testing;
 pub use convert::convert_summary;
 pub use directory::Directory;
 pub use faulty::{Fault, Faults, Faulty, FaultyDirectory};
-pub use file::{File, FileError, FileErrorKind};
+pub use file::{File, FileError, FileErrorKind, ForkJoin};
 pub use journal::{FreeSpace, Journal};
 pub use log::{FIRST_FILE, Log, LogError, LogOptions, LogUsage};
 pub use lost_log::{IMPORTS_MARKED_FILE, IN_USE_FILE};
@@ -47,6 +49,7 @@ pub use wal::{Batch, Record, Recovered};
 #[cfg(feature = "std-fs")]
 pub use {
     log::read_log,
+    paced::{Paced, WriteSet},
     store_copy::{StoreCopy, is_superseded},
 };
 

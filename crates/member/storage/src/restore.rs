@@ -18,8 +18,8 @@ use wal::{Batch, Record, Recovered};
 
 use crate::IS_NATIVE;
 use crate::directory::Directory;
-use crate::file::{File as _, FileError, FileErrorKind};
-use crate::generation::{Change, Generation};
+use crate::file::{File, FileError, FileErrorKind};
+use crate::generation::{Change, Generation, Run};
 use crate::journal::Journal;
 use crate::log::{Log, LogError};
 
@@ -29,6 +29,12 @@ pub const RESTORED_FILE: &str = "store-00000001";
 /// The size at which a new log batch begins. It is low enough that one more record cannot take a
 /// batch over the log's size limit.
 const BATCH_BYTES: usize = 1024 * 1024;
+
+/// The cache is this many times the size by which a native transaction is limited. redb keeps half
+/// of the cache for changed pages. It has to read those again that it has evicted before the commit.
+const TRANSACTION_DIVISOR: usize = 6;
+/// The versions that are added to the index between two checks of the transaction's size.
+const INDEXED_VERSIONS: usize = 4096;
 
 /// The reason why a backup was not restored.
 #[derive(Debug, Error)]
@@ -68,6 +74,7 @@ pub struct Restore {
     /// The bytes of rows at the last commit.
     committed_bytes: u64,
     summary: Summary,
+    run: Run,
     last: Revision,
     digest: RowsDigest,
 }
@@ -106,6 +113,17 @@ impl Restore {
         D::File: Send + Sync + 'static,
     {
         let file = directory.open(RESTORED_FILE)?.ok_or(RestoreError::NotOpen)?;
+        Self::begin_in(file, cache_bytes)
+    }
+
+    /// Like [`Self::begin`], with the file open already.
+    ///
+    /// # Errors
+    /// Fails on an I/O error or a full disk.
+    pub fn begin_in<F>(file: F, cache_bytes: usize) -> Result<Self, RestoreError>
+    where
+        F: File + Send + Sync + 'static,
+    {
         file.set_len(0)?;
         Ok(Self {
             change: None,
@@ -113,6 +131,7 @@ impl Restore {
             cache_bytes,
             committed_bytes: 0,
             summary: Summary::empty(),
+            run: Run::default(),
             last: Revision::default(),
             digest: RowsDigest::default(),
         })
@@ -139,15 +158,34 @@ impl Restore {
         }
         let mut change = self.change()?;
         change.writer(|writer| match IS_NATIVE {
-            true => writer.load(&mut self.summary, decoded),
+            true => writer.load_rows(&mut self.summary, decoded, &mut self.run),
             false => base_writer::fill(writer, &mut self.summary, decoded),
         })?;
-        if !change.is_full(self.summary.bytes - self.committed_bytes, self.cache_bytes) {
+        self.commit_if_full(change)?;
+        if IS_NATIVE && self.run.bytes >= self.cache_bytes / 2 {
+            self.index_run()?;
+        }
+        Ok(())
+    }
+
+    /// Adds the versions of the run to the index.
+    fn index_run(&mut self) -> Result<(), FileError> {
+        for entries in std::mem::take(&mut self.run).into_sorted().chunks(INDEXED_VERSIONS) {
+            let mut change = self.change()?;
+            change.writer(|writer| writer.load_versions(entries))?;
+            self.commit_if_full(change)?;
+        }
+        Ok(())
+    }
+
+    fn commit_if_full(&mut self, change: Change) -> Result<(), FileError> {
+        let limit = self.cache_bytes / if IS_NATIVE { TRANSACTION_DIVISOR } else { 1 };
+        if !change.is_full(self.summary.bytes - self.committed_bytes, limit) {
             self.change = Some(change);
             return Ok(());
         }
         self.committed_bytes = self.summary.bytes;
-        Ok(change.commit(None, true)?)
+        change.commit(None, true)
     }
 
     /// Completes the store, and closes its file. Returns a digest of its rows and its revision.
@@ -177,6 +215,9 @@ impl Restore {
         leases: LeaseList,
         applied_state: Bytes,
     ) -> Result<u64, RestoreError> {
+        if IS_NATIVE {
+            self.index_run()?;
+        }
         let bytes = self.summary.bytes;
         let summary = history::summary(self.last.main, compact_revision, leases);
         // Members whose revisions were bumped by different numbers must not form a cluster.

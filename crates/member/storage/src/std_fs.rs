@@ -4,9 +4,14 @@ use std::fs::{self, TryLockError};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
+
+use rayon_core::{ThreadPool, ThreadPoolBuilder};
 
 use crate::directory::Directory;
-use crate::file::{File, FileError, FileErrorKind};
+use crate::file::{File, FileError, FileErrorKind, ForkJoin};
+use crate::paced::Paced;
+use crate::store_worker;
 
 /// The name of the file whose lock protects the directory.
 const LOCK: &str = "lock";
@@ -42,7 +47,7 @@ impl StdDirectory {
 }
 
 impl Directory for StdDirectory {
-    type File = StdFile;
+    type File = Paced<StdFile>;
 
     fn names(&self) -> Result<Vec<String>, FileError> {
         let failed = |error: io::Error| to_file_error(&self.path, "cannot be listed", &error);
@@ -55,8 +60,9 @@ impl Directory for StdDirectory {
         Ok(names)
     }
 
-    fn open(&self, name: &str) -> Result<Option<StdFile>, FileError> {
-        StdFile::open(self.path.join(name)).map(Some)
+    fn open(&self, name: &str) -> Result<Option<Self::File>, FileError> {
+        let is_store = name.starts_with(store_worker::KIND);
+        Ok(Some(Paced::new(StdFile::open(self.path.join(name))?, is_store)))
     }
 
     fn remove(&self, name: &str) -> Result<(), FileError> {
@@ -163,4 +169,24 @@ impl File for StdFile {
     fn sync(&self) -> Result<(), FileError> {
         self.file.sync_data().map_err(|error| self.to_file_error("cannot be synced", &error))
     }
+
+    fn fork_join(&self) -> Option<ForkJoin> {
+        Some(fork_join)
+    }
+}
+
+fn fork_join(first: &mut dyn FnMut(), second: &mut (dyn FnMut() + Send)) {
+    /// The second thread of all large reads; `None` if the system has only one processor.
+    static READER: LazyLock<Option<ThreadPool>> = LazyLock::new(|| {
+        std::thread::available_parallelism().ok().filter(|count| count.get() > 1)?;
+        ThreadPoolBuilder::new().num_threads(1).thread_name(|_| "read".into()).build().ok()
+    });
+    let Some(reader) = &*READER else {
+        first();
+        return second();
+    };
+    reader.in_place_scope(|scope| {
+        scope.spawn(|_| second());
+        first();
+    });
 }

@@ -197,3 +197,35 @@ impl Runner for Script {
         Ok(String::new())
     }
 }
+
+/// Writes, reads and syncs a file at seeded places, which often repeat or overlap. Returns the bytes
+/// that the file must have.
+///
+/// # Panics
+/// Panics if a call fails, or a read does not return what was written.
+pub fn write_and_read_at_random(file: &impl crate::File) -> Vec<u8> {
+    const PAGE: usize = 65_536;
+    let (mut model, mut seed) = (vec![0; 40 * PAGE], 1_u64);
+    file.set_len(model.len() as u64).expect("the file grows");
+    let mut below = |end: u64| {
+        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        ((seed >> 33) % end) as usize
+    };
+    for step in 0..2000 {
+        let at = below(36) * PAGE + if below(20) == 0 { 100 } else { 0 };
+        let range = at..at + [10, 2 * PAGE].get(below(20)).unwrap_or(&PAGE);
+        match below(20) {
+            0 => file.sync().expect("a sync"),
+            1..8 => {
+                let mut found = vec![0; range.len()];
+                assert_eq!(file.read_at(at as u64, &mut found), Ok(range.len()));
+                assert!(found == model[range], "step {step}");
+            }
+            _ => {
+                model[range.clone()].fill(step as u8);
+                file.write_at(at as u64, &model[range]).expect("a write");
+            }
+        }
+    }
+    model
+}

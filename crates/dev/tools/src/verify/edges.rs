@@ -96,9 +96,12 @@ const CORE: &[(&str, &[&str])] = &[
     ("api", &["bytes", "postcard", "prost", "serde", "sha2", "snow", "thiserror", "x25519-dalek"]),
     ("mvcc", &["bytes", "crc32c", "goldenscript", "litemap", "prost", "thiserror"]),
     ("wal", &["bytes", "crc32c", "goldenscript", "litemap", "thiserror"]),
-    // redb does its I/O only through a backend that this crate provides. fs4 is used only by the
-    // module `std_fs`, for the files of native servers.
-    ("storage", &["bytes", "crc32c", "fs4", "goldenscript", "litemap", "redb", "thiserror"]),
+    // redb does its I/O only through a backend that this crate provides. fs4 and rayon-core are
+    // used only by the module `std_fs`, for the files of native servers.
+    (
+        "storage",
+        &["bytes", "crc32c", "fs4", "goldenscript", "litemap", "rayon-core", "redb", "thiserror"],
+    ),
     (
         "node",
         &[

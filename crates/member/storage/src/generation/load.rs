@@ -1,12 +1,14 @@
 //! Loads the rows of a backup in bulk. They are appended through a cursor, which fills one page
-//! after another, where an insert would search the tree and rewrite a page for each row.
+//! after another, where an insert would search the tree and rewrite a page for each row. Their
+//! index is built from *runs*: the versions of many rows, sorted by key. So a page of the index is
+//! written once for each run, and not once for each version.
 
 use std::ops::Bound;
 
 use bytes::Bytes;
-use mvcc::Revision;
 use mvcc::base::{Damage, Summary};
 use mvcc::base_writer::{BaseWriter as _, index_entry};
+use mvcc::{KeyVersion, Revision};
 use redb::{Key as _, ReadableTable as _, Table};
 
 use super::change::ChangeWriter;
@@ -14,38 +16,63 @@ use super::to_damage;
 use crate::backing::FileState;
 use crate::tables::{Key, row_key, seal, seal_version, version_key};
 
+/// An entry of the index: a key with its revision, and the version.
+type Entry = (Vec<u8>, KeyVersion);
+
+/// The versions of the rows that are loaded, and not in the index yet.
+#[derive(Default)]
+pub(crate) struct Run {
+    entries: Vec<Entry>,
+    /// The memory of the entries.
+    pub(crate) bytes: usize,
+}
+
+impl Run {
+    pub(crate) fn into_sorted(mut self) -> Vec<Entry> {
+        // This sort is fast for keys that were put in their order.
+        self.entries.sort_by(|a, b| Key::compare(&a.0, &b.0));
+        self.entries
+    }
+}
+
 impl ChangeWriter<'_> {
-    /// Like [`mvcc::base_writer::fill`], for rows in order that are newer than all in the file.
-    pub(crate) fn load(
+    /// Adds rows in order that are newer than all in the file. Their versions go to `run`.
+    pub(crate) fn load_rows(
         &mut self,
         summary: &mut Summary,
         rows: Vec<(Revision, Bytes)>,
+        run: &mut Run,
     ) -> Result<(), Damage> {
         let sealed = rows.iter().map(|(at, row)| (row_key(*at), seal(&row_key(*at), row)));
         append(&mut self.rows, sealed, self.file_state)?;
-        *self.changes += 2 * rows.len();
-        let mut versions = Vec::with_capacity(rows.len());
+        *self.changes += rows.len();
         for (at, bytes) in rows {
             let (row, version) = index_entry(summary, at, bytes)?;
             if row.lease != 0 {
                 self.attach(row.lease, &row.key, at)?;
             }
             let key = version_key(&row.key, at);
-            let sealed = seal_version(&key, version);
-            versions.push((key, sealed));
+            run.bytes += size_of::<Entry>() + key.len();
+            run.entries.push((key, version));
         }
-        versions.sort_unstable_by(|a, b| Key::compare(&a.0, &b.0));
+        Ok(())
+    }
+
+    /// Adds a part of a sorted run to the index.
+    pub(crate) fn load_versions(&mut self, entries: &[Entry]) -> Result<(), Damage> {
+        *self.changes += entries.len();
         let between = match self.versions.last().map_err(to_damage)? {
             Some((last, _)) => {
-                versions.partition_point(|a| Key::compare(&a.0, last.value()).is_le())
+                entries.partition_point(|a| Key::compare(&a.0, last.value()).is_le())
             }
             None => 0,
         };
-        for (key, sealed) in versions.drain(..between) {
+        let mut sealed = entries.iter().map(|(key, version)| (key, seal_version(key, *version)));
+        for (key, sealed) in sealed.by_ref().take(between) {
             self.versions.insert(key.as_slice(), sealed.as_slice()).map_err(to_damage)?;
             self.file_state.check()?;
         }
-        append(&mut self.versions, versions.into_iter(), self.file_state)
+        append(&mut self.versions, sealed, self.file_state)
     }
 }
 

@@ -16,6 +16,7 @@ use mvcc::{KeyVersion, Revision};
 use redb::{Builder, Database, ReadableDatabase, ReadableTableMetadata, TableError};
 
 pub(crate) use self::change::Change;
+pub(crate) use self::load::Run;
 use crate::backing::stamp::LogProgress;
 use crate::backing::{Backing, FileState};
 use crate::file::{File, FileError};

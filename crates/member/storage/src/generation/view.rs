@@ -2,14 +2,18 @@
 
 use std::fmt;
 use std::ops::Bound;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use mvcc::base::{Base, Damage, Items, SharedBase, Summary};
 use mvcc::{KeyRange, KeyVersion, Revision};
-use redb::{Database, OwnedAccessGuard, ReadOnlyTable, ReadableDatabase, TableError};
+use redb::{
+    Database, OwnedAccessGuard, ReadOnlyTable, ReadableDatabase, ReadableTableMetadata as _,
+    TableError,
+};
 
 use super::{FIRST, Generation, Versions, last_version, open_peak, to_damage, to_file_error};
+use crate::IS_NATIVE;
 use crate::backing::FileState;
 use crate::file::FileError;
 use crate::row_finder::RowFinder;
@@ -65,6 +69,9 @@ const SCANNED_VERSIONS_MAX: usize = 8;
 /// Rows below this size are copied, which costs less than keeping their page in memory.
 const COPY_THRESHOLD_BYTES: usize = 256;
 
+/// The rows that a thread of a parallel read takes at once.
+const PARALLEL_ROWS: usize = 96;
+
 /// A row that borrows its bytes from redb's page, and so keeps that page in memory.
 struct RowInPage {
     sealed: OwnedAccessGuard<&'static [u8]>,
@@ -106,6 +113,20 @@ impl View {
         Revision::last(self.summary.revision)
     }
 
+    fn find_row(&self, finder: &RowFinder, at: Revision) -> Result<Option<Bytes>, Damage> {
+        if at > self.last() {
+            return Ok(None);
+        }
+        let Some(sealed) = finder.find(&self.rows, at).map_err(to_damage)? else {
+            return Ok(None);
+        };
+        let row = open(&row_key(at), sealed.value())?;
+        Ok(Some(match row.len() {
+            ..COPY_THRESHOLD_BYTES => Bytes::copy_from_slice(row),
+            length => Bytes::from_owner(RowInPage { sealed, length }),
+        }))
+    }
+
     fn versions_between(
         &self,
         from: Bound<&[u8]>,
@@ -133,6 +154,10 @@ impl Base for View {
 
     fn room(&self) -> Option<u64> {
         self.file_state.room()
+    }
+
+    fn row_count(&self) -> Option<u64> {
+        self.rows.len().ok()
     }
 
     fn version(&self, key: &[u8], at: Revision) -> Result<Option<KeyVersion>, Damage> {
@@ -204,18 +229,31 @@ impl Base for View {
     }
 
     fn row_zero_copy(&self, at: Revision) -> Result<Option<Bytes>, Damage> {
-        if at > self.last() {
-            return Ok(None);
-        }
-        let key = row_key(at);
-        let Some(sealed) = self.row_finder.find(&self.rows, at).map_err(to_damage)? else {
-            return Ok(None);
+        self.find_row(&self.row_finder, at)
+    }
+
+    fn reads_in_parallel(&self) -> bool {
+        IS_NATIVE && self.file_state.fork_join.is_some()
+    }
+
+    fn rows_in_parallel(&self, rows: &mut [(Revision, Option<Bytes>)], bytes: usize) {
+        let fork_join = self.file_state.fork_join.filter(|_| IS_NATIVE && !rows.is_empty());
+        let Some(fork_join) = fork_join else { return };
+        // Each thread takes the next rows when it is free, so a late one delays the other little.
+        let chunks = Mutex::new(rows.chunks_mut(PARALLEL_ROWS));
+        let next = || chunks.lock().unwrap_or_else(PoisonError::into_inner).next();
+        let read = || {
+            let (finder, mut read_bytes) = (RowFinder::default(), 0);
+            for (at, row) in std::iter::from_fn(next).flatten() {
+                // The caller reads a damaged row again, and gets the error then.
+                *row = self.find_row(&finder, *at).ok().flatten();
+                read_bytes += row.as_ref().map_or(0, Bytes::len);
+                if read_bytes > bytes {
+                    break;
+                }
+            }
         };
-        let row = open(&key, sealed.value())?;
-        Ok(Some(match row.len() {
-            ..COPY_THRESHOLD_BYTES => Bytes::copy_from_slice(row),
-            length => Bytes::from_owner(RowInPage { sealed, length }),
-        }))
+        fork_join(&mut { read }, &mut { read });
     }
 
     fn rows(&self, from: Revision) -> Items<'_, (Revision, Bytes)> {

@@ -1,11 +1,17 @@
-//! The log on files of the operating system.
+//! The log and the store on files of the operating system.
 
 use std::fs;
 use std::path::PathBuf;
 
+use api::kv::{KeyValue, PutRequest, RangeRequest};
 use bytes::Bytes;
+use mvcc::history::history_row;
+use mvcc::{Budget, RangeCursor, Revision, Store};
 use storage::std_fs::{StdDirectory, StdFile};
-use storage::{Directory as _, FIRST_FILE, File as _, FileErrorKind, Log, LogOptions};
+use storage::{
+    Directory as _, FIRST_FILE, File as _, FileErrorKind, Log, LogOptions, Restore, StoreWorker,
+    StoreWorkerOptions,
+};
 use wal::{Batch, Record};
 
 struct Temporary(PathBuf);
@@ -93,4 +99,50 @@ fn reads_and_lengths() {
     file.set_len(7).expect("truncate");
     assert_eq!(file.len(), Ok(7));
     file.sync().expect("sync");
+}
+
+#[test]
+fn a_large_range_is_the_same_on_two_threads() {
+    let path = Temporary::new("range");
+    let directory = StdDirectory::open(&path.0).expect("a directory");
+    let mut restore = Restore::begin(&directory, 1 << 20).expect("a store");
+    let rows = (2..9000).map(|main: i64| {
+        let key = format!("{:04}", if main < 3000 { main } else { main * 7919 % 5000 }).into();
+        let mut pair = KeyValue { key, mod_revision: main, ..<_>::default() };
+        // The others are deletions. A few values are far larger than those before them.
+        if main % 11 != 0 {
+            let value = vec![main as u8; if main % 997 == 0 { 600_000 } else { 900 }].into();
+            pair = KeyValue { value, create_revision: main, version: 1, ..pair };
+        }
+        history_row(Revision::first(main), &pair)
+    });
+    restore.add(rows.map(|row| (row.key, row.value))).expect("rows");
+    restore.finish(0, Vec::new(), Bytes::new()).expect("a store");
+    let options = StoreWorkerOptions {
+        cache_bytes: 1 << 20,
+        step_rows: 1,
+        job_steps: 1,
+        reserve_bytes: 0,
+        resumes_copy: false,
+    };
+    let base =
+        StoreWorker::open(directory, options, Some(1)).expect("the store").1.expect("a base");
+    let mut rows = [(Revision::first(2), None), (Revision::first(9000), None)];
+    base.rows_in_parallel(&mut rows, usize::MAX);
+    assert_eq!(rows.map(|(_, row)| row), [base.row(Revision::first(2)).expect("a row"), None]);
+
+    let mut store = Store::with_base(base);
+    for key in (0..5000).step_by(13) {
+        let put = PutRequest { key: format!("{key:04}").into(), ..<_>::default() };
+        store.put(&put).expect("a put");
+    }
+    for (limit, revision) in [(0, 0), (2500, 0), (0, 4000)] {
+        let (key, range_end) = ("0".into(), "9".into());
+        let request = RangeRequest { key, range_end, limit, revision, ..<_>::default() };
+        let mut cursor = RangeCursor::new(&store, request.clone()).expect("a cursor");
+        let step = || cursor.step(&store, &mut Budget::new(5000)).expect("a step");
+        let answer = std::iter::repeat_with(step).flatten().next().expect("an answer");
+        // A read of a single step uses one thread.
+        assert!(answer.kvs.len() > 2000 && Ok(answer) == store.range(&request), "{request:?}");
+    }
 }
