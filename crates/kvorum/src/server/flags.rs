@@ -46,7 +46,7 @@ const MIN_HEARTBEATS_PER_ELECTION: u64 = 10;
 /// etcd's shortest time between two progress notifications of a watch.
 const PROGRESS_MIN: Duration = Duration::from_millis(100);
 
-const DEFAULT_CACHE_BYTES: u64 = 64 * 1024 * 1024;
+const DEFAULT_CACHE_BYTES: u64 = 16 * 1024 * 1024;
 /// The smallest cache that can hold one change.
 const CACHE_MIN_BYTES: u64 = 1024 * 1024;
 

@@ -80,7 +80,7 @@ pub(super) async fn recovery(args: &RecoveryArgs) -> Result<()> {
 /// Measures the memory of a server whose data is many times larger than its cache.
 pub(super) async fn memory(args: &MemoryArgs) -> Result<()> {
     let keys = args.mib * 1024 * 1024 / (VALUE_BYTES as u64 + 8);
-    let mut server = Server::start(None, &["--backend-cache-bytes=67108864"]).await?;
+    let mut server = Server::start(None, &[]).await?;
     let elapsed = fill(&server, keys, VALUE_BYTES, 0).await?;
     println!("{keys} keys, {} MiB of keys and values, put in {elapsed:.1?}", args.mib);
     println!("| | current MiB | peak MiB |\n| --- | ---: | ---: |");
