@@ -56,10 +56,12 @@ impl<F> Clone for WriteBehind<F> {
     }
 }
 
+type Writer = JoinHandle<Result<(), FileError>>;
+
 struct State {
     pending: WriteSet,
     /// The batch that a thread is writing.
-    writing: Option<(Arc<WriteSet>, JoinHandle<Result<(), FileError>>)>,
+    writing: Option<(Arc<WriteSet>, Writer)>,
     /// `None` once the file is finished.
     syncer: Option<Syncer<FileError>>,
     /// The first error of a write. All later calls fail with it.

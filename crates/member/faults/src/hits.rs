@@ -230,9 +230,9 @@ mod tests {
                     hits.begin_chaos(is_held);
                     hits.note_fault(&fault(if is_held { words } else { event }));
                     if kind == "fails" {
-                        hits.note_failure(event)
+                        hits.note_failure(event);
                     } else {
-                        hits.note_effect()
+                        hits.note_effect();
                     }
                     hits.end_chaos();
                 }

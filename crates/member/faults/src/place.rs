@@ -61,7 +61,7 @@ pub struct Place {
     /// The number that has chosen among several leases or clients.
     pub(crate) turn: Option<usize>,
     /// For a `compact` that holds events first: the place of the compaction itself.
-    pub(crate) then: Option<Box<Place>>,
+    pub(crate) then: Option<Box<Self>>,
 }
 
 /// Counts the calls of all clients of a cluster.
@@ -137,7 +137,7 @@ impl Place {
             match *words {
                 [] => {}
                 ["before", ref call @ ..] => {
-                    place.before = Some(Fingerprint::parse(call).ok_or(FORM)?)
+                    place.before = Some(Fingerprint::parse(call).ok_or(FORM)?);
                 }
                 [time, "after", ref call @ ..] => {
                     let ms = time.strip_suffix("ms").and_then(|ms| ms.parse::<u32>().ok());
