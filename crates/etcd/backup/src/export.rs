@@ -12,7 +12,8 @@ use crate::{
 
 /// A backup in progress. The file's first page contains the id of its last page. That id is derived
 /// from the size of the history, and unused pages make up the difference. A member of an earlier
-/// release tells no size, so its history is read in two passes, of which the first counts the pages.
+/// release tells no size, so its history is read in two passes, of which the first counts the
+/// pages.
 ///
 /// ```text
 ///  while let Some(request) = export.next() {

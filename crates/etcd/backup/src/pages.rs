@@ -159,8 +159,9 @@ pub(crate) struct Tree {
 }
 
 impl Tree {
-    /// A tree whose leaves have overflow pages, as bbolt writes them for large values. Only a leaf's
-    /// last page has unused space, so the size of the tree is known in advance within a few percent.
+    /// A tree whose leaves have overflow pages, as bbolt writes them for large values. Only a
+    /// leaf's last page has unused space, so the size of the tree is known in advance within a few
+    /// percent.
     pub(crate) fn wide() -> Self {
         Self { is_wide: true, ..Self::default() }
     }

@@ -256,7 +256,8 @@ impl Schedule {
     }
 
     /// The number that chooses the lease or the client of the fault under way: the recorded one, or
-    /// else `next`. So a line that is deleted from a record does not change the turns of the others.
+    /// else `next`. So a line that is deleted from a record does not change the turns of the
+    /// others.
     pub(crate) fn turn(&mut self, next: usize) -> usize {
         match self.taken.last_mut().filter(|_| self.hits.is_chaos) {
             Some(step) => *step.place.turn.insert(self.turn.unwrap_or(next)),

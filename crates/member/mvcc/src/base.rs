@@ -164,9 +164,9 @@ pub trait Base: Debug + Send + Sync {
         false
     }
 
-    /// Like [`row_zero_copy`](Self::row_zero_copy) for many changes, which the host reads on several
-    /// threads. Each thread stops after about `bytes`. A row that was not read for any reason stays
-    /// `None`.
+    /// Like [`row_zero_copy`](Self::row_zero_copy) for many changes, which the host reads on
+    /// several threads. Each thread stops after about `bytes`. A row that was not read for any
+    /// reason stays `None`.
     fn rows_in_parallel(&self, _rows: &mut [(Revision, Option<Bytes>)], _bytes: usize) {}
 
     /// The rows of the changes from a revision on, in order.

@@ -89,7 +89,7 @@ pub struct Paced<F: File> {
     is_paced: bool,
     /// Readers take only this lock, which is never held while the disk works.
     unwritten: Mutex<Unwritten>,
-    /// The lock of the thread that writes. It has the bytes since the last sync, or the first error.
+    /// The lock of the writing thread. It has the bytes since the last sync, or the first error.
     unsynced: Mutex<Result<usize, FileError>>,
 }
 

@@ -31,7 +31,8 @@ pub const RESTORED_FILE: &str = "store-00000001";
 const BATCH_BYTES: usize = 1024 * 1024;
 
 /// The cache is this many times the size by which a native transaction is limited. redb keeps half
-/// of the cache for changed pages. It has to read those again that it has evicted before the commit.
+/// of the cache for changed pages. It has to read those again that it has evicted before the
+/// commit.
 const TRANSACTION_DIVISOR: usize = 6;
 /// The versions that are added to the index between two checks of the transaction's size.
 const INDEXED_VERSIONS: usize = 4096;

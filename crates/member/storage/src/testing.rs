@@ -198,8 +198,8 @@ impl Runner for Script {
     }
 }
 
-/// Writes, reads and syncs a file at seeded places, which often repeat or overlap. Returns the bytes
-/// that the file must have.
+/// Writes, reads and syncs a file at seeded places, which often repeat or overlap. Returns the
+/// bytes that the file must have.
 ///
 /// # Panics
 /// Panics if a call fails, or a read does not return what was written.

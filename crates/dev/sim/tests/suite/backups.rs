@@ -123,6 +123,21 @@ fn a_backup_fails_before_the_quota_is_reached() {
 }
 
 #[test]
+fn a_backup_right_after_a_compaction_near_the_quota_waits_for_the_purge() {
+    let mut member = Member::backing_up(4_000_000);
+    member.call(member.export.notice(true).unwrap()).unwrap();
+    (member.export, member.file) = (Export::new(), Vec::new());
+    member.cluster.slow_jobs("1", 20);
+    member.call(CompactionRequest { revision: 10, physical: false }).unwrap();
+    while member.export.next().is_some() {
+        member.read_part().unwrap();
+        member.cluster.run_until(member.cluster.now() + 1000);
+    }
+    let backup = Import::open(Arc::new(Bytes::from(member.file))).unwrap();
+    assert_eq!(backup.metadata().unwrap().compact_revision, 10);
+}
+
+#[test]
 fn the_id_of_a_backup_reads_no_later_revision() {
     let mut member = Member::backing_up(u64::MAX);
     member.put(1);

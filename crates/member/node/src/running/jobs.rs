@@ -46,6 +46,23 @@ pub(super) struct Jobs<'a> {
     pub(super) space: &'a mut Space,
 }
 
+/// Whether the quota or the disk may run out if a purge waits for the backups.
+pub(super) fn is_tight(local: &Local, state: &Replicated, space: &Space) -> bool {
+    let limits = local.config.limits;
+    let margin = (limits.requests.bytes as u64).max(limits.quota_bytes / 16);
+    // The file grows by doubling, which may be due once it has no pages that purges have freed. The
+    // log and the next flushes take space, too, before a purge can free any.
+    let in_flight = (limits.max_unflushed_bytes() + limits.keep_bytes) as u64;
+    let cannot_grow = |base: &SharedBase| {
+        let cannot_double = space.disk_free.is_some_and(|free| free < base.size() + in_flight);
+        base.room().is_some() || cannot_double && base.size_in_use() + in_flight >= base.size()
+    };
+    state.store.bytes().saturating_add(margin) > limits.quota_bytes
+        || state.alarms.has(AlarmType::NoSpace)
+        || space.is_short()
+        || state.store.base().is_some_and(cannot_grow)
+}
+
 impl Jobs<'_> {
     /// Gives the host a job, if there is one and none is in progress.
     pub(super) fn start_job(&mut self) {
@@ -175,8 +192,8 @@ impl Jobs<'_> {
         let base = self.state.store.base().filter(|_| due)?;
         let is_ready =
             base.summary().needs_purge() && !awaits_archive(self.local, self.state, self.space);
-        if !is_ready || self.scheduler.backups.hold_purges(self.local.now()) && !self.is_tight(base)
-        {
+        let is_held = self.scheduler.backups.hold_purges(self.local.now());
+        if !is_ready || is_held && !is_tight(self.local, self.state, self.space) {
             return None;
         }
         self.scheduler.backups.interrupt(
@@ -184,21 +201,6 @@ impl Jobs<'_> {
              raise its quota",
         );
         Some((JobKind::Purge, Job::Purge))
-    }
-
-    /// Whether the quota or the disk may run out if a purge waits for the backups.
-    fn is_tight(&self, base: &SharedBase) -> bool {
-        let limits = self.local.config.limits;
-        let margin = (limits.requests.bytes as u64).max(limits.quota_bytes / 16);
-        // The file grows by doubling, which may be due once it has no pages that purges have freed.
-        // The log and the next flushes take space, too, before a purge can free any.
-        let in_flight = (limits.max_unflushed_bytes() + limits.keep_bytes) as u64;
-        let cannot_double = self.space.disk_free.is_some_and(|free| free < base.size() + in_flight);
-        self.state.store.bytes().saturating_add(margin) > limits.quota_bytes
-            || self.state.alarms.has(AlarmType::NoSpace)
-            || self.space.is_short()
-            || base.room().is_some()
-            || cannot_double && base.size_in_use() + in_flight >= base.size()
     }
 
     /// Handles the result of a job, other than a complete snapshot.

@@ -7,6 +7,7 @@ use api::session::{Request, Response};
 use api::{Bytes, Error, Result};
 use mvcc::Budget;
 
+use super::jobs::is_tight;
 use crate::clients::caller::Caller;
 use crate::clients::leader_requests::is_leader_request;
 use crate::clients::member_list::member_list;
@@ -101,8 +102,17 @@ impl Reader<'_> {
         }
     }
 
+    /// Whether a purge runs, or will follow the running flush and interrupt all backups.
     fn is_purging(&self) -> bool {
-        self.scheduler.in_progress == Some(JobKind::Purge)
+        let store = &self.state.store;
+        let is_due = store.base().map_or(store.compact_revision() > 0, |base| {
+            base.summary().needs_purge()
+                || store.compact_revision() > base.summary().compact_revision
+        });
+        match self.scheduler.in_progress {
+            Some(JobKind::Flush) => is_due && is_tight(self.local, self.state, self.space),
+            job => job == Some(JobKind::Purge),
+        }
     }
 
     /// Reads as far as the budget allows. Most reads are complete after their first step.
