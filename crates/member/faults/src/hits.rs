@@ -44,11 +44,11 @@ pub enum Verdict {
 enum Evidence {
     /// Traffic or an error from now on.
     LaterTraffic,
-    /// The same, until `heal` or `recover`.
+    /// Traffic or an error until `heal` or `recover`.
     TrafficUntilHealed,
-    /// The same, until `recover`.
+    /// Traffic or an error until `recover`.
     TrafficUntilRecovered,
-    /// The same, while the fault is under way.
+    /// Traffic or an error while the fault is under way.
     TrafficMeanwhile,
     CompactedError,
     TokenError,
