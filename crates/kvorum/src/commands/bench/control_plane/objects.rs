@@ -113,7 +113,14 @@ impl Templates {
     pub(super) fn of_backup(path: &Path) -> Result<Self> {
         let read = || -> Result<_> {
             let backup = Import::open(Arc::new(OpenFile::open(path)?))?;
-            Ok(Scan::new(backup)?.run(|_| {})?.range(&with_prefix(&REGISTRY.into()))?.kvs)
+            let (mut catalog, mut found) = (Scan::new(backup)?.run(|_| {})?, Vec::new());
+            let mut next = Some(with_prefix(&REGISTRY.into()));
+            while let Some(page) = next {
+                let answer = catalog.range(&page)?;
+                next = api::paging::next_page(page, &answer);
+                found.extend(answer.kvs);
+            }
+            Ok(found)
         };
         let path = path.display();
         let found = read().with_context(|| format!("--objects: cannot read the backup {path}"))?;
@@ -169,6 +176,25 @@ pub(super) fn with_prefix(prefix: &Bytes) -> pb::RangeRequest {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn all_objects_of_a_backup_are_templates_even_beyond_one_page() {
+        let row = |main: i64| {
+            let (key, value) = (format!("{REGISTRY}pods/{main}").into(), vec![7; 1 << 20].into());
+            let pair = pb::KeyValue { key, value, mod_revision: main, ..<_>::default() };
+            let key = [&main.to_be_bytes()[..], b"_", &[0; 8]].concat().into();
+            Ok(api::history::HistoryRow { key, value: api::Message::encode_to_vec(&pair).into() })
+        };
+        let mut bytes = Vec::new();
+        let append = |part: &[u8]| {
+            bytes.extend_from_slice(part);
+            Ok(())
+        };
+        backup::write(&backup::Metadata::default(), || (2..7).map(row), append).expect("a backup");
+        let file = tempfile::NamedTempFile::new().expect("create a file");
+        std::fs::write(file.path(), bytes).expect("write the file");
+        assert_eq!(Templates::of_backup(file.path()).expect("read the backup").0.len(), 5);
+    }
 
     #[test]
     fn copies_of_the_pod_differ_and_have_the_name_of_their_key() {
