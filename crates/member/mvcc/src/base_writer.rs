@@ -18,7 +18,7 @@ use api::kv::KeyValue;
 
 use crate::base::{Damage, Purge, Summary};
 use crate::encode;
-use crate::key_version::{KeyVersion, Revision, is_tombstone};
+use crate::key_version::{KeyVersion, Revision};
 use crate::layer::Layer;
 use crate::lease_list::LeaseList;
 
@@ -29,8 +29,8 @@ pub trait BaseWriter {
     /// The first change at or after `from`.
     fn row_from(&self, from: Revision) -> Result<Option<(Revision, Bytes)>>;
 
-    /// The newest version of a key before a revision.
-    fn version_before(&self, key: &[u8], before: Revision) -> Result<Option<KeyVersion>>;
+    /// Up to `count` of a key's oldest versions before a revision, in order.
+    fn oldest_versions(&self, key: &[u8], end: Revision, count: usize) -> Result<Vec<KeyVersion>>;
 
     /// Adds a change.
     fn insert_row(&mut self, at: Revision, row: &[u8]) -> Result<()>;
@@ -162,19 +162,31 @@ impl Flush {
     }
 }
 
+/// A row of this size has a page of the file to itself, so its removal rewrites no other row.
+const LARGE_ROW_BYTES: usize = 2048;
+
+/// The most versions of a key that a purge removes at once.
+const PURGED_VERSIONS_MAX: usize = 32;
+
+/// The bytes of rows that a step of a purge may read for each row of its limit.
+const PURGED_BYTES_PER_ROW: u64 = 1024;
+
 /// Visits up to `limit` changes made since the last compaction, or a few megabytes of them. Removes
 /// the versions that no read and no watch can reach any more, and updates the summary.
 ///
 /// Of a key's versions up to the compact revision only the newest is kept. If that is a tombstone,
-/// it is removed too, unless it is exactly at the compact revision, where a watch may start. Each
-/// visited change removes the previous version of its key, so the work depends on the number of
-/// changes since the last compaction, not on the number of keys.
+/// it is removed too, unless it is exactly at the compact revision, where a watch may start. The
+/// work depends on the number of changes since the last compaction, not on the number of keys.
+///
+/// The rows are ordered by revision, and the index by key, so one of them is changed at random.
+/// Small rows are removed when they are visited, which rewrites each of their pages once. With a
+/// large row the later versions of its key go too, which rewrites their page of the index once.
 ///
 /// ```text
-///  compact 9:   4.0 a   5.0 b   6.0 a   7.0 b del   9.0 c
-///                 ▲       ▲──────┼──────────┘
-///                 └──────────────┘     each row removes the previous one of its key;
-///                                      7.0 is a deletion below 9, and is removed too
+///  compact 9:   2.0 a    │ 4.0 a   5.0 b   6.0 a   7.0 b del   8.0 a   9.0 c
+///               kept by  │ its visit removes 2.0 and itself; if it is large, also 6.0.
+///               the last │ 7.0 is a deletion below 9, and is removed too
+///               purge    │
 /// ```
 pub fn purge(writer: &mut impl BaseWriter, summary: &mut Summary, limit: usize) -> Result<()> {
     let Purge { target, next } = summary.purge;
@@ -184,24 +196,33 @@ pub fn purge(writer: &mut impl BaseWriter, summary: &mut Summary, limit: usize) 
         None => (summary.compact_revision, Revision::first(target.max(0))),
     };
     let end = target.min(summary.revision);
-    let (bytes_before, mut visited_bytes) = (summary.bytes, 0);
-    for _ in 0..limit {
-        if visited_bytes + bytes_before - summary.bytes >= 2 * STEP_BYTES as u64 {
-            break;
-        }
+    let max_bytes = PURGED_BYTES_PER_ROW.saturating_mul(limit as u64).max(2 * STEP_BYTES as u64);
+    let (mut rows, mut bytes) = (0, 0);
+    while rows < limit && bytes < max_bytes {
         let Some((at, row)) = writer.row_from(next)?.filter(|(at, _)| at.main <= end) else {
             let is_complete = end == target;
             let next = (!is_complete).then(|| Revision::first(end + 1).max(next));
             summary.purge = Purge { target, next };
             return Ok(());
         };
-        visited_bytes += row.len() as u64;
-        let row = encode::read_row(at, row)?;
-        if is_tombstone(&row) && at.main < target {
-            purge_version(writer, summary, &row.key, KeyVersion::tombstone(at))?;
-        }
-        if let Some(before) = writer.version_before(&row.key, at)? {
-            purge_version(writer, summary, &row.key, before)?;
+        (rows, bytes) = (rows + 1, bytes + row.len() as u64);
+        // The oldest three include the visited version and the one that supersedes it.
+        let is_large = row.len() >= LARGE_ROW_BYTES;
+        let count = if is_large { PURGED_VERSIONS_MAX + 1 } else { 3 };
+        let key = encode::read_row(at, row)?.key;
+        let mut versions = writer.oldest_versions(&key, Revision::first(end + 1), count)?;
+        versions.pop_if(|newest| newest.is_live() || newest.at.main == target);
+        // The order matters: a tombstone must not go before the versions that it hides.
+        for version in versions {
+            if version.at > at {
+                if !is_large || rows >= limit || bytes >= max_bytes {
+                    break;
+                }
+                rows += 1;
+            }
+            let freed = purge_version(writer, &key, version)?;
+            summary.bytes = summary.bytes.saturating_sub(freed);
+            bytes += freed;
         }
         next = Revision { main: at.main, sub: at.sub + 1 };
     }
@@ -209,17 +230,16 @@ pub fn purge(writer: &mut impl BaseWriter, summary: &mut Summary, limit: usize) 
     Ok(())
 }
 
-fn purge_version(
-    writer: &mut impl BaseWriter,
-    summary: &mut Summary,
-    key: &[u8],
-    version: KeyVersion,
-) -> Result<()> {
+/// Removes a version and its row. Returns the bytes by which the base shrinks.
+fn purge_version(writer: &mut impl BaseWriter, key: &[u8], version: KeyVersion) -> Result<u64> {
     writer.remove_version(key, version.at)?;
-    let Some(row) = writer.remove_row(version.at)? else { return Ok(()) };
-    summary.bytes = summary.bytes.saturating_sub(encode::stored_bytes(row.len(), version));
+    let Some(row) = writer.remove_row(version.at)? else { return Ok(0) };
+    let freed = encode::stored_bytes(row.len(), version);
     let lease = encode::read_row(version.at, row)?.lease;
-    if lease == 0 { Ok(()) } else { writer.detach(lease, key, version.at) }
+    if lease != 0 {
+        writer.detach(lease, key, version.at)?;
+    }
+    Ok(freed)
 }
 
 fn attach(writer: &mut impl BaseWriter, at: Revision, row: &KeyValue) -> Result<()> {

@@ -85,10 +85,14 @@ impl BaseWriter for MemBase {
         Ok(self.rows.range(from..).next().map(|(at, row)| (*at, row.clone())))
     }
 
-    fn version_before(&self, key: &[u8], before: Revision) -> Result<Option<KeyVersion>, Damage> {
-        let key = Bytes::copy_from_slice(key);
-        let first = (key.clone(), Revision::first(i64::MIN));
-        Ok(self.versions.range(first..(key, before)).next_back().map(|(_, version)| *version))
+    fn oldest_versions(
+        &self,
+        key: &[u8],
+        end: Revision,
+        count: usize,
+    ) -> Result<Vec<KeyVersion>, Damage> {
+        let versions = self.versions(key, Revision::first(i64::MIN)).flatten();
+        Ok(versions.take_while(|version| version.at < end).take(count).collect())
     }
 
     fn insert_row(&mut self, at: Revision, row: &[u8]) -> Result<(), Damage> {

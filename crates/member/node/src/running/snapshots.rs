@@ -11,6 +11,7 @@ use raft::eraftpb::Message;
 use crate::consensus::guard::Rejection;
 use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
+use crate::local::rng::splitmix64;
 use crate::maintenance::comparison::OTHER_HISTORY;
 use crate::maintenance::snapshots::{Piece, PieceRequest, Slice, Snapshots};
 use crate::state::applied_state::AppliedState;
@@ -102,22 +103,23 @@ impl Transfers<'_> {
         if !piece.rows.is_empty() && summary.leases.len() > MANY_LEASES {
             piece.next = piece.next.or(Some(Revision::first(summary.revision + 1)));
         }
-        let (encoded_summary, last_index) = match piece.next {
+        let (mut sent, last_index) = match piece.next {
             Some(_) => {
                 let mut summary = summary.without_leases();
                 if summary.applied_state.len() > REPEATED_STATE_BYTES {
                     summary.applied_state.clear();
                 }
-                (summary.write(), None)
+                (summary, None)
             }
             None => (
-                summary.write(),
+                summary.clone(),
                 AppliedState::of(summary).ok().map(|applied_state| applied_state.applied.index),
             ),
         };
+        sent.purge.next = sent.purge.next.map(|next| position_in_term(next, id));
         let as_pair = |start: Revision| (start.main, start.sub);
         let (from, next) = (as_pair(start), piece.next.map(as_pair));
-        let (rows, summary) = (&piece.rows, &encoded_summary);
+        let (rows, summary) = (&piece.rows, &sent.write());
         let body = PeerBody::Piece { id, from, next, rows, summary };
         let is_large = rows.len() + summary.len() > self.local.config.limits.whole_piece_bytes;
         let sliced = (is_large && knows_slices).then(|| body.encode());
@@ -213,6 +215,15 @@ impl Transfers<'_> {
             _ => Err("the slices of a snapshot do not make a piece".into()),
         }
     }
+}
+
+/// The position of an unfinished purge, as the leader of a term reports it. Members at the same
+/// position may have removed different rows, and a follower of any release joins pieces whose
+/// positions are equal. So the reported position depends on the term. It lies in the revision
+/// before the real one, which is harmless: a purge may visit a row again.
+fn position_in_term(next: Revision, term: u64) -> Revision {
+    let mut seed = term << 32 | u64::from(next.sub);
+    Revision { main: next.main - 1, sub: splitmix64(&mut seed) as u32 }
 }
 
 pub(super) fn send_piece_request(local: &mut Local, request: Option<PieceRequest>) {

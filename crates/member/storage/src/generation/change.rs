@@ -9,13 +9,13 @@ use mvcc::base_writer::BaseWriter;
 use mvcc::{KeyVersion, Revision};
 use redb::{Durability, ReadableTable, Table, TableError, WriteTransaction};
 
-use super::{FIRST, Generation, last_version, open_peak, to_damage, to_file_error};
+use super::{FIRST, Generation, open_peak, to_damage, to_file_error};
 use crate::IS_NATIVE;
 use crate::backing::{Changing, FileState};
 use crate::file::FileError;
 use crate::tables::{
     ATTACHED, BALLAST_KEY, Key, METADATA, PEAK_KEY, ROWS, SUMMARY_KEY, VERSIONS, attached_key,
-    open_row, row_key, seal, seal_version, version_key,
+    open_row, open_version, row_key, seal, seal_version, version_key,
 };
 
 impl Generation {
@@ -187,10 +187,20 @@ impl BaseWriter for ChangeWriter<'_> {
         open_row(key.value(), row.value()).map(Some)
     }
 
-    fn version_before(&self, key: &[u8], before: Revision) -> Result<Option<KeyVersion>, Damage> {
-        let (first, end) = (version_key(key, FIRST), version_key(key, before));
-        let versions = self.versions.range::<&[u8]>(first.as_slice()..end.as_slice());
-        last_version(versions.map_err(to_damage)?)
+    fn oldest_versions(
+        &self,
+        key: &[u8],
+        end: Revision,
+        count: usize,
+    ) -> Result<Vec<KeyVersion>, Damage> {
+        let (first, end) = (version_key(key, FIRST), version_key(key, end));
+        let items = self.versions.range::<&[u8]>(first.as_slice()..end.as_slice());
+        let mut versions = Vec::new();
+        for item in items.map_err(to_damage)?.take(count) {
+            let (key, sealed) = item.map_err(to_damage)?;
+            versions.push(open_version(key.value(), sealed.value())?.1);
+        }
+        Ok(versions)
     }
 
     fn insert_row(&mut self, at: Revision, row: &[u8]) -> Result<(), Damage> {

@@ -11,8 +11,8 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
+use mvcc::Revision;
 use mvcc::base::Damage;
-use mvcc::{KeyVersion, Revision};
 use redb::{Builder, Database, ReadableDatabase, ReadableTableMetadata, TableError};
 
 pub(crate) use self::change::Change;
@@ -21,8 +21,8 @@ use crate::backing::stamp::LogProgress;
 use crate::backing::{Backing, FileState};
 use crate::file::{File, FileError};
 use crate::tables::{
-    Key, METADATA, PEAK_KEY, RESERVE, RESERVE_PAGE_BYTES, RESERVE_PAGE_HEAD_BYTES, SUMMARY_KEY,
-    damaged, open, open_version,
+    METADATA, PEAK_KEY, RESERVE, RESERVE_PAGE_BYTES, RESERVE_PAGE_HEAD_BYTES, SUMMARY_KEY, damaged,
+    open,
 };
 
 /// A revision below those of all changes.
@@ -221,12 +221,4 @@ fn to_file_error(file_state: &FileState, text: &str) -> FileError {
 
 fn to_damage(error: impl fmt::Display) -> Damage {
     damaged(&error.to_string())
-}
-
-type Versions<'a> = redb::Range<'a, Key, &'static [u8]>;
-
-fn last_version(mut versions: Versions<'_>) -> Result<Option<KeyVersion>, Damage> {
-    let Some(item) = versions.next_back() else { return Ok(None) };
-    let (key, sealed) = item.map_err(to_damage)?;
-    Ok(Some(open_version(key.value(), sealed.value())?.1))
 }

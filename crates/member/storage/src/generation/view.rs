@@ -12,7 +12,7 @@ use redb::{
     TableError,
 };
 
-use super::{FIRST, Generation, Versions, last_version, open_peak, to_damage, to_file_error};
+use super::{FIRST, Generation, open_peak, to_damage, to_file_error};
 use crate::IS_NATIVE;
 use crate::backing::FileState;
 use crate::file::FileError;
@@ -267,6 +267,14 @@ impl Base for View {
             open_row(key.value(), row.value())
         })
     }
+}
+
+type Versions<'a> = redb::Range<'a, Key, &'static [u8]>;
+
+fn last_version(mut versions: Versions<'_>) -> Result<Option<KeyVersion>, Damage> {
+    let Some(item) = versions.next_back() else { return Ok(None) };
+    let (key, sealed) = item.map_err(to_damage)?;
+    Ok(Some(open_version(key.value(), sealed.value())?.1))
 }
 
 /// A revision above those of all changes.

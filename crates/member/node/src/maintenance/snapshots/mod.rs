@@ -25,7 +25,8 @@
 //! Only *purges* (deletions of compacted revisions) can break a transfer, because they remove rows
 //! that were not sent yet. If a tombstone is purged, the follower keeps the deleted key. So a
 //! leader postpones purges during a transfer. If a piece comes from a store that was purged
-//! differently, perhaps a new leader's, the follower starts again.
+//! differently, the follower starts again. It also does so with a new leader in the middle of a
+//! purge, because only a finished purge leaves the same rows on all members.
 //!
 //! A restored store may have a row, or a list of leases or users, that no frame can hold. So a
 //! large piece is sent in *slices*.

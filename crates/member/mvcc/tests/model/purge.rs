@@ -1,0 +1,112 @@
+//! Purges random histories of small and large rows, and checks the base after each step. A member
+//! may stop, send a snapshot or copy its file between any two steps.
+
+use std::collections::BTreeSet;
+
+use api::Bytes;
+use api::kv::{DeleteRangeRequest, PutRequest};
+use mvcc::testing::MemWorker;
+use mvcc::{Revision, Store};
+use proptest::prelude::*;
+
+const KEYS: [&[u8]; 3] = [b"a", b"b", b"c"];
+const LARGE_BYTES: usize = 3000;
+
+/// A row or a version: its revision, its key, and whether it is live.
+type Change = (i64, Bytes, bool);
+
+/// Puts a value of this size, or else deletes the key.
+fn write(store: &mut Store, key: &'static [u8], bytes: Option<usize>) {
+    let key = Bytes::from_static(key);
+    if let Some(bytes) = bytes {
+        store.put(&PutRequest { key, value: vec![0; bytes].into(), ..<_>::default() }).unwrap();
+    } else {
+        store.delete_range(&DeleteRangeRequest { key, ..<_>::default() }).unwrap();
+    }
+}
+
+fn flush(worker: &mut MemWorker, store: &mut Store) {
+    worker.freeze(store);
+    worker.flush(store, usize::MAX);
+}
+
+/// The changes in the base. Its rows and its index must agree on them.
+fn changes(store: &Store) -> BTreeSet<Change> {
+    let base = store.base().unwrap();
+    let mut changes = BTreeSet::new();
+    for key in KEYS {
+        let versions = base.versions(key, Revision::first(0)).map(Result::unwrap);
+        changes.extend(versions.map(|it| (it.at.main, Bytes::from_static(key), it.is_live())));
+    }
+    let rows = base.rows(Revision::first(0)).map(|row| row.unwrap().0.main);
+    assert!(rows.eq(changes.iter().map(|change| change.0)), "rows and index differ");
+    changes
+}
+
+/// The changes that a compaction keeps.
+fn kept(changes: &BTreeSet<Change>, target: i64) -> BTreeSet<Change> {
+    let is_kept = |(at, key, is_live): &&Change| {
+        let is_superseded = changes.iter().any(|it| it.1 == key && *at < it.0 && it.0 <= target);
+        !is_superseded && (*is_live || *at >= target)
+    };
+    changes.iter().filter(is_kept).cloned().collect()
+}
+
+/// Runs the purge to its end, in steps of `limit`.
+fn purge(worker: &mut MemWorker, store: &mut Store, limit: usize) {
+    let state = |store: &Store| store.base().unwrap().summary().purge;
+    let (mut before, mut state_before) = (changes(store), state(store));
+    let expected = kept(&before, store.compact_revision());
+    while worker.purge(store, limit) {
+        let (now, state) = (changes(store), state(store));
+        assert!(state != state_before, "a snapshot must notice that rows are gone");
+        assert!(before.len() - now.len() <= 2 * limit, "the step is too large");
+        assert_eq!(kept(&now, state.target), expected, "a key is lost, or has returned");
+        // Release 0.2.0 removes only the version before each one that it visits. It can finish
+        // this purge only if no key has two versions among the visited ones.
+        let next = state.next.map_or(state.target + 1, |next| next.main + i64::from(next.sub));
+        for key in KEYS {
+            assert!(now.iter().filter(|it| it.0 < next && it.1 == key).count() <= 1);
+        }
+        (before, state_before) = (now, state);
+    }
+    assert_eq!(before, expected);
+}
+
+fn writes() -> impl Strategy<Value = Vec<(&'static [u8], Option<usize>)>> {
+    let key = prop_oneof![4 => Just(KEYS[0]), 1 => Just(KEYS[1]), 1 => Just(KEYS[2])];
+    let bytes = prop_oneof![2 => Just(Some(1)), 3 => Just(Some(LARGE_BYTES)), 1 => Just(None)];
+    prop::collection::vec((key, bytes), 0..80)
+}
+
+proptest! {
+    #[test]
+    fn each_step_of_a_purge_leaves_a_consistent_base(
+        rounds in prop::collection::vec((writes(), 0..10_i64, 1..50_usize), 1..4),
+    ) {
+        let (mut store, mut worker) = (Store::new(), MemWorker::default());
+        for (writes, back, limit) in rounds {
+            for (key, bytes) in writes {
+                write(&mut store, key, bytes);
+            }
+            if store.compact(store.revision() - back).is_ok() {
+                flush(&mut worker, &mut store);
+                purge(&mut worker, &mut store, limit);
+            }
+        }
+    }
+}
+
+#[test]
+fn only_a_large_row_takes_the_later_versions_of_its_key_along() {
+    for (bytes, left) in [(1, [5, 6, 7, 8, 9]), (LARGE_BYTES, [3, 5, 7, 8, 9])] {
+        let (mut store, mut worker) = (Store::new(), MemWorker::default());
+        for key in KEYS[..2].iter().cycle().take(8) {
+            write(&mut store, key, Some(bytes));
+        }
+        store.compact(store.revision()).unwrap();
+        flush(&mut worker, &mut store);
+        worker.purge(&mut store, 3);
+        assert_eq!(changes(&store).iter().map(|change| change.0).collect::<Vec<_>>(), left);
+    }
+}
