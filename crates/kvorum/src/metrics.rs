@@ -344,6 +344,10 @@ impl Metrics {
         inner.watch_streams.set(saturating_i64(watch_streams as u64));
     }
 
+    pub(crate) fn has_pending_writes(&self) -> bool {
+        self.0.pending.get() > 0
+    }
+
     pub(crate) fn set_keys(&self, keys: i64) {
         self.0.keys.set(keys);
     }

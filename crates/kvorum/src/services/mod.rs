@@ -124,7 +124,8 @@ pub(crate) struct Services {
     url: Arc<str>,
     /// The largest gRPC message from a client. As in etcd, the transport refuses larger ones.
     receive_bytes: usize,
-    /// The metrics for calls that arrive as JSON. The port measures those that arrive as gRPC.
+    /// The member's metrics. Only calls that arrive as JSON are counted here, the others by the
+    /// port.
     metrics: Option<Metrics>,
     slow_calls: Option<Arc<SlowCalls>>,
     /// Whether the responses pass [`large_range::replace_body`].

@@ -1,6 +1,7 @@
 //! Streams a backup. Three steps overlap: the member reads a part of its history, another thread
 //! turns the part before it into pages and hashes them, and the one before that is sent. Nothing
-//! runs further ahead, however slow the client is.
+//! runs further ahead, however slow the client is. While the member has writes to commit, the
+//! backup slows down and leaves them the processor and the disk.
 
 use std::time::Duration;
 
@@ -11,15 +12,19 @@ use etcd_grpc::etcdserverpb as pb;
 use futures_util::stream::try_unfold;
 use tokio::sync::mpsc;
 use tokio::task::{JoinError, JoinHandle, spawn_blocking};
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep_until, timeout};
 use tonic::codegen::BoxStream;
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Extensions, Request, Result, Status};
 
 use super::Services;
+use crate::metrics::Metrics;
 
 /// The size of the parts in which a backup is sent, as in etcd.
 const BLOB_BYTES: usize = 32 * 1024;
+
+/// The most bytes of a backup in a second, while writes are pending.
+const BUSY_BYTES_PER_SECOND: f64 = 100e6;
 
 /// How often a backup is restarted if it is interrupted before its first bytes are sent.
 const RETRIES: u32 = 5;
@@ -91,6 +96,7 @@ impl Exporter {
     /// Runs until the file is complete, a step fails, or the client has gone.
     async fn run(mut self, sender: mpsc::Sender<Result<Pages>>) {
         while let Some(request) = self.export.next() {
+            let began = Instant::now();
             let permit = match timeout(NOTICE_INTERVAL, sender.reserve()).await {
                 Ok(Ok(permit)) => permit,
                 Ok(Err(_)) => break,
@@ -101,7 +107,13 @@ impl Exporter {
             };
             match self.step(request).await {
                 Ok(bytes) if bytes.is_empty() => {}
-                Ok(bytes) => permit.send(Ok((bytes, self.export.length().unwrap_or_default()))),
+                Ok(bytes) => {
+                    let least = least_time(bytes.len(), self.services.metrics.as_ref());
+                    permit.send(Ok((bytes, self.export.length().unwrap_or_default())));
+                    if began.elapsed() < least {
+                        sleep_until(began + least).await;
+                    }
+                }
                 Err(status) => {
                     permit.send(Err(status));
                     break;
@@ -157,6 +169,31 @@ impl Exporter {
     }
 }
 
+/// The time that these bytes of a backup have to take. A hub or a proxy does not know of writes.
+fn least_time(bytes: usize, metrics: Option<&Metrics>) -> Duration {
+    match metrics.is_some_and(Metrics::has_pending_writes) {
+        true => Duration::from_secs_f64(bytes as f64 / BUSY_BYTES_PER_SECOND),
+        false => Duration::ZERO,
+    }
+}
+
 fn interrupted(error: JoinError) -> Status {
     Status::internal(format!("{INTERRUPTED}: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use node::Counts;
+
+    use super::*;
+
+    #[test]
+    fn a_backup_slows_down_only_while_writes_are_pending() {
+        let (metrics, now) = (Metrics::new(false), std::time::Instant::now());
+        for (proposals, milliseconds) in [(0, 0), (1, 500), (0, 0)] {
+            metrics.observe_turn((now, now), Counts { proposals, ..Counts::default() }, 0);
+            assert_eq!(least_time(50_000_000, Some(&metrics)).as_millis(), milliseconds);
+        }
+        assert_eq!(least_time(50_000_000, None), Duration::ZERO);
+    }
 }
