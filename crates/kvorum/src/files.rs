@@ -148,8 +148,9 @@ pub(crate) fn create(path: &str) -> Result<impl File + use<>, String> {
     Ok(PartialFile { file, temp_path, path, syncer: None, unsynced_bytes: 0 })
 }
 
-/// The bytes of a new file after which a sync begins in the background.
-const SYNC_BYTES: usize = 16 * 1024 * 1024;
+/// The bytes of a new file after which a sync begins in the background. They are few, because a
+/// member's log on the same disk waits for each of these syncs.
+const SYNC_BYTES: usize = 2 * 1024 * 1024;
 
 struct PartialFile {
     file: fs::File,
