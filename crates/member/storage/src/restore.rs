@@ -30,9 +30,8 @@ pub const RESTORED_FILE: &str = "store-00000001";
 /// batch over the log's size limit.
 const BATCH_BYTES: usize = 1024 * 1024;
 
-/// The cache is this many times the size by which a native transaction is limited. redb keeps half
-/// of the cache for changed pages. It has to read those again that it has evicted before the
-/// commit.
+/// A native transaction is sized for this fraction of the cache, so that its pages stay in the half
+/// that redb keeps for changes. redb reads an evicted page again in the commit.
 const TRANSACTION_DIVISOR: usize = 6;
 /// The versions that are added to the index between two checks of the transaction's size.
 const INDEXED_VERSIONS: usize = 4096;
