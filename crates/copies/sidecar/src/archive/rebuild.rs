@@ -183,7 +183,11 @@ impl Archive {
             bail!("{} does not reach back that far: see `kvorum ctl archive list`", self.url)
         };
         let wanted = state;
-        let next = catalog.states.iter().find(|&&other| other > wanted).copied();
+        // Other states may lie in a gap, because the changes lag behind them. But if the changes
+        // after the wanted state have expired, a later gap is not the reason for their absence.
+        let has_changes = catalog.changes.first().is_some_and(|it| it.after <= wanted.0.revision);
+        let mut later = catalog.states.iter().filter(|&&other| other > wanted).copied();
+        let next = later.find(|(_, marker)| marker.after_gap || !has_changes);
         let mut damage = None;
         let mut download = loop {
             let mut download = Download::new(self, cluster, point, &catalog, state);

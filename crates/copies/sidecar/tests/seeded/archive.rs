@@ -77,6 +77,47 @@ fn an_idle_leader_replaces_a_state_that_a_lifecycle_rule_has_removed() {
     });
 }
 
+#[test]
+fn a_time_in_a_hole_restores_although_a_full_state_lies_in_that_hole() {
+    run(async {
+        let mut world = World::new(1, Conditions::Honored, None).await;
+        world.start();
+        world.settle().await.unwrap();
+        world.write().await;
+        world.settle().await.unwrap();
+        let (time_ms, revision) = (now_ms(), world.revision());
+        world.pause(5000).await;
+        world.write().await;
+        world.crash().await;
+        sleep(25 * HOUR).await;
+        world.start();
+        world.settle().await.unwrap();
+        sleep(Duration::from_secs(600)).await;
+        world.bucket.state().is_away = true;
+        world.compact().await.unwrap();
+        world.compact().await.unwrap();
+        world.force_purge().await;
+        world.bucket.state().is_away = false;
+        world.settle().await.unwrap();
+        world.write().await;
+        world.settle().await.unwrap();
+
+        let archive = world.bucket.copy();
+        let cluster = archive.choose(None).await.unwrap();
+        let catalog = archive.catalog(&cluster, RestorePoint::Revision(0)).await.unwrap();
+        let [.., (_, inside), (end, marker)] = catalog.states[..] else { panic!("no states") };
+        assert!(time_ms < inside.time_ms && !inside.after_gap && marker.after_gap);
+        // The changes before the first of these states were still waiting when the outage began.
+        for changes in
+            catalog.changes.iter().filter(|it| (revision..end.revision).contains(&it.after))
+        {
+            let name = format!("{cluster}/{}", archive::Name::Changes(*changes));
+            world.bucket.state().objects.remove(&name).unwrap();
+        }
+        world.restore(&world.bucket.copy(), RestorePoint::Time(time_ms), revision).await.unwrap();
+    });
+}
+
 /// Runs one life of a cluster. Returns whether objects have expired, or damage has kept them.
 async fn live(seed: u64, conditions: Conditions, bug: Option<Bug>) -> Result<bool> {
     let mut world = World::new(seed, conditions, bug).await;
@@ -257,15 +298,20 @@ impl World {
         }
         self.compact().await?;
         if self.rng.one_in(3) {
-            self.purges.push((self.reported, self.compacted));
-            for action in [AlarmAction::Activate, AlarmAction::Deactivate] {
-                let (action, alarm) = (action as i32, AlarmType::NoSpace as i32);
-                self.call(AlarmRequest { action, member_id: 1, alarm }).await.unwrap();
-                sleep(Duration::from_secs(1)).await;
-            }
+            self.force_purge().await;
         }
         self.bucket.state().is_away = false;
         Ok(())
+    }
+
+    /// Raises and clears the alarm NOSPACE, so that the members purge what is not archived yet.
+    async fn force_purge(&mut self) {
+        self.purges.push((self.reported, self.compacted));
+        for action in [AlarmAction::Activate, AlarmAction::Deactivate] {
+            let (action, alarm) = (action as i32, AlarmType::NoSpace as i32);
+            self.call(AlarmRequest { action, member_id: 1, alarm }).await.unwrap();
+            sleep(Duration::from_secs(1)).await;
+        }
     }
 
     /// Waits until every member reports that all is archived.
