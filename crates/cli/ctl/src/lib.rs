@@ -242,7 +242,9 @@ async fn dispatch<H: Host>(
         Action::Defrag => boxed(|| endpoint::defrag(shell)),
         Action::SnapshotSave => boxed(|| snapshot::save(shell)),
         Action::Archive => {
-            return Err(Failure::error("reading an archive requires the kvorum binary"));
+            return Err(Failure::error(
+                "reading an archive requires the kvorum binary, and no flags before `archive`",
+            ));
         }
         Action::Fault => {
             return Err(Failure::error("write `kvorum ctl fault …`, without flags before it"));
