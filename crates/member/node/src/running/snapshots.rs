@@ -218,7 +218,7 @@ impl Transfers<'_> {
 }
 
 /// The position of an unfinished purge, as the leader of a term reports it. Members at the same
-/// position may have removed different rows, and a follower of any release joins pieces whose
+/// position may have removed different rows, but a follower of release 0.2.0 joins pieces whose
 /// positions are equal. So the reported position depends on the term. It lies in the revision
 /// before the real one, which is harmless: a purge may visit a row again.
 fn position_in_term(next: Revision, term: u64) -> Revision {
@@ -232,4 +232,20 @@ pub(super) fn send_piece_request(local: &mut Local, request: Option<PieceRequest
         return;
     };
     local.send_to(to, &PeerBody::Ask { id, from: (main, sub), anew: resend, offset: Some(offset) });
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn reported_positions_differ_by_term_and_skip_no_row() {
+        let mut reported = BTreeSet::new();
+        for (main, sub, term) in [(9, 0, 1), (9, 1, 1), (10, 0, 1), (9, 0, 2), (9, 1, 2)] {
+            let position = position_in_term(Revision { main, sub }, term);
+            assert!(position < Revision::first(main) && reported.insert(position));
+        }
+    }
 }

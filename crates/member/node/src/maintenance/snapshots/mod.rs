@@ -136,6 +136,8 @@ struct Incoming {
     joined: Joined,
     /// The metadata of the store from which the latest piece was read.
     summary: Option<Summary>,
+    /// Whether the leader has changed since that piece.
+    is_handed_over: bool,
     stage: Stage,
 }
 
@@ -153,7 +155,10 @@ impl Incoming {
     /// Whether a piece from a store with this summary continues the received ones. All pieces must
     /// come from equally purged stores, or a deleted key could reappear.
     fn continues(&self, summary: &Summary) -> bool {
-        let same_purges = self.summary.as_ref().is_none_or(|known| known.purge == summary.purge);
+        let same_purges = self.summary.as_ref().is_none_or(|known| {
+            let is_unfinished = known.needs_purge() || summary.needs_purge();
+            known.purge == summary.purge && !(self.is_handed_over && is_unfinished)
+        });
         let end = Revision::first(summary.revision.saturating_add(1));
         same_purges && self.next.is_none_or(|next| next <= end)
     }
@@ -346,6 +351,7 @@ impl Snapshots {
                 pieces: VecDeque::new(),
                 joined: Joined::default(),
                 summary: None,
+                is_handed_over: false,
                 stage: Stage::Pending,
             });
             return None;
@@ -356,7 +362,7 @@ impl Snapshots {
             return None;
         }
         // A new leader resumes the transfer after the last whole piece of the old one.
-        incoming.joined = Joined::default();
+        (incoming.joined, incoming.is_handed_over) = (Joined::default(), true);
         self.request_pieces(now, true)
     }
 
@@ -461,6 +467,7 @@ impl Snapshots {
         }
         incoming.pieces.push_back(Bytes::copy_from_slice(piece.rows));
         (incoming.next, incoming.summary) = (piece.next, Some(summary));
+        incoming.is_handed_over = false;
         incoming.joined.clear();
         incoming.received(now);
         Ok(self.request_more(now))
