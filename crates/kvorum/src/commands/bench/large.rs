@@ -19,7 +19,7 @@ const CHECKED_VALUES: u64 = 1000;
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct LargeArgs {
-    /// The size of the database in MiB, as a backup
+    /// The size of the database in MiB, as etcd's backup
     #[arg(long, default_value_t = 8192, value_parser = value_parser!(u64).range(1..=16384))]
     mib: u64,
     /// The steps after the fill, separated by commas [default: all]

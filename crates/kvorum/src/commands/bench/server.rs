@@ -242,9 +242,12 @@ impl Server {
         Ok(KvClient::new(self.channel()?).max_decoding_message_size(usize::MAX))
     }
 
-    /// The total size of the files and directories whose names start with one of `prefixes`.
+    /// The total size of the files and directories whose names start with one of `prefixes`. A file
+    /// with several names counts once.
     pub(super) fn disk_usage(&self, prefixes: &[&str]) -> Result<u64> {
-        total_size(&self.scratch.path("data"), prefixes)
+        let mut lengths = BTreeMap::new();
+        add_lengths(&self.scratch.path("data"), prefixes, &mut lengths)?;
+        Ok(lengths.values().sum())
     }
 
     /// The bytes that the file system has allocated to the whole data directory. A file with
@@ -294,18 +297,36 @@ pub(super) fn free_port() -> Result<u16> {
     Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?.port())
 }
 
-fn total_size(dir: &Path, prefixes: &[&str]) -> Result<u64> {
-    let mut bytes = 0;
+/// Adds the length of each file that [`Server::disk_usage`] counts, by its inode.
+fn add_lengths(dir: &Path, prefixes: &[&str], lengths: &mut BTreeMap<u64, u64>) -> Result<()> {
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
         let is_match = prefixes.iter().any(|prefix| name.starts_with(prefix));
-        bytes += match entry.file_type()?.is_dir() {
-            true => total_size(&entry.path(), if is_match { &[""] } else { prefixes })?,
+        if entry.file_type()?.is_dir() {
+            add_lengths(&entry.path(), if is_match { &[""] } else { prefixes }, lengths)?;
+        } else if is_match {
             // The server may have removed the file since it was listed.
-            false if is_match => entry.metadata().map_or(0, |metadata| metadata.len()),
-            false => 0,
-        };
+            lengths.extend(entry.metadata().map(|metadata| (metadata.ino(), metadata.len())));
+        }
     }
-    Ok(bytes)
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_with_two_names_counts_once() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = |name| dir.path().join(name);
+        fs::create_dir(path("snap")).unwrap();
+        fs::write(path("store-1"), [0; 100]).unwrap();
+        fs::write(path("log-1"), [0; 10]).unwrap();
+        fs::hard_link(path("store-1"), path("snap/db")).unwrap();
+        let mut lengths = BTreeMap::new();
+        add_lengths(dir.path(), &["store", "snap"], &mut lengths).unwrap();
+        assert_eq!(lengths.values().sum::<u64>(), 100);
+    }
 }
