@@ -3,7 +3,9 @@
 use anyhow::{Context, Result, bail, ensure};
 use api::history::{HistoryRow, StoredAuth};
 use api::limits::PIECE_BYTES;
-use archive::{Catalog, EndMarker, Moment, Name, Rebuild, Rebuilt, RestorePoint, StateName};
+use archive::{
+    Catalog, ChangesName, EndMarker, Moment, Name, Rebuild, Rebuilt, RestorePoint, StateName,
+};
 use async_trait::async_trait;
 use futures_util::StreamExt as _;
 use tracing::warn;
@@ -208,13 +210,18 @@ impl Archive {
         // The time of a gap's beginning is not known, because an idle cluster writes nothing.
         let gap_end = next.filter(|(_, marker)| marker.after_gap);
         let gap_end = gap_end.filter(|_| matches!(point, RestorePoint::Time(_)));
-        let changes = catalog.changes_after(state.0.revision).iter();
-        let changes = changes
+        let changes = catalog.changes_after(state.0.revision);
+        let changes = changes[self.count_replaced(cluster, state, changes).await?..]
+            .iter()
             .filter(|changes| gap_end.is_none_or(|(end, _)| changes.after < end.revision))
             .map(|&changes| Name::Changes(changes));
         let added = match download.add(changes.collect(), sink).await {
             Err(error) if error.is::<NotWritten>() => return Err(error),
             added => added,
+        };
+        let is_damaged_at_end = match gap_end.filter(|_| added.is_ok()) {
+            Some((end, _)) => !download.add_at(&catalog, end.revision, sink).await?,
+            None => false,
         };
         let rebuild = download.rebuild;
         let last = rebuild.revision();
@@ -229,12 +236,41 @@ impl Archive {
         if let RestorePoint::Revision(revision) = point {
             ensure!(last >= revision, "{} ends at revision {last}", self.url);
         }
-        let gap = gap_end.filter(|(end, _)| !rebuild.is_complete() && last < end.revision);
+        let gap = gap_end
+            .filter(|(end, _)| !rebuild.is_complete() && last < end.revision || is_damaged_at_end);
         let gap = gap.map(|(_, marker)| {
             let until = format_time(marker.time_ms);
             format!("{} has a hole from revision {last} until {until}", self.url)
         });
         Ok((rebuild.finish(), gap))
+    }
+
+    /// The number of first `changes` to skip, because a state was written to replace a damaged one
+    /// among them. They have the state's revision, so only their times show that they are older.
+    async fn count_replaced(
+        &self,
+        cluster: &str,
+        (state, marker): (StateName, EndMarker),
+        changes: &[ChangesName],
+    ) -> Result<usize> {
+        let (mut replaced, mut has_damage) = (0, false);
+        let changes =
+            changes.iter().take_while(|it| marker.after_gap && it.after == state.revision);
+        for (count, &name) in (1..).zip(changes) {
+            match self.read(cluster, Name::Changes(name)).await {
+                Ok(part) => {
+                    let is_older =
+                        part.moments.last().is_some_and(|it| it.time_ms < marker.time_ms);
+                    if !is_older || part.revision > state.revision {
+                        break;
+                    }
+                    replaced = if has_damage { count } else { 0 };
+                }
+                Err(error) if is_damage(&error) => has_damage = true,
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(replaced)
     }
 }
 
@@ -287,6 +323,25 @@ impl<'a> Download<'a> {
             sink.progress(Amount::Objects(self.done, self.total));
         }
         Ok(())
+    }
+
+    /// Adds the objects that begin at the revision of a gap's end, if the rebuild has reached it.
+    /// They may be older than the gap, because leases and users change without a new revision.
+    /// Returns false if one that is needed is damaged.
+    async fn add_at(
+        &mut self,
+        catalog: &Catalog,
+        revision: i64,
+        sink: &mut dyn Sink,
+    ) -> Result<bool> {
+        if self.rebuild.revision() != revision {
+            return Ok(true);
+        }
+        let changes = catalog.changes.iter().filter(|changes| changes.after == revision);
+        match self.add(changes.copied().map(Name::Changes).collect(), sink).await {
+            Err(error) if is_damage(&error) && !error.is::<NotWritten>() => Ok(false),
+            added => added.map(|()| true),
+        }
     }
 }
 

@@ -118,6 +118,38 @@ fn a_time_in_a_hole_restores_although_a_full_state_lies_in_that_hole() {
     });
 }
 
+#[test]
+fn leases_are_restored_on_both_sides_of_a_hole_within_one_revision() {
+    run(async {
+        let mut world = World::new(1, Conditions::Honored, None).await;
+        world.start();
+        world.settle().await.unwrap();
+        world.write().await;
+        let mut times = Vec::new();
+        for id in 1..=4 {
+            sleep(Duration::from_secs(10)).await;
+            world.call(LeaseGrantRequest::new(id, 1_000_000)).await.unwrap();
+            sleep(Duration::from_secs(10)).await;
+            times.push(now_ms());
+        }
+        world.crash().await;
+        let mut objects = std::mem::take(&mut world.bucket.state().objects);
+        let mut changes = objects.iter_mut().filter(|(name, _)| name.contains("/changes/"));
+        *changes.nth_back(1).unwrap().1 = "x".into();
+        world.bucket.state().objects = objects;
+        world.start();
+        sleep(Duration::from_secs(600)).await;
+        assert!(world.describe().contains("-after-gap"), "{}", world.describe());
+
+        // The third time lies in the hole. The new state has replaced the damaged object.
+        let points = times[..3].iter().map(|time_ms| RestorePoint::Time(*time_ms));
+        for (point, last_id) in points.chain([RestorePoint::Newest]).zip([1, 2, 2, 4]) {
+            let rebuilt = world.restore(&world.bucket.copy(), point, 2).await.unwrap();
+            assert!(rebuilt.unversioned.leases.iter().any(|it| it.id == last_id), "{point:?}");
+        }
+    });
+}
+
 /// Runs one life of a cluster. Returns whether objects have expired, or damage has kept them.
 async fn live(seed: u64, conditions: Conditions, bug: Option<Bug>) -> Result<bool> {
     let mut world = World::new(seed, conditions, bug).await;
