@@ -78,7 +78,7 @@ async function tabOf(stage, home) {
     /** Its page shows all members of the cluster: waits until they are at one revision. */
     seesAllAlike: () => until('all members to have all', async () => {
       const cards = Object.values(await page.cards());
-      const revisions = cards.map(({ name, revision }) => `${name}: ${revision}`);
+      const revisions = cards.map(({ name, revision, note }) => `${name}: ${revision} ${note}`);
       if (new Set(cards.map(({ revision }) => revision)).size === 1) return true;
       throw new Error(`${revisions}`);
     }),

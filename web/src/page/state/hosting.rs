@@ -32,6 +32,9 @@ pub(crate) struct Hosting {
     pub(crate) lost_in_task: RwSignal<BTreeSet<String>>,
     /// The directories in this browser under the cluster's name.
     pub(crate) directories: RwSignal<Directories>,
+    /// Members that were not started because their directories have no marker. They start once the
+    /// cluster misses them.
+    pub(crate) unmarked: StoredValue<BTreeSet<String>>,
     /// Whether the browser denies the page access to files.
     pub(crate) is_storage_denied: RwSignal<bool>,
     /// Why this page may not run members.

@@ -132,17 +132,22 @@ impl Page {
             (self.relay.binding.get_untracked(), self.hosting.directories.get_untracked());
         for name in self.hosting.members_in_phase(&Phase::WaitingForHub) {
             let address = self.address();
-            let is_requested = address.member.as_ref() == Some(&name) && address.joins(&name);
+            let is_named = address.member.as_ref() == Some(&name);
+            let is_requested = is_named && address.joins(&name);
             let invited = self.hosting.invitation_keys.with_value(|keys| keys.contains_key(&name));
-            let membership =
-                (address.member.as_ref() == Some(&name)).then(|| self.membership_of(&name));
+            let membership = (is_named || address.joins(&name)).then(|| self.membership_of(&name));
             match plan::verdict(&name, &address.initial, binding, &directories, membership) {
                 // A joining member never forms a cluster, so starting it is safe: the existing
                 // cluster admits or refuses it.
                 _ if is_requested || invited => self.start_worker(&name),
                 Verdict::Start => self.start_worker(&name),
                 Verdict::AwaitHub => {}
-                Verdict::Release => self.release_member(&name),
+                Verdict::Release => {
+                    self.release_member(&name);
+                    if membership.is_some() && plan::is_unmarked(&name, &directories) {
+                        self.hosting.unmarked.update_value(|names| _ = names.insert(name));
+                    }
+                }
             }
         }
         for name in self.hosting.hosted() {
@@ -171,6 +176,16 @@ impl Page {
             self.acquire_member(name, false).await;
             self.hosting.pending_locks.update_value(|pending_locks| *pending_locks -= 1);
         });
+    }
+
+    /// Starts the members with unmarked directories that the reports of other members show as down.
+    pub(crate) fn start_unmarked_members(self) {
+        for name in self.hosting.unmarked.get_value() {
+            if self.membership_of(&name) == Membership::Down {
+                self.hosting.unmarked.update_value(|names| _ = names.remove(&name));
+                self.run_here(&name);
+            }
+        }
     }
 
     pub(crate) async fn list_directories(self) {
