@@ -132,7 +132,15 @@ pub(crate) const STEPS: &[Step] = &[
         name: "package",
         about: "the npm package, installed from its tarball in an empty directory",
         phase: Phase::Parallel,
-        needs: &[Need::Chromium, Need::Node, Need::Etcd, Need::Site, Need::Package, Need::Bucket],
+        needs: &[
+            Need::Chromium,
+            Need::Node,
+            Need::Etcd,
+            Need::Site,
+            Need::Package,
+            Need::Edge,
+            Need::Bucket,
+        ],
         run: |prepared| step_tests("package", false, prepared),
     },
     // It is apart from `wasm`, because each would wait for the other's lock on cargo's directory.
