@@ -10,14 +10,17 @@ const RUNS_HERE = { role: /follower|leader/, place: /in this tab/ };
 
 /** The number of markers in a member's directory. With `removes`, they are removed. */
 function markers(tab, member, { removes = false } = {}) {
-  return tab.page.evaluate(async ([path, removes]) => {
-    let directory = await navigator.storage.getDirectory();
-    for (const name of path) directory = await directory.getDirectoryHandle(name);
-    const names = [];
-    for await (const name of directory.keys()) if (name.startsWith('cluster-')) names.push(name);
-    if (removes) for (const name of names) await directory.removeEntry(name);
-    return names.length;
-  }, [['kvorum', 'default', member], removes]);
+  return tab.page.evaluate(
+    async ([path, removes]) => {
+      let directory = await navigator.storage.getDirectory();
+      for (const name of path) directory = await directory.getDirectoryHandle(name);
+      const names = [];
+      for await (const name of directory.keys()) if (name.startsWith('cluster-')) names.push(name);
+      if (removes) for (const name of names) await directory.removeEntry(name);
+      return names.length;
+    },
+    [['kvorum', 'default', member], removes],
+  );
 }
 
 /** Leaves a member's directory as it is just before it is marked. */
@@ -28,7 +31,7 @@ async function unmark(tab, member) {
 
 scene('a member that was killed just after its admission starts again', async (stage) => {
   const hub = await stage.hub();
-  stage.nodes(hub, ['2', '3'], { members: ['1', '2', '3'] });
+  stage.nodes(hub, ['2', '3']);
   await until('a put', () => hub.etcdctl.run('put', 'k', 'v'));
   const browser = await stage.browser(hub);
   const killed = await browser.open('/?member=1');
@@ -38,6 +41,11 @@ scene('a member that was killed just after its admission starts again', async (s
 
   await browser.start();
   const tab = await browser.open('/?member=1');
+  await tab.member('1', RUNS_HERE);
+
+  // It also starts in a page that names no member.
+  await unmark(tab, '1');
+  await tab.page.goto(hub.url);
   await tab.member('1', RUNS_HERE);
   await until('a new marker', () => markers(tab, '1'));
 });
@@ -54,4 +62,24 @@ scene('a member that was added just before a reload starts again', async (stage)
   await tab.page.reload();
   await tab.member('4', RUNS_HERE);
   await until('a new marker', () => markers(tab, '4'));
+});
+
+scene('a directory that the cluster never admitted is tried, and left alone', async (stage) => {
+  const hub = await stage.hub();
+  const browser = await stage.browser(hub);
+  const early = await browser.open('/?member=1');
+  await early.member('1', { note: /Waiting for member/ });
+  await early.close();
+  const [real] = stage.nodes(hub, ['1', '2', '3']);
+  await real.serves();
+  const tab = await browser.open('/?member=1');
+  await tab.member('1', { role: /follower|leader/, place: /elsewhere/ });
+
+  const before = tab.workersSeen;
+  await real.kill();
+  await until('another Worker', () => tab.workersSeen > before);
+  // A refused member's card would offer to replace the real one.
+  await tab.member('1', { reason: 'away' });
+  real.start();
+  await tab.member('1', { role: /follower|leader/, place: /elsewhere/ });
 });

@@ -28,6 +28,7 @@ pub mod rules {
     pub mod section;
     pub mod source;
     pub mod title;
+    pub mod unmarked;
 }
 
 pub(crate) mod state {

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use litemap::LiteMap;
 
 use api::identity::ClusterId;
-use api::report::{LinkState, MemberReport};
+use api::report::MemberReport;
 
 use crate::page::rules::address::MEMBERS;
 use crate::shared::rules::text;
@@ -44,10 +44,8 @@ pub enum Membership {
     /// The cluster has no such member yet, because an initial member was absent when the cluster
     /// formed. It is admitted when it starts.
     Free,
-    /// The cluster has such a member, and it runs.
+    /// The cluster has such a member.
     Taken,
-    /// The cluster has such a member, but no other member reaches it.
-    Down,
 }
 
 /// Looks for a member in the status reports of other members.
@@ -57,12 +55,10 @@ pub fn membership<'a>(
 ) -> Membership {
     let mut membership = Membership::Unknown;
     for report in reports.into_iter().filter(|report| report.raft.is_some()) {
-        let link = report.peers.iter().find(|peer| peer.name == member).map(|peer| peer.link);
-        if report.name == member || link == Some(LinkState::Up) {
+        if report.name == member || report.peers.iter().any(|peer| peer.name == member) {
             return Membership::Taken;
         }
-        let is_listed = link.is_some() || membership == Membership::Down;
-        membership = if is_listed { Membership::Down } else { Membership::Free };
+        membership = Membership::Free;
     }
     membership
 }
@@ -81,12 +77,6 @@ pub enum Verdict {
 /// Whether any directory in this browser belongs to the cluster.
 pub fn holds_part_of(directories: &Directories, cluster: ClusterId) -> bool {
     directories.values().any(|d| d.clusters.contains(&cluster))
-}
-
-/// Whether a member has a directory without a marker. The cluster may have admitted it all the
-/// same, because the marker is written afterwards.
-pub fn is_unmarked(member: &str, directories: &Directories) -> bool {
-    directories.get(member).is_some_and(|directory| directory.clusters.is_empty())
 }
 
 /// Whether a member's data is or was in this browser. An initial member without a directory counts
@@ -130,9 +120,8 @@ pub fn is_of_other_cluster(member: &str, binding: Binding, directories: &Directo
 /// to another cluster. If the browser has the directories of only some initial members, the others
 /// start too, so that the user sees why their peers refuse them.
 ///
-/// `membership` is given only for the member that the page's URL names, and for one that joins. An
-/// initial member that is [`Membership::Free`] starts even without a directory. A member that is
-/// [`Membership::Down`] starts from an unmarked directory, which its peers accept or refuse.
+/// `membership` is given only for the member that the page's URL names. If it is
+/// [`Membership::Free`], the member starts even without a directory.
 pub fn verdict(
     member: &str,
     initial: &[String],
@@ -140,16 +129,11 @@ pub fn verdict(
     directories: &Directories,
     membership: Option<Membership>,
 ) -> Verdict {
-    let is_expected = match membership {
-        Some(Membership::Free) => initial.iter().any(|name| name == member),
-        Some(Membership::Down) => is_unmarked(member, directories),
-        _ => false,
-    };
     match binding {
         Binding::Bound(cluster) if belongs_here(member, initial, cluster, directories) => {
             Verdict::Start
         }
-        Binding::Bound(_) if is_expected => Verdict::Start,
+        Binding::Bound(_) if membership == Some(Membership::Free) => Verdict::Start,
         Binding::Bound(_) => Verdict::Release,
         Binding::Free => Verdict::Start,
         Binding::Unknown => match directories.get(member) {
@@ -187,7 +171,7 @@ pub fn free_name(taken: &[String]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use api::identity::RaftId;
-    use api::report::PeerReport;
+    use api::report::{LinkState, PeerReport};
 
     use super::*;
 
@@ -250,40 +234,6 @@ mod tests {
         assert_eq!(verdict(Membership::Free), Verdict::Start);
         assert_eq!(verdict(Membership::Taken), Verdict::Release);
         assert_eq!(verdict(Membership::Unknown), Verdict::Release);
-    }
-
-    #[test]
-    fn a_member_is_down_if_it_is_listed_and_nobody_reaches_it() {
-        let report = |name: &str, link: Option<LinkState>| MemberReport {
-            name: name.into(),
-            raft: Some(RaftId(1)),
-            peers: link.map(|link| PeerReport { name: "3".into(), link }).into_iter().collect(),
-            ..MemberReport::default()
-        };
-        let (misses, reaches) =
-            (report("1", Some(LinkState::Down)), report("2", Some(LinkState::Up)));
-        assert_eq!(membership("3", [&misses]), Membership::Down);
-        assert_eq!(membership("3", [&misses, &report("2", None)]), Membership::Down);
-        assert_eq!(membership("3", [&misses, &reaches]), Membership::Taken);
-        assert_eq!(membership("3", [&misses, &report("3", None)]), Membership::Taken);
-    }
-
-    #[test]
-    fn an_unmarked_directory_starts_if_the_cluster_misses_its_member() {
-        let (initial, bound) = (MEMBERS.map(String::from), Binding::Bound(OURS));
-        for member in ["1", "4"] {
-            let verdict = |directories: &Directories, membership| {
-                super::verdict(member, &initial, bound, directories, Some(membership))
-            };
-            let unmarked = Directories::from_iter([(member.into(), Directory::default())]);
-            assert_eq!(verdict(&unmarked, Membership::Down), Verdict::Start);
-            assert_eq!(verdict(&unmarked, Membership::Taken), Verdict::Release);
-            assert_eq!(verdict(&unmarked, Membership::Unknown), Verdict::Release);
-            assert_eq!(verdict(&Directories::new(), Membership::Down), Verdict::Release);
-            assert_eq!(verdict(&formed(&[(member, OTHER)]), Membership::Down), Verdict::Release);
-            let starts = verdict(&unmarked, Membership::Free) == Verdict::Start;
-            assert_eq!(starts, member == "1", "only an initial member is expected");
-        }
     }
 
     #[test]

@@ -32,8 +32,8 @@ pub(crate) struct Hosting {
     pub(crate) lost_in_task: RwSignal<BTreeSet<String>>,
     /// The directories in this browser under the cluster's name.
     pub(crate) directories: RwSignal<Directories>,
-    /// Members that were not started because their directories have no marker. They start once the
-    /// cluster misses them.
+    /// Members that were not started because their directories have no marker. They are tried once
+    /// the cluster misses them.
     pub(crate) unmarked: StoredValue<BTreeSet<String>>,
     /// Whether the browser denies the page access to files.
     pub(crate) is_storage_denied: RwSignal<bool>,
@@ -54,6 +54,8 @@ pub(crate) struct Host {
     pub(crate) worker: Option<Worker>,
     /// Whether [`ToWorker::Start`] was sent to the Worker.
     pub(crate) is_started: bool,
+    /// Whether the member has an unmarked directory, and is released if its peers refuse it.
+    pub(crate) is_tentative: bool,
     /// The member's Web Lock. A branch and a cluster without a hub must also work in insecure
     /// contexts, which have no Web Locks.
     pub(crate) _lock: Option<LockGuard>,
@@ -75,6 +77,10 @@ impl Hosting {
 
     pub(crate) fn worker_id(self, name: &str) -> Option<u32> {
         self.hosts.with_value(|hosts| hosts.get(name).map(|host| host.worker_id))
+    }
+
+    pub(crate) fn is_tentative(self, name: &str) -> bool {
+        self.hosts.with_value(|hosts| hosts.get(name).is_some_and(|host| host.is_tentative))
     }
 
     pub(crate) fn phase(self, name: &str) -> Option<Phase> {

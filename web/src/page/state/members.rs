@@ -1,6 +1,7 @@
 //! Runs members in this page. The page *acquires* a member by taking its Web Lock, so that no other
 //! tab runs it, and then starts it in a Worker. A running member sends *reports* of its status.
 
+use api::report::Role;
 use litemap::LiteMap;
 
 use js_sys::Uint8Array;
@@ -16,6 +17,7 @@ use crate::page::Page;
 use crate::page::rules::lifecycle::{Lifecycle, MemberEvent, Phase, Reaction, Storage};
 use crate::page::rules::plan::{self, Binding, Membership, Verdict};
 use crate::page::rules::source::Source;
+use crate::page::rules::unmarked;
 use crate::page::state::hosting::Host;
 
 /// How long a page waits for a lock that is about to be released, by a tab that is closing or
@@ -132,22 +134,20 @@ impl Page {
             (self.relay.binding.get_untracked(), self.hosting.directories.get_untracked());
         for name in self.hosting.members_in_phase(&Phase::WaitingForHub) {
             let address = self.address();
-            let is_named = address.member.as_ref() == Some(&name);
-            let is_requested = is_named && address.joins(&name);
+            let is_requested = address.member.as_ref() == Some(&name) && address.joins(&name);
             let invited = self.hosting.invitation_keys.with_value(|keys| keys.contains_key(&name));
-            let membership = (is_named || address.joins(&name)).then(|| self.membership_of(&name));
+            let membership =
+                (address.member.as_ref() == Some(&name)).then(|| self.membership_of(&name));
             match plan::verdict(&name, &address.initial, binding, &directories, membership) {
                 // A joining member never forms a cluster, so starting it is safe: the existing
                 // cluster admits or refuses it.
                 _ if is_requested || invited => self.start_worker(&name),
                 Verdict::Start => self.start_worker(&name),
                 Verdict::AwaitHub => {}
-                Verdict::Release => {
-                    self.release_member(&name);
-                    if membership.is_some() && plan::is_unmarked(&name, &directories) {
-                        self.hosting.unmarked.update_value(|names| _ = names.insert(name));
-                    }
+                Verdict::Release if unmarked::is_unmarked(&name, &directories) => {
+                    self.try_unmarked(name);
                 }
+                Verdict::Release => self.release_member(&name),
             }
         }
         for name in self.hosting.hosted() {
@@ -178,10 +178,25 @@ impl Page {
         });
     }
 
-    /// Starts the members with unmarked directories that the reports of other members show as down.
-    pub(crate) fn start_unmarked_members(self) {
+    fn is_missed(self, name: &str) -> bool {
+        let initial = self.address().initial;
+        self.relay.reports.with_untracked(|all| unmarked::is_missed(name, &initial, all.values()))
+    }
+
+    /// Starts a member with an unmarked directory tentatively, or releases it until it is missed.
+    fn try_unmarked(self, name: String) {
+        if self.is_missed(&name) {
+            self.hosting.update_host(&name, |host| host.is_tentative = true);
+            return self.start_worker(&name);
+        }
+        self.release_member(&name);
+        self.hosting.unmarked.update_value(|names| _ = names.insert(name));
+    }
+
+    /// Acquires the members with unmarked directories that the cluster now misses.
+    pub(crate) fn acquire_missed_members(self) {
         for name in self.hosting.unmarked.get_value() {
-            if self.membership_of(&name) == Membership::Down {
+            if self.is_missed(&name) {
                 self.hosting.unmarked.update_value(|names| _ = names.remove(&name));
                 self.run_here(&name);
             }
@@ -203,6 +218,7 @@ impl Page {
         let host = Host {
             worker: None,
             is_started: false,
+            is_tentative: false,
             _lock: lock,
             active_lock: None,
             leaving: None,
@@ -299,6 +315,11 @@ impl Page {
             self.restoring.end(Some(why));
         }
         match message {
+            FromWorker::Report(report)
+                if matches!(report.role, Role::Refused(_)) && self.hosting.is_tentative(name) =>
+            {
+                self.release_member(name);
+            }
             FromWorker::Report(report) => {
                 let report = *report;
                 self.bind_if_free(report.cluster);
@@ -309,6 +330,7 @@ impl Page {
             }
             FromWorker::Server { session, body } => self.member_answered(name, session, &body),
             FromWorker::Formed(cluster) => {
+                self.hosting.update_host(name, |host| host.is_tentative = false);
                 self.restoring.backup.set_value(JsValue::UNDEFINED);
                 self.restoring.end(None);
                 self.bind_if_free(Some(cluster));
