@@ -45,6 +45,7 @@ scene('a value is shown at the chosen revision, and a deleted key is put back', 
   assert.equal(await download(), secret('older'));
 
   await putBack(tab);
+  await press(tab, 'Write the key anyway');
   await tab.says('[data-field=overwrite]', /has another value[^]*newest[^]*older/);
   assert.equal(await etcdctl.value('secret'), secret('newest'));
   await press(tab, 'Overwrite it');
@@ -87,6 +88,7 @@ scene('the keys of a backup are exported and put back, and no section hides it',
   await tab.page.getByLabel('File to look inside').setInputFiles(file);
   await tab.edit('secret');
   await putBack(tab);
+  await press(tab, 'Write the key anyway');
   await tab.says(PAST, /“secret” is back/);
   assert.equal(await etcdctl.value('secret'), secret('newer'));
   await press(tab, 'Deleted keys');
