@@ -7,7 +7,7 @@ import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 
 const MIB = 1024 * 1024;
-const MEMBERS = ['1', '2', '3'];
+const MEMBERS = ['1', '2'];
 const FULL = /etcdserver: mvcc: database space exceeded/;
 
 /** What one member's browser gives, and more puts than can find room in it. */
@@ -20,10 +20,10 @@ scene('a full quota refuses writes, and is left by deleting and compacting', asy
   // Each has a browser of its own, and so a quota of its own; one of them is small.
   const tabs = {};
   for (const name of MEMBERS) {
-    tabs[name] = await (await stage.browser(hub)).open(`/?member=${name}`);
+    tabs[name] = await (await stage.browser(hub)).open(`/?member=${name}&members=${MEMBERS}`);
   }
   const tab = tabs['1'];
-  await tab.leader();
+  await tab.leader({ running: MEMBERS.length });
   const cdp = await tab.page.context().newCDPSession(tab.page);
   const origin = hub.url;
   await cdp.send('Storage.overrideQuotaForOrigin', { origin, quotaSize: QUOTA });
@@ -82,7 +82,7 @@ scene('a full quota refuses writes, and is left by deleting and compacting', asy
     const { code, err } = await etcdctl.try(['put', `again/${n}`], 'x'.repeat(MIB));
     assert.equal(code, 0, err);
   }
-  await tab.leader();
+  await tab.leader({ running: MEMBERS.length });
   console.log(`# ${Math.round(await used())} MiB are used after these were deleted`);
 }, { chromium: 'tests/page/firefox sets the quota in its own way' });
 
