@@ -7,6 +7,7 @@ import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 
 const MIB = 1024 * 1024;
+/** With two members, one full disk leaves no majority with free space, which raises the alarm. */
 const MEMBERS = ['1', '2'];
 const FULL = /etcdserver: mvcc: database space exceeded/;
 

@@ -108,10 +108,10 @@ impl Exporter {
             match self.step(request).await {
                 Ok(bytes) if bytes.is_empty() => {}
                 Ok(bytes) => {
-                    let least = least_time(bytes.len(), self.services.metrics.as_ref());
+                    let min_time = min_send_time(bytes.len(), self.services.metrics.as_ref());
                     permit.send(Ok((bytes, self.export.length().unwrap_or_default())));
-                    if began.elapsed() < least {
-                        sleep_until(began + least).await;
+                    if began.elapsed() < min_time {
+                        sleep_until(began + min_time).await;
                     }
                 }
                 Err(status) => {
@@ -170,7 +170,7 @@ impl Exporter {
 }
 
 /// The time that these bytes of a backup have to take. A hub or a proxy does not know of writes.
-fn least_time(bytes: usize, metrics: Option<&Metrics>) -> Duration {
+fn min_send_time(bytes: usize, metrics: Option<&Metrics>) -> Duration {
     match metrics.is_some_and(Metrics::has_pending_writes) {
         true => Duration::from_secs_f64(bytes as f64 / BUSY_BYTES_PER_SECOND),
         false => Duration::ZERO,
@@ -192,8 +192,8 @@ mod tests {
         let (metrics, now) = (Metrics::new(false), std::time::Instant::now());
         for (proposals, milliseconds) in [(0, 0), (1, 500), (0, 0)] {
             metrics.observe_turn((now, now), Counts { proposals, ..Counts::default() }, 0);
-            assert_eq!(least_time(50_000_000, Some(&metrics)).as_millis(), milliseconds);
+            assert_eq!(min_send_time(50_000_000, Some(&metrics)).as_millis(), milliseconds);
         }
-        assert_eq!(least_time(50_000_000, None), Duration::ZERO);
+        assert_eq!(min_send_time(50_000_000, None), Duration::ZERO);
     }
 }

@@ -13,25 +13,25 @@ pub fn is_unmarked(member: &str, directories: &Directories) -> bool {
     directories.get(member).is_some_and(|directory| directory.clusters.is_empty())
 }
 
-/// Whether the cluster lists a member that nobody reaches. A report counts only if it misses less
-/// than a majority of the initial members, because a majority of unformed directories could form
+/// Whether the cluster lists a member that nobody reaches. A report in which a majority of the
+/// initial members is down does not count, because a majority of unformed directories could form
 /// another cluster.
-pub fn is_missed<'a>(
+pub fn is_unreachable<'a>(
     member: &str,
     initial: &[String],
     reports: impl IntoIterator<Item = &'a MemberReport>,
 ) -> bool {
-    let mut is_missed = false;
+    let mut is_unreachable = false;
     for report in reports.into_iter().filter(|report| report.raft.is_some()) {
         let link = report.peers.iter().find(|peer| peer.name == member).map(|peer| peer.link);
         if report.name == member || link == Some(LinkState::Up) {
             return false;
         }
         let unreached = report.peers.iter().filter(|peer| peer.link != LinkState::Up);
-        let missed = unreached.filter(|peer| initial.contains(&peer.name)).count();
-        is_missed |= link.is_some() && missed <= initial.len() / 2;
+        let down = unreached.filter(|peer| initial.contains(&peer.name)).count();
+        is_unreachable |= link.is_some() && down <= initial.len() / 2;
     }
-    is_missed
+    is_unreachable
 }
 
 #[cfg(test)]
@@ -48,23 +48,23 @@ mod tests {
         MemberReport { name: name.into(), raft: Some(RaftId(1)), peers, ..<_>::default() }
     }
 
-    fn is_missed(member: &str, reports: &[&MemberReport]) -> bool {
-        super::is_missed(member, &["1", "2", "3"].map(String::from), reports.iter().copied())
+    fn is_unreachable(member: &str, reports: &[&MemberReport]) -> bool {
+        super::is_unreachable(member, &["1", "2", "3"].map(String::from), reports.iter().copied())
     }
 
     #[test]
-    fn a_member_is_missed_if_it_is_listed_and_nobody_reaches_it() {
-        let misses = report("1", &[("2", Up), ("3", Down), ("4", Down)]);
-        assert!(is_missed("3", &[&misses]) && is_missed("4", &[&misses]));
-        assert!(is_missed("4", &[&misses, &report("2", &[("1", Up)])]));
-        assert!(!is_missed("5", &[&misses]) && !is_missed("3", &[]));
-        assert!(!is_missed("3", &[&misses, &report("2", &[("3", Up)])]));
-        assert!(!is_missed("3", &[&misses, &report("3", &[])]));
+    fn a_member_is_unreachable_if_it_is_listed_and_nobody_reaches_it() {
+        let first = report("1", &[("2", Up), ("3", Down), ("4", Down)]);
+        assert!(is_unreachable("3", &[&first]) && is_unreachable("4", &[&first]));
+        assert!(is_unreachable("4", &[&first, &report("2", &[("1", Up)])]));
+        assert!(!is_unreachable("5", &[&first]) && !is_unreachable("3", &[]));
+        assert!(!is_unreachable("3", &[&first, &report("2", &[("3", Up)])]));
+        assert!(!is_unreachable("3", &[&first, &report("3", &[])]));
     }
 
     #[test]
-    fn a_majority_of_unmarked_directories_never_starts() {
+    fn a_report_does_not_count_if_a_majority_is_down() {
         let alone = report("1", &[("2", Down), ("3", Down)]);
-        assert!(!is_missed("2", &[&alone]) && !is_missed("3", &[&alone]));
+        assert!(!is_unreachable("2", &[&alone]) && !is_unreachable("3", &[&alone]));
     }
 }

@@ -33,7 +33,7 @@ pub(crate) struct Hosting {
     /// The directories in this browser under the cluster's name.
     pub(crate) directories: RwSignal<Directories>,
     /// Members that were not started because their directories have no marker. They are tried once
-    /// the cluster misses them.
+    /// their peers report them as unreachable.
     pub(crate) unmarked: StoredValue<BTreeSet<String>>,
     /// Whether the browser denies the page access to files.
     pub(crate) is_storage_denied: RwSignal<bool>,

@@ -237,7 +237,7 @@ impl Page {
         self.relay.reports.update(|reports| drop(reports.insert(report.name.clone(), report)));
         if self.source.runs_members() {
             self.start_absent_member();
-            self.acquire_missed_members();
+            self.acquire_unreachable_members();
         }
     }
 

@@ -178,14 +178,17 @@ impl Page {
         });
     }
 
-    fn is_missed(self, name: &str) -> bool {
+    fn is_unreachable(self, name: &str) -> bool {
         let initial = self.address().initial;
-        self.relay.reports.with_untracked(|all| unmarked::is_missed(name, &initial, all.values()))
+        self.relay
+            .reports
+            .with_untracked(|all| unmarked::is_unreachable(name, &initial, all.values()))
     }
 
-    /// Starts a member with an unmarked directory tentatively, or releases it until it is missed.
+    /// Starts a member with an unmarked directory tentatively if its peers report it as
+    /// unreachable. Otherwise releases it until they do.
     fn try_unmarked(self, name: String) {
-        if self.is_missed(&name) {
+        if self.is_unreachable(&name) {
             self.hosting.update_host(&name, |host| host.is_tentative = true);
             return self.start_worker(&name);
         }
@@ -193,10 +196,10 @@ impl Page {
         self.hosting.unmarked.update_value(|names| _ = names.insert(name));
     }
 
-    /// Acquires the members with unmarked directories that the cluster now misses.
-    pub(crate) fn acquire_missed_members(self) {
+    /// Acquires the members with unmarked directories that have become unreachable.
+    pub(crate) fn acquire_unreachable_members(self) {
         for name in self.hosting.unmarked.get_value() {
-            if self.is_missed(&name) {
+            if self.is_unreachable(&name) {
                 self.hosting.unmarked.update_value(|names| _ = names.remove(&name));
                 self.run_here(&name);
             }

@@ -220,7 +220,7 @@ impl Archive {
             added => added,
         };
         let is_damaged_at_end = match gap_end.filter(|_| added.is_ok()) {
-            Some((end, _)) => !download.add_at(&catalog, end.revision, sink).await?,
+            Some((end, _)) => !download.add_changes_at(&catalog, end.revision, sink).await?,
             None => false,
         };
         let rebuild = download.rebuild;
@@ -328,7 +328,7 @@ impl<'a> Download<'a> {
     /// Adds the objects that begin at the revision of a gap's end, if the rebuild has reached it.
     /// They may be older than the gap, because leases and users change without a new revision.
     /// Returns false if one that is needed is damaged.
-    async fn add_at(
+    async fn add_changes_at(
         &mut self,
         catalog: &Catalog,
         revision: i64,
