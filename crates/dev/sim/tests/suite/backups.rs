@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use api::history::HistoryPartResponse;
-use api::kv::{CompactionRequest, PutRequest, RangeRequest};
+use api::history::{HistoryPartRequest, HistoryPartResponse};
+use api::kv::{CompactionRequest, DeleteRangeRequest, PutRequest, RangeRequest};
 use api::session::{Call, ClientMessage, Request, Response, ServerMessage};
 use api::{Bytes, Error};
 use backup::{Export, Import};
@@ -21,14 +21,17 @@ struct Member {
 }
 
 impl Member {
-    /// Begins a backup, and reads its first part.
-    fn backing_up(quota_bytes: u64) -> Self {
-        let limits = StorageLimits { quota_bytes, ..StorageLimits::NATIVE };
+    fn start(limits: StorageLimits) -> Self {
         let mut cluster = Cluster::new(Settings { limits, ..Settings::default() });
         cluster.add("1", "1", "default", "token", &["1".into()]);
         cluster.start("1").unwrap();
         assert!(cluster.run_to(10_000, Cluster::has_leader));
-        let mut member = Self { cluster, export: Export::new(), file: Vec::new() };
+        Self { cluster, export: Export::new(), file: Vec::new() }
+    }
+
+    /// Begins a backup, and reads its first part.
+    fn backing_up(quota_bytes: u64) -> Self {
+        let mut member = Self::start(StorageLimits { quota_bytes, ..StorageLimits::NATIVE });
         member.put(PUTS);
         member.read_part().unwrap();
         member
@@ -147,4 +150,28 @@ fn the_id_of_a_backup_reads_no_later_revision() {
     assert!(part.rows.is_empty() && part.auth.is_none());
     request.backup ^= 2;
     assert!(member.call(request).is_err());
+}
+
+#[test]
+fn a_purge_within_the_last_part_of_the_history_fails_its_read() {
+    let mut member = Member::start(StorageLimits { read_keys: 1, ..StorageLimits::NATIVE });
+    let put = |key: i64| PutRequest { key: key.to_string().into(), ..<_>::default() };
+    for key in 0..200 {
+        member.call(put(key)).unwrap();
+    }
+    member.call(DeleteRangeRequest { key: "0".into(), ..<_>::default() }).unwrap();
+    member.call(put(1)).unwrap();
+    // The read passes the put of the deleted key before the purge, and its tombstone after it.
+    let compaction = CompactionRequest { revision: 203, physical: true };
+    let cluster = &mut member.cluster;
+    cluster.slow_turns("1", 5);
+    for (id, request) in [(2, HistoryPartRequest::default().into()), (3, compaction.into())] {
+        cluster.send_message("1", &ClientMessage::Request(Call::new(id, request)));
+    }
+    assert!(cluster.run_to(cluster.now() + 60_000, |cluster| cluster.replies.len() == 2));
+    let Some((_, ServerMessage::Response(read))) = cluster.replies.pop() else {
+        panic!("no answer")
+    };
+    assert_eq!(read.id, 2, "the purge has to end first");
+    assert!(read.result.map(drop).unwrap_err().to_string().contains("start over"));
 }

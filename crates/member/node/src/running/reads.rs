@@ -201,23 +201,31 @@ impl Reader<'_> {
         if part.purges == 0 && part.main > 1 {
             return Ok(part);
         }
+        let purges = self.check_purges(&part)?;
+        self.scheduler.history_until = self.local.now() + PURGE_DELAY_MS;
+        Ok(HistoryPartRequest { purges, ..part })
+    }
+
+    /// Returns a number that changes with each purge. Fails if a tracked read began with another,
+    /// because it may then have a put, but not the tombstone after it.
+    fn check_purges(&self, part: &HistoryPartRequest) -> Result<u64> {
         let purges = self.local.identity.boot().nonce.wrapping_add(self.scheduler.purges).max(1);
         if part.purges != 0 && part.purges != purges {
             return Err(Error::Unavailable(
                 "kvorum: a compaction has removed history while it was read: start over".into(),
             ));
         }
-        self.scheduler.history_until = self.local.now() + PURGE_DELAY_MS;
-        Ok(HistoryPartRequest { purges, ..part })
+        Ok(purges)
     }
 
-    /// Adds what the store does not know to a part of the history. Fails if its backup was
-    /// interrupted while the part was read.
+    /// Adds what the store does not know to a part of the history. Fails if a purge has run, or its
+    /// backup was interrupted, while the part was read.
     fn complete_part(
         &mut self,
         request: &HistoryPartRequest,
         mut part: HistoryPartResponse,
     ) -> Result<HistoryPartResponse> {
+        self.check_purges(request)?;
         if request.backup != 0 {
             let backups = &mut self.scheduler.backups;
             part.compact_revision = backups.renew(part.backup, self.local.now())?.compact_revision;
