@@ -73,6 +73,8 @@ async fn a_value_of_ten_megabytes_works_everywhere() {
     }
     servers[lagging].start_and_wait().await;
     let mut reader = servers[lagging].kv().max_decoding_message_size(usize::MAX);
+    // The transfer of 100 MB may take longer than a request waits.
+    eventually("the member to catch up", async || reader.range(get("none")).await.is_ok()).await;
     let read = reader.range(get("k9")).await.expect("range").into_inner();
     assert_eq!(read.kvs[0].value.len(), value.len());
 }
