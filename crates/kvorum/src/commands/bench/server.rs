@@ -242,6 +242,10 @@ impl Server {
         Ok(KvClient::new(self.channel()?).max_decoding_message_size(usize::MAX))
     }
 
+    pub(super) fn is_etcd(&self) -> bool {
+        self.etcd.is_some()
+    }
+
     /// The total size of the files and directories whose names start with one of `prefixes`. A file
     /// with several names counts once.
     pub(super) fn disk_usage(&self, prefixes: &[&str]) -> Result<u64> {

@@ -211,6 +211,10 @@ impl Run<'_> {
         let (started, mut busy_at) = (Instant::now(), Instant::now());
         while busy_at.elapsed() < REST {
             sleep(POLL_INTERVAL).await;
+            // etcd never defragments by itself, and version 3.4 may lack the metric.
+            if self.server.is_etcd() {
+                continue;
+            }
             let name = "etcd_disk_defrag_inflight";
             let running = process::metric(self.server.url.trim_start_matches("http://"), name);
             if running.await.with_context(|| format!("cannot read the metric {name}"))? > 0.0 {
