@@ -29,6 +29,7 @@ fn part() -> Part {
         }),
         fence: 0,
         unversioned_at: 0,
+        previous: None,
     }
 }
 
@@ -47,6 +48,12 @@ fn object_encoding_is_stable() {
     for bytes in [plain, sealed] {
         assert_eq!(open(name, &Bytes::from(bytes), Some(&key)), Ok(part()));
     }
+}
+
+#[test]
+fn the_number_of_the_previous_object_is_stable() {
+    let part = Part { previous: Some(0), ..Part::default() };
+    assert_eq!(hex(&prost::Message::encode_to_vec(&part)), "4800");
 }
 
 #[test]

@@ -134,7 +134,7 @@ impl FromIterator<Name> for Catalog {
                 Name::End(state, marker) => catalog.states.push((state, marker)),
             }
         }
-        catalog.states.sort_unstable();
+        catalog.states.sort_unstable_by_key(Self::order_of);
         catalog.pieces.sort_unstable();
         catalog.changes.sort_unstable();
         catalog
@@ -142,6 +142,26 @@ impl FromIterator<Name> for Catalog {
 }
 
 impl Catalog {
+    /// The key by which full states are ordered. Their times decide within one revision.
+    #[must_use]
+    pub fn order_of(&(state, marker): &(StateName, EndMarker)) -> (i64, u64, u32) {
+        (state.revision, marker.time_ms, state.random)
+    }
+
+    /// Whether a later object begins at the same revision, and so has all rows of this one.
+    #[must_use]
+    pub fn is_covered(&self, name: ChangesName) -> bool {
+        let next = self.changes.partition_point(|&other| other <= name);
+        self.changes.get(next).is_some_and(|next| next.after == name.after)
+    }
+
+    /// The object that [`Part::previous`] names, if it is missing.
+    #[must_use]
+    pub fn missing_before(&self, name: ChangesName, previous: Option<u32>) -> Option<ChangesName> {
+        let previous = ChangesName { number: previous?, ..name };
+        self.changes.binary_search(&previous).is_err().then_some(previous)
+    }
+
     /// The pieces of a full state, in order.
     pub fn pieces_of(&self, state: StateName) -> impl Iterator<Item = Name> {
         let first = self.pieces.partition_point(|piece| piece.0 < state);

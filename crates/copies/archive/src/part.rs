@@ -35,6 +35,10 @@ pub struct Part {
     /// keys of this part and the next ones may need its leases.
     #[prost(int64, tag = "8")]
     pub unversioned_at: i64,
+    /// The number of the preceding object, if it begins after the same revision. Such an object has
+    /// no rows, so nothing else would show its loss.
+    #[prost(uint32, optional, tag = "9")]
+    pub previous: Option<u32>,
 }
 
 /// A time, and the store's revision at that time.

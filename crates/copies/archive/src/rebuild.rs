@@ -64,6 +64,8 @@ pub struct Rebuild {
     earlier_revision: i64,
     /// Whether no sample shows that `unversioned[1]` was read before the restore point.
     is_unversioned_undated: bool,
+    /// For each of `unversioned`, the revision at which the version after it was lost.
+    lost: [Option<i64>; 2],
 }
 
 /// The contents of the store at the restore point, other than its rows.
@@ -92,6 +94,7 @@ impl Rebuild {
             unversioned_revision: 0,
             earlier_revision: 0,
             is_unversioned_undated: false,
+            lost: [None; 2],
         }
     }
 
@@ -132,7 +135,9 @@ impl Rebuild {
         self.compact_revision = self.compact_revision.max(part.compact_revision);
         if let Some(new) = part.unversioned {
             let revision = part.revision.max(part.unversioned_at);
-            if revision != self.unversioned_revision || new != self.unversioned[1] {
+            let is_repeated = revision == self.unversioned_revision && new == self.unversioned[1];
+            if !is_repeated || self.lost[1].is_some() {
+                self.lost = [self.lost[1], None];
                 self.unversioned.rotate_left(1);
                 self.earlier_revision = self.unversioned_revision;
                 self.is_unversioned_undated = true;
@@ -156,12 +161,37 @@ impl Rebuild {
         self.is_unversioned_undated &= self.is_complete || !ends_upload;
         // Even if the revision is reached, continue until a part has supplied the leases, users and
         // roles. A full state has them only in its last object.
-        self.is_complete |= self.unversioned_revision > 0
-            && matches!(self.point, RestorePoint::Revision(revision) if self.revision >= revision);
+        if let RestorePoint::Revision(revision) = self.point {
+            let awaits_lost = self.lost[1].is_some() && self.revision == revision;
+            self.is_complete |=
+                self.unversioned_revision > 0 && self.revision >= revision && !awaits_lost;
+        }
         let last_revision = self.last_revision();
         let end = self.undated.partition_point(|row| revision_of(row) <= last_revision);
         let later = self.undated.split_off(end);
         Ok(std::mem::replace(&mut self.undated, later))
+    }
+
+    /// Skips a missing or damaged part without rows, which began after this revision. Leases, users
+    /// and roles are then unknown until another part has them.
+    pub fn skip_part(&mut self, after: i64) {
+        if after >= self.revision {
+            self.lost[1].get_or_insert(after);
+        }
+    }
+
+    /// The revision of a skipped part that may have the leases, users and roles of the restore
+    /// point.
+    #[must_use]
+    pub fn lost_revision(&self) -> Option<i64> {
+        self.lost[0].filter(|_| self.is_between_versions()).or(self.lost[1])
+    }
+
+    /// Whether the restore point lies before the last version of the leases, users and roles.
+    fn is_between_versions(&self) -> bool {
+        let is_by_time = matches!(self.point, RestorePoint::Time(_));
+        self.unversioned_revision > self.last_revision()
+            || is_by_time && self.is_complete && self.is_unversioned_undated
     }
 
     /// The last revision that is known not to lie after the restore point.
@@ -176,12 +206,9 @@ impl Rebuild {
     /// Returns the rest of the store's contents.
     #[must_use]
     pub fn finish(self) -> Rebuilt {
-        let last_revision = self.last_revision();
+        let (last_revision, is_between) = (self.last_revision(), self.is_between_versions());
         let [before, mut unversioned] = self.unversioned;
-        let is_by_time = matches!(self.point, RestorePoint::Time(_));
-        if self.unversioned_revision > last_revision
-            || is_by_time && self.is_complete && self.is_unversioned_undated
-        {
+        if is_between {
             // The restore point lies between the two versions, so keys may use leases of either.
             // Keep both sets: a surplus lease just expires.
             let leases = before.leases.into_iter().chain(unversioned.leases);
@@ -340,6 +367,16 @@ mod tests {
             rebuild.finish().unversioned.auth.enabled
         };
         assert_eq!([2000, 3000, 4000, 6000].map(is_protected), [true, false, false, false]);
+    }
+
+    #[test]
+    fn the_newest_of_several_states_of_one_revision_is_restored() {
+        let state = |random, time_ms| {
+            (StateName { revision: 5, random }, EndMarker { time_ms, after_gap: false })
+        };
+        let states = [state(9, 1000), state(1, 2000)];
+        let catalog = states.iter().map(|&(name, marker)| crate::Name::End(name, marker)).collect();
+        assert_eq!(RestorePoint::Newest.state(&catalog), Some(states[1]));
     }
 
     #[test]

@@ -48,7 +48,11 @@ pub fn expired_objects(catalog: &Catalog, keep: &Retention, now_ms: u64) -> Vec<
     // it is still being written.
     let kept = catalog.states.iter().filter(|state| !deleted.contains(state));
     let kept: BTreeSet<_> = kept.map(|(state, _)| *state).collect();
-    let pieces = catalog.pieces.iter().filter(|(state, _)| *state < first && !kept.contains(state));
+    let is_older = |state: &StateName| {
+        state.revision < first.revision || deleted.iter().any(|(other, _)| other == state)
+    };
+    let pieces =
+        catalog.pieces.iter().filter(|(state, _)| is_older(state) && !kept.contains(state));
     let needed = catalog.changes_after(first.revision).len();
     let changes = &catalog.changes[..catalog.changes.len() - needed];
     let ends = deleted.iter().map(|&&(state, marker)| Name::End(state, marker));

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::name::{Catalog, EndMarker, Name, StateName};
+use crate::name::{Catalog, ChangesName, EndMarker, Name, StateName};
 use crate::part::{Moment, Part};
 use crate::rebuild::Gap;
 
@@ -14,12 +14,17 @@ pub struct Extent {
     revision: i64,
     /// The time of the object's last sample, or 0.
     time_ms: u64,
+    previous: Option<u32>,
+    /// Whether the object has the leases, users and roles of its last revision.
+    has_unversioned: bool,
 }
 
 impl From<&Part> for Extent {
     fn from(part: &Part) -> Self {
         let time_ms = part.moments.last().map_or(0, |moment| moment.time_ms);
-        Self { after: part.after, revision: part.revision, time_ms }
+        let Part { after, revision, previous, .. } = *part;
+        let has_unversioned = part.unversioned.is_some() && part.unversioned_at == 0;
+        Self { after, revision, time_ms, previous, has_unversioned }
     }
 }
 
@@ -32,6 +37,9 @@ pub enum Missing {
     /// One or more objects with changes.
     #[error("changes/{:019}-… is missing: {}", .0.after, .0)]
     Changes(Gap),
+    /// An object without rows, which may have changed leases, users or roles.
+    #[error("{} is missing", Name::Changes(*.0))]
+    Unversioned(ChangesName),
     /// The full state from which the changes after this revision continue.
     #[error("a full state is missing: none leads to the changes after revision {0}")]
     State(i64),
@@ -62,16 +70,53 @@ impl Survey {
         }
         for (index, &first) in whole.iter().enumerate() {
             let next = whole.get(index + 1).map_or(i64::MAX, |next| next.revision);
-            let (last, is_unbroken) = follow_changes(catalog, extents, first, next);
-            match survey.ranges.last_mut() {
-                Some((_, end)) if end.revision >= first.revision => *end = later(*end, last),
-                _ => survey.ranges.push((first, last)),
-            }
-            survey.reaches_end = is_unbroken
-                && catalog.states.last().is_some_and(|(state, _)| state.revision <= last.revision);
+            let reached = survey.follow_changes(catalog, extents, first, next);
+            survey.reaches_end = reached >= catalog.states.last().map(|(state, _)| state.revision);
         }
         survey.check_changes(catalog, extents);
         survey
+    }
+
+    /// Notes the ranges from a full state up to the revision `limit`, as a restore finds them.
+    /// Returns the last revision, unless a missing or damaged object prevents its restore.
+    fn follow_changes(
+        &mut self,
+        catalog: &Catalog,
+        extents: &BTreeMap<Name, Extent>,
+        state: Moment,
+        limit: i64,
+    ) -> Option<i64> {
+        self.add_range(state, state);
+        // `first` begins the current range. There is none while leases and users are unknown.
+        let (mut first, mut last) = (Some(state), state);
+        for &changes in catalog.changes_after(state.revision) {
+            if last.revision >= limit {
+                break;
+            }
+            let extent = extents.get(&Name::Changes(changes));
+            if changes.after > last.revision || extent.is_none() && !catalog.is_covered(changes) {
+                return None;
+            }
+            if changes.after == last.revision
+                && extent.is_none_or(|it| catalog.missing_before(changes, it.previous).is_some())
+            {
+                first = None;
+            }
+            let Some(&Extent { revision, time_ms, has_unversioned, .. }) = extent else { continue };
+            last = later(last, Moment { time_ms, revision: revision.min(limit) });
+            first = first.or((has_unversioned && revision == last.revision).then_some(last));
+            if let Some(first) = first {
+                self.add_range(first, last);
+            }
+        }
+        first.and(Some(last.revision))
+    }
+
+    fn add_range(&mut self, first: Moment, last: Moment) {
+        match self.ranges.last_mut() {
+            Some((_, end)) if end.revision >= first.revision => *end = later(*end, last),
+            _ => self.ranges.push((first, last)),
+        }
     }
 
     /// Notes the missing pieces of a full state. Returns whether the state is whole.
@@ -120,30 +165,11 @@ impl Survey {
                     self.missing.push(Missing::Changes(Gap { after: reached, until: after }));
                 }
             }
+            let previous = extent.and_then(|it| catalog.missing_before(changes, it.previous));
+            self.missing.extend(previous.map(Missing::Unversioned));
             reached = extent.and(reached.max(Some(end)));
         }
     }
-}
-
-/// Follows the changes from a full state up to the revision `limit`, as a restore does. Returns the
-/// last moment, and false if an object is missing or cannot be read.
-fn follow_changes(
-    catalog: &Catalog,
-    extents: &BTreeMap<Name, Extent>,
-    state: Moment,
-    limit: i64,
-) -> (Moment, bool) {
-    let mut last = state;
-    for &changes in catalog.changes_after(state.revision) {
-        match extents.get(&Name::Changes(changes)) {
-            _ if last.revision >= limit => break,
-            Some(&Extent { after, revision, time_ms }) if after <= last.revision => {
-                last = later(last, Moment { time_ms, revision: revision.min(limit) });
-            }
-            _ => return (last, false),
-        }
-    }
-    (last, true)
 }
 
 fn later(a: Moment, b: Moment) -> Moment {
@@ -153,13 +179,12 @@ fn later(a: Moment, b: Moment) -> Moment {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::name::ChangesName;
 
     /// Surveys states, as `(revision, after_gap)`, and changes, as `(after, revision)`.
     fn survey(states: &[(i64, bool)], changes: &[(i64, i64)]) -> (Vec<(i64, i64)>, Vec<Missing>) {
         let mut extents = BTreeMap::new();
         let mut add = |name, after, revision| {
-            extents.insert(name, Extent { after, revision, time_ms: 0 });
+            extents.insert(name, Extent::from(&Part { after, revision, ..Part::default() }));
         };
         for &(revision, after_gap) in states {
             let state = StateName { revision, random: 0 };

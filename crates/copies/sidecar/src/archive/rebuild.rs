@@ -3,9 +3,7 @@
 use anyhow::{Context, Result, bail, ensure};
 use api::history::{HistoryRow, StoredAuth};
 use api::limits::PIECE_BYTES;
-use archive::{
-    Catalog, ChangesName, EndMarker, Moment, Name, Rebuild, Rebuilt, RestorePoint, StateName,
-};
+use archive::{Catalog, EndMarker, Moment, Name, Rebuild, Rebuilt, RestorePoint, StateName};
 use async_trait::async_trait;
 use futures_util::StreamExt as _;
 use tracing::warn;
@@ -166,7 +164,7 @@ impl Archive {
         let point = RestorePoint::Revision(revision);
         let catalog = self.catalog(cluster, point).await?;
         let mut download = Download::new(self, cluster, point, &catalog, state);
-        download.add(catalog.objects_of(state.0, state.1).collect(), sink).await?;
+        download.add(&catalog, catalog.objects_of(state.0, state.1).collect(), sink).await?;
         let rebuild = download.rebuild;
         let is_whole = rebuild.is_complete() && rebuild.compact_revision() <= revision;
         Ok(is_whole.then(|| rebuild.finish()))
@@ -188,19 +186,21 @@ impl Archive {
         // Other states may lie in a gap, because the changes lag behind them. But if the changes
         // after the wanted state have expired, a later gap is not the reason for their absence.
         let has_changes = catalog.changes.first().is_some_and(|it| it.after <= wanted.0.revision);
-        let mut later = catalog.states.iter().filter(|&&other| other > wanted).copied();
+        let order = Catalog::order_of;
+        let mut later = catalog.states.iter().filter(|it| order(it) > order(&wanted)).copied();
         let next = later.find(|(_, marker)| marker.after_gap || !has_changes);
         let mut damage = None;
         let mut download = loop {
             let mut download = Download::new(self, cluster, point, &catalog, state);
-            match download.add(catalog.objects_of(state.0, state.1).collect(), sink).await {
+            match download.add(&catalog, catalog.objects_of(state.0, state.1).collect(), sink).await
+            {
                 Ok(()) => break download,
                 Err(error) if !is_damage(&error) || error.is::<NotWritten>() => return Err(error),
                 Err(error) => {
                     // An earlier state and the changes after it lead to the same store.
                     let error = damage.take().unwrap_or(error);
                     catalog = self.catalog(cluster, RestorePoint::Revision(0)).await?;
-                    let earlier = catalog.states.iter().rfind(|&&other| other < state);
+                    let earlier = catalog.states.iter().rfind(|it| order(it) < order(&state));
                     let Some(&earlier) = earlier else { return Err(error) };
                     (state, damage) = (earlier, Some(error));
                     sink.restart()?;
@@ -210,12 +210,12 @@ impl Archive {
         // The time of a gap's beginning is not known, because an idle cluster writes nothing.
         let gap_end = next.filter(|(_, marker)| marker.after_gap);
         let gap_end = gap_end.filter(|_| matches!(point, RestorePoint::Time(_)));
-        let changes = catalog.changes_after(state.0.revision);
-        let changes = changes[self.count_replaced(cluster, state, changes).await?..]
+        let changes = catalog
+            .changes_after(state.0.revision)
             .iter()
             .filter(|changes| gap_end.is_none_or(|(end, _)| changes.after < end.revision))
             .map(|&changes| Name::Changes(changes));
-        let added = match download.add(changes.collect(), sink).await {
+        let added = match download.add(&catalog, changes.collect(), sink).await {
             Err(error) if error.is::<NotWritten>() => return Err(error),
             added => added,
         };
@@ -242,35 +242,18 @@ impl Archive {
             let until = format_time(marker.time_ms);
             format!("{} has a hole from revision {last} until {until}", self.url)
         });
-        Ok((rebuild.finish(), gap))
-    }
-
-    /// The number of first `changes` to skip, because a state was written to replace a damaged one
-    /// among them. They have the state's revision, so only their times show that they are older.
-    async fn count_replaced(
-        &self,
-        cluster: &str,
-        (state, marker): (StateName, EndMarker),
-        changes: &[ChangesName],
-    ) -> Result<usize> {
-        let (mut replaced, mut has_damage) = (0, false);
-        let changes =
-            changes.iter().take_while(|it| marker.after_gap && it.after == state.revision);
-        for (count, &name) in (1..).zip(changes) {
-            match self.read(cluster, Name::Changes(name)).await {
-                Ok(part) => {
-                    let is_older =
-                        part.moments.last().is_some_and(|it| it.time_ms < marker.time_ms);
-                    if !is_older || part.revision > state.revision {
-                        break;
-                    }
-                    replaced = if has_damage { count } else { 0 };
-                }
-                Err(error) if is_damage(&error) => has_damage = true,
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(replaced)
+        let (lost, rebuilt) = (rebuild.lost_revision(), rebuild.finish());
+        let Some(lost) = lost else { return Ok((rebuilt, gap)) };
+        let loss = format!(
+            "{} has lost changes of leases, users or roles after revision {lost}",
+            self.url
+        );
+        // Later keys could lack their leases, or the authentication that has protected them.
+        ensure!(
+            matches!(point, RestorePoint::Time(_)) && rebuilt.moment.revision <= lost,
+            "{loss}: restore that revision, or another that `kvorum ctl archive list` shows"
+        );
+        Ok((rebuilt, gap.or(Some(loss))))
     }
 }
 
@@ -300,12 +283,33 @@ impl<'a> Download<'a> {
     }
 
     /// Adds these objects, until the rebuild is complete.
-    async fn add(&mut self, names: Vec<Name>, sink: &mut dyn Sink) -> Result<()> {
+    async fn add(
+        &mut self,
+        catalog: &Catalog,
+        names: Vec<Name>,
+        sink: &mut dyn Sink,
+    ) -> Result<()> {
         let url = &self.archive.url;
         let mut parts = self.archive.read_all(self.cluster, names);
         while !self.rebuild.is_complete()
-            && let Some((_, part)) = parts.next().await
+            && let Some((name, part)) = parts.next().await
         {
+            self.done += 1;
+            match (name, &part) {
+                (Name::Changes(name), Err(error))
+                    if is_damage(error) && catalog.is_covered(name) =>
+                {
+                    warn!("{error:#}");
+                    self.rebuild.skip_part(name.after);
+                    continue;
+                }
+                (Name::Changes(name), Ok(part))
+                    if catalog.missing_before(name, part.previous).is_some() =>
+                {
+                    self.rebuild.skip_part(name.after);
+                }
+                _ => {}
+            }
             let rows = self.rebuild.add_part(part?).with_context(|| {
                 format!("{url} has a hole before this point in time (`kvorum ctl archive verify`)")
             })?;
@@ -319,7 +323,6 @@ impl<'a> Download<'a> {
                     bytes = 0;
                 }
             }
-            self.done += 1;
             sink.progress(Amount::Objects(self.done, self.total));
         }
         Ok(())
@@ -338,7 +341,7 @@ impl<'a> Download<'a> {
             return Ok(true);
         }
         let changes = catalog.changes.iter().filter(|changes| changes.after == revision);
-        match self.add(changes.copied().map(Name::Changes).collect(), sink).await {
+        match self.add(catalog, changes.copied().map(Name::Changes).collect(), sink).await {
             Err(error) if is_damage(&error) && !error.is::<NotWritten>() => Ok(false),
             added => added.map(|()| true),
         }

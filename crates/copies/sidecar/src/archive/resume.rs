@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use anyhow::{Error, Result, anyhow, ensure};
-use archive::{Catalog, ChangesName, Name, Part, RestorePoint, StateName};
+use archive::{Catalog, ChangesName, Invalid, Name, Part, RestorePoint, StateName};
 use futures_util::StreamExt as _;
 
 use super::compare::{Verdict, compare_all, compare_part};
@@ -122,7 +122,7 @@ async fn last_object(
     catalog: &Catalog,
 ) -> Result<(Option<ChangesName>, Option<Part>)> {
     if let Some(&last) = catalog.changes.last() {
-        let part = archive.read(cluster, Name::Changes(last)).await?;
+        let part = archive.read(cluster, Name::Changes(last)).await.map_err(with_remedy)?;
         let next = last.following(&part);
         // A state that is ahead of the changes does not replace them: it has no earlier moments.
         let mut states = catalog.states.iter();
@@ -133,6 +133,18 @@ async fn last_object(
     match catalog.states.last().and_then(|(state, _)| catalog.pieces_of(*state).last()) {
         Some(piece) => Ok((None, Some(archive.read(cluster, piece).await?))),
         None => Ok((None, None)),
+    }
+}
+
+/// Says what to do about a damaged last object. The leader does not pass over it, because a wrong
+/// key looks the same, and the object may hold another history.
+fn with_remedy(error: Error) -> Error {
+    match error.downcast_ref() {
+        Some(Invalid::Damaged | Invalid::Foreign) => anyhow!(
+            "{error:#}. If `kvorum ctl archive verify` finds the others intact, delete this \
+             object, and archiving continues"
+        ),
+        _ => error,
     }
 }
 

@@ -68,6 +68,8 @@ pub(super) struct Series {
     pub(super) is_superseded: bool,
     /// The name of the next object. Everything up to its revision is in the archive.
     pub(super) next: ChangesName,
+    /// The number of the object before `next`, if it begins after the same revision.
+    previous: Option<u32>,
     /// The content of the next object, if a write of it has failed and may yet take effect.
     unconfirmed: Option<Part>,
     /// The leases, users and roles that were last archived.
@@ -133,6 +135,7 @@ impl Series {
             term,
             is_superseded: false,
             next: ChangesName::default(),
+            previous: None,
             unconfirmed: None,
             unversioned,
             without_unversioned: 0,
@@ -156,7 +159,7 @@ impl Series {
         let number = u32::try_from(u64::from(next.number) + skipped).ok();
         let number =
             number.context("the objects of this revision have no number left: put a key")?;
-        self.next = ChangesName { number, ..next };
+        (self.next, self.previous) = (ChangesName { number, ..next }, next.number.checked_sub(1));
         Ok(())
     }
 
@@ -244,7 +247,7 @@ impl Series {
             if self.without_unversioned + 1 >= UNVERSIONED_EVERY {
                 part.unversioned = part.unversioned.or(same);
             }
-            self.unconfirmed = Some(part);
+            self.unconfirmed = Some(Part { previous: self.previous, ..part });
             if !self.write_unconfirmed().await? {
                 return Ok(false);
             }
@@ -261,6 +264,7 @@ impl Series {
             return Ok(false);
         }
         self.next = self.next.following(part);
+        self.previous = self.next.number.checked_sub(1);
         self.upkeep.changed_bytes += part.encoded_len() as u64;
         match part.unversioned.take() {
             None => self.without_unversioned += 1,

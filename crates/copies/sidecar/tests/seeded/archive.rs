@@ -80,11 +80,7 @@ fn an_idle_leader_replaces_a_state_that_a_lifecycle_rule_has_removed() {
 #[test]
 fn a_time_in_a_hole_restores_although_a_full_state_lies_in_that_hole() {
     run(async {
-        let mut world = World::new(1, Conditions::Honored, None).await;
-        world.start();
-        world.settle().await.unwrap();
-        world.write().await;
-        world.settle().await.unwrap();
+        let mut world = World::with_one_write(Conditions::Honored).await;
         let (time_ms, revision) = (now_ms(), world.revision());
         world.pause(5000).await;
         world.write().await;
@@ -119,34 +115,89 @@ fn a_time_in_a_hole_restores_although_a_full_state_lies_in_that_hole() {
 }
 
 #[test]
-fn leases_are_restored_on_both_sides_of_a_hole_within_one_revision() {
-    run(async {
-        let mut world = World::new(1, Conditions::Honored, None).await;
-        world.start();
-        world.settle().await.unwrap();
-        world.write().await;
-        let mut times = Vec::new();
-        for id in 1..=4 {
-            sleep(Duration::from_secs(10)).await;
-            world.call(LeaseGrantRequest::new(id, 1_000_000)).await.unwrap();
-            sleep(Duration::from_secs(10)).await;
-            times.push(now_ms());
-        }
-        world.crash().await;
-        let mut objects = std::mem::take(&mut world.bucket.state().objects);
-        let mut changes = objects.iter_mut().filter(|(name, _)| name.contains("/changes/"));
-        *changes.nth_back(1).unwrap().1 = "x".into();
-        world.bucket.state().objects = objects;
-        world.start();
-        sleep(Duration::from_secs(600)).await;
-        assert!(world.describe().contains("-after-gap"), "{}", world.describe());
+fn leases_are_restored_on_both_sides_of_holes_within_one_revision() {
+    for conditions in CONDITIONS {
+        run(async {
+            let mut world = World::with_one_write(conditions).await;
+            for first in [1, 5] {
+                let mut times = Vec::new();
+                for id in first..first + 4 {
+                    world.grant(id).await;
+                    times.push(now_ms());
+                }
+                world.crash().await;
+                let damaged = world.recent_changes(1);
+                world.bucket.state().objects.insert(damaged, "x".into());
+                world.start();
+                sleep(Duration::from_secs(600)).await;
 
-        // The third time lies in the hole. The new state has replaced the damaged object.
-        let points = times[..3].iter().map(|time_ms| RestorePoint::Time(*time_ms));
-        for (point, last_id) in points.chain([RestorePoint::Newest]).zip([1, 2, 2, 4]) {
-            let rebuilt = world.restore(&world.bucket.copy(), point, 2).await.unwrap();
-            assert!(rebuilt.unversioned.leases.iter().any(|it| it.id == last_id), "{point:?}");
-        }
+                // The third time lies in the hole.
+                let points = times.into_iter().map(RestorePoint::Time);
+                for (point, last) in points.chain([RestorePoint::Newest]).zip([0, 1, 1, 3, 3]) {
+                    let rebuilt = world.restore(&world.bucket.copy(), point, 2).await.unwrap();
+                    let leases = rebuilt.unversioned.leases;
+                    assert!(leases.iter().any(|it| it.id == first + last), "{point:?}");
+                }
+            }
+            world.write().await;
+            world.settle().await.unwrap();
+            world.check_newest().await.unwrap();
+            assert_eq!(world.verify().await, (vec![(1, 3)], 2));
+        });
+    }
+}
+
+#[test]
+fn keys_are_not_restored_without_the_leases_and_users_of_a_lost_object() {
+    for conditions in CONDITIONS {
+        run(async {
+            let mut world = World::with_one_write(conditions).await;
+            world.grant(1).await;
+            let lost = world.recent_changes(0);
+            for _ in 0..2 {
+                world.write().await;
+                world.settle().await.unwrap();
+            }
+            assert_eq!(world.verify().await, (vec![(1, 4)], 0));
+            world.bucket.state().objects.remove(&lost);
+            assert_eq!(world.verify().await, (vec![(1, 2)], 1));
+            let archive = world.bucket.copy();
+            let times = [RestorePoint::Newest, RestorePoint::Time(now_ms())];
+            for point in times.into_iter().chain([RestorePoint::Revision(3)]) {
+                let error = world.restore(&archive, point, 0).await.unwrap_err();
+                assert!(format!("{error:#}").contains("users or roles after revision 2"));
+            }
+            world.restore(&archive, RestorePoint::Revision(2), 2).await.unwrap();
+
+            // The next object with leases and users ends the hole.
+            world.grant(2).await;
+            world.check_newest().await.unwrap();
+            world.write().await;
+            world.settle().await.unwrap();
+            assert_eq!(world.verify().await, (vec![(1, 2), (4, 5)], 1));
+            for revision in 1..=5 {
+                let point = RestorePoint::Revision(revision);
+                let restored = world.restore(&world.bucket.copy(), point, revision).await;
+                assert_eq!(restored.is_ok(), revision != 3, "{point:?}");
+            }
+        });
+    }
+}
+
+#[test]
+fn archiving_continues_once_a_damaged_last_object_is_deleted() {
+    run(async {
+        let mut world = World::with_one_write(Conditions::Honored).await;
+        world.crash().await;
+        let damaged = world.recent_changes(0);
+        world.bucket.state().objects.insert(damaged.clone(), "x".into());
+        world.start();
+        sleep(Duration::from_secs(60)).await;
+        let mut lines = world.members.iter().map(Member::status);
+        assert!(lines.any(|line| line.contains(&damaged) && line.contains("delete this object")));
+        world.bucket.state().objects.remove(&damaged);
+        world.settle().await.unwrap();
+        world.check_all().await.unwrap();
     });
 }
 
@@ -218,6 +269,16 @@ impl World {
             reported: 0,
             reports: Vec::new(),
         }
+    }
+
+    /// A running cluster that has archived revision 2.
+    async fn with_one_write(conditions: Conditions) -> Self {
+        let mut world = Self::new(1, conditions, None).await;
+        world.start();
+        world.settle().await.unwrap();
+        world.write().await;
+        world.settle().await.unwrap();
+        world
     }
 
     fn start(&mut self) {
@@ -296,6 +357,30 @@ impl World {
             self.call(PutRequest { key, value, ..<_>::default() }).await.unwrap();
         }
         self.history.push(Revision { keys, sent_ms, acknowledged_ms: now_ms() });
+    }
+
+    /// Grants a lease, and waits until an object of its own has it.
+    async fn grant(&mut self, id: i64) {
+        sleep(Duration::from_secs(10)).await;
+        self.call(LeaseGrantRequest::new(id, 1_000_000)).await.unwrap();
+        self.leases.insert(id, now_ms());
+        sleep(Duration::from_secs(10)).await;
+    }
+
+    /// The name of an object with changes, counted back from the last.
+    fn recent_changes(&self, back: usize) -> String {
+        let objects = &self.bucket.state().objects;
+        objects.keys().filter(|name| name.contains("/changes/")).nth_back(back).unwrap().clone()
+    }
+
+    /// The ranges of revisions that `archive verify` lists, and the number of its faults.
+    async fn verify(&self) -> (Vec<(i64, i64)>, usize) {
+        let archive = self.bucket.copy();
+        let cluster = archive.choose(None).await.unwrap();
+        let catalog = archive.catalog(&cluster, RestorePoint::Revision(0)).await.unwrap();
+        let report = archive.verify(&cluster, &catalog, drop).await.unwrap();
+        let ranges = report.survey.ranges.iter().map(|(from, to)| (from.revision, to.revision));
+        (ranges.collect(), report.faults.len())
     }
 
     async fn compact(&mut self) -> Result<()> {
