@@ -380,6 +380,23 @@ mod tests {
     }
 
     #[test]
+    fn users_are_unknown_from_a_skipped_part_until_the_next_that_has_them() {
+        for (revision, lost) in [(6, Some(5)), (7, None)] {
+            let mut rebuild = Rebuild::new(RestorePoint::Revision(revision), Moment::default());
+            rebuild.add_part(part(0, 5, &[])).expect("there is no gap");
+            rebuild.skip_part(4);
+            assert_eq!(rebuild.lost_revision(), None);
+            rebuild.skip_part(5);
+            rebuild.add_part(Part { unversioned: None, ..part(5, 7, &[]) }).expect("no gap");
+            assert_eq!(rebuild.lost_revision(), Some(5));
+            if !rebuild.is_complete() {
+                rebuild.add_part(part(7, 7, &[])).expect("there is no gap");
+            }
+            assert_eq!(rebuild.lost_revision(), lost);
+        }
+    }
+
+    #[test]
     fn a_gap_is_detected() {
         let mut rebuild = Rebuild::new(RestorePoint::Newest, Moment::default());
         rebuild.add_part(part(0, 5, &[])).expect("there is no gap");

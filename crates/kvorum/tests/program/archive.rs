@@ -327,4 +327,14 @@ async fn a_revision_keeps_authentication_on_and_a_time_warns() {
     restored.wait_until_printed("ready to serve").await;
     assert!(try_ctl(&restored, "get secret").err.contains("user name is empty"));
     assert_eq!(ctl(&restored, &["--user=root:secret", "get", "secret"]), "secret\n1\n");
+
+    // Damage to all later objects hides that authentication was enabled.
+    let list = |dir: std::path::PathBuf| std::fs::read_dir(dir).into_iter().flatten().flatten();
+    for object in list(path("archive").into()).flat_map(|it| list(it.path().join("changes"))) {
+        if *object.file_name() > *format!("{:019}", 2) {
+            std::fs::write(object.path(), "x").expect("write");
+        }
+    }
+    let said = restore("2", "damaged");
+    assert!(said.contains("object may have enabled authentication"), "{said}");
 }

@@ -119,8 +119,13 @@ impl Archive {
         if point == RestorePoint::Newest || rebuilt.unversioned.auth.enabled {
             return Ok(());
         }
-        match (self.newest_auth(cluster).await?.filter(|auth| auth.enabled), point) {
-            (None, _) => {}
+        let (auth, is_newest) = self.newest_auth(cluster).await?;
+        match (auth.filter(|auth| auth.enabled), point) {
+            (None, _) if is_newest => {}
+            (None, _) => warn!(
+                "anybody can read and write the restored keys, although a missing or damaged \
+                 object may have enabled authentication. If so, run `auth enable` again"
+            ),
             (Some(auth), RestorePoint::Revision(_)) => {
                 warn!("authentication stays on, with the newest users and roles of the archive");
                 rebuilt.unversioned.auth = auth;
@@ -134,22 +139,32 @@ impl Archive {
         Ok(())
     }
 
-    /// The users and roles of the last upload that can be read.
-    async fn newest_auth(&self, cluster: &str) -> Result<Option<StoredAuth>> {
+    /// The users and roles of the last upload that can be read, and whether no later object is
+    /// missing or damaged.
+    async fn newest_auth(&self, cluster: &str) -> Result<(Option<StoredAuth>, bool)> {
         let catalog = self.catalog(cluster, RestorePoint::Newest).await?;
-        let Some(&(state, marker)) = catalog.states.last() else { return Ok(None) };
+        let Some(&(state, marker)) = catalog.states.last() else { return Ok((None, false)) };
         let changes = catalog.changes_after(state.revision).iter().copied().map(Name::Changes);
         let names: Vec<_> = catalog.objects_of(state, marker).chain(changes).collect();
+        // `needed` is the revision after which the later objects begin.
+        let (mut is_newest, mut needed) = (true, 0);
         for name in names.into_iter().rev() {
             match self.read(cluster, name).await {
-                Ok(part) if part.unversioned.is_some() => {
-                    return Ok(part.unversioned.map(|it| it.auth));
+                Ok(part) => {
+                    is_newest &= part.revision >= needed;
+                    if let Some(unversioned) = part.unversioned {
+                        return Ok((Some(unversioned.auth), is_newest));
+                    }
+                    if let Name::Changes(name) = name {
+                        is_newest &= catalog.missing_before(name, part.previous).is_none();
+                    }
+                    needed = part.after;
                 }
-                Err(error) if !is_damage(&error) => return Err(error),
-                _ => {}
+                Err(error) if is_damage(&error) => is_newest = false,
+                Err(error) => return Err(error),
             }
         }
-        Ok(None)
+        Ok((None, false))
     }
 
     /// Rebuilds a revision from the history within a later full state. Returns `None` if the state
@@ -251,7 +266,7 @@ impl Archive {
         // Later keys could lack their leases, or the authentication that has protected them.
         ensure!(
             matches!(point, RestorePoint::Time(_)) && rebuilt.moment.revision <= lost,
-            "{loss}: restore that revision, or another that `kvorum ctl archive list` shows"
+            "{loss} (`kvorum ctl archive list` shows what can be restored)"
         );
         Ok((rebuilt, gap.or(Some(loss))))
     }

@@ -244,7 +244,8 @@ impl Series {
             if self.confirm(occasion).await?.is_none() {
                 return Ok(false);
             }
-            if self.without_unversioned + 1 >= UNVERSIONED_EVERY {
+            // Repeat what an object without rows has, so that its loss strands no later upload.
+            if self.previous.is_some() || self.without_unversioned + 1 >= UNVERSIONED_EVERY {
                 part.unversioned = part.unversioned.or(same);
             }
             self.unconfirmed = Some(Part { previous: self.previous, ..part });

@@ -154,27 +154,23 @@ fn keys_are_not_restored_without_the_leases_and_users_of_a_lost_object() {
             let mut world = World::with_one_write(conditions).await;
             world.grant(1).await;
             let lost = world.recent_changes(0);
-            for _ in 0..2 {
-                world.write().await;
-                world.settle().await.unwrap();
-            }
-            assert_eq!(world.verify().await, (vec![(1, 4)], 0));
-            world.bucket.state().objects.remove(&lost);
-            assert_eq!(world.verify().await, (vec![(1, 2)], 1));
-            let archive = world.bucket.copy();
-            let times = [RestorePoint::Newest, RestorePoint::Time(now_ms())];
-            for point in times.into_iter().chain([RestorePoint::Revision(3)]) {
-                let error = world.restore(&archive, point, 0).await.unwrap_err();
-                assert!(format!("{error:#}").contains("users or roles after revision 2"));
-            }
-            world.restore(&archive, RestorePoint::Revision(2), 2).await.unwrap();
-
-            // The next object with leases and users ends the hole.
+            // Revisions 3 and 4 share one upload.
+            world.bucket.state().is_away = true;
+            world.crash().await;
+            world.start();
+            world.write().await;
+            world.write().await;
+            world.bucket.state().is_away = false;
+            world.settle().await.unwrap();
             world.grant(2).await;
-            world.check_newest().await.unwrap();
+            let repeated = world.recent_changes(0);
             world.write().await;
             world.settle().await.unwrap();
-            assert_eq!(world.verify().await, (vec![(1, 2), (4, 5)], 1));
+            assert_eq!(world.verify().await, (vec![(1, 5)], 0));
+
+            world.bucket.state().objects.retain(|name, _| ![&lost, &repeated].contains(&name));
+            assert_eq!(world.verify().await, (vec![(1, 2), (4, 4), (5, 5)], 2));
+            world.check_newest().await.unwrap();
             for revision in 1..=5 {
                 let point = RestorePoint::Revision(revision);
                 let restored = world.restore(&world.bucket.copy(), point, revision).await;
