@@ -141,8 +141,8 @@ async fn last_object(
 fn with_remedy(error: Error) -> Error {
     match error.downcast_ref() {
         Some(Invalid::Damaged | Invalid::Foreign) => anyhow!(
-            "{error:#}. If `kvorum ctl archive verify` finds the others intact, delete this \
-             object, and archiving continues"
+            "{error:#}. If `kvorum ctl archive verify` reports only this object as damaged, move \
+             it out of the archive. Otherwise check this member's archive key"
         ),
         _ => error,
     }

@@ -190,7 +190,7 @@ fn archiving_continues_once_a_damaged_last_object_is_deleted() {
         world.start();
         sleep(Duration::from_secs(60)).await;
         let mut lines = world.members.iter().map(Member::status);
-        assert!(lines.any(|line| line.contains(&damaged) && line.contains("delete this object")));
+        assert!(lines.any(|line| line.contains(&damaged) && line.contains("move it out")));
         world.bucket.state().objects.remove(&damaged);
         world.settle().await.unwrap();
         world.check_all().await.unwrap();
