@@ -12,6 +12,8 @@ const BEHIND = ['1', '2', '3'];
 const ALL = [...BEHIND, 'a', 'b'];
 /** The page that runs member 1. */
 const PAGE = `/?member=1&members=${ALL.join(',')}`;
+/** The running voters in the page's drawing. */
+const VOTERS = '[data-node]:is([data-role=leader], [data-role=follower])';
 const ENOUGH_PUTS = 50;
 /** An election takes some of it, and a busy machine the rest. */
 const GOES_ON_MS = 30_000;
@@ -22,6 +24,7 @@ scene('a tab, Node, an object and two servers lose nothing, whoever is killed', 
   const tab = await tabOf(stage, hub);
   const [node] = stage.nodes(hub, ['2'], { members: ALL });
   const others = [tab, node, await object(stage, hub)];
+  await tab.seesAllVote();
   const promised = new Promises();
   for (const victim of [...others, a, b]) {
     await killUnderLoad(stage, victim, victim === a ? b : a, promised);
@@ -35,9 +38,10 @@ scene('a tab, Node, an object and two servers lose nothing, whoever is killed', 
 scene('two servers are relay enough, and either may be killed', async (stage) => {
   stage.expects(...HUB_GONE);
   const [a, b] = await stage.servers(['a', 'b'], { behind: { names: BEHIND } });
-  await tabOf(stage, a);
+  const tab = await tabOf(stage, a);
   stage.nodes([a, b], ['2'], { members: ALL });
   stage.nodes([a, b], ['3'], { members: ALL, deno: true });
+  await tab.seesAllVote();
   const promised = new Promises();
   // Whom the tab came from is its only relay: with that one two are gone of five.
   await killUnderLoad(stage, a, b, promised);
@@ -75,6 +79,12 @@ async function tabOf(stage, home) {
       await browser.start();
       page = await browser.open(PAGE);
     },
+    /** Three members already accept puts, but the later ones get their votes from the leader. */
+    seesAllVote: () => until('all members to vote', async () => {
+      const voters = await page.page.locator(VOTERS).count();
+      if (voters === ALL.length) return true;
+      throw new Error(`${voters} voters`);
+    }, 2 * GOES_ON_MS),
     /** Its page shows all members of the cluster: waits until they are at one revision. */
     seesAllAlike: () => until('all members to have all', async () => {
       const cards = Object.values(await page.cards());
