@@ -35,6 +35,12 @@ impl ChangesName {
             false => Self { number: self.number.saturating_add(1), ..self },
         }
     }
+
+    /// The number before this one, for [`Part::previous`]; `None` for the first of its revision.
+    #[must_use]
+    pub fn previous_number(self) -> Option<u32> {
+        self.number.checked_sub(1)
+    }
 }
 
 /// The name of a full state.
@@ -150,7 +156,7 @@ impl Catalog {
 
     /// Whether a later object begins at the same revision, and so has all rows of this one.
     #[must_use]
-    pub fn is_covered(&self, name: ChangesName) -> bool {
+    pub fn has_rows_in_next(&self, name: ChangesName) -> bool {
         let next = self.changes.partition_point(|&other| other <= name);
         self.changes.get(next).is_some_and(|next| next.after == name.after)
     }

@@ -162,9 +162,9 @@ impl Rebuild {
         // Even if the revision is reached, continue until a part has supplied the leases, users and
         // roles. A full state has them only in its last object.
         if let RestorePoint::Revision(revision) = self.point {
-            let awaits_lost = self.lost[1].is_some() && self.revision == revision;
+            let lacks_unversioned = self.lost[1].is_some() && self.revision == revision;
             self.is_complete |=
-                self.unversioned_revision > 0 && self.revision >= revision && !awaits_lost;
+                self.unversioned_revision > 0 && self.revision >= revision && !lacks_unversioned;
         }
         let last_revision = self.last_revision();
         let end = self.undated.partition_point(|row| revision_of(row) <= last_revision);

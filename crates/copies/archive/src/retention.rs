@@ -97,6 +97,17 @@ mod tests {
     const HOUR_MS: u64 = 60 * 60 * 1000;
 
     #[test]
+    fn of_the_states_of_one_revision_only_an_older_complete_one_expires() {
+        let [unfinished, newer, older] = [1, 2, 3].map(|random| StateName { revision: 5, random });
+        let end = |state, time_ms| Name::End(state, EndMarker { time_ms, after_gap: false });
+        let pieces = [unfinished, newer, older].map(|state| Name::Piece(state, 0));
+        let catalog = pieces.into_iter().chain([end(older, 1000), end(newer, 2000)]).collect();
+        let keep = Retention { all_ms: HOUR_MS, days_ms: 0, weeks_ms: 0 };
+        let expired = expired_objects(&catalog, &keep, DAY_MS);
+        assert_eq!(expired, [end(older, 1000), Name::Piece(older, 0)]);
+    }
+
+    #[test]
     fn recent_changes_and_daily_and_weekly_states_are_kept() {
         // 30 days with a state every six hours, and one revision and changes object per hour.
         let state = |hour: u64| {

@@ -94,7 +94,9 @@ impl Survey {
                 break;
             }
             let extent = extents.get(&Name::Changes(changes));
-            if changes.after > last.revision || extent.is_none() && !catalog.is_covered(changes) {
+            if changes.after > last.revision
+                || extent.is_none() && !catalog.has_rows_in_next(changes)
+            {
                 return None;
             }
             if changes.after == last.revision

@@ -146,19 +146,18 @@ impl Archive {
         let Some(&(state, marker)) = catalog.states.last() else { return Ok((None, false)) };
         let changes = catalog.changes_after(state.revision).iter().copied().map(Name::Changes);
         let names: Vec<_> = catalog.objects_of(state, marker).chain(changes).collect();
-        // `needed` is the revision after which the later objects begin.
-        let (mut is_newest, mut needed) = (true, 0);
+        let (mut is_newest, mut next_begins_after) = (true, 0);
         for name in names.into_iter().rev() {
             match self.read(cluster, name).await {
                 Ok(part) => {
-                    is_newest &= part.revision >= needed;
+                    is_newest &= part.revision >= next_begins_after;
                     if let Some(unversioned) = part.unversioned {
                         return Ok((Some(unversioned.auth), is_newest));
                     }
                     if let Name::Changes(name) = name {
                         is_newest &= catalog.missing_before(name, part.previous).is_none();
                     }
-                    needed = part.after;
+                    next_begins_after = part.after;
                 }
                 Err(error) if is_damage(&error) => is_newest = false,
                 Err(error) => return Err(error),
@@ -312,7 +311,7 @@ impl<'a> Download<'a> {
             self.done += 1;
             match (name, &part) {
                 (Name::Changes(name), Err(error))
-                    if is_damage(error) && catalog.is_covered(name) =>
+                    if is_damage(error) && catalog.has_rows_in_next(name) =>
                 {
                     warn!("{error:#}");
                     self.rebuild.skip_part(name.after);

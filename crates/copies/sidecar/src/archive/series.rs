@@ -159,7 +159,7 @@ impl Series {
         let number = u32::try_from(u64::from(next.number) + skipped).ok();
         let number =
             number.context("the objects of this revision have no number left: put a key")?;
-        (self.next, self.previous) = (ChangesName { number, ..next }, next.number.checked_sub(1));
+        (self.next, self.previous) = (ChangesName { number, ..next }, next.previous_number());
         Ok(())
     }
 
@@ -265,7 +265,7 @@ impl Series {
             return Ok(false);
         }
         self.next = self.next.following(part);
-        self.previous = self.next.number.checked_sub(1);
+        self.previous = self.next.previous_number();
         self.upkeep.changed_bytes += part.encoded_len() as u64;
         match part.unversioned.take() {
             None => self.without_unversioned += 1,

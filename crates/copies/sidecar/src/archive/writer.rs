@@ -91,7 +91,7 @@ impl Writer {
     async fn fence(&self, next: &mut ChangesName) -> Result<()> {
         if self.is_conditional {
             let fence = u64::from_le_bytes(random()?).max(1);
-            let (after, previous) = (next.after, next.number.checked_sub(1));
+            let (after, previous) = (next.after, next.previous_number());
             let part = Part { after, revision: after, fence, previous, ..Part::default() };
             ensure!(self.write(Name::Changes(*next), &part).await?, Superseded);
             *next = next.following(&part);

@@ -159,6 +159,9 @@ fn keys_are_not_restored_without_the_leases_and_users_of_a_lost_object() {
             world.crash().await;
             world.start();
             world.write().await;
+            world.pause(5000).await;
+            let time = RestorePoint::Time(now_ms());
+            world.pause(5000).await;
             world.write().await;
             world.bucket.state().is_away = false;
             world.settle().await.unwrap();
@@ -167,6 +170,7 @@ fn keys_are_not_restored_without_the_leases_and_users_of_a_lost_object() {
             world.write().await;
             world.settle().await.unwrap();
             assert_eq!(world.verify().await, (vec![(1, 5)], 0));
+            world.restore(&world.bucket.copy(), time, 3).await.unwrap();
 
             world.bucket.state().objects.retain(|name, _| ![&lost, &repeated].contains(&name));
             assert_eq!(world.verify().await, (vec![(1, 2), (4, 4), (5, 5)], 2));
@@ -176,6 +180,8 @@ fn keys_are_not_restored_without_the_leases_and_users_of_a_lost_object() {
                 let restored = world.restore(&world.bucket.copy(), point, revision).await;
                 assert_eq!(restored.is_ok(), revision != 3, "{point:?}");
             }
+            let error = world.restore(&world.bucket.copy(), time, 0).await.unwrap_err();
+            assert!(format!("{error:#}").contains("has lost changes of leases"), "{error:#}");
         });
     }
 }
