@@ -21,6 +21,7 @@
  *
  * @typedef {Timers & {
  *   soon(then: () => void): void,
+ *   microtask?: (then: () => void) => void,
  *   settled(): Promise<void>,
  *   advanceUntil?<T>(promise: Promise<T>, ms: number): Promise<T>,
  * }} MemberClock

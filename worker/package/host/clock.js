@@ -1,6 +1,7 @@
 // Time for members on the thread of their caller.
 
 import { REAL_TIME, nextTurn } from '../client/time.js';
+import { yieldingMicrotasks } from './microtasks.js';
 
 // A timer that is late by more than this was kept waiting by the caller.
 const LATE_MS = 50;
@@ -11,6 +12,7 @@ const ADVANCE_MAX_MS = 60_000;
 /** What members do without waiting for a time: their messages to each other, syncs, and jobs. */
 class Events {
   #pending = 0;
+  microtask = yieldingMicrotasks(this);
 
   // A host calls it without its object.
   soon = (then) => {

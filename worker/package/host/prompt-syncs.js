@@ -2,6 +2,7 @@
 // would be a large part of a put.
 
 import { REAL_TIME } from '../client/time.js';
+import { microtask } from './microtasks.js';
 
 /** For this long after an event, syncs run without one. Then the caller's timers and sockets go first. */
 const PROMPT_MS = 1;
@@ -22,7 +23,7 @@ export function withPromptSyncs(clock, realNow = REAL_TIME.now) {
     setTimeout: (then, ms) => clock.setTimeout(then, ms),
     /** @param {unknown} timer */
     clearTimeout: (timer) => clock.clearTimeout(timer),
-    microtask,
+    microtask: clock.microtask,
     /** @param {() => void} then @param {string} what */
     soon(then, what) {
       if (what === 'sync' && left > 0 && realNow() < until) {
@@ -37,9 +38,4 @@ export function withPromptSyncs(clock, realNow = REAL_TIME.now) {
       });
     },
   };
-}
-
-/** Node's `queueMicrotask` makes an `AsyncResource` for each call. @param {() => void} then */
-function microtask(then) {
-  Promise.resolve().then(then);
 }

@@ -1,0 +1,57 @@
+// A loop of reads from members on the caller's thread does not stop the event loop.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+
+import {
+  MAX_STREAK,
+  MIN_STREAK,
+  yieldingMicrotasks,
+} from '../../worker/package/host/microtasks.js';
+import { kvorum } from './installed.mjs';
+
+const STARTS = {
+  'open()': () => kvorum.open(),
+  'open() with a seed': () => kvorum.open({ seed: 1 }),
+  'open() with three members': () => kvorum.open({ members: 3, threads: false }),
+  'open() with a clock': () => kvorum.open({ clock: new kvorum.Clock() }),
+  'cluster()': () => kvorum.cluster({ members: 1 }),
+};
+
+for (const [name, start] of Object.entries(STARTS)) {
+  test(`other events run during a loop of reads from ${name}`, async (t) => {
+    const etcd = await start();
+    t.after(() => etcd.close());
+    const client = etcd.client ?? etcd;
+    for (let round = 0; round < 3; round += 1) {
+      let hasRun = false;
+      setImmediate(() => (hasRun = true));
+      for (let read = 0; read <= MAX_STREAK; read += 1)
+        await client.get('key', { serializable: true });
+      assert.ok(hasRun);
+    }
+  });
+}
+
+test('a key expires while a loop reads it', async (t) => {
+  const etcd = await kvorum.open();
+  t.after(() => etcd.close());
+  await etcd.put('key', 'value', { ttl: 2 });
+  // No timer could end the loop of a test that fails.
+  const giveUpAt = Date.now() + 30_000;
+  while ((await etcd.get('key')).kvs.length > 0)
+    assert.ok(Date.now() < giveUpAt, 'the key has stayed');
+});
+
+test('slow microtasks give way to an event sooner than fast ones', async () => {
+  const streakOf = async (eachMs) => {
+    let [count, hasYielded] = [0, false];
+    const queue = yieldingMicrotasks({
+      now: () => count * eachMs,
+      soon: () => (hasYielded = true),
+    });
+    while (!hasYielded && count <= MAX_STREAK) await queue(() => (count += 1));
+    return count;
+  };
+  assert.deepEqual([await streakOf(0), await streakOf(20)], [MAX_STREAK, MIN_STREAK]);
+});
