@@ -88,6 +88,21 @@ fn the_objects_for_kubernetes_can_come_from_a_backup() {
 }
 
 #[test]
+fn ignored_flags_and_a_missing_etcd_are_reported_before_any_work() {
+    let dir = tempfile::tempdir().expect("create a temp dir");
+    let printed = |flags: &[&str]| {
+        let mut bench = Command::new(env!("CARGO_BIN_EXE_kvorum"));
+        bench.current_dir(&dir).args(["bench", "compare", "--etcd=./none", "--scale=0.001"]);
+        String::from_utf8(bench.args(flags).output().expect("run it").stderr).expect("text")
+    };
+    let plain = printed(&[]);
+    assert!(plain.contains("./none cannot be started"), "{plain}");
+    assert!(!plain.contains("fill") && !plain.contains("ignores"), "{plain}");
+    let warned = printed(&["--json", "--clients=3"]);
+    assert!(warned.contains("and ignores --clients, --json\n"), "{warned}");
+}
+
+#[test]
 fn objects_that_cannot_be_used_are_refused() {
     let dir = tempfile::tempdir().expect("create a temp dir");
     let objects = objects_flag(dir.path(), &["other"]);

@@ -21,6 +21,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use futures_util::FutureExt as _;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinHandle;
 
@@ -31,6 +32,8 @@ use crate::grpc_client::connection::ConnectionArgs;
 
 /// With `--against`, each cluster gets its requests in this many rounds.
 const ROUNDS: u64 = 10;
+const DEFAULT_ENDPOINT: &str = "127.0.0.1:2379";
+const DEFAULT_TOTAL: u64 = 10_000;
 
 /// Flags of `kvorum bench`, named as in etcd's benchmark tool.
 #[derive(Debug, clap::Args)]
@@ -38,7 +41,7 @@ pub(crate) struct BenchArgs {
     #[command(subcommand)]
     work: Work,
     /// Members to send requests to, separated by commas
-    #[arg(long, global = true, value_delimiter = ',', default_value = "127.0.0.1:2379")]
+    #[arg(long, global = true, value_delimiter = ',', default_value = DEFAULT_ENDPOINT)]
     endpoints: Vec<String>,
     /// Members of another cluster to compare with, separated by commas
     #[arg(long, global = true, value_delimiter = ',', value_name = "ENDPOINTS")]
@@ -52,7 +55,7 @@ pub(crate) struct BenchArgs {
     #[arg(long, global = true, default_value_t = 1)]
     clients: usize,
     /// Total number of requests
-    #[arg(long, global = true, default_value_t = 10_000)]
+    #[arg(long, global = true, default_value_t = DEFAULT_TOTAL)]
     total: u64,
     /// Maximum number of requests per second; 0 means no limit
     #[arg(long, global = true, default_value_t = 0)]
@@ -62,17 +65,46 @@ pub(crate) struct BenchArgs {
     json: bool,
 }
 
-pub(crate) async fn run(args: BenchArgs) -> Result<()> {
-    match &args.work {
-        Work::Ceiling(args) => return ceiling::serve(args).await,
-        Work::Compare(args) => return until_signal(compare::run(args)).await,
-        Work::Large(args) => return until_signal(large::run(args)).await,
-        Work::Recovery(args) => return until_signal(resources::recovery(args)).await,
-        Work::Memory(args) => return until_signal(resources::memory(args)).await,
-        Work::Growth(args) => return until_signal(resources::growth(args)).await,
-        _ => {}
+impl BenchArgs {
+    /// The flags for running clusters that differ from their defaults.
+    fn cluster_flags(&self) -> Vec<&'static str> {
+        let flags = [
+            ("--endpoints", self.endpoints != [DEFAULT_ENDPOINT]),
+            ("--against", !self.against.is_empty()),
+            ("--cacert", self.connection.cacert.is_some()),
+            ("--cert", self.connection.cert.is_some()),
+            ("--key", self.connection.key.is_some()),
+            ("--insecure-skip-tls-verify", self.connection.insecure_skip_tls_verify),
+            ("--user", self.connection.user.is_some()),
+            ("--conns", self.conns != 1),
+            ("--clients", self.clients != 1),
+            ("--total", self.total != DEFAULT_TOTAL),
+            ("--rate", self.rate != 0),
+            ("--json", self.json),
+        ];
+        flags.into_iter().filter_map(|(flag, is_given)| is_given.then_some(flag)).collect()
     }
-    let outcomes = measure(&args).await?;
+}
+
+pub(crate) async fn run(args: BenchArgs) -> Result<()> {
+    let benchmark = match &args.work {
+        Work::Ceiling(args) => ceiling::serve(args).boxed_local(),
+        Work::Compare(args) => until_signal(compare::run(args)).boxed_local(),
+        Work::Large(args) => until_signal(large::run(args)).boxed_local(),
+        Work::Recovery(args) => until_signal(resources::recovery(args)).boxed_local(),
+        Work::Memory(args) => until_signal(resources::memory(args)).boxed_local(),
+        Work::Growth(args) => until_signal(resources::growth(args)).boxed_local(),
+        _ => return measure_and_print(&args).await,
+    };
+    let ignored = args.cluster_flags().join(", ");
+    if !ignored.is_empty() {
+        eprintln!("Warning: this command starts its own servers, and ignores {ignored}");
+    }
+    benchmark.await
+}
+
+async fn measure_and_print(args: &BenchArgs) -> Result<()> {
+    let outcomes = measure(args).await?;
     match args.json {
         true => println!("{}", report::json(&outcomes)),
         false => print!("{}", report::text(&outcomes)),

@@ -99,6 +99,8 @@ pub(super) async fn compare(
 ) -> Result<String> {
     let templates = args.objects.as_deref().map_or_else(Templates::built_in, Templates::of_backup);
     let templates = Arc::new(templates?);
+    // etcd is measured last, so a wrong path would otherwise be noticed only after minutes.
+    drop(Server::start(Some(etcd), &[]).await.context("--etcd")?);
     let measure = async |program: &str, etcd| {
         let announce = |step: &str| announce(format!("Kubernetes on {program}: {step}"));
         announce("fill");

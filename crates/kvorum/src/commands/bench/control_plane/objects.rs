@@ -1,7 +1,7 @@
 //! The objects of the database: copies of a Pod, or of the objects in a backup.
 
 use std::collections::BTreeSet;
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -83,7 +83,7 @@ impl Template {
         for &(offset, mark) in &self.marks {
             let digits = match mark {
                 Mark::Name => object.suffix(),
-                Mark::Random => random_digits((object.number, offset, 0)),
+                Mark::Random => random_digits((object.number, offset, 0_u64)),
                 Mark::Changing => random_digits((object.number, offset, object.version + 1)),
             };
             value[offset..offset + MARK_BYTES].copy_from_slice(digits.as_bytes());
@@ -93,7 +93,7 @@ impl Template {
 }
 
 /// Eight hexadecimal digits, which are the same in every run.
-pub(super) fn random_digits(seed: (u32, usize, u64)) -> String {
+pub(super) fn random_digits(seed: impl Hash) -> String {
     let mut hasher = DefaultHasher::new();
     seed.hash(&mut hasher);
     format!("{:08x}", hasher.finish() >> 32)
@@ -132,7 +132,13 @@ impl Templates {
             let stem = [&pair.key[..], b"-"].concat().into();
             Template { stem, value: pair.value, marks: Vec::new() }
         };
-        Ok(Self(found.into_iter().map(template).collect()))
+        Ok(Self::shuffled(found.into_iter().map(template).collect()))
+    }
+
+    /// Mixes the resources, because a run may need only the first templates.
+    fn shuffled(mut templates: Vec<Template>) -> Self {
+        templates.sort_by_cached_key(|template| random_digits(&template.stem));
+        Self(templates)
     }
 
     pub(super) fn of(&self, number: u32) -> &Template {
@@ -177,10 +183,12 @@ pub(super) fn with_prefix(prefix: &Bytes) -> pb::RangeRequest {
 mod tests {
     use super::*;
 
-    #[test]
-    fn all_objects_of_a_backup_are_templates_even_beyond_one_page() {
-        let row = |main: i64| {
-            let (key, value) = (format!("{REGISTRY}pods/{main}").into(), vec![7; 1 << 20].into());
+    /// The templates of a backup with `count` objects of each resource.
+    fn of_backup(resources: &[&str], count: i64, value_bytes: usize) -> Templates {
+        let row = |number: i64| {
+            let (main, resource) = (number + 2, resources[(number / count) as usize]);
+            let key = format!("{REGISTRY}{resource}/{main}").into();
+            let value = vec![7; value_bytes].into();
             let pair = pb::KeyValue { key, value, mod_revision: main, ..<_>::default() };
             let key = [&main.to_be_bytes()[..], b"_", &[0; 8]].concat().into();
             Ok(api::history::HistoryRow { key, value: api::Message::encode_to_vec(&pair).into() })
@@ -190,10 +198,23 @@ mod tests {
             bytes.extend_from_slice(part);
             Ok(())
         };
-        backup::write(&backup::Metadata::default(), || (2..7).map(row), append).expect("a backup");
+        let rows = || (0..count * resources.len() as i64).map(row);
+        backup::write(&backup::Metadata::default(), rows, append).expect("a backup");
         let file = tempfile::NamedTempFile::new().expect("create a file");
         std::fs::write(file.path(), bytes).expect("write the file");
-        assert_eq!(Templates::of_backup(file.path()).expect("read the backup").0.len(), 5);
+        Templates::of_backup(file.path()).expect("read the backup")
+    }
+
+    #[test]
+    fn all_objects_of_a_backup_are_templates_even_beyond_one_page() {
+        assert_eq!(of_backup(&["pods"], 5, 1 << 20).0.len(), 5);
+    }
+
+    #[test]
+    fn a_part_of_a_backup_has_its_mix_of_resources() {
+        let objects = of_backup(&["configmaps", "pods"], 500, 10).objects(0, 100);
+        let pods = objects.iter().filter(|it| it.key.starts_with(b"/registry/pods/")).count();
+        assert!((30..70).contains(&pods), "{pods} of 100 objects are Pods");
     }
 
     #[test]
