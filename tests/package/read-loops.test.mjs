@@ -33,6 +33,16 @@ for (const [name, start] of Object.entries(STARTS)) {
   });
 }
 
+test('other events run while a loop asks for the leader', async (t) => {
+  const etcd = await kvorum.cluster();
+  t.after(() => etcd.close());
+  await etcd.member('leader');
+  let hasRun = false;
+  setImmediate(() => (hasRun = true));
+  for (let call = 0; call <= MAX_STREAK; call += 1) await etcd.member('leader');
+  assert.ok(hasRun);
+});
+
 test('a key expires while a loop reads it', async (t) => {
   const etcd = await kvorum.open();
   t.after(() => etcd.close());

@@ -6,7 +6,7 @@ import { nextTurn } from '../client/time.js';
 /** Microtasks may keep the event loop waiting for this long. */
 const MAX_STREAK_MS = 10;
 /** The most microtasks in a row, because the time stands still in workerd and on a test's clock. */
-export const MAX_STREAK = 256;
+export const MAX_STREAK = 32;
 /** So many microtasks are no loop yet. Their order does not depend on how long they take. */
 export const MIN_STREAK = 4;
 

@@ -86,6 +86,7 @@ export class TestCluster {
     const word = this.#word(name);
     const isRole = word === 'leader' || word === 'follower';
     const [found] = await (isRole ? this.#cause(word) : this.#inTurn(() => [word]));
+    await this.#members.yieldInLoop();
     return this.members[this.#members.all.findIndex((member) => member.name === found)];
   }
 

@@ -135,6 +135,11 @@ export class Members {
     if (this.isClosed) throw new Error('this cluster is closed');
   }
 
+  /** Lets other events run if the caller is polling. @returns {Promise<void>} */
+  yieldInLoop() {
+    return new Promise((resolve) => (this.#clock.microtask ?? queueMicrotask)(resolve));
+  }
+
   close() {
     this.isClosed = true;
     this.saved = [];
