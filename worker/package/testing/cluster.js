@@ -85,8 +85,8 @@ export class TestCluster {
   async member(name) {
     const word = this.#word(name);
     const isRole = word === 'leader' || word === 'follower';
-    const [found] = await (isRole ? this.#cause(word) : this.#inTurn(() => [word]));
-    await this.#members.yieldInLoop();
+    const lookup = isRole ? this.#cause(word) : this.#inTurn(() => [word]);
+    const [found] = await lookup.finally(() => this.#members.yieldInLoop());
     return this.members[this.#members.all.findIndex((member) => member.name === found)];
   }
 

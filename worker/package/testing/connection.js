@@ -49,9 +49,12 @@ export class Connection {
     const forget = isRepeatable(path)
       ? this.#onStall?.(member, () => call.abort(stalled(member.name)))
       : undefined;
+    // Nothing else keeps the process alive while the call of a cut client waits.
+    this.hold(1);
     try {
       return await this.#line.to(member).call(path, request, call.signal, token);
     } finally {
+      this.hold(-1);
       forget?.();
       signal?.removeEventListener('abort', abort);
       this.#open.delete(abort);

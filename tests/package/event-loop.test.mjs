@@ -1,4 +1,5 @@
-// A loop of reads from members on the caller's thread does not stop the event loop.
+// Members on the caller's thread share its event loop: polling does not stop that loop, and a pending
+// call keeps it alive.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -8,7 +9,7 @@ import {
   MIN_STREAK,
   yieldingMicrotasks,
 } from '../../worker/package/host/microtasks.js';
-import { kvorum } from './installed.mjs';
+import { kvorum, project } from './installed.mjs';
 
 const STARTS = {
   'open()': () => kvorum.open(),
@@ -33,14 +34,25 @@ for (const [name, start] of Object.entries(STARTS)) {
   });
 }
 
-test('other events run while a loop asks for the leader', async (t) => {
+test('other events run while a loop asks for the leader, also in vain', async (t) => {
   const etcd = await kvorum.cluster();
   t.after(() => etcd.close());
-  await etcd.member('leader');
-  let hasRun = false;
-  setImmediate(() => (hasRun = true));
-  for (let call = 0; call <= MAX_STREAK; call += 1) await etcd.member('leader');
-  assert.ok(hasRun);
+  for (const prepare of [() => etcd.member('leader'), () => etcd.loseMajority()]) {
+    await prepare();
+    let hasRun = false;
+    setImmediate(() => (hasRun = true));
+    for (let call = 0; call <= MAX_STREAK; call += 1) await etcd.member('leader').catch(() => {});
+    assert.ok(hasRun);
+  }
+});
+
+test('a process waits for the call of a client that is cut off', async () => {
+  const printed = await project.run(`
+    import { cluster } from 'kvorum/testing';
+    const etcd = await cluster();
+    await etcd.cutClient(etcd.client);
+    await etcd.client.get('key', { signal: AbortSignal.timeout(200) }).catch(() => console.log('ended'));`);
+  assert.equal(printed.trim(), 'ended');
 });
 
 test('a key expires while a loop reads it', async (t) => {
