@@ -11,6 +11,9 @@ import {
 } from '../../worker/package/host/microtasks.js';
 import { kvorum, project } from './installed.mjs';
 
+// More than one streak, because the first call may be answered by an event that was queued earlier.
+const CALLS = 4 * MAX_STREAK;
+
 const STARTS = {
   'open()': () => kvorum.open(),
   'open() with a seed': () => kvorum.open({ seed: 1 }),
@@ -27,21 +30,20 @@ for (const [name, start] of Object.entries(STARTS)) {
     for (let round = 0; round < 3; round += 1) {
       let hasRun = false;
       setImmediate(() => (hasRun = true));
-      for (let read = 0; read <= MAX_STREAK; read += 1)
-        await client.get('key', { serializable: true });
+      for (let read = 0; read < CALLS; read += 1) await client.get('key', { serializable: true });
       assert.ok(hasRun);
     }
   });
 }
 
-test('other events run while a loop asks for the leader, also in vain', async (t) => {
+test('other events run while a loop asks for the leader, even if there is none', async (t) => {
   const etcd = await kvorum.cluster();
   t.after(() => etcd.close());
   for (const prepare of [() => etcd.member('leader'), () => etcd.loseMajority()]) {
     await prepare();
     let hasRun = false;
     setImmediate(() => (hasRun = true));
-    for (let call = 0; call <= MAX_STREAK; call += 1) await etcd.member('leader').catch(() => {});
+    for (let call = 0; call < CALLS; call += 1) await etcd.member('leader').catch(() => {});
     assert.ok(hasRun);
   }
 });

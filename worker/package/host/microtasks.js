@@ -3,11 +3,11 @@
 
 import { nextTurn } from '../client/time.js';
 
-/** Microtasks may keep the event loop waiting for this long. */
+/** The longest time for which a streak (consecutive microtasks) may block the event loop. */
 const MAX_STREAK_MS = 10;
 /** The most microtasks in a row, because the time stands still in workerd and on a test's clock. */
 export const MAX_STREAK = 32;
-/** So many microtasks are no loop yet. Their order does not depend on how long they take. */
+/** A streak of up to this length never yields, so that a slow machine does not reorder single calls. */
 export const MIN_STREAK = 4;
 
 /**
