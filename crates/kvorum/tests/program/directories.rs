@@ -125,10 +125,11 @@ async fn a_cluster_of_an_early_version_is_upgraded_member_by_member() {
 
 /// The releases whose fixtures have the directories of a cluster of three, and its encrypted
 /// archive. With each, the revision, compact revision and hash that it has answered.
-const RELEASES: [(&str, [u32; 3]); 3] = [
+const RELEASES: [(&str, [u32; 3]); 4] = [
     ("2da540c0", [362, 200, 2_619_846_039]),
     ("3a1c10af", [360, 200, 1_977_114_246]),
     ("fec41e93", [349, 200, 2_045_005_315]),
+    ("fc59a8ba", [349, 200, 1_481_509_298]),
 ];
 
 /// The releases run one after the other, because their members have the same peer URLs.
@@ -164,16 +165,17 @@ fn the_clusters_and_the_archives_of_releases_are_opened() {
 /// The release has taken over an etcd with the key `before`, and has then put `after`.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_directory_that_a_release_took_over_from_etcd_is_opened() {
-    for is_member_deleted in [false, true] {
-        open_taken_over(is_member_deleted).await;
-    }
+    open_taken_over("fec41e93", false).await;
+    // The manual of this release advises to delete `member`.
+    open_taken_over("fec41e93", true).await;
+    open_taken_over("fc59a8ba", false).await;
 }
 
-/// The manual of the release advises to delete `member`.
-async fn open_taken_over(is_member_deleted: bool) {
+async fn open_taken_over(release: &str, is_member_deleted: bool) {
     let mut server = members(&["taken-over"]).remove(0);
     fs::create_dir(server.data()).expect("create a directory");
-    tar(&["-xzf"], &Path::new(FIXTURES).join("fec41e93/taken-over.tar.gz"), &server.data(), &[]);
+    let archive = Path::new(FIXTURES).join(release).join("taken-over.tar.gz");
+    tar(&["-xzf"], &archive, &server.data(), &[]);
     if is_member_deleted {
         fs::remove_dir_all(server.data().join("member")).expect("remove the directory");
     }
