@@ -11,6 +11,8 @@ const PATHS = {
   terminal: 'terminal/kvorum_terminal',
 };
 
+const BUILD_POLL_MS = 1000;
+
 /** @type {Map<string, Promise<any>>} */
 const loaded = new Map();
 
@@ -33,10 +35,25 @@ export function loadModule(name, bytes) {
 /** @param {URL} stem @param {Uint8Array} [bytes] */
 async function load(stem, bytes) {
   // The build's id keeps a cached script from meeting the wasm of another build.
-  const [glue, wasm] = await Promise.all([
-    import(`${stem}.js?{{build}}`),
-    bytes ?? fetch(`${stem}_bg.wasm?{{build}}`),
-  ]);
+  const wasm = bytes ?? (await fetchWhenBuilt(`${stem}_bg.wasm?{{build}}`));
+  // The script comes second, because browsers do not repeat an import that has failed.
+  const glue = await import(`${stem}.js?{{build}}`);
   await glue.default({ module_or_path: wasm });
   return glue;
+}
+
+/**
+ * Fetches a file, and waits for it while `cargo xtask up` builds it.
+ *
+ * @param {string} url
+ */
+async function fetchWhenBuilt(url) {
+  /** @type {Response | undefined} */
+  let response = await fetch(url);
+  while (!response || (!response.ok && response.headers.has('Kvorum-Building'))) {
+    await new Promise((resume) => setTimeout(resume, BUILD_POLL_MS));
+    // The port is closed for a moment when the hub takes it over.
+    response = await fetch(url).catch(() => undefined);
+  }
+  return response;
 }

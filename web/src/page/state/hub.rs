@@ -102,6 +102,14 @@ impl Page {
 
     pub(crate) fn connect(self) {
         self.relay.hub.update_value(|hub| hub.link_number += 1);
+        // Members need not wait for the relay if no other browser can own the cluster's name:
+        // without a hub, and while `cargo xtask up` builds a hub that has never run.
+        let is_hub_new = self.address().hub.is_none() && meta("meta[name=kvorum-hub]") == "new";
+        if (self.source == Source::Static || is_hub_new)
+            && self.relay.binding.get_untracked() == Binding::Unknown
+        {
+            self.relay.binding.set(Binding::Free);
+        }
         if self.source == Source::Static {
             return self.connect_to_tab_relay();
         }
@@ -116,12 +124,8 @@ impl Page {
         }
     }
 
-    /// Opens a link to the relay in this browser. Members may start without waiting for that relay,
-    /// because without a hub no other browser can own the cluster's name.
+    /// Opens a link to the relay in this browser.
     fn connect_to_tab_relay(self) {
-        if self.relay.binding.get_untracked() == Binding::Unknown {
-            self.relay.binding.set(Binding::Free);
-        }
         let shared = SharedLink::open(&self.relay.secret.get_value(), move |event| match event {
             SocketEvent::Frame(bytes) => self.handle_frame(&bytes),
             SocketEvent::Open | SocketEvent::Closed { .. } => {
