@@ -1,5 +1,6 @@
 //! A separate file system that is small enough to be filled.
 
+use std::cell::Cell;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, ErrorKind, Write as _};
@@ -43,8 +44,10 @@ impl Mount {
     /// Like [`new`](Self::new), but on failure prints that the test is skipped. It writes directly
     /// to stderr, because the test runner hides `eprintln!` output of passing tests.
     pub(crate) fn or_skip(mib: u32) -> Option<Self> {
+        // The summary of `cargo xtask test` counts these lines, so a test prints only one.
+        thread_local!(static IS_SKIPPED: Cell<bool> = const { Cell::new(false) });
         let mount = Self::new(mib);
-        if mount.is_none() {
+        if mount.is_none() && !IS_SKIPPED.replace(true) {
             let message =
                 "SKIPPED: full disks; users may mount nothing here (unshare --user --mount)";
             writeln!(std::io::stderr(), "{message}").expect("stderr is writable");
