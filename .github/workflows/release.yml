@@ -12,7 +12,7 @@ jobs:
   long:
     strategy:
       matrix:
-        product: [server, page, package, stores, mixed, etcd]
+        product: [core, server, page, package, stores, mixed, etcd]
     uses: ./.github/workflows/ci.yml
     with:
       command: cargo xtask test --long ${{ matrix.product }}

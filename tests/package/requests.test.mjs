@@ -111,7 +111,7 @@ scene('npx kvorum --version names the version of the package', async (stage) => 
   const { dir } = await Project.create(stage.dir);
   const { status, stdout } = spawnSync(PROGRAM, ['--version'], { cwd: dir, encoding: 'utf8' });
   assert.equal(status, 0);
-  assert.match(stdout, /^kvorum \d+\.\d+\.\d+\n$/);
+  assert.match(stdout, /^kvorum \d+\.\d+\.\d+(-dev)?\n$/);
 });
 
 scene('the errors of npx kvorum show no password and no invitation', async (stage) => {

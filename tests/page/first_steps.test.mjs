@@ -12,7 +12,7 @@ scene('a visitor puts a key, crashes the leader, and finds the key again', async
   const tab = await browser.open('/');
   const { page } = tab;
   await tab.leader();
-  await tab.says('[data-field=version]', /^\d+\.\d+\.\d+$/);
+  await tab.says('[data-field=version]', /^\d+\.\d+\.\d+(-dev)?$/);
   await tab.says('.first-screen h2', /^An etcd cluster runs in your browser/);
   await page.getByRole('button', { name: 'Put it' }).click();
   await tab.says(STEPS, /^key1 is on disk on a majority/);

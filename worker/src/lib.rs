@@ -21,6 +21,7 @@ mod heap;
 mod host;
 mod member;
 mod panic;
+mod random;
 mod restore;
 mod summary;
 

@@ -16,7 +16,7 @@ pub(crate) struct Options {
     /// Leave names and debug information in the wasm, and do not optimise it.
     #[arg(long)]
     pub(crate) debug_wasm: bool,
-    /// Do not optimise the wasm, as `up` does. The site is in target/site-dev.
+    /// Compress the site quickly, as `up` does. It is in target/site-dev.
     #[arg(long, conflicts_with = "debug_wasm")]
     pub(crate) quick_wasm: bool,
     /// Build only the site, not the native program.
@@ -28,22 +28,22 @@ pub(crate) struct Options {
 pub(crate) fn build(options: Options) -> Result<PathBuf> {
     let kind = match options {
         Options { debug_wasm: true, .. } => Kind::Debug,
-        Options { quick_wasm: true, .. } => Kind::Quick,
+        Options { quick_wasm: true, .. } => Kind::Local,
         _ => Kind::Release,
     };
     let site = site(kind)?;
     if !options.page_only {
         // Pass the site to the program's build script, which would otherwise build it again.
-        run::run(program_with(&site).args(["--release", "--package", "kvorum"]))?;
+        run::run(&mut program_with(&site))?;
         run::step("Built", &root::relative(&root::target().join("release/kvorum")));
     }
     Ok(site)
 }
 
-/// A `cargo build` command that embeds this site in the program.
+/// The command that builds an optimised program with this site in it.
 pub(crate) fn program_with(site: &Path) -> Command {
     let mut cargo = run::cargo();
-    cargo.arg("build").env("KVORUM_EMBED_SITE", site);
+    cargo.args(["build", "--release", "--package", "kvorum"]).env("KVORUM_EMBED_SITE", site);
     cargo
 }
 
@@ -51,6 +51,6 @@ pub(crate) fn program_with(site: &Path) -> Command {
 /// shipped.
 pub(crate) fn site(kind: Kind) -> Result<PathBuf> {
     let dir = root::target().join(if kind == Kind::Release { "site" } else { "site-dev" });
-    generated::save(&site::build(kind, &dir)?)?;
+    generated::save(&site::build(kind, &dir, None)?)?;
     Ok(dir)
 }

@@ -1,11 +1,14 @@
-//! Compiles the wasm modules.
+//! Compiles the wasm modules and the native programs.
+//!
+//! Cargo compiles a library again for each set of features, and the set depends on the packages
+//! that a command names. So all commands for one target name the same packages, with the features
+//! of the tests, and select only what they link. That is why each module is a `[[bin]]`: cargo can
+//! select those by name. `packaging::hooks` checks that no code for tests is linked.
 
-use std::fs;
 use std::path::PathBuf;
-use std::process::Stdio;
+use std::process::Command;
 
-use anyhow::{Context, Result, anyhow, bail};
-use cargo_metadata::{Message, TargetKind};
+use anyhow::{Result, bail};
 
 use crate::{root, run};
 
@@ -49,9 +52,18 @@ pub(crate) const FAULTS: Module =
 /// The modules of a Durable Object: the node, its sidecar, and the relay for pages.
 pub(crate) const OBJECT_MODULES: &[Module] = &[NODE_MODULE, SIDECAR, TABS];
 
+/// A whole test cluster, for hosts without JavaScript.
+pub(crate) const CLUSTER: Module =
+    Module { package: "kvorum-cluster", name: "kvorum_cluster", dir: "" };
+
+const PAGE: Module = Module { package: "kvorum-web", name: "kvorum_web", dir: "" };
+
+/// The modules with which the page can run a cluster.
+pub(crate) const FIRST_MODULES: &[Module] = &[PAGE, NODE_MODULE, TABS];
+
 /// Every module of the site.
 pub(crate) const MODULES: &[Module] = &[
-    Module { package: "kvorum-web", name: "kvorum_web", dir: "" },
+    PAGE,
     NODE_MODULE,
     Module { package: "kvorum-terminal", name: "kvorum_terminal", dir: "terminal/" },
     Module { package: "kvorum-admin", name: "kvorum_console", dir: "console/" },
@@ -65,130 +77,62 @@ pub(crate) const MODULES: &[Module] = &[
 /// Compiled modules, each with its file.
 pub(crate) type Modules = Vec<(&'static Module, PathBuf)>;
 
-/// How modules are compiled.
+/// What a build is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// Optimised for size, for releases.
+    /// Releases: modules that are optimised for size, and the best compression.
     Release,
-    /// Optimised for speed, for releases of the node's module outside of the page.
+    /// `up` and the tests: the same modules, with quick compression.
+    Local,
+    /// The node's module in releases outside of the page, optimised for speed.
     Fast,
-    /// Compiled in seconds, with cargo's development profile.
-    Quick,
-    /// Like [`Quick`](Self::Quick), but compiled together with the [wasm tests](test_args).
-    Tested,
-    /// Like [`Quick`](Self::Quick), with names and debug information.
+    /// Editing the page: cargo's development profile, which is incremental, and names of functions.
     Debug,
 }
 
 impl Kind {
-    /// The name of the kind, for directories.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Release => "release",
-            Self::Fast => "fast",
-            Self::Quick => "quick",
-            Self::Tested => "tested",
-            Self::Debug => "debug",
-        }
+    /// The directory for a product. Tests have their own, so that their build is never shipped.
+    pub(crate) fn dir(self, product: &str) -> String {
+        format!("{}{product}", if self == Self::Local { "tested/" } else { "" })
     }
 
-    fn profile(self) -> &'static str {
+    pub(crate) fn profile(self) -> &'static str {
         match self {
-            Self::Release => "wasm",
+            Self::Release | Self::Local => "wasm",
             Self::Fast => "wasm-fast",
-            Self::Quick | Self::Tested | Self::Debug => "dev",
+            Self::Debug => "dev",
         }
     }
 }
 
 pub(crate) fn modules(modules: &'static [Module], kind: Kind) -> Result<Modules> {
-    add_wasm_target()?;
-    let mut wasm = Vec::new();
-    let tests = if kind == Kind::Tested { test_args()? } else { Vec::new() };
-    for group in groups(modules, kind) {
-        let mut args = vec!["--profile", kind.profile(), "--target", WASM];
-        if kind == Kind::Tested {
-            args.extend(["--lib", "--bins"].into_iter().chain(tests.iter().map(String::as_str)));
-        } else {
-            args.extend(group.iter().flat_map(|module| ["--package", module.package]));
-        }
-        wasm.extend(build(&args)?);
-    }
-    let found = modules.iter().map(|module| {
-        let file = wasm_file(&wasm, module.name).ok_or_else(|| no_module(module.package))?;
-        Ok((module, file))
-    });
-    found.collect()
+    let names = Vec::from_iter(modules.iter().map(|module| module.name));
+    let mut cargo = for_wasm("build", kind)?;
+    // The modules have no examples. The option brings the features of the tests.
+    cargo.args((kind != Kind::Fast).then_some("--examples"));
+    cargo.args(names.iter().flat_map(|name| ["--bin", name]));
+    run::timed("Building", &names.join(", "), || run::run(&mut cargo))?;
+    let dir = root::target().join(WASM).join(kind.profile().replace("dev", "debug"));
+    Ok(modules.iter().map(|module| (module, dir.join(format!("{}.wasm", module.name)))).collect())
 }
 
-/// Cargo's arguments for the tests in `worker/tests`. They name all modules, so that these tests
-/// and a [`Kind::Tested`] build have the same features, and each crate is compiled once for both.
-pub(crate) fn test_args() -> Result<Vec<String>> {
-    // The build leaves a core to the other job of `cargo xtask test`.
-    let mut args = vec!["--jobs=1".to_owned()];
-    args.extend(MODULES.iter().map(|module| format!("--package={}", module.package)));
-    for entry in fs::read_dir(root::path("worker/tests")).context("cannot list worker/tests")? {
-        let name = entry?.file_name();
-        let name = name.to_string_lossy();
-        args.extend(name.strip_suffix(".rs").map(|test| format!("--test={test}")));
-    }
-    Ok(args)
+/// A cargo command on the packages of the modules.
+pub(crate) fn for_wasm(subcommand: &str, kind: Kind) -> Result<Command> {
+    add_target(WASM)?;
+    let mut cargo = run::cargo();
+    cargo.args([subcommand, "--profile", kind.profile(), "--target", WASM]);
+    let all = MODULES.iter().chain([&FAULTS, &CLUSTER]);
+    let named = all.filter(|module| kind != Kind::Fast || module.name == NODE);
+    cargo.args(named.flat_map(|module| ["--package", module.package]));
+    Ok(cargo)
 }
 
-/// Groups of modules that one cargo command compiles together.
-///
-/// Release builds have two groups, because cargo unifies features within a command. The Lab enables
-/// features of `node` for the simulator, which the node's own module must not have. So the node,
-/// its sidecar, the relay and the converter (which also needs `node`) form a separate group. The
-/// npm package and Durable Objects take the sidecar and the relay from that build.
-pub(crate) fn groups(modules: &'static [Module], kind: Kind) -> Vec<Vec<&'static Module>> {
-    let is_object = |module: &Module| {
-        let mut objects = OBJECT_MODULES.iter().chain([&CONVERT]);
-        objects.any(|object| object.package == module.package)
-    };
-    let (objects, others): (Vec<_>, Vec<_>) =
-        modules.iter().partition(|module| kind == Kind::Release && is_object(module));
-    [objects, others].into_iter().filter(|group| !group.is_empty()).collect()
-}
-
-/// Runs `cargo build`, and returns all files that it has created.
-fn build(args: &[&str]) -> Result<Vec<PathBuf>> {
-    let mut command = run::cargo();
-    command.arg("build").args(args).arg("--message-format=json-render-diagnostics");
-    command.stdout(Stdio::piped());
-    run::step("Building", &args.join(" "));
-    let mut cargo =
-        command.spawn().with_context(|| format!("cannot start `{}`", run::line(&command)))?;
-    let stdout = cargo.stdout.take().context("cargo has no standard output")?;
-    let mut files = Vec::new();
-    for message in Message::parse_stream(std::io::BufReader::new(stdout)) {
-        if let Message::CompilerArtifact(artifact) = message?
-            && !artifact.target.is_kind(TargetKind::CustomBuild)
-        {
-            files.extend(artifact.filenames.into_iter().map(PathBuf::from));
-        }
-    }
-    if !cargo.wait()?.success() {
-        bail!("the build failed; the lines above say why");
-    }
-    Ok(files)
-}
-
-fn wasm_file(files: &[PathBuf], name: &str) -> Option<PathBuf> {
-    let is_match = |file: &&PathBuf| {
-        file.extension().is_some_and(|e| e == "wasm")
-            && file.file_stem().is_some_and(|s| s.to_string_lossy().replace('-', "_") == name)
-    };
-    files.iter().find(is_match).cloned()
-}
-
-fn no_module(package: &str) -> anyhow::Error {
-    anyhow!("{package} made no .wasm: it needs a [[bin]] or `crate-type = [\"cdylib\", \"rlib\"]`")
-}
-
-/// Adds the wasm target to the pinned toolchain if it is missing.
-pub(crate) fn add_wasm_target() -> Result<()> {
-    add_target(WASM)
+/// Compiles a native program as `cargo test` does: `NAME`, or `examples/NAME`. Returns its path.
+pub(crate) fn program(path: &str) -> Result<PathBuf> {
+    let target = path.strip_prefix("examples/").map_or(["--bin", path], |it| ["--example", it]);
+    let build = || run::run(run::cargo().args(["build", "--example=features"]).args(target));
+    run::timed("Building", path, build)?;
+    Ok(root::target().join("debug").join(path))
 }
 
 /// Adds a target to the pinned toolchain if it is missing.

@@ -2,13 +2,13 @@
 //! Kvorum, and compares the answers.
 
 use std::path::PathBuf;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::Result;
 use clap::Args;
 
 use crate::run;
 use crate::test::tools;
+use crate::vopr::random_seed;
 
 /// Options of `cargo xtask diff-etcd`.
 #[derive(Args)]
@@ -27,11 +27,8 @@ pub(crate) struct Options {
 /// Runs the comparison, and prints the differences. Fails if there are any.
 pub(crate) fn diff_etcd(options: &Options) -> Result<()> {
     let etcd = tools::etcd()?;
-    let random_seed =
-        || SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs() << 20;
     let mut cargo = run::cargo();
-    // Without `--bins`, macros get other settings, and cargo compiles their users again.
-    cargo.args(["test", "--bins", "--test", "diff_etcd", "--"]);
+    cargo.args(["test", "--test", "diff_etcd", "--"]);
     cargo.args(["--ignored", "--nocapture", "random_programs"]);
     cargo.env("KVORUM_DIFF_OPS", options.ops.to_string());
     cargo.env("KVORUM_DIFF_SEED", options.seed.unwrap_or_else(random_seed).to_string());

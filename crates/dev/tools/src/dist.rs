@@ -14,7 +14,7 @@ pub(crate) fn dist() -> Result<()> {
     run::step("Step 1/4", "the page");
     let site = build::site(Kind::Release)?;
     run::step("Step 2/4", "the npm package");
-    let package = package::package()?;
+    let package = package::package(Kind::Release)?;
     run::step("Step 3/4", "the program, with the page in it");
     let program = program(&site)?;
     run::step("Step 4/4", "the Go modules, archives and checksums");
@@ -24,7 +24,6 @@ pub(crate) fn dist() -> Result<()> {
 /// Builds the program as it is released, with this site in it. Returns its path.
 pub(crate) fn program(site: &Path) -> Result<PathBuf> {
     let mut cargo = build::program_with(site);
-    cargo.args(["--release", "--package", "kvorum"]);
     let target = target();
     if let Some(target) = &target {
         compile::add_target(target)?;

@@ -43,7 +43,7 @@ pub(crate) fn edge(options: &Options) -> Result<()> {
         return build(kind).map(drop);
     }
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, options.port));
-    up::require_free(address)?;
+    up::listen(address)?;
     let workerd = workerd()?;
     let dir = build(kind)?;
     let objects = root::path(".kvorum").join(format!("edge-{}", options.port));

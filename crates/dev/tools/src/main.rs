@@ -7,6 +7,7 @@ mod copies;
 mod diff_etcd;
 mod digest;
 mod dist;
+mod early_page;
 mod edge;
 mod markdown;
 mod mutants;
@@ -87,8 +88,8 @@ fn main() -> ExitCode {
 fn run_command(command: &Command) -> Result<ExitCode> {
     match command {
         Command::Build(options) => drop(build::build(*options)?),
-        Command::Site { dir } => drop(packaging::site::build(compile::Kind::Release, dir)?),
-        Command::Package => drop(packaging::package::package()?),
+        Command::Site { dir } => drop(packaging::site::build(compile::Kind::Release, dir, None)?),
+        Command::Package => drop(packaging::package::package(compile::Kind::Release)?),
         Command::GoModules => drop(packaging::go::build()?),
         Command::Dist => dist::dist()?,
         Command::Up(options) => up::up(options)?,

@@ -6,13 +6,11 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::process::Command;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 
 use crate::copies::{SourceCopy, modified};
-use crate::vopr::SIM;
-use crate::{root, run};
+use crate::{compile, root, run};
 
 const MUTANTS_FILE: &str = "crates/dev/sim/mutants.txt";
 
@@ -56,75 +54,39 @@ pub(crate) fn check() -> Result<()> {
 }
 
 /// Checks that the simulator detects each faulty host and each mutant whose name contains `filter`.
-/// It searches from seed 0 on, and records the seeds that it finds.
+/// It tries the recorded seed first, searches from seed 0 on, and records the seeds that it finds.
 pub(crate) fn run(filter: &str) -> Result<()> {
-    run::run(vopr(&mut run::cargo()).args(["mutants", filter]))?;
-    let mut seeds = read_seeds()?;
-    let (found, result) = detect(|name| name.contains(filter), &Seeds::new());
-    seeds.extend(found);
-    let mutants = read()?;
+    run::run(run::command(compile::program("vopr")?).args(["mutants", filter]))?;
+    let (mutants, mut seeds) = (read()?, read_seeds()?);
+    run::run(copy(&mutants)?.cargo().args(["build", "--bin=vopr", "--example=features"]))?;
+    // The next build of the real simulator replaces the program.
+    let program = root::target().join("mutants/vopr");
+    fs::copy(root::target().join("debug/vopr"), &program).context("cannot copy vopr")?;
+    let mut failed = Vec::new();
+    for Mutant { name, within, by, .. } in mutants.iter().filter(|it| it.name.contains(filter)) {
+        let mut vopr = run::command(&program);
+        vopr.args(["notice", name, "within", &within.to_string()]).env(ENV_VAR, name);
+        vopr.args(by.iter().flat_map(|words| ["by", words]));
+        vopr.args(seeds.get(name).iter().flat_map(|seed| ["first", seed]));
+        let output = vopr.output().context("cannot start vopr")?;
+        let printed = String::from_utf8_lossy(&output.stdout);
+        print!("{printed}");
+        let seed = printed.split(": noticed at seed ").nth(1).and_then(|it| it.split(' ').next());
+        match seed.filter(|_| output.status.success()) {
+            Some(seed) => drop(seeds.insert(name.clone(), seed.into())),
+            None => failed.push(name.as_str()),
+        }
+    }
     let line = |mutant: &Mutant| Some(format!("{} {}\n", seeds.get(&mutant.name)?, mutant.name));
     fs::write(root::path(SEEDS_FILE), mutants.iter().filter_map(line).collect::<String>())?;
-    result
-}
-
-/// For a usual run: tries the recorded seed of each mutant first, and names the mutants that have
-/// none. Returns the number detected.
-pub(crate) fn run_recorded() -> (u64, Result<()>) {
-    let is_recorded = |seeds: &Seeds, name: &str| {
-        if !seeds.contains_key(name) {
-            run::step("Skipped", &format!("the mutant `{name}`: no seed is known that detects it"));
-        }
-        seeds.contains_key(name)
-    };
-    match read_seeds().map(|seeds| detect(|name| is_recorded(&seeds, name), &seeds)) {
-        Ok((found, result)) => (found.len() as u64, result),
-        Err(error) => (0, Err(error)),
-    }
-}
-
-/// Returns the seeds that detect the selected mutants, and fails if one is not detected.
-fn detect(selects: impl Fn(&str) -> bool, first: &Seeds) -> (Seeds, Result<()>) {
-    let mut found = Seeds::new();
-    let mut try_all = || {
-        let mutants = read()?;
-        let copy = copy(&mutants)?;
-        run::run(copy.cargo().args(["build", "--quiet", "--bin", "vopr"]).args(SIM))?;
-        // Another build may replace the program, and `cargo run` would wait for each of them.
-        let program = root::target().join("mutants/vopr");
-        fs::copy(root::target().join("debug/vopr"), &program).context("cannot copy vopr")?;
-        let mut failed = Vec::new();
-        for Mutant { name, within, by, .. } in mutants.iter().filter(|m| selects(&m.name)) {
-            let mut vopr = run::command(&program);
-            vopr.args(["notice", name, "within", &within.to_string()]).env(ENV_VAR, name);
-            vopr.args(by.iter().flat_map(|words| ["by", words]));
-            vopr.args(first.get(name).iter().flat_map(|seed| ["first", seed]));
-            let output = vopr.output().context("cannot start vopr")?;
-            let printed = String::from_utf8_lossy(&output.stdout);
-            print!("{printed}");
-            let seed =
-                printed.split(": noticed at seed ").nth(1).and_then(|it| it.split(' ').next());
-            match seed.filter(|_| output.status.success()) {
-                Some(seed) => drop(found.insert(name.clone(), seed.into())),
-                None => failed.push(name.as_str()),
-            }
-        }
-        ensure!(failed.is_empty(), "not detected: {}", failed.join("; "));
-        Ok(())
-    };
-    let result = try_all();
-    (found, result)
+    ensure!(failed.is_empty(), "not detected: {}", failed.join("; "));
+    Ok(())
 }
 
 fn read_seeds() -> Result<Seeds> {
     let text = fs::read_to_string(root::path(SEEDS_FILE)).context(SEEDS_FILE)?;
     let pairs = text.lines().filter_map(|line| line.split_once(' '));
     Ok(pairs.map(|(seed, name)| (name.into(), seed.into())).collect())
-}
-
-/// Adds the arguments that run the simulator with debug assertions, as in tests.
-fn vopr(cargo: &mut Command) -> &mut Command {
-    cargo.args(["run", "--quiet", "--bin", "vopr"]).args(SIM).arg("--")
 }
 
 fn read() -> Result<Vec<Mutant>> {

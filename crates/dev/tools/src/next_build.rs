@@ -15,7 +15,7 @@ use std::process::Command;
 use anyhow::{Context, Result};
 
 use crate::copies::{SourceCopy, modified};
-use crate::{root, run};
+use crate::{compile, root, run};
 
 const PATCH: &str = "tests/server/next-build/sources.patch";
 
@@ -38,11 +38,10 @@ pub(crate) fn tests() -> Result<Command> {
         copy.write(file, copy.read(file)?.as_bytes(), modified(file)?.max(modified(PATCH)?))?;
     }
     // Copy the current program, because the next build overwrites it.
-    run::run(run::cargo().args(["build", "--package", "kvorum"]))?;
     let program = root::target().join("next-build/kvorum");
-    fs::copy(root::target().join("debug/kvorum"), &program).context("cannot copy the program")?;
+    fs::copy(compile::program("kvorum")?, &program).context("cannot copy the program")?;
     let mut cargo = copy.cargo();
-    cargo.args(["test", "--package", "kvorum", "--package", "sim", "--test", "next_build"]);
+    cargo.args(["test", "--test", "next_build"]);
     cargo.arg("--no-fail-fast").env("KVORUM_THIS_BUILD", program);
     Ok(cargo)
 }

@@ -3,6 +3,9 @@
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Instant;
 
 use anyhow::{Context, Result, bail};
 
@@ -20,11 +23,6 @@ pub(crate) fn cargo() -> Command {
     }
     command.env_remove("CARGO_MANIFEST_DIR").env_remove("CARGO_MANIFEST_PATH");
     command
-}
-
-/// The path of a program of this workspace that `cargo xtask` has built along with the tools.
-pub(crate) fn workspace_bin(name: &str) -> Result<PathBuf> {
-    Ok(std::env::current_exe().context("cannot find the current executable")?.with_file_name(name))
 }
 
 /// A command in the directory of the repository, without standard input.
@@ -82,4 +80,31 @@ pub(crate) fn line(command: &Command) -> String {
 /// Prints the current step to stderr, in the form of cargo's own lines.
 pub(crate) fn step(verb: &str, what: &str) {
     eprintln!("{verb:>12} {what}");
+}
+
+/// Announces a step, and prints its time if it takes a second or more.
+pub(crate) fn timed<T>(verb: &str, what: &str, work: impl FnOnce() -> T) -> T {
+    step(verb, what);
+    let (start, result) = (Instant::now(), work());
+    if let seconds @ 1.. = start.elapsed().as_secs() {
+        step(&format!("{seconds} s"), what);
+    }
+    result
+}
+
+/// Maps the items on this many threads. They begin in order.
+pub(crate) fn in_parallel<T: Sync, R: Send + Sync>(
+    items: &[T],
+    threads: usize,
+    work: impl Fn(&T) -> R + Sync,
+) -> Vec<R> {
+    let slots = Vec::from_iter(items.iter().map(|item| (item, OnceLock::new())));
+    let next = AtomicUsize::new(0);
+    let thread = || {
+        while let Some((item, result)) = slots.get(next.fetch_add(1, Ordering::Relaxed)) {
+            result.get_or_init(|| work(item));
+        }
+    };
+    std::thread::scope(|scope| (0..threads).for_each(|_| drop(scope.spawn(thread))));
+    slots.into_iter().filter_map(|(_, result)| result.into_inner()).collect()
 }

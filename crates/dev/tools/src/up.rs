@@ -1,14 +1,18 @@
 //! `cargo xtask up`: builds and serves the page.
 
+use std::env;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::os::unix::process::CommandExt as _;
+use std::process::Stdio;
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
 
-use crate::compile::Kind;
+use crate::compile::{self, Kind};
+use crate::early_page::EarlyPage;
+use crate::packaging::{generated, site};
 use crate::serve::responds_with;
-use crate::{build, root, run};
+use crate::{root, run};
 
 /// Options of `cargo xtask up`.
 #[derive(Args)]
@@ -19,26 +23,53 @@ pub(crate) struct Options {
     /// Do not open the page in a browser.
     #[arg(long)]
     no_open: bool,
+    /// Do not optimise the wasm. The first build takes longer, and those after an edit less long.
+    #[arg(long)]
+    debug_wasm: bool,
 }
 
-/// Builds the site, and replaces this process by a hub that serves it.
+/// Serves the page while the rest is built, and then replaces this process by a hub.
 pub(crate) fn up(options: &Options) -> Result<()> {
     let port = options.port;
+    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
     // Check the port first, because the build takes minutes.
-    require_free(SocketAddr::from((Ipv4Addr::LOCALHOST, port)))?;
-    let site = build::site(Kind::Quick)?;
-    let mut command = run::command(run::workspace_bin("kvorum")?);
-    command.args(["open", "--port", &port.to_string(), "--site"]).arg(site);
-    command.arg("--data-dir").arg(root::path(".kvorum").join(format!("up-{port}")));
-    if options.no_open {
-        command.arg("--no-open");
+    listen(address)?;
+    let kind = if options.debug_wasm { Kind::Debug } else { Kind::Local };
+    let data_dir = root::path(".kvorum").join(format!("up-{port}"));
+
+    run::step("Step 1/3", "the page and its members");
+    let (files, build) = site::assemble(&generated::modules(compile::FIRST_MODULES, kind)?, None)?;
+    let page = EarlyPage::serve(listen(address)?, files, !data_dir.exists());
+    println!("The web UI is at http://{address}/ while the rest is built.");
+    let has_display = ["DISPLAY", "WAYLAND_DISPLAY"].iter().any(|it| env::var_os(it).is_some());
+    // Without a display, xdg-open would start a browser in the terminal.
+    if !options.no_open && (cfg!(target_os = "macos") || has_display) {
+        let mut opener = run::command(if cfg!(target_os = "macos") { "open" } else { "xdg-open" });
+        opener.arg(format!("http://{address}/")).stdout(Stdio::null()).stderr(Stdio::null());
+        let _ = opener.spawn();
     }
+
+    run::step("Step 2/3", &format!("the terminal and the other parts of http://{address}/"));
+    let (dir, mut files) = (root::target().join("site-dev"), site::Files::new());
+    // The site keeps its id, or the hub would ask open pages to reload.
+    generated::save(&site::build(kind, &dir, Some(&build))?)?;
+    site::collect(&dir, "", &mut files)?;
+    page.complete(files);
+
+    run::step("Step 3/3", &format!("the program, which lets etcdctl reach http://{address}/"));
+    let mut command = run::command(compile::program("kvorum")?);
+    command.args(["open", "--no-open", "--port", &port.to_string(), "--site"]).arg(dir);
+    command.arg("--data-dir").arg(data_dir);
+    // `exec` closes the sockets of the early page.
     Err(command.exec()).with_context(|| format!("cannot start `{}`", run::line(&command)))
 }
 
-/// Returns an error with advice if another program uses the port.
-pub(crate) fn require_free(address: SocketAddr) -> Result<()> {
-    let Err(error) = TcpListener::bind(address) else { return Ok(()) };
+/// Opens a port. The error has advice if another program uses it.
+pub(crate) fn listen(address: SocketAddr) -> Result<TcpListener> {
+    let error = match TcpListener::bind(address) {
+        Ok(listener) => return Ok(listener),
+        Err(error) => error,
+    };
     let port = address.port();
     if responds_with(address, "/build.json", "\"build\"") {
         bail!(
@@ -53,17 +84,17 @@ pub(crate) fn require_free(address: SocketAddr) -> Result<()> {
 mod tests {
     use std::net::TcpListener;
 
-    use super::require_free;
+    use super::listen;
 
     #[test]
     fn a_port_in_use_names_the_port_and_the_flag() {
         let held = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = held.local_addr().unwrap();
         // This listener accepts connections but never answers.
-        let error = require_free(address).unwrap_err().to_string();
+        let error = listen(address).unwrap_err().to_string();
         assert!(error.contains(&address.port().to_string()), "{error}");
         assert!(error.contains("--port"), "{error}");
         drop(held);
-        require_free(address).unwrap();
+        listen(address).unwrap();
     }
 }

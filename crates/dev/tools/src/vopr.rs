@@ -1,13 +1,13 @@
 //! `cargo xtask vopr`: runs clusters in the simulator (`crates/dev/sim`). The name is that of
 //! TigerBeetle's simulator.
 
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result};
 use clap::Args;
 
-use crate::{mutants, run};
+use crate::{compile, mutants, run};
 
 /// The seeds to simulate.
 #[derive(Args)]
@@ -28,9 +28,6 @@ pub(crate) struct Options {
     #[arg(long, value_name = "WORD", num_args = 0..=1, default_missing_value = "")]
     mutants: Option<String>,
 }
-
-/// The arguments with which cargo builds the simulator outside of tests.
-pub(crate) const SIM: [&str; 4] = ["--package", "sim", "--features", "testing"];
 
 /// The default duration, in minutes.
 const MINUTES: u64 = 1;
@@ -55,21 +52,14 @@ pub(crate) fn vopr(options: &Options) -> Result<ExitCode> {
     if options.impostors {
         args.insert(0, "impostors".into());
     }
-    let mut command = command(&args);
-    let status = command.status().context("cannot start cargo")?;
+    let mut vopr = run::command(compile::program("vopr")?);
+    let status = vopr.args(args).status().context("cannot start the simulator")?;
     let code = status.code().and_then(|code| u8::try_from(code).ok());
     Ok(code.map_or(ExitCode::FAILURE, ExitCode::from))
 }
 
-/// A command that runs the optimised simulator.
-pub(crate) fn command(args: &[String]) -> Command {
-    let mut cargo = run::cargo();
-    cargo.args(["run", "--release", "--quiet", "--bin", "vopr"]).args(SIM).arg("--").args(args);
-    cargo
-}
-
-/// A random first seed.
-fn random_seed() -> u64 {
+/// A first seed that no earlier run has reached.
+pub(crate) fn random_seed() -> u64 {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     now.as_secs() << 20
 }

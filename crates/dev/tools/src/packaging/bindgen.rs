@@ -3,13 +3,13 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::compile::Kind;
+use crate::compile::{Kind, LAB};
 use crate::digest::Digest;
 use crate::{root, run};
 use anyhow::{Context, Result};
 use wasm_bindgen_cli_support::Bindgen;
 
-use super::function_order;
+use super::{function_order, hooks};
 
 /// The version of the wasm-bindgen tool. It must equal that of the library in the wasm modules.
 pub(crate) const VERSION: &str = "0.2.130";
@@ -18,37 +18,33 @@ pub(crate) const VERSION: &str = "0.2.130";
 ///
 /// This takes seconds, so it is skipped if neither the module nor an option has changed.
 pub(crate) fn generate(name: &str, wasm: &Path, kind: Kind) -> Result<PathBuf> {
-    let cache_dir = root::target().join("wasm-bindgen").join(kind.name());
+    let cache_dir = root::target().join("wasm-bindgen").join(kind.profile());
     let (out, stamp) = (cache_dir.join(name), cache_dir.join(format!("{name}.input")));
     let bytes = fs::read(wasm).with_context(|| format!("cannot read {}", wasm.display()))?;
-    let input = Digest::default().add(&format!("{VERSION}, sorted"), &bytes).hex();
+    let input = Digest::default().add(&format!("{VERSION}, merged and sorted"), &bytes).hex();
     let has_output = out.join(format!("{name}_bg.wasm")).exists();
     if has_output && fs::read_to_string(&stamp).is_ok_and(|previous| previous == input) {
         return Ok(out);
     }
-    run::step("Binding", name);
+    if kind != Kind::Debug && name != LAB.name {
+        hooks::ensure_absent(name, &bytes)?;
+    }
     // The stamp records the hash of the input. Remove it first, so that an interrupted run does not
     // count as complete.
-    remove_file(&stamp)?;
+    let _ = fs::remove_file(&stamp);
     remove_dir(&out)?;
     let debug = kind == Kind::Debug;
     let mut bindgen = Bindgen::new();
     bindgen.input_path(wasm).out_name(name).typescript(false).debug(debug).keep_debug(debug);
     bindgen.remove_producers_section(true).remove_name_section(!debug);
-    bindgen.web(true)?.generate(&out).with_context(|| format!("wasm-bindgen fails on {name}"))?;
-    if matches!(kind, Kind::Release | Kind::Fast) {
+    run::timed("Binding", name, || bindgen.web(true)?.generate(&out))
+        .with_context(|| format!("wasm-bindgen fails on {name}"))?;
+    if !debug {
         let module = out.join(format!("{name}_bg.wasm"));
         fs::write(&module, function_order::sorted(&fs::read(&module)?)?)?;
     }
     fs::write(&stamp, input)?;
     Ok(out)
-}
-
-fn remove_file(path: &Path) -> Result<()> {
-    if path.exists() {
-        fs::remove_file(path).with_context(|| format!("cannot remove {}", path.display()))?;
-    }
-    Ok(())
 }
 
 /// Removes a directory, if it exists.

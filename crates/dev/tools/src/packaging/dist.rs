@@ -125,9 +125,11 @@ fn debian(installed: &Files) -> Result<(String, Vec<u8>)> {
         "aarch64" => "arm64",
         other => other,
     };
+    // In Debian, a version with a tilde comes before the release.
+    let version = VERSION.replace('-', "~");
     let kilobytes: usize = installed.values().map(|bytes| bytes.len().div_ceil(1024)).sum();
     let control = format!(
-        "Package: kvorum\nVersion: {VERSION}\nArchitecture: {architecture}\n\
+        "Package: kvorum\nVersion: {version}\nArchitecture: {architecture}\n\
          Maintainer: The Kvorum developers <kvorum@localhost>\nInstalled-Size: {kilobytes}\n\
          Section: database\nPriority: optional\n\
          Description: etcd that runs wherever WebAssembly does\n \
@@ -140,7 +142,7 @@ fn debian(installed: &Files) -> Result<(String, Vec<u8>)> {
     let control: Vec<Entry<'_>> =
         metadata.iter().map(|(name, text)| regular_file(name, text.as_bytes())).collect();
     let data: Vec<Entry<'_>> = entries("", installed).collect();
-    Ok((format!("kvorum_{VERSION}_{architecture}.deb"), deb::package(&control, &data)?))
+    Ok((format!("kvorum_{version}_{architecture}.deb"), deb::package(&control, &data)?))
 }
 
 fn regular_file<'a>(name: &str, bytes: &'a [u8]) -> Entry<'a> {

@@ -24,10 +24,9 @@ const SITE_WORKER: &str = "site.js";
 pub(crate) fn build(kind: Kind) -> Result<PathBuf> {
     let modules = generated::modules(compile::OBJECT_MODULES, kind)?;
     generated::save(&modules)?;
-    let modules = if kind == Kind::Release { generated::with_fast_node(modules)? } else { modules };
-    let sources = generated::package_with(&modules)?;
+    let sources = generated::package_with(&generated::with_fast_node(modules, kind)?)?;
     let files = link::link(&sources, |path| path.starts_with(CLUSTER), link::file_name)?;
-    let (project, dir) = (root::path(PROJECT), root::target().join("edge"));
+    let (project, dir) = (root::path(PROJECT), root::target().join(kind.dir("edge")));
     bindgen::remove_dir(&dir)?;
     fs::create_dir_all(&dir)?;
     for (name, bytes) in &files {
@@ -36,7 +35,7 @@ pub(crate) fn build(kind: Kind) -> Result<PathBuf> {
     let config = fs::read_to_string(project.join(CONFIG)).context(CONFIG)?;
     fs::write(dir.join(CONFIG), config.replace("{{modules}}", &module_list(&files)))?;
     fs::copy(project.join(SITE_WORKER), dir.join(SITE_WORKER)).context(SITE_WORKER)?;
-    run::step("Built", "target/edge");
+    run::step("Built", &root::relative(&dir));
     Ok(dir)
 }
 

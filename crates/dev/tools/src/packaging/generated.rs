@@ -16,7 +16,7 @@ use super::bindgen;
 use super::package::gzip;
 use super::site::{Files, collect};
 use crate::compile::{self, Kind, Module};
-use crate::root;
+use crate::{root, run};
 
 pub(crate) const DIR: &str = "worker/package/generated/";
 pub(super) const SITE_DIR: &str = "worker/package/generated/site/";
@@ -24,8 +24,10 @@ pub(super) const SITE_DIR: &str = "worker/package/generated/site/";
 /// Compiles the modules. Returns their files by their paths in the repository.
 pub(crate) fn modules(modules: &'static [Module], kind: Kind) -> Result<Files> {
     let mut files = Files::new();
-    for (module, wasm) in compile::modules(modules, kind)? {
-        let built = bindgen::generate(module.name, &wasm, kind)?;
+    let compiled = compile::modules(modules, kind)?;
+    let bound = run::in_parallel(&compiled, 4, |(it, wasm)| bindgen::generate(it.name, wasm, kind));
+    for (module, built) in modules.iter().zip(bound) {
+        let built = built?;
         collect(&built, &format!("{SITE_DIR}{}", module.dir), &mut files)?;
         if compile::OBJECT_MODULES.iter().any(|object| object.name == module.name) {
             collect(&built, DIR, &mut files)?;
@@ -37,19 +39,21 @@ pub(crate) fn modules(modules: &'static [Module], kind: Kind) -> Result<Files> {
     Ok(files)
 }
 
-/// Replaces the node's module by the one that is compiled for speed.
-pub(crate) fn with_fast_node(mut files: Files) -> Result<Files> {
-    files.extend(modules(&[compile::NODE_MODULE], Kind::Fast)?);
+/// For a release, replaces the node's module by the one that is compiled for speed.
+pub(crate) fn with_fast_node(mut files: Files, kind: Kind) -> Result<Files> {
+    if kind == Kind::Release {
+        files.extend(modules(&[compile::NODE_MODULE], Kind::Fast)?);
+    }
     Ok(files)
 }
 
 /// Adds the rules of faults as one script. A test that gives `cluster` the file of the node's
 /// module, because its bundler cannot find that, then needs no second file.
-pub(super) fn with_faults(mut files: Files) -> Result<Files> {
-    for (module, wasm) in compile::modules(&[compile::FAULTS], Kind::Release)? {
-        let (name, built) = (module.name, bindgen::generate(module.name, &wasm, Kind::Release)?);
+pub(super) fn with_faults(mut files: Files, kind: Kind) -> Result<Files> {
+    for (module, wasm) in compile::modules(&[compile::FAULTS], kind)? {
+        let (name, built) = (module.name, bindgen::generate(module.name, &wasm, kind)?);
         let glue = wrap_glue(&fs::read_to_string(built.join(format!("{name}.js")))?)?;
-        let wasm = gzip(&fs::read(built.join(format!("{name}_bg.wasm")))?)?;
+        let wasm = gzip(&fs::read(built.join(format!("{name}_bg.wasm")))?, kind)?;
         let wasm = BASE64_STANDARD.encode(wasm);
         let script = format!("{glue}export const WASM = '{wasm}';\n");
         files.insert(format!("{DIR}{name}.js"), script.into_bytes());

@@ -16,15 +16,11 @@ use wasmparser::{Parser, Payload};
 
 use super::archive::Entry;
 use super::site::{Files, collect};
-use super::{bindgen, wheel};
-use crate::compile::{self, Kind, Module};
+use super::{bindgen, hooks, wheel};
+use crate::compile::{self, CLUSTER, Kind};
 use crate::{root, run};
 
 const VERSION: &str = concat!("v", env!("CARGO_PKG_VERSION"));
-
-/// A whole test cluster, for hosts without JavaScript.
-pub(crate) const CLUSTER: Module =
-    Module { package: "kvorum-cluster", name: "kvorum_cluster", dir: "" };
 
 /// The file with the calls that both modules have.
 const SHARED: &str = "kvorumtest.go";
@@ -44,6 +40,7 @@ pub(super) fn proxy() -> Result<Files> {
     // Compiled for speed, the module would take twice as long to compile in wazero.
     for (_, wasm) in compile::modules(&[CLUSTER], Kind::Release)? {
         let bytes = fs::read(&wasm).with_context(|| format!("cannot read {}", wasm.display()))?;
+        hooks::ensure_absent(CLUSTER.name, &bytes)?;
         with_wasm.insert("cluster.wasm".into(), without_names(&bytes)?);
     }
     let mut files = Files::new();

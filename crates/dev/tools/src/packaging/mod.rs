@@ -15,6 +15,7 @@ pub(crate) mod edge;
 mod function_order;
 pub(crate) mod generated;
 pub(crate) mod go;
+pub(crate) mod hooks;
 pub(crate) mod imports;
 pub(crate) mod link;
 pub(crate) mod manual;

@@ -16,12 +16,11 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
-use std::thread;
 
 use crate::compile::{self, Kind};
 use crate::digest::Digest;
 use crate::{root, run};
-use anyhow::{Context, Result, anyhow, bail};
+use anyhow::{Context, Result, bail};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use brotli::enc::BrotliEncoderParams;
@@ -34,7 +33,7 @@ use super::{bindgen, generated, link, manual};
 pub(crate) type Files = BTreeMap<String, Vec<u8>>;
 
 /// A file as it is served.
-#[derive(PartialEq)]
+#[derive(Clone, PartialEq)]
 pub(crate) struct File {
     pub(crate) bytes: Vec<u8>,
     /// The brotli-compressed bytes, if they are smaller.
@@ -58,20 +57,26 @@ const QUICK_QUALITY: i32 = 2;
 /// The variable with the address at which the site will be published.
 const URL_VARIABLE: &str = "KVORUM_SITE_URL";
 
-/// Builds the site in this directory. Returns the files of its modules.
-pub(crate) fn build(kind: Kind, dir: &Path) -> Result<Files> {
+/// Builds the site in this directory. Returns the files of its modules. With an `id`, it completes
+/// the site of that build.
+pub(crate) fn build(kind: Kind, dir: &Path, id: Option<&str>) -> Result<Files> {
     let modules = generated::modules(compile::MODULES, kind)?;
-    let mut files = linked(&modules)?;
-    collect_documents(&mut files)?;
-    let build = fill(&mut files)?;
-    run::step("Packing", &format!("{} files", files.len()));
-    let files = pack(files, dir, kind)?;
+    let (files, build) = assemble(&modules, id)?;
+    let files = run::timed("Packing", "the site", || pack(files, dir, kind))?;
     write(&files, dir)?;
     if kind == Kind::Release {
         measure(&files).print();
     }
     run::step("Built", &format!("{} (build {build})", root::relative(dir)));
     Ok(modules)
+}
+
+/// The files of a site with these modules, and the id of its build.
+pub(crate) fn assemble(modules: &Files, id: Option<&str>) -> Result<(Files, String)> {
+    let mut files = linked(modules)?;
+    collect_documents(&mut files)?;
+    let build = fill(&mut files, id)?;
+    Ok((files, build))
 }
 
 /// The modules, the page's scripts and assets, and all that those import.
@@ -98,14 +103,8 @@ fn collect_documents(files: &mut Files) -> Result<()> {
     let text = text.with_context(|| format!("cannot read {}", index.display()))?;
     let url = std::env::var(URL_VARIABLE).unwrap_or_default();
     insert(files, "index.html".into(), with_site_url(&text, &url)?.into_bytes())?;
-    let style = root::path("web/style.css");
-    if style.exists() {
-        insert(files, "style.css".into(), fs::read(style)?)?;
-    }
-    let lessons = root::path("web/lessons");
-    if lessons.exists() {
-        collect(&lessons, "lessons/", files)?;
-    }
+    insert(files, "style.css".into(), fs::read(root::path("web/style.css"))?)?;
+    collect(&root::path("web/lessons"), "lessons/", files)?;
     manual::add(files)
 }
 
@@ -149,13 +148,13 @@ fn insert(files: &mut Files, name: String, bytes: Vec<u8>) -> Result<()> {
 
 /// Fills the placeholders, adds `build.json`, and returns the id of the build.
 ///
-/// The id is a hash of the site before this step, so it changes exactly when a file changes.
-fn fill(files: &mut Files) -> Result<String> {
+/// A new id is a hash of the site before this step, so it changes exactly when a file changes.
+fn fill(files: &mut Files, id: Option<&str>) -> Result<String> {
     let mut digest = Digest::default();
     for (name, bytes) in files.iter() {
         digest.add(name, bytes);
     }
-    let build = digest.hex();
+    let build = id.map_or_else(|| digest.hex(), str::to_owned);
     for (name, bytes) in files.iter_mut() {
         if let Some(filled) = fill_placeholders(name, bytes, &[("build", &build)])? {
             if name == "index.html" && filled.contains("{{") {
@@ -207,25 +206,11 @@ fn pack(files: Files, previous_dir: &Path, kind: Kind) -> Result<BTreeMap<String
     if kind != Kind::Release {
         params.quality = QUICK_QUALITY;
     }
-    let params = &params;
-    thread::scope(|scope| {
-        let packing = files.into_iter().map(|(name, bytes)| {
-            let same = existing.get(&name).filter(|file| file.bytes == bytes);
-            let known = same.and_then(|file| file.packed.clone());
-            let packed = scope.spawn(move || match known {
-                Some(packed) => Ok(File { bytes, packed: Some(packed) }),
-                None => packed(bytes, params),
-            });
-            (name, packed)
-        });
-        // All threads are started before waiting for the first one.
-        let packing: Vec<_> = packing.collect();
-        let done = packing.into_iter().map(|(name, packed)| {
-            let packed = packed.join().map_err(|_| anyhow!("packing {name} panicked"))?;
-            Ok((name, packed?))
-        });
-        done.collect()
-    })
+    let pack_one = |(name, bytes): &(String, Vec<u8>)| {
+        let same = existing.get(name).filter(|file| file.bytes == *bytes).cloned();
+        Ok((name.clone(), same.map_or_else(|| packed(bytes.clone(), &params), Ok)?))
+    };
+    run::in_parallel(&Vec::from_iter(files), 8, pack_one).into_iter().collect()
 }
 
 fn packed(bytes: Vec<u8>, params: &BrotliEncoderParams) -> Result<File> {
@@ -277,9 +262,11 @@ fn read(dir: &Path) -> Result<BTreeMap<String, File>> {
     Ok(files)
 }
 
-/// The sizes of a site on disk.
+/// The sizes that the first load of a site on disk has in a release.
 pub(crate) fn sizes(dir: &Path) -> Result<Sizes> {
-    Ok(measure(&read(dir)?))
+    let first = read(dir)?.into_iter().filter(|(name, _)| size::is_in_first_load(name));
+    let files = first.map(|(name, file)| (name, file.bytes)).collect();
+    Ok(measure(&pack(files, &root::target().join("site"), Kind::Release)?))
 }
 
 fn measure(files: &BTreeMap<String, File>) -> Sizes {
@@ -315,19 +302,19 @@ mod tests {
     #[test]
     fn placeholders_are_filled_and_the_build_depends_on_the_contents() {
         let mut files = site("<meta content={{build}}>");
-        let build = fill(&mut files).unwrap();
+        let build = fill(&mut files, None).unwrap();
         assert_eq!(build.len(), 16);
         assert_eq!(files["index.html"], format!("<meta content={build}>").into_bytes());
         let hash = "sha256-iOhKHwgDH8rx+b8yrdfA2zkeEYGWiPxYuSu+M+ybv8c=";
         let manifest = format!("{{\"build\":\"{build}\",\"files\":{{\"a.wasm\":\"{hash}\"}}}}\n");
         assert_eq!(files["build.json"], manifest.into_bytes());
         assert_eq!(files["a.wasm"], b"{{build}}");
-        assert_ne!(fill(&mut site("other {{build}}")).unwrap(), build);
+        assert_ne!(fill(&mut site("other {{build}}"), None).unwrap(), build);
     }
 
     #[test]
     fn an_unknown_placeholder_is_refused() {
-        assert!(fill(&mut site("{{bulid}}")).is_err());
+        assert!(fill(&mut site("{{bulid}}"), None).is_err());
     }
 
     #[test]

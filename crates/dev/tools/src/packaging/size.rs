@@ -15,9 +15,10 @@ const LOAD_MAX: usize = 1_200_000;
 /// Path prefixes of the files that a first visit does not load. They serve lessons, the terminal,
 /// the console, the Lab, embedding, the manual, backups, old data formats, archives, a page
 /// without a hub, or the previews of links.
-const ON_DEMAND: [&str; 21] = [
+const ON_DEMAND: [&str; 22] = [
     "docs/",
     "lessons/",
+    "assets/building.js",
     "assets/console.",
     "assets/embed.js",
     "assets/kubernetes",
@@ -51,9 +52,7 @@ pub(crate) fn measure<'a>(files: impl Iterator<Item = (&'a str, &'a File)>) -> S
     let mut sizes = Sizes { first_load: 0, wasm: Vec::new() };
     for (name, file) in files {
         let size = file.sent().len();
-        let mut dirs = MODULES.iter().map(|module| module.dir).filter(|dir| !dir.is_empty());
-        let is_on_demand = ON_DEMAND.iter().any(|prefix| name.starts_with(prefix));
-        if !is_on_demand && !dirs.any(|dir| name.starts_with(dir)) {
+        if is_in_first_load(name) {
             sizes.first_load += size;
         }
         if Path::new(name).extension().is_some_and(|e| e == "wasm") {
@@ -61,6 +60,11 @@ pub(crate) fn measure<'a>(files: impl Iterator<Item = (&'a str, &'a File)>) -> S
         }
     }
     sizes
+}
+
+pub(super) fn is_in_first_load(name: &str) -> bool {
+    let dirs = MODULES.iter().map(|module| module.dir).filter(|dir| !dir.is_empty());
+    !dirs.chain(ON_DEMAND).any(|prefix| name.starts_with(prefix))
 }
 
 impl Sizes {
@@ -75,6 +79,7 @@ impl Sizes {
 
     /// Fails if a first visit exceeds its budget.
     pub(crate) fn check(&self) -> Result<()> {
+        self.print();
         if self.first_load > LOAD_MAX {
             bail!("the first load is {}, over its budget of {}", kb(self.first_load), kb(LOAD_MAX));
         }

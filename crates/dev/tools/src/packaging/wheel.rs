@@ -16,19 +16,19 @@ use super::archive::Entry;
 use super::site::{Files, collect};
 use crate::root;
 
-const VERSION: &str = env!("CARGO_PKG_VERSION");
-
 /// The name and the bytes of the wheel with this program.
 pub(crate) fn wheel(program: Vec<u8>, compression: Compression) -> Result<(String, Vec<u8>)> {
+    // PEP 440 has this spelling of a version in development.
+    let version = env!("CARGO_PKG_VERSION").replace("-dev", ".dev0");
     let read = |path| fs::read_to_string(root::path(path)).with_context(|| format!("no {path}"));
     let (info, script) =
-        (format!("kvorum-{VERSION}.dist-info"), format!("kvorum-{VERSION}.data/scripts/kvorum"));
+        (format!("kvorum-{version}.dist-info"), format!("kvorum-{version}.data/scripts/kvorum"));
     let mut files = Files::from([(script.clone(), program)]);
     collect(&root::path("crates/kvorum/fixtures/python/kvorum"), "kvorum/", &mut files)?;
     files.retain(|name, _| !name.contains("__pycache__"));
     let tags: String = platforms().iter().map(|name| format!("Tag: py3-none-{name}\n")).collect();
     let metadata = format!(
-        "Metadata-Version: 2.4\nName: kvorum\nVersion: {VERSION}\n\
+        "Metadata-Version: 2.4\nName: kvorum\nVersion: {version}\n\
          Summary: A cluster with etcd's API for each test, which fails on command\n\
          License-Expression: Apache-2.0\nLicense-File: LICENSE\nClassifier: Framework :: Pytest\n\
          Requires-Python: >=3.9\nDescription-Content-Type: text/markdown\n\n{}",
@@ -53,7 +53,7 @@ pub(crate) fn wheel(program: Vec<u8>, compression: Compression) -> Result<(Strin
         bytes,
         is_executable: *path == script,
     });
-    let name = format!("kvorum-{VERSION}-py3-none-{}.whl", platforms().join("."));
+    let name = format!("kvorum-{version}-py3-none-{}.whl", platforms().join("."));
     Ok((name, zip(entries, compression)?))
 }
 

@@ -1,6 +1,10 @@
 //! Counts tests in the output of their runners.
 
+use std::fmt;
 use std::ops::AddAssign;
+
+/// What a test prints, once and before its reason, if it cannot run.
+pub(super) const SKIPPED: &str = "SKIPPED: ";
 
 /// Numbers of tests.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -8,6 +12,8 @@ pub(crate) struct Counts {
     pub(crate) passed: u64,
     /// Tests that have failed, and steps that could not run.
     pub(crate) failed: u64,
+    /// Tests that cannot run on this machine, or that are left to a long test.
+    pub(crate) skipped: u64,
 }
 
 impl Counts {
@@ -15,7 +21,7 @@ impl Counts {
     pub(crate) const ONE: Self = Self::new(1, 0);
 
     pub(crate) const fn new(passed: u64, failed: u64) -> Self {
-        Self { passed, failed }
+        Self { passed, failed, skipped: 0 }
     }
 
     /// Counts the results in lines such as `test result: ok. 3 passed; 0 failed; …` of cargo.
@@ -25,7 +31,7 @@ impl Counts {
             counts.passed += before(line, " passed");
             counts.failed += before(line, " failed");
         }
-        counts
+        counts.without_skipped(log)
     }
 
     /// Counts the results in the lines `# pass 3`, `# fail 0` and `# cancelled 0` of Node.
@@ -33,7 +39,14 @@ impl Counts {
         let after = |head: &str| -> u64 {
             log.lines().filter_map(|line| line.strip_prefix(head)?.trim().parse::<u64>().ok()).sum()
         };
-        Self::new(after("# pass "), after("# fail ") + after("# cancelled "))
+        let failed = after("# fail ") + after("# cancelled ");
+        Self { passed: after("# pass "), failed, skipped: after("# skipped ") }.without_skipped(log)
+    }
+
+    /// Corrects the count of tests that gave up while they ran, which their runner has passed.
+    fn without_skipped(self, log: &str) -> Self {
+        let count = after_marker(log, SKIPPED).count() as u64;
+        Self { passed: self.passed.saturating_sub(count), skipped: self.skipped + count, ..self }
     }
 }
 
@@ -59,12 +72,19 @@ impl AddAssign for Counts {
     fn add_assign(&mut self, other: Self) {
         self.passed += other.passed;
         self.failed += other.failed;
+        self.skipped += other.skipped;
+    }
+}
+
+impl fmt::Display for Counts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} passed, {} failed, {} skipped", self.passed, self.failed, self.skipped)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Counts, after_marker, fuzzed};
+    use super::{Counts, fuzzed};
 
     #[test]
     fn results_of_cargo_are_added_up() {
@@ -88,11 +108,8 @@ mod tests {
     }
 
     #[test]
-    fn reasons_for_skipped_tests_are_extracted() {
-        let log = "test a ... SKIPPED: no disk space\nok\n# SKIPPED: no strace\n";
-        assert_eq!(
-            after_marker(log, "SKIPPED: ").collect::<Vec<_>>(),
-            ["no disk space", "no strace"]
-        );
+    fn a_test_that_cannot_run_has_not_passed() {
+        let log = "test a ... SKIPPED: no disk space\nok\ntest result: ok. 3 passed; 0 failed\n";
+        assert_eq!(Counts::of_cargo(log).to_string(), "2 passed, 0 failed, 1 skipped");
     }
 }

@@ -22,31 +22,10 @@ use super::tools;
 use crate::{build, root, run};
 
 const PACKAGES: [&str; 2] = ["common", "e2e"];
-/// The tests that plain `cargo xtask test` runs. They cover the main features in a minute.
-const SHORT: &[&str] = &[
-    "TestAlarm",
-    "TestCompact",
-    "TestCurlV3KVBasicOperation",
-    "TestEtcdTLSVersion",
-    "TestKVPut",
-    "TestLeaseGrantRevoke",
-    "TestServerJsonLogging",
-    "TestTxnSucc",
-    "TestWatch",
-];
 const TIMEOUT: &str = "-test.timeout=180s";
 /// The suite's complaint after a test that has passed, but did not wait for the end of its server.
 /// The real etcd gets it, too.
 const LEAK_REPORT: &str = "PASS\nUnexpected goroutines running after all test(s).";
-
-/// Runs the short list of tests. Skips them if Go cannot download the modules of etcd's tests.
-pub(super) fn short(prepared: &Prepared) -> (Counts, Result<()>) {
-    if let Err(error) = download() {
-        eprintln!("    Skipping etcd-suite: {error:#}");
-        return (Counts::default(), Ok(()));
-    }
-    run_selected(prepared, run::workspace_bin("kvorum"), |test| SHORT.contains(&test))
-}
 
 /// Runs all tests that are not in `left-out.tsv`. Uses a release build, because a debug build
 /// misses some of their deadlines.
@@ -61,8 +40,7 @@ pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {
 
 /// Builds an optimised program without the page.
 pub(super) fn build_release() -> Result<PathBuf> {
-    let mut cargo = build::program_with(Path::new("none"));
-    run::run(cargo.args(["--release", "--package", "kvorum"]))?;
+    run::run(&mut build::program_with(Path::new("none")))?;
     Ok(root::target().join("release/kvorum"))
 }
 
@@ -110,13 +88,6 @@ fn run_selected(
     (counts, result)
 }
 
-/// Downloads the modules of the tests with Go.
-fn download() -> Result<()> {
-    let mut go = run::command(tools::go()?);
-    go.args(["mod", "download"]).current_dir(root::path("tests/etcd/suite"));
-    run::run(go.env("GOTOOLCHAIN", "local"))
-}
-
 /// Builds the tests, and creates the files that they need.
 fn build(prepared: &Prepared, kvorum: &PathBuf) -> Result<PathBuf> {
     let (dir, source) = (root::target().join("etcd-suite"), root::path("tests/etcd/suite"));
@@ -129,7 +100,7 @@ fn build(prepared: &Prepared, kvorum: &PathBuf) -> Result<PathBuf> {
         for package in PACKAGES {
             let (home, path) = (dir.join(package), format!("{module}/{package}"));
             fs::create_dir_all(&home)?;
-            let mut build = go(&["test", "-c", "-tags", "e2e", "-o"])?;
+            let mut build = go(&["test", "-c", "-vet=off", "-tags", "e2e", "-o"])?;
             run::run(build.arg(home.join(format!("{package}.test"))).arg(path))?;
         }
         let module_dir = run::output(&mut go(&["list", "-m", "-f", "{{.Dir}}", module])?)?;

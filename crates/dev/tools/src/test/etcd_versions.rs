@@ -29,8 +29,7 @@ pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {
     for version in VERSIONS {
         let outcome = programs(version).and_then(|env| {
             let mut cargo = run::cargo();
-            // Without `--bins`, macros get other settings, and cargo compiles their users again.
-            cargo.args(["test", "--bins", "--test", "program"]);
+            cargo.args(["test", "--test", "program"]);
             cargo.args(["--", "--include-ignored"]).args(MODULES);
             with_env(with_env(&mut cargo, &prepared.env), &env);
             let (new, outcome) =
@@ -77,7 +76,7 @@ fn build(version: &str) -> Result<PathBuf> {
     let etcd = root::target().join(&name).join("etcd");
     when_changed(&name, &input, &etcd, || {
         run::step("Building", &format!("etcd {version} with Go"));
-        run::run(go_command(&module, &["build", "-trimpath", "-o"])?.arg(&etcd).arg("tool"))
+        run::run(go_command(&module, &["build", "-o"])?.arg(&etcd).arg("tool"))
     })?;
     Ok(etcd)
 }

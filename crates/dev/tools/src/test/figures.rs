@@ -17,8 +17,10 @@ pub(crate) fn figures(name: Option<&str>) -> Result<ExitCode> {
         files.retain(|file| file.ends_with(format!("{name}.test.mjs")));
         ensure!(!files.is_empty(), "there is no tests/figures/{name}.test.mjs");
     }
-    let mut prepared =
-        prepare(&[Need::Chromium, Need::Node, Need::Etcd, Need::Edge, Need::Package]);
+    let mut prepared = prepare(
+        &[Need::Chromium, Need::Node, Need::Etcd, Need::Edge, Need::Package],
+        Kind::Release,
+    );
     prepared.ensure_complete()?;
     // Tests take a debug build of the program, which would be the slowest part behind a hub.
     let site = build::site(Kind::Release)?;

@@ -15,7 +15,7 @@ use anyhow::{Context, Result};
 use super::count::Counts;
 use super::steps::{logged, node_tests, test_files};
 use super::{Prepared, etcd_suite, tools};
-use crate::{root, run};
+use crate::{compile, root, run};
 
 const MODULE: &str = "k8s.io/apiserver";
 const STORAGE: &str = "k8s.io/apiserver/pkg/storage/etcd3";
@@ -35,7 +35,7 @@ pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {
         // Run in the Go package's directory, because some tests read files from it.
         let package = run::output(&mut go(&["list", "-f", "{{.Dir}}", STORAGE])?)?;
         tests.args(["-test.v", "-test.timeout=900s"]).current_dir(package.trim());
-        tests.env("KVORUM", run::workspace_bin("kvorum")?);
+        tests.env("KVORUM", compile::program("kvorum")?);
         let (mut counts, result) = logged("kubernetes-storage", &mut tests, of_go);
         let mut tests = node_tests(prepared, &test_files(&root::path("tests/etcd/kubernetes"))?);
         tests.env("KUBE_APISERVER", server).env("GO", tools::go()?);
@@ -52,7 +52,7 @@ pub(super) fn load(prepared: &Prepared) -> Result<()> {
     let mib = mib.with_context(|| format!("{LOAD_MIB} must be a number of MiB"))?;
     let etcd = prepared.env.iter().find(|(name, _)| *name == "ETCD");
     let (_, etcd) = etcd.context("etcd is not prepared")?;
-    let api_server = release_dir()?.join("kube-apiserver");
+    let api_server = tools::from_conda(RELEASE_DIR, &RELEASE)?.join("kube-apiserver");
     let mut bench = run::command(etcd_suite::build_release()?);
     bench.args(["bench", "compare", "--rows=kubernetes", "--etcd"]).arg(etcd);
     bench.arg(format!("--scale={}", f64::from(mib) / f64::from(FULL_LOAD_MIB)));
@@ -62,26 +62,11 @@ pub(super) fn load(prepared: &Prepared) -> Result<()> {
 
 /// The variables that name Go, and the directory with the programs of a release of Kubernetes.
 pub(super) fn release() -> Result<[(&'static str, PathBuf); 2]> {
-    Ok([(RELEASE_DIR, release_dir()?), ("GO", tools::go()?)])
-}
-
-/// The directory with the programs of a release of Kubernetes. They are installed if necessary.
-fn release_dir() -> Result<PathBuf> {
-    let dir = root::target().join("kubernetes/release");
-    let given = std::env::var_os(RELEASE_DIR).map(PathBuf::from);
-    if given.is_none() {
-        tools::when_changed("kubernetes-release", RELEASE.concat().as_bytes(), &dir, || {
-            run::step("Installing", "Kubernetes from conda-forge, by micromamba");
-            let mut install = run::command("micromamba");
-            install.args(["create", "-qy", "-c", "conda-forge", "-p"]).arg(&dir).args(RELEASE);
-            run::run(&mut install).context("install micromamba, or set KUBERNETES_BIN")
-        })?;
-    }
-    Ok(given.unwrap_or_else(|| dir.join("bin")))
+    Ok([(RELEASE_DIR, tools::from_conda(RELEASE_DIR, &RELEASE)?), ("GO", tools::go()?)])
 }
 
 /// Counts lines such as `--- PASS: TestList (0.10s)`. Lines of subtests are indented, and ignored.
-fn of_go(log: &str) -> Counts {
+pub(super) fn of_go(log: &str) -> Counts {
     let count = |head| log.lines().filter(|line| line.starts_with(head)).count() as u64;
     Counts::new(count("--- PASS: "), count("--- FAIL: "))
 }
@@ -94,7 +79,7 @@ fn build() -> Result<(PathBuf, PathBuf)> {
     let sums = fs::read(source.join("go.sum")).context("tests/etcd/kubernetes/go.sum")?;
     tools::when_changed("kubernetes", &sums, &server, || {
         run::step("Building", "the Kubernetes API server with Go, which takes several minutes");
-        let mut build = go(&["build", "-trimpath", "-ldflags=-s -w", "-o"])?;
+        let mut build = go(&["build", "-ldflags=-s -w", "-o"])?;
         run::run(build.arg(&server).arg(API_SERVER))
     })?;
     let our_testserver = source.join("testserver/testserver.go");

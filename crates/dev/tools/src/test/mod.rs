@@ -2,10 +2,9 @@
 //!
 //! ```text
 //! needs      tools, prepared before the first step; errors say how to install them
-//! steps      those that need no wasm run while it is built, and then two at a time; the run goes
-//!            on if one fails; logs in target/test-logs
+//! steps      three at a time; the run goes on if one fails; logs in target/test-logs
 //! failures   printed again at the end
-//! summary    N passed, N failed
+//! summary    N passed, N failed, N skipped
 //! ```
 
 mod count;
@@ -15,20 +14,18 @@ mod figures;
 mod kubernetes;
 mod library;
 mod long;
-mod products;
 mod quote;
 mod robustness;
 mod soak;
 mod steps;
 pub(crate) mod tools;
 mod upgrade;
+mod wasm_pack;
 mod watchdog;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ExitCode};
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread;
+use std::process::ExitCode;
 use std::time::Instant;
 
 use anyhow::{Result, anyhow, bail};
@@ -36,12 +33,26 @@ use clap::Args;
 
 use self::count::Counts;
 pub(crate) use self::figures::figures;
-use self::products::{PRODUCTS, Product};
-use self::steps::{Need, Phase, STEPS, Step};
+use self::steps::{Need, STEPS, Step};
 use self::tools::Env;
-use crate::compile::Kind;
-use crate::packaging::{self, package};
-use crate::{build, edge, run};
+use crate::compile::{self, Kind};
+use crate::packaging::{self, generated, go, package, site};
+use crate::{edge, root, run};
+
+/// The steps that run at a time. Tests wait for much of their time, so these fit on two cores.
+const JOBS: usize = 3;
+
+/// What a run of all steps says first, before it installs anything.
+const NOTICE: &str = "\
+`cargo xtask test` runs the tests that need more than Rust. `cargo test` runs all others.
+On two cores it can take half an hour the first time. It installs what is missing of these:
+  with apt-get, if it is root    Chromium and its driver, Node.js, npm, Go, Python
+                                 (otherwise it says how to install them)
+  with rustup                    the target wasm32-unknown-unknown
+  with npm, in the repository    Playwright, Deno, Bun, workerd and other packages for the tests
+  with Go, in target             etcd and its tests (the sources go to Go's module cache)
+`--list` shows the steps; `--only STEP` runs one, and installs only what that needs.
+";
 
 /// Options of `cargo xtask test`.
 #[derive(Args)]
@@ -49,13 +60,16 @@ pub(crate) struct Options {
     /// Run one step only.
     #[arg(long, value_name = "NAME", conflicts_with = "long")]
     only: Option<String>,
-    /// Run one long test, all tests of a product, or with `release` those of all products. The
-    /// results are recorded in tests/long-runs.tsv.
+    /// Run one long test, those of a product, all with `release`, or with `stale` those whose code
+    /// has changed, the stalest first. The results are recorded in tests/long-runs.tsv.
     #[arg(long, value_name = "NAME")]
     long: Option<String>,
-    /// How long each long test with several rounds runs.
+    /// How long each long test with several rounds runs; with `stale`, the time for all together.
     #[arg(long, value_name = "MINUTES", default_value_t = 10, requires = "long")]
-    minutes: u64,
+    minutes: u32,
+    /// Only install and build what the steps need.
+    #[arg(long, conflicts_with = "long")]
+    no_run: bool,
     /// Run the steps one after the other, for a machine that is slow or busy.
     #[arg(long, conflicts_with = "long")]
     serial: bool,
@@ -81,20 +95,6 @@ pub(crate) struct Prepared {
 }
 
 impl Prepared {
-    /// Prepares further needs.
-    fn add<'a>(&mut self, needs: impl IntoIterator<Item = &'a Need>) {
-        // Sort, so that a missing tool is reported before long builds: `Need` lists tools first.
-        let mut needs: Vec<Need> = needs.into_iter().copied().collect();
-        needs.sort();
-        needs.dedup();
-        for need in needs {
-            if let Err(error) = prepare_one(need, self) {
-                println!("MISSING {need:?}: {error:#}");
-                self.missing.insert(need, format!("{error:#}"));
-            }
-        }
-    }
-
     /// Fails if something could not be prepared.
     fn ensure_complete(&self) -> Result<()> {
         match self.missing.values().next() {
@@ -103,8 +103,6 @@ impl Prepared {
         }
     }
 }
-
-type Steps = Vec<&'static Step>;
 
 /// The counts of a step, and its error if it has failed.
 type Outcome = (Counts, Result<()>);
@@ -116,13 +114,17 @@ pub(crate) fn test(options: &Options) -> Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     if let Some(name) = &options.long {
-        let passed = match &products::named(name)[..] {
-            [] => long::run(name, options.minutes)?,
-            products => run_products(products, options.minutes),
-        };
+        let passed = long::run(name, options.minutes.into())?;
         return Ok(if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE });
     }
     let steps = select_steps(options.only.as_deref())?;
+    if options.only.is_none() && options.cargo_test_log.is_none() {
+        eprintln!("{NOTICE}");
+    }
+    let prepared = prepare(steps.iter().flat_map(|step| step.needs), Kind::Local);
+    if options.no_run {
+        return prepared.ensure_complete().map(|()| ExitCode::SUCCESS);
+    }
     let mut total = Counts::default();
     let mut failures = Vec::new();
     let mut add = |name: &str, (counts, result): Outcome| {
@@ -131,12 +133,16 @@ pub(crate) fn test(options: &Options) -> Result<ExitCode> {
     };
     if let Some(log) = &options.cargo_test_log {
         let (counts, result) = cargo_test(log, options.cargo_test_code);
-        println!("{:12} {} passed, {} failed", "cargo test", counts.passed, counts.failed);
+        println!("{:12} {counts}", "cargo test");
         add("cargo test", (counts, result));
     }
     let start = Instant::now();
-    for (name, outcome) in run_phases(&steps, options.serial) {
+    let jobs = if options.serial { 1 } else { JOBS };
+    for (name, outcome) in run::in_parallel(&steps, jobs, |it| (it.name, run_step(it, &prepared))) {
         add(name, outcome);
+    }
+    if options.only.is_none() {
+        long::print_stale();
     }
     for failure in &failures {
         println!("\nFAILED {failure}");
@@ -145,65 +151,13 @@ pub(crate) fn test(options: &Options) -> Result<ExitCode> {
     if options.cargo_test_log.is_none() {
         println!("not run: the tests that need only Rust; `cargo test` runs them");
     }
-    println!("{} passed, {} failed", total.passed, total.failed);
+    println!("{total}");
     Ok(if failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Runs all tests of these products, also after a failure. Returns whether all have passed.
-fn run_products(products: &[&Product], minutes: u64) -> bool {
-    let is_chosen = |step: &&Step| products.iter().any(|it| it.steps.contains(&step.name));
-    let steps: Steps = STEPS.iter().filter(is_chosen).collect();
-    let of_steps =
-        run_phases(&steps, false).into_iter().map(|(name, it)| (name, it.1.map(|()| true)));
-    let long = products.iter().flat_map(|product| product.long);
-    let results: Vec<_> =
-        of_steps.chain(long.map(|name| (*name, long::run(name, minutes)))).collect();
-    println!();
-    for (name, result) in &results {
-        match result {
-            Ok(passed) => println!("{name:14} {}", if *passed { "passed" } else { "FAILED" }),
-            Err(error) => println!("{name:14} FAILED: {error:#}"),
-        }
-    }
-    results.iter().all(|(_, result)| matches!(result, Ok(true)))
-}
-
-/// Prepares what the steps need, runs them, and returns the outcome of each.
-fn run_phases(steps: &[&'static Step], is_serial: bool) -> Vec<(&'static str, Outcome)> {
-    let steps_in = |phase| -> Steps {
-        let phase_of = |step: &Step| if is_serial { Phase::Alone } else { step.phase };
-        steps.iter().copied().filter(|step| phase_of(step) == phase).collect()
-    };
-    let needs = steps.iter().flat_map(|step| step.needs);
-    let (wasm, tools): (Vec<&Need>, Vec<&Need>) = needs.partition(|need| need.has_wasm());
-    let mut prepared = prepare(tools);
-    let early = steps_in(Phase::DuringBuild);
-    let build = if early.is_empty() || wasm.is_empty() { None } else { start_wasm_build() };
-    let mut outcomes = run_steps(&early, 1, &prepared);
-    // A build that has failed fails again below, where it is reported.
-    let _ = build.map(|mut build| build.wait());
-    prepared.add(wasm);
-    outcomes.extend(run_steps(&steps_in(Phase::Parallel), 2, &prepared));
-    outcomes.extend(run_steps(&steps_in(Phase::Alone), 1, &prepared));
-    outcomes
-}
-
-/// Starts to build the package, which has all wasm modules, with a lower priority than the tests.
-fn start_wasm_build() -> Option<Child> {
-    run::command("nice").arg(run::workspace_bin("tools").ok()?).arg("package").spawn().ok()
-}
-
-/// Runs `jobs` steps at a time.
-fn run_steps(steps: &[&Step], jobs: usize, prepared: &Prepared) -> Vec<(&'static str, Outcome)> {
-    let next = AtomicUsize::new(0);
-    let job = || -> Vec<_> {
-        let taken = std::iter::from_fn(|| steps.get(next.fetch_add(1, Ordering::Relaxed)));
-        taken.map(|step| (step.name, run_step(step, prepared))).collect()
-    };
-    thread::scope(|scope| {
-        let threads: Vec<_> = (0..jobs).map(|_| scope.spawn(job)).collect();
-        threads.into_iter().flat_map(|job| job.join().expect("a step has panicked")).collect()
-    })
+/// The outcome of tests whose preparation may fail.
+fn attempt(tests: impl FnOnce() -> Result<Outcome>) -> Outcome {
+    tests().unwrap_or_else(|error| (Counts::default(), Err(error)))
 }
 
 /// The outcome of a `cargo test` that has written this log and ended with this code.
@@ -217,13 +171,7 @@ fn list() {
     for step in STEPS {
         println!("{:12} {}", step.name, step.about);
     }
-    for long in long::LONG_TESTS {
-        println!("{:12} {} (--long)", long.name, long.about);
-    }
-    for Product { name, steps, long } in PRODUCTS {
-        println!("{name:12} all of {} (--long)", [*steps, *long].concat().join(", "));
-    }
-    println!("{:12} all of these products (--long)", products::RELEASE);
+    long::print_list();
 }
 
 fn select_steps(only: Option<&str>) -> Result<Vec<&'static Step>> {
@@ -236,13 +184,20 @@ fn select_steps(only: Option<&str>) -> Result<Vec<&'static Step>> {
 }
 
 /// Prepares everything that the steps need, and reports early if something is missing.
-fn prepare<'a>(needs: impl IntoIterator<Item = &'a Need>) -> Prepared {
+fn prepare<'a>(needs: impl IntoIterator<Item = &'a Need>, kind: Kind) -> Prepared {
     let mut prepared = Prepared { site: None, env: Env::new(), missing: BTreeMap::new() };
-    prepared.add(needs);
+    // A missing tool is reported before long builds, because `Need` lists tools first.
+    for &need in BTreeSet::from_iter(needs) {
+        let name = format!("{need:?}");
+        if let Err(error) = run::timed("Preparing", &name, || provide(need, kind, &mut prepared)) {
+            println!("MISSING {name}: {error:#}");
+            prepared.missing.insert(need, format!("{error:#}"));
+        }
+    }
     prepared
 }
 
-fn prepare_one(need: Need, prepared: &mut Prepared) -> Result<()> {
+fn provide(need: Need, kind: Kind, prepared: &mut Prepared) -> Result<()> {
     let env = match need {
         Need::Chromium => tools::chromium()?,
         Need::Firefox => tools::firefox()?,
@@ -250,24 +205,25 @@ fn prepare_one(need: Need, prepared: &mut Prepared) -> Result<()> {
         Need::Node => tools::node()?,
         Need::Etcd => tools::etcd()?,
         Need::Checker => vec![("KVORUM_CHECKER", robustness::checker()?)],
-        Need::WasmRunner => tools::wasm_runner()?,
+        Need::GoProxy => vec![("GO", tools::go()?), ("KVORUM_GO_PROXY", go::build()?)],
+        Need::WasmTests => {
+            run::run(steps::wasm_tests()?.arg("--no-run"))?;
+            let runner = compile::program("examples/wasm-test-runner")?;
+            vec![("CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUNNER", runner)]
+        }
         Need::Edge => {
-            vec![
-                ("WORKERD", edge::workerd()?),
-                ("KVORUM_EDGE", packaging::edge::build(Kind::Release)?),
-            ]
+            vec![("WORKERD", edge::workerd()?), ("KVORUM_EDGE", packaging::edge::build(kind)?)]
         }
         Need::Fixtures => tools::fixtures()?,
-        Need::Bucket => vec![("KVORUM_BUCKET", run::workspace_bin("examples/bucket")?)],
-        Need::Package => vec![("KVORUM_PACKAGE", package::package()?)],
+        Need::Bucket => vec![("KVORUM_BUCKET", compile::program("examples/bucket")?)],
+        Need::Package => vec![("KVORUM_PACKAGE", package::package(kind)?)],
         Need::Site => {
-            // The page is built as for a release. The program is a debug build, because a release
-            // build takes longer than many of the steps.
-            let site = build::site(Kind::Release)?;
-            let env =
-                vec![("KVORUM_BIN", run::workspace_bin("kvorum")?), ("KVORUM_SITE", site.clone())];
-            prepared.site = Some(site);
-            env
+            let dir = root::target().join(kind.dir("site"));
+            generated::save(&site::build(kind, &dir, None)?)?;
+            prepared.site = Some(dir.clone());
+            // The program is a debug build, because a release takes longer than most steps.
+            let (program, tools) = (compile::program("kvorum")?, compile::program("tools")?);
+            vec![("KVORUM_BIN", program), ("KVORUM_TOOLS", tools), ("KVORUM_SITE", dir)]
         }
     };
     prepared.env.extend(env);
@@ -286,13 +242,7 @@ fn run_step(step: &Step, prepared: &Prepared) -> Outcome {
         (Counts::default(), Err(anyhow!("could not run: {}", missing.join("\n"))))
     };
     let (counts, result) = reconcile(counts, result);
-    println!(
-        "{:12} {} passed, {} failed ({} s)",
-        step.name,
-        counts.passed,
-        counts.failed,
-        start.elapsed().as_secs()
-    );
+    println!("{:12} {counts} ({} s)", step.name, start.elapsed().as_secs());
     (counts, result)
 }
 
@@ -314,9 +264,7 @@ fn reconcile(mut counts: Counts, result: Result<()>) -> Outcome {
 mod tests {
     use anyhow::anyhow;
 
-    use super::{
-        Counts, Phase, STEPS, Step, cargo_test, prepare, reconcile, run_steps, select_steps,
-    };
+    use super::{Counts, cargo_test, reconcile, select_steps};
 
     #[test]
     fn no_output_is_a_failure() {
@@ -339,23 +287,8 @@ mod tests {
     }
 
     #[test]
-    fn steps_during_the_build_need_no_wasm_and_include_those_with_fixed_ports() {
-        for step in STEPS {
-            let is_early = step.phase == Phase::DuringBuild;
-            assert!(!is_early || !step.needs.iter().any(|need| need.has_wasm()), "{}", step.name);
-            assert!(is_early || !["etcd-suite", "robustness"].contains(&step.name));
-        }
-    }
-
-    #[test]
-    fn two_jobs_run_each_step_once() {
-        let step = |name, run| Step { name, about: "", phase: Phase::Parallel, needs: &[], run };
-        let passes = |name| step(name, |_| (Counts::ONE, Ok(())));
-        let steps = [passes("a"), step("b", |_| (Counts::ONE, Err(anyhow!("no")))), passes("c")];
-        let outcomes = run_steps(&steps.each_ref(), 2, &prepare([]));
-        let mut passed = Vec::from_iter(outcomes.iter().map(|(name, it)| (*name, it.1.is_ok())));
-        passed.sort_unstable();
-        assert_eq!(passed, [("a", true), ("b", false), ("c", true)]);
+    fn parallel_jobs_run_each_item_once() {
+        assert_eq!(crate::run::in_parallel(&[1, 2, 3], 2, |item| item * 2), [2, 4, 6]);
     }
 
     #[test]

@@ -20,7 +20,7 @@ use anyhow::{Context, Result, anyhow, bail};
 use super::count::Counts;
 use super::steps::logged;
 use super::{Prepared, etcd_suite, tools};
-use crate::{root, run};
+use crate::{compile, root, run};
 
 const MODULE: &str = "go.etcd.io/etcd/tests/v3";
 
@@ -46,44 +46,12 @@ const CHANGES: [(&str, &str, &str); 3] = [
     ),
 ];
 
-/// The failures that plain `cargo xtask test` injects. After `KillAll`, all acknowledged writes
-/// must still exist. During `CutOffLeader`, a deposed leader must not return stale data.
-const SHORT: [&str; 2] = ["KillAll", "CutOffLeader"];
-/// The tests whose clients only put and read. Their histories are checked in a second; with
-/// deletions this may take minutes.
-const PUTS: &str = "^TestRobustnessExploratory$/^EtcdHighTraffic$/^ClusterOfSize3$";
 /// Tests with each kind of client, with one member and with three.
 const ALL: &str = "^TestRobustnessExploratory$";
 
-/// Runs one history for each failure in [`SHORT`].
-pub(super) fn short(prepared: &Prepared) -> (Counts, Result<()>) {
-    let mut counts = Counts::default();
-    let mut errors = Vec::new();
-    for failure in SHORT {
-        let (more, result) = histories(prepared, &format!("robustness/{failure}"), |tests| {
-            tests.args(["-test.timeout=2m", "-test.run", PUTS]).env("FAILURE", failure);
-        });
-        counts += more;
-        errors.extend(result.err().map(|error| format!("{failure}: {error:#}")));
-    }
-    let result = if errors.is_empty() { Ok(()) } else { Err(anyhow!(errors.join("\n"))) };
-    (counts, result)
-}
-
-/// Runs eight histories, each with a random failure.
-pub(super) fn round(prepared: &Prepared) -> (Counts, Result<()>) {
-    histories(prepared, "long-robustness", |tests| {
-        tests.args(["-test.timeout=1h", "-test.run", ALL]);
-    })
-}
-
-/// Runs the histories that `choose` selects. The members need no cleanup: they run on
+/// Runs eight histories, each with a random failure. The members need no cleanup: they run on
 /// pseudo-terminals of the test program, and exit with it.
-fn histories(
-    prepared: &Prepared,
-    log: &str,
-    choose: impl FnOnce(&mut Command),
-) -> (Counts, Result<()>) {
+pub(super) fn round(prepared: &Prepared) -> (Counts, Result<()>) {
     let run = || {
         let dir = build(prepared)?;
         let (data, failed) = (dir.join("data"), dir.join("failed"));
@@ -92,8 +60,8 @@ fn histories(
         let mut tests = run::command(dir.join("tests"));
         tests.current_dir(dir.join("source/robustness")).arg("--bin-dir").arg(dir.join("bin"));
         tests.arg("-test.v").env("TMPDIR", &data).env("RESULTS_DIR", &failed);
-        choose(&mut tests);
-        let (counts, result) = logged(log, &mut tests, of_histories);
+        tests.args(["-test.timeout=1h", "-test.run", ALL]);
+        let (counts, result) = logged("long-robustness", &mut tests, of_histories);
         clear_dir(&data)?;
         // Treat zero histories as a failure, because skipped tests also exit with success.
         let none_ran = counts == Counts::default() && result.is_ok();
@@ -128,7 +96,7 @@ fn build(prepared: &Prepared) -> Result<PathBuf> {
         let mut build = go_with_copy(&dir, &["test", "-c", "-vet=off"])?;
         run::run(build.arg("-o").arg(&tests).arg(format!("{MODULE}/robustness")))
     })?;
-    etcd_suite::programs(prepared, &run::workspace_bin("kvorum")?, &dir.join("bin"))?;
+    etcd_suite::programs(prepared, &compile::program("kvorum")?, &dir.join("bin"))?;
     Ok(dir)
 }
 

@@ -3,15 +3,16 @@
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 
-use super::count::{Counts, after_marker};
+use super::count::{Counts, SKIPPED, after_marker};
 use super::quote::{failed, quote};
-use super::{Prepared, etcd_suite, robustness, tools, watchdog};
-use crate::packaging::{go, imports, site};
-use crate::{compile, mutants, root, run};
+use super::{Outcome, Prepared, attempt, tools, watchdog};
+use crate::compile::{self, Kind};
+use crate::packaging::{hooks, imports, site};
+use crate::{root, run, vopr};
 
 /// A step that prints nothing for this long hangs.
 const MAX_SILENCE: Duration = Duration::from_secs(10 * 60);
@@ -39,27 +40,10 @@ pub(crate) enum Need {
     Fixtures,
     /// An S3 server.
     Bucket,
-    /// The runner of wasm tests in a browser.
-    WasmRunner,
-}
-
-impl Need {
-    /// Whether it includes wasm modules, whose build takes minutes.
-    pub(crate) fn has_wasm(self) -> bool {
-        matches!(self, Self::Site | Self::Package | Self::Edge)
-    }
-}
-
-/// When a step runs. Tests wait for much of their time, so two jobs fit on two cores.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Phase {
-    /// One step at a time, while the wasm modules are built. etcd's own tests belong here, because
-    /// they listen on fixed ports.
-    DuringBuild,
-    /// Two steps at a time.
-    Parallel,
-    /// One step at a time, after all builds: with `--serial`.
-    Alone,
+    /// The Go modules, as a Go proxy.
+    GoProxy,
+    /// The wasm tests, and their runner.
+    WasmTests,
 }
 
 /// A step. It returns its counts even if it fails.
@@ -67,7 +51,6 @@ pub(crate) struct Step {
     /// The step's name, for `--only`.
     pub(crate) name: &'static str,
     pub(crate) about: &'static str,
-    pub(crate) phase: Phase,
     /// The programs that the step requires.
     pub(crate) needs: &'static [Need],
     pub(crate) run: fn(&Prepared) -> (Counts, Result<()>),
@@ -80,143 +63,92 @@ pub(crate) const IN_BROWSERS: &[Need] = &[Need::Chromium, Need::Node, Need::Etcd
 pub(super) const MIXED: &[Need] =
     &[Need::Chromium, Need::Node, Need::Etcd, Need::Checker, Need::Site, Need::Edge];
 
+/// The requirements of the tests of the npm package, and of its stores.
+pub(super) const PACKAGED: &[Need] =
+    &[Need::Chromium, Need::Node, Need::Etcd, Need::Site, Need::Package, Need::Edge, Need::Bucket];
+
 /// The tests that only long forms run. Lines that name single tests are for `tests/lib/slow.mjs`.
 const SLOW: &str = "tests/slow.txt";
 
-/// All steps. They begin in this order: the longest parallel ones first, so that both jobs end at
-/// about the same time.
+/// All steps. They begin in this order, the longest first, so that all jobs end together.
 pub(crate) const STEPS: &[Step] = &[
-    Step {
-        name: "native",
-        about: "the Rust tests that need the real etcd, which `cargo test` ignores",
-        phase: Phase::DuringBuild,
-        needs: &[Need::Etcd],
-        run: native,
-    },
-    Step {
-        name: "etcd-suite",
-        about: "some of etcd's own tests, with Kvorum instead of etcd",
-        phase: Phase::DuringBuild,
-        needs: &[Need::Etcd],
-        run: etcd_suite::short,
-    },
-    Step {
-        name: "robustness",
-        about: "etcd's robustness tests, with members that are killed and partitioned",
-        phase: Phase::DuringBuild,
-        needs: &[Need::Etcd],
-        run: robustness::short,
-    },
-    Step {
-        name: "fixtures",
-        about: "the Go module in an empty project, and the wheel in a new virtual environment",
-        phase: Phase::DuringBuild,
-        needs: &[Need::Node, Need::Etcd, Need::Fixtures],
-        run: |prepared| step_tests("fixtures", false, prepared),
-    },
-    Step {
-        name: "unit",
-        about: "the page's scripts that need no browser",
-        phase: Phase::DuringBuild,
-        needs: &[Need::Node],
-        run: |prepared| step_tests("unit", false, prepared),
-    },
     Step {
         name: "browser",
         about: "clusters in tabs, driven by Playwright and the real etcdctl",
-        phase: Phase::Parallel,
         needs: IN_BROWSERS,
         run: |prepared| step_tests("browser", false, prepared),
     },
     Step {
         name: "package",
         about: "the npm package, installed from its tarball in an empty directory",
-        phase: Phase::Parallel,
-        needs: &[
-            Need::Chromium,
-            Need::Node,
-            Need::Etcd,
-            Need::Site,
-            Need::Package,
-            Need::Edge,
-            Need::Bucket,
-        ],
+        needs: PACKAGED,
         run: |prepared| step_tests("package", false, prepared),
-    },
-    // It is apart from `wasm`, because each would wait for the other's lock on cargo's directory.
-    Step {
-        name: "dev-site",
-        about: "each wasm module of the development build, which `cargo xtask up` serves",
-        phase: Phase::Parallel,
-        needs: &[Need::Chromium, Need::Node],
-        run: dev_site,
     },
     Step {
         name: "edge",
         about: "stores and clusters of Durable Objects under workerd",
-        phase: Phase::Parallel,
-        needs: &[
-            Need::Chromium,
-            Need::Node,
-            Need::Etcd,
-            Need::Site,
-            Need::Edge,
-            Need::Bucket,
-            Need::Package,
-        ],
+        needs: PACKAGED,
         run: |prepared| step_tests("edge", false, prepared),
     },
     Step {
-        name: "go-modules",
-        about: "the Go module with the members inside, by `go get` in an empty project",
-        phase: Phase::Parallel,
-        needs: &[Need::Node, Need::Etcd],
-        run: go_modules,
-    },
-    Step {
-        name: "wasm",
-        about: "the store, the log and the node inside a browser's Worker",
-        phase: Phase::Parallel,
-        needs: &[Need::Chromium, Need::WasmRunner],
-        run: wasm,
-    },
-    Step {
-        name: "mutants",
-        about: "the simulator detects deliberate bugs in a copy of the core",
-        phase: Phase::Parallel,
-        needs: &[],
-        run: |_| {
-            let (detected, result) = mutants::run_recorded();
-            (Counts::new(detected, result.is_err().into()), result)
-        },
-    },
-    Step {
-        name: "node",
-        about: "clusters in Node and Deno, on real files, driven by the real etcdctl",
-        phase: Phase::Parallel,
-        needs: &[Need::Node, Need::Etcd, Need::Site],
-        run: |prepared| step_tests("node", false, prepared),
+        name: "native",
+        about: "the Rust tests that need the real etcd, which `cargo test` ignores",
+        needs: &[Need::Etcd],
+        run: native,
     },
     Step {
         name: "mixed",
         about: "members of every kind in one cluster",
-        phase: Phase::Parallel,
         needs: MIXED,
         run: |prepared| step_tests("mixed", false, prepared),
     },
     Step {
-        name: "imports",
-        about: "the node's wasm imports what worker/imports.txt lists",
-        phase: Phase::Parallel,
-        needs: &[Need::Site],
-        run: |prepared| check(|| imports::check(site(prepared)?)),
+        name: "go-modules",
+        about: "the Go module with the members inside, by `go get` in an empty project",
+        needs: &[Need::Node, Need::Etcd, Need::GoProxy],
+        run: |prepared| step_tests("go-modules", false, prepared),
+    },
+    Step {
+        name: "node",
+        about: "clusters in Node and Deno, on real files, driven by the real etcdctl",
+        needs: &[Need::Node, Need::Etcd, Need::Site],
+        run: |prepared| step_tests("node", false, prepared),
+    },
+    Step {
+        name: "fixtures",
+        about: "the Go module in an empty project, and the wheel in a new virtual environment",
+        needs: &[Need::Node, Need::Etcd, Need::Fixtures],
+        run: |prepared| step_tests("fixtures", false, prepared),
+    },
+    Step {
+        name: "wasm",
+        about: "the store, the log and the node inside a browser's Worker",
+        needs: &[Need::Chromium, Need::WasmTests],
+        run: wasm,
     },
     Step {
         name: "size",
         about: "the first load is within its budget",
-        phase: Phase::Parallel,
         needs: &[Need::Site],
         run: |prepared| check(|| site::sizes(site(prepared)?)?.check()),
+    },
+    Step {
+        name: "unit",
+        about: "the page's scripts that need no browser",
+        needs: &[Need::Node],
+        run: |prepared| step_tests("unit", false, prepared),
+    },
+    Step {
+        name: "imports",
+        about: "the node's wasm imports what worker/imports.txt lists",
+        needs: &[Need::Site],
+        run: |prepared| check(|| imports::check(site(prepared)?)),
+    },
+    Step {
+        name: "hooks",
+        about: "the program has none of the simulator's hooks, which the Lab has",
+        needs: &[Need::Site],
+        run: |_| check(hooks_are_absent),
     },
 ];
 
@@ -225,7 +157,7 @@ fn site(prepared: &Prepared) -> Result<&Path> {
 }
 
 /// Runs a check that is not a test suite.
-fn check(check: impl FnOnce() -> Result<()>) -> (Counts, Result<()>) {
+pub(super) fn check(check: impl FnOnce() -> Result<()>) -> (Counts, Result<()>) {
     match check() {
         Ok(()) => (Counts::ONE, Ok(())),
         Err(error) => (Counts::default(), Err(error)),
@@ -234,71 +166,53 @@ fn check(check: impl FnOnce() -> Result<()>) -> (Counts, Result<()>) {
 
 fn native(prepared: &Prepared) -> (Counts, Result<()>) {
     let mut cargo = run::cargo();
-    cargo.args(["test", "--tests", "--no-fail-fast", "--", "--ignored"]);
+    cargo.args(["test", "--tests", "--no-fail-fast", "--", "--ignored", "--test-threads=3"]);
     cargo.args(["--skip", super::long::FAULT_CALLS]);
     logged_step("native", tools::with_env(&mut cargo, &prepared.env), Counts::of_cargo)
 }
 
-fn wasm(prepared: &Prepared) -> (Counts, Result<()>) {
-    let mut cargo = run::cargo();
-    match compile::test_args() {
-        Ok(args) => cargo.args(["test", "--no-fail-fast", "--target", compile::WASM]).args(args),
-        Err(error) => return (Counts::default(), Err(error)),
-    };
-    cargo.env("WASM_BINDGEN_TEST_WEBDRIVER_JSON", root::path("tests/webdriver.json"));
-    // Raise the timeouts (in seconds), because a debug build in a browser is slow on two busy
-    // cores.
-    cargo.env("WASM_BINDGEN_TEST_TIMEOUT", "300").env("WASM_BINDGEN_TEST_DRIVER_TIMEOUT", "30");
-    logged_step("wasm", tools::with_env(&mut cargo, &prepared.env), Counts::of_cargo)
+fn hooks_are_absent() -> Result<()> {
+    for (_, lab) in compile::modules(&[compile::LAB], Kind::Local)? {
+        ensure!(hooks::ensure_absent("", &fs::read(lab)?).is_err(), "the Lab's hooks are missed");
+    }
+    hooks::ensure_absent("the program", &fs::read(compile::program("kvorum")?)?)
 }
 
-/// Builds a development site that no other step uses, and tests it.
-fn dev_site(prepared: &Prepared) -> (Counts, Result<()>) {
-    let build = || -> Result<Command> {
-        let dir = root::target().join("site-dev-tested");
-        site::build(compile::Kind::Tested, &dir)?;
-        let mut node = node_tests(prepared, &step_files("dev-site", false)?);
-        node.env("KVORUM_SITE", dir).env("KVORUM_BIN", run::workspace_bin("kvorum")?);
-        Ok(node)
-    };
-    match build() {
-        Ok(mut node) => logged_step("dev-site", &mut node, Counts::of_node),
-        Err(error) => (Counts::default(), Err(error)),
-    }
+/// The command for the tests in `worker/tests`.
+pub(super) fn wasm_tests() -> Result<Command> {
+    let mut cargo = compile::for_wasm("test", Kind::Local)?;
+    cargo.arg("--test=browser");
+    Ok(cargo)
 }
 
-/// Builds the Go modules, which no other step uses, and tests them.
-fn go_modules(prepared: &Prepared) -> (Counts, Result<()>) {
-    let build = || -> Result<Command> {
-        let mut node = node_tests(prepared, &step_files("go-modules", false)?);
-        node.env("KVORUM_GO_PROXY", go::build()?).env("GO", tools::go()?);
-        Ok(node)
-    };
-    match build() {
-        Ok(mut node) => logged_step("go-modules", &mut node, Counts::of_node),
-        Err(error) => (Counts::default(), Err(error)),
-    }
+fn wasm(prepared: &Prepared) -> Outcome {
+    attempt(|| Ok(logged_step("wasm", wasm_tests()?.envs(prepared.env.clone()), Counts::of_cargo)))
 }
 
-/// Runs the JavaScript tests of a step. With `long`, the slow ones run too.
-pub(super) fn step_tests(name: &str, long: bool, prepared: &Prepared) -> (Counts, Result<()>) {
-    let files = match step_files(name, long) {
-        Ok(files) => files,
-        Err(error) => return (Counts::default(), Err(error)),
-    };
-    let mut node = node_tests(prepared, &files);
-    node.env("KVORUM_BROWSER", name).env("KVORUM_LONG", if long { "1" } else { "0" });
-    match long {
-        true => logged(&format!("long-{name}"), &mut node, Counts::of_node),
-        false => logged_step(name, &mut node, Counts::of_node),
-    }
+/// Runs the JavaScript tests of a step, file by file. With `long`, the slow ones run too.
+pub(super) fn step_tests(name: &str, long: bool, prepared: &Prepared) -> Outcome {
+    attempt(|| {
+        let (mut total, mut errors) = (Counts::default(), Vec::new());
+        for file in step_files(name, long)? {
+            let log = format!("{name}/{}", file.file_prefix().unwrap_or_default().display());
+            let (start, mut node) = (Instant::now(), node_tests(prepared, &[file]));
+            node.env("KVORUM_BROWSER", name).env("KVORUM_LONG", if long { "1" } else { "0" });
+            node.envs(long.then(|| ("KVORUM_TEST_SEED", (vopr::random_seed() >> 20).to_string())));
+            let max_silence = if long { Duration::MAX } else { MAX_SILENCE };
+            let (counts, result) = logged_within(max_silence, &log, &mut node, Counts::of_node);
+            run::step(&format!("{} s", start.elapsed().as_secs()), &format!("{log}: {counts}"));
+            total += counts;
+            errors.extend(result.err().map(|error| format!("{error:#}")));
+        }
+        Ok((total, if errors.is_empty() { Ok(()) } else { Err(anyhow!(errors.join("\n"))) }))
+    })
 }
 
 /// The test files of a step. Firefox also runs the files of `tests/page`.
 fn step_files(name: &str, long: bool) -> Result<Vec<PathBuf>> {
     let dir = match name {
         "browser" => "page".into(),
-        "dev-site" | "firefox" | "unit" | "webkit" => format!("page/{name}"),
+        "firefox" | "unit" | "webkit" => format!("page/{name}"),
         "edge" => "stores".into(),
         "node" => "package/node".into(),
         "fixtures" | "go-modules" => format!("server/{name}"),
@@ -392,7 +306,7 @@ pub(super) fn evaluate<C>(
     for test in failed(&log) {
         run::step("Failed", test.name);
     }
-    for text in after_marker(&log, "SKIPPED: ") {
+    for text in after_marker(&log, SKIPPED) {
         run::step("Skipped", text);
     }
     let result = result

@@ -19,7 +19,7 @@ use anyhow::{Context, Result, anyhow, bail};
 
 use crate::digest::Digest;
 use crate::packaging::wheel;
-use crate::{root, run};
+use crate::{compile, root, run};
 
 /// The oldest Node.js with the test runner and the globals that the tests use.
 const NODE_MIN: u32 = 20;
@@ -110,7 +110,9 @@ pub(super) fn go() -> Result<PathBuf> {
 pub(super) fn go_command(module: &Path, args: &[&str]) -> Result<Command> {
     let mut go = run::command(go()?);
     go.args(args).current_dir(module);
-    go.env("GOTOOLCHAIN", "local").env("CGO_ENABLED", "0").env("GOFLAGS", "-mod=readonly");
+    go.env("GOTOOLCHAIN", "local").env("CGO_ENABLED", "0");
+    // All builds have the same flags, so that Go compiles etcd's packages once.
+    go.env("GOFLAGS", "-mod=readonly -trimpath");
     Ok(go)
 }
 
@@ -126,7 +128,7 @@ pub(crate) fn etcd() -> Result<Env> {
     when_changed("etcd", &input, &out.join("etcd"), || {
         run::step("Building", "etcd, etcdctl and etcdutl with Go");
         fs::create_dir_all(&out)?;
-        run::run(go_command(&tests, &["build", "-trimpath", "-o"])?.arg(&out).arg("tool"))?;
+        run::run(go_command(&tests, &["build", "-o"])?.arg(&out).arg("tool"))?;
         fs::rename(out.join("server"), out.join("etcd")).context("Go built no etcd")
     })?;
     let names = [("ETCD", "etcd"), ("ETCDCTL", "etcdctl"), ("ETCDUTL", "etcdutl")];
@@ -175,7 +177,7 @@ pub(super) fn when_changed(
 /// Go, Python, and a wheel with the debug build of the program.
 pub(super) fn fixtures() -> Result<Env> {
     let python = find_or_install("PYTHON", &["python3"], "Python", &["python3", "python3-venv"])?;
-    let (program, dir) = (run::workspace_bin("kvorum")?, root::target().join("wheel"));
+    let (program, dir) = (compile::program("kvorum")?, root::target().join("wheel"));
     // The program of a debug build is too large to be compressed in good time.
     let (name, bytes) = wheel::wheel(fs::read(&program)?, flate2::Compression::none())?;
     fs::create_dir_all(&dir)?;
@@ -232,12 +234,20 @@ fn can_install() -> bool {
     root && run::find(&["apt-get"]).is_some()
 }
 
-pub(crate) fn wasm_runner() -> Result<Env> {
-    crate::compile::add_wasm_target()?;
-    Ok(vec![(
-        "CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUNNER",
-        run::workspace_bin("examples/wasm-test-runner")?,
-    )])
+/// Installs packages from conda-forge, unless `variable` names a directory with their programs.
+/// Returns the directory.
+pub(super) fn from_conda(variable: &str, packages: &[&str]) -> Result<PathBuf> {
+    if let Some(given) = std::env::var_os(variable) {
+        return Ok(given.into());
+    }
+    let dir = root::target().join("conda").join(variable.to_lowercase());
+    when_changed(variable, packages.concat().as_bytes(), &dir, || {
+        run::step("Installing", &format!("{} by micromamba", packages.join(", ")));
+        let mut install = run::command("micromamba");
+        install.args(["create", "-qy", "-c", "conda-forge", "-p"]).arg(&dir).args(packages);
+        run::run(&mut install).with_context(|| format!("install micromamba, or set {variable}"))
+    })?;
+    Ok(dir.join("bin"))
 }
 
 /// Adds `env` to the environment of a command.

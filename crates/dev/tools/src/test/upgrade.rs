@@ -10,7 +10,7 @@ use super::tools::when_changed;
 use crate::{root, run};
 
 /// The commit of the last release.
-const RELEASE: &str = "fec41e93";
+const RELEASE: &str = "fc59a8ba";
 
 /// The variable that names the program of that release. If it is not set, the program is built.
 const PROGRAM: &str = "KVORUM_RELEASE";
@@ -19,10 +19,7 @@ const PROGRAM: &str = "KVORUM_RELEASE";
 pub(super) fn tests() -> Result<Command> {
     let program = std::env::var_os(PROGRAM).map_or_else(build, |path| Ok(path.into()))?;
     let mut cargo = run::cargo();
-    // Without `--bins`, macros get other settings, and cargo compiles their users again.
-    cargo
-        .args(["test", "--bins", "--test", "program", "--", "directories::"])
-        .env(PROGRAM, program);
+    cargo.args(["test", "--test", "program", "--", "directories::"]).env(PROGRAM, program);
     Ok(cargo)
 }
 

@@ -40,15 +40,13 @@ const CHECKS: &[Check] = &[
     ("mutants", mutants::check),
     ("clippy", clippy),
     ("clippy wasm", clippy_wasm),
-    ("rustdoc", rustdoc),
 ];
 
 /// Runs all checks, and prints the failed ones again at the end.
 pub(crate) fn verify() -> Result<ExitCode> {
     let mut failures = Vec::new();
     for (name, check) in CHECKS {
-        run::step("Verifying", name);
-        if let Err(error) = check() {
+        if let Err(error) = run::timed("Verifying", name, check) {
             println!("FAILED {name}: {error:#}\n");
             failures.push(*name);
         }
@@ -87,16 +85,12 @@ fn clippy() -> Result<()> {
 }
 
 fn clippy_wasm() -> Result<()> {
-    compile::add_wasm_target()?;
-    let mut cargo = run::cargo();
-    cargo.args(["clippy", "--target", compile::WASM, "--all-targets"]);
-    for module in compile::MODULES {
-        cargo.args(["--package", module.package]);
-    }
-    run::run(cargo.args(["--", "-D", "warnings"]))
+    // In the profile of the modules, the macros are compiled already.
+    let mut cargo = compile::for_wasm("clippy", compile::Kind::Local)?;
+    run::run(cargo.args(["--lib", "--bins", "--test=browser", "--", "-D", "warnings"]))
 }
 
-fn rustdoc() -> Result<()> {
+pub(crate) fn rustdoc() -> Result<()> {
     let mut cargo = run::cargo();
     cargo.args(["doc", "--no-deps", "--document-private-items"]);
     // The examples bring the features of the tests, as for clippy. Without them `sim` would be

@@ -19,19 +19,21 @@ use anyhow::{Context, Result};
 use flate2::read::GzDecoder;
 
 use super::archive::{self, Entry};
-use super::site::{Files, collect, fill_placeholders};
+use super::site::{self, Files, fill_placeholders};
 use super::{generated, link};
 use crate::compile::{self, Kind};
-use crate::{build, root, run};
+use crate::{root, run};
 
 /// The beginnings of the names of those files in the site that run members or the Lab in a page.
 const NOT_OF_CONSOLE: [&str; 6] =
     ["convert/", "kvorum_worker", "lab/", "lessons/", "sidecar/", "tabs/"];
 
 /// Builds and packs the package. Returns its path.
-pub(crate) fn package() -> Result<PathBuf> {
-    let files = files()?;
-    let file = root::target().join("npm").join(format!("kvorum-{}.tgz", env!("CARGO_PKG_VERSION")));
+pub(crate) fn package(kind: Kind) -> Result<PathBuf> {
+    let files = files(kind)?;
+    let file = root::target()
+        .join(kind.dir("npm"))
+        .join(format!("kvorum-{}.tgz", env!("CARGO_PKG_VERSION")));
     fs::create_dir_all(file.parent().unwrap_or(&file))?;
     let tar = archive::tar(files.iter().map(|(name, bytes)| Entry {
         path: format!("package/{name}"),
@@ -41,7 +43,7 @@ pub(crate) fn package() -> Result<PathBuf> {
     }))?;
     // The compression takes a minute.
     if gunzip(&file).ok().as_ref() != Some(&tar) {
-        fs::write(&file, gzip(&tar)?)
+        fs::write(&file, run::timed("Packing", "the npm package", || gzip(&tar, kind))?)
             .with_context(|| format!("cannot write {}", file.display()))?;
     }
     let size = fs::metadata(&file)?.len();
@@ -55,8 +57,11 @@ fn gunzip(file: &Path) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Compresses with zopfli, whose gzip output is smaller.
-pub(super) fn gzip(bytes: &[u8]) -> Result<Vec<u8>> {
+/// Compresses a release with zopfli, whose gzip output is smaller.
+pub(super) fn gzip(bytes: &[u8], kind: Kind) -> Result<Vec<u8>> {
+    if kind != Kind::Release {
+        return archive::gzip(bytes);
+    }
     // More iterations take longer, and save hardly anything.
     let iteration_count = const { NonZeroU64::new(4).unwrap() };
     let options = zopfli::Options { iteration_count, ..zopfli::Options::default() };
@@ -65,9 +70,12 @@ pub(super) fn gzip(bytes: &[u8]) -> Result<Vec<u8>> {
     Ok(packed)
 }
 
-fn files() -> Result<Files> {
-    let modules = generated::modules(compile::OBJECT_MODULES, Kind::Release)?;
-    let modules = generated::with_faults(generated::with_fast_node(modules)?)?;
+fn files(kind: Kind) -> Result<Files> {
+    let modules = generated::modules(compile::MODULES, kind)?;
+    generated::save(&modules)?;
+    let (mut page, _) = site::assemble(&modules, None)?;
+    page.retain(|name, _| !NOT_OF_CONSOLE.iter().any(|start| name.starts_with(start)));
+    let modules = generated::with_faults(generated::with_fast_node(modules, kind)?, kind)?;
     let is_shipped = |path: &str| !path.starts_with(generated::SITE_DIR);
     let mut files = link::link(&generated::package_with(&modules)?, is_shipped, place)?;
     files.insert("LICENSE".into(), fs::read(root::path("LICENSE"))?);
@@ -79,7 +87,7 @@ fn files() -> Result<Files> {
         }
     }
     commonjs::add_package(&mut files)?;
-    add_page(&mut files)?;
+    files.extend(page.into_iter().map(|(name, bytes)| (format!("page/{name}"), bytes)));
     super::manual::link_package_readme(&mut files)?;
     Ok(files)
 }
@@ -90,17 +98,4 @@ fn place(path: &str) -> &str {
         true => link::file_name(path),
         false => path.trim_start_matches("worker/package/"),
     }
-}
-
-/// Adds the files that `servePage` serves.
-fn add_page(files: &mut Files) -> Result<()> {
-    let mut site = Files::new();
-    collect(&build::site(Kind::Release)?, "", &mut site)?;
-    for (name, bytes) in site {
-        let is_packed = name.rsplit('.').next() == Some("br");
-        if !is_packed && !NOT_OF_CONSOLE.iter().any(|start| name.starts_with(start)) {
-            files.insert(format!("page/{name}"), bytes);
-        }
-    }
-    Ok(())
 }

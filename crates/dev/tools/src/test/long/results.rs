@@ -13,7 +13,7 @@ use anyhow::{Context, Result, bail};
 const HEADER: &str = "name\tcommit\tcode\tcount\tunit\tseconds\tresult";
 
 /// The result of one run: a line of the file.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Row {
     pub(super) name: String,
     pub(super) commit: String,
@@ -25,16 +25,26 @@ pub(super) struct Row {
 }
 
 impl Row {
+    pub(super) fn has_passed(&self) -> bool {
+        self.result.starts_with("passed")
+    }
+
     /// Whether `old` is a result of the same test for a different version of the sources.
     fn replaces(&self, old: &Self) -> bool {
         self.name == old.name && self.code != old.code
     }
 }
 
+/// Whether a test has passed on this code, and never failed on it: other seeds mend nothing.
+pub(super) fn is_fresh(rows: &[Row], name: &str, code: &str) -> bool {
+    let runs = || rows.iter().filter(|row| row.name == name && row.code == code);
+    runs().any(Row::has_passed) && !runs().any(|row| row.result.starts_with("failed"))
+}
+
 /// The count and the seconds of all successful runs for this code.
 pub(super) fn sum(rows: &[Row], name: &str, code: &str) -> (u64, u64) {
     rows.iter()
-        .filter(|row| row.name == name && row.code == code && row.result.starts_with("passed"))
+        .filter(|row| row.name == name && row.code == code && row.has_passed())
         .fold((0, 0), |(count, seconds), row| (count + row.count, seconds + row.seconds))
 }
 
@@ -87,7 +97,7 @@ fn write<'a>(file: &Path, rows: impl Iterator<Item = &'a Row>) -> Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Row, parse, read, record, sum, write};
+    use super::{Row, is_fresh, parse, read, record, sum, write};
 
     fn row(code: &str, count: u64, result: &str) -> Row {
         parse(&format!("mvcc-model\tc0ffee\t{code}\t{count}\tcases\t60\t{result}")).unwrap()
@@ -103,6 +113,9 @@ mod tests {
         ];
         assert_eq!(sum(&rows, "mvcc-model", "new"), (3, 120));
         assert_eq!(sum(&rows, "wal-crash", "new"), (0, 0));
+        let fresh = [1, 3, 4].map(|runs| is_fresh(&rows[..runs], "mvcc-model", "new"));
+        assert_eq!(fresh, [false, true, false]);
+        assert!(!is_fresh(&[row("new", 0, "skipped")], "mvcc-model", "new"));
         assert!(rows[1].replaces(&rows[0]) && !rows[1].replaces(&rows[3]));
     }
 

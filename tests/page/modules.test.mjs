@@ -1,19 +1,18 @@
-// Uses each wasm module of the site that `cargo xtask up` serves. Unoptimised code needs much more
-// stack than that of a release, on which all other tests run.
+// Uses each wasm module of the site.
 
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { test } from 'node:test';
 
-import { press } from '../lib/page.mjs';
-import { openTerminal } from '../lib/terminal.mjs';
-import { archived } from '../../lib/archive.mjs';
-import { EARLY, earlyKeys, keysAt, unpack } from '../../lib/early.mjs';
-import { need } from '../../lib/env.mjs';
-import { FileServer } from '../../lib/files.mjs';
-import { scene } from '../../lib/scene.mjs';
-import { until } from '../../lib/until.mjs';
+import { press } from './lib/page.mjs';
+import { openTerminal } from './lib/terminal.mjs';
+import { archived } from '../lib/archive.mjs';
+import { EARLY, earlyKeys, keysAt, unpack } from '../lib/early.mjs';
+import { need } from '../lib/env.mjs';
+import { FileServer } from '../lib/files.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 const LEADER = '[data-node][data-role=leader]';
 const POD = JSON.stringify({

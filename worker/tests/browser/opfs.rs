@@ -1,5 +1,4 @@
 //! Runs a member with files in OPFS, in a browser's Worker.
-#![cfg(target_arch = "wasm32")]
 
 use api::Bytes;
 use api::Message;
@@ -11,13 +10,11 @@ use storage::{Directory, FIRST_FILE, File, Log, LogOptions};
 use wal::{Batch, Record};
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
-use wasm_bindgen_test::{wasm_bindgen_test, wasm_bindgen_test_configure};
+use wasm_bindgen_test::wasm_bindgen_test;
 use web_sys::{
     FileSystemDirectoryHandle, FileSystemGetDirectoryOptions, FileSystemRemoveOptions,
     WorkerGlobalScope,
 };
-
-wasm_bindgen_test_configure!(run_in_dedicated_worker);
 
 // The test runner serves this crate's directory. A `module` would be copied without its imports.
 #[wasm_bindgen(raw_module = "/package/browser/opfs.js")]

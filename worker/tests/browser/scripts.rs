@@ -1,10 +1,7 @@
 //! Runs the golden scripts of the store, the log and the simulator in a browser's Worker. Their
 //! output must be the same as in the native tests of these crates.
-#![cfg(target_arch = "wasm32")]
 
-use wasm_bindgen_test::{wasm_bindgen_test, wasm_bindgen_test_configure};
-
-wasm_bindgen_test_configure!(run_in_dedicated_worker);
+use wasm_bindgen_test::wasm_bindgen_test;
 
 fn check(scripts: &[(&str, &str)], run: fn(&str) -> String) {
     assert!(!scripts.is_empty());
