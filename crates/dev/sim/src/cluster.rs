@@ -294,6 +294,7 @@ impl Cluster {
             let Some(running) = &machine.running else { continue };
             let at = machine.clock.real(running.node.wake_at()).max(self.agenda.now);
             let at = at.max(machine.last_tick_at + machine.tick_interval_ms);
+            let at = at.max(machine.blocked_until(at));
             if at < wake {
                 (wake, next_to_tick) = (at, Some(name.clone()));
             }
@@ -322,6 +323,11 @@ impl Cluster {
             && machine.frozen
         {
             return machine.deferred.push(event);
+        }
+        let (now, machine) =
+            (self.agenda.now, event.machine().and_then(|it| self.machines.get(it)));
+        if let Some(end) = machine.map(|it| it.blocked_until(now)).filter(|end| *end > now) {
+            return self.agenda.after(end - now, event);
         }
         match event {
             Event::Connect { machine, process_id } => self.connect(&machine, process_id),

@@ -75,6 +75,11 @@ impl Disk {
         self.directory.set_capacity(Some(used as u64 + free_bytes));
     }
 
+    /// The free bytes, if the size of the disk is limited.
+    pub(crate) fn free_bytes(&self) -> Option<u64> {
+        Some(self.directory.faults().capacity?.saturating_sub(self.directory.used()))
+    }
+
     /// Sets whether the disk reports syncs that it has not done.
     pub(crate) fn set_lying(&mut self, lies: bool) {
         self.permanent_faults.lies = lies;

@@ -4,7 +4,7 @@
 use api::identity::Incarnation;
 use api::report::MemberReport;
 use node::{Input, Logins, MembershipConfig, Node, Output, Timing, Urls};
-use storage::{Crash, Fault, FreeSpace, Journal, Opened, Progress, StoreWorker};
+use storage::{Batch, Crash, Fault, FreeSpace, Journal, Opened, Progress, StoreWorker};
 
 use crate::clock::{Event, HostClock};
 use crate::cluster::{Cluster, Links, Settings};
@@ -14,6 +14,17 @@ use crate::durable::Durable;
 
 /// The interval at which a full or stuck disk is retried, in milliseconds.
 const FULL_DISK_RETRY_MS: u64 = 50;
+
+/// How a host syncs its log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SyncMode {
+    /// Each batch begins a sync at once.
+    Overlapping,
+    /// The batches that arrive during a sync wait for the next one, as in a server.
+    Serial,
+    /// The node gets no input during a sync, as in a host with one thread.
+    Blocking,
+}
 
 /// A directory, and the settings of the member that is started on it.
 pub(crate) struct Machine {
@@ -67,6 +78,7 @@ pub(crate) struct Machine {
     pub(crate) clock: HostClock,
     /// Overrides the cluster's `sync_ms` for this disk.
     pub(crate) sync_ms: Option<u64>,
+    pub(crate) sync_mode: SyncMode,
     /// The milliseconds that each step of a store job, such as a flush, takes.
     pub(crate) step_ms: u64,
 }
@@ -80,6 +92,8 @@ pub(crate) struct Running {
     pub(crate) store_worker: StoreWorker<DiskDirectory>,
     /// Whether an [`Event::CheckFreeSpace`] is scheduled.
     pub(crate) is_space_check_scheduled: bool,
+    /// The end of the sync in progress, unless syncs overlap, and the batches that wait for it.
+    pub(crate) syncing: Option<(u64, Vec<Batch>)>,
     /// The id of the connection to the hub, which is also the node's link id.
     pub(crate) conn: Option<u64>,
 }
@@ -121,6 +135,7 @@ impl Machine {
             tick_interval_ms: 0,
             clock: HostClock::default(),
             sync_ms: None,
+            sync_mode: SyncMode::Overlapping,
             step_ms: 1,
         }
     }
@@ -161,6 +176,16 @@ impl Machine {
                 ..Timing::default()
             },
             limits: settings.limits,
+        }
+    }
+
+    /// The time until which a sync blocks the host, or 0. The host first takes all inputs that are
+    /// due when the sync begins.
+    pub(crate) fn blocked_until(&self, now: u64) -> u64 {
+        let syncing = self.running.as_ref().and_then(|running| running.syncing.as_ref());
+        match (syncing, self.sync_mode, self.sync_ms) {
+            (Some((end, _)), SyncMode::Blocking, Some(ms)) if now + ms > *end => *end,
+            _ => 0,
         }
     }
 
@@ -231,6 +256,7 @@ impl Cluster {
             journal,
             store_worker,
             is_space_check_scheduled: false,
+            syncing: None,
             conn: None,
         });
         self.agenda.after(0, Event::Connect { machine: name.into(), process_id });
@@ -403,6 +429,10 @@ impl Cluster {
             return;
         }
         let Some(running) = machine.process(process_id) else { return };
+        if running.syncing.as_ref().is_some_and(|(end, _)| self.agenda.now < *end) {
+            return;
+        }
+        let waiting = running.syncing.take().map(|(_, batches)| batches).unwrap_or_default();
         let Ok(number) = running.journal.sync() else { return self.disk_failed(name) };
         if running.journal.needs_retry()
             && !std::mem::replace(&mut running.is_space_check_scheduled, true)
@@ -415,6 +445,7 @@ impl Cluster {
         if !self.settings.has_lying_disks() {
             machine.durable.synced(number);
         }
+        self.persist(name, waiting);
         self.report_space(name);
         self.input(name, Input::Persisted { number });
     }
@@ -480,6 +511,9 @@ impl Cluster {
             return false;
         };
         self.touched.insert(name.into());
+        if matches!(input, Input::Tick | Input::Done(_)) {
+            running.node.set_disk_free(machine.disk.free_bytes());
+        }
         running.node.handle(now, input);
         self.drain(name);
         true
@@ -521,23 +555,10 @@ impl Cluster {
                 let now = machine.clock.local(self.agenda.now);
                 running.node.handle(now, Input::Hashed(hashing));
             }
-            Output::Persist(batch) => {
-                let fault = self.settings.host_fault.filter(|fault| fault.persists_early(&batch));
-                if fault.is_some() {
-                    let now = machine.clock.local(self.agenda.now);
-                    running.node.handle(now, Input::Persisted { number: batch.number });
-                }
-                machine.durable.appended(&batch);
-                if running.journal.append(batch).is_err() {
-                    return self.disk_failed(name);
-                }
-                if let Some(FreeSpace { bytes, low }) = running.journal.free_space() {
-                    let now = machine.clock.local(self.agenda.now);
-                    running.node.handle(now, Input::FreeSpace { bytes, low });
-                }
-                let event = Event::Synced { machine: name.into(), process_id: running.process_id };
-                self.agenda.after(machine.sync_ms.unwrap_or(self.settings.sync_ms), event);
-            }
+            Output::Persist(batch) => match &mut running.syncing {
+                Some((_, waiting)) if machine.sync_mode == SyncMode::Serial => waiting.push(batch),
+                _ => self.persist(name, vec![batch]),
+            },
             Output::Reply { session: _, message } => self.replies.push((name.into(), message)),
             Output::Report(report) => machine.report = Some(report),
             Output::Peers { urls, .. } if self.settings.has_addresses || machine.is_stray => {
@@ -549,6 +570,33 @@ impl Cluster {
             Output::Left | Output::Halt(_) => self.end(name),
             Output::Close { link, code, .. } => self.close_wire(name, link.into(), code),
         }
+    }
+
+    /// Appends batches to the log of a machine, and begins a sync.
+    fn persist(&mut self, name: &str, batches: Vec<Batch>) {
+        let Some(machine) = self.machines.get_mut(name) else { return };
+        let Some(running) = machine.running.as_mut().filter(|_| !batches.is_empty()) else {
+            return;
+        };
+        let now = machine.clock.local(self.agenda.now);
+        for batch in batches {
+            if self.settings.host_fault.is_some_and(|fault| fault.persists_early(&batch)) {
+                running.node.handle(now, Input::Persisted { number: batch.number });
+            }
+            machine.durable.appended(&batch);
+            if running.journal.append(batch).is_err() {
+                return self.disk_failed(name);
+            }
+        }
+        if let Some(FreeSpace { bytes, low }) = running.journal.free_space() {
+            running.node.handle(now, Input::FreeSpace { bytes, low });
+        }
+        let ms = machine.sync_ms.unwrap_or(self.settings.sync_ms);
+        if machine.sync_mode != SyncMode::Overlapping {
+            running.syncing = Some((self.agenda.now + ms, Vec::new()));
+        }
+        self.agenda
+            .after(ms, Event::Synced { machine: name.into(), process_id: running.process_id });
     }
 
     /// Ends the process on a machine. Frames that it has sent still arrive.

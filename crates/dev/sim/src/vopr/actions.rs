@@ -156,6 +156,18 @@ impl Simulation {
         Ok(())
     }
 
+    /// Injects a fault that affects only this machine and its links.
+    pub(super) fn add_lasting_fault(&mut self, machine: &str) {
+        match self.random.between(0, 6) {
+            0 => self.network_action(Action::Part, machine),
+            1 => self.network_action(Action::OneWay, machine),
+            2 => self.network_action(Action::Isolate, machine),
+            3 => self.time_action(Action::Freeze, machine),
+            4 => self.disk_action(Action::HoldSyncs, machine),
+            _ => self.disk_action(Action::FillDisk, machine),
+        }
+    }
+
     fn choose_action(&mut self) -> Action {
         let is_enabled = |bit: usize, action: Action, is_fault: bool| {
             // Exclude clock faults from runs with leases, which they could make expire early.

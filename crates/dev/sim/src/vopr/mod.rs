@@ -1,5 +1,6 @@
 //! Random simulations in the style of TigerBeetle's VOPR, each determined by a seed. Faults are
-//! injected first, then the cluster must recover.
+//! injected first, then the cluster must recover. In some runs a majority must make progress before
+//! that, while the faults of the others last: see `liveness`.
 //!
 //! ```text
 //!  seed ─► Plan ─► faults (5 to 30 s) ──► faults off ─► does it recover in time? ──► scenario
@@ -28,6 +29,7 @@ mod aimed;
 mod churn;
 mod guests;
 mod leases;
+mod liveness;
 mod majority;
 pub mod mutants;
 mod plan;

@@ -3,6 +3,7 @@
 
 use node::StorageLimits;
 
+use super::liveness::QUOTA_BYTES;
 use crate::cluster::Links;
 use crate::net::Faults;
 use crate::random::Random;
@@ -58,6 +59,8 @@ pub struct Plan {
     pub timeout_factor: u64,
     /// How the operator changes the members during the faults, if at all.
     pub churn: Option<Churn>,
+    /// Whether a majority has to make progress while the faults of the others last.
+    pub has_lasting_faults: bool,
 }
 
 /// The parameters of a run whose members change.
@@ -145,6 +148,7 @@ impl Plan {
             compares_first: Random::new(seed ^ 0xc0de).in_1000(100),
             timeout_factor: 1,
             churn: None,
+            has_lasting_faults: seed % 10 == 9,
         };
         match random.between(0, 16) {
             0 => (plan.latency_ms, plan.timeout_factor) = (random.between(40, 120), 4),
@@ -152,7 +156,12 @@ impl Plan {
             _ => {}
         }
         let mut random = Random::new(seed ^ 0xc4_0000_0000);
-        if random.in_1000(500) {
+        if plan.has_lasting_faults {
+            (plan.staggered_start, plan.after_recovery) = (false, AfterRecovery::None);
+            // With one put in each sync, the clients of a slow disk would time out in their queue.
+            plan.limits.log_bytes = plan.limits.log_bytes.max(20_000);
+            plan.limits.quota_bytes = if random.in_1000(700) { QUOTA_BYTES } else { u64::MAX };
+        } else if random.in_1000(500) {
             plan.add_churn(&mut random);
         }
         plan

@@ -27,7 +27,7 @@ pub(super) const NAME: &str = "default";
 const FORM_TIMEOUT_MS: u64 = 5000;
 
 /// The time limit for a graceful shutdown.
-const LEAVE_TIMEOUT_MS: u64 = 2200;
+pub(super) const LEAVE_TIMEOUT_MS: u64 = 2200;
 
 /// The time limit for all members to follow one leader after the faults. It allows for a member
 /// that waits two election timeouts before it campaigns.
@@ -47,6 +47,9 @@ const QUIET_MS: u64 = 1500;
 
 /// The maximum number of quiet periods to wait for delayed requests to be committed.
 const QUIET_PERIODS: u64 = 10;
+
+/// Likewise, for the large snapshots after faults that have lasted.
+const LONG_SNAPSHOT_PERIODS: u64 = 400;
 
 /// The maximum rate of frames between idle members. More indicate an endless exchange.
 const MAX_IDLE_FRAMES_PER_SECOND: u64 = 60;
@@ -162,6 +165,9 @@ impl Simulation {
             self.wait_for(FORM_TIMEOUT_MS, "first leader", Cluster::has_leader)?;
         }
         self.run_with_faults()?;
+        if self.plan.has_lasting_faults {
+            self.check_liveness()?;
+        }
         match self.recover() {
             Ok(()) => self.after_recovery(),
             Err(Failure::Liveness(_)) if self.has_stranded_member() => {
@@ -228,6 +234,9 @@ impl Simulation {
             self.wait_for_final_members()?;
         }
         self.wait_for(LEADER_TIMEOUT_MS, "common leader", Cluster::has_leader)?;
+        if self.plan.has_lasting_faults {
+            self.wait_for_snapshots(LONG_SNAPSHOT_PERIODS)?;
+        }
         self.wait_for(INITIAL_CHECK_TIMEOUT_MS, "end of the initial checks", |cluster| {
             let mut nodes =
                 cluster.machines.values().filter_map(|machine| machine.running.as_ref());
@@ -237,7 +246,7 @@ impl Simulation {
             self.write_while_alarm_is_disarmed()?;
         }
         self.clear_alarms()?;
-        self.wait_for_snapshots()?;
+        self.wait_for_snapshots(QUIET_PERIODS)?;
         for machine in self.members.clone() {
             self.check_serves(&machine)?;
         }
@@ -289,9 +298,9 @@ impl Simulation {
 
     /// Waits while a member needs a snapshot, and pieces arrive. With tiny pieces, a transfer takes
     /// longer than a request may.
-    fn wait_for_snapshots(&mut self) -> Result<(), Failure> {
+    fn wait_for_snapshots(&mut self, periods: u64) -> Result<(), Failure> {
         let pieces = |it: &Self| it.cluster.trace.jobs.get("pieces of snapshots written").copied();
-        for _ in 0..QUIET_PERIODS {
+        for _ in 0..periods {
             let view = |machine: &String| self.cluster.node(machine)?.raft_view();
             let views: Vec<_> = self.members.iter().filter_map(view).collect();
             let anchor = views.iter().find(|view| view.leads).map_or(0, |view| view.anchor.0);
@@ -300,7 +309,8 @@ impl Simulation {
             }
             let before = pieces(self);
             self.run_idle()?;
-            if pieces(self) == before {
+            // A member that had no room may pause before it tries again.
+            if pieces(self) == before && !self.plan.has_lasting_faults {
                 break;
             }
         }

@@ -237,7 +237,7 @@ impl Simulation {
         Watch::new(key, range_end, self.random.in_1000(300), from)
     }
 
-    fn key(&mut self) -> Bytes {
+    pub(super) fn key(&mut self) -> Bytes {
         format!("k{}", self.random.between(0, self.plan.keys)).into()
     }
 }
