@@ -88,7 +88,7 @@ impl Elections {
             }
         });
         // `campaign` refuses while the log is unsynced; the next call then tries again.
-        if at <= now && raft.campaign() {
+        if at <= now && !raft.has_unsynced_vote() && raft.campaign() {
             self.campaigns += 1;
             self.campaign_at = Some(now + pause(low, high));
         }

@@ -30,11 +30,6 @@ impl Unsynced {
         }
     }
 
-    /// The oldest batch that is not durable.
-    pub(crate) fn oldest(&self) -> Option<u64> {
-        self.batches.front().map(|(number, _)| *number)
-    }
-
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }

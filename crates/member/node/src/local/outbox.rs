@@ -54,6 +54,11 @@ impl Outbox {
         self.durable
     }
 
+    /// Whether the host has a batch that is not durable yet.
+    pub(crate) fn is_syncing(&self) -> bool {
+        self.durable + 1 < self.next
+    }
+
     pub(crate) fn push(&mut self, output: Output) {
         self.outputs.push_back(output);
     }

@@ -60,9 +60,6 @@ pub(crate) struct Space {
     pub(crate) alarm_proposed_at: Option<Time>,
     /// The time at which leadership was last transferred because this disk is nearly full or stuck.
     pub(crate) transferred_at: Option<Time>,
-    /// The number of the log batch that this leader is syncing, and the time at which it began.
-    /// This reveals a stuck disk.
-    pub(crate) syncing: Option<(u64, Time)>,
     pub(crate) tombstones: Tombstones,
     /// The keys that peers with a full disk can delete, with the time of their last report.
     pub(crate) deletable_at_peers: LiteMap<RaftId, (u64, Time)>,

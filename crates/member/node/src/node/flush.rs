@@ -56,7 +56,7 @@ impl Node {
                 return FinalFlush::Output(output);
             }
         }
-        let is_durable = local.outbox.durable() + 1 == local.outbox.batch();
+        let is_durable = !local.outbox.is_syncing();
         match is_complete {
             Some(is_complete) if is_durable || !is_complete => FinalFlush::Done { is_complete },
             _ => FinalFlush::Waiting,

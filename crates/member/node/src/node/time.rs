@@ -54,7 +54,8 @@ impl Node {
         if let Some(running) = self.stage.running() {
             // A sleeping member has no peer that could have replaced it.
             if is_suspension && self.local.sleeps.is_none() {
-                running.handle_suspension();
+                let ticks = usize::try_from(gap / tick).unwrap_or(usize::MAX);
+                running.handle_suspension(ticks, self.local.outbox.is_syncing());
             }
             // Leases do not age while the process is stalled. Ticks are always a little late, so
             // only the part of a gap beyond two ticks counts as a stall.

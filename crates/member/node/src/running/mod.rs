@@ -239,6 +239,7 @@ impl Running {
 
     /// Ticks raft, and checks the deadlines of requests, snapshots and the disk.
     pub(crate) fn tick(&mut self, local: &mut Local, state: &Replicated) {
+        self.raft.time_disk(1, local.outbox.is_syncing());
         if !local.is_refused() {
             self.raft.tick();
             // The only member of a cluster commits its whole log at each start.
@@ -272,7 +273,12 @@ impl Running {
 
     /// Handles a suspension of this process for longer than an election timeout. There may be
     /// another leader by now.
-    pub(crate) fn handle_suspension(&mut self) {
+    pub(crate) fn handle_suspension(&mut self, ticks: usize, is_syncing: bool) {
+        self.raft.time_disk(ticks, is_syncing);
+        // A slow sync blocks a host with one thread. If that ended each term, none would commit.
+        if is_syncing && !self.raft.is_disk_stuck() {
+            return;
+        }
         self.waiting.reads.restart();
         // A follower forgets its leader, which may have been suspended on the same computer and
         // stepped down. If it still leads, its next heartbeat restores it.

@@ -167,7 +167,9 @@ impl Frontend<'_> {
         self.raft.transfer_leadership(&[target]);
         // raft aborts the transfer after one election timeout. A target that got the message in
         // time may need a second timeout to win.
-        let deadline = self.local.now() + 2 * self.local.config.timing.election_ms;
+        let timing = self.local.config.timing;
+        let timeout = timing.election_ms + self.raft.timeout_extension() * timing.heartbeat_ms;
+        let deadline = self.local.now() + 2 * timeout;
         self.waiting.wait(caller, Until::Leader(target), deadline);
         Ok(())
     }

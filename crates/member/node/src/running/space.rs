@@ -15,10 +15,6 @@ use crate::local::clock::Time;
 use crate::maintenance::space::{ALARM_RETRY_MS, Space};
 use crate::state::replicated::Replicated;
 
-/// A leader's disk counts as stuck if one sync takes this many election timeouts. A disk that is
-/// only busy takes less.
-const STUCK_ELECTION_TIMEOUTS: u64 = 5;
-
 /// A dummy caller for the alarm's proposal, for which no client waits.
 const NO_CALLER: Caller = Caller { session: 0, id: 0 };
 
@@ -78,24 +74,12 @@ impl Disk<'_> {
             self.send_free_space();
             self.transfer_to_healthy_disk();
         }
-        if self.is_disk_stuck() {
+        // The log of such a leader would soon accept no more writes.
+        if self.raft.is_disk_stuck() {
             self.transfer_to_healthy_disk();
         }
         super::deletions::report(self.local, self.state, self.space);
         self.raise_alarm();
-    }
-
-    /// Whether this leader's disk has worked on one batch for too long. Its log would soon accept
-    /// no more writes, and the whole cluster would wait.
-    fn is_disk_stuck(&mut self) -> bool {
-        let now = self.local.now();
-        let batch = self.raft.oldest_unsynced_as_leader();
-        let since = match (batch, self.space.syncing) {
-            (Some(batch), Some((known, since))) if batch == known => since,
-            _ => now,
-        };
-        self.space.syncing = batch.map(|batch| (batch, since));
-        now.since(since) >= STUCK_ELECTION_TIMEOUTS * self.local.config.timing.election_ms
     }
 
     pub(super) fn raise_alarm(&mut self) {

@@ -7,12 +7,14 @@
 //!  Ready n ──► records ──► batch b (host syncs) ──► persisted(b) ──► on_persist_ready(n)
 //!         │                                              │
 //!         ├► messages of a leader ── wait for the ───────┤  batch with its term and vote
+//!         ├► heartbeat responses ─── on a slow disk too ─┤
 //!         ├► other messages ──────── wait for batch b ───┘
 //!         └► committed entries, read states ──► node
 //! ```
 
 mod inflight;
 mod members;
+mod pace;
 mod proposals;
 mod reads;
 mod snapshots;
@@ -26,6 +28,7 @@ use raft::eraftpb::{ConfState, Entry, HardState, Message, MessageType};
 use raft::{RawNode, ReadState, StateRole};
 use wal::Record;
 
+use self::pace::Pace;
 use crate::config::{StartError, Timing};
 use crate::consensus::admission::Admission;
 use crate::consensus::guard::{Guard, Rejection};
@@ -80,6 +83,7 @@ pub(crate) struct RaftNode {
     issued: u64,
     durable: u64,
     unsynced: Unsynced,
+    pace: Pace,
     admission: Admission,
     /// Bytes of the largest entry that was in the log at startup or was appended since.
     largest_entry: usize,
@@ -163,6 +167,7 @@ impl RaftNode {
             issued: 0,
             durable: 0,
             unsynced: Unsynced::default(),
+            pace: Pace::new(timing.election_ticks()),
             admission,
             largest_entry,
             readies: VecDeque::new(),
@@ -248,10 +253,21 @@ impl RaftNode {
         if !self.is_leader() && self.durable < self.issued {
             return;
         }
+        self.pace.extend(&mut self.raw.raft.election_elapsed);
         if self.raw.tick() && !self.is_leader() {
             self.campaigns += 1;
         }
         self.reseed_timeout();
+    }
+
+    /// Records that this many ticks have passed, with or without a sync of the log in progress.
+    pub(crate) fn time_disk(&mut self, ticks: usize, is_syncing: bool) {
+        self.pace.advance(ticks, is_syncing);
+    }
+
+    /// The ticks by which slow disks extend the election timeout.
+    pub(crate) fn timeout_extension(&self) -> u64 {
+        self.pace.extension() as u64
     }
 
     /// Campaigns (by pre-vote) without waiting for the timeout. Returns false while batches are
@@ -267,10 +283,10 @@ impl RaftNode {
         true
     }
 
-    /// Whether this member's vote for another one may not be durable yet.
+    /// Whether a vote of this term may not be durable yet: that of this member, or of a peer.
     pub(crate) fn has_unsynced_vote(&self) -> bool {
         let vote = self.raw.raft.vote;
-        vote != 0 && vote != self.id && self.durable < self.issued
+        vote != 0 && vote != self.id && self.durable < self.issued || self.pace.awaits_voters()
     }
 
     /// Whether this member is a candidate that has asked for votes, and not only for pre-votes.
@@ -306,9 +322,9 @@ impl RaftNode {
         self.reseed_timeout();
     }
 
-    /// The oldest unsynced batch, if this member leads.
-    pub(crate) fn oldest_unsynced_as_leader(&self) -> Option<u64> {
-        self.unsynced.oldest().filter(|_| self.is_leader())
+    /// Whether the disk has worked on one sync for too long.
+    pub(crate) fn is_disk_stuck(&self) -> bool {
+        self.pace.is_stuck()
     }
 
     /// Transfers leadership to the reachable voter whose log is longest. Returns false if there is
@@ -388,8 +404,18 @@ impl RaftNode {
                 self.vote_batch = batch;
             }
         }
+        if self.leader() != 0 {
+            self.pace.found_leader();
+        } else if vote_changed && self.raw.raft.vote != 0 {
+            self.pace.voted();
+        }
         let leader_messages = ready.take_messages();
-        let persisted_messages = ready.take_persisted_messages();
+        // On a fast disk, a response that overtakes an acknowledgement only causes another append.
+        // A member whose disk is stuck falls silent, or it could keep a leader that cannot commit.
+        let is_early = |message: &Message| reveals_only_term(message) && self.pace.is_slow();
+        let (early_messages, persisted_messages) =
+            ready.take_persisted_messages().into_iter().partition(is_early);
+        self.hold(self.vote_batch, early_messages);
         self.hold(self.vote_batch, leader_messages);
         self.hold(self.issued, persisted_messages);
         let step = Step {
@@ -423,6 +449,7 @@ impl RaftNode {
 
     /// Records that all batches up to this one are durable.
     pub(crate) fn persisted(&mut self, batch: u64) {
+        self.pace.synced(batch);
         self.durable = self.durable.max(batch.min(self.issued));
         self.unsynced.persisted(self.durable);
         self.release();
@@ -481,9 +508,9 @@ impl RaftNode {
 
     /// Returns the unwritten hard state if nothing was appended for a whole tick. Writing it lets
     /// this member serve all entries that it has applied, even after a restart without a quorum.
-    /// Nothing waits for this write.
+    /// Nothing waits for this write, but on a slow disk it would delay the next one.
     pub(crate) fn take_idle_commit(&mut self) -> Option<Record> {
-        match std::mem::take(&mut self.appended_since_tick) {
+        match std::mem::take(&mut self.appended_since_tick) || !self.pace.is_idle() {
             true => None,
             false => self.take_hard_state(),
         }
@@ -525,6 +552,11 @@ impl RaftNode {
         let drawn = mix_all(&[self.seed, self.id, self.term(), self.campaigns]) % ticks;
         self.raw.raft.set_randomized_election_timeout((ticks + drawn) as usize);
     }
+}
+
+/// Whether a follower's message promises nothing about its log.
+fn reveals_only_term(message: &Message) -> bool {
+    matches!(message.msg_type(), MessageType::MsgHeartbeatResponse | MessageType::MsgReadIndex)
 }
 
 fn append_record(entry: &Entry) -> Record {
