@@ -111,4 +111,4 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources:
-          requests: {storage: 8Gi}
+          requests: {storage: 11Gi}  # five times the quota, and 1 GiB

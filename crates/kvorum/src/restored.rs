@@ -158,21 +158,44 @@ impl Drop for Restoring {
 pub(crate) struct NewStore {
     store: Restore,
     file: WriteBehind<StdFile>,
+    /// The path of the file, while it is one that grows in steps.
+    stepped: Option<PathBuf>,
 }
 
 impl NewStore {
     /// Creates the store's file in `dir`, or empties it. The caller must hold the directory's lock.
     pub(crate) fn begin(dir: &Path) -> Result<Self> {
-        let file = WriteBehind::new(StdFile::open(dir.join(RESTORED_FILE))?)?;
-        Ok(Self { store: Restore::begin_in(file.clone(), CACHE_BYTES)?, file })
+        Self::create(dir.join(RESTORED_FILE), true)
+    }
+
+    fn create(path: PathBuf, in_steps: bool) -> Result<Self> {
+        let file = WriteBehind::new(StdFile::open(&path)?)?;
+        let store = Restore::begin_with(file.clone(), CACHE_BYTES, in_steps)?;
+        Ok(Self { store, file, stepped: in_steps.then_some(path) })
+    }
+
+    /// Replaces a file that grows in steps by one that holds values of any size.
+    fn allow_large_values(&mut self) -> Result<()> {
+        let Some(path) = self.stepped.take() else { return Ok(()) };
+        fs::remove_file(&path).with_context(|| format!("cannot replace {}", path.display()))?;
+        let old = std::mem::replace(self, Self::create(path, false)?);
+        Ok(old.store.move_to(&mut self.store)?)
     }
 
     pub(crate) fn add(&mut self, rows: Vec<HistoryRow>) -> Result<()> {
+        if rows.iter().any(|row| row.value.len() > storage::STEPPED_ROW_BYTES) {
+            self.allow_large_values()?;
+        }
         Ok(self.store.add(rows.into_iter().map(|row| (row.key, row.value)))?)
     }
 
     /// Completes the store, and makes it durable. Returns the digest of its rows.
-    pub(crate) fn finish(self, metadata: &Metadata, applied_state: Bytes) -> Result<u64> {
+    pub(crate) fn finish(mut self, metadata: &Metadata, applied_state: Bytes) -> Result<u64> {
+        // The encoding of a lease is less than twice its size in memory.
+        let bytes = 2 * (size_of_val(&metadata.leases[..]) + applied_state.len());
+        if bytes > storage::STEPPED_SUMMARY_BYTES {
+            self.allow_large_values()?;
+        }
         let leases = metadata.leases.iter().map(|lease| (lease.id, lease.ttl)).collect();
         let digest = self.store.finish(metadata.compact_revision, leases, applied_state)?;
         self.file.finish()?;

@@ -239,7 +239,7 @@ impl Disk {
     /// Starts the threads. They end when this is dropped, or with the first error.
     pub(crate) fn start<D>(
         journal: Journal<D>,
-        store_worker: StoreWorker<D>,
+        mut store_worker: StoreWorker<D>,
         member_dir: Option<MemberDir>,
         metrics: Metrics,
     ) -> Result<Self>
@@ -247,6 +247,7 @@ impl Disk {
         D: Directory + Send + 'static,
         D::File: Send + Sync + 'static,
     {
+        store_worker.grow_in_steps();
         let durable_at_start = journal.log().durable();
         let (batches, queue) = mpsc::channel();
         let (jobs, job_queue) = mpsc::channel();

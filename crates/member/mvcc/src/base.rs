@@ -124,6 +124,16 @@ pub trait Base: Debug + Send + Sync {
         self.size()
     }
 
+    /// The bytes by which the file grows when it is full.
+    fn growth(&self) -> u64 {
+        self.size()
+    }
+
+    /// Whether a flush has found no space for a value that a copy of this file would hold.
+    fn needs_copy(&self) -> bool {
+        false
+    }
+
     /// If the file cannot grow: the bytes that it has reserved for further changes, which may be 0.
     /// Unlike all else here, this can change with each job.
     fn room(&self) -> Option<u64> {

@@ -16,6 +16,7 @@
 //! format version is in the trailer so that it can be checked before redb opens the file, because
 //! redb writes to a file as soon as it opens it. A [`stamp`] may follow each trailer.
 
+pub(crate) mod regions;
 pub(crate) mod stamp;
 
 use std::fmt;
@@ -25,6 +26,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use mvcc::base::Damage;
 
+use self::regions::STEP_BYTES;
 use self::stamp::LogProgress;
 use crate::file::{self, File, FileError, FileErrorKind, ForkJoin};
 
@@ -52,6 +54,13 @@ pub(crate) struct FileState {
     full: AtomicBool,
     /// The length of the file that redb sees.
     length: AtomicU64,
+    /// The length that the file keeps although redb has cut off free pages. redb would only grow it
+    /// again by a whole region, for which the disk may have no space by then.
+    kept: AtomicU64,
+    /// Whether the file has small [`regions`].
+    is_stepped: AtomicBool,
+    /// Whether a value was too large for them.
+    is_outgrown: AtomicBool,
     /// Bytes of the file that are kept in reserve for a full disk.
     reserved: AtomicU64,
     /// Whether the file is known to be unable to grow.
@@ -110,7 +119,24 @@ impl FileState {
     }
 
     pub(crate) fn length(&self) -> u64 {
-        self.length.load(Ordering::Relaxed)
+        self.length.load(Ordering::Relaxed).max(self.kept.load(Ordering::Relaxed))
+    }
+
+    pub(crate) fn is_stepped(&self) -> bool {
+        self.is_stepped.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn is_outgrown(&self) -> bool {
+        self.is_outgrown.load(Ordering::Relaxed)
+    }
+
+    /// Fails the transaction as a full disk does, if a value exceeds this limit of small regions.
+    pub(crate) fn check_fits(&self, bytes: usize, limit: usize) -> Result<(), Damage> {
+        if bytes > limit && self.is_stepped() {
+            self.is_outgrown.store(true, Ordering::Relaxed);
+            self.full.store(true, Ordering::Relaxed);
+        }
+        self.check()
     }
 
     pub(crate) fn reserved(&self) -> u64 {
@@ -171,6 +197,8 @@ pub(crate) struct Backing<F> {
     file: F,
     pub(crate) file_state: Arc<FileState>,
     header: Mutex<Header>,
+    /// Whether the file is new, and has yet to get small regions.
+    wants_steps: AtomicBool,
 }
 
 /// redb's header, and the state of its two copies.
@@ -201,7 +229,22 @@ impl<F: File> Backing<F> {
         // Round down to whole pages: a crash may have left an unused partial page at the end.
         let pages = length.saturating_sub(SHIFT) / PAGE as u64;
         file_state.length.store(pages * PAGE as u64, Ordering::Relaxed);
-        Ok(Self { file, file_state, header: Mutex::new(header) })
+        Ok(Self { file, file_state, header: Mutex::new(header), wants_steps: false.into() })
+    }
+
+    /// Gives an empty file small regions. redb writes the header of a new file, then reads it as
+    /// that of any other. A version that did not would overwrite the field, and go on doubling.
+    pub(crate) fn grow_in_steps(&mut self) {
+        self.wants_steps = (self.file_state.length() == 0).into();
+    }
+
+    fn read_header(&self, offset: usize, out: &mut [u8]) {
+        let page = &mut self.header().page;
+        if self.wants_steps.swap(false, Ordering::Relaxed) {
+            page[regions::FIELD].copy_from_slice(&regions::SMALL);
+        }
+        self.file_state.is_stepped.store(page[regions::FIELD] == regions::SMALL, Ordering::Relaxed);
+        out.copy_from_slice(&page[offset..offset + out.len()]);
     }
 
     fn header(&self) -> MutexGuard<'_, Header> {
@@ -298,7 +341,7 @@ fn in_header(offset: u64, count: usize) -> usize {
 
 impl<F: File + Send + Sync + 'static> redb::StorageBackend for Backing<F> {
     fn len(&self) -> io::Result<u64> {
-        Ok(self.file_state.length())
+        Ok(self.file_state.length.load(Ordering::Relaxed))
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
@@ -311,8 +354,7 @@ impl<F: File + Send + Sync + 'static> redb::StorageBackend for Backing<F> {
         }
         let (head, rest) = out.split_at_mut(in_header(offset, out.len()));
         if !head.is_empty() {
-            let at = offset as usize;
-            head.copy_from_slice(&self.header().page[at..at + head.len()]);
+            self.read_header(offset as usize, head);
         }
         if rest.is_empty() {
             return Ok(());
@@ -322,7 +364,12 @@ impl<F: File + Send + Sync + 'static> redb::StorageBackend for Backing<F> {
     }
 
     fn set_len(&self, length: u64) -> io::Result<()> {
-        match self.file.set_len(length + SHIFT) {
+        let FileState { kept, is_changing, .. } = &*self.file_state;
+        let (old, is_rollback) = (self.file_state.length(), is_changing.load(Ordering::Relaxed));
+        if self.file_state.is_stepped() && length < old && old > STEP_BYTES && !is_rollback {
+            kept.store(old, Ordering::Relaxed);
+        }
+        match self.file.set_len(length.max(kept.load(Ordering::Relaxed)) + SHIFT) {
             Err(error) if error.kind == FileErrorKind::NoSpace => self.file_state.set_full(),
             set => set.map_err(|error| self.file_state.fail(error))?,
         }

@@ -31,6 +31,7 @@ mod tables;
 #[cfg(feature = "testing")]
 pub mod testing;
 
+pub use backing::regions::{STEPPED_ROW_BYTES, STEPPED_SUMMARY_BYTES};
 pub use convert::convert_summary;
 pub use directory::Directory;
 pub use faulty::{Fault, Faults, Faulty, FaultyDirectory};

@@ -124,10 +124,23 @@ impl Restore {
     where
         F: File + Send + Sync + 'static,
     {
+        Self::begin_with(file, cache_bytes, false)
+    }
+
+    /// Like [`Self::begin_in`]. With `in_steps`, the file does not grow by doubling. The store must
+    /// then [move](Self::move_to) before a row exceeds [`crate::STEPPED_ROW_BYTES`], or its leases
+    /// and its state exceed [`crate::STEPPED_SUMMARY_BYTES`].
+    ///
+    /// # Errors
+    /// Fails on an I/O error or a full disk.
+    pub fn begin_with<F>(file: F, cache_bytes: usize, in_steps: bool) -> Result<Self, RestoreError>
+    where
+        F: File + Send + Sync + 'static,
+    {
         file.set_len(0)?;
         Ok(Self {
             change: None,
-            generation: Generation::open(file, cache_bytes, 0)?,
+            generation: Generation::open_with(file, cache_bytes, 0, in_steps)?,
             cache_bytes,
             committed_bytes: 0,
             summary: Summary::empty(),
@@ -156,6 +169,25 @@ impl Restore {
             self.digest.add(&key, &value);
             decoded.push((at, value));
         }
+        self.load(decoded)
+    }
+
+    /// Copies the rows so far to a store that has just begun, which goes on in place of this one.
+    ///
+    /// # Errors
+    /// Fails on an I/O error or a full disk.
+    pub fn move_to(mut self, new: &mut Self) -> Result<(), RestoreError> {
+        let summary = history::summary(self.last.main, 0, LeaseList::default());
+        self.change()?.commit(Some(&summary), true)?;
+        let base = self.generation.base()?.expect("the summary was just written");
+        for row in base.rows(Revision::default()) {
+            new.load(vec![row.map_err(|damage| FileError::other(damage.0))?])?;
+        }
+        (new.last, new.digest) = (self.last, self.digest);
+        Ok(())
+    }
+
+    fn load(&mut self, decoded: Vec<(Revision, Bytes)>) -> Result<(), RestoreError> {
         let mut change = self.change()?;
         change.writer(|writer| match IS_NATIVE {
             true => writer.load_rows(&mut self.summary, decoded, &mut self.run),

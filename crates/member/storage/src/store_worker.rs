@@ -17,14 +17,13 @@ mod reserve;
 
 use mvcc::Revision;
 use mvcc::base::{SharedBase, Summary};
-use mvcc::base_writer::{self, Flush};
+use mvcc::base_writer::{self, Flush, FrozenLayer};
 use mvcc::job::{Done, Job, Source};
 use mvcc::piece::{self, Rows};
 
 pub(crate) use self::reserve::RESERVE;
 use self::reserve::Reserve;
-use crate::IS_NATIVE;
-use crate::backing;
+use crate::backing::regions::STEPPED_SUMMARY_BYTES;
 use crate::backing::stamp::{self, LogProgress};
 use crate::directory::{Directory, name_of, numbered};
 use crate::file::{File, FileError, FileErrorKind};
@@ -43,18 +42,6 @@ pub fn store_file(generation: u64) -> String {
 /// fit in one transaction, which is fastest. Very large layers are still split, because redb writes
 /// a whole transaction in its commit, which is a single step.
 const FLUSH_FACTOR: usize = 4;
-
-/// A copy with at least this many bytes of rows is *trimmed*: its file, which redb has grown by
-/// doubling, is cut to the pages in use and some free space.
-const TRIMMED_BYTES_MIN: u64 = 32 * 1024 * 1024;
-
-/// The first length of a copy that will be trimmed: redb's header page, and a power of two. redb
-/// allocates from the smallest aligned block that is free. With any other length, one of these
-/// blocks lies at the end of the file, and nothing could be cut.
-const TRIMMED_FIRST_LENGTH: u64 = 4096 + TRIMMED_BYTES_MIN;
-
-/// A trimmed file keeps this fraction of its length free, so that it does not double at once.
-const TRIMMED_FREE_DIVISOR: u64 = 10;
 
 /// The options of a [`StoreWorker`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,6 +86,8 @@ pub struct StoreWorker<D: Directory> {
     /// Whether redb needs an empty commit after a full disk, to free the pages that the released
     /// reserve or a dropped reader held.
     needs_empty_commit: bool,
+    /// Whether new generations get small [regions](crate::backing::regions).
+    grows_in_steps: bool,
     /// The log whose progress the generations record.
     pub(crate) log: Option<LogProgress>,
 }
@@ -192,6 +181,7 @@ where
             partial_flush: None,
             reserve: Reserve::new(),
             needs_empty_commit: false,
+            grows_in_steps: false,
             log: None,
         };
         let mut base = None;
@@ -234,6 +224,11 @@ where
             store_worker.directory.remove(&name_of(KIND, number))?;
         }
         Ok((store_worker, base))
+    }
+
+    /// Lets the files of new generations grow by at most 64 MiB at a time, instead of doubling.
+    pub fn grow_in_steps(&mut self) {
+        self.grows_in_steps = true;
     }
 
     /// Begins a job. The previous job must be done.
@@ -283,6 +278,10 @@ where
             stores.for_each(|store| store.generation.stamp_with(log));
         }
         let fills_next = work.fills_next();
+        let layer = match &work {
+            Work::Flush { flush, .. } => Some(flush.layer().clone()),
+            _ => None,
+        };
         let stepped = match work {
             Work::Job(job) => self.start(job),
             Work::Flush { flush, change, to_next } => self.flush_some(flush, change, to_next),
@@ -293,6 +292,9 @@ where
         match stepped {
             Err(error) if error.kind == FileErrorKind::NoSpace => {
                 self.work = None;
+                if self.target(fills_next).is_ok_and(|store| store.generation.is_outgrown()) {
+                    return self.leave_small_regions(fills_next, layer);
+                }
                 // Keep the reserve if the job wrote the next generation: removing that frees space.
                 let base = if fills_next { None } else { self.release_reserve()? };
                 if let Some(next) = self.next.take_if(|_| fills_next) {
@@ -303,6 +305,37 @@ where
             }
             stepped => stepped,
         }
+    }
+
+    /// Handles a value that is too large for its generation. One that has no readers begins anew.
+    /// For any other, the node asks for a copy.
+    fn leave_small_regions(
+        &mut self,
+        is_next: bool,
+        layer: Option<FrozenLayer>,
+    ) -> Outcome<Progress> {
+        self.grows_in_steps = false;
+        let why = "a very large value needs a new file".to_owned();
+        if is_next {
+            let next = self.next()?;
+            let (generation, is_copy) = (next.store.number, next.copy.is_some());
+            let refused = self.refuse(why)?;
+            if !is_copy {
+                return Ok(refused);
+            }
+            return match self.start_next(generation, Source::Local) {
+                Err(error) if error.kind != FileErrorKind::NoSpace => Err(error),
+                // Without a next generation, the next job reports the lack of space.
+                _ => Ok(Progress::Done(Done::Copied { all: false })),
+            };
+        }
+        let current = self.current()?;
+        let (generation, is_new) = (current.number, current.generation.base()?.is_none());
+        let Some(layer) = layer.filter(|_| is_new) else {
+            return Ok(Progress::Done(Done::NoSpace { why, base: None }));
+        };
+        (self.current, self.partial_flush) = (None, None);
+        Ok(self.continue_with(Work::Job(Job::Flush { generation, layer })))
     }
 
     fn start(&mut self, job: Job) -> Outcome<Progress> {
@@ -377,7 +410,10 @@ where
     }
 
     fn start_next(&mut self, generation: u64, from: Source) -> Outcome<Progress> {
-        let Some(mut store) = self.create_generation(generation)? else {
+        // The summary is written last, when it is too late for a copy to begin anew.
+        let is_large = |store: &Store| store.summary.write().len() > STEPPED_SUMMARY_BYTES / 2;
+        self.grows_in_steps = self.grows_in_steps && !self.current.as_ref().is_some_and(is_large);
+        let Some(store) = self.create_generation(generation)? else {
             return Ok(self.wait(Job::Begin { generation, from }));
         };
         let copy = match from {
@@ -387,9 +423,6 @@ where
                 base.map(|base| (base, Some(Revision::first(0))))
             }
         };
-        if copy.as_ref().is_some_and(|(source, _)| is_trimmed(source.summary())) {
-            store = self.resize(store, &|_| TRIMMED_FIRST_LENGTH)?;
-        }
         self.next = Some(Next::new(store, copy));
         Ok(Progress::Done(Done::Ready))
     }
@@ -400,42 +433,13 @@ where
         let Some(file) = self.directory.open(&name)? else { return Ok(None) };
         file.set_len(0)?;
         let StoreWorkerOptions { cache_bytes, reserve_bytes, .. } = self.options;
-        match Generation::open(file, cache_bytes, reserve_bytes) {
+        match Generation::open_with(file, cache_bytes, reserve_bytes, self.grows_in_steps) {
             Ok(generation) => Ok(Some(Store { number, generation, summary: Summary::empty() })),
             Err(error) => {
                 self.directory.remove(&name)?;
                 Err(error)
             }
         }
-    }
-
-    /// Closes a generation that has no readers, and opens it with another length, which `length`
-    /// derives from that of the pages in use. After a failure the generation is removed.
-    fn resize(&self, store: Store, length: &dyn Fn(u64) -> u64) -> Outcome<Store> {
-        let Store { number, generation, summary } = store;
-        let name = name_of(KIND, number);
-        let reopened = generation.close().and_then(|used| {
-            let file = self.directory.open(&name)?;
-            let file = file.ok_or_else(|| FileError::other("the store's file is not open"))?;
-            backing::extend(&file, length(used))?;
-            Generation::open(file, self.options.cache_bytes, self.options.reserve_bytes)
-        });
-        if reopened.is_err() {
-            self.directory.remove(&name)?;
-        }
-        Ok(Store { number, generation: reopened?, summary })
-    }
-
-    /// Trims the next generation, which is a complete copy.
-    fn trim_next(&mut self) -> Outcome<()> {
-        let (next, reserve) = (self.next.take().ok_or_else(no_next)?, self.options.reserve_bytes);
-        let store = self.resize(next.store, &|used| {
-            let length = used + used / TRIMMED_FREE_DIVISOR;
-            // After the switch, the reserve moves into a file that is larger than the reserve.
-            if length > reserve { length + reserve } else { length }
-        })?;
-        self.next = Some(Next::new(store, None));
-        Ok(())
     }
 
     fn flush_layer(&mut self, flush: Flush, to_next: bool) -> Outcome<Progress> {
@@ -567,11 +571,9 @@ where
         if found != expected {
             return self.refuse(format!("it has {found} bytes of rows instead of {expected}"));
         }
+        next.copy = None;
         next.change()?.commit(Some(&summary), true)?;
         next.store.summary = summary;
-        if next.copy.take().is_some() && is_trimmed(&next.store.summary) {
-            self.trim_next()?;
-        }
         let base = self.next()?.store.generation.base()?;
         Ok(Progress::Done(Done::Finished(base.ok_or_else(no_next)?)))
     }
@@ -624,11 +626,6 @@ where
             false => self.current(),
         }
     }
-}
-
-/// Whether the copy of a base is trimmed.
-fn is_trimmed(summary: &Summary) -> bool {
-    IS_NATIVE && summary.bytes >= TRIMMED_BYTES_MIN
 }
 
 /// The error for a missing next generation. The only possible reason is that it was removed because

@@ -261,6 +261,12 @@ impl Jobs<'_> {
     fn handle_no_space(&mut self, kind: JobKind, reason: String) {
         self.scheduler.space_retry_at = self.local.now() + RETRY_MS;
         match kind {
+            JobKind::Flush if self.state.store.base().is_some_and(|base| base.needs_copy()) => {
+                self.scheduler.pending_flush = self.retry_flush_job();
+                if !self.scheduler.is_copy_requested() {
+                    self.scheduler.request_copy();
+                }
+            }
             // The changes stay in memory until the flush succeeds.
             JobKind::Flush => {
                 self.scheduler.pending_flush = self.retry_flush_job();

@@ -11,6 +11,7 @@ use redb::{Durability, ReadableTable, Table, TableError, WriteTransaction};
 
 use super::{FIRST, Generation, open_peak, to_damage, to_file_error};
 use crate::IS_NATIVE;
+use crate::backing::regions::{STEPPED_ROW_BYTES, STEPPED_SUMMARY_BYTES};
 use crate::backing::{Changing, FileState};
 use crate::file::FileError;
 use crate::tables::{
@@ -104,7 +105,11 @@ impl Change {
             let metadata = self.transaction.open_table(METADATA);
             let mut metadata = metadata.map_err(|error| other(error.into()))?;
             if let Some(summary) = summary {
-                let sealed = seal(SUMMARY_KEY, &summary.write());
+                let bytes = summary.write();
+                if file_state.check_fits(bytes.len(), STEPPED_SUMMARY_BYTES).is_err() {
+                    return self.check_space();
+                }
+                let sealed = seal(SUMMARY_KEY, &bytes);
                 let insert = metadata.insert(SUMMARY_KEY, sealed.as_slice());
                 insert.map_err(|error| other(error.into()))?;
                 let peak = metadata.get(PEAK_KEY).map_err(|error| other(error.into()))?;
@@ -115,13 +120,17 @@ impl Change {
                 }
             }
             // redb writes its page bookkeeping during the commit, when a full disk can no longer be
-            // handled. So grow the file for it now, by inserting and removing a dummy value.
+            // handled. So grow the file for it now, by inserting and removing dummy values.
             let pages = file_state.length() as usize / PAGE_BYTES;
             let ballast = BALLAST_BYTES + pages / 2 + 64 * self.changes;
             let ballast = vec![0; ballast + self.bookkeeping_bytes(pages, durable)];
-            let insert = metadata.insert(BALLAST_KEY, ballast.as_slice());
-            insert.map_err(|error| other(error.into()))?;
-            metadata.remove(BALLAST_KEY).map_err(|error| other(error.into()))?;
+            let key = |number: usize| BALLAST_KEY.repeat(number + 1);
+            for (number, part) in ballast.chunks(STEPPED_ROW_BYTES).enumerate() {
+                metadata.insert(&key(number)[..], part).map_err(|error| other(error.into()))?;
+            }
+            for number in 0..ballast.len().div_ceil(STEPPED_ROW_BYTES) {
+                metadata.remove(&key(number)[..]).map_err(|error| other(error.into()))?;
+            }
         }
         self.check_space()?;
         match durable {
@@ -204,6 +213,7 @@ impl BaseWriter for ChangeWriter<'_> {
     }
 
     fn insert_row(&mut self, at: Revision, row: &[u8]) -> Result<(), Damage> {
+        self.file_state.check_fits(row.len(), STEPPED_ROW_BYTES)?;
         *self.changes += 1;
         let key = row_key(at);
         let sealed = seal(&key, row);
@@ -212,6 +222,7 @@ impl BaseWriter for ChangeWriter<'_> {
     }
 
     fn insert_version(&mut self, key: &[u8], version: KeyVersion) -> Result<(), Damage> {
+        self.file_state.check_fits(key.len(), STEPPED_ROW_BYTES)?;
         *self.changes += 1;
         let key = version_key(key, version.at);
         let sealed = seal_version(&key, version);
@@ -220,6 +231,7 @@ impl BaseWriter for ChangeWriter<'_> {
     }
 
     fn attach(&mut self, lease: i64, key: &[u8], at: Revision) -> Result<(), Damage> {
+        self.file_state.check_fits(key.len(), STEPPED_ROW_BYTES)?;
         *self.changes += 1;
         let key = attached_key(lease, key, at);
         let sealed = seal(&key, &[]);

@@ -14,6 +14,7 @@ use redb::{Key as _, ReadableTable as _, Table};
 use super::change::ChangeWriter;
 use super::to_damage;
 use crate::backing::FileState;
+use crate::backing::regions::STEPPED_ROW_BYTES;
 use crate::tables::{Key, row_key, seal, seal_version, version_key};
 
 /// An entry of the index: a key with its revision, and the version.
@@ -43,6 +44,8 @@ impl ChangeWriter<'_> {
         rows: Vec<(Revision, Bytes)>,
         run: &mut Run,
     ) -> Result<(), Damage> {
+        rows.iter()
+            .try_for_each(|(_, row)| self.file_state.check_fits(row.len(), STEPPED_ROW_BYTES))?;
         let sealed = rows.iter().map(|(at, row)| (row_key(*at), seal(&row_key(*at), row)));
         append(&mut self.rows, sealed, self.file_state)?;
         *self.changes += rows.len();

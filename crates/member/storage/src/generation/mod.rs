@@ -49,7 +49,23 @@ impl Generation {
     where
         F: File + Send + Sync + 'static,
     {
-        let backing = Backing::new(file)?;
+        Self::open_with(file, cache_bytes, reserve_bytes, false)
+    }
+
+    /// Like [`Self::open`]. With `in_steps`, an empty file will not grow by doubling.
+    pub(crate) fn open_with<F>(
+        file: F,
+        cache_bytes: usize,
+        reserve_bytes: u64,
+        in_steps: bool,
+    ) -> Result<Self, FileError>
+    where
+        F: File + Send + Sync + 'static,
+    {
+        let mut backing = Backing::new(file)?;
+        if in_steps {
+            backing.grow_in_steps();
+        }
         let file_state = backing.file_state.clone();
         let opened = Builder::new().set_cache_size(cache_bytes).create_with_backend(backing);
         // Check for a full disk already here, because redb writes to a new file on opening it.
@@ -66,17 +82,15 @@ impl Generation {
         Ok(generation)
     }
 
-    /// Closes a generation that has no readers. redb then cuts the free pages from the end of its
-    /// file. Returns the length of the pages that are left.
-    pub(crate) fn close(self) -> Result<u64, FileError> {
+    /// Closes a generation that has no readers.
+    pub(crate) fn close(self) -> Result<(), FileError> {
         let database = Arc::into_inner(self.database);
         let closed =
             database.ok_or_else(|| FileError::other("the store's file is in use"))?.close();
         if self.file_state.take_full() {
             return Err(FileError::no_space("there is no space to close the store's file"));
         }
-        closed.map_err(|error| to_file_error(&self.file_state, &error.to_string()))?;
-        Ok(self.file_state.length())
+        closed.map_err(|error| to_file_error(&self.file_state, &error.to_string()))
     }
 
     /// Reads the size of the file's reserve.
@@ -106,6 +120,11 @@ impl Generation {
 
     pub(crate) fn length(&self) -> u64 {
         self.file_state.length()
+    }
+
+    /// Whether a value was too large for the file's [regions](crate::backing::regions).
+    pub(crate) fn is_outgrown(&self) -> bool {
+        self.file_state.is_outgrown()
     }
 
     pub(crate) fn has_reserve(&self) -> bool {

@@ -15,6 +15,7 @@ use redb::{
 use super::{FIRST, Generation, open_peak, to_damage, to_file_error};
 use crate::IS_NATIVE;
 use crate::backing::FileState;
+use crate::backing::regions::STEP_BYTES;
 use crate::file::FileError;
 use crate::row_finder::RowFinder;
 use crate::tables::{
@@ -150,6 +151,15 @@ impl Base for View {
     fn size_in_use(&self) -> u64 {
         let share = self.summary.bytes as f64 / self.peak_bytes as f64;
         if share < 1.0 { (self.size() as f64 * share) as u64 } else { self.size() }
+    }
+
+    fn growth(&self) -> u64 {
+        let length = self.file_state.length();
+        if self.file_state.is_stepped() { length.min(STEP_BYTES) } else { length }
+    }
+
+    fn needs_copy(&self) -> bool {
+        self.file_state.is_outgrown()
     }
 
     fn room(&self) -> Option<u64> {

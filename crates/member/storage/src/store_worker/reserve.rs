@@ -10,8 +10,8 @@
 //!                  confined: inside, up to half of what is free there, perhaps nothing ────┘
 //! ```
 //!
-//! redb can only double a file. While that fails, the file is *confined*: its readers learn the
-//! size of the reserve, and the node accepts no more changes than fit into it.
+//! redb grows a file in large steps. While that fails, the file is *confined*: its readers learn
+//! the size of the reserve, and the node accepts no more changes than fit into it.
 
 use mvcc::base::SharedBase;
 use mvcc::base_writer::FrozenLayer;
@@ -64,7 +64,7 @@ where
     D::File: Send + Sync + 'static,
 {
     /// Allocates the reserve of a generation that was just opened, and has no readers. A restored
-    /// one has none yet. Only without readers can a file grow by less than its length.
+    /// one has none yet. Only without readers can a file grow by less than a step.
     pub(crate) fn secure_reserve(&mut self) -> Outcome<Option<SharedBase>> {
         if self.current.is_none() {
             return Ok(None);

@@ -7,7 +7,8 @@ use mvcc::job::{Done, Job, Source};
 use mvcc::{Revision, Store};
 use storage::{
     Batch, Crash, Directory, Fault, Faults, FaultyDirectory, File, Journal, Log, LogOptions,
-    MemDirectory, Opened, Progress, Record, StoreWorker, StoreWorkerOptions,
+    MemDirectory, Opened, Progress, Record, STEPPED_ROW_BYTES, STEPPED_SUMMARY_BYTES, StoreWorker,
+    StoreWorkerOptions,
 };
 
 const OPTIONS: StoreWorkerOptions = StoreWorkerOptions {
@@ -269,32 +270,85 @@ fn copy(store: &mut Store, store_worker: &mut TestWorker) {
     assert!(matches!(run(store_worker, Job::Switch), Done::Settled));
 }
 
-/// The sizes lie on both sides of one at which redb doubles its file.
-#[test]
-fn a_large_copy_is_trimmed_and_has_space_for_the_reserve_and_for_writes() {
-    for rounds in [4, 5] {
-        let directory = FaultyDirectory::new(MemDirectory::new(), Faults::default());
-        let (mut store_worker, _) =
-            StoreWorker::open(directory.clone(), OPTIONS, None).expect("open an empty directory");
-        let mut store = Store::new();
-        for round in 0..rounds {
-            let job = fill(&mut store, &format!("a{round}-"), 900);
-            install_base(&mut store, run(&mut store_worker, job));
-        }
-        copy(&mut store, &mut store_worker);
-        // A row of 10 kB takes 16 KiB in the file.
-        let pages = rounds * 900 * 16 * 1024;
-        let (size, used) = (store.base().expect("a base").size(), directory.used());
-        assert!(size < pages + pages / 4, "{size} bytes for {pages}");
-        assert!(used > size + OPTIONS.reserve_bytes, "the file has no reserve");
+const STEP: u64 = 64 << 20;
 
-        directory.set_capacity(Some(used));
-        let job = fill(&mut store, "b", 100);
+fn stepped(directory: &FaultyDirectory<MemDirectory>) -> TestWorker {
+    let opened = StoreWorker::open(directory.clone(), OPTIONS, None);
+    let mut store_worker = opened.expect("open an empty directory").0;
+    store_worker.grow_in_steps();
+    store_worker
+}
+
+fn put_large(store: &mut Store, key: &str, bytes: usize) {
+    let (key, value) = (key.to_owned().into(), vec![7; bytes].into());
+    store.put(&PutRequest { key, value, ..PutRequest::default() }).expect("a put");
+}
+
+fn flushed_rows(store: &Store) -> usize {
+    let rows = store.base().expect("a base").rows(Revision::first(0));
+    rows.collect::<Result<Vec<_>, _>>().expect("intact rows").len()
+}
+
+/// This pins that redb takes the size of its regions from the header.
+#[test]
+fn a_file_grows_in_steps_until_the_disk_is_full_and_survives_a_crash() {
+    let directory = FaultyDirectory::new(MemDirectory::new(), Faults::default());
+    directory.set_capacity(Some(3 * STEP + STEP / 8));
+    let (mut store_worker, mut store, mut rows) = (stepped(&directory), Store::new(), 0);
+    while store.room().is_none() {
+        for _ in 0..4 {
+            put_large(&mut store, "k", 1_000_000);
+        }
+        let job = freeze(&mut store);
+        run_with_retry(&mut store, &mut store_worker, &job);
+        rows += 4;
+    }
+    assert!(rows > 170 && directory.used() >> 20 == 192, "{rows} in {}", directory.used());
+    directory.end();
+    drop((store, store_worker));
+    directory.inner().crash(Crash::Lose);
+    let (_worker, base) =
+        StoreWorker::open(directory.inner().clone(), OPTIONS, Some(1)).expect("reopen");
+    let base = base.expect("a base");
+    assert_eq!((base.growth(), flushed_rows(&Store::with_base(base))), (STEP, rows));
+}
+
+#[test]
+fn a_row_or_a_summary_that_is_too_large_for_steps_is_flushed_after_a_copy() {
+    for (row, state) in [(STEPPED_ROW_BYTES, 0), (0, STEPPED_SUMMARY_BYTES)] {
+        let directory = FaultyDirectory::new(MemDirectory::new(), Faults::default());
+        let (mut store_worker, mut store) = (stepped(&directory), Store::new());
+        let flush = |store: &mut Store, less| {
+            put_large(store, "k", usize::saturating_sub(row, less));
+            let layer = store.freeze(vec![0; usize::saturating_sub(state, less)].into());
+            Job::Flush { generation: 1, layer: layer.expect("no flush is in progress") }
+        };
+        let fits = flush(&mut store, 100);
+        install_base(&mut store, run(&mut store_worker, fits));
+        let job = flush(&mut store, 0);
+        assert!(!run(&mut store_worker, job.clone()).is_success());
+        assert!(store.base().expect("a base").needs_copy());
+        copy(&mut store, &mut store_worker);
         install_base(&mut store, run(&mut store_worker, job));
-        drop((store, store_worker));
-        let opened = StoreWorker::open(directory, OPTIONS, Some(2)).expect("reopen");
-        let base = opened.1.expect("a base");
-        let rows = base.rows(Revision::first(0)).collect::<Result<Vec<_>, _>>();
-        assert_eq!(rows.expect("intact rows").len() as u64, rounds * 900 + 100);
+        assert_eq!(flushed_rows(&store), 2);
+    }
+}
+
+#[test]
+fn a_first_flush_a_copy_and_a_snapshot_begin_anew_for_a_large_row() {
+    let directory = FaultyDirectory::new(MemDirectory::new(), Faults::default());
+    let (mut store_worker, mut store) = (stepped(&directory), Store::new());
+    put_large(&mut store, "k", STEPPED_ROW_BYTES);
+    let job = freeze(&mut store);
+    install_base(&mut store, run(&mut store_worker, job));
+    store_worker.grow_in_steps();
+    copy(&mut store, &mut store_worker);
+    assert_eq!(flushed_rows(&store), 1);
+    store_worker.grow_in_steps();
+    let piece = mvcc::piece::read_piece(&**store.base().expect("a base"), Revision::first(0), 1);
+    let fill = Job::Fill(piece.expect("a piece").rows.into());
+    for fits in [false, true] {
+        run(&mut store_worker, Job::Begin { generation: 3, from: Source::Peer });
+        assert_eq!(run(&mut store_worker, fill.clone()).is_success(), fits);
     }
 }
