@@ -337,7 +337,7 @@ impl Trace {
                 u64::MAX => format!("-> {to} has room"),
                 bytes => format!("-> {to} has room for {bytes}"),
             }),
-            PeerBody::Offer { id, message } => self.line(now, machine, Kind::Raft, |trace| {
+            PeerBody::Offer { id, message, .. } => self.line(now, machine, Kind::Raft, |trace| {
                 let name = |id| trace.name(id);
                 format!("-> {to} offer {id} {}", testing::show_message(message, &name))
             }),

@@ -17,7 +17,7 @@
 use std::fs::{self, DirBuilder};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -43,6 +43,8 @@ use crate::metrics::Metrics;
 pub(super) const DIR_MODE: u32 = 0o700;
 /// The delay before retrying a batch that did not fit on the disk.
 const FULL_DISK_RETRY: Duration = Duration::from_millis(200);
+/// The interval at which an idle store thread measures the free space of its disk.
+const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
 /// How long [`Disk::close`] waits for the threads.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Rows in one step of a job. The steps can be large, because the store has its own thread.
@@ -204,8 +206,10 @@ pub(crate) enum DiskEvent {
     /// Batches up to this one are durable.
     Durable(u64),
     FreeSpace(FreeSpace),
-    /// The result of a job, and the free bytes of the disk after it.
-    Done(Done, Option<u64>),
+    /// The free bytes of the disk.
+    DiskFree(u64),
+    /// The result of a job.
+    Done(Done),
 }
 
 /// The work of the store thread.
@@ -231,7 +235,7 @@ pub(crate) struct Disk {
     durable_at_start: u64,
     batches: Sender<Batch>,
     jobs: Sender<StoreWork>,
-    has_member_dir: bool,
+    dir: Option<PathBuf>,
     events: UnboundedReceiver<Result<DiskEvent>>,
 }
 
@@ -253,7 +257,7 @@ impl Disk {
         let (jobs, job_queue) = mpsc::channel();
         let (sender, events) = unbounded_channel();
         let (log_sender, log_metrics) = (sender.clone(), metrics.clone());
-        let has_member_dir = member_dir.is_some();
+        let dir = member_dir.as_ref().map(MemberDir::path);
         let member_dir = SharedMemberDir(member_dir.map(|dir| Arc::new(Mutex::new(dir))));
         let log_dir = member_dir.clone();
         spawn("log", sender.clone(), move || {
@@ -263,7 +267,7 @@ impl Disk {
         spawn("store", sender, move || {
             run_store(store_worker, &job_queue, &store_sender, &member_dir, &metrics)
         })?;
-        Ok(Self { durable_at_start, batches, jobs, has_member_dir, events })
+        Ok(Self { durable_at_start, batches, jobs, dir, events })
     }
 
     /// The number of the last batch that was durable when the threads started.
@@ -281,9 +285,9 @@ impl Disk {
         let _ = self.jobs.send(StoreWork::Job(job));
     }
 
-    /// Whether users may copy the store's file as `member/snap/db`.
-    pub(crate) fn has_member_dir(&self) -> bool {
-        self.has_member_dir
+    /// The data directory; `None` for a member in memory.
+    pub(crate) fn dir(&self) -> Option<&PathBuf> {
+        self.dir.as_ref()
     }
 
     /// Marks the store's file as one that has the whole log. The file must have no readers.
@@ -395,8 +399,23 @@ where
     D::File: Send + Sync + 'static,
 {
     let mut copying = None;
-    while let Ok(work) = job_queue.recv() {
-        let StoreWork::Job(job) = work else { return Ok(store_worker.seal()?) };
+    let dir = member_dir.with(|dir| dir.path());
+    let measure = || {
+        let free = dir.as_deref().and_then(files::free_bytes);
+        // This fails if the node has ended, and then the queue ends too.
+        let _ = free.map(|bytes| sender.send(Ok(DiskEvent::DiskFree(bytes))));
+    };
+    measure();
+    loop {
+        let job = match job_queue.recv_timeout(MEASURE_INTERVAL) {
+            Ok(StoreWork::Job(job)) => job,
+            Ok(StoreWork::Seal) => return Ok(store_worker.seal()?),
+            Err(RecvTimeoutError::Disconnected) => return Ok(()),
+            Err(RecvTimeoutError::Timeout) => {
+                measure();
+                continue;
+            }
+        };
         if matches!(job, Job::Switch) {
             member_dir.with(|dir| dir.use_generation(store_worker.generations().1));
         }
@@ -412,7 +431,7 @@ where
         if matches!(done, Done::Base(_)) {
             member_dir.with(|dir| dir.use_generation(store_worker.generations().0));
         }
-        let free_bytes = member_dir.with(|dir| dir.path()).and_then(|dir| files::free_bytes(&dir));
+        measure();
         let copied = store_worker.copied();
         metrics.set_defrag_progress(copied.unwrap_or_default());
         copying = copied.map(|(done, total)| {
@@ -421,9 +440,8 @@ where
             progress.show(Amount::Bytes(done, total));
             progress
         });
-        if sender.send(Ok(DiskEvent::Done(done, free_bytes))).is_err() {
+        if sender.send(Ok(DiskEvent::Done(done))).is_err() {
             return Ok(());
         }
     }
-    Ok(())
 }

@@ -39,6 +39,7 @@ use tokio::time::{sleep, timeout};
 
 use super::disk::{Disk, DiskEvent};
 use super::faults::{Filter, MemberFaults};
+use super::operator_log::OperatorLog;
 use super::peer_links::PeerLinks;
 use crate::calls::callers::{Callers, ToMember};
 use crate::calls::task::{TaskHandle, TaskRequest};
@@ -72,13 +73,6 @@ impl std::fmt::Display for Removed {
         write!(formatter, "the member stopped: {}", self.0)
     }
 }
-
-const FULL_DISK_ADVICE: &str = "This member refuses writes and falls behind, until you free or \
-    enlarge its disk, or replace it. If no majority has space, the alarm NOSPACE stops all writes: \
-    then delete keys and compact, or free space, and run `etcdctl alarm disarm`";
-
-/// A full disk can last for days while the cluster goes on, and the log may be on the same disk.
-const FULL_DISK_WARNING_INTERVAL: Duration = Duration::from_secs(30);
 
 /// An event in the inbox of the node's task.
 pub(crate) enum Event {
@@ -163,6 +157,7 @@ impl NodeHandle {
         let (to_sidecar, sidecar_receiver) = mpsc::unbounded_channel();
         let processors = available_parallelism().map_or(1, NonZero::get);
         let host = Host {
+            log: OperatorLog::new(disk.dir().cloned()),
             node,
             task: task.clone(),
             started,
@@ -183,7 +178,6 @@ impl NodeHandle {
             comparison: None,
             initial_check: InitialCheck::Off,
             data_warning: None,
-            full_disk_warned_at: None,
             resume: ResumeDetector::new(),
         };
         tokio::spawn(async move {
@@ -280,7 +274,7 @@ struct Host {
     initial_check: InitialCheck,
     /// The last [warning](Node::data_warning) that was logged.
     data_warning: Option<String>,
-    full_disk_warned_at: Option<Instant>,
+    log: OperatorLog,
 }
 
 impl Host {
@@ -297,12 +291,14 @@ impl Host {
         let (mut due, mut flushed_at) = (Instant::now(), Instant::now());
         loop {
             let began = Instant::now();
-            if began >= flushed_at + FLUSH_INTERVAL && self.disk.has_member_dir() {
+            if began >= flushed_at + FLUSH_INTERVAL && self.disk.dir().is_some() {
                 flushed_at = began;
                 self.node.request_flush();
             }
             let has_left = self.drain()?;
             self.metrics.observe_turn((due, began), self.node.counts(), self.callers.streams());
+            self.log.syncs(self.written, self.durable);
+            self.node.take_notices().into_iter().for_each(|notice| self.log.notice(notice));
             self.log_comparison();
             self.log_initial_check();
             self.log_data_warning();
@@ -355,15 +351,15 @@ impl Host {
     /// data. Returns whether that has succeeded.
     async fn flush(&mut self) -> bool {
         let mut result = None;
-        while self.disk.has_member_dir() {
+        while self.disk.dir().is_some() {
             match self.node.flush_after_leaving(result.take()) {
                 FinalFlush::Output(Output::Persist(batch)) => self.disk.write(batch),
                 FinalFlush::Output(Output::Job(job)) => self.disk.start_job(job),
                 FinalFlush::Output(_) => {}
                 FinalFlush::Waiting => match self.disk.next().await {
                     Ok(DiskEvent::Durable(number)) => result = Some(Input::Persisted { number }),
-                    Ok(DiskEvent::Done(done, _)) => result = Some(Input::Done(done)),
-                    Ok(DiskEvent::FreeSpace(_)) => {}
+                    Ok(DiskEvent::Done(done)) => result = Some(Input::Done(done)),
+                    Ok(DiskEvent::FreeSpace(_) | DiskEvent::DiskFree(_)) => {}
                     Err(error) => {
                         tracing::warn!("the database cannot be flushed: {error:#}");
                         break;
@@ -399,13 +395,6 @@ impl Host {
         }
     }
 
-    fn warn_of_full_disk(&mut self, problem: &str) {
-        if self.full_disk_warned_at.is_none_or(|at| at.elapsed() >= FULL_DISK_WARNING_INTERVAL) {
-            self.full_disk_warned_at = Some(Instant::now());
-            tracing::warn!("{problem}. {FULL_DISK_ADVICE}");
-        }
-    }
-
     fn handle_disk_event(&mut self, event: DiskEvent) {
         match event {
             DiskEvent::Durable(number) => {
@@ -414,16 +403,16 @@ impl Host {
             }
             DiskEvent::FreeSpace(FreeSpace { bytes, low }) => {
                 if low {
-                    self.warn_of_full_disk(&format!(
+                    self.log.full_disk(&format!(
                         "the disk is full, or nearly so: the log has {bytes} bytes left"
                     ));
                 }
                 self.handle(Input::FreeSpace { bytes, low });
             }
-            DiskEvent::Done(done, free_bytes) => {
-                self.node.set_disk_free(free_bytes);
+            DiskEvent::DiskFree(bytes) => self.node.set_disk_free(Some(bytes)),
+            DiskEvent::Done(done) => {
                 if let Done::NoSpace { why, .. } = &done {
-                    self.warn_of_full_disk(&format!("no space for the store: {why}"));
+                    self.log.full_disk(&format!("no space for the store: {why}"));
                 }
                 self.handle(Input::Done(done));
             }
@@ -682,6 +671,7 @@ impl Host {
         }
         let previous = self.report_sender.send_replace(Some(report.clone()));
         self.metrics.handle_report(&report, previous.as_ref());
+        previous.iter().for_each(|previous| self.log.election(previous, &report));
         let known = previous.as_ref().map_or(&[][..], |previous| &previous.peers);
         for peer in report.peers.iter().filter(|p| p.link == LinkState::Up && !known.contains(p)) {
             // Charts wait for this sentence of etcd to learn that a member is still accepted.

@@ -27,6 +27,7 @@ mod jwt;
 mod member_dir;
 pub(crate) mod offline;
 mod old_format;
+mod operator_log;
 mod peer_http;
 mod peer_links;
 mod peers;

@@ -215,7 +215,9 @@ async fn compacted_history_stays_until_it_is_archived() {
     ctl(&server, &["put", "k", "2"]);
     ctl(&server, &["del", "k"]);
     ctl(&server, &["put", "k", "3"]);
-    ctl(&server, &["compact", "5", "--physical", "--command-timeout", "20s"]);
+    let compaction = api::kv::CompactionRequest { revision: 5, physical: true };
+    let held = server.kv().compact(compaction).await.expect_err("the rows are still there");
+    assert!(held.message().contains("stays on disk until the archive has it"), "{held}");
     bucket.listen();
     wait_until_archived(&[&server]).await;
 

@@ -243,7 +243,7 @@ async fn a_backup_has_no_key_that_was_deleted_before_it() {
         .into_inner();
     let mut file = backup.message().await.expect("receive").expect("a part").blob.to_vec();
     kv.put(server::put("a", "after the backup")).await.expect("put");
-    let compaction = pb::CompactionRequest { revision: last_revision + 1, physical: true };
+    let compaction = pb::CompactionRequest { revision: last_revision + 1, physical: false };
     kv.compact(compaction).await.expect("compact");
     for line in ["defrag", "user add root:secret", "auth enable"] {
         ctl(&server, &line.split(' ').collect::<Vec<_>>());

@@ -315,6 +315,41 @@ async fn fill_one_disk(bytes: usize) {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_without_room_for_a_snapshot_says_so_and_catches_up_later() {
+    let Some(mount) = Mount::or_skip(48) else { return };
+    let mut servers = members(&["a", "b", "c"]);
+    let small = mount.place_data_of(servers.remove(2));
+    servers.push(small);
+    start_all(&mut servers).await;
+    servers[2].wait_until_printed("elected leader").await;
+    servers[2].kill();
+    // The leader keeps less than this in its log.
+    for n in 0..72 {
+        put_with_retries(&servers[0], &format!("k{n}"), &"v".repeat(1_000_000)).await;
+    }
+    let compact = async |server: &Server, revision| {
+        let compaction = pb::CompactionRequest { revision, physical: true };
+        server.kv().compact(compaction).await.expect("compact");
+    };
+    let leader = leader(&servers[..2]).await;
+    compact(&servers[leader], 2).await;
+    fs::create_dir(mount.data().join("wiped-1")).expect("create a folder");
+    servers[2].start();
+    servers[2].wait_until_printed("no space for the leader's snapshot: it needs about").await;
+    servers[2].wait_until_printed("wiped-1 has").await;
+    let errors = servers[2].status().await.expect("a status").errors.concat();
+    assert!(errors.contains("a snapshot needs about"), "{errors}");
+    assert!(!servers[leader].printed().contains("sending a snapshot"));
+
+    let delete = pb::DeleteRangeRequest { key: "k".into(), range_end: "l".into(), prev_kv: false };
+    let deleted = servers[0].kv().delete_range(delete).await.expect("delete").into_inner();
+    compact(&servers[leader], deleted.header.revision).await;
+    servers[2].wait_until_printed("received a snapshot").await;
+    servers[leader].wait_until_printed("sent a snapshot").await;
+    put_with_retries(&servers[2], "again", "1").await;
+}
+
 async fn put_with_retries(server: &Server, key: &str, value: &str) {
     until_ok_every(Duration::from_millis(200), async || {
         let written = server.kv().put(put(key, value)).await;

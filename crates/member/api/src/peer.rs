@@ -125,6 +125,10 @@ borrowed_one_of! {
                 id: u64 = 1,
                 /// raft's snapshot message, without data.
                 message: &'a [u8] = 2,
+                /// The bytes of the snapshot's rows. Earlier releases do not send them.
+                row_bytes: Option<u64> = 3,
+                /// The bytes that the rows take in the sender's file, estimated.
+                file_bytes: Option<u64> = 4,
             } = 6,
             /// Requests the pieces of a snapshot from a position on. The sender has all earlier
             /// pieces.

@@ -52,9 +52,11 @@ pub use config::{
 pub use formation::{converted, from_etcd, restored};
 pub use io::{Input, Output};
 pub use local::advice::Advice;
+pub use local::notice::Notice;
 pub use local::rng::splitmix64;
 pub use local::status::{Counts, LeaseCounts};
 pub use maintenance::comparison::{Outcome, Verdict};
+pub use maintenance::holds::Holder;
 pub use maintenance::schedule::{Retention, Upkeep};
 pub use node::{FinalFlush, InitialCheck, Node};
 pub use peers::cipher::Cipher;

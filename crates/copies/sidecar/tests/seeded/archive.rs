@@ -389,7 +389,10 @@ impl World {
         self.write().await;
         self.compacted = self.revision();
         let compaction = CompactionRequest { revision: self.compacted, physical: true };
-        self.call(compaction).await.map(drop).context("a compaction is not answered")
+        match self.call(compaction).await {
+            Err(error) if error.text().contains("until the archive has it") => Ok(()),
+            answer => answer.map(drop).context("a compaction is not answered"),
+        }
     }
 
     /// Freezes the leader while it writes changes, and wakes it after others have gone on.

@@ -56,7 +56,11 @@ async fn change(member: &Member, seed: u64, count: u64, compactions: &mut Rng) {
             false => call(member, put(key, rng.next())).await,
         };
         if compactions.one_in(4) {
-            call(member, CompactionRequest { revision, physical: true }).await;
+            // An archive that refuses this history holds back the purge.
+            let compaction = CompactionRequest { revision, physical: true };
+            if let Err(error) = member.call::<Response>(compaction).await {
+                assert!(error.text().contains("until the archive has it"), "{error}");
+            }
         }
         sleep(Duration::from_millis(400)).await;
     }

@@ -284,7 +284,13 @@ impl<'a> Forger<'a> {
             }
             24 if kind >= 128 => (PeerBody::LeaderRequests { calls: vec![rows, summary] }).encode(),
             25 if kind >= 128 => (PeerBody::Answered { answer: rows }).encode(),
-            20 => (PeerBody::Offer { id: 1, message: &messages[0] }).encode(),
+            20 => (PeerBody::Offer {
+                id: 1,
+                message: &messages[0],
+                row_bytes: Some(1),
+                file_bytes: None,
+            })
+            .encode(),
             21 => {
                 let (from, anew) = ((self.input.byte().into(), 0), kind < 128);
                 (PeerBody::Ask { id: 1, from, anew, offset: Some(u64::from(kind % 3)) }).encode()

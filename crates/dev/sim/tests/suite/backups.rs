@@ -63,7 +63,7 @@ impl Member {
     /// Compacts beyond the revision of the backup.
     fn compact(&mut self) {
         self.put(1);
-        self.call(CompactionRequest { revision: PUTS + 2, physical: true }).unwrap();
+        self.call(CompactionRequest { revision: PUTS + 2, physical: false }).unwrap();
     }
 
     /// Whether the compacted history is deleted after this time.
@@ -94,6 +94,16 @@ fn a_slow_backup_keeps_its_history_through_a_compaction() {
     let backup = Import::open(Arc::new(Bytes::from(member.file))).unwrap();
     assert_eq!(backup.parts(true).map(|rows| rows.unwrap().len()).sum::<usize>(), PUTS as usize);
     assert_eq!(backup.metadata().unwrap().compact_revision, 0);
+}
+
+#[test]
+fn a_physical_compaction_is_answered_only_after_the_backup_and_the_purge() {
+    let mut member = Member::backing_up(u64::MAX);
+    let compaction = CompactionRequest { revision: PUTS, physical: true };
+    member.cluster.send_message("1", &ClientMessage::Request(Call::new(2, compaction.into())));
+    assert!(!member.is_purged_after(100_000) && member.cluster.replies.is_empty());
+    assert!(member.cluster.run_to(200_000, |cluster| !cluster.replies.is_empty()));
+    assert!(member.is_purged_after(0));
 }
 
 #[test]

@@ -219,7 +219,11 @@ fn messages_between_members_keep_their_encoding() {
         ("Answered", PeerBody::Answered { answer: bytes }),
         ("Request", PeerBody::Request { id: 1, request: bytes }),
         ("Response", PeerBody::Response { answer: bytes }),
-        ("Offer", PeerBody::Offer { id: 1, message: bytes }),
+        ("Offer", PeerBody::Offer { id: 1, message: bytes, row_bytes: None, file_bytes: None }),
+        (
+            "Offer.sized",
+            PeerBody::Offer { id: 1, message: bytes, row_bytes: Some(2), file_bytes: Some(3) },
+        ),
         ("Ask", PeerBody::Ask { id: 1, from, anew: true, offset: None }),
         ("Piece", PeerBody::Piece { id: 1, from, next, rows: bytes, summary: bytes }),
         ("AskSlice", PeerBody::Ask { id: 1, from, anew: true, offset: Some(4) }),

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 
+use super::database::OUTDATED;
 use super::{CLAIM, create_dir};
 use crate::restored::sync_dir;
 use crate::server::disk::is_data_file;
@@ -17,6 +18,25 @@ fn folder(dir: &Path, id: &str) -> PathBuf {
 /// Whether files with this id were moved aside.
 pub(super) fn has(dir: &Path, id: &str) -> bool {
     folder(dir, id).exists()
+}
+
+/// The former data in a data directory that no member uses, with the size of each folder or file.
+pub(in crate::server) fn leftovers(dir: &Path) -> Vec<(PathBuf, u64)> {
+    let is_left = |entry: &fs::DirEntry| {
+        let name = entry.file_name();
+        ["wiped-", "member.etcd-", OUTDATED].iter().any(|it| name.to_string_lossy().starts_with(it))
+    };
+    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
+    entries.filter(is_left).map(|entry| (entry.path(), bytes_of(&entry))).collect()
+}
+
+fn bytes_of(entry: &fs::DirEntry) -> u64 {
+    match entry.metadata() {
+        Ok(file) if !file.is_dir() => file.len(),
+        _ => {
+            fs::read_dir(entry.path()).into_iter().flatten().flatten().map(|it| bytes_of(&it)).sum()
+        }
+    }
 }
 
 pub(super) fn move_aside(dir: &Path, id: &str, reason: &str) -> Result<()> {

@@ -15,7 +15,7 @@ use crate::member_database::{PLACEHOLDER, RESTORED_PLACEHOLDER, header, revision
 use crate::restored::{is_unstarted, sync_dir, write_synced};
 
 /// The beginning of the name of a database that an earlier release has not kept current.
-const OUTDATED: &str = "outdated-db";
+pub(super) const OUTDATED: &str = "outdated-db";
 
 /// Links the database to a generation, or makes it a placeholder. It does nothing in a `member`
 /// that was wiped meanwhile, or still has the database of an etcd.

@@ -27,6 +27,7 @@ use api::identity::Incarnation;
 use serde::{Deserialize, Serialize};
 use storage::{Batch, Record, Recovered};
 
+pub(super) use self::aside::leftovers;
 pub(super) use self::database::relink;
 pub(super) use self::etcd_files::kept_in;
 pub(super) use self::start::prepare;

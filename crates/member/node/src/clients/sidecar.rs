@@ -15,6 +15,7 @@ use mvcc::check;
 use crate::clients::caller::Caller;
 use crate::io::Output;
 use crate::local::Local;
+use crate::maintenance::holds::awaits_archive;
 use crate::maintenance::space::Space;
 use crate::state::followed::Followed;
 use crate::state::replicated::Replicated;
@@ -161,15 +162,4 @@ pub(crate) fn changed_state(
     };
     let before = std::mem::replace(&mut local.sidecar.sent, member);
     (before != member).then(|| Output::Sidecar(member.into()))
-}
-
-/// Whether the next purge would delete history that is not archived yet, and can wait. It cannot
-/// if the disk or the quota is nearly full.
-pub(crate) fn awaits_archive(local: &Local, state: &Replicated, space: &Space) -> bool {
-    let summary = state.store.base().map(|base| base.summary());
-    let archived = local.sidecar.archived.revision;
-    summary.is_some_and(|base| base.needs_purge() && base.next_purge() > archived)
-        && state.alarms.is_empty()
-        && !space.is_disk_low()
-        && state.store.bytes() <= local.config.limits.quota_bytes / 4 * 3
 }

@@ -3,6 +3,7 @@
 
 pub(crate) mod advice;
 pub(crate) mod clock;
+pub(crate) mod notice;
 pub(crate) mod outbox;
 pub(crate) mod phase;
 pub(crate) mod rng;
@@ -23,6 +24,7 @@ use crate::clients::sidecar::Sidecar;
 use crate::config::{Config, LinkId};
 use crate::io::Output;
 use crate::local::clock::{Clock, Time};
+use crate::local::notice::{MAX_NOTICES, Notice};
 use crate::local::outbox::Outbox;
 use crate::local::phase::Phase;
 use crate::local::rng::Rng;
@@ -46,6 +48,7 @@ pub(crate) struct Local {
     pub(crate) sidecar: Sidecar,
     pub(crate) outbox: Outbox,
     pub(crate) reporter: Reporter,
+    pub(crate) notices: Vec<Notice>,
     /// The requests of clients since the start, without those that observe the cluster.
     pub(crate) requests: u64,
     pub(crate) lease_counts: LeaseCounts,
@@ -74,6 +77,12 @@ impl Local {
 
     pub(crate) fn is_over(&self) -> bool {
         matches!(self.phase, Phase::Left | Phase::Halted(_))
+    }
+
+    pub(crate) fn notify(&mut self, notice: Notice) {
+        if self.notices.len() < MAX_NOTICES {
+            self.notices.push(notice);
+        }
     }
 
     /// Stops this member permanently. Its last report is repeated with the reason.

@@ -51,7 +51,7 @@ pub(crate) enum Next {
 pub(crate) const RETRY_MS: u64 = 1000;
 
 /// How long a physical compaction waits for an archive that is not known to fail.
-pub(crate) const ARCHIVE_WAIT_MS: u64 = 2000;
+pub(crate) const ARCHIVE_WAIT_MS: u64 = 30_000;
 
 /// The delay before a failed copy is retried.
 const COPY_RETRY_MS: u64 = 60_000;

@@ -7,6 +7,7 @@
 
 pub(crate) mod backups;
 pub(crate) mod comparison;
+pub(crate) mod holds;
 pub(crate) mod jobs;
 pub(crate) mod leases;
 pub(crate) mod schedule;

@@ -13,6 +13,7 @@ use api::identity::RaftId;
 use litemap::LiteMap;
 
 use crate::local::clock::Time;
+use crate::maintenance::snapshots::Room;
 use crate::state::membership::Members;
 
 /// The time after which the alarm is proposed again if it was not applied.
@@ -51,6 +52,7 @@ pub(crate) struct Space {
     pub(crate) was_disk_low: bool,
     /// After a snapshot has found no space: the time until which the disk counts as full.
     snapshot_full_until: Option<Time>,
+    pub(crate) snapshot_room: Room,
     /// Whether a write was refused because of the quota. Then the alarm has to be raised, even if
     /// there is space again by then.
     refused_for_quota: bool,
@@ -81,6 +83,17 @@ impl Space {
     /// Records that a snapshot has found no space.
     pub(crate) fn refuse_snapshot(&mut self, now: Time) {
         self.snapshot_full_until = Some(now + SNAPSHOT_FULL_MS);
+    }
+
+    /// The disk space that a snapshot needs, while this member lacks it.
+    pub(crate) fn snapshot_needs(&self) -> Option<u64> {
+        self.snapshot_full_until.map(|_| self.snapshot_room.needed_bytes())
+    }
+
+    /// Records that a snapshot has replaced the store.
+    pub(crate) fn install_snapshot(&mut self) {
+        (self.store_full, self.snapshot_full_until) = (false, None);
+        self.snapshot_room = Room::default();
     }
 
     /// Requests the alarm after a refused write, if this member's disk is the cause.

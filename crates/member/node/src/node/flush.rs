@@ -31,8 +31,8 @@ impl Node {
         }
     }
 
-    /// Reports the free bytes of the store's disk. A backup is then interrupted before the history
-    /// that it keeps fills the disk.
+    /// Reports the free bytes of the store's disk. Readers then give way before the history that
+    /// they hold fills the disk, and a snapshot that cannot fit is not requested.
     pub fn set_disk_free(&mut self, bytes: Option<u64>) {
         self.stage.space().disk_free = bytes;
     }

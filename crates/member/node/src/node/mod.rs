@@ -182,6 +182,7 @@ impl Node {
             sessions: Sessions::default(),
             outbox,
             reporter: Reporter::default(),
+            notices: Vec::new(),
             requests: 0,
             lease_counts: <_>::default(),
             sleeps,

@@ -6,6 +6,7 @@ use api::report::{MemberReport, Role};
 
 use super::{Node, Stage};
 use crate::consensus::log_tail;
+use crate::local::notice::Notice;
 use crate::local::phase::Phase;
 use crate::local::status::Counts;
 use crate::maintenance::comparison::Outcome;
@@ -39,6 +40,11 @@ impl Node {
             counts.events_sent = running.watches.events_sent;
         }
         counts
+    }
+
+    /// Takes the events for the host's log, oldest first.
+    pub fn take_notices(&mut self) -> Vec<Notice> {
+        std::mem::take(&mut self.local.notices)
     }
 
     /// The result of the last comparison of this member's data with that of others.

@@ -14,19 +14,19 @@
 //! ```
 
 use api::Bytes;
-use api::maintenance::AlarmType;
 use mvcc::base::SharedBase;
 use mvcc::job::{Done, Job, Source};
 use prost::Message;
 use wal::Record;
 
 use super::snapshots::send_piece_request;
-use crate::clients::sidecar::awaits_archive;
-use crate::clients::waiting::Waiting;
+use crate::clients::waiting::{Until, Waiting};
 use crate::consensus::log::LogPosition;
 use crate::consensus::raft_node::RaftNode;
 use crate::io::Output;
 use crate::local::Local;
+use crate::local::notice::Notice;
+use crate::maintenance::holds::{Holder, is_tight, is_unarchived};
 use crate::maintenance::jobs::{JobKind, Next, RETRY_MS, StoreScheduler};
 use crate::maintenance::snapshots::Snapshots;
 use crate::maintenance::space::Space;
@@ -44,23 +44,6 @@ pub(super) struct Jobs<'a> {
     pub(super) scheduler: &'a mut StoreScheduler,
     pub(super) snapshots: &'a mut Snapshots,
     pub(super) space: &'a mut Space,
-}
-
-/// Whether the quota or the disk may run out if a purge waits for the backups.
-pub(super) fn is_tight(local: &Local, state: &Replicated, space: &Space) -> bool {
-    let limits = local.config.limits;
-    let margin = (limits.requests.bytes as u64).max(limits.quota_bytes / 16);
-    // The file grows by doubling, which may be due once it has no pages that purges have freed. The
-    // log and the next flushes take space, too, before a purge can free any.
-    let in_flight = (limits.max_unflushed_bytes() + limits.keep_bytes) as u64;
-    let cannot_grow = |base: &SharedBase| {
-        let cannot_double = space.disk_free.is_some_and(|free| free < base.size() + in_flight);
-        base.room().is_some() || cannot_double && base.size_in_use() + in_flight >= base.size()
-    };
-    state.store.bytes().saturating_add(margin) > limits.quota_bytes
-        || state.alarms.has(AlarmType::NoSpace)
-        || space.is_short()
-        || state.store.base().is_some_and(cannot_grow)
 }
 
 impl Jobs<'_> {
@@ -124,6 +107,13 @@ impl Jobs<'_> {
         let job = self.snapshots.job(self.scheduler.next, generation)?;
         let request = self.snapshots.request_more(self.local.now());
         send_piece_request(self.local, request);
+        match (job.0, self.scheduler.next) {
+            (JobKind::Begin(_), _) => self.local.notify(Notice::ReceivingSnapshot),
+            (JobKind::Abandon, Next::Filling(Source::Peer)) => {
+                self.local.notify(Notice::DroppedSnapshot)
+            }
+            _ => {}
+        }
         Some(job)
     }
 
@@ -164,7 +154,10 @@ impl Jobs<'_> {
         let base_compact_revision = base.map_or(-1, |summary| summary.compact_revision);
         let entries = self.state.applied - self.scheduler.flushed.index;
         // After a flush the store looks for space again, and the log can be cut.
-        let may_recover = self.space.store_low || self.space.log_low && entries > 0;
+        let has_log = self.raft.anchor().index < self.state.applied;
+        let may_recover = self.space.store_low
+            || self.space.log_low && entries > 0
+            || self.space.snapshot_needs().is_some() && has_log;
         base.is_some() && may_recover && self.local.now() >= self.scheduler.recovery_at
             || self.scheduler.has_freed
             || self.scheduler.is_flush_requested
@@ -178,23 +171,23 @@ impl Jobs<'_> {
     fn purge_job(&mut self) -> Option<(JobKind, Job)> {
         let idle =
             self.scheduler.next == Next::None && self.local.now() >= self.scheduler.space_retry_at;
-        // A purge restarts snapshot transfers, and breaks reads of the history that take several
-        // requests. So it waits for both, unless an alarm is raised, a caller waits, or the next
-        // write may exceed the quota: compacted revisions count until they are purged.
-        let limits = self.local.config.limits;
-        let margin = (limits.requests.bytes as u64).min(limits.quota_bytes / 16);
-        let is_nearly_full = self.state.store.bytes() + margin > limits.quota_bytes;
-        let needed =
-            !self.state.alarms.is_empty() || !self.waiting.waits.is_empty() || is_nearly_full;
-        let is_history_in_use = self.local.now() < self.scheduler.history_until;
-        let due =
-            idle && (needed || !is_history_in_use && !self.snapshots.is_sending(self.local.now()));
-        let base = self.state.store.base().filter(|_| due)?;
-        let is_ready =
-            base.summary().needs_purge() && !awaits_archive(self.local, self.state, self.space);
-        let is_held = self.scheduler.backups.hold_purges(self.local.now());
-        if !is_ready || is_held && !is_tight(self.local, self.state, self.space) {
+        self.state.store.base().filter(|base| idle && base.summary().needs_purge())?;
+        let now = self.local.now();
+        let readers = [
+            is_unarchived(self.local, self.state).then_some(Holder::Archive),
+            self.scheduler.backups.hold_purges(now).then_some(Holder::Backup),
+            self.snapshots.is_sending(now).then_some(Holder::Snapshot),
+            (now < self.scheduler.history_until).then_some(Holder::History),
+        ];
+        let is_tight = is_tight(self.local, self.state, self.space);
+        let mut waits = self.waiting.waits.iter().map(|wait| &wait.until);
+        let is_awaited =
+            waits.any(|it| matches!(it, Until::Purged { .. } | Until::Defragmented { .. }));
+        if !readers.iter().flatten().all(|reader| reader.gives_way(is_tight, is_awaited)) {
             return None;
+        }
+        for reader in readers.into_iter().flatten().filter(|_| is_tight) {
+            self.local.notify(Notice::GaveWay(reader));
         }
         self.scheduler.backups.interrupt(
             "is short of space, and had to delete compacted history. Make space on its disk, or \
@@ -251,7 +244,10 @@ impl Jobs<'_> {
                     JobKind::Finish(Source::Local) => {
                         self.scheduler.give_up_copy(self.local.now(), why);
                     }
-                    _ => self.snapshots.drop_incoming(),
+                    _ => {
+                        self.snapshots.drop_incoming();
+                        self.local.notify(Notice::DroppedSnapshot);
+                    }
                 }
             }
             _ => self.local.halt("the host's result does not match the running job".into()),
@@ -286,6 +282,9 @@ impl Jobs<'_> {
                 self.scheduler.next = Next::None;
                 self.snapshots.drop_incoming();
                 self.space.refuse_snapshot(self.local.now());
+                self.space.snapshot_room.fail(self.local.now());
+                self.local
+                    .notify(Notice::NoRoomForSnapshot(self.space.snapshot_room.needed_bytes()));
             }
         }
     }

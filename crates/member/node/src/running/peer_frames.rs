@@ -10,7 +10,7 @@ use super::Running;
 use crate::config::LinkId;
 use crate::consensus::guard::Rejection;
 use crate::local::Local;
-use crate::maintenance::snapshots::Slice;
+use crate::maintenance::snapshots::{Size, Slice};
 use crate::state::replicated::Replicated;
 
 impl Running {
@@ -88,8 +88,10 @@ impl Running {
                 let taken = self.transfers(local, state).handle_slice(from, &slice);
                 local.close_if_invalid(link, from, taken);
             }
-            PeerBody::Offer { id, message } => {
-                if let Err(rejection) = self.transfers(local, state).handle_offer(from, id, message)
+            PeerBody::Offer { id, message, row_bytes, file_bytes } => {
+                let size = Size { rows: row_bytes.unwrap_or(0), file: file_bytes.unwrap_or(0) };
+                if let Err(rejection) =
+                    self.transfers(local, state).handle_offer(from, id, message, size)
                 {
                     self.reject(local, state, link, from, rejection);
                 }

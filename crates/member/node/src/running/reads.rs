@@ -7,7 +7,6 @@ use api::session::{Request, Response};
 use api::{Bytes, Error, Result};
 use mvcc::Budget;
 
-use super::jobs::is_tight;
 use crate::clients::caller::Caller;
 use crate::clients::leader_requests::is_leader_request;
 use crate::clients::member_list::member_list;
@@ -15,6 +14,7 @@ use crate::clients::paged_read::PagedRead;
 use crate::clients::waiting::Waiting;
 use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
+use crate::maintenance::holds::is_tight;
 use crate::maintenance::jobs::{JobKind, StoreScheduler};
 use crate::maintenance::leases::Leases;
 use crate::maintenance::space::{FULL_DISK, Space};

@@ -16,6 +16,7 @@ use crate::auth::Users;
 use crate::consensus::log::LogPosition;
 use crate::consensus::raft_node::Step;
 use crate::local::Local;
+use crate::local::notice::Notice;
 use crate::maintenance::jobs::{JobKind, Next};
 use crate::peers::identity::Stored;
 use crate::state::applied_state::AppliedState;
@@ -167,7 +168,8 @@ impl Running {
         (scheduler.flushed, scheduler.flushed_conf) = (position, state.members.conf());
         scheduler.next = Next::Recorded { batch: local.outbox.batch() };
         scheduler.forget_store();
-        self.space.set_store_full(false);
+        self.space.install_snapshot();
+        local.notify(Notice::ReceivedSnapshot(state.store.bytes()));
         Ok(scheduler.record(Stored { generation: scheduler.next_generation(), anchor: position }))
     }
 }

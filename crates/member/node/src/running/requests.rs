@@ -318,6 +318,10 @@ impl Frontend<'_> {
         if self.space.is_disk_low() && self.state.alarms.is_empty() {
             status.errors.push(FULL_DISK.into());
         }
+        if let Some(bytes @ 1..) = self.space.snapshot_needs() {
+            let mib = bytes.div_ceil(1 << 20);
+            status.errors.push(format!("kvorum: a snapshot needs about {mib} MiB of free space"));
+        }
         status.errors.extend(self.comparison.dispute());
         let leads = self.raft.is_leader();
         status.errors.extend(self.local.sidecar.status_lines(&self.state.followed, leads));

@@ -8,10 +8,10 @@ use api::session::Request;
 use mvcc::job::Source;
 
 use super::{Running, deletions, quota};
-use crate::clients::sidecar::awaits_archive;
 use crate::consensus::admission::Admit;
 use crate::consensus::command::Command;
 use crate::local::Local;
+use crate::maintenance::holds::awaits_archive;
 use crate::maintenance::jobs::Next;
 use crate::maintenance::schedule::{Retention, Upkeep};
 use crate::state::replicated::Replicated;

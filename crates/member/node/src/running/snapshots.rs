@@ -11,9 +11,11 @@ use raft::eraftpb::Message;
 use crate::consensus::guard::Rejection;
 use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
+use crate::local::notice::Notice;
 use crate::local::rng::splitmix64;
 use crate::maintenance::comparison::OTHER_HISTORY;
-use crate::maintenance::snapshots::{Piece, PieceRequest, Slice, Snapshots};
+use crate::maintenance::snapshots::{Piece, PieceRequest, Size, Slice, Snapshots};
+use crate::maintenance::space::Space;
 use crate::state::applied_state::AppliedState;
 use crate::state::replicated::Replicated;
 
@@ -34,6 +36,7 @@ pub(super) struct Transfers<'a> {
     pub(super) state: &'a Replicated,
     pub(super) raft: &'a mut RaftNode,
     pub(super) snapshots: &'a mut Snapshots,
+    pub(super) space: &'a mut Space,
     /// Whether this member's data has yet to be compared after a start.
     pub(super) is_unchecked: bool,
 }
@@ -47,7 +50,10 @@ impl Transfers<'_> {
 
     fn send_offer(&mut self, peer: u64) {
         if let Some((id, message)) = self.snapshots.offer(peer, self.local.now()) {
-            self.local.send_to(RaftId(peer), &PeerBody::Offer { id, message: &message });
+            let sizes = self.state.store.base().map(|it| (it.summary().bytes, it.size_in_use()));
+            let (row_bytes, file_bytes) = sizes.unzip();
+            let offer = PeerBody::Offer { id, message: &message, row_bytes, file_bytes };
+            self.local.send_to(RaftId(peer), &offer);
         }
     }
 
@@ -126,6 +132,12 @@ impl Transfers<'_> {
         if sliced.is_none() {
             self.local.send_to(to, &body);
         }
+        if start == Revision::first(0) {
+            self.local.notify(Notice::SendingSnapshot(to, sent.bytes));
+        }
+        if piece.next.is_none() {
+            self.local.notify(Notice::SentSnapshot(to));
+        }
         self.snapshots.sent_piece(to, piece.next, last_index, sliced);
     }
 
@@ -134,6 +146,7 @@ impl Transfers<'_> {
         from: RaftId,
         id: u64,
         bytes: &[u8],
+        size: Size,
     ) -> Result<(), Rejection> {
         let (message, position) = self.raft.check_offer(from.0, bytes)?;
         if position.index <= self.raft.commit()
@@ -150,6 +163,12 @@ impl Transfers<'_> {
             return Ok(());
         }
         let (applied, now) = (self.state.applied, self.local.now());
+        let Space { snapshot_room: room, disk_free, .. } = self.space;
+        if !self.snapshots.is_receiving() && !room.admits(size, *disk_free, now) {
+            self.local.notify(Notice::NoRoomForSnapshot(room.needed_bytes()));
+            self.space.refuse_snapshot(now);
+            return Ok(());
+        }
         let request = self.snapshots.handle_offer(from, (id, message), applied, now);
         send_piece_request(self.local, request);
         Ok(())

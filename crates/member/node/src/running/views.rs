@@ -110,8 +110,15 @@ impl Running {
         local: &'a mut Local,
         state: &'a Replicated,
     ) -> Transfers<'a> {
-        let Self { raft, snapshots, comparison, .. } = self;
-        Transfers { local, state, raft, snapshots, is_unchecked: comparison.is_start_unchecked }
+        let Self { raft, snapshots, space, comparison, .. } = self;
+        Transfers {
+            local,
+            state,
+            raft,
+            snapshots,
+            space,
+            is_unchecked: comparison.is_start_unchecked,
+        }
     }
 
     pub(crate) fn disk<'a>(&'a mut self, local: &'a mut Local, state: &'a Replicated) -> Disk<'a> {

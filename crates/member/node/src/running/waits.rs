@@ -3,15 +3,18 @@
 use api::kv::{CompactionResponse, ResponseHeader};
 use api::maintenance::MoveLeaderResponse;
 use api::session::Response;
-use api::{Error, Result};
+use api::{Code, Error, Result};
 
 use super::Running;
 use super::space::no_space_alarm;
-use crate::clients::sidecar::awaits_archive;
 use crate::clients::waiting::{Until, unreachable_member};
 use crate::local::Local;
+use crate::maintenance::holds::awaits_archive;
 use crate::maintenance::jobs::ARCHIVE_WAIT_MS;
 use crate::state::replicated::Replicated;
+
+const UNARCHIVED: &str = "kvorum: the history is compacted, but stays on disk until the archive has \
+    it, or space runs short. `endpoint status` shows the state of the archive";
 
 impl Running {
     /// Answers the callers whose condition holds, or whose deadline has passed.
@@ -35,14 +38,16 @@ impl Running {
     ) -> Option<Result<Response>> {
         match *until {
             Until::Purged { revision, applied_at } => {
-                // Answer before the purge if that waits for an archive that is away or slow.
-                let gives_up = awaits_archive(local, state, &self.space)
+                // Other readers end by themselves, but an archive may be away for days.
+                if !state.is_purged(revision)
+                    && awaits_archive(local, state, &self.space)
                     && (local.sidecar.archived.is_failing
-                        || local.now() >= applied_at + ARCHIVE_WAIT_MS);
-                // As in etcd, a compaction does not wait for a backup either.
-                let gives_up = gives_up || self.scheduler.backups.hold_purges(local.now());
+                        || local.now() >= applied_at + ARCHIVE_WAIT_MS)
+                {
+                    return Some(Err(Error::Other(Code::FailedPrecondition, UNARCHIVED.into())));
+                }
                 let header = ResponseHeader { revision: state.store.revision(), ..<_>::default() };
-                (state.is_purged(revision) && !self.scheduler.has_freed || gives_up)
+                (state.is_purged(revision) && !self.scheduler.has_freed)
                     .then(|| Ok(Response::Compact(CompactionResponse { header })))
             }
             Until::Defragmented { generation } => self.scheduler.defragment_result(generation),

@@ -24,13 +24,14 @@
 //!
 //! Only *purges* (deletions of compacted revisions) can break a transfer, because they remove rows
 //! that were not sent yet. If a tombstone is purged, the follower keeps the deleted key. So a
-//! leader postpones purges during a transfer. If a piece comes from a store that was purged
+//! transfer [holds](super::holds) purges back. If a piece comes from a store that was purged
 //! differently, the follower starts again. It also does so with a new leader in the middle of a
 //! purge, because only a finished purge leaves the same rows on all members.
 //!
 //! A restored store may have a row, or a list of leases or users, that no frame can hold. So a
 //! large piece is sent in *slices*.
 
+mod room;
 mod slices;
 
 use std::collections::VecDeque;
@@ -45,6 +46,7 @@ use mvcc::job::{Job, Source};
 use prost::Message as _;
 use raft::eraftpb::Message;
 
+pub(crate) use self::room::{Room, Size};
 pub(crate) use self::slices::Slice;
 use self::slices::{Joined, Sliced};
 use crate::local::clock::Time;
@@ -90,6 +92,8 @@ struct Outgoing {
     next: Option<Revision>,
     /// The index of the last entry in the snapshot, once its last piece is sent.
     last_index: Option<u64>,
+    /// Whether raft still waits for the follower to install the snapshot.
+    is_awaited: bool,
 }
 
 impl Outgoing {
@@ -231,6 +235,7 @@ impl Snapshots {
             sliced: None,
             next: None,
             last_index: None,
+            is_awaited: true,
         };
         self.outgoing.insert(message.to, outgoing);
     }
@@ -253,6 +258,7 @@ impl Snapshots {
         // Keep a finished transfer while it is recent, because it pins the log that the follower
         // needs next.
         self.outgoing.retain(|peer, outgoing| leads && (awaits(*peer) || outgoing.is_active(now)));
+        self.outgoing.iter_mut().for_each(|(peer, outgoing)| outgoing.is_awaited = awaits(*peer));
         let late = |outgoing: &Outgoing| outgoing.contact_at + RETRY_MS <= now;
         let outgoing = self.outgoing.iter();
         let late = outgoing.filter(|(peer, outgoing)| awaits(**peer) && late(outgoing));
@@ -319,12 +325,16 @@ impl Snapshots {
 
     /// Whether a follower is receiving a snapshot from this member.
     pub(crate) fn is_sending(&self, now: Time) -> bool {
-        self.outgoing.values().any(|outgoing| outgoing.is_active(now))
+        self.outgoing.values().any(|outgoing| outgoing.is_awaited && outgoing.is_active(now))
     }
 }
 
 /// The snapshot that a follower receives.
 impl Snapshots {
+    pub(crate) fn is_receiving(&self) -> bool {
+        self.incoming.is_some()
+    }
+
     /// Drops the snapshot that this follower receives. The leader offers it again, or another one.
     pub(crate) fn drop_incoming(&mut self) {
         self.incoming = None;
