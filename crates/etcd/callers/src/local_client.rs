@@ -170,6 +170,12 @@ impl recipes::Member for RecipeClient {
     }
 }
 
+impl recipes::health::Probed for RecipeClient {
+    fn with_credentials(&self, credentials: Credentials) -> Self {
+        Self { credentials: Some(credentials), ..self.clone() }
+    }
+}
+
 /// A future for the answer to a call.
 struct AnswerFuture {
     client: LocalClient,

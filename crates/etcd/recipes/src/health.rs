@@ -3,10 +3,20 @@
 
 use api::kv::RangeRequest;
 use api::maintenance::{StatusRequest, StatusResponse};
-use api::session::{Request, Response};
+use api::session::{Credentials, Request, Response};
 use api::{ETCD_CLUSTER_VERSION, ETCD_VERSION, Error};
 
 use crate::{Member, mismatch};
+
+const UNSEEN_ALARMS: &str = "kvorum: the member shows its alarms only after a login, because it runs \
+    etcd or an earlier release. Send a token, or check the member itself";
+
+/// A member whose health can be checked.
+pub trait Probed: Member {
+    /// The same member, for calls with other credentials.
+    #[must_use]
+    fn with_credentials(&self, credentials: Credentials) -> Self;
+}
 
 /// The JSON response of `/version`: the etcd versions whose API Kvorum implements. The fields are
 /// in etcd's order, because some scripts match the text instead of parsing it.
@@ -28,7 +38,7 @@ pub fn version() -> String {
 ///
 /// # Errors
 /// Fails with etcd's text for the problem if the member is unhealthy.
-pub async fn health(member: &impl Member, query: &str) -> Result<(), String> {
+pub async fn health(member: &impl Probed, query: &str) -> Result<(), String> {
     let is_serializable = has_pair(query, "serializable", "true");
     let failed = |error| format!("RANGE ERROR:{error}");
     // Take the alarms from the status. Listing them would need a raft proposal, as in etcd.
@@ -44,18 +54,15 @@ pub async fn health(member: &impl Member, query: &str) -> Result<(), String> {
     read(member, is_serializable).await.map_err(failed)
 }
 
-/// The member's status. If authentication denies the call, returns a placeholder that names a
-/// leader and no alarms, so that the health checks pass.
+/// The member's status, as far as health checks need it.
 ///
 /// # Errors
 /// Fails if the member does not return its status.
-pub async fn status(member: &impl Member) -> Result<StatusResponse, String> {
-    match member.call(Request::Status(StatusRequest {})).await {
+pub async fn status(member: &impl Probed) -> Result<StatusResponse, String> {
+    match probe(member, || Request::Status(StatusRequest {})).await {
         Ok(Response::Status(status)) => Ok(status),
         Ok(_) => Err(mismatch().text().into()),
-        Err(error) if is_auth_error(&error) => {
-            Ok(StatusResponse { leader: 1, ..StatusResponse::default() })
-        }
+        Err(error) if is_auth_error(&error) => Err(UNSEEN_ALARMS.into()),
         Err(error) => Err(error.text().into()),
     }
 }
@@ -64,11 +71,21 @@ pub async fn status(member: &impl Member) -> Result<StatusResponse, String> {
 ///
 /// # Errors
 /// Fails if the read fails for a reason other than authentication.
-pub async fn read(member: &impl Member, serializable: bool) -> Result<(), String> {
-    let read = RangeRequest { key: "health".into(), limit: 1, serializable, ..<_>::default() };
-    match member.call(Request::Range(read)).await {
+pub async fn read(member: &impl Probed, serializable: bool) -> Result<(), String> {
+    let range = || RangeRequest { key: "health".into(), limit: 1, serializable, ..<_>::default() };
+    let read = || Request::Range(range());
+    // A member refuses the caller only after a majority has confirmed that its users are current.
+    match if serializable { probe(member, read).await } else { member.call(read()).await } {
         Err(error) if !is_auth_error(&error) => Err(error.text().into()),
         _ => Ok(()),
+    }
+}
+
+/// Calls as a health check, or else as the caller: etcd and earlier releases know no such token.
+async fn probe(member: &impl Probed, request: impl Fn() -> Request) -> api::Result<Response> {
+    match member.with_credentials(Credentials::probe()).call(request()).await {
+        Err(Error::InvalidAuthToken) => member.call(request()).await,
+        result => result,
     }
 }
 

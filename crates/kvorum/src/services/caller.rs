@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use api::session::{Request, Response};
+use api::session::{Credentials, Request, Response};
 use api::watch::{WatchCreateRequest, WatchRequest, WatchResponse};
 use api::{Code, Error};
 use http::HeaderMap;
@@ -55,6 +55,13 @@ impl recipes::Member for Caller {
                 }
             }
         });
+    }
+}
+
+impl recipes::health::Probed for Caller {
+    fn with_credentials(&self, credentials: Credentials) -> Self {
+        let options = CallOptions { credentials: Some(credentials), ..self.options };
+        Self { task: self.task.clone(), options }
     }
 }
 

@@ -4,15 +4,18 @@ use std::path::Path;
 
 use api::Message as _;
 use etcd_grpc::etcdserverpb as pb;
+use etcd_grpc::etcdserverpb::maintenance_client::MaintenanceClient;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
 
+use crate::common::ctl::ctl;
 use crate::common::etcd::{Etcd, find_binary};
 use crate::common::server::{Server, free_port, get, members, put, start_three};
 use crate::common::wait::eventually;
+use crate::scripts::Proxy;
 
 /// The metrics that etcd's dashboards and alerts use, except for those about peers.
 const DASHBOARD_METRICS: &[&str] = &[
@@ -112,6 +115,47 @@ async fn metrics_and_health_may_have_their_own_port() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn probes_without_a_login_see_alarms_and_a_lost_majority() {
+    let mut servers = start_three().await;
+    let mut maintenance = MaintenanceClient::new(servers[0].channel());
+    for alarm in [pb::AlarmType::NoSpace, pb::AlarmType::Corrupt] {
+        let (action, alarm) = (pb::AlarmAction::Activate.into(), alarm.into());
+        maintenance.alarm(pb::AlarmRequest { action, member_id: 77, alarm }).await.expect("raise");
+    }
+    ctl(&servers[0], &["user", "add", "root:secret"]);
+    ctl(&servers[0], &["auth", "enable"]);
+    let member = servers[0].address();
+    let (_proxy, proxy) = Proxy::start(Path::new(env!("CARGO_BIN_EXE_kvorum")), &member);
+    eventually("the proxy", async || TcpStream::connect(&proxy).await.is_ok()).await;
+    let without_alarms = "/health?exclude=NOSPACE&exclude=CORRUPT";
+    for (path, expected) in [
+        ("/health", "ALARM NOSPACE"),
+        ("/health?exclude=NOSPACE", "ALARM CORRUPT"),
+        ("/readyz", "alarm activated: CORRUPT"),
+        (without_alarms, "200 OK"),
+    ] {
+        for address in [&member, &proxy] {
+            let answer = page(address, path).await;
+            assert!(answer.contains(expected), "{path}: {answer}");
+        }
+    }
+    // The token of the probes reads no keys, and nothing else of the status.
+    let token = api::session::Credentials::probe().token;
+    let call = async |path: &str, body: &str| {
+        let head = format!("POST /v3/{path} HTTP/1.0\r\nAuthorization: {token}");
+        String::from_utf8(request(&member, &head, body.as_bytes()).await).expect("UTF-8")
+    };
+    assert!(call("kv/range", r#"{"key":"YQ=="}"#).await.contains("permission denied"));
+    let status = call("maintenance/status", "{}").await;
+    assert!(status.contains("alarm:") && !status.contains("revision") && !status.contains("Quota"));
+
+    servers[1..].iter_mut().for_each(Server::kill);
+    let has_no_leader = async || page(&member, without_alarms).await.contains("RAFT NO LEADER");
+    eventually("the loss of the leader", has_no_leader).await;
+    assert!(page(&member, "/livez").await.contains("200 OK"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn health_checks_work_by_grpc_and_http() {
     let server = ready(members(&["default"]).remove(0)).await;
     let mut health = HealthClient::new(server.channel());
@@ -179,7 +223,7 @@ async fn client_calls_are_counted() {
         .delete_range(pb::DeleteRangeRequest { key: "a".into(), ..<_>::default() })
         .await
         .expect("delete");
-    let mut maintenance = pb::maintenance_client::MaintenanceClient::new(server.channel());
+    let mut maintenance = MaintenanceClient::new(server.channel());
     let mut snapshot =
         maintenance.snapshot(pb::SnapshotRequest {}).await.expect("a stream").into_inner();
     while snapshot.message().await.expect("receive").is_some() {}
@@ -241,7 +285,7 @@ async fn metrics_count_events_stalled_watches_and_expired_leases() {
     eventually("the event is counted", async || is("mvcc_events", 1).await).await;
     assert!(is("mvcc_slow_watcher", 0).await);
 
-    crate::common::ctl::ctl(&server, &["lease", "grant", "1"]);
+    ctl(&server, &["lease", "grant", "1"]);
     let large = "x".repeat(1 << 20);
     eventually("the watch that nobody reads falls behind", async || {
         server.kv().put(put("a", &large)).await.expect("put");

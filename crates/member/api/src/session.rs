@@ -493,7 +493,24 @@ pub struct Credentials {
     pub is_own: bool,
 }
 
+/// The token of health checks. It is a token so that hubs and proxies pass it on.
+const PROBE_TOKEN: &str = "kvorum-health-probe";
+
 impl Credentials {
+    /// Credentials of a health check, which anybody may use. They read only what `/health` and
+    /// `/readyz` show to anybody: the kinds of alarms, whether there is a leader, and whether the
+    /// member is a learner.
+    #[must_use]
+    pub fn probe() -> Self {
+        Self::token(PROBE_TOKEN.into())
+    }
+
+    /// Whether these are the credentials of a [health check](Self::probe).
+    #[must_use]
+    pub fn is_probe(&self) -> bool {
+        self.token == PROBE_TOKEN
+    }
+
     /// Credentials of a user that has logged in.
     #[must_use]
     pub fn token(token: String) -> Self {

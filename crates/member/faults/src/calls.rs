@@ -61,6 +61,7 @@ impl CallFaults {
     }
 
     pub(crate) fn check_token(&self, credentials: &mut Option<Credentials>) {
+        let credentials = credentials.as_mut().filter(|credentials| !credentials.is_probe());
         if let (Some(fresh), Some(Credentials { token, .. })) = (&self.fresh_tokens, credentials)
             && !token.is_empty()
             && !fresh.contains(token)

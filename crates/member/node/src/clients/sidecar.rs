@@ -83,7 +83,14 @@ impl Sidecar {
     /// Whether a client's message is routed through the sidecar, which decides where it is served.
     pub(crate) fn is_routed(&self, followed: &Followed, message: &mut ClientMessage) -> bool {
         let is_own = |credentials: &Credentials| credentials.is_own;
+        let is_probe = match message {
+            ClientMessage::Request(Call { request: Request::Status(_), credentials, .. }) => {
+                credentials.as_ref().is_some_and(Credentials::is_probe)
+            }
+            _ => false,
+        };
         self.tasks.follows
+            && !is_probe
             && followed.state() != Some(false)
             && message.credentials_mut().is_some_and(|slot| !slot.as_ref().is_some_and(is_own))
     }

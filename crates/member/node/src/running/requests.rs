@@ -2,7 +2,7 @@
 //! [`super::writes`], or answers them itself. A *turn* is one round of the node's work, and the
 //! *host* is the process that runs the node.
 
-use api::maintenance::{DowngradeInfo, StatusResponse};
+use api::maintenance::{AlarmType, DowngradeInfo, StatusResponse};
 use api::session::{Credentials, Request, Response};
 use api::watch::WatchRequest;
 use api::{ETCD_CLUSTER_VERSION, ETCD_VERSION, Error, Message, Result, lists};
@@ -77,6 +77,15 @@ impl Frontend<'_> {
         };
         if is_for_host && self.local.sessions.origin(caller.session) != Some(Origin::Host) {
             return Err(Error::PermissionDenied);
+        }
+        if credentials.as_ref().is_some_and(Credentials::is_probe) {
+            if let Request::Status(_) = request {
+                self.answer(caller, Ok(Response::Status(self.probe_status())));
+                return Ok(());
+            } else if self.state.users.is_enabled() {
+                // This refusal needs no leader, and neither does a liveness probe.
+                return Err(Error::PermissionDenied);
+            }
         }
         let authorized =
             self.authorizer().authorize(caller.session, credentials.as_ref(), &request);
@@ -287,6 +296,18 @@ impl Frontend<'_> {
 
     fn check_fed(&self, request: &Request) -> Result<()> {
         self.local.sidecar.check_fed(&self.state.followed, request)
+    }
+
+    /// The part of the status that needs no login. It names no member.
+    fn probe_status(&self) -> StatusResponse {
+        let raised = [AlarmType::NoSpace, AlarmType::Corrupt].into_iter();
+        let raised = raised.filter(|alarm| self.state.alarms.has(*alarm));
+        StatusResponse {
+            leader: self.raft.leader().min(1),
+            is_learner: self.raft.is_learner(),
+            errors: raised.map(|alarm| format!("alarm:{} ", alarm.name())).collect(),
+            ..StatusResponse::default()
+        }
     }
 
     fn status(&self) -> StatusResponse {
