@@ -156,14 +156,25 @@ fn encryption(header: &[u8]) -> Unreadable {
     let shown = |word: &[u8]| -> String {
         String::from_utf8_lossy(word).escape_debug().take(SHOWN_CHARACTERS).collect()
     };
-    match header.splitn(4, |byte| *byte == b':').collect::<Vec<_>>()[..] {
-        [provider, version, key, _] => Unreadable::Encrypted {
+    match header.splitn(3, |byte| *byte == b':').collect::<Vec<_>>()[..] {
+        [provider, version, rest] if rest.contains(&b':') => Unreadable::Encrypted {
             provider: format!("{} {}", shown(provider), shown(version)),
-            key: shown(key),
+            key: shown(key_name(rest)),
             problem: if provider == b"kms" { KeyProblem::InKms } else { KeyProblem::NotGiven },
         },
         _ => Unreadable::Damaged,
     }
+}
+
+/// The name of the key at the start of an encrypted value. A colon ends it, except in a time of
+/// RFC 3339, by which k3s and RKE2 name their keys.
+pub(crate) fn key_name(bytes: &[u8]) -> &[u8] {
+    let colon = bytes.iter().position(|byte| *byte == b':').unwrap_or(bytes.len());
+    let hour = colon.saturating_sub("T00".len());
+    let shape = bytes[hour..].iter().map(|byte| if byte.is_ascii_digit() { b'0' } else { *byte });
+    let mut times = ["T00:00:00Z:", "T00:00:00+00:00:", "T00:00:00-00:00:"].into_iter();
+    let time = times.find(|time| shape.clone().take(time.len()).eq(time.bytes()));
+    &bytes[..time.map_or(colon, |time| hour + time.len() - 1)]
 }
 
 impl fmt::Display for Unreadable {

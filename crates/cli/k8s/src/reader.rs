@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::cbor;
 use crate::encryption::{self, Key};
-use crate::object::{ENCRYPTED, KeyProblem, Object, Unreadable};
+use crate::object::{ENCRYPTED, KeyProblem, Object, Unreadable, key_name};
 
 /// The most `[` and `{` in a row in YAML. Deep nesting takes quadratic time to parse.
 const NESTING_MAX: usize = 128;
@@ -54,7 +54,7 @@ impl Reader {
             // The name of a key may have colons.
             let name = [own.name.as_bytes(), b":"].concat();
             let bytes = after_provider.strip_prefix(&*name);
-            let bytes = bytes.or_else(|| after_provider.splitn(2, |byte| *byte == b':').nth(1));
+            let bytes = bytes.or_else(|| after_provider.get(key_name(after_provider).len() + 1..));
             let plain = bytes.and_then(|bytes| own.decrypt(etcd_key, bytes));
             match plain.map(|plain| read_plain(&plain, revision)) {
                 None => {}
@@ -62,8 +62,12 @@ impl Reader {
                 Some(read) => return read,
             }
         }
-        let has_name = keys.first().is_some_and(|own| own.name == key);
-        let problem = if has_name { KeyProblem::Wrong } else { KeyProblem::NotListed };
+        let is_named =
+            |own: &&&Key| after_provider.starts_with(format!("{}:", own.name).as_bytes());
+        let (key, problem) = match keys.iter().find(is_named) {
+            Some(own) => (own.name.clone(), KeyProblem::Wrong),
+            None => (key, KeyProblem::NotListed),
+        };
         Err(Unreadable::Encrypted { provider, key, problem })
     }
 }

@@ -113,3 +113,17 @@ fn yaml_and_cbor_are_read_as_json() {
     assert_eq!([read(cbor), read(yaml)], [Ok(json.clone()), Ok(json)]);
     assert_eq!(read(&cbor[..cbor.len() - 1]), Err(Unreadable::Damaged));
 }
+
+#[test]
+fn the_name_of_a_key_may_end_with_a_time() {
+    for name in ["aescbckey-2026-03-01T10:11:12Z", "aescbckey-2026-03-01T10:11:12+02:00"] {
+        for (provider, base64) in ENCRYPTED {
+            let value = stored(provider, name, base64);
+            let read = |key| kind(config(provider, &[key]).as_bytes(), ETCD_KEY, &value);
+            assert_eq!(read(("renamed", b'k')), Ok("S".into()));
+            assert_eq!(read((name, b'x')), Err(KeyProblem::Wrong));
+            let unread = Reader::default().read(ETCD_KEY, &value, 0).err();
+            assert!(unread.unwrap().to_string().contains(&format!("{name:?}")));
+        }
+    }
+}

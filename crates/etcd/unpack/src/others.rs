@@ -17,6 +17,9 @@ const OTHER_FORMATS: [&[u8]; 5] =
 /// The first bytes of the file of attributes that macOS packs beside each file.
 const APPLE_DOUBLE: &[u8] = b"\x00\x05\x16\x07";
 
+/// The first bytes of the database of a member of Kvorum, and of its placeholder.
+const MEMBER_FILES: [&[u8]; 2] = [b"redb\x1a\n", b"This member of Kvorum "];
+
 /// The entries that were passed over.
 #[derive(Default)]
 pub(crate) struct Others {
@@ -35,6 +38,15 @@ impl Others {
         head: &[u8],
         rest: impl Read,
     ) -> Result<(), String> {
+        // A database of etcd beside it is the one from before the take-over.
+        if MEMBER_FILES.iter().any(|start| head.starts_with(start)) {
+            return Err(
+                "it has the files of a member of Kvorum in it: unpack it first. Then start \
+                        a server on the directory, or run `kvorum ctl snapshot restore \
+                        DIR/member/snap/db --skip-hash-check`"
+                    .into(),
+            );
+        }
         if may_be_packed_backup(name, head, rest) {
             let file = if name.is_empty() { "a file".into() } else { format!("{name:?}") };
             return Err(format!(

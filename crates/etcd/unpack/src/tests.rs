@@ -221,3 +221,12 @@ fn a_file_that_unpacks_to_too_much_is_refused_early() {
     let bomb = [gzip(&backup()), gzip(&vec![0; 10 << 20]).repeat(100)].concat();
     assert!(unpacked(&bomb).is_err_and(|why| why.contains("far more than its database")));
 }
+
+#[test]
+fn the_files_of_a_member_are_refused_even_beside_a_database_of_etcd() {
+    let (backup, store) = (backup(), &b"redb\x1a\n\xa9\r\n"[..]);
+    let (old, new) = (("member.etcd-1/snap/db", &backup[..]), ("store-00000001", store));
+    for file in [tar(&[old, new]), zip(&[new, old], false), gzip(store)] {
+        assert!(unpacked(&file).is_err_and(|why| why.contains("a member of Kvorum")));
+    }
+}

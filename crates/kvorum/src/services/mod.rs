@@ -147,11 +147,16 @@ fn is_grpc(request: &HttpRequest) -> bool {
     kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
 }
 
-/// Answers gRPC calls that no service implements. Other requests are passed on.
+/// Answers gRPC calls that no service implements, and requests for the v2 API. Other requests are
+/// passed on.
 pub(crate) async fn unknown(request: HttpRequest, next: Next) -> HttpResponse {
     if is_grpc(&request) {
         let rpc = request.uri().path().trim_start_matches('/').to_owned();
         return unimplemented(&rpc).into_http();
+    }
+    if request.uri().path().split('/').nth(1) == Some("v2") {
+        let text = "the v2 API of etcd is not served: configure this client for the v3 API\n";
+        return (StatusCode::NOT_FOUND, text).into_response();
     }
     next.run(request).await
 }

@@ -174,6 +174,43 @@ async fn copies_of_the_whole_directory_start_and_those_of_member_do_not() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_copy_of_member_that_is_put_back_never_gives_later_data() {
+    for put_back in ["rm -r member && cp -a ../old member", "cp -a ../old/. member"] {
+        let mut server = stopped().await;
+        sh(&server, &format!("cp -a member ../old && {put_back}"));
+        server.start_and_wait().await;
+        ctl(&server, &["put", "b", "1"]);
+        server.kill();
+        sh(&server, put_back);
+        let refusal = refusal(&mut server);
+        let named = refusal.split_once("snapshot restore ").and_then(|it| it.1.split_once(' '));
+        restore(Path::new(named.expect(&refusal).0), &beside(&server, "new"));
+        assert_eq!(keys(&started_from(&beside(&server, "new")).await), "a");
+        sh(&server, "rm owns-member member/snap/db");
+        assert_eq!(keys_after_start(&mut server).await, "a b");
+    }
+    let mut server = start_one().await;
+    sh(&server, "cp -a member ../old");
+    ctl(&server, &["put", "b", "1"]);
+    server.kill();
+    sh(&server, "rm -r member && mv ../old member");
+    assert!(refusal(&mut server).contains("has no data"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_old_copy_over_a_defragmented_directory_is_refused() {
+    let mut server = stopped().await;
+    // The log of such a copy has no effect once the member has begun later segments.
+    sh(&server, "tar -cf ../old.tar --exclude 'log-*' .");
+    server.start_and_wait().await;
+    ctl(&server, &["put", "b", "1"]);
+    ctl(&server, &["defrag"]);
+    assert!(server.terminate().success());
+    sh(&server, "tar -xf ../old.tar");
+    assert!(refusal(&mut server).contains("To go back to the data of member/snap/db"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_replaced_database_is_neither_ignored_nor_lost() {
     let mut server = stopped().await;
     sh(&server, "cp -a member ../old");
@@ -182,7 +219,7 @@ async fn a_replaced_database_is_neither_ignored_nor_lost() {
     ctl(&server, &["snapshot", "save", &beside(&server, "backup.db").to_string_lossy()]);
     assert!(server.terminate().success());
     sh(&server, "rm -r member && cp -a ../old member");
-    assert!(refusal(&mut server).contains("is not the same as store-00000001"));
+    assert!(refusal(&mut server).contains("a copy that was put back"));
     sh(&server, "cmp member/snap/db ../old/snap/db && rm member/snap/db");
     assert_eq!(keys_after_start(&mut server).await, "a b");
 

@@ -108,6 +108,7 @@ async fn metrics_and_health_may_have_their_own_port() {
         (&metrics, "/readyz/data_corruption", "\r\n\r\nok\n"),
         (&metrics, "/metrics", "etcd_mvcc_put_total 1\n"),
         (&metrics, "/v3/kv/range", "404"),
+        (&http, "/v2/machines", "the v2 API of etcd is not served"),
     ] {
         let answer = page(address, path).await;
         assert!(answer.contains(expected), "{path}: {answer}");

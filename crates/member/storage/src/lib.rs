@@ -32,6 +32,8 @@ mod tables;
 pub mod testing;
 
 pub use backing::regions::{STEPPED_ROW_BYTES, STEPPED_SUMMARY_BYTES};
+#[cfg(feature = "std-fs")]
+pub use backing::stamp::sealed_batch;
 pub use convert::convert_summary;
 pub use directory::Directory;
 pub use faulty::{Fault, Faults, Faulty, FaultyDirectory};

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail, ensure};
 use storage::Directory as _;
 use storage::std_fs::StdDirectory;
 
-use super::{DATABASE, SNAP, etcd_files, owner};
+use super::{CLAIM, DATABASE, SNAP, etcd_files, owner};
 use crate::files::OpenFile;
 use crate::member_database::{PLACEHOLDER, RESTORED_PLACEHOLDER, header, revision};
 use crate::restored::{is_unstarted, sync_dir, write_synced};
@@ -77,6 +77,45 @@ pub(super) fn is_own(dir: &Path) -> bool {
             || first_bytes(&database).is_some_and(is_copy))
 }
 
+/// Fails if the log would add later writes to a copy of `member` that was put back.
+pub(super) fn check_put_back(dir: &Path, directory: &StdDirectory) -> Result<()> {
+    if !dir.join(DATABASE).exists() {
+        return Ok(());
+    }
+    let sealed = directory.open(DATABASE)?.and_then(|file| storage::sealed_batch(&file));
+    ensure!(
+        sealed == Some(storage::read_log(directory)?.0.next - 1),
+        "`member` seems to be a copy that was put back, and the files log-* beside it may have \
+         later writes. To go on with those, remove the file {CLAIM}, and move {DATABASE} away. {}",
+        way_back(dir)
+    );
+    Ok(())
+}
+
+/// The advice for an operator who wants the data of the database, and no later writes.
+fn way_back(dir: &Path) -> String {
+    if is_placeholder(dir) {
+        return format!("{DATABASE} has no data: to go back to earlier data, restore a backup");
+    }
+    format!(
+        "To go back to the data of {DATABASE}, run `kvorum ctl snapshot restore {} \
+         --skip-hash-check --data-dir NEW`, and start on NEW. That begins a new cluster, so \
+         restore all its members from this file",
+        dir.join(DATABASE).display()
+    )
+}
+
+/// Whether the database is that of a clean stop, and the log names a later generation. An old copy
+/// of the directory was then unpacked over the member's files.
+fn is_of_earlier_run(dir: &Path, directory: &StdDirectory) -> Result<bool> {
+    let stores = fs::read_dir(dir)?.flatten().filter(|file| is_store(&file.path())).count();
+    if stores < 2 || directory.open(DATABASE)?.and_then(|it| storage::sealed_batch(&it)).is_none() {
+        return Ok(false);
+    }
+    let store = node::generation(&storage::read_log(directory)?.0)?.map(storage::store_file);
+    Ok(store.and_then(|store| first_bytes(&dir.join(store))) != first_bytes(&dir.join(DATABASE)))
+}
+
 /// Fails if the database has data that the member's own files do not have.
 pub(super) fn check(dir: &Path, directory: &StdDirectory) -> Result<()> {
     let database = dir.join(DATABASE);
@@ -90,7 +129,9 @@ pub(super) fn check(dir: &Path, directory: &StdDirectory) -> Result<()> {
             store.display()
         );
     }
-    if !database.metadata().is_ok_and(|file| file.len() > 0) || is_own(dir) {
+    if !database.metadata().is_ok_and(|file| file.len() > 0)
+        || is_own(dir) && !is_of_earlier_run(dir, directory)?
+    {
         return Ok(());
     }
     // A crash has interrupted the first start of a restored directory.
@@ -129,8 +170,8 @@ pub(super) fn check(dir: &Path, directory: &StdDirectory) -> Result<()> {
         files.is_some_and(|(old, current)| storage::is_superseded(&old, &current, log_id))
             && is_older(),
         "{DATABASE} is not the same as {store}, so one of the two was replaced. Nothing was \
-         changed. To go on with {store} and the log, move {DATABASE} away. To go on with \
-         {DATABASE} and the log, move {store} away, and start again. Otherwise {advice}"
+         changed. To go on with {store} and the log, move {DATABASE} away. {}",
+        way_back(dir)
     );
     let outdated = dir.join(format!("{OUTDATED}-{:08x}", crate::server::random()? as u32));
     fs::rename(&database, &outdated).context("cannot move an outdated database away")?;

@@ -19,7 +19,7 @@ mod start;
 
 use std::fs::{self, DirBuilder};
 use std::io::ErrorKind;
-use std::os::unix::fs::DirBuilderExt as _;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
@@ -52,6 +52,8 @@ struct Claim {
     etcd_files: Option<String>,
     /// The anchor of the log after the import, if no write had followed it.
     anchor: Option<u64>,
+    /// The [`change_times`] at the last start.
+    change_times: Option<[(i64, i64); 2]>,
 }
 
 impl Claim {
@@ -59,6 +61,13 @@ impl Claim {
     /// move these files, leaves the claim as it was, so only the log can tell.
     fn is_unwritten(&self, log: &Recovered) -> bool {
         self.anchor.is_some() && self.anchor == node::from_etcd::anchor_if_unwritten(log)
+    }
+
+    /// Whether `member` was replaced by a copy since the last start, and the files beside it were
+    /// not.
+    fn is_member_put_back(&self, dir: &Path) -> bool {
+        let times = self.change_times.zip(change_times(dir));
+        times.is_some_and(|(then, now)| then[0] != now[0] && then[1] == now[1])
     }
 
     fn read(dir: &Path) -> Result<Option<Self>> {
@@ -80,6 +89,13 @@ impl Claim {
         fs::rename(new, dir.join(CLAIM))?;
         sync_dir(dir)
     }
+}
+
+/// The times at which the inodes of two files last changed that no member writes: one in `member`,
+/// and one beside it. No copy preserves these times.
+fn change_times(dir: &Path) -> Option<[(i64, i64); 2]> {
+    let time = |name| dir.join(name).metadata().ok().map(|file| (file.ctime(), file.ctime_nsec()));
+    Some([time(OWNER)?, time("lock")?])
 }
 
 /// The id in `member`, if a member of Kvorum has made it its own.
@@ -161,6 +177,7 @@ impl MemberDir {
                     && !identity.has_joined,
                 etcd_files: has_import(&dir).then(|| etcd_files::state(&dir).unwrap_or_default()),
                 anchor: node::from_etcd::anchor_if_unwritten(recovered).filter(|_| is_unchanged),
+                change_times: None,
             },
         };
         let content = match () {
@@ -236,8 +253,12 @@ impl MemberDir {
         }
         etcd_files::keep_rest(dir, &claim.id)?;
         claim.etcd_files = None;
-        match Claim::read(dir)?.as_ref() == Some(claim) {
-            true => Ok(()),
+        let is_written = Claim::read(dir)?.as_ref() == Some(claim);
+        let times = std::mem::replace(&mut claim.change_times, change_times(dir));
+        match is_written {
+            true if times == claim.change_times => Ok(()),
+            // On a full disk, the member can do without the new times.
+            true => claim.write(dir).or(Ok(())),
             false => claim.write(dir),
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! | `member` | the start |
 //! |---|---|
-//! | is that of these files | goes on, unless its database was replaced |
+//! | is that of these files | goes on, unless it is an older copy, or its database was replaced |
 //! | is that of files that were moved aside | brings these back |
 //! | has the imported files, unchanged | goes on |
 //! | is gone, or has other data | moves the files aside, and begins anew |
@@ -100,6 +100,9 @@ fn check_own(dir: &Path, directory: &StdDirectory, id: &str, claim: Option<&Clai
              directory that it came from. If that is lost, {}",
             database::restore_advice(dir)
         );
+    }
+    if Claim::read(dir)?.is_some_and(|claim| claim.is_member_put_back(dir)) {
+        database::check_put_back(dir, directory)?;
     }
     // An interrupted start or first write has yet to put etcd's database away.
     let is_etcds = Claim::read(dir)?.is_some_and(|claim| claim.etcd_files.is_some());

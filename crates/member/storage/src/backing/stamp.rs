@@ -80,6 +80,12 @@ pub(crate) fn is_sealed(file: &impl File) -> bool {
     current(file).is_some_and(|stamp| stamp.is_sealed)
 }
 
+/// The last batch of the log, if a store's file is as a clean stop has left it.
+#[cfg(feature = "std-fs")]
+pub fn sealed_batch(file: &impl File) -> Option<u64> {
+    current(file).filter(|stamp| stamp.is_sealed).map(|stamp| stamp.batch)
+}
+
 /// The stamp of a file's header; `None` if the header was last written without one.
 #[cfg(feature = "std-fs")]
 pub(crate) fn current(file: &impl File) -> Option<Stamp> {
