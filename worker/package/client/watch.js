@@ -14,6 +14,7 @@ const FOR_GOOD = new Set([
 ]);
 // A store that is set up wrongly stays so. etcd gives this code for states that pass, such as a learner's.
 const isSetUpWrongly = ({ code, message }) => code === Code.FailedPrecondition && !message.startsWith('etcdserver:');
+const hasLostDirectory = ({ code, message }) => code === Code.DataLoss && message.startsWith('kvorum: the directory');
 
 const sizeOf = ({ kv, prev_kv: before }) => kv.key.length + (kv.value?.length ?? 0) + (before?.value?.length ?? 0);
 
@@ -188,7 +189,7 @@ export class Watch {
 
   #lost(error) {
     this.#stop();
-    if (FOR_GOOD.has(error.code) || isSetUpWrongly(error)) {
+    if (FOR_GOOD.has(error.code) || isSetUpWrongly(error) || hasLostDirectory(error)) {
       this.#finish(error);
       return;
     }
