@@ -1,14 +1,13 @@
 // The options of a store: from the Worker's variables, and checked.
 
 import { checkOptions, shown } from '../../client/options.js';
+import { historyOf, milliseconds } from '../../host/history.js';
 import { QUOTA_MAX_BYTES } from '../object/limits.js';
 import { checkPrefix } from './calls.js';
 
 /** @typedef {import('../index.js').StoreOptions} StoreOptions */
 /** @typedef {ReturnType<typeof settingsOf>} Settings */
 
-/** @type {Record<string, number>} */
-const UNIT_MS = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 /** @type {Record<string, boolean>} */
 const FLAGS = { true: true, false: false };
 const REACTIONS_MAX = 16;
@@ -83,17 +82,6 @@ function functionsOf(options) {
   return { allow, reactions };
 }
 
-/** @param {string | number} history */
-function historyOf(history) {
-  if (history === 'all') return {};
-  if (Number.isSafeInteger(history) && Number(history) > 0) return { historyRevisions: history };
-  const historyMs = milliseconds(history);
-  if (historyMs) return { historyMs };
-  throw new RangeError(
-    `a store's history is a time such as '24h', a number of revisions or 'all', and not ${shown(history)}`,
-  );
-}
-
 /** @param {import('../index.js').ArchiveOptions} archive */
 function archiveOf(archive) {
   checkOptions("a store's archive", archive, ['url', 'interval', 'keep', 'key']);
@@ -106,10 +94,4 @@ function archiveOf(archive) {
       `the interval of a store's archive is a time such as '1m', and not ${shown(interval)}`,
     );
   return { url, intervalMs, keep, key };
-}
-
-/** The length of a time such as `90s`, `5m`, `24h` or `7d`; 0 for anything else. @param {unknown} time */
-function milliseconds(time) {
-  const [, count, unit] = String(time).match(/^(\d{1,6})([smhd])$/) ?? [];
-  return unit ? Number(count) * UNIT_MS[unit] : 0;
 }
