@@ -23,6 +23,7 @@ impl Member {
         token: Option<String>,
     ) {
         let caller = (session as u64, id as u64);
+        self.reserve_for(now, json.len());
         let message = self.callers.ask(caller, path, json, token, &mut self.host);
         self.pass_on(now, session, message);
     }
@@ -39,6 +40,7 @@ impl Member {
         token: Option<String>,
     ) {
         let caller = (session as u64, id as u64);
+        self.reserve_for(now, message.len());
         let message = self.callers.ask_bytes(caller, method, message, token, &mut self.host);
         self.pass_on(now, session, message);
     }

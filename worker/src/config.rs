@@ -19,6 +19,13 @@ const HOST_BYTES: f64 = 1024.0 * 1024.0 * 1024.0;
 /// The size of the log's segments for a member with little memory, and for one that sleeps.
 const LOW_SEGMENT_BYTES: u64 = 4 * 1024 * 1024;
 const SLEEPING_SEGMENT_BYTES: u64 = 64 * 1024;
+/// The log of a member with small files: its segments, the steps in which they grow, and the bytes
+/// of uncommitted puts.
+const SMALL_SEGMENT_BYTES: u64 = 1024 * 1024;
+const SMALL_GROWTH_BYTES: u64 = 128 * 1024;
+const SMALL_LOG_BYTES: usize = 384 * 1024;
+/// The size above which a sleeping member with small files shrinks a mostly free store file.
+const SMALL_REWRITE_BYTES: u64 = 12 * 1024 * 1024;
 
 #[wasm_bindgen]
 extern "C" {
@@ -94,6 +101,11 @@ extern "C" {
     #[wasm_bindgen(method, getter, js_name = lowMemory)]
     pub(crate) fn low_memory(this: &Options) -> Option<bool>;
 
+    /// Whether the member saves disk space; by default false. Such a member must have no peers, and
+    /// get all requests by `ask` or `askBytes`: its log reserves space only for the largest so far.
+    #[wasm_bindgen(method, getter, js_name = smallFiles)]
+    fn small_files(this: &Options) -> Option<bool>;
+
     /// Whether the member sleeps: see [`node::Node::sleeping`]. By default false.
     #[wasm_bindgen(method, getter)]
     fn sleeps(this: &Options) -> Option<bool>;
@@ -162,11 +174,32 @@ impl Options {
             _ => StorageLimits { requests: self.requests(), ..StorageLimits::WORKER },
         };
         limits.quota_bytes = self.quota().map_or(limits.quota_bytes, |bytes| bytes as u64);
-        if self.sleeps() == Some(true) {
+        if self.sleeps() == Some(true) || self.has_small_files() {
             // No follower will ask for entries.
             limits.keep_entries = 0;
         }
+        if self.has_small_files() {
+            limits.log_bytes = SMALL_LOG_BYTES;
+        }
+        if self.has_small_store() {
+            limits.flush_bytes = StorageLimits::LOW_MEMORY.flush_bytes;
+            limits.rewrite_bytes = SMALL_REWRITE_BYTES;
+        }
         limits
+    }
+
+    pub(crate) fn has_small_files(&self) -> bool {
+        self.small_files() == Some(true)
+    }
+
+    fn has_small_store(&self) -> bool {
+        self.has_small_files() && self.sleeps() == Some(true)
+    }
+
+    /// The bytes that the store keeps in reserve for a full disk.
+    pub(crate) fn store_reserve_bytes(&self) -> u64 {
+        // Little memory is no reason for less: a large deletion on a full disk needs the reserve.
+        if self.has_small_store() { self.limits() } else { StorageLimits::WORKER }.reserve_bytes()
     }
 
     /// The options of the log, for a member with this configuration.
@@ -174,6 +207,13 @@ impl Options {
         let log_id = config.incarnation.0 as u64 ^ config.nonce;
         let usual = LogOptions::new(log_id, config.limits.log_reserve_bytes());
         match (self.sleeps(), self.low_memory()) {
+            _ if self.has_small_files() => LogOptions {
+                preallocate: SMALL_GROWTH_BYTES,
+                // The uncommitted puts and their margins. `Member::reserve_for` adds one request.
+                reserve: (SMALL_LOG_BYTES + SMALL_LOG_BYTES / 2) as u64,
+                segment_bytes: SMALL_SEGMENT_BYTES,
+                log_id,
+            },
             // A start reads all segments, and their reserve too. So the log of a sleeping member
             // has none, and its host has to keep space for it.
             (Some(true), _) => LogOptions {

@@ -3,12 +3,13 @@
 use std::collections::VecDeque;
 
 use api::Message;
+use api::limits::RequestLimits;
 use api::report::MemberReport;
 use api::session::ClientMessage;
 use api::sidecar::{FromSidecar, SidecarTasks};
 use callers::Callers;
 use kvorum_disk::Disk;
-use node::{Hashing, Input, LinkId, LinkKind, Node, Output, StorageLimits};
+use node::{Hashing, Input, LinkId, LinkKind, Node, Output};
 use serde::Serialize;
 use storage::{Journal, Opened, Progress, StoreWorker, StoreWorkerOptions};
 use wasm_bindgen::prelude::*;
@@ -56,6 +57,8 @@ pub struct Member {
     finished_jobs: u32,
     torn: Option<String>,
     has_low_memory: bool,
+    /// The size of the largest request for which the log's reserve has space.
+    reserved_request_bytes: usize,
 }
 
 #[wasm_bindgen]
@@ -70,8 +73,7 @@ impl Member {
             cache_bytes: options.cache_bytes(),
             step_rows: STEP_ROWS,
             job_steps: JOB_STEPS,
-            // With little memory, too: a large deletion on a full disk needs this much.
-            reserve_bytes: if disk.is_memory() { 0 } else { StorageLimits::WORKER.reserve_bytes() },
+            reserve_bytes: if disk.is_memory() { 0 } else { options.store_reserve_bytes() },
             resumes_copy: options.retention().is_some(),
         };
         let log = options.log(&config);
@@ -104,6 +106,7 @@ impl Member {
             finished_jobs: 0,
             torn,
             has_low_memory: options.low_memory() == Some(true),
+            reserved_request_bytes: if options.has_small_files() { 0 } else { usize::MAX },
         };
         member.drain(now);
         Ok(member)
@@ -246,6 +249,18 @@ impl Member {
         self.finished_jobs
     }
 
+    /// The size of all versions of all keys, which the quota limits.
+    #[wasm_bindgen(js_name = storeBytes)]
+    pub fn store_bytes(&self) -> f64 {
+        self.node.counts().store_bytes as f64
+    }
+
+    /// The revision of the last compaction.
+    #[wasm_bindgen(js_name = compactRevision)]
+    pub fn compact_revision(&self) -> f64 {
+        self.node.counts().compact_revision as f64
+    }
+
     /// The number of leases in the entries that have been applied, without the overdue ones.
     #[wasm_bindgen(js_name = leaseCount)]
     pub fn lease_count(&self, now: f64) -> usize {
@@ -335,6 +350,23 @@ impl Member {
                     self.host.close_link(link, code as u16, &reason);
                 }
             }
+        }
+    }
+
+    /// Widens the log's reserve for a request of this size. On a full disk the node then refuses
+    /// the request, instead of proposing an entry that would block the log.
+    pub(crate) fn reserve_for(&mut self, now: f64, request_bytes: usize) {
+        let bytes = request_bytes.min(RequestLimits::DEFAULT.bytes);
+        if bytes <= self.reserved_request_bytes {
+            return;
+        }
+        let added = bytes - std::mem::replace(&mut self.reserved_request_bytes, bytes);
+        match self.journal.widen_reserve(added as u64) {
+            Ok(()) => self.report_space(now),
+            Err(error) => self.fail(&error.to_string()),
+        }
+        if self.journal.needs_retry() {
+            self.host.want_sync();
         }
     }
 

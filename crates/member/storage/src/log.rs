@@ -345,6 +345,13 @@ impl<D: Directory> Log<D> {
         }
     }
 
+    /// Adds `bytes` to the reserve, and allocates them if the disk has space.
+    pub(crate) fn widen_reserve(&mut self, bytes: u64) -> Result<(), LogError> {
+        self.check()?;
+        self.options.reserve += bytes;
+        self.reserve(self.tail.position())
+    }
+
     /// The space that the log takes on the disk.
     #[must_use]
     pub fn usage(&self) -> LogUsage {
