@@ -1,12 +1,20 @@
 //! The requests of clients at this host, by the paths of etcd's API. The crate `callers` translates
 //! them for the node.
 
-use api::session::ClientMessage;
-use callers::{Caller, Clients};
+use api::session::{ClientMessage, Credentials};
+use callers::{Caller, Clients, Effect};
+use node::StorageLimits;
 use wasm_bindgen::prelude::*;
 
 use crate::host::Host;
 use crate::member::Member;
+
+/// The number of the [`Effect`] that a request has on a member with little memory.
+#[wasm_bindgen(js_name = effectOf)]
+#[must_use]
+pub fn effect_of(path: &str, json: &str) -> u8 {
+    Effect::of(path, json, &StorageLimits::LOW_MEMORY.requests) as u8
+}
 
 #[wasm_bindgen]
 impl Member {
@@ -42,6 +50,17 @@ impl Member {
         let caller = (session as u64, id as u64);
         self.reserve_for(now, message.len());
         let message = self.callers.ask_bytes(caller, method, message, token, &mut self.host);
+        self.pass_on(now, session, message);
+    }
+
+    /// Like [`ask`](Self::ask) for a watch of the host itself, which needs no login.
+    #[wasm_bindgen(js_name = watchAsHost)]
+    pub fn watch_as_host(&mut self, now: f64, session: f64, json: &str) {
+        let caller = (session as u64, 0);
+        let mut message = self.callers.ask(caller, "/v3/watch", json, None, &mut self.host);
+        if let Some(ClientMessage::Watch(call)) = &mut message {
+            call.credentials = Some(Credentials::own());
+        }
         self.pass_on(now, session, message);
     }
 

@@ -43,6 +43,11 @@ extern "C" {
     #[wasm_bindgen(method)]
     pub(crate) fn formed(this: &Host, cluster: u64);
 
+    /// Reports that leases have expired at these revisions, and at all between them. The report
+    /// precedes their events.
+    #[wasm_bindgen(method)]
+    pub(crate) fn expired(this: &Host, first: f64, last: f64);
+
     /// Asks the host to call `sync` after all pending events, because log batches are queued.
     #[wasm_bindgen(method, js_name = wantSync)]
     pub(crate) fn want_sync(this: &Host);

@@ -25,6 +25,7 @@ mod random;
 mod restore;
 mod summary;
 
+pub use crate::callers::effect_of;
 pub use config::Options;
 pub use heap::heap_bytes;
 pub use host::Host;

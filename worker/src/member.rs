@@ -315,7 +315,12 @@ impl Member {
     }
 
     fn drain_node(&mut self, now: f64) {
-        while let Some(output) = self.node.poll() {
+        loop {
+            let output = self.node.poll();
+            for (first, last) in self.node.take_expiries() {
+                self.host.expired(first as f64, last as f64);
+            }
+            let Some(output) = output else { break };
             match output {
                 Output::Send { link, frame } => {
                     if self.host.send(link, frame) {

@@ -97,6 +97,34 @@ export const FromSidecar = {
   Status: 6,
 };
 
+// crates/member/api/src/error.rs
+export const ErrorText = {
+  LeaseExist: 'etcdserver: lease already exists',
+  NoSpace: 'etcdserver: mvcc: database space exceeded',
+  PermissionDenied: 'etcdserver: permission denied',
+  Timeout: 'etcdserver: request timed out',
+  UserEmpty: 'etcdserver: user name is empty',
+};
+
+// crates/member/mvcc/src/watch/catch_up.rs
+export const OVERSIZED = 'no memory for the events of revision';
+
+// crates/member/node/src/running/quota.rs
+export const RESERVE_SESSION = 1_000_000_000_000_000;
+
+// crates/member/node/src/running/writes.rs
+export const AT_CAP = 'takes no more keys with a ttl';
+
+// crates/etcd/callers/src/effect.rs
+export const Effect = {
+  Read: 0,
+  Renewal: 1,
+  Maintenance: 2,
+  Change: 3,
+  Deletion: 4,
+  Put: 5,
+};
+
 // crates/etcd/gateway/src/lib.rs
 /** @param {number} code */
 export function httpStatus(code) {

@@ -12,6 +12,7 @@ export interface Exports {
   Restore: new (options: object, disk: object) => Restore;
   Work: Record<string, number>;
   beginLog(options: object, disk: object, digest: bigint): void;
+  effectOf(path: string, json: string): number;
   heapBytes(): number;
   /** Set by `Host` after a panic. */
   hasCrashed?: boolean;

@@ -436,6 +436,11 @@ export class Host {
     this.#enter(ask, (m) => m[ask](this.#now(), session, id, path, request, token));
   }
 
+  // A request on a stream of watches that needs no login.
+  watchAsHost(session, request) {
+    this.#enter('watchAsHost', (m) => m.watchAsHost(this.#now(), session, request));
+  }
+
   // Nobody waits for an answer any more.
   cancel(session, id) {
     this.#enter('cancel', (m) => m.cancel(session, id));
@@ -711,6 +716,7 @@ export class Host {
       toSidecar: (message) => queueMicrotask(() => this.#sidecar?.handle(message)),
       report: (report) => this.#tell({ type: 'report', report }),
       formed: (cluster) => this.#tell({ type: 'formed', cluster }),
+      expired: (first, last) => this.#afterCall(() => this.#options.noteExpiries?.(first, last)),
       wantSync: () => this.#want('sync'),
       wantWork: () => this.#want('work'),
       left: () => queueMicrotask(() => this.#tell({ type: 'left' })),

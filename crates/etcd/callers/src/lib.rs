@@ -9,6 +9,7 @@
 //!
 //! Locks, elections and health checks make requests of their own, in [`RECIPE_SESSIONS`].
 
+mod effect;
 mod leaderless;
 mod local_client;
 mod recipes;
@@ -19,6 +20,7 @@ use api::watch::WatchRequest;
 use api::{Code, Error, Message, lists};
 use litemap::LiteMap;
 
+pub use crate::effect::Effect;
 pub use crate::leaderless::Leaderless;
 use crate::local_client::LocalClient;
 use crate::recipes::{RecipeRequest, Recipes};

@@ -52,14 +52,15 @@ impl Count {
     }
 
     /// Adds the missing leases of keys, which would never expire without them. The archive lacks a
-    /// lease that began and ended between two uploads.
+    /// lease that began and ended between two uploads, so its deadline is in the past.
     pub(super) fn complete_leases(&self, leases: &mut Vec<GrantedLease>) {
         let mut missing: BTreeSet<i64> = self.leases.values().copied().collect();
         missing.extend(&self.other_leases);
         for lease in &*leases {
             missing.remove(&lease.id);
         }
-        leases.extend(missing.into_iter().map(|id| GrantedLease::new(id, MISSING_TTL)));
+        let ended = |id| GrantedLease { id, ttl: MISSING_TTL, deadline_ms: 1 };
+        leases.extend(missing.into_iter().map(ended));
     }
 
     fn add(&mut self, row: &HistoryRow) {

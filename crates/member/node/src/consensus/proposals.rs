@@ -88,7 +88,19 @@ impl Proposals {
         &mut self,
         me: (RaftId, u64),
         caller: Caller,
+        write: (Request, AuthInfo, Option<u64>),
+        deadline: Time,
+    ) -> Result<(), Error> {
+        self.add_as(me, caller, write, false, deadline)
+    }
+
+    /// Like [`Self::add`], with a choice of [`Command::is_scheduled`].
+    pub(crate) fn add_as(
+        &mut self,
+        me: (RaftId, u64),
+        caller: Caller,
         (request, auth, wall_ms): (Request, AuthInfo, Option<u64>),
+        is_scheduled: bool,
         deadline: Time,
     ) -> Result<(), Error> {
         if self.waiting.len() >= limits::PROPOSALS_IN_FLIGHT || self.bytes >= WAITING_BYTES {
@@ -98,7 +110,8 @@ impl Proposals {
         let needs_space = needs_space(&request);
         let changes_members = request.changes_members();
         let auth = (auth != AuthInfo::default()).then_some(auth);
-        let command = Command { id, request, auth, wall_ms, ..Command::default() }.encode_to_vec();
+        let command = Command { id, request, auth, wall_ms, is_scheduled, ..Command::default() };
+        let command = command.encode_to_vec();
         self.bytes += command.len();
         let proposal = Proposal {
             caller,

@@ -138,8 +138,8 @@ impl StoreScheduler {
         let mostly_free =
             size > min_size && size / BLOAT_RATIO > base.summary().bytes + min_size / BLOAT_RATIO;
         // The indexes of small rows alone may fill such a file, and a copy would be as large. A
-        // sleeping member has no room for both.
-        let mostly_free = mostly_free && (!sleeps || base.size_in_use() < size / BLOAT_RATIO);
+        // sleeping member has no room for both, so purges must have freed half of its file.
+        let mostly_free = mostly_free && (!sleeps || base.size_in_use() <= size / 2);
         // Copy again only once the file has doubled since the last copy. Otherwise a file that
         // cannot shrink would be copied over and over.
         let shrinks = mostly_free && size / 2 > self.copied_bytes;

@@ -12,12 +12,14 @@
 
 use api::history::GrantedLease;
 use api::lease::{LeaseKeepAliveResponse, LeaseTimeToLiveResponse};
+use api::maintenance::AlarmType;
 use api::session::Response;
 use api::{Error, Result};
 use mvcc::{DenseMap, Store};
 
 use crate::maintenance::leases::millis;
 use crate::state::applied_state::AppliedState;
+use crate::state::replicated::Replicated;
 
 /// The most leases that are revoked with one sync. A request may have to wait for as many.
 pub(crate) const EXPIRY_BATCH: usize = 128;
@@ -32,8 +34,8 @@ pub struct Retention {
     pub revisions: i64,
     /// Whether a full store gives up history before these limits, to take a write.
     pub yields_to_quota: bool,
-    /// The revision whose changes, and all later ones, stay beyond these limits; or 0. A full store
-    /// and a client's compaction ignore it.
+    /// The revision whose changes, and all later ones, stay beyond these limits; or 0. Only
+    /// `yields_to_quota` and a client's compaction ignore it.
     pub kept_from: i64,
 }
 
@@ -58,6 +60,10 @@ pub(crate) struct Schedule {
     queue: DenseMap<(u64, i64), ()>,
     /// A revision, and a time at which it was the newest.
     mark: (i64, u64),
+    /// The store's revision after the last command.
+    revision: i64,
+    /// The first and last revision of each run of expiries that the host has not taken yet.
+    pub(crate) expiries: Vec<(i64, i64)>,
 }
 
 impl Schedule {
@@ -69,7 +75,8 @@ impl Schedule {
         queue.extend(deadlines.iter().map(|(id, deadline)| (deadline, id)));
         queue.sort_unstable();
         let queue = queue.into_iter().map(|entry| (entry, ())).collect();
-        Self { deadlines, queue, mark: (saved.mark_revision, saved.mark_ms) }
+        let mark = (saved.mark_revision, saved.mark_ms);
+        Self { deadlines, queue, mark, revision: store.revision(), expiries: Vec::new() }
     }
 
     pub(crate) fn save(&self, saved: &mut AppliedState, store: &Store) {
@@ -103,24 +110,32 @@ impl Schedule {
         self.deadlines.len() < store.lease_count()
     }
 
-    /// The time of the next compaction, and its revision.
-    pub(crate) fn compaction(&self, retention: Retention, store: &Store) -> Option<(u64, i64)> {
+    /// The time of the next compaction, and its revision. Compactions are batched, except in a full
+    /// store, which compacts all that the retention allows.
+    pub(crate) fn compaction(
+        &self,
+        retention: Retention,
+        state: &Replicated,
+    ) -> Option<(u64, i64)> {
+        let (store, is_full) = (&state.store, state.alarms.has(AlarmType::NoSpace));
         let oldest = store.compact_revision().max(1);
         // A watch reads the previous values of its first changes from the revision before them.
         let limit = if retention.kept_from > 0 { retention.kept_from - 1 } else { i64::MAX };
         let target = limit.min(store.revision() - retention.revisions);
-        if retention.revisions > 0 && target - oldest > retention.revisions / 10 {
+        let slack = if is_full { 0 } else { retention.revisions / 10 };
+        if retention.revisions > 0 && target - oldest > slack {
             return Some((0, target));
         }
         let (revision, at) = self.mark;
+        let revision = if is_full { revision.min(limit) } else { revision };
         (retention.ms > 0 && revision > oldest && revision <= limit)
             .then(|| (at.saturating_add(retention.ms), revision))
     }
 
     /// The time of the next deadline or compaction; `u64::MAX` if there is none.
-    pub(crate) fn next_at(&self, retention: Retention, store: &Store) -> u64 {
+    pub(crate) fn next_at(&self, retention: Retention, state: &Replicated) -> u64 {
         let deadline = self.queue.iter().next().map_or(u64::MAX, |((deadline, _), ())| deadline);
-        self.compaction(retention, store).map_or(deadline, |(at, _)| at.min(deadline))
+        self.compaction(retention, state).map_or(deadline, |(at, _)| at.min(deadline))
     }
 
     /// Applies the renewal of a lease at the time `at`.
@@ -160,6 +175,14 @@ impl Schedule {
         result: &Result<Response>,
         store: &mut Store,
     ) {
+        let before = std::mem::replace(&mut self.revision, store.revision());
+        if self.revision > before && revoked.zip(at).is_some_and(|(id, at)| self.is_overdue(id, at))
+        {
+            match self.expiries.last_mut() {
+                Some((_, last)) if *last == before => *last = self.revision,
+                _ => self.expiries.push((self.revision, self.revision)),
+            }
+        }
         if let (Some(id), Ok(_) | Err(Error::LeaseNotFound)) = (revoked, result) {
             self.remove(id);
         }

@@ -49,7 +49,7 @@ impl Node {
     /// none. The host has to run the member then. `None` while it is catching up with the clock.
     pub fn alarm_at(&self) -> Option<u64> {
         let Stage::Running(running) = &self.stage else { return None };
-        let at = self.state.schedule.next_at(self.local.sleeps?, &self.state.store);
+        let at = self.state.schedule.next_at(self.local.sleeps?, &self.state);
         let is_known = running.has_replayed(&self.state)
             && !self.state.schedule.lacks_deadlines(&self.state.store);
         (is_known && at > self.local.clock.wall()).then_some(at)
@@ -65,6 +65,12 @@ impl Node {
         if let Some(retention) = &mut self.local.sleeps {
             retention.kept_from = revision;
         }
+    }
+
+    /// Takes the revisions at which a sleeping member's leases have expired, as the first and the
+    /// last of each run. After a start it has those of the replayed log again.
+    pub fn take_expiries(&mut self) -> Vec<(i64, i64)> {
+        std::mem::take(&mut self.state.schedule.expiries)
     }
 
     /// The long work that a sleeping member has in progress.

@@ -88,6 +88,8 @@ impl Proposer<'_> {
         }
         let refused = needs_space && self.refuses_puts();
         let (sequence, command) = self.waiting.proposals.next_unsent(needs_space)?;
+        let takes_reserve = || Command::decode(command).is_ok_and(|command| command.is_scheduled);
+        let refused = refused && !(self.local.sleeps.is_some() && takes_reserve());
         let admits =
             if refused { Admit::Never } else { self.raft.admits(command.len(), needs_space) };
         match admits {

@@ -1,12 +1,15 @@
 //! How a sleeping member, which has no operator, deals with its quota: it disarms NOSPACE once it
-//! has room again, and may give up history to make room.
+//! has room again, may give up history to make room, and has a reserve for its host.
 
 use api::kv::CompactionRequest;
 use api::maintenance::{AlarmAction, AlarmRequest, AlarmType};
 use api::session::Request;
-use mvcc::check;
+use mvcc::{Budget, check};
 
 use super::Running;
+use super::writes::Writer;
+use crate::auth::AuthInfo;
+use crate::clients::caller::{Caller, Origin};
 use crate::clients::waiting::Until;
 use crate::local::Local;
 use crate::state::alarms::needs_space;
@@ -19,16 +22,27 @@ const WRITE_OVERHEAD_BYTES: u64 = 256;
 const ROOM_DIVISOR: u64 = 16;
 const ROOM_BYTES: u64 = 1024 * 1024;
 
+/// The session of the host whose writes may exceed the quota by the reserve. The host holds history
+/// back until it has made these writes, so their refusal would keep the store full.
+const RESERVE_SESSION: u64 = 1_000_000_000_000_000;
+/// The reserve is as large as the quota, within these bounds.
+const RESERVE_MIN_BYTES: u64 = 1024 * 1024;
+const RESERVE_MAX_BYTES: u64 = 64 * 1024 * 1024;
+/// The keys of leases whose permissions are checked for a write into the reserve.
+const RESERVE_LEASE_KEYS: usize = 1024;
+
 /// The bytes of the quota that a write needs.
 pub(super) fn write_bytes(request: &Request) -> u64 {
     check::request_bytes(request) as u64 + WRITE_OVERHEAD_BYTES
 }
 
-/// Whether NOSPACE can end. A member that has given up all its history will get no more room, so
+/// Whether NOSPACE can end. A member that has compacted all that it may will get no more room, so
 /// any room counts.
 fn has_room(local: &Local, state: &Replicated) -> bool {
     let quota = local.config.limits.quota_bytes;
-    let wanted = if yields(local) && !has_history(state) { 0 } else { quota / ROOM_DIVISOR };
+    let kept =
+        local.sleeps.filter(|it| !it.yields_to_quota && it.ms == 0).map_or(0, |it| it.revisions);
+    let wanted = if has_history(state, kept) { quota / ROOM_DIVISOR } else { 0 };
     state.store.bytes() + wanted.clamp(WRITE_OVERHEAD_BYTES, ROOM_BYTES) <= quota
 }
 
@@ -36,8 +50,9 @@ fn yields(local: &Local) -> bool {
     local.sleeps.is_some_and(|retention| retention.yields_to_quota)
 }
 
-fn has_history(state: &Replicated) -> bool {
-    state.store.revision() > state.store.compact_revision().max(1) || is_compacting(state)
+/// Whether history before the last `kept` revisions takes up room.
+fn has_history(state: &Replicated, kept: i64) -> bool {
+    state.store.revision() - kept > state.store.compact_revision().max(1) || is_compacting(state)
 }
 
 /// Whether the member gives up history for a write that does not fit, and has some left.
@@ -48,7 +63,7 @@ pub(crate) fn makes_room_for(request: &Request, local: &Local, state: &Replicate
     let (store, quota) = (&state.store, local.config.limits.quota_bytes);
     let bytes = write_bytes(request);
     let is_refused = store.bytes() + bytes > quota || state.alarms.has(AlarmType::NoSpace);
-    is_refused && bytes <= quota && has_history(state)
+    is_refused && bytes <= quota && has_history(state, 0)
 }
 
 fn is_compacting(state: &Replicated) -> bool {
@@ -69,6 +84,30 @@ pub(super) fn early_compaction(
     let revision = newest - (newest - oldest) / 2;
     (is_due && newest > oldest && !is_compacting(state))
         .then(|| CompactionRequest { revision, physical: false }.into())
+}
+
+impl Writer<'_> {
+    /// Whether the quota refuses a write, and the reserve takes it. Such a write is applied without
+    /// the checks of alarms and of the keys of its leases, so they are made here.
+    pub(super) fn takes_reserve(&self, caller: Caller, request: &Request, auth: &AuthInfo) -> bool {
+        let Self { local, state, space, waiting, .. } = self;
+        if local.sleeps.is_none()
+            || local.sessions.find(caller.session) != Some((Origin::Host, RESERVE_SESSION))
+            || !needs_space(request)
+        {
+            return false;
+        }
+        let Replicated { store, alarms, users, .. } = state;
+        let quota = local.config.limits.quota_bytes;
+        let size = store.bytes() + waiting.proposals.bytes() as u64 + write_bytes(request);
+        (size > quota || alarms.has(AlarmType::NoSpace) || space.is_alarm_wanted())
+            && size.saturating_sub(quota) <= quota.clamp(RESERVE_MIN_BYTES, RESERVE_MAX_BYTES)
+            && !space.is_disk_low()
+            && !alarms.has(AlarmType::Corrupt)
+            && users.lease_keys(auth, request, store).is_none_or(|mut keys| {
+                matches!(keys.step(store, &mut Budget::new(RESERVE_LEASE_KEYS)), Ok(true))
+            })
+    }
 }
 
 impl Running {

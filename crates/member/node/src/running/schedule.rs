@@ -43,7 +43,7 @@ impl Running {
         for id in deletions::next_overdue(local, state, &self.space, urgent) {
             self.propose_due(local, LeaseRevokeRequest { id }.into());
         }
-        let due = schedule.compaction(retention, store).filter(|(at, _)| *at <= now);
+        let due = schedule.compaction(retention, state).filter(|(at, _)| *at <= now);
         let compaction = due
             .map(|(_, revision)| CompactionRequest { revision, physical: false }.into())
             .or_else(|| quota::early_compaction(local, state, wants_room));

@@ -67,12 +67,14 @@ impl Writer<'_> {
         if let Request::LeaseGrant(grant) = &mut request {
             self.complete_grant(grant);
         }
-        if !self.has_space_for(&request) {
+        let takes_reserve = self.takes_reserve(caller, &request, &auth);
+        if !takes_reserve && !self.has_space_for(&request) {
             return self.refuse_for_space(caller);
         }
         let me = (self.raft.id(), self.local.identity.boot().nonce);
         let deadline = self.local.request_deadline();
-        self.waiting.proposals.add(me, caller, (request, auth, self.local.wall_ms()), deadline)
+        let write = (request, auth, self.local.wall_ms());
+        self.waiting.proposals.add_as(me, caller, write, takes_reserve, deadline)
     }
 
     /// Begins to hash the password of a request. For a login the hash is compared with the stored
