@@ -2,7 +2,7 @@
 // Cloudflare bills. `POST /NAME` calls a function of `ACTIONS` with the arguments in the body.
 
 import { DurableObject } from 'cloudflare:workers';
-import { Store as Uncounted, store } from 'kvorum/cloudflare';
+import { Store as Uncounted, ownStore, store } from 'kvorum/cloudflare';
 
 const BULK_VALUE = 'b'.repeat(10_000);
 const BULK_KEYS = 100;
@@ -31,7 +31,6 @@ function countCursors() {
 const counted = (Base) =>
   class extends Base {
     constructor(ctx, env) {
-      super(ctx, env);
       const { storage } = ctx;
       const exec = storage.sql.exec.bind(storage.sql);
       storage.sql.exec = (...args) => {
@@ -46,6 +45,7 @@ const counted = (Base) =>
           return method(...args);
         };
       }
+      super(ctx, env);
     }
 
     alarm() {
@@ -65,6 +65,9 @@ const counted = (Base) =>
 
 export class Store extends counted(Uncounted) {
   options(name) {
+    if (name === 'a reaction') return { on: { key() {} } };
+    if (name === 'a reaction that puts')
+      return { on: { key: () => ownStore(this).put('news', VALUE) } };
     return name === 'compacted' ? { history: 500 } : {};
   }
 }

@@ -217,6 +217,17 @@ scene(
     await each(`${MEASURE_MS / 1000} s at rest`, 1, () => sleep(MEASURE_MS));
     await each('a put that wakes the store', 100, asleep(put));
     await each('a get that wakes the store', 100, asleep(get));
+    for (const other of ['a reaction', 'a reaction that puts']) {
+      const putAndRest = async () => {
+        await bench.act('evict', 'store', other);
+        await bench.act('puts', 'store', other, 1);
+        const { requests } = await bench.act('counts');
+        await until('the alarm', async () => (await bench.act('counts')).requests > requests);
+        await sleep(200);
+      };
+      await putAndRest();
+      await each(`a put that wakes the store, with ${other}`, 3, putAndRest);
+    }
     await each('a put with `ttl`, and its expiry', 3, async () => {
       await bench.act('putWithTtl', name, 2);
       // A request would end the lease in place of the alarm.

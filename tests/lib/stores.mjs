@@ -65,6 +65,9 @@ export class Stores {
       'meter.js': await readFile(new URL('../stores/meter.js', import.meta.url), 'utf8'),
       ...files,
     };
+    // The package keeps the timers that it finds when it is loaded.
+    if (Object.values(sources).some((source) => source.includes("from 'meter.js'")))
+      sources['main.js'] = `import 'meter.js'; ${sources['main.js']}`;
     const modules = [];
     for (const [name, source] of Object.entries(sources)) {
       await this.project.write(`module-${modules.length}`, source);

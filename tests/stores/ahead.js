@@ -14,7 +14,6 @@ export const ahead = (Base) =>
     #real;
 
     constructor(ctx, env) {
-      super(ctx, env);
       const { storage } = ctx;
       const real = { get: storage.getAlarm.bind(storage), set: storage.setAlarm.bind(storage) };
       storage.getAlarm = async () => (await real.get()) && (await real.get()) + leads.at(-1).ms;
@@ -24,6 +23,7 @@ export const ahead = (Base) =>
         const at = pingedAt(socket)?.getTime();
         return at ? new Date(at + leadAt(at)) : null;
       };
+      super(ctx, env);
       this.#real = real;
     }
 

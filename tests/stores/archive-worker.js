@@ -79,6 +79,9 @@ const actions = {
   asRoot: (env, name, method, ...args) =>
     store(env.STORES, name, { user: 'root', password: 'secret' })[method](...args),
 
+  loseBucket: () => delete BUCKET.put,
+  copy: async (env, from, to) =>
+    store(env.STORES, to).restore(await store(env.STORES, from).backup()),
   stallBucket: (env, stalls) => void (isStalled = stalls),
 
   /** Destroys a store while it takes puts. Returns the highest revision that it has acknowledged. */

@@ -74,7 +74,10 @@ export function metered(Base) {
     rowsToLive = Infinity;
 
     constructor(ctx, env) {
+      const { getAlarm } = ctx.storage;
       super(ctx, env);
+      // Tests look at the object's alarm, and not at that of the subclass.
+      ctx.storage.getAlarm = getAlarm;
       const { sql } = ctx.storage;
       const exec = sql.exec.bind(sql);
       sql.exec = (query, ...values) => {
@@ -88,9 +91,15 @@ export function metered(Base) {
         return Object.assign(rows, { toArray: () => rows, one: () => rows[0] });
       };
     }
+
+    alarm(info) {
+      beginStep();
+      this.eventRows = 0;
+      return super.alarm(info);
+    }
   }
   const events = Object.getOwnPropertyNames(Base.prototype).filter((name) =>
-    /^(kvorum|webSocket|fetch$|alarm$)/.test(name),
+    /^(kvorum|webSocket|fetch$)/.test(name),
   );
   for (const name of events) {
     Metered.prototype[name] = async function (...args) {

@@ -77,7 +77,7 @@ scene('an archive undoes a deletion and a wrong restore', async (stage) => {
   // The archive never saw the lease of this lock.
   const revision = await stores.act('lock', 'b');
   await restore('b', { at: revision });
-  assert.equal((await b.call('lease/leases')).leases?.length, 1);
+  assert.equal((await b.call('lease/leases')).leases?.length, undefined);
 
   // Nor that of this key, which ends with the second put.
   const c = stores.client('c');
@@ -86,8 +86,8 @@ scene('an archive undoes a deletion and a wrong restore', async (stage) => {
   await c.put('session', 'first', { ttl: 600 });
   await c.put('session', 'second', { ttl: 600 });
   await restore('c', { at: 3 });
-  const [{ lease }] = (await c.get('session')).kvs;
-  assert.equal((await c.call('lease/timetolive', { ID: lease })).grantedTTL, '10');
+  assert.equal((await c.get('session')).count, 0);
+  assert.equal((await c.get('session', { revision: 3 })).kvs[0].value, 'first');
 });
 
 scene('a deletion uploads every write that the store has acknowledged', async (stage) => {
@@ -100,10 +100,27 @@ scene('a deletion uploads every write that the store has acknowledged', async (s
   assert.equal(await value(dormant), 'from before the archive');
 
   await busy.put('k', 'v');
-  await busy.archive();
   const during = await now();
   const highest = await stores.act('destroyBusy', 'busy');
   assert.ok((await stores.act('restoreArchive', 'busy', { during })).revision >= highest);
+});
+
+scene('a failed last upload is reported, or stops a restore and a deletion', async (stage) => {
+  const stores = await Stores.start(stage, { main, vars: { STORE_ARCHIVE_REQUIRED: 'true' } });
+  const a = stores.client('a');
+  await a.put('k', 'precious');
+  await stores.act('loseBucket');
+  const refusal = { code: 9, message: /archive is required.*no such binding; nothing was changed/ };
+  await assert.rejects(a.destroy(), refusal);
+  await assert.rejects(stores.act('copy', 'empty', 'a'), refusal);
+  assert.deepEqual([await value(a), (await a.put('other', '')).revision], ['precious', 3]);
+
+  await stores.deploy({ vars: {} });
+  await stores.act('loseBucket');
+  await assert.rejects(a.restoreArchive({ at: 2 }), /nothing was restored/);
+  assert.match((await stores.act('copy', 'a', 'a')).archiveError, /no such binding/);
+  assert.match((await a.destroy()).archiveError, /no such binding/);
+  assert.deepEqual([await value(a), await a.destroy()], [undefined, undefined]);
 });
 
 scene(

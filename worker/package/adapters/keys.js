@@ -9,9 +9,7 @@ import { checkOptions, shown } from '../client/options.js';
 
 /** A call for all keys makes a request to each store. */
 const STORES_MAX = 256;
-/** The refusal in crates/member/node/src/running/deletions.rs. */
-const TOO_MANY = /delete more than \d+ keys at once/;
-/** The keys of one deletion after that refusal. */
+/** The keys of one deletion after a member has refused to delete all at once. */
 const BATCH_KEYS = 10_000;
 
 /** The keys of an adapter, in one store or spread over several. */
@@ -114,7 +112,7 @@ async function deleteAll(keys, prefix) {
     await keys.delete(prefix, { prefix: true });
     return;
   } catch (error) {
-    if (!TOO_MANY.test(Object(error).message)) throw error;
+    if (Object(error).code !== Code.InvalidArgument) throw error;
   }
   /** @type {Uint8Array | undefined} */
   let first;

@@ -34,6 +34,8 @@ export interface StoreOptions {
   allow?: Rule;
   /** The functions that run after each change of a key, by the key's prefix. */
   on?: Record<string, Reaction>;
+  /** Hears of each failed call of a reaction. If it returns or resolves to `'skip'`, the change is not tried again. */
+  onFailure?: (failure: ReactionFailure) => unknown;
 }
 
 /** A key with its new and its old value, as text and as bytes. */
@@ -60,16 +62,34 @@ export type Write = PutOrDelete & {
 /** `true` allows the write. Anything else refuses it, and a text is the reason that the client gets. */
 export type Rule = (write: Write) => boolean | string | undefined;
 
+/** Within a rule: the value that a key has before the write, or undefined. The read is atomic with the write. */
+export function readKey(key: string | Uint8Array, options?: { bytes?: false }): string | undefined;
+export function readKey(key: string | Uint8Array, options: { bytes: true }): Uint8Array | undefined;
+
 /** Tells a reaction that it has missed changes below its prefix, which is `key`, before `revision`. */
 export interface Gap {
   type: 'gap';
   key: string;
   value?: undefined;
   previous?: undefined;
+  expired?: undefined;
   revision: number;
 }
 
-export type Change = (PutOrDelete & { revision: number }) | Gap;
+export type Change = (PutOrDelete & {
+  revision: number;
+  /** In a deletion: whether the key's `ttl` or lease has run out. */
+  expired?: boolean;
+}) | Gap;
+
+export interface ReactionFailure {
+  /** The reaction's prefix in `on`. */
+  prefix: string;
+  change: Change;
+  error: unknown;
+  /** The number of calls that have failed for this change, from 1. */
+  attempt: number;
+}
 
 /** Is called again if it throws. `signal` is aborted after five minutes, or when the store stops. */
 export type Reaction = (change: Change, options: { signal: AbortSignal }) => unknown;
@@ -86,7 +106,15 @@ export interface ArchiveOptions {
   keep?: string;
   /** The key that encrypts the archive. */
   key?: string;
+  /** Whether a restore or a deletion fails if it cannot upload the last changes first. By default false. */
+  required?: boolean;
 }
+
+export type Restored = {
+  revision: number;
+  /** The reason why the archive lacks the last changes of the replaced data. */
+  archiveError?: string;
+};
 
 /** The Durable Object. Export it from your Worker, and bind it as a class with SQLite. */
 export class Store<Env = unknown> extends DurableObject<Env> {
@@ -104,7 +132,7 @@ export interface StoreClient extends Client {
   /** Reads etcd's backup file: all keys with their history, leases and users. */
   backup(): Promise<ReadableStream<Uint8Array>>;
   /** Replaces all data by that of a backup file. If the file is refused, nothing changes. */
-  restore(file: ReadableStream | Blob | ArrayBuffer | ArrayBufferView): Promise<{ revision: number }>;
+  restore(file: ReadableStream | Blob | ArrayBuffer | ArrayBufferView): Promise<Restored>;
   /** Reads the keys of the current revision as lines of JSON, which the page imports. */
   export(): Promise<ReadableStream<Uint8Array>>;
   /** Uploads all changes to the archive now. */
@@ -113,9 +141,12 @@ export interface StoreClient extends Client {
    * Replaces all data by a moment in the archive: by default the newest one of this store. `during`
    * leaves out the histories that a later restore or deletion has begun.
    */
-  restoreArchive(options?: { at?: number | Date; during?: Date; from?: string }): Promise<{ revision: number }>;
-  /** Deletes the store with all its data. Its archive stays. */
-  destroy(): Promise<void>;
+  restoreArchive(options?: { at?: number | Date; during?: Date; from?: string }): Promise<Restored>;
+  /**
+   * Deletes the store with all its data. Its archive stays. Resolves to `{ archiveError: string }` if
+   * the archive lacks the last changes, and otherwise to undefined. The result also passes for `void`.
+   */
+  destroy(): Promise<any>;
 }
 
 /** What `store` returns: a `StoreClient` with counters, presence, and locks that outlive a request. */

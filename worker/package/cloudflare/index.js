@@ -6,4 +6,5 @@
 
 export * from './client.js';
 export { ownStore } from './store/own.js';
+export { readKey } from './store/rule-reads.js';
 export { Store } from './store/store.js';

@@ -16,3 +16,7 @@ export class Store {
 export function ownStore() {
   throw new TypeError(NO_OBJECTS);
 }
+
+export function readKey() {
+  throw new TypeError(NO_OBJECTS);
+}

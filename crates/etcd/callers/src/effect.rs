@@ -22,8 +22,8 @@ pub enum Effect {
 }
 
 impl Effect {
-    /// The effect of a request in JSON, with a path of etcd's gateway. A transaction that is invalid
-    /// or beyond the limits counts as a put.
+    /// The effect of a request in JSON, with a path of etcd's gateway. A transaction that is
+    /// invalid or beyond the limits counts as a put.
     #[must_use]
     pub fn of(path: &str, json: &str, limits: &RequestLimits) -> Self {
         let Some(call) = gateway::call(path) else { return Self::Read };

@@ -77,8 +77,12 @@ export class Consoles {
   }
 
   // Ends the sockets of all pages.
-  close() {
+  dismiss() {
     for (const [conn, socket] of this.#sockets) this.#drop(conn, socket, GOING_AWAY, 'the member stops');
+  }
+
+  close() {
+    this.dismiss();
     clearInterval(this.#keepalive);
   }
 

@@ -1,7 +1,7 @@
 // etcd's JSON gateway over a member of this very object: by HTTP, where a watch is a line for each
 // answer, and by WebSocket, where each line is a message. What calls there are the module knows.
 
-import { WATCHES_PER_SESSION } from '../../generated/constants.js';
+import { RESERVE_SESSION, WATCHES_PER_SESSION } from '../../generated/constants.js';
 import { JSON_TYPE, errorResponse, line, values } from '../../http/json.js';
 import { withClientUrl } from '../../http/members.js';
 import {
@@ -42,7 +42,7 @@ export class Services {
 
   // The member has answered.
   hear({ session, id, code, text, bytes }) {
-    if (session === CALLS) {
+    if (session === CALLS || session === RESERVE_SESSION) {
       // Without a number it is for all: their session is over.
       for (const call of id === 0 ? [...this.#calls.keys()] : [id]) {
         this.#calls.get(call)?.({ code, text, bytes });
@@ -114,17 +114,17 @@ export class Services {
 
   // What comes of a call: JSON, or the code of an error and its words. A call that `signal` aborts
   // gives up its place in the queue of a lock.
-  ask(path, body, token, signal) {
+  ask(path, body, token, signal, session = CALLS) {
     if (signal?.aborted) return Promise.resolve(CANCELED);
     return new Promise((resolve) => {
       this.#last += 1;
       const id = this.#last;
       this.#calls.set(id, resolve);
       signal?.addEventListener('abort', () => {
-        if (this.#calls.delete(id)) this.#host.cancel(CALLS, id);
+        if (this.#calls.delete(id)) this.#host.cancel(session, id);
         resolve(CANCELED);
       });
-      this.#host.ask(CALLS, id, path, body, token);
+      this.#host.ask(session, id, path, body, token);
     });
   }
 
@@ -135,6 +135,7 @@ export class Services {
     this.#streams.set(session, hear);
     return {
       say: (text) => this.#host.ask(session, 0, path, text, token),
+      sayAsHost: (text) => this.#host.watchAsHost(session, text),
       hold: (isHeld) => this.#streams.has(session) && this.#host.hold(session, isHeld),
       end: () => this.#streams.delete(session) && this.#host.end(session),
     };

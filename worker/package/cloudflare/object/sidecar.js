@@ -9,6 +9,9 @@ import { R2 } from './r2.js';
 /** The sidecar's memory for what it reads ahead or holds. Several Durable Objects may share 128 MB. */
 const MEMORY_BYTES = 16 * 1024 * 1024;
 
+/** @param {string} url that of an archive @param {Record<string, any>} env */
+export const storageAt = (url, env) => (url.startsWith('r2') ? new R2(url, env) : new S3(url, env));
+
 /**
  * Returns the sidecar, or undefined if neither FOLLOW nor ARCHIVE is set.
  *
@@ -33,7 +36,7 @@ export async function openSidecar(env, memoryBytes = MEMORY_BYTES) {
     : undefined;
   const archive = url
     ? {
-        storage: url.startsWith('r2') ? new R2(url, env) : new S3(url, env),
+        storage: storageAt(url, env),
         url,
         interval: text('ARCHIVE_INTERVAL'),
         keep: text('ARCHIVE_KEEP'),

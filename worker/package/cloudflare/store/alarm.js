@@ -9,10 +9,15 @@ export class Alarm {
   #at;
   /** @type {{ at: number | null } | null | undefined} The row once it is read; null unless shared. */
   #row;
+  /** @type {Pick<ObjectState['storage'], 'getAlarm' | 'setAlarm' | 'deleteAlarm'>} */
+  #platform;
+  /** @type {import('./subclass-alarm.js').SubclassAlarm | undefined} */
+  #subclass;
 
   /** @param {ObjectState} ctx */
   constructor(ctx) {
     this.#ctx = ctx;
+    this.#platform = ctx.storage;
   }
 
   get isShared() {
@@ -32,7 +37,7 @@ export class Alarm {
   /** Reads the object's alarm, which the other methods need. */
   async load() {
     if (this.#at !== undefined) return;
-    const at = await this.#ctx.storage.getAlarm();
+    const at = await this.#platform.getAlarm();
     this.#at ??= at;
     // The platform gives up an alarm that fails too often.
     if (this.#at === null && this.isShared) this.ringBy(Date.now());
@@ -42,6 +47,23 @@ export class Alarm {
   reset() {
     this.#at = undefined;
     this.#row = undefined;
+    this.#subclass?.reset();
+  }
+
+  /** Keeps the platform's methods, which the subclass's will replace. @param {import('./subclass-alarm.js').SubclassAlarm} subclass */
+  shareWith(subclass) {
+    const { storage } = this.#ctx;
+    this.#subclass = subclass;
+    this.#platform = {
+      getAlarm: storage.getAlarm.bind(storage),
+      setAlarm: storage.setAlarm.bind(storage),
+      deleteAlarm: storage.deleteAlarm.bind(storage),
+    };
+  }
+
+  /** Deletes the alarm, and all data of the object. */
+  deleteAll() {
+    return Promise.all([this.#platform.deleteAlarm(), this.#ctx.storage.deleteAll()]);
   }
 
   /** Sets the time at which the member is woken. @param {number | null} at */
@@ -87,12 +109,14 @@ export class Alarm {
     if (this.#saved?.at === null) this.#save(this.#saved);
   }
 
-  /** @param {number | null} at */
-  #set(at) {
+  /** @param {number | null} wanted */
+  #set(wanted) {
+    const other = this.#subclass?.at ?? null;
+    const at = other === null ? wanted : Math.min(other, wanted ?? Infinity);
     if (at === this.#at) return;
     this.#at = at;
-    if (at === null) this.#ctx.storage.deleteAlarm();
-    else this.#ctx.storage.setAlarm(at);
+    if (at === null) this.#platform.deleteAlarm();
+    else this.#platform.setAlarm(at);
   }
 
   /** @param {{ at: number | null } | null} row */

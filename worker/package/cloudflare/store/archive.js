@@ -6,7 +6,7 @@ import { field } from '../../client/protobuf.js';
 import { FromSidecar } from '../../generated/constants.js';
 import { writeFields } from './record.js';
 import { nextEvent } from '../object/events.js';
-import { openSidecar } from '../object/sidecar.js';
+import { openSidecar, storageAt } from '../object/sidecar.js';
 
 /** @typedef {NonNullable<import('./options.js').Settings['archive']>} Settings */
 
@@ -16,6 +16,8 @@ const RETRY_MS = 60_000;
 const MEMORY_BYTES = 8 * 1024 * 1024;
 /** The field `Archived.revision` in crates/member/api/src/sidecar.rs. */
 const REVISION = 1;
+/** The directory with an empty object for each history, named by the times of its first upload and first change. */
+const BEGINNINGS = 'beginnings';
 
 /** @param {string} name */
 export const noArchive = (name) =>
@@ -23,6 +25,31 @@ export const noArchive = (name) =>
     Code.FailedPrecondition,
     `store ${JSON.stringify(name)} has no archive: set STORE_ARCHIVE, or the option archive`,
   );
+
+/** The name is one part of the path, so that no store's archive lies within another's. @param {string} url @param {string} name */
+const urlOf = (url, name) =>
+  `${url.replace(/\/+$/, '')}/${encodeURIComponent(name).replaceAll('.', '%2E')}`;
+
+/**
+ * The sidecar dates a history by its first upload. Moves a time to that upload, if the history had
+ * begun by then.
+ *
+ * @param {Record<string, any>} env
+ * @param {Settings} settings
+ * @param {string} name
+ * @param {number} time
+ */
+export async function archivedTime(env, { url }, name, time) {
+  const [next = ''] = await storageAt(urlOf(url, name), env).list(
+    BEGINNINGS,
+    `${BEGINNINGS}/${time}`,
+  );
+  const [uploadedAt, begunAt] = next
+    .slice(BEGINNINGS.length + 1)
+    .split('-')
+    .map(Number);
+  return begunAt <= time ? uploadedAt : time;
+}
 
 /**
  * A sidecar for the archive of the store with this name.
@@ -36,10 +63,8 @@ export function sidecarFor(env, { url, keep, key }, name, moment) {
   const [, binding] = url.match(/^r2:\/\/([^/]+)/) ?? [];
   if (binding && !env[binding]?.put)
     throw new TypeError(`a store's archive names ${binding}, and r2_buckets has no such binding`);
-  // The name is one part of the path, so that no store's archive lies within another's.
-  const part = encodeURIComponent(name).replaceAll('.', '%2E');
   const variables = {
-    ARCHIVE: `${url.replace(/\/+$/, '')}/${part}`,
+    ARCHIVE: urlOf(url, name),
     ARCHIVE_KEEP: keep,
     ARCHIVE_KEY: key,
     ARCHIVE_RESTORE: moment,
@@ -74,8 +99,10 @@ export class Archive {
   /** Plans an upload, unless one is planned. */
   noteChange() {
     this.#hasChanged = true;
-    if (this.#running.fields.uploadAt === null)
-      this.#save({ uploadAt: Date.now() + this.#settings.intervalMs });
+    const { uploadAt, archived } = this.#running.fields;
+    if (uploadAt !== null) return;
+    const begunAt = archived === 1 ? Date.now() : undefined;
+    this.#save({ uploadAt: Date.now() + this.#settings.intervalMs, begunAt });
   }
 
   /** @param {number} revision the store's current one */
@@ -90,17 +117,17 @@ export class Archive {
     else this.uploadChanges();
   }
 
-  /** Uploads the changes that wait, and logs a failure. Returns whether new ones have come meanwhile. */
+  /** Uploads the changes that wait, and logs a failure. Returns its message. */
   async uploadChanges() {
     const { uploadAt, name } = this.#running.fields;
-    if (uploadAt === null) return false;
+    if (uploadAt === null) return undefined;
     try {
       await this.upload();
-      return this.#running.fields.uploadAt !== null;
+      return undefined;
     } catch (error) {
       const { message } = /** @type {Error} */ (error);
       console.error(`kvorum: store ${JSON.stringify(name)} is not archived:`, message);
-      return false;
+      return message;
     }
   }
 
@@ -133,7 +160,16 @@ export class Archive {
         free() {},
       }),
     ).finally(() => host.attach(null));
+    if (fields.begunAt) {
+      const storage = storageAt(urlOf(this.#settings.url, fields.name), env);
+      await storage
+        .write(`${BEGINNINGS}/${Date.now()}-${fields.begunAt}`, new Uint8Array())
+        .catch((/** @type {Error} */ { message }) =>
+          console.warn('kvorum: `during` dates a history by its first upload:', message),
+        );
+    }
     this.#save({
+      begunAt: undefined,
       archived,
       uploadAt: this.#hasChanged ? Date.now() + this.#settings.intervalMs : null,
     });

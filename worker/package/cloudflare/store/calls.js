@@ -16,6 +16,7 @@ import { REQUEST_BYTES } from '../../http/routes.js';
  * @property {number} [expires] the end of the caller's token, as by `Date.now`
  * @property {import('../index.js').TokenLimits} [limits] those of the caller's token
  * @property {string} [user] the token of a user of etcd's
+ * @property {boolean} [isOwn] whether it is `ownStore()`
  */
 
 export const CALLER_HEADER = 'Kvorum-Caller';
@@ -29,6 +30,8 @@ export const KEEP_ALIVE = '/v3/lease/keepalive';
 export const CAMPAIGN = '/v3/election/campaign';
 export const SNAPSHOT = '/v3/maintenance/snapshot';
 export const RELAY = '/relay';
+
+export const NEEDS_UPLOAD = 'nothing was restored. With `during`, a restore needs no upload first';
 
 const [NAME_BYTES, PREFIX_BYTES] = [256, 1024];
 

@@ -7,15 +7,24 @@ import { Code, EtcdError } from '../../client/error.js';
 import { loggedIn } from '../../client/login.js';
 import { checkOptions, shown } from '../../client/options.js';
 import { REAL_TIME } from '../../client/time.js';
-import { SNAPSHOT, checkName, resultOf } from './calls.js';
+import { NEEDS_UPLOAD, SNAPSHOT, checkName, resultOf } from './calls.js';
 import { Remote, errorOf } from './remote.js';
 import { StoreWay } from './way.js';
 
 /** @type {typeof import('../index.js').store} */
 export function store(stores, name, options = {}) {
   checkOptions('store', options, ['locationHint', 'user', 'password']);
-  const remote = new Remote(stores, { store: name, access: 'admin' }, options);
-  const client = new StoreClient(remote, name, checkLogin(options));
+  return clientOf(stores, { store: name, access: 'admin' }, options);
+}
+
+/**
+ * @param {import('../index.js').Stores} stores
+ * @param {import('./calls.js').Caller} caller
+ * @param {NonNullable<Parameters<typeof store>[2]>} options
+ */
+export function clientOf(stores, caller, options) {
+  const remote = new Remote(stores, caller, options);
+  const client = new StoreClient(remote, caller.store, checkLogin(options));
   return /** @type {StoreClient & import('../index.js').ExtendedStoreClient} */ (client);
 }
 
@@ -90,14 +99,14 @@ class StoreClient extends Client {
   /** A revision that is not uploaded would be taken from an earlier history. @param {string} name */
   async #archiveSource(name) {
     const remote = name === this.#name ? this.#remote : this.#remote.sibling(name);
-    const { code, text } = await remote.call('kvorumArchive', [true]);
+    const { code, text } = await remote.call('kvorumArchive', [true, name === this.#name]);
     if (code === 0) return;
-    const hint = 'nothing was restored. With `during`, a restore needs no upload first';
-    throw new EtcdError(code, `${text}; ${hint}`);
+    throw new EtcdError(code, `${text}; ${NEEDS_UPLOAD}`);
   }
 
   async destroy() {
-    resultOf(await this.#remote.call('kvorumDestroy', []));
+    const outcome = resultOf(await this.#remote.call('kvorumDestroy', []));
+    return outcome.archiveError ? outcome : undefined;
   }
 }
 

@@ -10,6 +10,8 @@
 //                         stores with calls, one at a time runs
 
 import { Code, EtcdError } from '../../client/error.js';
+import { sleep } from '../../client/pauses.js';
+import { REAL_TIME } from '../../client/time.js';
 import { currentInstance } from '../object/instances.js';
 
 const MIB = 1024 * 1024;
@@ -18,6 +20,10 @@ const [RESTING_BYTES, CROWDED_BYTES] = [16 * MIB, 20 * MIB];
 const CEILING_BYTES = 48 * MIB;
 /** The share of a transfer: its instance, and a few copies of the data, up to a limit. */
 const [INSTANCE_BYTES, DATA_COPIES, TRANSFER_BYTES] = [2 * MIB, 4, 8 * MIB];
+/** What each lease adds to that share, because a transfer holds the list of all of them. */
+const LEASE_BYTES = 84;
+/** Transfers above this size never run beside each other. */
+const LARGE_BYTES = 9 * MIB;
 const TRANSFER_KINDS = /** @type {const} */ (['backup', 'restore', 'upload']);
 /** A store that is at work, and silent for this long, has been ended by the platform. */
 const DEAD_MS = 30_000;
@@ -147,15 +153,18 @@ export class Resident {
    *
    * @param {typeof TRANSFER_KINDS[number]} kind
    * @param {number} dataBytes the most that it transfers
+   * @param {number} leases
    */
-  async beginTransfer(kind, dataBytes) {
-    const bytes = Math.min(INSTANCE_BYTES + DATA_COPIES * dataBytes, TRANSFER_BYTES);
+  async beginTransfer(kind, dataBytes, leases) {
+    const bytes =
+      Math.min(INSTANCE_BYTES + DATA_COPIES * dataBytes, TRANSFER_BYTES) + leases * LEASE_BYTES;
     const transfer = { kind, bytes, resident: this };
     const begin = () => {
       this.touch();
       for (const other of transfers) if (other.resident.#isDead) transfers.delete(other);
       const alike = [...transfers].filter((other) => other.kind === kind);
       if (kind === 'upload' && alike.some((other) => other.resident === this)) return true;
+      if (bytes > LARGE_BYTES && [...transfers].some((it) => it.bytes > LARGE_BYTES)) return false;
       const fits = alike.length === 0 || bytesWith([...transfers, transfer]) <= CEILING_BYTES;
       if (fits) transfers.add(transfer);
       return fits;
@@ -200,7 +209,7 @@ export class Resident {
 /** @param {() => boolean} isDone @param {number} patienceMs @param {string} what */
 async function waitFor(isDone, patienceMs, what) {
   for (const end = Date.now() + patienceMs; Date.now() < end;) {
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    await sleep(POLL_MS, REAL_TIME);
     if (isDone()) return;
   }
   throw new EtcdError(

@@ -15,17 +15,19 @@ const REACTIONS_MAX = 16;
 /** @param {Record<string, any>} env @returns {StoreOptions} */
 export function optionsOfVariables(env) {
   const value = (/** @type {string} */ name) => env[`STORE_${name}`] || undefined;
+  const flag = (/** @type {string} */ name) => FLAGS[value(name)] ?? value(name);
   const numeric = (/** @type {string} */ name) =>
     /^\d+$/.test(value(name)) ? Number(value(name)) : value(name);
   return {
     quotaBytes: numeric('QUOTA_BYTES'),
     history: numeric('HISTORY'),
-    compactWhenFull: FLAGS[value('COMPACT_WHEN_FULL')] ?? value('COMPACT_WHEN_FULL'),
+    compactWhenFull: flag('COMPACT_WHEN_FULL'),
     archive: value('ARCHIVE') && {
       url: value('ARCHIVE'),
       interval: value('ARCHIVE_INTERVAL'),
       keep: value('ARCHIVE_KEEP'),
       key: value('ARCHIVE_KEY'),
+      ...(value('ARCHIVE_REQUIRED') && { required: flag('ARCHIVE_REQUIRED') }),
     },
   };
 }
@@ -41,6 +43,7 @@ export function settingsOf(options) {
     'archive',
     'allow',
     'on',
+    'onFailure',
   ]);
   const {
     quotaBytes = QUOTA_MAX_BYTES,
@@ -60,6 +63,7 @@ export function settingsOf(options) {
   }
   return {
     limits: { quotaBytes, compactWhenFull, ...historyOf(history) },
+    history,
     archive: archive ? archiveOf(archive) : undefined,
     // Earlier releases have refused these names only as own fields, so no inherited one counts.
     ...functionsOf({ ...options }),
@@ -68,10 +72,12 @@ export function settingsOf(options) {
 
 /** @param {StoreOptions} options */
 function functionsOf(options) {
-  const { allow, on = {} } = options;
+  const { allow, on = {}, onFailure } = options;
   // A misspelt method must not leave the store without its rule.
   if ('allow' in options && typeof allow !== 'function')
     throw new TypeError(`a store's allow is a function, and not ${shown(allow)}`);
+  if ('onFailure' in options && typeof onFailure !== 'function')
+    throw new TypeError(`a store's onFailure is a function, and not ${shown(onFailure)}`);
   const isPlain = on && [Object.prototype, null].includes(Object.getPrototypeOf(on));
   const reactions = isPlain ? Object.entries(on) : [];
   if (!isPlain || reactions.some(([, handler]) => typeof handler !== 'function'))
@@ -79,13 +85,18 @@ function functionsOf(options) {
   if (reactions.length > REACTIONS_MAX)
     throw new RangeError(`a store has at most ${REACTIONS_MAX} reactions`);
   for (const [prefix] of reactions) checkPrefix('the prefix of a reaction', prefix);
-  return { allow, reactions };
+  return { allow, reactions, onFailure };
 }
 
 /** @param {import('../index.js').ArchiveOptions} archive */
 function archiveOf(archive) {
-  checkOptions("a store's archive", archive, ['url', 'interval', 'keep', 'key']);
+  checkOptions("a store's archive", archive, ['url', 'interval', 'keep', 'key', 'required']);
   const { url, interval = '1m', keep, key } = archive;
+  const { required = false } = { ...archive };
+  if (typeof required !== 'boolean')
+    throw new TypeError(
+      `required of a store's archive is true or false, and not ${shown(required)}`,
+    );
   if (!/^(r2|s3):\/\/[^/]/.test(url))
     throw new TypeError("a store's archive is r2://BINDING/PREFIX or s3://BUCKET/PREFIX");
   const intervalMs = milliseconds(interval);
@@ -93,5 +104,5 @@ function archiveOf(archive) {
     throw new RangeError(
       `the interval of a store's archive is a time such as '1m', and not ${shown(interval)}`,
     );
-  return { url, intervalMs, keep, key };
+  return { url, intervalMs, keep, key, required };
 }

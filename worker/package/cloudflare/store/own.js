@@ -2,10 +2,8 @@
 // the paths of any other one, without RPC.
 
 import { checkOptions } from '../../client/options.js';
-import { store } from './client.js';
-import { OUTDATED_CALL, reactionCallsOf } from './reaction-calls.js';
+import { clientOf } from './client.js';
 import { readFields } from './record.js';
-import { isWrite } from './running.js';
 import { Store } from './store.js';
 
 /** @type {typeof import('../index.js').ownStore} */
@@ -23,10 +21,6 @@ export function ownStore(object, options = {}) {
   /** @type {Record<string | symbol, (...args: any[]) => unknown>} */
   const adapted = {
     fetch: (url, init) => /** @type {any} */ (object).fetch(new Request(url, init)),
-    kvorumCall: async (caller, path, body) =>
-      reactionCallsOf(ctx).hasOutdated && isWrite(path, body)
-        ? OUTDATED_CALL
-        : /** @type {any} */ (object).kvorumCall(caller, path, body),
   };
   const stub = new Proxy(/** @type {any} */ (object), {
     get: (target, method) => adapted[method] ?? target[method].bind(target),
@@ -34,5 +28,9 @@ export function ownStore(object, options = {}) {
   const idFromName = (/** @type {string} */ wanted) => {
     if (wanted !== name) throw new TypeError('ownStore reaches no other store: use store()');
   };
-  return store({ idFromName, get: () => stub }, name, login);
+  return clientOf(
+    { idFromName, get: () => stub },
+    { store: name, access: 'admin', isOwn: true },
+    login,
+  );
 }

@@ -1,13 +1,13 @@
 // The running calls of an object's reactions. A restore or a deletion ends the history that such a call
 // was told of, so the call must not write into the next one.
 //
-//   no new calls ──► wait for the running ones ──► the history ends ──► new calls
-//                            │ too long
-//                            └──► `ownStore` refuses all writes until these calls have ended
+//   no new calls ──► wait for the running ones, but not for long ──► the history ends ──► new calls
+//   └─ `ownStore` refuses all writes until the running calls have ended
 //
 // The platform does not say which call a write is from, so the refusal is for the whole object.
 
 import { Code } from '../../client/error.js';
+import { settlesWithin } from '../object/events.js';
 
 /** The time for which the end of a history waits. A call that itself ends the history uses all of it. */
 const WAIT_MS = 5000;
@@ -19,21 +19,14 @@ export const OUTDATED_CALL = {
     'ownStore() writes nothing until that call has ended',
 };
 
-/** @type {WeakMap<object, ReactionCalls>} */
-const byObject = new WeakMap();
-
-/** @param {ObjectState} ctx */
-export function reactionCallsOf(ctx) {
-  const calls = byObject.get(ctx) ?? new ReactionCalls();
-  byObject.set(ctx, calls);
-  return calls;
-}
-
-class ReactionCalls {
-  /** @type {Promise<void> | undefined} What new calls wait for. */
-  held;
+export class ReactionCalls {
   /** @type {Set<{ ended: Promise<unknown>, deadline: number, isOutdated?: boolean }>} */
   #running = new Set();
+
+  get isRunning() {
+    this.#forgetGivenUp();
+    return this.#running.size > 0;
+  }
 
   /** Whether a call from an earlier history may still write. */
   get hasOutdated() {
@@ -53,10 +46,6 @@ class ReactionCalls {
 
   /** @param {() => Promise<void>} end ends the history, or fails and leaves it as it is */
   async endHistory(end) {
-    let release = () => {};
-    this.held = new Promise((resolve) => {
-      release = resolve;
-    });
     const outdated = await this.#wait();
     try {
       for (const call of outdated) call.isOutdated = true;
@@ -64,9 +53,6 @@ class ReactionCalls {
     } catch (error) {
       for (const call of outdated) call.isOutdated = false;
       throw error;
-    } finally {
-      this.held = undefined;
-      release();
     }
   }
 
@@ -75,15 +61,7 @@ class ReactionCalls {
     this.#forgetGivenUp();
     const present = () => [...this.#running].filter(({ isOutdated }) => !isOutdated);
     if (present().length === 0) return [];
-    /** @type {any} */
-    let timer;
-    await Promise.race([
-      Promise.all(present().map(({ ended }) => ended)),
-      new Promise((resolve) => {
-        timer = setTimeout(resolve, WAIT_MS);
-      }),
-    ]);
-    clearTimeout(timer);
+    await settlesWithin(Promise.all(present().map(({ ended }) => ended)), WAIT_MS);
     return present();
   }
 

@@ -6,7 +6,6 @@ import { endOfPrefix, toBase64, toBytes } from '../../client/bytes.js';
 import { oversizedRevision } from '../../client/oversized.js';
 import { nextEvent } from '../object/events.js';
 import { WATCH } from './calls.js';
-import { reactionCallsOf } from './reaction-calls.js';
 import { changeOf } from './rule.js';
 
 /**
@@ -14,13 +13,34 @@ import { changeOf } from './rule.js';
  * @property {number} next the first revision that has not been handled completely
  * @property {number} [done] the changes of that revision that have been handled
  * @property {true} [hasGap] is set until the function has heard that it has missed changes
- * @property {{ count: number, retryAt: number, message: string }} [failure]
+ * @property {Failure} [failure]
+ * @property {import('./chains.js').Brake} [brake]
+ *
+ * @typedef {object} Failure
+ * @property {number} count
+ * @property {number} retryAt
+ * @property {string} message
+ * @property {string} [isolate] the ID of the isolate in which the call has failed
+ * @property {string} [key] that of the change, in base64
+ *
+ * @typedef {object} Shared what the reactions of a store have in common
+ * @property {import('./running.js').Running} running
+ * @property {import('./ending.js').Ending} ending
+ * @property {import('./reaction-calls.js').ReactionCalls} calls
+ * @property {import('./chains.js').Chains} chains
+ * @property {import('./expiries.js').Expiries} expiries
+ * @property {import('../index.js').StoreOptions['onFailure']} onFailure
  *
  * @typedef {import('./calls.js').Answer} Answer
  * @typedef {import('../index.js').Reaction} Handler
  */
 
-const [PAUSE_MS, PAUSE_MAX_MS] = [1000, 3_600_000];
+/** No deployment wakes a store, so a mended reaction may have to wait for the longest pause. */
+const [PAUSE_MS, PAUSE_MAX_MS] = [1000, 300_000];
+/** The pause of a chain from which it is reported. */
+const REPORTED_MS = 1000;
+/** The longest key that is saved with a failure. */
+const KEY_CHARACTERS = 2048;
 /** The time after which a call counts as failed. */
 const TIMEOUT_MS = 300_000;
 /** The events that may wait in memory before the watch is held. */
@@ -32,18 +52,30 @@ const KILLED = 'the object ended during the call';
 /** The ID in the answer to a progress request. */
 const ALL = '-1';
 
+/** @type {string | undefined} */
+let isolate;
+/** Each deployment has new isolates. A module gets no random numbers while it is loaded. */
+const isolateId = () => (isolate ??= crypto.randomUUID());
+
 export class Reaction {
   #running;
+  #shared;
   #handler;
   #save;
   /** @type {ReturnType<import('../object/services.js').Services['open']> | undefined} None during a pause. */
   #stream;
+  /** @type {{ end(): unknown } | undefined} During a pause: the watch of the key whose change has failed. */
+  #failedWatch;
+  /** @type {string | undefined} The key of the change at the cursor, in base64. */
+  #key;
   /** @type {Answer[]} */
   #answers = [];
   #waitingCharacters = 0;
   #isWorking = false;
   #isStopped = false;
   #calls = 0;
+  /** Whether the last call was made with a failure in the saved cursor. */
+  #wasSuspect = false;
   /** The events of the cursor's revision that the watch has delivered. */
   #delivered = 0;
   /** The revision of the last gap that the function has heard of. */
@@ -52,12 +84,13 @@ export class Reaction {
   #call;
 
   /**
-   * @param {import('./running.js').Running} running
+   * @param {Shared} shared
    * @param {{ prefix: string, handler: Handler, cursor: Cursor }} reaction
    * @param {(cursor: Cursor) => void} save
    */
-  constructor(running, { prefix, handler, cursor }, save) {
-    this.#running = running;
+  constructor(shared, { prefix, handler, cursor }, save) {
+    this.#shared = shared;
+    this.#running = shared.running;
     this.#handler = handler;
     this.#save = save;
     this.prefix = prefix;
@@ -68,9 +101,25 @@ export class Reaction {
     return this.#isWorking;
   }
 
-  /** The end of the pause after a failure. */
+  /** The end of the pause. New code is tried at once, but a call that kills may have ended its isolate. */
   get retryAt() {
-    return this.#stream ? undefined : this.cursor.failure?.retryAt;
+    const { failure, brake } = this.cursor;
+    if (this.#stream) return undefined;
+    const isOfOtherCode = failure?.isolate !== isolateId() && failure?.message !== KILLED;
+    return Math.max(isOfOtherCode ? 0 : (failure?.retryAt ?? 0), brake?.retryAt ?? 0) || undefined;
+  }
+
+  /** The line for the store's status, if the reaction fails or is slowed down. */
+  get problem() {
+    const { failure, brake, hasGap } = this.cursor;
+    const name = `kvorum: the reaction to ${JSON.stringify(this.prefix)}`;
+    if (failure) {
+      const attempts = `attempt ${failure.count}, the next at ${new Date(failure.retryAt).toISOString()}`;
+      return `${name} failed (${attempts}): ${failure.message}${hasGap ? "; the change has the type 'gap', and no value" : ''}`;
+    }
+    if (!brake || brake.chain.pauseMs < REPORTED_MS) return undefined;
+    const { puts, pauseMs } = brake.chain;
+    return `${name} keeps causing itself (over ${puts} puts from one change), and pauses for ${pauseMs / 1000} s after each; let it ignore its own writes`;
   }
 
   /** Whether it has work that waits for no pause. @param {number} revision the store's */
@@ -84,12 +133,14 @@ export class Reaction {
     if (this.#isStopped) return;
     if (this.#call && Date.now() >= this.#call.deadline)
       this.#call.controller.abort(new Error(`the call took more than ${TIMEOUT_MS / 1000} s`));
-    if (!this.#stream && Date.now() >= (this.retryAt ?? 0)) this.#watch();
+    if (this.#stream) return;
+    if (Date.now() >= (this.retryAt ?? 0)) this.#watch();
+    else this.#watchFailedKey();
   }
 
   /** Lets the cursor pass the changes of other keys. */
   requestProgress() {
-    this.#stream?.say('{"progress_request":{}}');
+    this.#stream?.sayAsHost('{"progress_request":{}}');
   }
 
   /** Ends all work. It touches no timer and no signal, so another object may call it. */
@@ -102,7 +153,20 @@ export class Reaction {
     this.#call?.controller.abort(new Error('kvorum: the store has stopped'));
   }
 
+  /** Ends the pause when the key is deleted, as a bad job may be. */
+  #watchFailedKey() {
+    const key = this.cursor.failure?.key;
+    if (!key || this.#failedWatch) return;
+    const hear = (/** @type {Answer} */ { code, text }) => {
+      if (code === 0 && JSON.parse(text).events && !this.#isStopped) this.#watch();
+    };
+    const stream = (this.#failedWatch = this.#running.services.open(WATCH, hear, undefined));
+    stream.sayAsHost(JSON.stringify({ create_request: { key, filters: ['NOPUT'] } }));
+  }
+
   #watch() {
+    this.#failedWatch?.end();
+    this.#failedWatch = undefined;
     const key = toBytes(this.prefix || '\0');
     const create = {
       key: toBase64(key),
@@ -114,7 +178,7 @@ export class Reaction {
     this.#delivered = 0;
     const hear = (/** @type {Answer} */ answer) => this.#hear(answer);
     this.#stream = this.#running.services.open(WATCH, hear, undefined);
-    this.#stream.say(JSON.stringify({ create_request: create }));
+    this.#stream.sayAsHost(JSON.stringify({ create_request: create }));
   }
 
   #endWatch() {
@@ -177,11 +241,21 @@ export class Reaction {
       if (revision > this.cursor.next) this.#delivered = 0;
       this.#delivered += 1;
       if (revision === this.cursor.next && this.#delivered <= (this.cursor.done ?? 0)) continue;
+      // A pause holds back no earlier history.
+      if (revision > this.cursor.next) this.cursor = { ...this.cursor, next: revision, done: 0 };
+      const brake = await this.#shared.chains.brakeOf(this.prefix);
+      if (brake) {
+        this.#slowDown(brake);
+        return;
+      }
+      this.#checkRunning();
+      this.#key = kv.key.length <= KEY_CHARACTERS ? kv.key : undefined;
+      const cause = type === 'DELETE' && { expired: this.#shared.expiries.has(revision) };
       // A compaction at this very revision keeps the change, but not the value before it.
       const lacksPrevious = !before && (type === 'DELETE' || Number(kv.version) > 1);
       if (lacksPrevious && this.#gapAt !== revision) await this.#deliverGap(revision);
       const change = changeOf(kv.key, type === 'DELETE' ? undefined : kv, before);
-      await this.#deliver({ ...change, revision });
+      await this.#deliver({ ...change, ...cause, revision });
       const following = events[index + 1]?.kv.mod_revision;
       const isLast = following ? following !== kv.mod_revision : !isFragment;
       this.#move(isLast ? { next: revision + 1 } : { next: revision, done: this.#delivered });
@@ -203,22 +277,52 @@ export class Reaction {
     if (this.#calls === 0) {
       // A call that kills the object cannot note its failure, and must pause like any other.
       this.#save({ ...this.cursor, failure: this.#nextFailure(KILLED) });
-      await this.#running.ctx.storage.sync();
     }
-    const calls = reactionCallsOf(this.#running.ctx);
-    while (calls.held) await calls.held;
+    // A kill undoes the moves of the cursor that are not durable, and would count for an earlier change.
+    if (this.#calls === 0 || this.#wasSuspect) await this.#running.ctx.storage.sync();
+    this.#wasSuspect = this.#calls === 0 || Boolean(this.cursor.failure);
+    const { count = 0, message } = this.cursor.failure ?? {};
+    if (message === KILLED && (await this.#isSkipped(change, new Error(KILLED), count))) return;
+    try {
+      await this.#run(change, (signal) => (0, this.#handler)(change, { signal }));
+    } catch (error) {
+      if (!(await this.#isSkipped(change, error, count + 1))) throw error;
+    }
+  }
+
+  /** Tells the application of a failure. Returns whether it skips the change. @param {any} change @param {unknown} error @param {number} attempt */
+  async #isSkipped(change, error, attempt) {
+    const { onFailure, ending } = this.#shared;
+    // A restore or a deletion refuses the call's writes, which is no fault of the change.
+    if (!onFailure || ending.pending || this.#isStopped) return false;
+    const failure = { prefix: this.prefix, change, error, attempt };
+    const verdict = await this.#run(change, () => onFailure(failure)).catch((thrown) =>
+      this.#log('has an onFailure that has failed:', thrown),
+    );
+    if (verdict === 'skip') this.#log(`skips a change at revision ${change.revision}:`, error);
+    return verdict === 'skip';
+  }
+
+  /** Calls the application's code. @param {{ revision: number }} change @param {(signal: AbortSignal) => unknown} call */
+  async #run({ revision }, call) {
+    const { calls, chains, ending } = this.#shared;
+    while (ending.pending) await ending.pending;
     this.#checkRunning();
     this.#calls += 1;
     const controller = new AbortController();
     const { signal } = controller;
     const deadline = Date.now() + TIMEOUT_MS;
     this.#call = { controller, deadline };
-    await new Promise((resolve, reject) => {
+    const end = chains.begin(this.prefix, revision);
+    return new Promise((resolve, reject) => {
       signal.addEventListener('abort', () => reject(signal.reason));
-      const result = Promise.resolve((0, this.#handler)(change, { signal }));
+      const result = Promise.resolve(signal).then(call);
       calls.add(result, deadline);
       result.then(resolve, reject);
-    }).finally(() => (this.#call = undefined));
+    }).finally(() => {
+      this.#call = undefined;
+      end();
+    });
   }
 
   #checkRunning() {
@@ -237,18 +341,38 @@ export class Reaction {
   #nextFailure(message) {
     const count = (this.cursor.failure?.count ?? 0) + 1;
     const retryAt = Date.now() + Math.min(PAUSE_MS * 2 ** (count - 1), PAUSE_MAX_MS);
-    return { count, retryAt, message: message.slice(0, MESSAGE_CHARACTERS) };
+    return {
+      count,
+      retryAt,
+      message: message.slice(0, MESSAGE_CHARACTERS),
+      isolate: isolateId(),
+      key: this.#key,
+    };
+  }
+
+  /** @param {string} what @param {unknown} detail */
+  #log(what, detail) {
+    const [prefix, store] = [this.prefix, this.#running.fields.name].map((it) =>
+      JSON.stringify(it),
+    );
+    console.error(`kvorum: the reaction to ${prefix} in store ${store} ${what}`, detail);
+  }
+
+  /** @param {import('./chains.js').Brake} brake */
+  #slowDown(brake) {
+    this.#move({ ...this.cursor, brake });
+    this.#endWatch();
+    if (this.problem) this.#log('is slowed down:', 'it keeps causing itself');
+    this.#running.setAlarm();
   }
 
   /** @param {any} error */
   #pause(error) {
-    const [prefix, store] = [this.prefix, this.#running.fields.name].map((it) =>
-      JSON.stringify(it),
-    );
-    console.error(`kvorum: the reaction to ${prefix} in store ${store} has failed:`, error);
+    this.#log('has failed:', error);
     const message = [error?.message, error].find((text) => typeof text === 'string');
     this.#endWatch();
     this.#move({ ...this.cursor, failure: this.#nextFailure(message || 'see the log') });
+    this.#watchFailedKey();
     this.#running.setAlarm();
   }
 }

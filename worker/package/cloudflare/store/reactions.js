@@ -9,6 +9,8 @@
 
 import { sleep } from '../../client/pauses.js';
 import { REAL_TIME } from '../../client/time.js';
+import { Chains } from './chains.js';
+import { Expiries } from './expiries.js';
 import { Reaction } from './reaction.js';
 import { readCursors, readFields, writeCursors } from './record.js';
 
@@ -21,6 +23,8 @@ const EMPTY = 1;
 export class Reactions {
   #running;
   #handlers;
+  /** @type {import('./reaction.js').Shared} */
+  #shared;
   /** @type {Promise<void> | undefined} */
   #started;
   /** @type {Map<string, import('./reaction.js').Cursor>} As they are saved, by prefix. */
@@ -36,15 +40,28 @@ export class Reactions {
 
   /**
    * @param {import('./running.js').Running} running
-   * @param {Array<[string, import('../index.js').Reaction]>} handlers
+   * @param {import('./running.js').Parts} parts
+   * @param {import('./options.js').Settings} settings
    */
-  constructor(running, handlers) {
+  constructor(running, { ctx, ending, reactionCalls }, { reactions: handlers, onFailure }) {
     this.#running = running;
     this.#handlers = handlers;
     this.#prefixes = handlers.map(([prefix]) => prefix);
     this.#cursors = new Map(readCursors(running.ctx));
     const removed = [...this.#cursors.keys()].filter((prefix) => !this.#prefixes.includes(prefix));
     for (const prefix of removed.slice(0, -REMOVED_MAX)) this.#cursors.delete(prefix);
+    this.chains = new Chains(
+      this.#prefixes.map((prefix) => [prefix, this.#cursors.get(prefix)?.brake]),
+    );
+    const expiries = new Expiries(ctx, Boolean(readFields(ctx)));
+    this.#shared = {
+      running,
+      ending,
+      calls: reactionCalls,
+      chains: this.chains,
+      expiries,
+      onFailure,
+    };
   }
 
   /** Follows the start of the member. Resolves when each reaction has a cursor: no write may come before. */
@@ -68,20 +85,27 @@ export class Reactions {
     return this.#checks > 0 || !this.#started ? undefined : null;
   }
 
-  /** Adds the reactions that fail to the errors in an answer to `Status`. @param {import('./calls.js').Answer} answer */
+  /** Adds the reactions that fail or are slowed down to the errors in an answer to `Status`. @param {import('./calls.js').Answer} answer */
   addToStatus({ code, text }) {
-    const errors = this.#all.flatMap(({ prefix, cursor: { failure } }) => {
-      if (!failure) return [];
-      const { count, retryAt, message } = failure;
-      const attempts = `attempt ${count}, the next at ${new Date(retryAt).toISOString()}`;
-      return [`kvorum: the reaction to ${JSON.stringify(prefix)} failed (${attempts}): ${message}`];
-    });
+    const errors = this.#all.flatMap((reaction) => reaction.problem ?? []);
     if (code !== 0 || errors.length === 0) return { code, text };
     const status = JSON.parse(text);
     return {
       code,
       text: JSON.stringify({ ...status, errors: [...(status.errors ?? []), ...errors] }),
     };
+  }
+
+  /** Names a reaction that is held up. Its error is left out, because it may hold a secret. */
+  paused() {
+    const reaction = this.#all.find(({ problem }) => problem);
+    const state = reaction?.cursor.failure ? 'fails' : 'is slowed down';
+    return reaction && `the reaction to ${JSON.stringify(reaction.prefix)} ${state}`;
+  }
+
+  /** Notes the revisions at which leases have expired. @param {number} first @param {number} last */
+  noteExpiries(first, last) {
+    if (last >= this.#oldest) this.#shared.expiries.add(first, last);
   }
 
   /** Saves the cursors, if the store exists. */
@@ -136,7 +160,7 @@ export class Reactions {
     this.#all = this.#handlers.map(([prefix, handler]) => {
       const cursor = /** @type {import('./reaction.js').Cursor} */ (this.#cursors.get(prefix));
       const save = (/** @type {typeof cursor} */ moved) => this.#move(prefix, moved);
-      return new Reaction(this.#running, { prefix, handler, cursor }, save);
+      return new Reaction(this.#shared, { prefix, handler, cursor }, save);
     });
     for (const reaction of this.#all) reaction.resume();
   }
@@ -159,12 +183,18 @@ export class Reactions {
     this.#cursors.set(prefix, cursor);
     this.save();
     this.#keepHistory();
+    this.chains.forgetBefore(this.#oldest);
+    this.#shared.expiries.forgetBefore(this.#oldest);
+  }
+
+  /** The first revision that a reaction still needs, or 0 before any has a cursor. */
+  get #oldest() {
+    const next = this.#prefixes.flatMap((prefix) => this.#cursors.get(prefix)?.next ?? []);
+    return next.length > 0 ? Math.min(...next) : 0;
   }
 
   #keepHistory() {
-    const next = this.#prefixes.map((prefix) => this.#cursors.get(prefix)?.next ?? Infinity);
-    const oldest = Math.min(...next);
-    this.#running.host.keepHistoryFrom(oldest < Infinity ? oldest : 0);
+    this.#running.host.keepHistoryFrom(this.#oldest);
   }
 
   /** Does the work, and then sets the alarm if a reaction lags. @param {() => Promise<void>} work */

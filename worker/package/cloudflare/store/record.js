@@ -15,6 +15,7 @@ export const PRESENCE_TABLE = `${PREFIX}presence`;
  * @property {string} secret proves to which prefix a lease belongs
  * @property {number} archived the revision up to which the archive has all changes
  * @property {number | null} uploadAt the time of the next upload, if changes wait for one
+ * @property {number} [begunAt] the time of the history's first change, until it is uploaded
  *
  * @typedef {object} UpkeepRecord
  * @property {number} attempts 0 at rest; during long work, one more than its alarms without progress

@@ -5,8 +5,9 @@
 
 import { Code, EtcdError } from '../../client/error.js';
 import { fields as fieldsOf } from '../../client/protobuf.js';
-import { RESTORED_FILE } from '../../generated/constants.js';
-import { sidecarFor } from './archive.js';
+import { REAL_TIME } from '../../client/time.js';
+import { ErrorText, RESTORED_FILE } from '../../generated/constants.js';
+import { archivedTime, sidecarFor } from './archive.js';
 import { newFields, replaceFields, schemaOf } from './record.js';
 import { memberOptions, openFiles } from './running.js';
 import { nextEvent } from '../object/events.js';
@@ -81,15 +82,18 @@ async function* piecesOf(stream) {
     for (;;) {
       /** @type {ReadableStreamReadResult<Uint8Array>} */
       const { done, value } = await new Promise((resolve, reject) => {
-        timer = setTimeout(() => reject(new EtcdError(Code.DeadlineExceeded, STALLED)), STALL_MS);
+        timer = REAL_TIME.setTimeout(
+          () => reject(new EtcdError(Code.DeadlineExceeded, STALLED)),
+          STALL_MS,
+        );
         reader.read().then(resolve, reject);
       });
-      clearTimeout(timer);
+      REAL_TIME.clearTimeout(timer);
       if (done) return;
       yield value;
     }
   } finally {
-    clearTimeout(timer);
+    REAL_TIME.clearTimeout(timer);
     // The source of a stalled stream may never confirm this.
     reader.cancel().catch(() => {});
   }
@@ -143,7 +147,8 @@ export const fromArchive = (env, settings, name, moment) => async (store) => {
     // The part is a view of the sidecar's memory, and valid only during the call.
     add: (/** @type {Uint8Array} */ part) => addInSteps(store, part.slice()),
   };
-  if (await sidecar.restoreStore(inSteps, during && Date.parse(during))) return;
+  const time = during && (await archivedTime(env, settings, name, Date.parse(during)));
+  if (await sidecar.restoreStore(inSteps, time)) return;
   throw new EtcdError(Code.NotFound, `the archive has nothing of store ${JSON.stringify(name)}`);
 };
 
@@ -158,7 +163,7 @@ export async function revisionAfterExpiry(running) {
     try {
       return await running.revision();
     } catch (error) {
-      if (!running.host.runs || !String(error).includes('request timed out')) throw error;
+      if (!running.host.runs || !Object(error).message?.startsWith(ErrorText.Timeout)) throw error;
     }
   }
 }
@@ -169,7 +174,7 @@ export async function revisionAfterExpiry(running) {
  *
  * @param {import('./running.js').Parts} parts
  */
-export function removeIncoming({ ctx, tables, upkeep }) {
+export function removeIncoming({ ctx, tables, upkeep, alarm }) {
   if (!tables.exist && !schemaOf(ctx, 'kvorum_files')) return;
   const files = openFiles(tables.create());
   for (const name of files.names()) if (name === BACKUP || name === STORE) files.remove(name);
@@ -178,8 +183,7 @@ export function removeIncoming({ ctx, tables, upkeep }) {
   // The table `_cf_METADATA` has only the alarm. Any other is the application's.
   const others = "SELECT 1 FROM sqlite_master WHERE name != '_cf_METADATA'";
   if (ctx.storage.sql.exec(others).toArray().length > 0) return;
-  ctx.storage.deleteAlarm();
-  ctx.storage.deleteAll();
+  alarm.deleteAll();
   upkeep.reset();
 }
 

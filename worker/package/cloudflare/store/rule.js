@@ -10,6 +10,7 @@
 import { toText } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { DELETE, PUT, TXN, bytesOf, resultOf } from './calls.js';
+import { RuleReads } from './rule-reads.js';
 import { canonical, denied } from './scope.js';
 
 /**
@@ -172,12 +173,18 @@ export class Rule {
         'kvorum: this store has a rule, and the Worker has an older release that passes no claims; nothing was written',
       );
     }
-    const steps = stepsOf(operations);
-    const { header, responses } = await this.#call(caller, TXN, { success: readsOf(steps) });
-    const reads = resultsOf(steps, responses);
-    for (const change of reads.flatMap(changesOf)) this.#judge(caller, change);
-    const guards = reads.map((read) => guardOf(read, header.revision));
-    return [...new Map(guards.map((guard) => [JSON.stringify(guard), guard])).values()];
+    const others = new RuleReads();
+    for (;;) {
+      const steps = [...others.keys().map((key) => ({ range: { key } })), ...stepsOf(operations)];
+      const { header, responses } = await this.#call(caller, TXN, { success: readsOf(steps) });
+      const reads = resultsOf(steps, responses);
+      others.during(reads, () => {
+        for (const change of reads.flatMap(changesOf)) this.#judge(caller, change, others);
+      });
+      if (others.isIncomplete) continue;
+      const guards = reads.map((read) => guardOf(read, header.revision));
+      return [...new Map(guards.map((guard) => [JSON.stringify(guard), guard])).values()];
+    }
   }
 
   /** @param {Caller} caller @param {string} name @param {Message} request */
@@ -200,8 +207,8 @@ export class Rule {
     while (keys.length > 0) await this.check(caller, keys.splice(0, BATCH).map(deletionOf));
   }
 
-  /** @param {Caller} caller @param {ReturnType<typeof changesOf>[number]} change */
-  #judge({ claims, access, store }, change) {
+  /** @param {Caller} caller @param {ReturnType<typeof changesOf>[number]} change @param {RuleReads} others */
+  #judge({ claims, access, store }, change, others) {
     /** @type {unknown} */
     let verdict;
     try {
@@ -211,11 +218,12 @@ export class Rule {
         throw new TypeError('allow must not be async');
       }
     } catch (error) {
+      if (others.isIncomplete) return;
       // The error may hold a secret of the application.
       console.error(`kvorum: the rule of store ${JSON.stringify(store)} has failed:`, error);
       throw denied("the store's rule has failed; the Worker's log has the cause");
     }
-    if (verdict === true) return;
+    if (verdict === true || others.isIncomplete) return;
     if (typeof verdict === 'string' && verdict) throw denied(verdict.slice(0, REASON_CHARACTERS));
     throw denied(`the store's rule refuses this ${change.type === 'put' ? 'put' : 'deletion'}`);
   }

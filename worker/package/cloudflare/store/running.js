@@ -4,12 +4,14 @@ import { INCREMENT } from '../../client/counter.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { HAS_PRESENCE, LEAVE } from '../../client/presence.js';
 import { splitId } from '../../client/request-id.js';
+import { Effect, ErrorText, RESERVE_SESSION } from '../../generated/constants.js';
 import { hostWithServices } from '../object/hosting.js';
 import { ENDS_WITH_KEYS, WRITE } from '../../client/ttl.js';
 import { Answered } from './answered.js';
 import { Archive } from './archive.js';
 import { TXN, parseRequest, resultOf } from './calls.js';
 import { Counters } from './counters.js';
+import { changesKeys, effectOf, isWrite } from './effect.js';
 import { LeaseCap } from './lease-cap.js';
 import { Presences } from './presence.js';
 import { Reactions } from './reactions.js';
@@ -32,31 +34,11 @@ import { Writes } from './writes.js';
 /** The session of all calls in `Services`. */
 const CALLS = 1;
 const STOPPED = { code: Code.Unavailable, text: 'kvorum: the store has stopped, to start again' };
-/** The calls that may change what an archive holds. */
-const WRITES =
-  /\/(put|deleterange|txn|compaction|grant|revoke|unlock|proclaim|resign|add|delete|changepw|enable|disable)$/;
-/** Those of them that may change a key. */
-const KEY_WRITES = /\/(put|deleterange|txn|lease\/revoke|unlock|proclaim|resign)$/;
-
-/** The calls that create no store: reads, and writes that find nothing in an empty one. */
-const READS = /^\/(health|version)$|\/(range|status|leases|timetolive|leader|list|hash|hashkv)$/;
-const IDLE_WRITES = /\/(deleterange|keepalive|revoke|unlock|resign)$/;
+/** The writes that create no store, because they find nothing in an empty one. */
+const IDLE_WRITES = [Effect.Deletion, Effect.Renewal];
 /** What such writes may add to the log of a store that is only in memory. It must stay one file. */
 const [IDLE_BYTES, ENTRY_BYTES] = [16 * 1024, 256];
 const [GRANT, STATUS] = ['/v3/lease/grant', '/v3/maintenance/status'];
-const LEASE_EXISTS = 'etcdserver: lease already exists';
-
-/** @param {string} path @param {string} body */
-const isReadingTxn = (path, body) =>
-  path.endsWith('/txn') && !/put|delete|increment/i.test(body) && !body.includes('\\');
-
-/** @param {string} path @param {string} body */
-export const isWrite = (path, body) => WRITES.test(path) && !isReadingTxn(path, body);
-
-/** Holds a write back while a history ends. @param {Parts} parts @param {string} path @param {string} body */
-export async function writeAdmitted(parts, path, body) {
-  while (parts.ending && isWrite(path, body)) await parts.ending;
-}
 
 /** @param {import('../object/tables.js').Tables} tables */
 export const openFiles = (tables) => new SqlFiles(tables, DATABASE_BYTES);
@@ -82,7 +64,9 @@ export const memberOptions = ({ token }, { limits, archive }) => ({
  * @property {import('./memory.js').Resident} resident
  * @property {import('./roster.js').Roster} roster
  * @property {import('./limits.js').Rates} rates
- * @property {Promise<void>} [ending] what writes wait for, at the end of a history
+ * @property {import('./alarm.js').Alarm} alarm
+ * @property {import('./ending.js').Ending} ending
+ * @property {import('./reaction-calls.js').ReactionCalls} reactionCalls
  */
 
 /** The path for the member, which reads no field that etcd lacks. @param {string} path @param {string} body */
@@ -98,6 +82,7 @@ export class Running {
   #reactions;
   #isAbandoned = false;
   #parts;
+  #settings;
   #files;
   /** Whether the object has the store's record. Until then the store is only in memory. */
   #exists;
@@ -130,6 +115,7 @@ export class Running {
     const { ctx, env, tables, upkeep, resident } = parts;
     const saved = readFields(ctx);
     this.#parts = parts;
+    this.#settings = settings;
     this.ctx = ctx;
     this.env = env;
     this.wasm = wasm;
@@ -142,6 +128,8 @@ export class Running {
       files: this.#files,
       clock: upkeep.steps.clock,
       requestedGeneration: upkeep.requestedGeneration,
+      /** @param {number} first @param {number} last */
+      noteExpiries: (first, last) => this.#reactions?.noteExpiries(first, last),
     };
     const { host, services } = hostWithServices(wasm, options, (message) => this.#tell(message));
     this.host = host;
@@ -150,9 +138,9 @@ export class Running {
     this.presences = new Presences(this, parts.roster);
     /** @type {Sockets} */
     this.sockets = new Sockets(this);
+    if (settings.reactions.length > 0) this.#reactions = new Reactions(this, parts, settings);
     /** @type {Writes} */
-    this.writes = new Writes(this, settings.allow);
-    if (settings.reactions.length > 0) this.#reactions = new Reactions(this, settings.reactions);
+    this.writes = new Writes(this, settings.allow, this.#reactions?.chains);
     upkeep.member = this;
     startHost(host, wasm, this.#files);
     if (this.#reactions) this.writes.waitFor(this.#reactions.start());
@@ -183,7 +171,7 @@ export class Running {
 
   /** Runs the store's own writes, unless its history ends first. @template T @param {() => Promise<T>} work */
   async whenWritable(work) {
-    await writeAdmitted(this.#parts, GRANT, '');
+    await this.#parts.ending.passed();
     if (!this.host.runs) throw new EtcdError(STOPPED.code, STOPPED.text);
     return work();
   }
@@ -199,13 +187,14 @@ export class Running {
   call(caller, path, body) {
     const { id, request } = splitId(body);
     const call = () => this.#call(caller, path, request);
-    const mayBeCopy = id && (request.includes(INCREMENT) || isWrite(path, request));
+    const mayBeCopy = id && isWrite(this.wasm, path, request);
     return mayBeCopy ? this.#answered.once(caller, id, call) : call();
   }
 
   /** @param {Caller} caller @param {string} path @param {string} body */
   async #call(caller, path, body) {
-    await writeAdmitted(this.#parts, path, body);
+    const { ending } = this.#parts;
+    if (ending.pending && isWrite(this.wasm, path, body)) await ending.passed();
     if (path === LEAVE) return this.presences.leave(caller, await this.admit(caller, path, body));
     const isMarked = (path === TXN || path === GRANT) && body.includes('"kvorum_');
     const marked = isMarked ? parseRequest(body) : {};
@@ -215,14 +204,17 @@ export class Running {
       const grant = (/** @type {string} */ request) => this.#call(caller, GRANT, request);
       return this.writes.callWithTtl(caller, marked[WRITE], grant);
     }
-    if (KEY_WRITES.test(path) && isWrite(path, body)) return this.writes.call(caller, path, body);
+    if (changesKeys(this.wasm, path, body)) return this.writes.call(caller, path, body);
     for (;;) {
       const request = await this.admit(caller, path, body);
-      const ask = () => this.ask(path, request, caller.user);
+      // The member gets the rebuilt request, so no other reading of the caller's text evades the rule.
+      if (changesKeys(this.wasm, path, request)) return this.writes.submit(caller, path, request);
+      const ask = () => this.ask(path, request, caller.user, caller.isOwn);
       const answer = await (path === GRANT ? this.#leaseCap.grant(request, ask) : ask());
       if (path === STATUS) return this.#reactions?.addToStatus(answer) ?? answer;
       // The ID of a token's lease has only 31 random bits.
-      const isTaken = caller.access !== 'admin' && path === GRANT && answer.text === LEASE_EXISTS;
+      const isTaken =
+        caller.access !== 'admin' && path === GRANT && answer.text === ErrorText.LeaseExist;
       if (!isTaken) return confineAnswer(caller, path, answer);
     }
   }
@@ -233,23 +225,43 @@ export class Running {
    * @param {string} path
    * @param {string} body
    * @param {string} [user]
+   * @param {boolean} [isOwn] whether the call is from `ownStore()`
    * @returns {Promise<import('./calls.js').Answer>}
    */
-  async ask(path, body, user) {
+  async ask(path, body, user, isOwn) {
+    const { ending, reactionCalls } = this.#parts;
+    const [effect, writes] = [effectOf(this.wasm, path, body), isWrite(this.wasm, path, body)];
+    if (writes && ending.pending) await ending.passed();
     if (!this.host.runs) return STOPPED;
-    if (!this.#exists && !isReadingTxn(path, body) && !READS.test(path)) {
-      this.#idleBytes += IDLE_WRITES.test(path) ? body.length + ENTRY_BYTES : Infinity;
+    if (!this.#exists && effect !== Effect.Read) {
+      this.#idleBytes += IDLE_WRITES.includes(effect) ? body.length + ENTRY_BYTES : Infinity;
       if (this.#idleBytes > IDLE_BYTES) this.create();
     }
-    if (!isWrite(path, body) || !this.#exists) return this.services.ask(path, body, user);
+    if (!writes || !this.#exists) return this.services.ask(path, body, user);
+    const session = isOwn && reactionCalls.isRunning ? RESERVE_SESSION : CALLS;
     // The alarms of uploads and reactions must be durable with the write; and one that rings meanwhile may miss it.
     this.archive?.noteChange();
     this.#reactions?.noteWrite();
-    const answer = await this.services.ask(memberPath(path, body), body, user);
+    const answer = await this.services.ask(memberPath(path, body), body, user, undefined, session);
     this.archive?.noteChange();
     this.#reactions?.noteWrite();
     this.sockets.noteChange();
-    return answer;
+    if (answer.text === ErrorText.NoSpace) return { ...answer, text: this.#whyFull() };
+    if (answer.code !== 0 || !ending.pending) return answer;
+    await ending.passed('the write stays only if that fails');
+    return this.host.runs ? answer : STOPPED;
+  }
+
+  /** etcd's error for a full store, with what keeps this one from making room. */
+  #whyFull() {
+    const { history, limits } = this.#settings;
+    const quota = `${ErrorText.NoSpace}: the store's quotaBytes is ${limits.quotaBytes}`;
+    if (limits.compactWhenFull) return quota;
+    const paused = this.#reactions?.paused();
+    const keeper = paused
+      ? `${paused}, and keeps the history that it has not seen; status() has the reason`
+      : `old values count for as long as its option history (${history}) keeps them; compact() or compactWhenFull frees them`;
+    return `${quota}, and ${keeper}`;
   }
 
   async revision() {
@@ -322,6 +334,11 @@ export class Running {
       this.#consoles = undefined;
     });
     return (await this.#consoles).accept(request, expires);
+  }
+
+  /** Closes the sockets of Kvorum's page, whose writes cannot be held back. */
+  dismissConsoles() {
+    this.#consoles?.then((consoles) => consoles.dismiss());
   }
 
   /**

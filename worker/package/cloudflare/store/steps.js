@@ -4,6 +4,7 @@
 // The platform counts CPU time from one incoming event to the next, and its clock stands still while
 // code runs. So steps are counted: after a number of them the rest waits for the next event.
 
+import { REAL_TIME } from '../../client/time.js';
 import { POLL_MS } from './memory.js';
 
 /** The steps after one event from which work counts as long, and at which it pauses. */
@@ -48,12 +49,12 @@ export class Steps {
     now: () => Date.now(),
     /** @param {() => void} then @param {number} ms */
     setTimeout: (then, ms) =>
-      setTimeout(() => {
+      REAL_TIME.setTimeout(() => {
         this.#resident.touch();
         then();
       }, ms),
     /** @param {any} timer */
-    clearTimeout: (timer) => clearTimeout(timer),
+    clearTimeout: (timer) => REAL_TIME.clearTimeout(timer),
     /** @param {() => void} then @param {string} what */
     soon: (then, what) => {
       if (what === 'sync' && this.#syncs++ < PROMPT_SYNCS) queueMicrotask(then);
@@ -75,7 +76,7 @@ export class Steps {
 
   /** @param {() => void} step @param {number} ms */
   #plan(step, ms = 0) {
-    setTimeout(() => {
+    REAL_TIME.setTimeout(() => {
       if (this.#steps >= MAX_STEPS) {
         this.#paused.push(step);
         this.#owner.paused();

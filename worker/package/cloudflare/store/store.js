@@ -5,14 +5,19 @@ import { DurableObject } from 'cloudflare:workers';
 
 import { Code, EtcdError } from '../../client/error.js';
 import { PRESENT } from '../../client/presence.js';
+import { settlesWithin } from '../object/events.js';
+import { sharedInstance } from '../object/instances.js';
+import { loadMember } from '../object/modules.js';
 import { Alarm } from './alarm.js';
 import { noArchive } from './archive.js';
-import { CALLER_HEADER, OBSERVE, RELAY, SNAPSHOT, WATCH, refusal } from './calls.js';
+import { CALLER_HEADER, NEEDS_UPLOAD, OBSERVE, RELAY, SNAPSHOT, WATCH, refusal } from './calls.js';
+import { isWrite } from './effect.js';
+import { Ending } from './ending.js';
 import { Rates } from './limits.js';
 import { optionsOfVariables, settingsOf } from './options.js';
 import { Resident } from './memory.js';
 import { needsLease } from './presence.js';
-import { reactionCallsOf } from './reaction-calls.js';
+import { OUTDATED_CALL, ReactionCalls } from './reaction-calls.js';
 import { migrate, readFields, tablesOf } from './record.js';
 import {
   fromArchive,
@@ -22,9 +27,10 @@ import {
   revisionAfterExpiry,
 } from './restore.js';
 import { Roster, presentKey } from './roster.js';
-import { Running, writeAdmitted } from './running.js';
+import { Running } from './running.js';
 import { refuse } from './serve.js';
 import { acceptSocket, closeSocket, isWaiting } from './sockets.js';
+import { SubclassAlarm } from './subclass-alarm.js';
 import { backUp, transfer } from './transfers.js';
 import { Upkeep } from './upkeep.js';
 
@@ -37,13 +43,12 @@ const RESTORED = {
 };
 const DELETED = { code: Code.NotFound, text: 'kvorum: the store was deleted' };
 const NO_SQLITE =
-  'kvorum: the class of a store needs SQLite: list it in new_sqlite_classes of a migration in ' +
-  'wrangler.jsonc. A class in new_classes cannot be changed, so give it another name';
+  'kvorum: the class of a store needs SQLite: in wrangler.jsonc, give it "storage": "sqlite" in ' +
+  'exports, or list it in new_sqlite_classes of a migration. The storage of a class cannot be ' +
+  'changed, so give the class another name';
 const RESTARTED = { code: Code.Unavailable, text: 'kvorum: the store has restarted' };
-/** The uploads while writes wait. Locks, expiry and the page may still change the store. */
-const LAST_UPLOADS = 3;
-const WRITES_WAIT_MS = 15_000;
-const TOO_SLOW = `kvorum: the archive has not taken the last writes within ${WRITES_WAIT_MS / 1000} s; nothing was changed, try again`;
+/** The time for which a restore waits for the deletion of keys of presence. The next restore holds it back. */
+const PRESENCE_WAIT_MS = 2000;
 
 /** @param {() => Promise<object>} work */
 const answered = (work) =>
@@ -68,6 +73,8 @@ export class Store extends DurableObject {
   /** @type {import('./running.js').Parts} */
   #parts;
   #alarm;
+  /** @type {SubclassAlarm | undefined} */
+  #subclassAlarm;
   /** @type {Error | undefined} */
   #defect;
   /** @type {Promise<Running> | undefined} */
@@ -86,7 +93,23 @@ export class Store extends DurableObject {
     this.#alarm = new Alarm(ctx);
     const upkeep = new Upkeep(ctx, tables, resident, this.#alarm);
     const roster = new Roster(ctx, this.#alarm);
-    this.#parts = { ctx, env, tables, resident, upkeep, roster, rates: new Rates(roster) };
+    this.#parts = {
+      ctx,
+      env,
+      tables,
+      resident,
+      upkeep,
+      roster,
+      rates: new Rates(roster),
+      alarm: this.#alarm,
+      ending: new Ending(),
+      reactionCalls: new ReactionCalls(),
+    };
+    if (this.alarm === Store.prototype.alarm) return;
+    const subclass = (this.#subclassAlarm = new SubclassAlarm(ctx, this.#alarm, this.alarm));
+    /** @type {Store['alarm']} */
+    const alarm = (info) => subclass.ring(this, info, () => this.#ring(info));
+    Object.assign(this, { alarm });
   }
 
   /** @type {import('../index.js').Store['options']} */
@@ -100,7 +123,12 @@ export class Store extends DurableObject {
       if (path === WATCH || path === OBSERVE)
         throw new EtcdError(Code.InvalidArgument, `${path} is a stream, not a call`);
       if (path === PRESENT) throw needsLease('presence needs a WebSocket from the client itself');
-      await writeAdmitted(this.#parts, path, body);
+      const { ending, reactionCalls } = this.#parts;
+      const mayWait = ending.pending || reactionCalls.hasOutdated;
+      if (mayWait && isWrite(await sharedInstance(loadMember), path, body)) {
+        if (caller.isOwn && reactionCalls.isRunning) return OUTDATED_CALL;
+        await ending.passed();
+      }
       return await this.#event(async () =>
         (await this.#run(caller.store)).call(caller, path, body),
       );
@@ -111,24 +139,27 @@ export class Store extends DurableObject {
 
   /** @param {Caller} caller @param {ReadableStream} file */
   kvorumRestore({ store }, file) {
-    return this.#inTurn(() => this.#restore(store, fromBackup(this.ctx, file)));
+    return this.#inTurn((release) => this.#restore(store, fromBackup(this.ctx, file), release));
   }
 
   /** @param {Caller} caller @param {string} from @param {string} moment */
   kvorumRestoreArchive({ store }, from, moment) {
-    return this.#inTurn(async () => {
+    return this.#inTurn(async (release) => {
       const { archive } = settingsOf(this.options(from));
       if (!archive) throw noArchive(from);
-      await this.#uploadChanges();
-      return this.#restore(store, fromArchive(this.env, archive, from, moment));
+      const failure = await this.#uploadChanges();
+      // A revision that is not uploaded would be taken from an earlier history.
+      if (failure && from === store && Number(moment) > 0)
+        throw new Error(`${failure}; ${NEEDS_UPLOAD}`);
+      return this.#restore(store, fromArchive(this.env, archive, from, moment), release);
     });
   }
 
-  /** @param {Caller} caller @param {boolean} [onlyIfExists] */
-  kvorumArchive({ store }, onlyIfExists) {
+  /** @param {Caller} caller @param {boolean} [onlyIfExists] @param {boolean} [restoresNext] a restore uploads by itself */
+  kvorumArchive({ store }, onlyIfExists, restoresNext) {
     return answered(async () => {
       if (!settingsOf(this.options(store)).archive) throw noArchive(store);
-      if (onlyIfExists && !readFields(this.ctx)) return {};
+      if (restoresNext || (onlyIfExists && !readFields(this.ctx))) return {};
       this.#parts.upkeep.steps.noteEvent();
       return transfer(this.#parts, 'upload', async () => {
         const running = await this.#event(() => this.#run(store));
@@ -141,11 +172,11 @@ export class Store extends DurableObject {
 
   kvorumDestroy() {
     return this.#inTurn(async () => {
-      await this.#endHistory(DELETED, () => {
+      const archiveError = await this.#endHistory(DELETED, () => {
         this.#parts.tables.forget();
-        return Promise.all([this.ctx.storage.deleteAlarm(), this.ctx.storage.deleteAll()]);
+        return this.#alarm.deleteAll();
       });
-      return {};
+      return { archiveError };
     });
   }
 
@@ -161,6 +192,7 @@ export class Store extends DurableObject {
       /** @type {Caller} */
       const caller = JSON.parse(decodeURIComponent(header));
       const { pathname } = new URL(request.url);
+      if (pathname === RELAY) await this.#parts.ending.passed();
       const running = await this.#event(() => this.#run(caller.store));
       if (request.headers.has('Upgrade')) running.create();
       if (pathname === RELAY && caller.access === 'admin')
@@ -177,6 +209,11 @@ export class Store extends DurableObject {
 
   /** @param {{ isRetry?: boolean }} [info] */
   async alarm(info) {
+    await (this.#subclassAlarm?.ringStore?.() ?? this.#ring(info));
+  }
+
+  /** @param {{ isRetry?: boolean }} [info] */
+  async #ring(info) {
     const { upkeep, resident, roster } = this.#parts;
     const isRetry = Boolean(info?.isRetry);
     upkeep.steps.noteEvent();
@@ -259,101 +296,95 @@ export class Store extends DurableObject {
   }
 
   /**
-   * Tries to archive all changes, and returns whether new ones have come meanwhile. A store that
-   * cannot start can still be restored or deleted, so that is no error.
+   * Tries to archive all changes, and returns the reason if that fails. A store that cannot start
+   * can still be restored or deleted.
+   *
+   * @returns {Promise<string | undefined>}
    */
   async #uploadChanges() {
-    if (!this.#hasArchive()) return false;
+    if (!this.#archiveOptions()) return undefined;
     // The memory comes first: a member that waits for it may be evicted.
     return transfer(this.#parts, 'upload', async () => {
-      const running = await this.#runIfExists().catch(() => undefined);
+      const running = await this.#runIfExists().catch((error) => refusal(error).text);
+      if (typeof running !== 'object') return running;
       // The store may have got its archive after its last change.
-      if (running && (await running.revision().catch(() => 0)) > 1) running.archive?.noteChange();
-      const hasMore = await running?.archive?.uploadChanges();
-      if (!running?.isLost) return Boolean(hasMore);
+      if ((await running.revision().catch(() => 0)) > 1) running.archive?.noteChange();
+      const failure = await running.archive?.uploadChanges();
+      if (!running.isLost) return failure;
       throw new EtcdError(RESTARTED.code, `${RESTARTED.text}; nothing was changed`);
     });
   }
 
-  #hasArchive() {
+  /** The options are not checked, so that a wrong one does not turn the archive off. */
+  #archiveOptions() {
     const fields = readFields(this.ctx);
     try {
-      return Boolean(fields && settingsOf(this.options(fields.name)).archive);
+      return fields && this.options(fields.name).archive;
     } catch {
-      return false;
+      return undefined;
     }
   }
 
   /**
-   * Archives the store's data, and then replaces or deletes it. Clients' writes wait from the end
-   * of the first upload on, so that further uploads can catch up with them.
+   * Archives the store's data, and then replaces or deletes it. Returns the reason if the archive
+   * lacks the last changes.
    *
    * @param {import('./calls.js').Answer} news
    * @param {() => unknown} work
    */
-  #endHistory(news, work) {
-    return reactionCallsOf(this.ctx).endHistory(async () => {
-      const hasMore = await this.#uploadChanges();
-      const ending = (async () => {
-        if (hasMore) await this.#uploadLastChanges();
-        await this.#whileStopped(news, work);
-      })();
-      const open = () => {
-        this.#parts.ending = undefined;
-      };
-      this.#parts.ending = ending.then(open, open);
-      await ending;
-    });
+  async #endHistory(news, work) {
+    const failure = await this.#uploadChanges();
+    if (failure && this.#archiveOptions()?.required)
+      throw new Error(
+        `kvorum: the store's archive is required, and lacks the last changes: ${failure}; nothing was changed`,
+      );
+    await this.#parts.reactionCalls.endHistory(() => this.#whileStopped(news, work));
+    return failure;
   }
 
-  /** Uploads while writes wait, and fails if that takes too long for them. */
-  async #uploadLastChanges() {
-    /** @type {any} */
-    let timer;
-    const timeout = new Promise((_, reject) => {
-      timer = setTimeout(() => reject(new EtcdError(Code.Unavailable, TOO_SLOW)), WRITES_WAIT_MS);
-    });
-    try {
-      for (let count = 0; count < LAST_UPLOADS; count += 1)
-        if (!(await Promise.race([this.#uploadChanges(), timeout]))) return;
-      console.warn('kvorum: the last changes by locks, expiry or the page are not archived');
-    } finally {
-      clearTimeout(timer);
-    }
-  }
-
-  /** Runs a restore or a deletion after the earlier ones. @param {() => Promise<object>} work */
+  /**
+   * Runs a restore or a deletion after the earlier ones. Writes wait from now on.
+   *
+   * @param {(release: () => void) => Promise<object>} work may release the writes before it ends
+   */
   #inTurn(work) {
     this.#parts.upkeep.steps.noteEvent();
     if (this.#defect?.message === NO_SQLITE) return refusal(this.#defect);
+    const release = this.#parts.ending.begin();
+    this.#running?.dismissConsoles();
     const answer = Promise.resolve(this.#replacing)
-      .then(() => answered(work))
+      .then(() => answered(() => work(release)))
       .finally(() => {
         if (this.#replacing === answer) this.#replacing = undefined;
+        release();
       });
     this.#replacing = answer;
     return answer;
   }
 
-  /** @param {string} name @param {import('./restore.js').Source} source */
-  async #restore(name, source) {
+  /** @param {string} name @param {import('./restore.js').Source} source @param {() => void} release */
+  async #restore(name, source, release) {
     const settings = settingsOf(this.options(name));
-    await transfer(this.#parts, 'restore', async () => {
+    const archiveError = await transfer(this.#parts, 'restore', async () => {
       const replace = await replacement(this.#parts, name, settings, source);
-      await this.#endHistory(RESTORED, replace);
+      return this.#endHistory(RESTORED, replace).catch((error) => {
+        removeIncoming(this.#parts);
+        throw error;
+      });
     }).finally(() => this.#parts.upkeep.review());
+    release();
     const revision = await this.#parts.resident.hold(async () => {
       const running = await this.#run(name);
       // From now on the newest moment in the archive is of the restored history.
       running.archive?.noteChange();
       const restored = await revisionAfterExpiry(running);
       // After a failure, the keys of presence go with the next arrival, or with their lease.
-      await running.presences.dropRestored().catch(() => {});
+      await settlesWithin(running.presences.dropRestored(), PRESENCE_WAIT_MS);
       return restored;
     });
     // The alarm repeats an upload that fails.
     await this.#uploadChanges().catch(() => {});
-    return { revision };
+    return { revision, archiveError };
   }
 
   /**

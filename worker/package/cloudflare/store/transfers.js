@@ -29,7 +29,8 @@ const UNREAD = new TextEncoder().encode(
 async function begin({ ctx, resident, upkeep }, kind, pulse) {
   await upkeep.load();
   const dataBytes = kind === 'restore' ? Infinity : ctx.storage.sql.databaseSize;
-  const release = await resident.beginTransfer(kind, dataBytes);
+  const leases = kind === 'restore' ? 0 : (upkeep.member?.host.leaseCount ?? 0);
+  const release = await resident.beginTransfer(kind, dataBytes, leases);
   // The alarm also removes the files of a restore that is killed.
   const end = upkeep.beginTransfer(pulse, kind === 'restore' ? 0 : QUIET_MS);
   return () => {

@@ -7,6 +7,7 @@
 //
 // The platform repeats a failed alarm only six times, so each one sets the next before it works.
 
+import { REAL_TIME } from '../../client/time.js';
 import { readUpkeep, writeUpkeep } from './record.js';
 import { Steps } from './steps.js';
 
@@ -14,6 +15,7 @@ const [PULSE_MS, BACKOFF_MAX_MS] = [2000, 3_600_000];
 
 /**
  * @typedef {object} Member
+ * @property {{ leaseCount: number }} host
  * @property {() => number | null | undefined} alarmAt its schedule: null for never, or not known yet
  * @property {() => { isBusy: boolean, requestedGeneration: number, finishedJobs: number } | undefined} work
  */
@@ -113,9 +115,9 @@ export class Upkeep {
   beginTransfer(pulse, quietMs) {
     this.#transfers.add(pulse);
     const begin = () => this.#alarmBy(Date.now() + PULSE_MS);
-    const timer = quietMs > 0 ? setTimeout(begin, quietMs) : void begin();
+    const timer = quietMs > 0 ? REAL_TIME.setTimeout(begin, quietMs) : void begin();
     return () => {
-      clearTimeout(timer);
+      REAL_TIME.clearTimeout(timer);
       this.#transfers.delete(pulse);
       this.plan();
     };

@@ -24,6 +24,7 @@ const PUTS_MAX = 256;
 export class Writes {
   #running;
   #rule;
+  #chains;
   /** @type {Promise<unknown>} Resolves when all writes so far have freed the way. */
   #last = Promise.resolve();
   /** @type {Set<Promise<Answer>>} The writes that the member has not answered yet. */
@@ -32,8 +33,10 @@ export class Writes {
   /**
    * @param {import('./running.js').Running} running
    * @param {import('../index.js').StoreOptions['allow']} allow
+   * @param {import('./chains.js').Chains} [chains]
    */
-  constructor(running, allow) {
+  constructor(running, allow, chains) {
+    this.#chains = chains;
     this.#running = running;
     this.#rule = allow && new Rule(running, allow);
   }
@@ -101,6 +104,7 @@ export class Writes {
    */
   async #inOrder(writer, path, work) {
     const earlier = this.#last;
+    const trace = this.#chains?.trace(writer, path);
     let release = () => {};
     const released = new Promise((resolve) => {
       release = () => resolve(undefined);
@@ -113,7 +117,8 @@ export class Writes {
         await Promise.allSettled(this.#pending);
         return this.#rule.write(writer, path, request);
       }
-      const answer = this.#running.ask(path, request, writer.user);
+      const answer = this.#running.ask(path, request, writer.user, writer.isOwn);
+      trace?.(request, answer);
       this.#pending.add(answer);
       release();
       return answer.finally(() => this.#pending.delete(answer));

@@ -1,0 +1,190 @@
+// The Worker of store-unattended.test.mjs. A store's name is its kind, and perhaps options in JSON.
+
+import { Store as Base, ownStore, readKey, serveApi, store } from 'kvorum/cloudflare';
+
+import { ahead, jump } from 'ahead.js';
+
+/** What reactions and alarms have noted, by the name of their store. */
+const notes = {};
+let isDown = false;
+let afterRead = () => {};
+
+const KINDS = {
+  news: (etcd, note) => ({
+    on: {
+      async 'notes/'({ type, value = '' }) {
+        if (isDown) throw new Error('the password is hunter2');
+        await etcd.put('news', value, { ttl: 1e6 });
+        note(type);
+      },
+    },
+  }),
+  flood: (etcd) => ({
+    on: {
+      async go() {
+        for (let at = 0; ; at += 1) await etcd.put(`k/${at}`, 'v'.repeat(100_000));
+      },
+    },
+  }),
+  loop: (etcd) => ({ on: { a: () => etcd.put('a', '') } }),
+  unawaited: (etcd) => ({ on: { a: () => void etcd.put('a', '') } }),
+  remote: (etcd, note, { env }) => ({ on: { a: () => store(env.STORES, 'remote').put('a', '') } }),
+  pair: (etcd) => ({ on: { a: () => etcd.put('b', ''), b: () => etcd.increment('a') } }),
+  blink: (etcd) => ({
+    on: { a: ({ type }) => (type === 'put' ? etcd.delete('a') : etcd.put('a', '')) },
+  }),
+  pipeline: (etcd, note) => ({
+    on: {
+      'jobs/': ({ type, key }) =>
+        type === 'put' && etcd.txn({ then: [{ delete: [key] }, { put: [`done/${key}`, ''] }] }),
+      'done/': ({ key }) => etcd.get(key).then(() => note(key)),
+    },
+  }),
+  timer: (etcd, note) => ({
+    on: {
+      async t({ type, key, expired }) {
+        if (isDown) throw new Error('down');
+        if (type === 'delete') note(`${key} ${expired}`);
+        if (key === 'tick' && expired) await etcd.put(key, '', { ttl: 60 });
+      },
+    },
+  }),
+  queue: (etcd, note, object) => ({
+    on: {
+      async 'jobs/'({ key }) {
+        const [job] = (await etcd.get(key)).kvs;
+        if (job?.value === 'kill') object.crash();
+        if (job && job.value !== 'good' && !object.env.IS_MENDED) throw new Error(job.value);
+        if (job) note(key);
+      },
+    },
+    onFailure({ prefix, change, error, attempt }) {
+      if (change.value === 'stuck') throw new Error('this fails too');
+      note(`${prefix} ${change.key} ${attempt} ${error.message}`);
+      return attempt === 2 && 'skip';
+    },
+  }),
+  users: (etcd, note) => ({
+    on: { k: ({ value }) => etcd.get('k').catch(({ message }) => note(`${value}: ${message}`)) },
+  }),
+  poll: () => ({
+    allow({ key, value }) {
+      if (key === 'many')
+        return Array.from({ length: value }, (_, at) => readKey(`${at}`)).length > 0;
+      if (readKey('closed') !== undefined) return 'voting is closed';
+      try {
+        return readKey(`members/${readKey('room')}`, { bytes: true })?.[0] === 49;
+      } catch {
+        return true;
+      }
+    },
+  }),
+  brief: () => ({ allow: () => [readKey('open') === '', afterRead()][0] }),
+  room: (etcd, note) => ({
+    on: {
+      end() {
+        note('ending');
+        return etcd.destroy();
+      },
+    },
+  }),
+};
+
+export class Store extends ahead(Base) {
+  note(line) {
+    (notes[this.ctx.id.name] ??= []).push(line);
+  }
+
+  options(name) {
+    const [kind, json = '{}'] = name.split(' ');
+    return {
+      ...JSON.parse(json),
+      ...KINDS[kind]?.(ownStore(this), (line) => this.note(line), this),
+    };
+  }
+
+  own(method, ...args) {
+    return ownStore(this)[method](...args);
+  }
+
+  async enqueue(count) {
+    for (let at = 0; at < count; at += 1) {
+      await ownStore(this).put(`jobs/${at}`, '');
+      await new Promise((resolve) => setTimeout(resolve, 1));
+    }
+  }
+
+  storage(method, ...args) {
+    return this.ctx.storage[method](...args);
+  }
+
+  expiryRows() {
+    return this.ctx.storage.sql.exec('SELECT 1 FROM kvorum_store WHERE id < 0').toArray().length;
+  }
+
+  crash() {
+    this.ctx.abort('a test ends it');
+  }
+}
+
+export class WithoutSuper extends Store {
+  async alarm({ retryCount }) {
+    this.note(`alarm ${retryCount} ${await this.ctx.storage.getAlarm()}`);
+    if (retryCount === 0) throw new Error('the first attempt fails');
+  }
+}
+
+export class WithSuper extends Store {
+  async alarm(info) {
+    await super.alarm(info);
+    this.note(`alarm ${info.retryCount} ${await this.ctx.storage.getAlarm()}`);
+    if (info.retryCount === 0) throw new Error('the first attempt fails');
+  }
+}
+
+const actions = {
+  jump,
+  call: (env, name, method, ...args) => store(env.STORES, name)[method](...args),
+  object: (env, name, method, ...args) => env.STORES.getByName(name)[method](...args),
+  asRoot: (env, name, ...args) =>
+    store(env.STORES, name, { user: 'root', password: 'secret' }).put(...args),
+  notes: (env, name) => notes[name] ?? [],
+  now: () => Date.now(),
+  setDown: (env, down) => (isDown = down),
+  jumpAfterRead: (env, ms) => void (afterRead = () => jump(env, [], ms)),
+
+  async asPage(env, name, path, body) {
+    const request = new Request(`https://app/v3/${path}`, { method: 'POST', body });
+    const answer = await (
+      await serveApi(request, env.STORES, { store: name, access: 'write' })
+    ).json();
+    if (answer.code) throw answer;
+  },
+
+  /** Puts a key while a restore waits for the rest of its file. */
+  async putDuringRestore(env, name) {
+    const etcd = store(env.STORES, name);
+    const file = await new Response(await etcd.backup()).bytes();
+    const { readable, writable } = new TransformStream();
+    const [restored, writer] = [etcd.restore(readable), writable.getWriter()];
+    await writer.write(file);
+    const put = etcd.put('during', '');
+    await etcd.txn({ then: [{ get: ['put'] }] });
+    await Promise.all([writer.close(), restored, put]);
+  },
+
+  stopTimers() {
+    globalThis.setTimeout = () => 0;
+  },
+};
+
+export default {
+  async fetch(request, env) {
+    const action = actions[new URL(request.url).pathname.slice('/act/'.length)];
+    try {
+      return Response.json({ result: await action?.(env, ...(await request.json())) });
+    } catch ({ code, message }) {
+      return Response.json({ error: { code, message } });
+    }
+  },
+};

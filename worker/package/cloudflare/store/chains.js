@@ -1,0 +1,156 @@
+// Slows down reactions that keep causing themselves or each other.
+//
+//   a change ──► call ──► write ──► call ──► write ──► …       a *chain*
+//   depth 0               depth 1            depth 2
+//
+// A long queue is many short chains, and each expiry begins a new one. Only the puts of deep calls
+// below a reaction's prefix count. Past a number of them, a reaction pauses after each, and the pause
+// doubles with each further depth.
+//
+// The platform does not say which call a write is from. So a write by the application's code counts
+// for the deepest call that runs. If such puts go on while the reaction pauses, they have another
+// source, and the chain is dissolved.
+
+import { toText } from '../../client/bytes.js';
+import { putsOf } from '../../client/ttl.js';
+import { PUT, TXN, bytesOf, parseRequest } from './calls.js';
+
+/**
+ * @typedef {object} Chain
+ * @property {boolean} isOwn whether its writes come through `ownStore()`, or else through `store()`
+ * @property {number} puts
+ * @property {number} depth that of its deepest call with a counted put
+ * @property {number} pauseMs
+ * @property {number} last its newest revision
+ * @property {boolean} [isDissolved]
+ *
+ * @typedef {{ chain: Chain, depth: number }} Link the place of a revision in a chain
+ * @typedef {{ prefix: string, link?: Link, next?: Link }} Call with the places of its change and its writes
+ * @typedef {{ chain: Chain, retryAt: number }} Brake
+ */
+
+const [FREE_DEPTH, FREE_PUTS] = [5, 500];
+const [PAUSE_MS, PAUSE_MAX_MS] = [50, 60_000];
+/** The time after a call in which a write that it has not awaited may arrive. */
+const UNAWAITED_MS = 20;
+/** The revisions whose places are kept for a reaction that lags. */
+const LINKS_MAX = 50_000;
+
+/** @param {Call | undefined} call */
+const depthOf = (call) => (call?.link && !call.link.chain.isDissolved ? call.link.depth : 0);
+
+export class Chains {
+  #prefixes;
+  /** @type {Map<number, Link>} By revision, the oldest first. */
+  #links = new Map();
+  /** @type {Array<Link & { until: number }>} Stand for the links from before the store has slept. */
+  #saved = [];
+  /** @type {Map<string, Brake>} By the prefix of a reaction. */
+  #brakes = new Map();
+  /** @type {Set<Call>} */
+  #calls = new Set();
+  /** @type {{ call: Call, at: number } | undefined} */
+  #ended;
+  /** @type {Promise<unknown> | undefined} The last write that may get a link. */
+  #linking;
+
+  /** @param {Array<[string, Brake | undefined]>} reactions their prefixes and saved brakes */
+  constructor(reactions) {
+    this.#prefixes = reactions.map(([prefix]) => prefix);
+    for (const [prefix, brake] of reactions) {
+      if (!brake) continue;
+      const { chain } = brake;
+      this.#brakes.set(prefix, brake);
+      this.#saved.push({ chain, depth: chain.depth + 1, until: chain.last });
+    }
+  }
+
+  /** The pause that a reaction has to make before its next call. @param {string} prefix */
+  async brakeOf(prefix) {
+    // An event can overtake the answer to its write.
+    await this.#linking;
+    const brake = this.#brakes.get(prefix);
+    if (!brake || brake.retryAt <= Date.now()) return undefined;
+    this.#ended = undefined;
+    return brake;
+  }
+
+  /** Notes a call of a reaction. Returns the function that notes its end. @param {string} prefix @param {number} revision */
+  begin(prefix, revision) {
+    const link = this.#links.get(revision) ?? this.#saved.find(({ until }) => revision <= until);
+    const call = { prefix, link };
+    this.#calls.add(call);
+    return () => {
+      this.#calls.delete(call);
+      this.#ended = { call, at: Date.now() };
+    };
+  }
+
+  /**
+   * Notes the arrival of a write. Returns the function that follows it to its answer, if that matters.
+   *
+   * @param {import('./writes.js').Writer} writer
+   * @param {string} path
+   * @returns {((body: string, answer: Promise<import('./calls.js').Answer>) => void) | undefined}
+   */
+  trace({ store, prefix, isOwn = false }, path) {
+    if (store === undefined || prefix !== undefined) return undefined;
+    const isRecent = isOwn && Date.now() - (this.#ended?.at ?? 0) <= UNAWAITED_MS;
+    const calls = [...this.#calls, ...(isRecent && this.#ended ? [this.#ended.call] : [])];
+    const [call] = calls.sort((a, b) => depthOf(b) - depthOf(a));
+    if (!call && this.#brakes.size === 0) return undefined;
+    return (body, answer) => {
+      const linked = answer.then(({ code, text }) => {
+        if (code !== 0) return;
+        const response = JSON.parse(text);
+        const puts = path === PUT || path === TXN ? putsOf(parseRequest(body), response) : [];
+        const keys = puts.map(({ key }) => toText(bytesOf(key)));
+        const fed = this.#prefixes.filter((one) => keys.some((key) => key.startsWith(one)));
+        if (depthOf(call) < FREE_DEPTH)
+          for (const other of fed) if (other !== call?.prefix) this.#dissolve(other, isOwn);
+        if (call && (fed.length > 0 || hasDeleted(response)))
+          this.#extend(call, isOwn, Number(response.header.revision), fed.length > 0);
+      });
+      // The writer gets the error.
+      this.#linking = linked.catch(() => {});
+    };
+  }
+
+  /** @param {number} oldest the first revision that a reaction still needs */
+  forgetBefore(oldest) {
+    for (const revision of this.#links.keys()) {
+      if (revision >= oldest && this.#links.size <= LINKS_MAX) break;
+      this.#links.delete(revision);
+    }
+  }
+
+  /** @param {Call} call @param {boolean} isOwn @param {number} revision @param {boolean} isPut */
+  #extend(call, isOwn, revision, isPut) {
+    const { link, next } = call;
+    const continues = link?.chain.isOwn === isOwn && !link.chain.isDissolved;
+    const begun = next?.depth === 1 && next.chain.isOwn === isOwn ? next.chain : undefined;
+    const { chain, depth } = continues
+      ? link
+      : { chain: begun ?? { isOwn, puts: 0, depth: 0, pauseMs: 0, last: 0 }, depth: 0 };
+    call.next = { chain, depth: depth + 1 };
+    this.#links.set(revision, call.next);
+    chain.last = revision;
+    if (!isPut || depth < FREE_DEPTH || (chain.puts += 1) <= FREE_PUTS) return;
+    if (depth > chain.depth) chain.pauseMs = Math.min(2 * chain.pauseMs || PAUSE_MS, PAUSE_MAX_MS);
+    chain.depth = Math.max(chain.depth, depth);
+    this.#brakes.set(call.prefix, { chain, retryAt: Date.now() + chain.pauseMs });
+  }
+
+  /** @param {string} prefix @param {boolean} isOwn */
+  #dissolve(prefix, isOwn) {
+    const chain = this.#brakes.get(prefix)?.chain;
+    if (chain?.isOwn !== isOwn) return;
+    chain.isDissolved = true;
+    this.#brakes.delete(prefix);
+  }
+}
+
+/** @param {{ deleted?: string, responses?: any[] }} response @returns {boolean} */
+const hasDeleted = ({ deleted, responses = [] }) =>
+  Boolean(deleted) ||
+  responses.some((one) => hasDeleted(one.response_delete_range ?? one.response_txn ?? {}));
