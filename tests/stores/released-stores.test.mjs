@@ -11,18 +11,19 @@ import { promisify } from 'node:util';
 import { deployVersions } from '../lib/released.mjs';
 import { scene } from '../lib/scene.mjs';
 import { Stores } from '../lib/stores.mjs';
+import { until } from '../lib/until.mjs';
 
 const ALL_KEYS = { key: btoa('\0'), range_end: btoa('\0') };
 
 /** Runs today's package on the objects of a release. Also returns what the release has answered. */
-async function openReleased(stage, release) {
+async function openReleased(stage, release, more) {
   const fixture = fileURLToPath(
     new URL(`../directories/${release}/stores.tar.gz`, import.meta.url),
   );
   // The subclass of this Worker creates tables with the names that the store's had in 3a1c10af.
   const main = await readFile(new URL('limits-worker.js', import.meta.url), 'utf8');
   const vars = { TABLES: ['files', 'pages'] };
-  const stores = await Stores.start(stage, { main, vars, uniqueKey: 's' });
+  const stores = await Stores.start(stage, { main, vars, uniqueKey: 's', ...more });
   const { dir } = stores.project;
   await stores.kill();
   await rm(join(dir, 'objects'), { recursive: true });
@@ -59,6 +60,41 @@ scene('the stores of fec41e93 open with all their keys', async (stage) => {
   assert.deepEqual((await etcd.call('lease/leases')).leases, [{ ID: range.kvs[0].lease }]);
   assert.equal((await stores.client('tenant/ü').get('k')).kvs[0].value, 'v');
 });
+
+scene(
+  'the stores of fc59a8ba open with all their keys, and a failed reaction goes on',
+  async (stage) => {
+    const source = (name) => readFile(new URL(name, import.meta.url), 'utf8');
+    const main = `
+    import { ownStore } from 'kvorum/cloudflare';
+    import { Store as Base } from 'limits-worker.js';
+    export { default } from 'limits-worker.js';
+    export class Store extends Base {
+      options(name) {
+        const on = { 'jobs/': ({ key }) => ownStore(this).put('done/' + key, '') };
+        return name === 'room' ? { quotaBytes: 4 * 1024 * 1024, history: 'all', on } : { history: 'all' };
+      }
+    }`;
+    const files = { 'limits-worker.js': await source('limits-worker.js') };
+    const { stores, range } = await openReleased(stage, 'fc59a8ba', { main, files });
+    const [etcd, room] = [stores.client('tenant-a'), stores.client('room')];
+    assert.deepEqual(
+      (await etcd.get('', { prefix: true, revision: range.revision })).kvs,
+      range.kvs,
+    );
+    assert.ok((await etcd.put('new', '')).revision > range.revision);
+    assert.equal((await stores.client('tenant/ü').get('k')).kvs[0].value, 'v');
+    // The pages of this store are packed.
+    const { kvs } = await room.get('text/', { prefix: true });
+    assert.deepEqual(
+      kvs.map(({ value }) => value),
+      Array(300).fill('x'.repeat(10_000)),
+    );
+    await until('the last job', async () => (await room.get('done/jobs/3')).count);
+    const done = (await room.get('done/', { prefix: true })).kvs.map(({ key }) => key);
+    assert.deepEqual(done, ['done/jobs/2', 'done/jobs/3']);
+  },
+);
 
 scene(
   'after a rollback 3a1c10af fails on a store, and leaves it whole',
