@@ -1,8 +1,9 @@
 // A member cancels a watch at a revision whose events do not fit in its memory. The watcher can go on
 // with the next revision.
 
-/** The reason in crates/member/mvcc/src/watch/catch_up.rs. */
-const REASON = /^kvorum: this member has no memory for the events of revision (\d+)/;
+import { OVERSIZED } from '../generated/constants.js';
+
+const REASON = new RegExp(`${OVERSIZED} (\\d+)`);
 
 /**
  * The revision at which a watch was canceled as too large, or undefined for any other reason.

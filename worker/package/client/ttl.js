@@ -7,6 +7,7 @@
 //
 // A store at its cap refuses the grant. It is repeated as a replacement if the keys have leases already.
 
+import { AT_CAP } from '../generated/constants.js';
 import { Code, EtcdError } from './error.js';
 import { shown } from './options.js';
 
@@ -23,8 +24,6 @@ export const ENDS_WITH_KEYS = 'kvorum_ends_with_keys';
 export const REPLACES = 'kvorum_replaces';
 /** The field of a grant that has the write, and that of a store's answer which has its response. */
 export const WRITE = 'kvorum_write';
-/** Part of the refusal of a store at its cap, also in crates/member/node/src/running/writes.rs. */
-export const AT_CAP = 'takes no more keys with a ttl';
 
 /** @type {number[]} The codes of requests that had no effect. */
 const REFUSALS = [

@@ -2,7 +2,8 @@
 // the first. So new keys are refused early, and the leases up to the member's own cap are for that.
 
 import { Code } from '../../client/error.js';
-import { AT_CAP, ENDS_WITH_KEYS, REPLACES } from '../../client/ttl.js';
+import { ENDS_WITH_KEYS, REPLACES } from '../../client/ttl.js';
+import { AT_CAP } from '../../generated/constants.js';
 import { parseRequest } from './calls.js';
 
 /** Below `SLEEPING_TTL_LEASES` in crates/member/node/src/running/writes.rs, which bounds the memory. */

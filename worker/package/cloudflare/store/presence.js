@@ -7,6 +7,7 @@ import { toBase64 } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { PING } from '../../client/pulse.js';
 import { Turns } from '../../client/turns.js';
+import { ErrorText } from '../../generated/constants.js';
 import { WATCH, bytesOf, parseRequest, resultOf } from './calls.js';
 import { deletionOf } from './rule.js';
 
@@ -196,7 +197,7 @@ export class Presences {
 
 /** A store that has got users refuses its own requests. @param {EtcdError} error */
 function warnIfRefused(error) {
-  if (!/^etcdserver: (user name is empty|permission denied)$/.test(error.message)) throw error;
+  if (![ErrorText.UserEmpty, ErrorText.PermissionDenied].includes(error.message)) throw error;
   console.warn('kvorum: keys of presence are left to their lease of a day:', error.message);
 }
 
