@@ -20,10 +20,10 @@ const HOST_BYTES: f64 = 1024.0 * 1024.0 * 1024.0;
 const LOW_SEGMENT_BYTES: u64 = 4 * 1024 * 1024;
 const SLEEPING_SEGMENT_BYTES: u64 = 64 * 1024;
 /// The log of a member with small files: its segments, the steps in which they grow, and the bytes
-/// of uncommitted puts.
-const SMALL_SEGMENT_BYTES: u64 = 1024 * 1024;
+/// of uncommitted puts. A segment with its reserve stays within the MiB that Chromium books for it.
+const SMALL_SEGMENT_BYTES: u64 = 480 * 1024;
 const SMALL_GROWTH_BYTES: u64 = 128 * 1024;
-const SMALL_LOG_BYTES: usize = 384 * 1024;
+const SMALL_LOG_BYTES: usize = 192 * 1024;
 /// The size above which a sleeping member with small files shrinks a mostly free store file.
 const SMALL_REWRITE_BYTES: u64 = 12 * 1024 * 1024;
 
