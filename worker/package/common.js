@@ -6,6 +6,7 @@ import { Gateway } from './client/gateway.js';
 import { loggedIn, renewing } from './client/login.js';
 
 export { Clock } from './host/clock.js';
+export { deleteDirectory, openStore, persistStorage } from './host/elsewhere.js';
 export { Code, EtcdError } from './client/error.js';
 export { json, number } from './client/values.js';
 

@@ -676,6 +676,31 @@ export function open<M extends 'open' = never>(
   options?: OpenOptions,
 ): Promise<ExtendedClient | IfOpen<M, Client>>;
 
+export interface OpenStoreOptions
+  extends Pick<OpenOptions, 'quotaBytes' | 'user' | 'password' | 'token' | 'wasm' | 'thread'> {
+  /** The directory, as for `open`. */
+  dir: string;
+  /**
+   * The old revisions to keep: a time such as `'7d'`, a number of revisions, or `'all'`. The default
+   * is 24 hours, 10,000 revisions or 1 to 2 MB of writes, whichever is least.
+   */
+  history?: string | number;
+  /** Whether a full store gives up its history early; by default true. */
+  compactWhenFull?: boolean;
+}
+
+/**
+ * Starts a single member that compacts its own history, and whose leases also expire while it is
+ * closed. In a browser, all tabs share it.
+ */
+export function openStore(options: OpenStoreOptions): Promise<ExtendedClient>;
+
+/** In a browser: deletes a directory. Its clients in all tabs then fail with `Code.DataLoss`. */
+export function deleteDirectory(dir: string): Promise<void>;
+
+/** Asks the browser not to evict this site's data, and returns whether it agrees. False elsewhere. */
+export function persistStorage(): Promise<boolean>;
+
 /**
  * Returns a client for a server, which can also be etcd itself: `connect('http://127.0.0.1:2379')`.
  * If there are several addresses, they must belong to one cluster, and the client uses one that it

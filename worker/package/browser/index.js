@@ -1,32 +1,21 @@
 // The package in a browser: in a page, or in a Worker.
 
-import { batched, ports } from '../host/batch.js';
 import { opener } from '../host/open.js';
-import { directoryOf, openFiles } from './files.js';
-import { startThread, wasmModule } from './parts.js';
-import { Tabs } from './tabs.js';
+import { storeOpener } from '../host/open-store.js';
+import { isMarker, share } from './directory.js';
+import { directoryOf, namesIn, openFiles } from './files.js';
+import { wasmModule } from './parts.js';
+import { Thread } from './threads.js';
 
 export * from '../common.js';
+export { deleteDirectory, persistStorage } from './directory.js';
 
 const platform = {
   module: wasmModule,
 
-  thread(script) {
-    const worker = startThread(script, (reason) => one.onmessage?.({ type: 'failed', reason }));
-    const one = {
-      onmessage: null,
-      post: batched((messages) => worker.postMessage(messages, ports(messages))),
-      end: () => worker.terminate(),
-    };
-    worker.onmessage = ({ data }) => data.forEach((message) => one.onmessage?.(message));
-    return one;
-  },
+  thread: (script) => new Thread(script),
 
-  async names(dir) {
-    const names = [];
-    for await (const name of (await directoryOf(dir)).keys()) names.push(name);
-    return names;
-  },
+  names: async (dir) => (await namesIn(await directoryOf(dir))).filter((name) => !isMarker(name)),
 
   async mark(dir, name) {
     await (await directoryOf(dir)).getFileHandle(name, { create: true });
@@ -38,7 +27,7 @@ const platform = {
     return openFiles(dir);
   },
 
-  share: Tabs.open,
+  share,
 
   listen() {
     throw new Error('a browser has no port for others');
@@ -49,3 +38,4 @@ const platform = {
 };
 
 export const open = opener(platform);
+export const openStore = storeOpener(platform);

@@ -12,7 +12,7 @@ const OURS = /^(log|store)-\d+$/;
 const PATIENCE_MS = 2000;
 const RETRY_MS = 50;
 // How browsers say that another tab has a file open; the second is WebKit's way.
-const TAKEN = ['NoModificationAllowedError', 'InvalidStateError'];
+export const TAKEN = ['NoModificationAllowedError', 'InvalidStateError'];
 
 // How a browser says that it gives no files: its user's settings, its policy, or a method that it
 // does not have. Of a file that another Worker has open it says something else.
@@ -57,7 +57,7 @@ export class OpfsFiles {
       // A store that no log names would be removed.
       if (restores) files.#names.delete(FIRST_STORE);
     } catch (error) {
-      files.close();
+      await files.close();
       throw error;
     }
     return files;
@@ -89,7 +89,14 @@ export class OpfsFiles {
     });
   }
 
-  close() {
+  // Resolves when the files that were still being opened are closed, too.
+  async close() {
+    this.#closeHandles();
+    await Promise.allSettled(this.#queues.values());
+    this.#closeHandles();
+  }
+
+  #closeHandles() {
     for (const handle of this.#handles.values()) handle.close();
     this.#handles.clear();
   }
@@ -110,7 +117,7 @@ export class OpfsFiles {
   }
 }
 
-async function patiently(attempt) {
+export async function patiently(attempt) {
   const until = performance.now() + PATIENCE_MS;
   for (;;) {
     try {

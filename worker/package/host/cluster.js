@@ -12,6 +12,7 @@ const LOST = 'etcdserver: request timed out, possibly due to connection lost';
 
 export class Cluster {
   takesProtobuf = true;
+  onended; // is called when the last member has failed
   #members; // those that run, the leader first
   #calls = new Map(); // without an answer, by number
   #streams = new Map(); // by session
@@ -114,6 +115,7 @@ export class Cluster {
         this.#members.splice(this.#members.indexOf(member), 1);
         this.#lose(member);
         member.end();
+        if (this.#members.length === 0) this.onended?.(message.reason);
         break;
     }
   }

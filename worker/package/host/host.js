@@ -342,6 +342,11 @@ export class Host {
     };
   }
 
+  get history() {
+    const member = this.#member;
+    return member ? { bytes: member.storeBytes(), compactRevision: member.compactRevision() } : undefined;
+  }
+
   get leaseCount() {
     return this.#isModuleBroken ? 0 : this.#member?.leaseCount(this.#now()) ?? 0;
   }

@@ -6,6 +6,7 @@
 import { Host } from './host.js';
 import { instantiate } from '../generated/kvorum_worker.js';
 import { endHost, startHost } from './lifecycle.js';
+import { Upkeep } from './upkeep.js';
 
 /**
  * A member that is told by the function that this returns, and that tells `tell`. `openFiles`
@@ -14,6 +15,7 @@ import { endHost, startHost } from './lifecycle.js';
 export function member(openFiles, tell, openSidecar) {
   let host;
   let files;
+  let upkeep;
   let leads = false;
 
   // Clients ask the leader: a follower would only forward their requests.
@@ -27,6 +29,9 @@ export function member(openFiles, tell, openSidecar) {
   function end(message) {
     if (host) endHost(host);
     files?.close();
+    upkeep?.stop();
+    // The thread may start another member later.
+    [host, files, upkeep, leads] = [];
     tell(message);
   }
 
@@ -34,10 +39,12 @@ export function member(openFiles, tell, openSidecar) {
     try {
       const wasm = await instantiate(module);
       host = new Host(wasm, options, (message) => {
+        if (upkeep?.takes(message)) return;
         if (message.type === 'answer') tell(message);
         else if (message.type === 'report') tellIfElected(message.report);
         else if (message.reason) end({ ...message, type: 'failed' });
       });
+      if (options.sleeps) upkeep = new Upkeep(host, options, (message) => passOn(host, message));
       ports.forEach((port) => host.addPeer(port));
       files = dir && await openFiles(dir);
       await startHost(host, wasm, files, await openSidecar?.(options));
@@ -54,10 +61,12 @@ export function member(openFiles, tell, openSidecar) {
         start(message);
         break;
       case 'stop':
-        host.finishArchive(() => end({ type: 'stopped' }));
+        if (host) host.finishArchive(() => end({ type: 'stopped' }));
+        else tell({ type: 'stopped' });
         break;
       default:
-        passOn(host, message);
+        if (upkeep) upkeep.admit(message);
+        else if (host) passOn(host, message);
     }
   };
 }

@@ -36,7 +36,7 @@ const OPTIONS = [
  *   openFiles(dir)       a member's directory
  *   names(dir)           what is in a directory, which is made if it is missing
  *   mark(dir, name)      an empty file
- *   share(dir, run)      where others may have a directory: the way to the members that run there
+ *   share(options, …)    where others may have a directory: the way to the members that run there
  *   listen(way, url)     a server for clients in other processes
  *   openSidecar(options) what follows another cluster or writes an archive for a member
  *   limits               options of members where memory is short
@@ -51,9 +51,10 @@ export const opener = (platform) => async function open(options = {}) {
   const login = checkLogin(options);
   const release = platform.hold();
   try {
-    const names = await members(platform, options);
-    const run = () => start(platform, options, names);
-    const way = dir !== undefined && platform.share ? await platform.share(dir, run) : await run();
+    const choose = () => members(platform, options);
+    const run = (names, parts) => start({ ...platform, ...parts }, options, names);
+    const isShared = dir !== undefined && platform.share;
+    const way = await (isShared ? platform.share(options, choose, run) : run(await choose()));
     // Others say by themselves who they are.
     const server = listen && await platform.listen(way, listen);
     return new Client(loggedIn(way, login, token), server, clientTime(clock, seed));
@@ -83,6 +84,7 @@ async function start(platform, options, names) {
         members: names,
         clock: isPrompt ? withPromptSyncs(time) : time,
         seed: seed === undefined ? undefined : seed + place / VOTERS,
+        smallFiles: Boolean(platform.share) && dir !== undefined && names.length === 1 && !join,
         ...platform.limits,
         quotaBytes: quotaBytes ?? platform.limits?.quotaBytes,
         follow,
@@ -173,6 +175,9 @@ async function formation(platform, dir, wanted) {
     checkUnused(dir, names, wanted ?? 1);
     await platform.mark(dir, `members-${wanted ?? 1}`);
     return wanted ?? 1;
+  }
+  if (platform.limits?.sleeps && known !== 1) {
+    throw new Error(`${dir} holds a cluster of ${known}, and a store has one member: use open()`);
   }
   if (wanted !== undefined && wanted !== known) {
     throw new Error(`${dir} holds a cluster of ${known}, and not of ${wanted}: open it without a `

@@ -8,6 +8,7 @@ import { batched, ports } from '../host/batch.js';
 import { connect as connectBy } from '../common.js';
 import { NodeFiles } from './files.mjs';
 import { opener } from '../host/open.js';
+import { storeOpener } from '../host/open-store.js';
 import { useTimers } from '../client/time.js';
 import { holdBetweenCalls } from './hold.js';
 import { secured } from './https.js';
@@ -58,5 +59,6 @@ const platform = {
 };
 
 export const open = opener(platform);
+export const openStore = storeOpener(platform);
 
 export const connect = (urls, options) => connectBy(urls, options, secured);

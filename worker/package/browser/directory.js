@@ -1,0 +1,215 @@
+// Opens and deletes the directories that tabs share. Each has an empty *marker* file with a random
+// name, by which clients tell it from a later directory at the same path.
+
+/// <reference lib="dom" />
+
+import { Code, EtcdError } from '../client/error.js';
+import { sleep } from '../client/pauses.js';
+import { REAL_TIME } from '../client/time.js';
+import { directoryOf, namesIn } from './files.js';
+import { TAKEN } from './opfs.js';
+import { wasmModule } from './parts.js';
+import { ALL, acquire, frozenError, namesOf, openChannel, partsOf } from './sharing/protocol.js';
+import { SILENT_TICKS, SharedDirectory } from './sharing/shared-directory.js';
+import { StandbyThread } from './threads.js';
+
+const TICK_MS = 1000;
+const PATIENCE_MS = SILENT_TICKS * TICK_MS;
+const RETRY_MS = 50;
+const MARKER = 'marker-';
+
+/** @param {string} name */
+export const isMarker = (name) => name.startsWith(MARKER);
+
+/** @returns {import('./sharing/protocol.js').Browser} */
+function thisBrowser() {
+  let isFrozen = false;
+  return {
+    locks: navigator.locks,
+    channel: (name) => new BroadcastChannel(name),
+    newId: () => crypto.randomUUID(),
+    now: REAL_TIME.now,
+    warn: (text) => console.warn(text),
+    // A Worker cannot tell whether its page is visible.
+    isVisible: () => globalThis.document?.visibilityState === 'visible',
+    isFrozen: () => isFrozen,
+    subscribe(onTick, onVisibility) {
+      const tick = () => {
+        timer = REAL_TIME.setTimeout(tick, TICK_MS);
+        onTick();
+      };
+      let timer = REAL_TIME.setTimeout(tick, TICK_MS);
+      const over = new AbortController();
+      const listeners = {
+        visibilitychange: onVisibility,
+        freeze: () => (isFrozen = true),
+        resume: () => (isFrozen = false),
+      };
+      for (const [type, listener] of Object.entries(listeners)) {
+        globalThis.document?.addEventListener(type, listener, { signal: over.signal });
+      }
+      return () => {
+        REAL_TIME.clearTimeout(timer);
+        over.abort();
+      };
+    },
+  };
+}
+
+/**
+ * Returns the transport to a directory's members. It first loads all that a start needs: when this
+ * tab's turn comes, it may be offline, or a deployment may have removed these files.
+ *
+ * @param {import('../index.js').OpenOptions & { dir: string }} options
+ * @param {() => Promise<string[]>} chooseMembers reads or records the names of the members
+ * @param {(names: string[], platform: object) => Promise<any>} start
+ */
+export async function share(
+  { dir, wasm, thread: script, threads: hasThreads },
+  chooseMembers,
+  start,
+) {
+  await checkStorage();
+  const { names, exists } = await whileSettingUp(dir, async () => ({
+    names: await chooseMembers(),
+    exists: await watchMarker(dir),
+  }));
+  /** @type {StandbyThread[]} */
+  const threads = [];
+  const threadAt = (/** @type {number} */ index) =>
+    threads[index]?.isTerminated === false
+      ? threads[index]
+      : (threads[index] = new StandbyThread(script));
+  /** @type {WebAssembly.Module | undefined} */
+  let compiled;
+  const module = async () => (compiled ??= await wasmModule(wasm));
+  // Another tab may run the members, so only a start reports what is missing.
+  await Promise.allSettled([
+    module(),
+    ...names.map(async (_, index) => hasThreads !== false && threadAt(index).vacate()),
+  ]);
+  const vacate = () => Promise.all(threads.map((thread) => thread.vacate()));
+  return SharedDirectory.open(thisBrowser(), {
+    path: dir,
+    exists,
+    async start() {
+      await vacate();
+      let index = 0;
+      try {
+        return await start(names, { module, thread: () => threadAt(index++) });
+      } catch (error) {
+        await vacate();
+        throw error;
+      }
+    },
+    close: () => threads.forEach((thread) => thread.fail('the directory is closed')),
+  });
+}
+
+/** @type {typeof import('../index.js').deleteDirectory} */
+export async function deleteDirectory(dir) {
+  const parts = typeof dir === 'string' ? partsOf(dir) : [];
+  const name = parts.pop();
+  if (!name) throw new TypeError("deleteDirectory needs the path of a directory, such as 'data'");
+  await checkStorage();
+  await whileSettingUp(dir, async () => {
+    const directory = await directoryOf(dir, false).catch(ignoreMissing);
+    if (!directory) return;
+    // Without their marker, all clients end, and the owner releases the lock.
+    for (const marker of (await namesIn(directory)).filter(isMarker))
+      await directory.removeEntry(marker);
+    const channel = openChannel(thisBrowser(), dir, () => {});
+    channel.post({ from: ALL, to: ALL, notice: 'released' });
+    channel.close();
+    const parent = await directoryOf(parts.join('/'));
+    await whileLocked(dir, namesOf(dir), () => remove(dir, parent, name));
+  });
+}
+
+/** @type {typeof import('../index.js').persistStorage} */
+export async function persistStorage() {
+  const { storage } = navigator;
+  // A Worker cannot ask, but may have persistent storage already.
+  return (await (storage?.persist?.() ?? storage?.persisted?.())) ?? false;
+}
+
+async function checkStorage() {
+  /** @param {string} reason @param {unknown} [cause] */
+  const unavailable = (reason, cause) =>
+    Object.assign(
+      new EtcdError(
+        Code.FailedPrecondition,
+        `kvorum: ${reason}, or call open() without dir to keep the data in memory`,
+      ),
+      { cause },
+    );
+  if (!globalThis.isSecureContext) {
+    throw unavailable(
+      'browsers give no files to a page on plain http: serve it by https or from localhost',
+    );
+  }
+  if (!navigator.storage?.getDirectory || !navigator.locks) {
+    throw unavailable(
+      'this browser lacks the origin private file system or Web Locks: use a newer one',
+    );
+  }
+  await navigator.storage.getDirectory().catch((error) => {
+    throw unavailable(
+      `the browser refuses to store files for this page (${error.name}): leave private browsing and allow site data`,
+      error,
+    );
+  });
+}
+
+/** Returns a function that says whether the directory still has its present marker. @param {string} dir */
+async function watchMarker(dir) {
+  const directory = await directoryOf(dir);
+  const names = await namesIn(directory);
+  let marker = names.find(isMarker) ?? MARKER + crypto.randomUUID();
+  await directory.getFileHandle(marker, { create: true }).catch((error) => {
+    // A directory of an earlier release must open at a full quota, too, so that keys can be deleted.
+    marker = names.find((name) => /^(members|joined)-/.test(name)) ?? '';
+    if (!marker) throw error;
+  });
+  return () =>
+    directory
+      .getFileHandle(marker)
+      // Only the handle may have become invalid.
+      .catch(async () => (await directoryOf(dir, false)).getFileHandle(marker))
+      .then(
+        () => true,
+        () => false,
+      );
+}
+
+/** Keeps others from creating or deleting a directory. @template T @param {string} dir @param {() => Promise<T>} work */
+const whileSettingUp = (dir, work) => whileLocked(dir, [`setup-${namesOf(dir)[0]}`], work);
+
+/** @template T @param {string} dir @param {string[]} locks @param {() => Promise<T>} work */
+async function whileLocked(dir, locks, work) {
+  const release = await acquire(navigator.locks, locks, {
+    signal: AbortSignal.timeout(PATIENCE_MS),
+  });
+  if (!release) throw frozenError(dir, true);
+  return work().finally(release);
+}
+
+/** @param {string} dir @param {FileSystemDirectoryHandle} parent @param {string} name */
+async function remove(dir, parent, name) {
+  const until = REAL_TIME.now() + PATIENCE_MS;
+  while (REAL_TIME.now() < until) {
+    try {
+      return await parent.removeEntry(name, { recursive: true }).catch(ignoreMissing);
+    } catch (/** @type {any} */ error) {
+      // The files of a closed tab stay open a little longer than its lock is held.
+      if (!TAKEN.includes(error.name)) throw error;
+    }
+    await sleep(RETRY_MS, REAL_TIME);
+  }
+  throw frozenError(dir, true);
+}
+
+/** @param {Error} error */
+function ignoreMissing(error) {
+  if (error.name !== 'NotFoundError') throw error;
+}

@@ -1,0 +1,149 @@
+// What the clients of a directory say to each other. One of them, the *owner*, has the directory's
+// lock and runs the members. Each such run is a *term*, with an address of its own.
+//
+//   client ── knock ──► all                     owner ── runs ──► all, when its term begins
+//   client ◄── ack, or busy ── owner            owner ── stopped ──► all, after its last answer
+//   client ── request, end ──► term             owner ── released ──► all, when the lock is free
+//   client ◄── answer or error ── term          owner ── probe ──► client, which knocks
+//                                               owner ── failed ──► all, if the members do not start
+//
+// A request is sent only after an ack. So one that meets a frozen or closed tab had no effect.
+//
+// Earlier releases send no `version`. They know only knock, ack, request, end, answer and runs, and
+// take each message without `to` for a request.
+
+/// <reference lib="dom" />
+
+import { Code, EtcdError } from '../../client/error.js';
+
+/**
+ * @typedef {object} Message
+ * @property {string} from a client or a term
+ * @property {string} [to]
+ * @property {number} [version]
+ * @property {number} [id] the client's number for a request
+ * @property {boolean} [knock]
+ * @property {boolean} [wantsMembers] with a knock: a hidden owner is to hand the members over
+ * @property {boolean} [runs]
+ * @property {'busy' | 'stopped' | 'released' | 'probe' | 'failed'} [notice]
+ * @property {string} [path]
+ * @property {any} [request]
+ * @property {string} [token]
+ * @property {boolean} [stream]
+ * @property {boolean} [end]
+ * @property {number} [code]
+ * @property {any} [answer] a response, or with `code` the text of an error
+ */
+
+/**
+ * What the sharing needs of a browser. Tests simulate it.
+ *
+ * @typedef {object} Browser
+ * @property {LockManager} locks
+ * @property {(name: string) => BroadcastChannel} channel
+ * @property {() => string} newId
+ * @property {() => number} now in milliseconds
+ * @property {(text: string) => void} warn
+ * @property {() => boolean} isVisible
+ * @property {() => boolean} isFrozen Chromium may deliver a channel's messages to a frozen page
+ * @property {(onTick: () => void, onVisibility: () => void) => () => void} subscribe calls `onTick`
+ *   each second, and returns the function that ends the calls
+ */
+
+export const ALL = '*';
+/** The `id` of a knock and of its ack. Requests count from 1. */
+export const KNOCK = 0;
+export const CLOSED = 'this client is closed';
+const VERSION = 2;
+
+/** @param {string} dir */
+export const partsOf = (dir) => dir.split('/').filter((part) => part !== '' && part !== '.');
+
+/**
+ * The names of a directory's locks and channels. The first is the same for all spellings of the
+ * path. Earlier releases use the path as it was written.
+ *
+ * @param {string} dir
+ */
+export const namesOf = (dir) => [...new Set([`kvorum:${partsOf(dir).join('/')}`, `kvorum:${dir}`])];
+
+/** @param {string} dir @param {boolean} unsent */
+export const frozenError = (dir, unsent) =>
+  new EtcdError(
+    Code.Unavailable,
+    `kvorum: another tab has the directory ${dir} open, and does not answer; ` +
+      'the browser may have frozen it: switch to that tab, or close it',
+    { unsent },
+  );
+
+/** @param {string} dir */
+export const lostError = (dir) =>
+  new EtcdError(
+    Code.DataLoss,
+    `kvorum: the directory ${dir} was deleted, or the browser has cleared this site's storage: ` +
+      'open it again to begin without data',
+  );
+
+/**
+ * Takes locks in order. Returns the function that releases them, or nothing if one is not available
+ * or the wait is aborted.
+ *
+ * @param {LockManager} locks
+ * @param {string[]} names
+ * @param {LockOptions} options
+ * @returns {Promise<(() => Promise<unknown>) | undefined>}
+ */
+export function acquire(locks, [name, ...others], options) {
+  if (name === undefined) return Promise.resolve(async () => {});
+  return new Promise((resolve, reject) => {
+    const held = locks.request(name, options, async (lock) => {
+      const releaseOthers = lock && (await acquire(locks, others, options));
+      if (!releaseOthers) return;
+      await new Promise((release) =>
+        resolve(() => {
+          release(releaseOthers());
+          return ended;
+        }),
+      );
+    });
+    /** @type {Promise<void>} */
+    const ended = held.then(
+      () => resolve(undefined),
+      (error) => (options.signal?.aborted ? resolve(undefined) : reject(error)),
+    );
+  });
+}
+
+/**
+ * Opens the channels of a directory.
+ *
+ * @param {Browser} browser
+ * @param {string} dir
+ * @param {(message: Message) => void} receive
+ */
+export function openChannel(browser, dir, receive) {
+  const [main, alias] = namesOf(dir).map((name) => browser.channel(name));
+  let [isOpen, isAliasUsed] = [true, false];
+  main.onmessage = ({ data }) => receive(data);
+  if (alias) {
+    alias.onmessage = ({ data }) => {
+      if (data.version) return;
+      isAliasUsed = true;
+      receive(data);
+    };
+  }
+  return {
+    /** @param {Message} message */
+    post(message) {
+      if (!isOpen) return;
+      const versioned = { ...message, version: VERSION };
+      main.postMessage(versioned);
+      if (isAliasUsed || message.knock || message.runs) alias?.postMessage(versioned);
+    },
+    close() {
+      isOpen = false;
+      main.close();
+      alias?.close();
+    },
+  };
+}

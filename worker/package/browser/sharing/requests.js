@@ -1,0 +1,111 @@
+// The calls and streams of one client. A call is sent again only if no member can have seen it.
+//
+//   queued ── ack ──► sent to a term ──► answered
+//      ▲                │ │
+//      └── stopped ─────┘ └── another term, or silence ──► failed, with an unknown outcome
+
+import { Code, EtcdError } from '../../client/error.js';
+import { routine } from '../../client/retries.js';
+import { CLOSED, KNOCK } from './protocol.js';
+
+/**
+ * @typedef {import('./protocol.js').Message} Message
+ * @typedef {import('../../client/way.js').Heard} Heard
+ * @typedef {Pick<Message, 'path' | 'request' | 'token' | 'stream'>} Body
+ * @typedef {{ term: string, send(message: Omit<Message, 'from'>): void }} Owner
+ * @typedef {{ body: Body, heard: Heard, ticks: number, owner?: Owner, isAnswered?: boolean }} Request
+ */
+
+const moved = () => new EtcdError(Code.Unavailable, 'the members run in another tab now');
+
+export class Requests {
+  /** @type {Map<number, Request>} */
+  #all = new Map();
+  /** @type {Map<number, Request>} Those without an owner, in the order of their numbers. */
+  #queued = new Map();
+  #lastId = KNOCK;
+
+  get queuedCount() {
+    return this.#queued.size;
+  }
+
+  get awaitsAnswer() {
+    return [...this.#all.values()].some(({ isAnswered }) => !isAnswered);
+  }
+
+  /** Queues a request, and returns its number. @param {Body} body @param {Heard} heard */
+  add(body, heard) {
+    const request = { body, heard, ticks: 0 };
+    this.#lastId += 1;
+    this.#all.set(this.#lastId, request);
+    this.#queued.set(this.#lastId, request);
+    return this.#lastId;
+  }
+
+  /** @param {number} id */
+  cancel(id) {
+    const owner = this.#all.get(id)?.owner;
+    this.#all.delete(id);
+    this.#queued.delete(id);
+    owner?.send({ id, end: true });
+  }
+
+  /** @param {Owner} owner */
+  sendQueued(owner) {
+    for (const [id, request] of this.#queued) {
+      this.#queued.delete(id);
+      try {
+        request.owner = owner;
+        owner.send({ id, ...request.body });
+      } catch (error) {
+        // A channel refuses a request that it cannot clone.
+        this.cancel(id);
+        request.heard.lost(/** @type {Error} */ (error));
+      }
+    }
+  }
+
+  /** @param {Message} message */
+  receive({ from, id = KNOCK, code, answer }) {
+    const request = this.#all.get(id);
+    if (request?.owner?.term !== from) return;
+    // An owner of an earlier release refuses requests in this way while it closes.
+    if (code === Code.Aborted && answer === CLOSED) return this.#requeue((one) => one === request);
+    request.isAnswered = true;
+    if (code || !request.body.stream) this.#all.delete(id);
+    if (code) request.heard.lost(new EtcdError(code, answer));
+    else request.heard.hear(answer);
+  }
+
+  /** Notes that a term has ended, after it has answered all calls that it took. @param {string} term */
+  stopped(term) {
+    this.#requeue(({ owner }) => owner?.term === term);
+  }
+
+  /** Fails what was sent to terms before this one. @param {string} term */
+  failOtherTerms(term) {
+    this.fail(({ owner }) => owner && owner.term !== term && routine(moved()));
+  }
+
+  tick() {
+    for (const request of this.#all.values()) request.ticks += 1;
+  }
+
+  /** @param {(request: Request) => Error | false | undefined} errorOf */
+  fail(errorOf) {
+    for (const [id, request] of [...this.#all]) {
+      const error = this.#all.has(id) && errorOf(request);
+      if (!error) continue;
+      this.cancel(id);
+      request.heard.lost(error);
+    }
+  }
+
+  /** @param {(request: Request) => boolean} isChosen */
+  #requeue(isChosen) {
+    // Only its watch knows the revision at which a stream continues.
+    this.fail((request) => isChosen(request) && request.isAnswered && routine(moved()));
+    for (const request of this.#all.values()) if (isChosen(request)) request.owner = undefined;
+    this.#queued = new Map([...this.#all].filter(([, { owner }]) => !owner));
+  }
+}

@@ -1,0 +1,374 @@
+// The transport of one client to a directory that any number of clients and tabs share.
+//
+//             gets the lock             members serve            handover, crash, or the end
+//   following ─────────────► starting ───────────────► owning ─────────────────────────────► stopping
+//     │  ▲                      │ the start fails                                               │
+//     │  └──────────────────────┴───────────────── releases the lock ◄──────────────────────────┘
+//     └──► ended: the client is closed, or the storage is lost
+//
+// Only a visible tab queues for the lock. A hidden one may be frozen when its turn comes, so it only
+// takes a lock that is free. Nobody steals the lock. Timeouts count ticks instead of time, because this
+// tab may itself have been frozen.
+
+import { Code, EtcdError } from '../../client/error.js';
+import {
+  ALL,
+  CLOSED,
+  KNOCK,
+  acquire,
+  frozenError,
+  lostError,
+  namesOf,
+  openChannel,
+} from './protocol.js';
+import { Requests } from './requests.js';
+import { StorageCheck } from './storage-check.js';
+import { Term } from './term.js';
+
+/**
+ * @typedef {import('./protocol.js').Message} Message
+ * @typedef {import('./protocol.js').Browser} Browser
+ * @typedef {import('../../client/way.js').Way} Way
+ *
+ * @typedef {object} Directory
+ * @property {string} path
+ * @property {() => Promise<boolean>} exists false for good once it is deleted, even if it is made again
+ * @property {() => Promise<import('./term.js').Members>} start leaves no member running if it fails
+ * @property {() => void} close ends the threads at once, and with them any members
+ */
+
+/** An owner counts as frozen after so many ticks without an answer to a knock. */
+export const SILENT_TICKS = 10;
+/** The longest wait for members that are starting. host/open.js gives up a start sooner. */
+const QUEUED_TICKS = 70;
+/** After a failed start, other clients get this long to take the lock, … */
+const PAUSE_TICKS = 2;
+/** … and this client leaves the members to an owner that answers for this long. */
+const FAILURE_TICKS = 60;
+
+/** @implements {Way} */
+export class SharedDirectory {
+  /** @type {'following' | 'starting' | 'owning' | 'stopping' | 'ended'} */
+  state = 'following';
+  #browser;
+  #directory;
+  #id;
+  #channel;
+  #storage;
+  #requests = new Requests();
+  /** @type {Term | undefined} Set while owning or stopping. */
+  #term;
+  #stopOwning = () => {};
+  /** @type {AbortController | undefined} Set from a request for the lock until its release. */
+  #lockRequest;
+  /** @type {string | undefined} The last term that is known to have this client's directory. */
+  #checkedTerm;
+  /** @type {EtcdError | undefined} The error of all requests, once this client is to end. */
+  #endError;
+  #finish = () => {};
+  #finished;
+  #isOpen = false;
+  /** Whether another owner has answered since this client began its last start. */
+  #hasHeardOwner = false;
+  #ticks = 0;
+  #silentTicks = 0;
+  #pausedUntil = 0;
+  #failedUntil = 0;
+
+  /** Resolves when the members serve, in any tab. @param {Browser} browser @param {Directory} directory */
+  static async open(browser, directory) {
+    const shared = new SharedDirectory(browser, directory);
+    while (!shared.#isOpen) {
+      try {
+        await shared.call('/v3/auth/status', {});
+        shared.#isOpen = true;
+      } catch (/** @type {any} */ error) {
+        if (error.code === Code.Unavailable && !error.unsent && shared.#ticks < QUEUED_TICKS)
+          continue;
+        await shared.close();
+        throw error.cause ?? error;
+      }
+    }
+    if (shared.#wantsMembers) shared.#knock();
+    return shared;
+  }
+
+  /** @param {Browser} browser @param {Directory} directory */
+  constructor(browser, directory) {
+    this.#browser = browser;
+    this.#directory = directory;
+    this.#id = browser.newId();
+    this.#channel = openChannel(browser, directory.path, (message) => this.#receive(message));
+    const onLost = () => {
+      this.#end(lostError(directory.path));
+      // In Chromium, a thread can block for ever on a file that was cleared.
+      directory.close();
+    };
+    this.#storage = new StorageCheck(directory.exists, browser.now, onLost);
+    const unsubscribe = browser.subscribe(
+      () => this.#tick(),
+      () => this.#changeVisibility(),
+    );
+    this.#finished = new Promise((resolve) => (this.#finish = () => resolve(undefined))).then(
+      () => {
+        unsubscribe();
+        this.#channel.close();
+        directory.close();
+      },
+    );
+    // An owner that misses this lock sends probes instead.
+    browser.locks.request(this.#id, {}, () => this.#finished).catch(() => {});
+  }
+
+  // Another tab may run an earlier release.
+  get takesProtobuf() {
+    return this.state === 'owning';
+  }
+
+  /** @type {Way['call']} */
+  call(path, request, signal, token) {
+    let abort = () => {};
+    const answer = new Promise((hear, lost) => {
+      const { end } = this.#request({ path, request, token }, { hear, lost });
+      abort = () => {
+        end();
+        lost(signal?.reason);
+      };
+    });
+    signal?.addEventListener('abort', abort);
+    return signal ? answer.finally(() => signal.removeEventListener('abort', abort)) : answer;
+  }
+
+  /** @type {Way['stream']} */
+  stream(path, request, heard, token) {
+    return this.#request({ path, request, token, stream: true }, heard);
+  }
+
+  // A page lives for as long as it is open.
+  hold() {}
+
+  close() {
+    this.#end(new EtcdError(Code.Aborted, CLOSED));
+    return this.#finished;
+  }
+
+  /** @param {import('./requests.js').Body} body @param {import('./requests.js').Heard} heard */
+  #request(body, heard) {
+    if (this.#endError) {
+      heard.lost(this.#endError);
+      return { end() {} };
+    }
+    const id = this.#requests.add(body, heard);
+    if (this.state === 'owning') {
+      this.#sendToOwnTerm();
+    } else if (this.#requests.queuedCount === 1) {
+      this.#knock();
+      this.#seekLock();
+    }
+    return { end: () => this.#requests.cancel(id) };
+  }
+
+  #sendToOwnTerm() {
+    const term = /** @type {Term} */ (this.#term);
+    this.#requests.sendQueued({
+      term: term.id,
+      send: (fields) => term.receive({ from: this.#id, ...fields }),
+    });
+  }
+
+  get #hasFailed() {
+    return this.#ticks < this.#failedUntil;
+  }
+
+  get #wantsMembers() {
+    return this.#isOpen && !this.#term && !this.#hasFailed && this.#browser.isVisible();
+  }
+
+  #knock() {
+    if (this.#endError) return;
+    this.#channel.post({
+      from: this.#id,
+      id: KNOCK,
+      knock: true,
+      wantsMembers: this.#wantsMembers,
+    });
+  }
+
+  async #seekLock() {
+    if (this.#lockRequest || this.#endError || this.#ticks < this.#pausedUntil) return;
+    if (this.#browser.isFrozen()) return;
+    const { signal } = (this.#lockRequest = new AbortController());
+    const options = this.#browser.isVisible() ? { signal } : { ifAvailable: true };
+    let release;
+    try {
+      release = await acquire(this.#browser.locks, namesOf(this.#directory.path), options);
+      if (release && !this.#endError) await this.#own();
+    } catch (error) {
+      await this.#failStart(/** @type {Error} */ (error));
+    }
+    if (release) {
+      await release();
+      this.#channel.post({ from: this.#id, to: ALL, notice: 'released' });
+    }
+    this.#lockRequest = undefined;
+    this.#follow();
+  }
+
+  /** Runs one term. The caller holds the lock. */
+  async #own() {
+    this.state = 'starting';
+    this.#hasHeardOwner = false;
+    // A start would create a deleted directory again.
+    if (!(await this.#storage.now())) return;
+    const members = await this.#directory.start();
+    const term = new Term(this.#browser.newId(), members, {
+      dir: this.#directory.path,
+      locks: this.#browser.locks,
+      storage: this.#storage,
+      send: (message) =>
+        message.to === this.#id ? this.#requests.receive(message) : this.#channel.post(message),
+    });
+    const stopped = new Promise((resolve) => (this.#stopOwning = () => resolve(undefined)));
+    members.onended = (reason) => {
+      if (!this.#endError)
+        this.#browser.warn(`kvorum: the members of ${this.#directory.path} start again: ${reason}`);
+      term.refuseRequests();
+      this.#stopOwning();
+    };
+    if (!(await this.#storage.now()) || this.#endError) return term.stop();
+
+    this.state = 'owning';
+    this.#term = term;
+    this.#failedUntil = 0;
+    this.#channel.post({ from: term.id, runs: true });
+    this.#requests.failOtherTerms(term.id);
+    this.#sendToOwnTerm();
+    await stopped;
+
+    this.state = 'stopping';
+    await term.stop();
+    this.#term = undefined;
+    this.#channel.post({ from: term.id, to: ALL, notice: 'stopped' });
+    this.#requests.stopped(term.id);
+  }
+
+  /** @param {Error} cause */
+  async #failStart(cause) {
+    this.#pausedUntil = this.#ticks + PAUSE_TICKS;
+    this.#failedUntil = this.#ticks + FAILURE_TICKS;
+    if (!(await this.#storage.now())) return;
+    this.#channel.post({ from: this.#id, to: ALL, notice: 'failed', answer: cause.message });
+    // An owner can have the files without this page's lock: see `openFiles`.
+    this.#failUnanswered(cause, this.#hasHeardOwner ? SILENT_TICKS : 0);
+  }
+
+  /** Gives the error of a start to the requests that have waited so long. @param {Error} cause @param {number} minTicks */
+  #failUnanswered(cause, minTicks) {
+    const text = `kvorum: the members of ${this.#directory.path} could not start: ${cause.message}`;
+    // A stream that was answered may belong to an owner that still serves.
+    this.#requests.fail(
+      ({ owner, ticks, isAnswered }) =>
+        (minTicks === 0 || (!isAnswered && ticks >= minTicks)) &&
+        Object.assign(new EtcdError(Code.Unavailable, text, { unsent: !owner }), { cause }),
+    );
+  }
+
+  #follow() {
+    this.state = this.#endError ? 'ended' : 'following';
+    if (!this.#endError) return;
+    this.#requests.fail(() => this.#endError);
+    this.#finish();
+  }
+
+  /** @param {EtcdError} error */
+  #end(error) {
+    if (this.#endError) return;
+    this.#endError = error;
+    const unknown = error.code === Code.Aborted ? new EtcdError(Code.Unavailable, CLOSED) : error;
+    // The calls that this client's own members have taken still get their answers.
+    this.#requests.fail(({ body, owner }) => {
+      if (body.stream) return error;
+      return (!owner || owner.term !== this.#term?.id) && unknown;
+    });
+    this.#stopOwning();
+    if (this.#lockRequest) this.#lockRequest.abort();
+    else this.#follow();
+  }
+
+  #changeVisibility() {
+    if (!this.#browser.isVisible()) return this.#lockRequest?.abort();
+    this.#seekLock();
+    if (this.#wantsMembers) this.#knock();
+  }
+
+  #tick() {
+    this.#ticks += 1;
+    this.#term?.tick();
+    this.#storage.recent();
+    this.#requests.tick();
+    const knocks =
+      !this.#term && (this.#browser.isVisible() || this.#hasFailed || this.#requests.awaitsAnswer);
+    this.#silentTicks = knocks && this.state === 'following' ? this.#silentTicks + 1 : 0;
+    const { path } = this.#directory;
+    this.#requests.fail(({ ticks, owner }) => {
+      if (Math.min(ticks, this.#silentTicks) >= SILENT_TICKS) return frozenError(path, !owner);
+      if (owner || ticks < QUEUED_TICKS) return false;
+      const text = `kvorum: the members of ${path} are still starting: try again later`;
+      return new EtcdError(Code.Unavailable, text, { unsent: true });
+    });
+    this.#seekLock();
+    if (knocks) this.#knock();
+  }
+
+  /** @param {Message} message */
+  #receive(message) {
+    const { from, to, id, notice } = message;
+    if (message.runs) {
+      this.#meetOwner(message);
+    } else if (message.knock) {
+      this.#answerKnock(message);
+    } else if (to === undefined ? !message.version : to === this.#term?.id) {
+      this.#term?.receive(message);
+    } else if (notice === 'stopped') {
+      this.#requests.stopped(from);
+    } else if (notice === 'failed') {
+      if (this.state === 'following') this.#failUnanswered(new Error(message.answer), SILENT_TICKS);
+    } else if (notice === 'released') {
+      this.#storage.now();
+      this.#seekLock();
+    } else if (to === this.#id) {
+      this.#silentTicks = 0;
+      this.#hasHeardOwner = true;
+      if (notice === 'probe') this.#knock();
+      else if (id === KNOCK) this.#meetOwner(message);
+      else if (!notice) this.#requests.receive(message);
+    }
+  }
+
+  /** @param {Message} knock */
+  #answerKnock(knock) {
+    if (this.state === 'following' || this.#browser.isFrozen()) return;
+    const handsOver = this.state === 'owning' && knock.wantsMembers && !this.#browser.isVisible();
+    if (handsOver) this.#stopOwning();
+    if (this.state === 'owning' && !handsOver) this.#term?.receive(knock);
+    else this.#channel.post({ from: this.#id, to: knock.from, notice: 'busy' });
+  }
+
+  /** Handles an ack, or the announcement of a term. @param {Message} message */
+  async #meetOwner({ from: term, version, runs }) {
+    if (this.#term) return;
+    if (this.#hasFailed) this.#pausedUntil = this.#ticks + PAUSE_TICKS;
+    if (runs || term !== this.#checkedTerm) {
+      // The term may have a new directory at the same path. It may also stop during the check.
+      if (!(await this.#storage.now())) return;
+      this.#checkedTerm = term;
+      return this.#knock();
+    }
+    const to = version ? term : undefined;
+    this.#requests.failOtherTerms(term);
+    this.#requests.sendQueued({
+      term,
+      send: (fields) => this.#channel.post({ from: this.#id, to, ...fields }),
+    });
+  }
+}

@@ -1,0 +1,144 @@
+// One run of a directory's members: it serves the requests of all clients, the owner's own too.
+
+import { Code } from '../../client/error.js';
+import { KNOCK, acquire, lostError } from './protocol.js';
+
+/**
+ * @typedef {import('./protocol.js').Message} Message
+ * @typedef {Omit<import('../../client/way.js').Way, 'hold'> & { onended?: (reason: string) => void }} Members
+ * @typedef {{ requests: Map<number, { end(): unknown }>, unansweredProbes?: number }} Session
+ *
+ * @typedef {object} Parts
+ * @property {string} dir
+ * @property {LockManager} locks
+ * @property {import('./storage-check.js').StorageCheck} storage
+ * @property {(message: Message) => void} send
+ */
+
+/** The ticks for which a term that ends waits for its calls. A call for a lock may never end. */
+const DRAIN_TICKS = 3;
+/** A client that holds no lock counts as gone after so many probes without an answer. */
+const PROBES = 3;
+const DROPPED = 'kvorum: this tab did not answer the one that runs the members';
+
+export class Term {
+  /** @type {'serving' | 'draining' | 'stopped'} */
+  #state = 'serving';
+  #members;
+  #parts;
+  /** @type {Map<string, Session>} By client. */
+  #sessions = new Map();
+  /** @type {Set<Promise<void>>} */
+  #calls = new Set();
+  #over = new AbortController();
+  #drainTicks = 0;
+  #endDrain = () => {};
+
+  /** @param {string} id @param {Members} members @param {Parts} parts */
+  constructor(id, members, parts) {
+    this.id = id;
+    this.#members = members;
+    this.#parts = parts;
+  }
+
+  /** @param {Message} message */
+  receive(message) {
+    if (this.#state === 'stopped') return;
+    const { from, id = KNOCK, path = '', request, token } = message;
+    const isNew = !this.#sessions.has(from);
+    const session = this.#sessions.get(from) ?? this.#openSession(from);
+    session.unansweredProbes &&= 0;
+    const { requests } = session;
+    const hear = (/** @type {unknown} */ answer) => this.#send(from, { id, answer });
+    const lost = (/** @type {any} */ { code = Code.Unknown, message: answer }) => {
+      if (requests.delete(id)) this.#send(from, { id, code, answer });
+    };
+    if (message.knock) {
+      // A new client may belong to a directory that has just replaced this one.
+      const check = isNew ? this.#parts.storage.now() : this.#parts.storage.recent();
+      check.then((exists) => exists && this.#state === 'serving' && hear(undefined));
+    } else if (message.end) {
+      requests.get(id)?.end();
+      requests.delete(id);
+    } else if (message.stream) {
+      requests.set(id, { end: () => stream.end() });
+      const stream = this.#members.stream(path, request, { hear, lost }, token);
+    } else {
+      const canceled = new AbortController();
+      requests.set(id, { end: () => canceled.abort() });
+      const call = this.#members
+        .call(path, request, canceled.signal, token)
+        .finally(async () => {
+          if (!(await this.#parts.storage.recent())) throw lostError(this.#parts.dir);
+        })
+        .then(hear, lost)
+        .then(() => {
+          requests.delete(id);
+          this.#calls.delete(call);
+          if (this.#calls.size === 0) this.#endDrain();
+        });
+      this.#calls.add(call);
+    }
+  }
+
+  tick() {
+    if (this.#state === 'draining' && ++this.#drainTicks >= DRAIN_TICKS) this.#endDrain();
+    for (const [client, session] of this.#sessions) {
+      if (session.unansweredProbes === undefined) continue;
+      if (session.unansweredProbes++ < PROBES) this.#send(client, { notice: 'probe' });
+      else this.#dropSession(client, session);
+    }
+  }
+
+  /** Leaves all further requests to the next term. */
+  refuseRequests() {
+    this.#state = 'stopped';
+  }
+
+  /** Ends the members. When this resolves, each call that they took has its answer or error. */
+  async stop() {
+    if (this.#state === 'serving') this.#state = 'draining';
+    if (this.#calls.size > 0) {
+      await new Promise((resolve) => (this.#endDrain = () => resolve(undefined)));
+    }
+    this.refuseRequests();
+    this.#over.abort();
+    // If only streams are left, they need no error: their clients open them in the next term.
+    if (this.#calls.size === 0)
+      for (const { requests } of this.#sessions.values()) requests.clear();
+    await this.#members.close();
+    await Promise.all(this.#calls);
+  }
+
+  /**
+   * Each client holds a lock with its own name. A free lock is no proof that the client is gone:
+   * after site data is cleared, Chromium gives older and newer pages separate locks.
+   *
+   * @param {string} client
+   */
+  #openSession(client) {
+    /** @type {Session} */
+    const session = { requests: new Map() };
+    this.#sessions.set(client, session);
+    const beginProbes = () => (session.unansweredProbes = 0);
+    acquire(this.#parts.locks, [client], { signal: this.#over.signal })
+      .then((release) => release?.().then(beginProbes))
+      .catch(beginProbes);
+    return session;
+  }
+
+  /** @param {string} client @param {Session} session */
+  #dropSession(client, { requests }) {
+    this.#sessions.delete(client);
+    for (const [id, request] of requests) {
+      request.end();
+      this.#send(client, { id, code: Code.Unavailable, answer: DROPPED });
+    }
+    requests.clear();
+  }
+
+  /** @param {string} to @param {Omit<Message, 'from'>} fields */
+  #send(to, fields) {
+    this.#parts.send({ from: this.id, to, ...fields });
+  }
+}

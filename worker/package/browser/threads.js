@@ -1,0 +1,77 @@
+// The Workers in which members run.
+
+import { batched, ports } from '../host/batch.js';
+import { startThread } from './parts.js';
+
+/** A Worker that can run one member after another. */
+export class Thread {
+  /** @type {((message: any) => void) | null} */
+  onmessage = null;
+  isTerminated = false;
+  #worker;
+  #post;
+  /** @type {Promise<unknown>} Resolves when the last start or stop is over. */
+  #settled = Promise.resolve();
+  /** @type {{ types: string[], resolve(value?: unknown): void } | undefined} */
+  #awaited;
+
+  /** @param {string | URL | undefined} script */
+  constructor(script) {
+    const worker = startThread(script, (reason) => this.fail(reason));
+    worker.onmessage = ({ data }) => {
+      for (const message of data) {
+        if (this.#awaited?.types.includes(message.type)) this.#awaited.resolve();
+        this.onmessage?.(message);
+      }
+    };
+    this.#worker = worker;
+    this.#post = batched((/** @type {object[]} */ all) => worker.postMessage(all, ports(all)));
+  }
+
+  /** @param {{ type: string }} message */
+  post(message) {
+    if (message.type === 'start') this.#settled = this.#await('started', 'failed');
+    this.#post(message);
+  }
+
+  /** Resolves when the Worker has loaded its script and runs no member, or is terminated. */
+  vacate() {
+    this.onmessage = null;
+    this.#settled = this.#settled.then(() => {
+      if (this.isTerminated) return undefined;
+      this.#post({ type: 'stop' });
+      return this.#await('stopped');
+    });
+    return this.#settled;
+  }
+
+  /** Terminates the Worker, and reports its member as failed. @param {string} reason */
+  fail(reason) {
+    if (this.isTerminated) return;
+    this.#terminate();
+    this.onmessage?.({ type: 'failed', reason });
+  }
+
+  #terminate() {
+    this.isTerminated = true;
+    this.#worker.terminate();
+    this.#awaited?.resolve();
+  }
+
+  /** Is called when the member has ended, or is no longer needed. */
+  end() {
+    this.#terminate();
+  }
+
+  /** @param {string[]} types */
+  #await(...types) {
+    return new Promise((resolve) => (this.#awaited = { types, resolve }));
+  }
+}
+
+/** A Worker that outlasts its member, because its script may not be available a second time. */
+export class StandbyThread extends Thread {
+  end() {
+    return this.vacate();
+  }
+}
