@@ -1,0 +1,72 @@
+// Tabs that share a directory, in a simulated browser. KVORUM_SEED=N repeats one life.
+
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+
+import { Life } from './tabs/lives.mjs';
+import { Simulation } from './tabs/simulation.mjs';
+
+const { KVORUM_SEED: SEED, KVORUM_LONG } = process.env;
+const LIVES = KVORUM_LONG === '1' ? 5000 : 1000;
+
+test('seeded lives have one owner, lose no write, repeat no event, and end each call', () => {
+  const program = fileURLToPath(new URL('tabs/seeds.mjs', import.meta.url));
+  const outcomes = String(execFileSync(process.execPath, [program, SEED ?? 0, SEED ? 1 : LIVES]));
+  const reached = [/succeeded/, /frozen/, /cleared/, /could not start/, /another tab now/];
+  for (const outcome of SEED ? [] : reached) assert.match(outcomes, outcome);
+});
+
+/** A test with a client in each of three tabs, of which the last is visible. */
+function withTabs(name, play) {
+  test(name, async () => {
+    const life = new Life(new Simulation(1));
+    for (let count = 0; count < 3; count += 1) {
+      await life.open(await life.openTab());
+      await life.world.sleep(500);
+    }
+    await play(life, life.clients, life.world);
+    await life.finish(false);
+  });
+}
+
+withTabs(
+  'the members move to the visible tab, and puts keep their order',
+  async (life, [a, b], world) => {
+    const puts = [];
+    for (let count = 0; count < 60; count += 1) {
+      if (count === 10) await a.tab.show();
+      puts.push(await life.begin(b, 'put'));
+      await world.sleep(5);
+    }
+    await life.settle();
+    assert.ok(world.disk.member.page === a.tab.page);
+    puts.forEach(({ result }, index) => assert.equal(result, index + 2));
+  },
+);
+
+withTabs('a frozen tab is not next in line for the lock', async (life, [a, b, owner]) => {
+  await owner.tab.freeze();
+  await a.tab.show();
+  await a.tab.freeze();
+  await life.kill(owner.tab);
+  assert.ifError((await life.run(b, 'put')).error);
+});
+
+withTabs('a frozen owner is named, and keeps its members', async (life, [a, , owner], world) => {
+  await owner.tab.freeze();
+  await a.tab.show();
+  const { opening } = await life.open(a.tab);
+  for (const { error } of [await life.run(a, 'put'), opening]) {
+    assert.match(error.message, /another tab .* frozen/);
+    assert.ok(error.unsent);
+  }
+  assert.ok(world.disk.member.page === owner.tab.page);
+});
+
+withTabs('calls say why the members do not start', async (life, [a, , owner], world) => {
+  world.failStarts(true);
+  await life.kill(owner.tab);
+  assert.match((await life.run(a, 'put')).error.message, /could not start: no start/);
+});

@@ -1,0 +1,271 @@
+// Tabs that share a directory, in a real browser. KVORUM_SEED=N plays the steps of one life.
+
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { cp, symlink } from 'node:fs/promises';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+import { FileServer } from '../lib/files.mjs';
+import { pageOf, writeExamples } from '../lib/manual.mjs';
+import { Project } from '../lib/package.mjs';
+import { LONG, scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
+import { Site } from './tabs/browsers.mjs';
+import { Life } from './tabs/lives.mjs';
+
+const here = (path) => fileURLToPath(new URL(path, import.meta.url));
+const { KVORUM_SEED: SEED } = process.env;
+const SEEDS = SEED ? SEED.split(',').map(Number) : LONG ? [1, 2, 3, 4, 5, 6] : [1];
+const BY_CDP = { long: true, chromium: "it needs Chromium's DevTools protocol" };
+const OPEN = 'globalThis.etcd = await kvorum.openStore({ dir: "data" });';
+const READ = 'return (await etcd.get("key")).kvs[0]?.value;';
+const LOST = /^15 .*was deleted, or the browser has cleared/;
+
+async function tabWith(site, code) {
+  const tab = await site.openTab();
+  await tab.run(code);
+  return tab;
+}
+
+for (const seed of SEEDS) {
+  scene(`the life of seed ${seed}`, async (stage) => {
+    await new Life(await Site.start(stage)).play(seed, 20);
+  });
+}
+
+scene("the manual's application runs under StrictMode in three tabs", async (stage) => {
+  const project = await Project.unpack(stage.dir);
+  await writeExamples(project, 'browser.md');
+  await project.write('index.html', /```html\n(.*?)```/s.exec(await pageOf('browser.md'))[1]);
+  for (const name of ['react', 'react-dom'])
+    await symlink(here(`../node_modules/${name}`), join(project.dir, 'node_modules', name));
+  // Only React's build for development runs effects twice.
+  const env = { ...process.env, NODE_ENV: 'development' };
+  execFileSync(here('../node_modules/.bin/vite'), ['build', '--logLevel=error'], {
+    cwd: project.dir,
+    env,
+  });
+  await project.write('dist/favicon.ico', '');
+  const browser = await stage.browser(
+    stage.ends(await FileServer.start(join(project.dir, 'dist'))),
+  );
+  const add = async ({ page }, text) => {
+    await page.bringToFront();
+    await page.fill('input', text);
+    await page.press('input', 'Enter');
+  };
+  const shown = async (tabs, notes) => {
+    for (const { page } of tabs)
+      await until(notes, async () => (await page.locator('li').allTextContents()).join() === notes);
+  };
+  for (const text of ['a', 'b', 'c']) await add(await browser.openInWindow('/'), text);
+  const [first, second, third] = browser.tabs;
+  await shown(browser.tabs, 'a,b,c');
+  await third.close();
+  await first.page.reload();
+  await add(second, 'd');
+  await shown([first, second], 'a,b,c,d');
+
+  await cp(join(project.dir, 'node_modules/kvorum'), join(project.dir, 'dist/kvorum'), {
+    recursive: true,
+  });
+  await project.write(
+    'dist/logout.js',
+    /```js\n(.*?)```/s
+      .exec(await pageOf('browser.md'))[1]
+      .replace("'kvorum'", "'./kvorum/browser/index.js'"),
+  );
+  // Firefox would wait for its user's answer.
+  await second.page.evaluate(
+    'navigator.storage.persist = async () => true; import("/logout.js").then(() => {})',
+  );
+  for (const { page } of [first, second])
+    await until('the error', async () => /was deleted/.test(await page.innerText('body')));
+  await second.page.reload();
+  await add(second, 'e');
+  await shown([second], 'e');
+});
+
+scene(
+  'three members move between tabs without the server',
+  async (stage) => {
+    const site = await Site.start(stage);
+    const open = 'globalThis.etcd = await kvorum.open({ dir: "data", members: 3 });';
+    const first = await tabWith(site, open);
+    const second = await site.openTab();
+    await first.show();
+    await second.run(open);
+    assert.ok(await first.owns());
+    site.server.end();
+    await site.send('Network.clearBrowserCache');
+    for (const [index, tab] of [second, first, second].entries()) {
+      await tab.show();
+      await until('the handover', tab.owns);
+      assert.equal(await tab.run('return (await etcd.put("key", "kept")).revision'), index + 2);
+    }
+    await second.kill();
+    assert.equal(await first.run(READ), 'kept');
+  },
+  BY_CDP,
+);
+
+scene(
+  'a frozen owner is named, and its clients recover',
+  async (stage) => {
+    const site = await Site.start(stage);
+    const [other, owner] = [await tabWith(site, OPEN), await tabWith(site, OPEN)];
+    await until('the handover', owner.owns);
+    await owner.run('await etcd.put("key", "kept")');
+    await owner.freeze();
+    await other.show();
+    const calls = '[etcd.put("key", "unsent"), kvorum.open({ dir: "data" })]';
+    for (const error of await other.run(`return Promise.all(${calls}.map(failure))`))
+      assert.match(error, /^14 .*another tab .* frozen/);
+    await owner.thaw();
+    assert.equal(await other.run(READ), 'kept');
+  },
+  BY_CDP,
+);
+
+scene(
+  'after site data is cleared, old clients fail, and old and new pages share one member',
+  async (stage) => {
+    const site = await Site.start(stage);
+    const old = await tabWith(site, `${OPEN} await etcd.put("key", "gone")`);
+    await site.clear();
+    const fresh = await tabWith(site, OPEN);
+    assert.equal(await fresh.run(READ), undefined);
+    assert.match(await old.run('return failure(etcd.put("key", "lost"))'), LOST);
+    await old.run(`${OPEN} await etcd.put("key", "new")`);
+    assert.equal(await fresh.run(READ), 'new');
+    await fresh.kill();
+    assert.equal(await old.run(READ), 'new');
+  },
+  BY_CDP,
+);
+
+scene(
+  'tabs with the scripts of fc59a8ba share a directory with new ones',
+  async (stage) => {
+    const site = await Site.start(stage);
+    const released = join(site.project.dir, 'released');
+    await cp(join(site.project.dir, 'node_modules/kvorum'), released, { recursive: true });
+    const archive = [
+      'archive',
+      'fc59a8ba:worker/package',
+      'browser',
+      'client',
+      'host',
+      'common.js',
+    ];
+    execFileSync('tar', ['-xC', released], {
+      input: execFileSync('git', archive, { cwd: here('../..') }),
+    });
+    const open = (entry) => `
+    const { open } = ${entry};
+    globalThis.etcd = await open({ dir: './data', wasm: '/released/kvorum_worker_bg.wasm' });
+    globalThis.seen = [];
+    (async () => { for await (const { value } of etcd.watch('key', { revision: 1 })) seen.push(value); })();`;
+    const [OLD, NEW] = [open('await import("/released/browser/index.js")'), open('kvorum')];
+    const values = [];
+    let owner = await tabWith(site, OLD);
+    for (const code of [NEW, OLD, NEW]) {
+      const next = await tabWith(site, code);
+      for (const tab of [owner, next])
+        await tab.run(`await etcd.put('key', '${values.push(values.length + 1)}')`);
+      for (const tab of [owner, next])
+        await until(
+          'all events',
+          async () => (await tab.run('return seen.join()')) === values.join(),
+        );
+      await owner.kill();
+      assert.equal(await next.run(READ), String(values.length));
+      owner = next;
+    }
+  },
+  { long: true },
+);
+
+scene(
+  'a directory is small, and rewrites fit into 20 MB',
+  async (stage) => {
+    const site = await Site.start(stage);
+    const tab = await site.openTab();
+    const USAGE = '(await navigator.storage.estimate()).usage';
+    for (const open of ['open', 'openStore']) {
+      await tab.run(
+        `await kvorum.deleteDirectory('data'); await (await kvorum.${open}({ dir: 'data' })).close()`,
+      );
+      await until('under 1 MB', async () => (await tab.run(`return ${USAGE}`)) < 1e6);
+    }
+    const empty = await tab.run(`return ${USAGE}`);
+    const most = await tab.run(`${OPEN}
+    let most = 0;
+    for (let count = 0; count < 1000; count += 1) {
+      await etcd.put('key', 'x'.repeat(100_000));
+      most = Math.max(most, ${USAGE});
+    }
+    return most;`);
+    console.log(`empty: ${empty} bytes; during 1,000 rewrites: at most ${most}`);
+    assert.ok(most < 20e6);
+  },
+  { long: true },
+);
+
+scene(
+  "at the browser's quota a store refuses puts, until keys are deleted",
+  async (stage) => {
+    const site = await Site.start(stage);
+    await site.send('Storage.overrideQuotaForOrigin', { origin: site.server.url, quotaSize: 24e6 });
+    const tab = await tabWith(site, OPEN);
+    const put = (key, bytes) => tab.run(`return failure(etcd.put('${key}', 'x'.repeat(${bytes})))`);
+    for (const bytes of [100_000, 1_400_000]) {
+      let outcome = 'none';
+      for (let count = 0; outcome === 'none'; count += 1)
+        outcome = await put(`big/${count}`, bytes);
+      assert.match(outcome, /^8 /);
+      assert.match(await put('big/larger', 1_400_000), /^8 |none/);
+      await tab.run('await etcd.delete("big/", { prefix: true })');
+      await until('room', async () => assert.equal(await put('key', 100_000), 'none') ?? true);
+    }
+  },
+  BY_CDP,
+);
+
+scene(
+  'the error says why there is no storage',
+  async (stage) => {
+    const site = await Site.start(stage, [
+      '--host-resolver-rules=MAP plain.test 127.0.0.1',
+      '--no-proxy-server',
+    ]);
+    const open = 'return failure(kvorum.open({ dir: "data" }))';
+    const plain = await site.openTab(undefined, site.server.url.replace('127.0.0.1', 'plain.test'));
+    assert.match(await plain.run(open), /^9 .*plain http: serve it by https/);
+    assert.equal(await plain.run('return kvorum.persistStorage()'), false);
+    const refused = await tabWith(
+      site,
+      'navigator.storage.getDirectory = () => Promise.reject(new DOMException("", "SecurityError"))',
+    );
+    assert.match(await refused.run(open), /^9 .*SecurityError.*private browsing/);
+  },
+  BY_CDP,
+);
+
+scene(
+  'the watch of a quiet key outlasts compactions and a handover',
+  async (stage) => {
+    const tab = await tabWith(await Site.start(stage), OPEN);
+    const value = await tab.run(`
+    const other = await kvorum.openStore({ dir: 'data' });
+    const watch = other.watch('quiet');
+    await watch.ready;
+    for (let count = 0; count < 100; count += 1) await etcd.put('key', 'x'.repeat(100_000));
+    await etcd.close();
+    await other.put('quiet', 'heard');
+    for await (const { value } of watch) return value;`);
+    assert.equal(value, 'heard');
+  },
+  { long: true },
+);
