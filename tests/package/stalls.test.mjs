@@ -94,7 +94,7 @@ describe('a client of several addresses', { concurrency: true, timeout: 60_000 }
     );
   });
 
-  test('probes, and a client of one address does not', async (t) => {
+  test('probes, and sooner than a client of one address', async (t) => {
     const etcd = await start(t);
     const paths = [];
     const single = connect(etcd.endpoints[0], {

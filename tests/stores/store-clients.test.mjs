@@ -154,7 +154,7 @@ scene(
     const sockets = actAsPage(stage);
     watches.push(...clients.map((etcd) => etcd.watch('k')));
     await Promise.all(watches.map(({ ready }) => ready));
-    assert.deepEqual([beat(), sockets.length], [0, 3]);
+    assert.deepEqual([beat(), sockets.map(({ sent }) => sent.length)], [6, [1, 1, 1]]);
     await Promise.all(clients.map((etcd) => etcd.put('k', 'v')));
     assert.deepEqual(await Promise.all(watches.map(nextValue)), [...'vvvvvv']);
   },

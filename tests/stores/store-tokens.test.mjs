@@ -7,6 +7,7 @@ import { readFile } from 'node:fs/promises';
 import { once } from 'node:events';
 import { join } from 'node:path';
 
+import { Network } from '../lib/network.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { SECRET, Stores, WebSocket } from '../lib/stores.mjs';
@@ -270,7 +271,10 @@ scene('a page of another origin reads, writes and follows its prefix', async (st
         window.refusal = code;
       });
     },
-    [`${stores.url}/kv`, await stores.token('s', 'write', { prefix: 'a/' })],
+    [
+      `${(await Network.start(stage, stores.url)).url}/kv`,
+      await stores.token('s', 'write', { prefix: 'a/' }),
+    ],
   );
   assert.equal(await page.evaluate('refusal'), 7);
   await stores.act('crash', 's');
@@ -283,7 +287,7 @@ scene('a page of another origin reads, writes and follows its prefix', async (st
 scene("the Worker serves Kvorum's page for each store", async (stage) => {
   const stores = await Stores.start(stage);
   assert.equal((await fetch(`${stores.url}/page/one/relay`)).status, 401);
-  const browser = await stage.browser({ url: stores.url });
+  const browser = await stage.browser(await Network.start(stage, stores.url));
   const tabs = {};
   for (const name of ['one', 'two']) {
     await stores.client(name).put('name', name);

@@ -1,6 +1,7 @@
 // What the package gives on every platform, beside `open`.
 
 import { accessTo } from './client/access.js';
+import { Channel } from './client/channel.js';
 import { Client } from './client/client.js';
 import { Gateway } from './client/gateway.js';
 import { loggedIn, renewing } from './client/login.js';
@@ -15,6 +16,8 @@ export { json, number } from './client/values.js';
  * a `fetch` of certificates.
  */
 export function connect(urls, options = {}, secured = undefined) {
-  const { servers, login, tokenSource, means } = accessTo(urls, options, secured);
-  return new Client(loggedIn(renewing(new Gateway(servers, means), tokenSource), login));
+  const { servers, login, tokenSource, means, maySocket } = accessTo(urls, options, secured);
+  const gateway = new Gateway(servers, means);
+  const http = loggedIn(renewing(gateway, tokenSource), login);
+  return new Client(maySocket ? new Channel(http, gateway, options.socket === true) : http);
 }

@@ -50,6 +50,8 @@ export interface KeyValue<T = string, V = T> {
   version: number;
   /** The lease of the key, if it has one. */
   lease?: string;
+  /** In `live()` with `optimistic`: the value is of a put by this client that is not confirmed yet. */
+  pending?: true;
 }
 
 export interface GetOptions<Bytes extends boolean = false, V = Shown<Bytes>>
@@ -135,6 +137,11 @@ export interface PutOptions<Bytes extends boolean = false> extends AnswerOptions
   ignoreValue?: boolean;
   /** Change only the value, and keep the lease. */
   ignoreLease?: boolean;
+  /**
+   * Lets the next put of this key replace this one while it is not sent, if both have this option.
+   * Both calls then have the outcome of the newer one.
+   */
+  coalesce?: boolean;
 }
 
 export interface PutResponse<T = string, V = T> {
@@ -258,6 +265,19 @@ export interface LiveOptions<Bytes extends boolean = false, V = Shown<Bytes>>
   as?: ValueType<V>;
   /** The value until the keys are read, for example the one that a server has read for its page. */
   initial?: readonly KeyValue<Shown<Bytes>, V>[];
+  /** Shows this client's own puts and deletions at once, and takes them back if they fail. */
+  optimistic?: boolean;
+  /** Keeps only so many keys, the last ones of the range. */
+  last?: number;
+  /** Is called when the connection, or the number of pending writes, has changed. */
+  onStatus?: (status: LiveStatus) => void;
+}
+
+export interface LiveStatus {
+  /** Whether the keys are read, and their changes arrive. */
+  connected: boolean;
+  /** The puts and deletions of this client in the range that have no answer yet. */
+  pending: number;
 }
 
 /**
@@ -667,6 +687,11 @@ export type TokenSource = () => string | PromiseLike<string>;
 export interface ExtendedConnectOptions<Source = TokenSource> extends Omit<ConnectOptions, 'token'> {
   /** A token that is sent as `Authorization: Bearer TOKEN`, or a function that returns one. */
   token?: string | Source;
+  /**
+   * Whether to use one WebSocket to a store whose `serveApi` has the option `socket`. With `true` the
+   * first call tries it. By default a page uses it once a response has offered it.
+   */
+  socket?: boolean;
 }
 
 // With `M`, a replacement of these functions may still return a plain `Client`.
@@ -734,6 +759,8 @@ export class EtcdError extends Error {
   compactRevision?: number;
   /** The seconds for which the server has asked the client to wait, by the header `Retry-After`. */
   retryAfter?: number;
+  /** Why a store has denied a request, such as the text that its rule has returned. */
+  reason?: string;
 }
 
 /** The gRPC codes, which distinguish kinds of errors. */

@@ -5,28 +5,61 @@
 // @ts-ignore The application provides React.
 import { useCallback, useEffect, useMemo, useRef, useState, useSyncExternalStore } from 'react';
 
+import { toBase64 } from './client/bytes.js';
+
+/** @param {import('./index.js').Data | undefined} data */
+const contentOf = (data) => (data && typeof data === 'object' ? `\0${toBase64(data)}` : data);
+
+/**
+ * Returns what changes when the type of the values does. A type that is a new object in each rendering
+ * is written inline, and counts as the same while the source of its `decode` is.
+ *
+ * @param {import('./index.js').ValueType<any> | undefined} as
+ */
+function useType(as) {
+  const seen = useRef();
+  const before = seen.current;
+  const isKept = before && before.as === as;
+  const isInline = before && !before.isKept && `${before.as?.decode}` === `${as?.decode}`;
+  const type = isKept || isInline ? before.type : as;
+  useEffect(() => {
+    seen.current = { as, isKept, type };
+  });
+  return type;
+}
+
 /**
  * @param {import('./index.js').Client | null | undefined} etcd
  * @param {import('./index.js').Data} key
  * @param {import('./index.js').LiveOptions<any, any>} [options]
  */
 export function useLive(etcd, key, options = {}) {
-  const { prefix, fromKey, rangeEnd, bytes, as, initial, onError, onRecover } = options;
+  const { prefix, fromKey, rangeEnd, bytes, as, initial, optimistic, last } = options;
+  const { onError, onRecover, onStatus } = options;
   const [failure, setFailure] = useState();
-  // The handlers are new in each rendering, which must not start a new watch.
+  // Options that are written inline are new in each rendering, which must not start a new watch.
   const latest = useRef(options);
   useEffect(() => {
     latest.current = options;
   });
+  const range = [contentOf(key), prefix, fromKey, contentOf(rangeEnd), last];
+  const type = useType(as);
   const live = useMemo(
     // `initial` is only used at first; later changes have no effect.
     () =>
       etcd?.live(key, {
         ...options,
+        ...(as && {
+          as: {
+            encode: (value) => as.encode(value),
+            decode: (data) => (latest.current.as ?? as).decode(data),
+          },
+        }),
         ...(onError && { onError: (error) => latest.current.onError?.(error) }),
         ...(onRecover && { onRecover: () => latest.current.onRecover?.() }),
+        ...(onStatus && { onStatus: (status) => latest.current.onStatus?.(status) }),
       }),
-    [etcd, key, prefix, fromKey, rangeEnd, bytes, as, !onError, !onRecover],
+    [etcd, ...range, bytes, type, optimistic, !onError, !onRecover, !onStatus],
   );
   const subscribe = useCallback(
     (/** @type {() => void} */ changed) =>

@@ -7,7 +7,7 @@ import { checkOptions } from './options.js';
 /** @typedef {{ ca?: any, cert?: any, key?: any }} Certificates */
 /** @typedef {(certificates: Certificates) => typeof fetch} Secured */
 
-const OPTIONS = ['user', 'password', 'token', 'headers', 'fetch', 'ca', 'cert', 'key'];
+const OPTIONS = ['user', 'password', 'token', 'headers', 'fetch', 'ca', 'cert', 'key', 'socket'];
 
 /**
  * @param {string | string[]} urls
@@ -26,6 +26,7 @@ export function accessTo(urls, optionsOrIndex, secured) {
   return {
     servers: addresses.map(withoutLogin),
     login: loginOf(addresses, options),
+    maySocket: maySocket(addresses, options),
     tokenSource: typeof token === 'function' ? token : undefined,
     means: {
       token: typeof token === 'function' ? undefined : token,
@@ -33,6 +34,19 @@ export function accessTo(urls, optionsOrIndex, secured) {
       fetch: fetchOf(addresses, options, secured),
     },
   };
+}
+
+/** Whether the client may use one socket to a store. @param {URL[]} addresses @param {ConnectOptions} options */
+function maySocket(addresses, options) {
+  const { socket, headers, fetch, ca, cert } = options;
+  if (![undefined, true, false].includes(socket)) throw new TypeError('socket is true or false');
+  const needsHttp =
+    addresses.length > 1 || headers || fetch || ca || cert || loginOf(addresses, options);
+  if (socket && needsHttp)
+    throw new TypeError(
+      'socket needs one address, and excludes user, headers, fetch and certificates',
+    );
+  return Boolean(!needsHttp && (socket ?? globalThis.document) && globalThis.WebSocket);
 }
 
 /** Parses a URL. The error of `URL` itself would quote its password. @param {string | URL} url */

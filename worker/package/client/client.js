@@ -12,14 +12,15 @@ import { decode } from './decode.js';
 import { encode } from './encode.js';
 import { Code, EtcdError } from './error.js';
 import { Lease } from './lease.js';
-import { Listing, readWhole } from './list.js';
+import { Listing, readLast, readWhole } from './list.js';
 import { Live } from './live.js';
 import {
-  deleteRequest, deleteResponse, getRequest, getResponse, putRequest, putResponse, revisionOf,
+  deleteRequest, deleteResponse, getRequest, getResponse, keys, putRequest, putResponse, revisionOf,
   txnRequest, txnResponse,
 } from './messages.js';
 import { Namespace } from './namespace.js';
 import { checkOptions } from './options.js';
+import { OwnWrites, PATIENCE_MS } from './own-writes.js';
 import { pauses, sleep } from './pauses.js';
 import { present } from './presence.js';
 import { campaign, leader, lock, observe } from './recipes.js';
@@ -33,9 +34,10 @@ import { Turns } from './turns.js';
 import { typedAnswer, typedWatch } from './values.js';
 import { Watch } from './watch.js';
 
-// How long a call is tried anew while nobody takes it.
-const PATIENCE_MS = 5000;
-const LIVE_OPTIONS = ['prefix', 'fromKey', 'rangeEnd', 'bytes', 'as', 'initial', 'signal', ...RETRY_OPTIONS];
+const LIVE_OPTIONS = [
+  'prefix', 'fromKey', 'rangeEnd', 'bytes', 'as', 'initial', 'optimistic', 'last', 'onStatus', 'signal',
+  ...RETRY_OPTIONS,
+];
 
 const onlyReads = (txn) => [...(txn.then ?? []), ...(txn.else ?? [])]
   .every((op) => op.get !== undefined || (op.txn !== undefined && onlyReads(op.txn)));
@@ -48,6 +50,8 @@ export class Client {
   #closed;
   #counters = new Turns();
   #host = {};
+  #writes; // shared with the namespaces of this client
+  #clusterId; // in the last answer of a store
   #over = new AbortController();
   #ended; // aborted when this client is closed, or the one that it was made of
 
@@ -55,7 +59,8 @@ export class Client {
    * `server` is for others, if there is one, and ends with this client. `outer` is aborted when all
    * clients of this way end. `time` runs all timers of this client.
    */
-  constructor(way, server, time = REAL_TIME, outer = undefined) {
+  constructor(way, server, time = REAL_TIME, outer = undefined, writes = new OwnWrites(way)) {
+    this.#writes = writes;
     this.#way = way;
     this.#time = time;
     this.#ownsTime = !outer;
@@ -68,14 +73,17 @@ export class Client {
   }
 
   async put(key, value, options = {}) {
-    const encoded = this.#way.takesProtobuf && encode('put', [key, value, options]);
+    const encoded = this.#way.takesProtobuf && !this.#writes.hasViews && encode('put', [key, value, options]);
     if (encoded) {
       const answer = await this.#ask(encoded.path, encoded.message, options.signal, false);
       return typedAnswer(decode('put', answer, options.bytes), options.as);
     }
     const request = putRequest(key, value, options);
-    const send = () => this.call('kv/put', request, options);
-    const response = await (hasTtl(request) ? withLeases(this, request, send, options, this.#host) : send());
+    const write = (signal) => {
+      const send = () => this.call('kv/put', request, { signal });
+      return hasTtl(request) ? withLeases(this, request, send, { signal }, this.#host) : send();
+    };
+    const response = await this.#writes.run(this.#withFullKeys(request), write, options);
     return typedAnswer(putResponse(response, options.bytes), options.as);
   }
 
@@ -93,12 +101,14 @@ export class Client {
   }
 
   async delete(key, options = {}) {
-    const encoded = this.#way.takesProtobuf && encode('delete', [key, options]);
+    const encoded = this.#way.takesProtobuf && !this.#writes.hasViews && encode('delete', [key, options]);
     if (encoded) {
       const answer = await this.#ask(encoded.path, encoded.message, options.signal, false);
       return typedAnswer(decode('delete', answer, options.bytes), options.as);
     }
-    const response = await this.call('kv/deleterange', deleteRequest(key, options), options);
+    const request = deleteRequest(key, options);
+    const write = (signal) => this.call('kv/deleterange', request, { signal });
+    const response = await this.#writes.run(this.#withFullKeys(request), write, options);
     return typedAnswer(deleteResponse(response, options.bytes), options.as);
   }
 
@@ -124,10 +134,21 @@ export class Client {
     checkOptions('live', options, LIVE_OPTIONS);
     const { prefix, fromKey, rangeEnd } = options;
     const range = { prefix, fromKey, rangeEnd, bytes: true };
+    let clusterId;
     return new Live({
-      read: (signal) => readWhole(this, key, { ...range, signal }),
+      read: async (signal, last) => {
+        const answer = await (last ? readLast : readWhole)(this, key, { ...range, signal }, last);
+        clusterId = this.#clusterId;
+        return answer;
+      },
       watch: (revision, signal, retries) => (
-        new Watch(this.#way, retries, key, { ...range, revision, signal }, true)),
+        new Watch(this.#way, retries, key, { ...range, revision, signal }, true, undefined, clusterId)),
+      scope: () => ({
+        writes: this.#writes,
+        range: this.#withFullKeys(keys(key, range)),
+        prefix: this.#way.fullPrefix ?? new Uint8Array(),
+      }),
+      isRemote: this.#way.url !== undefined,
       closed: this.#ended,
       time: this.#time,
     }, options);
@@ -151,7 +172,7 @@ export class Client {
   }
 
   namespace(prefix) {
-    return new Client(new Namespace(this.#way, prefix), undefined, this.#time, this.#ended);
+    return new Client(new Namespace(this.#way, prefix), undefined, this.#time, this.#ended, this.#writes);
   }
 
   async compact(revision, options = {}) {
@@ -250,6 +271,10 @@ export class Client {
     await this.close();
   }
 
+  #withFullKeys(request) {
+    return this.#way.withFullKeys?.(request) ?? request;
+  }
+
   // What changes nothing may be asked twice.
   #read(path, request, { signal } = {}) {
     return this.#ask(`/v3/${path}`, request, signal, true);
@@ -263,7 +288,9 @@ export class Client {
       signal?.throwIfAborted();
       if (this.#closed) throw new EtcdError(Code.Canceled, 'this client is closed');
       try {
-        return await this.#way.call(path, request, signal);
+        const answer = await this.#way.call(path, request, signal);
+        if (this.#way.isStore && path === '/v3/kv/range') this.#clusterId = answer.header?.cluster_id;
+        return answer;
       } catch (error) {
         const may = error.unsent || (again && error.code === Code.Unavailable);
         if (!may || time.now() + demandedMs(error) >= until) throw error;

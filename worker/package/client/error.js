@@ -20,12 +20,15 @@ export const Code = Object.freeze({
   Unauthenticated: 16,
 });
 
+const DENIED = 'etcdserver: permission denied: ';
+
 export class EtcdError extends Error {
   /** `unsent`: nobody has heard the request, so it may be made again, whatever it is. */
   constructor(code, message, { unsent = false, cause } = {}) {
     super(message, cause && { cause });
     this.name = 'EtcdError';
     this.code = code;
+    if (this.message.startsWith(DENIED)) this.reason = this.message.slice(DENIED.length);
     Object.defineProperty(this, 'unsent', { value: unsent });
   }
 }

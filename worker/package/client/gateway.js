@@ -1,12 +1,13 @@
 // The way to a server: etcd's JSON gateway, by HTTP. Of several servers one is asked, and the next
 // when that one cannot be reached, or has stalled.
 
+import { CHANNEL, OFFER } from './channel.js';
 import { Code, EtcdError } from './error.js';
 import { PRESENT } from './presence.js';
 import { ALIVE, HEARTBEAT, PING, Pulse } from './pulse.js';
 import { bodyOf } from './request-id.js';
 import { refusal, withRetryAfter } from './retries.js';
-import { Watchdog, isRepeatable } from './stalls.js';
+import { Health, Watchdog, isRepeatable } from './stalls.js';
 import { REAL_TIME } from './time.js';
 
 // Codes of HTTP for whoever answers without etcd's JSON, such as a proxy.
@@ -23,6 +24,11 @@ const ANY_KEY = 'AA==';
 const REASON_MS = 2000;
 
 export class Gateway {
+  reorders = true;
+  isStore = false;
+  offersSocket = false;
+  #health = new Health(async (server, waiter, signal) => (
+    (await this.#probe(server, waiter, AbortSignal.any([signal, this.#open.signal])))?.status < 500));
   #urls;
   #headers;
   #token;
@@ -89,6 +95,7 @@ export class Gateway {
     const over = new AbortController();
     const say = (message) => {
       if (message.error) lost(problem(message.error));
+      else if (path === CHANNEL && !message.result) lost(noChannel());
       else hear(message.result);
     };
     const abort = (error) => {
@@ -100,19 +107,30 @@ export class Gateway {
     // A socket to a frozen server takes long to close.
     if (release) over.signal.addEventListener('abort', () => release());
     const server = this.url;
-    const pulse = new Pulse((error) => abort(this.#lost(server, error)));
+    const check = () => this.#health.check(server, { key, token });
+    // A read would wake a store.
+    const pulse = new Pulse((error) => abort(this.#lost(server, error)), () => (this.isStore ? undefined : check));
     over.signal.addEventListener('abort', () => pulse.stop());
     // A browser lets six answers of one server be under way at a time, but many sockets.
-    const wantsSocket = globalThis.document || path === PRESENT;
+    const wantsSocket = globalThis.document || path === PRESENT || path === CHANNEL;
     const protocols = wantsSocket && globalThis.WebSocket && this.#protocols(token);
-    const answers = protocols
-      ? this.#listen(path, request, say, over.signal, protocols, pulse, token)
-      : this.#lines(path, request, say, over.signal, token, pulse);
+    const stream = { end: () => over.abort() };
+    const open = async () => {
+      // A member without a leader confirms a watch, and then sends nothing.
+      if (this.#health.hasFailed(server) && !(await check())) {
+        throw this.#lost(server, new Error('the server does not answer reads'));
+      }
+      over.signal.throwIfAborted();
+      if (protocols) return this.#listen(path, request, say, over.signal, protocols, pulse, token, stream);
+      if (path === CHANNEL) throw noChannel();
+      return this.#lines(path, request, say, over.signal, token, pulse);
+    };
+    const answers = open();
     answers.finally(() => pulse.stop()).then(
       () => lost(new EtcdError(Code.Unavailable, 'the server has ended the answer')),
       (error) => over.signal.aborted || lost(error),
     ).finally(release);
-    return { end: () => over.abort() };
+    return stream;
   }
 
   // Open requests keep a process alive by themselves, but there are none while a server is away.
@@ -167,8 +185,14 @@ export class Gateway {
     } catch (error) {
       throw this.#lost(server, error, signal);
     }
+    this.#noteOffer(response);
     if (!response.ok) parse(await response.text(), response, server + path);
     return response;
+  }
+
+  #noteOffer({ headers }) {
+    this.isStore ||= Boolean(headers?.has(OFFER) || headers?.has(HEARTBEAT));
+    this.offersSocket = headers?.get(OFFER) === 'on';
   }
 
   // A linearizable read, which only a member that reaches the majority can answer. Returns its
@@ -183,6 +207,7 @@ export class Gateway {
         signal,
       });
       await response.text();
+      this.#noteOffer(response);
       return response;
     } catch {
       return undefined;
@@ -190,7 +215,7 @@ export class Gateway {
   }
 
   // A socket does not show the response to its handshake, so a small request asks again.
-  async #whyUnopened(server, request, token, lost) {
+  async #whyUnopened(server, path, request, token, lost) {
     const late = new AbortController();
     const timer = REAL_TIME.setTimeout(() => late.abort(), REASON_MS);
     const { key } = request.create_request ?? request;
@@ -200,7 +225,8 @@ export class Gateway {
     const { status, headers } = response;
     const code = status === 429 ? Code.ResourceExhausted : Code.Unavailable;
     const error = new EtcdError(code, `${server}: a WebSocket has not opened, and a request got HTTP ${status}`);
-    return withRetryAfter(status < 500 ? refusal(error) : error, headers);
+    if (path === CHANNEL) Object.assign(error, { status }, status === 401 && { code: Code.Unauthenticated });
+    return withRetryAfter(status < 500 && (path !== CHANNEL || status === 429) ? refusal(error) : error, headers);
   }
 
   // A line for each answer.
@@ -225,7 +251,7 @@ export class Gateway {
   }
 
   // A message for each.
-  #listen(path, request, say, signal, protocols, pulse, token) {
+  #listen(path, request, say, signal, protocols, pulse, token, stream) {
     return new Promise((resolve, reject) => {
       this.#open.signal.throwIfAborted();
       const [server] = this.#urls;
@@ -236,11 +262,16 @@ export class Gateway {
       this.#open.signal.addEventListener('abort', close);
       let [hasOpened, isOver] = [false, false];
       socket.onopen = () => {
-        hasOpened = true;
+        // A server without a channel may close its socket without a word.
+        hasOpened = path !== CHANNEL;
+        stream.say = (text) => socket.readyState === WebSocket.OPEN && socket.send(text);
         socket.send(JSON.stringify(request));
       };
       socket.onmessage = ({ data }) => {
-        if (data === ALIVE) pulse.expect(() => socket.send(PING));
+        hasOpened = true;
+        this.isStore ||= data === ALIVE;
+        if (path === CHANNEL && data[0] !== '{') say({});
+        else if (data === ALIVE) pulse.expect(() => socket.send(PING));
         else if (data.startsWith('{"acknowledge"')) socket.send(data);
         else say(JSON.parse(data));
         pulse.hear();
@@ -253,7 +284,7 @@ export class Gateway {
         this.#open.signal.removeEventListener('abort', close);
         const lost = this.#lost(server, closed, signal);
         if (hasOpened || signal.aborted || this.#open.signal.aborted) reject(lost);
-        else this.#whyUnopened(server, request, token, lost).then(reject, reject);
+        else this.#whyUnopened(server, path, request, token, lost).then(reject, reject);
       };
     });
   }
@@ -269,6 +300,8 @@ export class Gateway {
     return new EtcdError(Code.Unavailable, `${url}: ${why}`, { unsent, cause: error });
   }
 }
+
+const noChannel = () => new EtcdError(Code.Unimplemented, 'the server has no socket for all calls');
 
 // What a server answered, or throws what it refused.
 function parse(text, response, url) {

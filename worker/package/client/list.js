@@ -150,6 +150,22 @@ export async function readWhole(etcd, key, options) {
 }
 
 /**
+ * Reads the last keys of a range, in ascending order.
+ *
+ * @param {Client} etcd
+ * @param {Data} key
+ * @param {import('../index.js').KeysOptions & import('../index.js').AnswerOptions<true>} options
+ * @param {number} count
+ */
+export async function readLast(etcd, key, options, count) {
+  const prefix = Boolean(options.prefix);
+  const listing = etcd.list(key, { ...options, prefix, order: 'descend', pageSize: count });
+  const kvs = [];
+  for await (const kv of listing) if (kvs.push(kv) === count) break;
+  return { revision: Number(listing.revision), kvs: kvs.reverse() };
+}
+
+/**
  * The first key after this one.
  *
  * @param {Uint8Array} key

@@ -5,23 +5,29 @@
 //                       └───────────────────┘ the next revision was compacted in the meantime
 //
 // A watch returns all changes of a revision together, so listeners never see a part of a
-// transaction. A pair whose value cannot be decoded is reported, and left out.
+// transaction. A pair whose value cannot be decoded is reported, and left out. overlay.js has the
+// client's own writes.
 
-import { compare, toText } from './bytes.js';
-import { Code } from './error.js';
+import { compare, toBytes, toText } from './bytes.js';
+import { Code, EtcdError } from './error.js';
+import { shown } from './options.js';
+import { Overlay, setEntry } from './overlay.js';
 import { oversizedRevision } from './oversized.js';
 import { Retries, checkHandlers } from './retries.js';
+import { REAL_TIME } from './time.js';
 import { typed } from './values.js';
 
 /** @typedef {import('../index.js').KeyValue<any, any>} Pair */
 /** @typedef {import('../index.js').KeyValue<Uint8Array>} Raw */
 /** @typedef {import('../index.js').WatchEvent<Uint8Array>} RawEvent */
-/** @typedef {{ key: Uint8Array, kv: Pair }} Entry */
+/** @typedef {import('./overlay.js').Entry} Entry */
 
 /**
  * @typedef {object} Source
- * @property {(signal: AbortSignal) => Promise<{ revision: number, kvs: Raw[] }>} read
+ * @property {(signal: AbortSignal, last?: number) => Promise<{ revision: number, kvs: Raw[] }>} read
  * @property {(revision: number, signal: AbortSignal, retries: Retries) => AsyncIterable<RawEvent[]>} watch
+ * @property {() => import('./overlay.js').Scope} scope
+ * @property {boolean} isRemote
  * @property {AbortSignal} closed is aborted when the client is closed
  * @property {import('./time.js').Time} time
  */
@@ -44,6 +50,11 @@ const RETRYABLE = new Set([
   Code.Unavailable,
 ]);
 
+/** The keys that are kept beyond `last`, so that few deletions need a new read. */
+const SPARE_KEYS = 8;
+/** The time after which a read from a server counts as stalled. It doubles with each such read. */
+const READ_MS = 30_000;
+
 export class Live {
   #source;
   #options;
@@ -56,6 +67,15 @@ export class Live {
   #entries = [];
   /** @type {readonly Pair[] | undefined} */
   #value;
+  /** The revision of the entries; -1 before the first read. */
+  #revision = -1;
+  /** @type {Uint8Array | undefined} With `last`, the key below which the entries are incomplete. */
+  #floor;
+  #capacity;
+  #readMs = READ_MS;
+  /** @type {Overlay | undefined} */
+  #overlay;
+  #status = { connected: false, pending: 0 };
 
   /**
    * @param {Source} source
@@ -65,7 +85,12 @@ export class Live {
     checkHandlers(options);
     this.#source = source;
     this.#options = options;
-    this.#value = options.initial;
+    const { last, initial, optimistic } = options;
+    if (last !== undefined && !(Number.isSafeInteger(last) && last >= 1))
+      throw new RangeError(`last is a whole number of keys, at least 1, and not ${shown(last)}`);
+    this.#capacity = last && last + SPARE_KEYS;
+    this.#value = initial;
+    if (optimistic && initial) this.#entries = initial.map((kv) => ({ key: toBytes(kv.key), kv }));
   }
 
   get value() {
@@ -142,14 +167,20 @@ export class Live {
   #startOrStop() {
     queueMicrotask(() => {
       if (this.#listeners.size === 0) {
-        this.#isCurrent = false;
         this.#following?.abort();
-        this.#following = undefined;
+        this.#stop();
       } else if (!this.#following) {
         this.#following = new AbortController();
         this.#follow(this.#following);
       }
     });
+  }
+
+  #stop() {
+    this.#overlay?.stop();
+    this.#overlay = this.#following = undefined;
+    this.#isCurrent = false;
+    this.#showWrites(false);
   }
 
   /** @param {AbortController} controller */
@@ -161,17 +192,27 @@ export class Live {
       closed,
       ...(userSignal ? [userSignal] : []),
     ]);
-    const retries = new Retries(time, this.#options);
+    const retries = new Retries(
+      time,
+      this.#options,
+      (isUp) => signal.aborted || this.#report(isUp),
+    );
     for (;;) {
       let failure;
       try {
         signal.throwIfAborted();
-        const { revision, kvs } = await this.#source.read(signal);
+        if (!this.#overlay && (this.#options.optimistic || this.#options.onStatus)) {
+          this.#overlay = new Overlay(this.#source.scope(), (isCall) => this.#showWrites(isCall));
+          this.#showWrites(false);
+        }
+        const dropAnswered = this.#overlay?.beforeRead();
+        const { revision, kvs } = await this.#read(signal);
         signal.throwIfAborted();
         retries.succeeded();
-        this.#replace(kvs);
+        dropAnswered?.();
+        this.#replace(kvs, revision);
         for await (const events of this.#source.watch(revision + 1, signal, retries))
-          this.#apply(events);
+          if (!this.#apply(events)) break;
       } catch (error) {
         const { code, message } = Object(error);
         // After a compaction, a restore or a revision that is too large, the next read mends everything.
@@ -193,60 +234,116 @@ export class Live {
   #end(controller, error) {
     // Ignore a watch that `#startOrStop` has aborted: any listeners now belong to a newer watch.
     if (this.#following !== controller) return;
-    this.#following = undefined;
-    this.#isCurrent = false;
+    this.#stop();
+    this.#report(false);
     const listeners = [...this.#listeners];
     const isClosed = this.#source.closed.aborted;
     this.#listeners.clear();
     for (const { fail, end } of listeners) queueMicrotask(() => (isClosed ? end() : fail(error)));
   }
 
-  /** @param {Raw[]} kvs */
-  #replace(kvs) {
+  /** @param {AbortSignal} signal */
+  async #read(signal) {
+    if (!this.#source.isRemote) return this.#source.read(signal, this.#capacity);
+    const late = new AbortController();
+    const timer = REAL_TIME.setTimeout(() => {
+      late.abort(
+        new EtcdError(
+          Code.Unavailable,
+          `kvorum: a read has had no answer for ${this.#readMs / 1000} s`,
+        ),
+      );
+      this.#readMs *= 2;
+    }, this.#readMs);
+    const answer = this.#source.read(AbortSignal.any([signal, late.signal]), this.#capacity);
+    return answer.finally(() => REAL_TIME.clearTimeout(timer));
+  }
+
+  /** @param {Raw[]} kvs @param {number} revision */
+  #replace(kvs, revision) {
     // Reuse the objects of unchanged pairs, so that callers can compare them by identity.
     const { as } = this.#options;
-    const known = new Map((this.#value ?? []).map((kv) => [fingerprint(kv, as), kv]));
-    this.#entries = kvs.flatMap((kv) => {
-      const decoded = this.#decode(kv);
-      return decoded ? [{ key: kv.key, kv: known.get(fingerprint(decoded, as)) ?? decoded }] : [];
+    const confirmed = (this.#value ?? []).filter(({ pending }) => !pending);
+    const known = new Map(confirmed.map((kv) => [fingerprint(kv, as), kv]));
+    this.#entries = kvs.map((raw) => {
+      const kv = this.#decode(raw);
+      return { key: raw.key, kv: kv && (known.get(fingerprint(kv, as)) ?? kv) };
     });
-    this.#publish();
-  }
-
-  /** @param {RawEvent[]} events */
-  #apply(events) {
-    for (const { type, ...kv } of events) {
-      const index = lowerBound(this.#entries, kv.key);
-      const exists = this.#entries[index] && compare(this.#entries[index].key, kv.key) === 0;
-      const decoded = type === 'put' && this.#decode(kv);
-      const put = decoded ? [{ key: kv.key, kv: decoded }] : [];
-      this.#entries.splice(index, exists ? 1 : 0, ...put);
-    }
-    this.#publish();
-  }
-
-  #publish() {
-    const before = this.#value;
-    const isSame =
-      before?.length === this.#entries.length &&
-      this.#entries.every(({ kv }, index) => kv === before[index]);
-    if (!isSame) this.#value = Object.freeze(this.#entries.map(({ kv }) => kv));
+    this.#floor = kvs.length === this.#capacity ? kvs[0].key : undefined;
+    this.#revision = revision;
     this.#isCurrent = true;
-    for (const listener of this.#listeners) this.#notify(listener);
+    this.#publish();
+  }
+
+  /** Returns false if too few of the last keys would be left. @param {RawEvent[]} events */
+  #apply(events) {
+    const capacity = this.#capacity ?? Infinity;
+    const entries = this.#floor ? [...this.#entries] : this.#entries;
+    for (const { type, ...kv } of events) {
+      if (this.#floor && compare(kv.key, this.#floor) < 0) continue;
+      setEntry(entries, kv.key, () =>
+        type === 'put' ? { key: kv.key, kv: this.#decode(kv) } : undefined,
+      );
+    }
+    if (this.#floor && entries.length < capacity - SPARE_KEYS) return false;
+    if (entries.splice(0, entries.length - capacity).length > 0) this.#floor = entries[0].key;
+    this.#entries = entries;
+    this.#revision = events[events.length - 1].modRevision;
+    this.#publish();
+    return true;
+  }
+
+  /** @param {boolean} isCall whether the application is in its call of `put` or `delete` */
+  #showWrites(isCall) {
+    if (this.#options.optimistic && this.#value) this.#publish(isCall);
+    if (this.#overlay) this.#report(this.#isCurrent && this.#status.connected);
+  }
+
+  /** @param {boolean} connected */
+  #report(connected) {
+    const { onStatus } = this.#options;
+    const status = { connected, pending: this.#overlay?.pending ?? 0 };
+    if (connected === this.#status.connected && status.pending === this.#status.pending) return;
+    this.#status = status;
+    if (onStatus) queueMicrotask(() => onStatus(status));
+  }
+
+  /** React keeps the caret of an input only if it gets the new text within the input's event. */
+  #publish(isSynchronous = false) {
+    const [before, { optimistic, last = Infinity }] = [this.#value, this.#options];
+    this.#overlay?.prune(this.#entries, this.#revision);
+    const entries =
+      (optimistic && this.#overlay?.over(this.#entries, (kv) => this.#decode(kv))) || this.#entries;
+    const kvs = entries
+      .map(({ kv }) => kv)
+      .filter((kv) => kv !== undefined)
+      .slice(-last);
+    const isSame = before?.length === kvs.length && kvs.every((kv, index) => kv === before[index]);
+    if (!isSame) this.#value = Object.freeze(kvs);
+    if (isSame && !this.#isCurrent) return;
+    for (const listener of [...this.#listeners]) this.#notify(listener, isSynchronous);
   }
 
   /**
-   * Calls a listener in its own microtask, so that its errors do not affect others.
+   * Calls a listener, so that its errors do not affect others.
    *
    * @param {Listener} listener
    */
-  #notify(listener) {
-    queueMicrotask(() => {
+  #notify(listener, isSynchronous = false) {
+    const deliver = () => {
       const value = this.#value;
       if (!value || listener.delivered === value || !this.#listeners.has(listener)) return;
       listener.delivered = value;
       listener.onValue(value);
-    });
+    };
+    try {
+      if (isSynchronous) deliver();
+      else queueMicrotask(deliver);
+    } catch (error) {
+      queueMicrotask(() => {
+        throw error;
+      });
+    }
   }
 
   /**
@@ -257,10 +354,10 @@ export class Live {
    */
   #decode(kv) {
     const { bytes, as, onError = logError } = this.#options;
-    if (bytes) return kv;
+    if (bytes && !as) return kv;
     const key = toText(kv.key);
     try {
-      return typed({ ...kv, key, value: toText(kv.value) }, as);
+      return typed(bytes ? kv : { ...kv, key, value: toText(kv.value) }, as);
     } catch (error) {
       queueMicrotask(() => onError(Object.assign(/** @type {Error} */ (error), { key })));
       return undefined;
@@ -286,19 +383,3 @@ function fingerprint({ key, value, modRevision, version }, as) {
 
 /** @param {Error} error */
 const logError = (error) => console.error(`kvorum: live() leaves out a key: ${error.message}`);
-
-/**
- * The index of a key in the list, or the one at which to insert it.
- *
- * @param {Entry[]} entries
- * @param {Uint8Array} key
- */
-function lowerBound(entries, key) {
-  let [from, to] = [0, entries.length];
-  while (from < to) {
-    const middle = (from + to) >> 1;
-    if (compare(entries[middle].key, key) < 0) from = middle + 1;
-    else to = middle;
-  }
-  return from;
-}

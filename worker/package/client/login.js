@@ -76,6 +76,14 @@ class Login {
     return this.#transport.url;
   }
 
+  get isStore() {
+    return this.#transport.isStore;
+  }
+
+  get reorders() {
+    return this.#transport.reorders;
+  }
+
   get takesProtobuf() {
     return this.#transport.takesProtobuf;
   }
@@ -131,6 +139,7 @@ class Login {
     const opened = this.#renew(used).then(() => (isOver ? undefined : open()));
     opened.catch(failed);
     return {
+      say: (text) => void opened.then((stream) => stream?.say?.(text)),
       end() {
         isOver = true;
         opened.then((stream) => stream?.end()).catch(() => {});

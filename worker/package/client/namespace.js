@@ -4,6 +4,7 @@
 //   put color ──► put app/color          color = red ◄── app/color = red
 
 import { endOfPrefix, fromBase64, toBase64, toBytes } from './bytes.js';
+import { concat } from './protobuf.js';
 
 /** @typedef {import('./way.js').Way} Way */
 
@@ -29,6 +30,22 @@ export class Namespace {
 
   get url() {
     return this.#transport.url;
+  }
+
+  get isStore() {
+    return this.#transport.isStore;
+  }
+
+  /** The prefix with those of the namespaces around this one. @returns {Uint8Array} */
+  get fullPrefix() {
+    const outer = this.#transport;
+    return outer instanceof Namespace ? concat([outer.fullPrefix, this.#prefix]) : this.#prefix;
+  }
+
+  /** A request with its keys as the server gets them. @param {object} request @returns {any} */
+  withFullKeys(request) {
+    const [outer, prefixed] = [this.#transport, this.#addPrefixes(request)];
+    return outer instanceof Namespace ? outer.withFullKeys(prefixed) : prefixed;
   }
 
   /** @type {Way['call']} */
@@ -84,11 +101,7 @@ export class Namespace {
   #prefixed(key) {
     // An empty key is not changed, so that etcd refuses it.
     if (key === '') return key;
-    const rest = fromBase64(key);
-    const joined = new Uint8Array(this.#prefix.length + rest.length);
-    joined.set(this.#prefix);
-    joined.set(rest, this.#prefix.length);
-    return toBase64(joined);
+    return toBase64(concat([this.#prefix, fromBase64(key)]));
   }
 }
 

@@ -3,7 +3,7 @@
 //   socket   the store begins with ALIVE, and the platform answers each PING with it
 //   HTTP     the response has the header HEARTBEAT, and a space every BEAT_MS
 //
-// Other servers promise neither, so their connections are only checked until they first answer.
+// Other servers promise neither, so a read checks them once they have first answered.
 //
 // A pulse counts its own beats, and never reads a clock. In a hidden or frozen tab timers are late,
 // but messages are not held back longer than timers, so an answer arrives before the last beat.
@@ -22,12 +22,17 @@ export class Pulse {
   #whenSilent;
   /** @type {(() => void) | undefined} Set once the server has promised signs of life. */
   #ping;
+  #checkOf;
   #silentBeats = 0;
   /** @type {any} */
   #timer;
 
-  /** @param {(error: Error) => void} whenSilent is called at most once, and not after `stop` */
-  constructor(whenSilent) {
+  /**
+   * @param {(error: Error) => void} whenSilent is called at most once, and not after `stop`
+   * @param {() => (() => Promise<boolean>) | undefined} [checkOf] returns the read for a server that promises nothing
+   */
+  constructor(whenSilent, checkOf) {
+    this.#checkOf = checkOf;
     this.#whenSilent = whenSilent;
     this.#schedule();
   }
@@ -44,6 +49,8 @@ export class Pulse {
   /** Notes anything that the server has sent. */
   hear() {
     this.#silentBeats = 0;
+    const check = this.#checkOf?.();
+    if (check) this.#ping ??= async () => (await check()) && this.hear();
     if (!this.#ping) this.stop();
   }
 

@@ -49,6 +49,9 @@ export function routine(error) {
   return error;
 }
 
+/** @param {object} error */
+export const isRoutine = (error) => routines.has(error);
+
 /**
  * Gives an error the seconds of a response's `Retry-After`, which is a number or a date.
  *
@@ -69,9 +72,9 @@ export function demandedMs(error) {
   return seconds > 0 ? 1000 * Math.min(seconds, RETRY_AFTER_MAX_SECONDS) : 0;
 }
 
-/** @param {RetryOptions} options */
-export function checkHandlers({ onError, onRecover }) {
-  for (const [name, handler] of Object.entries({ onError, onRecover })) {
+/** @param {RetryOptions & { onStatus?: unknown }} options */
+export function checkHandlers({ onError, onRecover, onStatus }) {
+  for (const [name, handler] of Object.entries({ onError, onRecover, onStatus })) {
     if (handler !== undefined && typeof handler !== 'function')
       throw new TypeError(`${name} is a function, and not ${shown(handler)}`);
   }
@@ -83,6 +86,7 @@ const isRefusal = (error) => error?.code === Code.ResourceExhausted || refusals.
 export class Retries {
   #time;
   #handlers;
+  #onConnection;
   #pause = 0;
   /** @type {number | undefined} The time of the first failure since the last success. */
   #failingSince;
@@ -91,8 +95,9 @@ export class Retries {
   #hasReported = false;
   #hasWarned = false;
 
-  /** @param {import('./time.js').Time} time @param {RetryOptions} options */
-  constructor(time, { onError, onRecover }) {
+  /** @param {import('./time.js').Time} time @param {RetryOptions} options @param {(isUp: boolean) => void} [onConnection] */
+  constructor(time, { onError, onRecover }, onConnection) {
+    this.#onConnection = onConnection;
     checkHandlers({ onError, onRecover });
     this.#time = time;
     this.#handlers = { onError, onRecover };
@@ -100,6 +105,7 @@ export class Retries {
 
   /** Notes that the server has answered. */
   succeeded() {
+    this.#onConnection?.(true);
     this.#workingSince ??= this.#time.now();
     this.#failingSince = undefined;
     const { onRecover } = this.#handlers;
@@ -177,7 +183,8 @@ export class Retries {
 
   /** Tells the application of an error, if there is one. @param {any} error */
   report(error) {
-    if (!error || routines.has(error)) return;
+    if (!error || isRoutine(error)) return;
+    this.#onConnection?.(false);
     const { onError } = this.#handlers;
     if (onError) {
       queueMicrotask(() => onError(error));

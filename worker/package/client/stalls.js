@@ -14,6 +14,8 @@ import { REAL_TIME } from './time.js';
 // Together less than the time for which a client repeats a read.
 const PAUSE_MS = 2000;
 const ANSWER_MS = 1500;
+/** The time for the answer to a pulse's probe, and for which that answer counts. */
+const HEALTH_MS = 10_000;
 const REPEATABLE = ['/v3/watch', '/v3/kv/range', '/v3/lease/keepalive'];
 
 /**
@@ -29,6 +31,38 @@ export const stalled = (server) =>
     Code.Unavailable,
     `${server} is frozen or has no leader: try again, to ask another member`,
   );
+
+/** The probes for the pulses of a client's streams, which share one for each server and beat. */
+export class Health {
+  #probe;
+  /** @type {Map<string, { at: number, serves: Promise<boolean> }>} */
+  #latest = new Map();
+  /** @type {Set<string>} */
+  #failed = new Set();
+
+  /** @param {Probe} probe */
+  constructor(probe) {
+    this.#probe = probe;
+  }
+
+  /** @param {string} server */
+  hasFailed(server) {
+    return this.#failed.has(server);
+  }
+
+  /** Resolves with whether a server answers reads. @param {string} server @param {Waiter} waiter */
+  check(server, waiter) {
+    const latest = this.#latest.get(server);
+    if (latest && REAL_TIME.now() - latest.at < HEALTH_MS) return latest.serves;
+    const serves = this.#probe(server, waiter, AbortSignal.timeout(HEALTH_MS)).then((isServing) => {
+      this.#failed[isServing ? 'delete' : 'add'](server);
+      if (!isServing) this.#latest.delete(server);
+      return isServing;
+    });
+    this.#latest.set(server, { at: REAL_TIME.now(), serves });
+    return serves;
+  }
+}
 
 export class Watchdog {
   #servers;

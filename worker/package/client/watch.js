@@ -33,6 +33,7 @@ export class Watch {
   #readers = []; // who waits for an event
   #end = null; // { error } once it is over
   #closed;
+  #clusterId; // of the history that `#next` belongs to
   #retries;
   #pause; // before the next attempt
   #created = {};
@@ -50,7 +51,8 @@ export class Watch {
    * `whole`: not each event, but lists that have all events of each revision in them. `closed` is
    * aborted with the client.
    */
-  constructor(way, retries, key, options = {}, whole = false, closed = undefined) {
+  constructor(way, retries, key, options = {}, whole = false, closed = undefined, clusterId = undefined) {
+    this.#clusterId = clusterId;
     this.#way = way;
     this.#closed = closed && AbortSignal.any([closed]);
     if (closed) this.#closed.onabort = () => this.#pause && this.#endsQuietly && this.#finish();
@@ -151,6 +153,13 @@ export class Watch {
     }
     this.#retries.succeeded();
     if (response.created) {
+      const { cluster_id: clusterId = this.#clusterId } = response.header ?? {};
+      this.#clusterId ??= clusterId;
+      // Outside of stores, a replica with another ID may go on with the same history.
+      if (clusterId !== this.#clusterId && (this.#whole || this.#way.isStore)) {
+        this.#finish(new EtcdError(Code.OutOfRange, 'kvorum: the store was restored, and has another history now'));
+        return;
+      }
       // The cluster has less history than before: it was begun anew.
       if (this.#whole && revision + 1 < this.#next) {
         const words = 'etcdserver: mvcc: required revision is a future revision';
@@ -167,7 +176,7 @@ export class Watch {
     // A member that is behind says old news again.
     const news = events.filter((event) => Number(event.kv.mod_revision) >= this.#next);
     if (news.length > 0) this.#next = Number(news.at(-1).kv.mod_revision) + 1;
-    else if (!response.created) this.#next = Math.max(this.#next, revision + 1);
+    else if (!response.created && events.length === 0) this.#next = Math.max(this.#next, revision + 1);
     const told = news.map((event) => eventOf(event, this.#bytes));
     if (!this.#whole) told.forEach((event) => this.#tell(event));
     else if (told.length > 0) this.#tell(told);

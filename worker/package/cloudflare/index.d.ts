@@ -215,8 +215,16 @@ export interface Checked {
   claims?: Claims;
 }
 
+export interface ApiOptions extends Placement {
+  /**
+   * Lets a client use one WebSocket for its calls, watches and presences. The Worker sees only the
+   * request that opens it, and again after `ttl` seconds: 900 by default.
+   */
+  socket?: boolean | { ttl?: number };
+}
+
 /** Answers a request for etcd's JSON API: any path that ends in `/v3/…`, `/health` or `/version`. */
-export function serveApi(request: Request, stores: Stores, options: (ByToken | Checked) & Placement): Promise<Response>;
+export function serveApi(request: Request, stores: Stores, options: (ByToken | Checked) & ApiOptions): Promise<Response>;
 
 export interface PageOptions {
   /** The path below which this Worker serves the page, such as `/admin/room-1/`. */

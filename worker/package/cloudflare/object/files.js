@@ -120,6 +120,7 @@ class Handle {
   #saveAll() {
     const { tables } = this.#files;
     if (!tables.exist) return;
+    this.#files.onSave();
     if (this.#id === undefined) {
       this.#id = tables.addFile(this.#name, this.#size);
       this.#savedSize = this.#size;
@@ -212,6 +213,8 @@ export class SqlFiles {
   // The bytes that logs may take beyond the room.
   logRoom;
   isOpening = false;
+  // Is called before a file's rows are written.
+  onSave = () => {};
 
   // `bytes` are the most that the database may have: less than the platform gives, as an object whose
   // database is full could not even say so.

@@ -1,7 +1,10 @@
 // The answers to recent writes by HTTP, so that a request which arrives twice is applied once.
-// client/request-id.js says why one may.
+// client/request-id.js says why one may. They stay in memory, but where a second run would count twice
+// or lose a value, a receipt also outlasts a restart.
 
+import { INCREMENT } from '../../client/counter.js';
 import { Code } from '../../client/error.js';
+import { parseRequest } from './calls.js';
 
 /** @typedef {import('./calls.js').Answer} Answer */
 
@@ -32,23 +35,40 @@ function keep(name, given) {
   }
 }
 
+/** Whether a request is that of `increment` or `take`. @param {string} body */
+function needsReceipt(body) {
+  const request = parseRequest(body);
+  return INCREMENT in request || (request.prev_kv === true && !('value' in request));
+}
+
 /** The writes of one store that is awake. */
 export class Answered {
   /** @type {Map<string, Promise<Answer>>} */
   #pending = new Map();
+  #receipts;
+
+  /** @param {import('./receipts.js').Receipts} receipts */
+  constructor(receipts) {
+    this.#receipts = receipts;
+  }
 
   /**
    * Runs a call, unless this caller has made it before.
    *
    * @param {import('./calls.js').Caller} caller
    * @param {string} id
+   * @param {string} request
    * @param {() => Promise<Answer>} call
    */
-  async once({ store, access, prefix, readPrefix, user }, id, call) {
+  async once(caller, id, request, call) {
+    const { store, access, prefix, readPrefix, user } = caller;
     const name = JSON.stringify([id, store, access, prefix, readPrefix, user]);
     const known = kept.get(name)?.answer ?? this.#pending.get(name);
     if (known) return known;
-    const answer = call();
+    const answer =
+      needsReceipt(request) && this.#receipts.hasSpareRows
+        ? this.#withReceipt(caller, name, call)
+        : call();
     this.#pending.set(name, answer);
     try {
       keep(name, await answer);
@@ -56,5 +76,11 @@ export class Answered {
     } finally {
       this.#pending.delete(name);
     }
+  }
+
+  /** @param {import('./calls.js').Caller} caller @param {string} id @param {() => Promise<Answer>} call */
+  async #withReceipt(caller, id, call) {
+    const session = { name: await this.#receipts.nameOf(caller, id), unsaved: [] };
+    return this.#receipts.once(session, { id: 1, acked: 1, until: Infinity }, call);
   }
 }

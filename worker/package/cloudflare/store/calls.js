@@ -15,6 +15,7 @@ import { REQUEST_BYTES } from '../../http/routes.js';
  * @property {object} [claims] for the store's rule; a Worker of release 0.2.0 passes none
  * @property {number} [expires] the end of the caller's token, as by `Date.now`
  * @property {import('../index.js').TokenLimits} [limits] those of the caller's token
+ * @property {true} [hasChannel] whether `serveApi` has the option `socket`
  * @property {string} [user] the token of a user of etcd's
  * @property {boolean} [isOwn] whether it is `ownStore()`
  */
@@ -40,6 +41,9 @@ export const waits = (path) => path === '/v3/lock/lock' || path === CAMPAIGN;
 
 export const tooLarge = () =>
   new EtcdError(Code.ResourceExhausted, `a request of more than ${REQUEST_BYTES} bytes of JSON`);
+
+export const noChannel = () =>
+  new EtcdError(Code.Unimplemented, 'kvorum: this socket needs the option socket of serveApi');
 
 /** @param {string} reason */
 export const invalidToken = (reason) =>

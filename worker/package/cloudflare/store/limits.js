@@ -70,6 +70,16 @@ export class Rates {
     this.#roster = roster;
   }
 
+  /** The time until a holder may write again. @param {TokenLimits} [limits] */
+  waitMs({ writesPerSecond: rate, holder } = {}) {
+    const bucket = this.#buckets.get(`false ${rate} ${holder}`);
+    if (!rate || !bucket || bucket.left >= 1) return 0;
+    return Math.max(
+      0,
+      Math.floor(((1 - bucket.left) * FILL_MS) / rate) + 1 + bucket.at - Date.now(),
+    );
+  }
+
   /**
    * Counts a write, or throws if its holder has none left.
    *

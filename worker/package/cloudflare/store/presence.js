@@ -13,6 +13,7 @@ import { deletionOf } from './rule.js';
 
 /** @typedef {import('./calls.js').Caller} Caller */
 /** @typedef {{ key: string, id: string, heardAt: number }} State */
+/** @typedef {Pick<import('./sockets.js').Connection, 'running' | 'caller' | 'isOpen' | 'save' | 'sendResult' | 'close'>} Carrier a socket, or a part of a channel */
 
 /** The word "presence" in ASCII. */
 const LEASE = `${0x70726573656e6365n}`;
@@ -210,7 +211,7 @@ export class Presence {
   /** @type {ReturnType<import('../object/services.js').Services['open']> | undefined} */
   #watch;
 
-  /** @param {import('./sockets.js').Connection} connection @param {State} [state] */
+  /** @param {Carrier} connection @param {State} [state] */
   constructor(connection, state) {
     this.#connection = connection;
     this.#all = connection.running.presences;
@@ -241,13 +242,14 @@ export class Presence {
     const put = { key, value: request.value };
     // A socket that resumes may put nothing, and would still keep the key.
     await running.writes.check(caller, { request_put: { ...put, lease: LEASE } });
-    if (connection.isClosed) return undefined;
+    if (!connection.isOpen) return undefined;
     this.#all.dismiss({ key, id });
     this.#state = { key, id, heardAt: Date.now() };
     connection.save(this.#state);
     this.#all.register(key, this);
     const revision = await this.#all.arrive(put, request.resumes === true, caller);
-    if (!connection.send('{"result":{"present":true}}')) return this.#all.roster.noteClose(key);
+    connection.sendResult('{"present":true}');
+    if (!connection.isOpen) return this.#all.roster.noteClose(key);
     return this.#watchKey(key, revision + 1);
   }
 

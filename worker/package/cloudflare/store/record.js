@@ -7,6 +7,7 @@ const PREFIX = 'kvorum_';
 /** The ids of the rows. */
 const [FIELDS, UPKEEP, MEMBER_ALARM, RENEWAL, CURSORS] = [1, 2, 3, 4, 5];
 export const PRESENCE_TABLE = `${PREFIX}presence`;
+export const RECEIPTS_TABLE = `${PREFIX}receipts`;
 
 /**
  * @typedef {object} Fields
@@ -49,6 +50,7 @@ export function writeFields(ctx, fields) {
 export function replaceFields(ctx, fields) {
   ctx.storage.sql.exec('DROP TABLE IF EXISTS kvorum_store');
   ctx.storage.sql.exec(`DROP TABLE IF EXISTS ${PRESENCE_TABLE}`);
+  ctx.storage.sql.exec(`DROP TABLE IF EXISTS ${RECEIPTS_TABLE}`);
   writeFields(ctx, fields);
 }
 

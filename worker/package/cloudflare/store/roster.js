@@ -5,6 +5,7 @@
 //   a socket closes ────────────────────────────────► 10 s ─┐
 //   the check finds a key without a living socket ──► 30 s ─┴─► still none: the key is overdue
 
+import { CHANNEL } from '../../client/channel.js';
 import { Code } from '../../client/error.js';
 import { PRESENT } from '../../client/presence.js';
 import { checkExpiry, refusal } from './calls.js';
@@ -20,11 +21,15 @@ const SILENT = { code: Code.Unavailable, text: 'kvorum: the connection has gone 
 /** A time in whole seconds, so that many share an alarm. @param {number} ms */
 const rounded = (ms) => Math.ceil(ms / 1000) * 1000;
 
-/** The key that a socket keeps, in base64. @param {WebSocket} socket @returns {string | undefined} */
-export function presentKey(socket) {
-  const { path, state } = socket.deserializeAttachment();
-  return path === PRESENT ? state?.key : undefined;
+/** The presences that a socket keeps. @param {import('./sockets.js').Attachment} attachment @returns {import('./presence.js').State[]} */
+function presencesOf({ path, state }) {
+  if (state && path === CHANNEL) return [...new Map(state.presences).values()];
+  return state && path === PRESENT ? [state] : [];
 }
+
+/** The keys that a socket keeps, in base64. @param {WebSocket} socket */
+export const presentKeys = (socket) =>
+  presencesOf(socket.deserializeAttachment()).map(({ key }) => key);
 
 export class Roster {
   #ctx;
@@ -116,10 +121,11 @@ export class Roster {
     const living = new Set();
     let until = Date.now() + SILENCE_MS;
     for (const socket of this.#ctx.getWebSockets()) {
-      const { path, caller, state } = socket.deserializeAttachment();
-      if (path !== PRESENT || !state || socket.readyState !== WebSocket.OPEN) continue;
+      const attachment = socket.deserializeAttachment();
+      const [{ caller }, presences] = [attachment, presencesOf(attachment)];
+      if (presences.length === 0 || socket.readyState !== WebSocket.OPEN) continue;
       const pingedAt = this.#ctx.getWebSocketAutoResponseTimestamp(socket)?.getTime() ?? 0;
-      const silentAt = Math.max(pingedAt, state.heardAt) + SILENCE_MS;
+      const silentAt = Math.max(pingedAt, ...presences.map(({ heardAt }) => heardAt)) + SILENCE_MS;
       try {
         checkExpiry(caller);
       } catch (error) {
@@ -130,7 +136,7 @@ export class Roster {
         closeSocket(socket, SILENT);
         continue;
       }
-      living.add(state.key);
+      for (const { key } of presences) living.add(key);
       until = Math.min(until, silentAt, caller.expires ?? Infinity);
     }
     return { living, until };

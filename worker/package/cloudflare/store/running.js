@@ -15,6 +15,7 @@ import { changesKeys, effectOf, isWrite } from './effect.js';
 import { LeaseCap } from './lease-cap.js';
 import { Presences } from './presence.js';
 import { Reactions } from './reactions.js';
+import { Receipts } from './receipts.js';
 import { newFields, readFields, tablesOf, writeFields } from './record.js';
 import { confineAnswer, confineRequest } from './scope.js';
 import { endHost, startHost } from '../../host/lifecycle.js';
@@ -87,7 +88,9 @@ export class Running {
   /** Whether the object has the store's record. Until then the store is only in memory. */
   #exists;
   #idleBytes = 0;
-  #answered = new Answered();
+  /** @type {Receipts} */
+  receipts = new Receipts(this);
+  #answered = new Answered(this.receipts);
   #counters = new Counters(this);
   #leaseCap = new LeaseCap(this);
   /** @type {Promise<Consoles> | undefined} */
@@ -137,7 +140,10 @@ export class Running {
     /** @type {Presences} */
     this.presences = new Presences(this, parts.roster);
     /** @type {Sockets} */
-    this.sockets = new Sockets(this);
+    this.sockets = new Sockets(this, resident);
+    this.rates = parts.rates;
+    this.steps = upkeep.steps;
+    this.#files.onSave = () => void this.receipts.noteFileSave();
     if (settings.reactions.length > 0) this.#reactions = new Reactions(this, parts, settings);
     /** @type {Writes} */
     this.writes = new Writes(this, settings.allow, this.#reactions?.chains);
@@ -188,7 +194,7 @@ export class Running {
     const { id, request } = splitId(body);
     const call = () => this.#call(caller, path, request);
     const mayBeCopy = id && isWrite(this.wasm, path, request);
-    return mayBeCopy ? this.#answered.once(caller, id, call) : call();
+    return mayBeCopy ? this.#answered.once(caller, id, request, call) : call();
   }
 
   /** @param {Caller} caller @param {string} path @param {string} body */

@@ -4,8 +4,10 @@
 /* global IdentityTransformStream, WebSocketPair */
 
 import { toBytes } from '../../client/bytes.js';
+import { CHANNEL, OFFER } from '../../client/channel.js';
 import { Code, EtcdError } from '../../client/error.js';
-import { checkOptions } from '../../client/options.js';
+import { checkOptions, shown } from '../../client/options.js';
+import { sleep } from '../../client/pauses.js';
 import { PRESENT } from '../../client/presence.js';
 import { BEAT_MS, HEARTBEAT } from '../../client/pulse.js';
 import { REAL_TIME } from '../../client/time.js';
@@ -17,6 +19,7 @@ import {
   OBSERVE,
   SNAPSHOT,
   WATCH,
+  noChannel,
   readAll,
   refusal,
   tooLarge,
@@ -32,9 +35,11 @@ const CORS = {
   'Access-Control-Allow-Origin': '*',
   'Access-Control-Allow-Methods': 'POST, GET, OPTIONS',
   'Access-Control-Allow-Headers': 'accept, authorization, content-type, grpc-metadata-token',
-  'Access-Control-Expose-Headers': HEARTBEAT,
+  'Access-Control-Expose-Headers': `${HEARTBEAT}, ${OFFER}`,
   'Access-Control-Max-Age': '86400',
 };
+/** The life of a client's one socket, by default and at most. */
+const [SOCKET_SECONDS, SOCKET_SECONDS_MAX] = [15 * 60, 24 * 3600];
 /** The renewals in the body of one request. Each is a call to the object. */
 const RENEWALS_MAX = 32;
 /** The answer of `version` in crates/etcd/recipes, for callers that name no store. */
@@ -57,7 +62,9 @@ export async function serveApi(request, stores, options) {
     'readPrefix',
     'claims',
     'locationHint',
+    'socket',
   ]);
+  const lifeMs = socketLifeMs(options.socket);
   const admit = admission(options);
   const hasTokens = 'secret' in options;
   const { headers } = request;
@@ -73,8 +80,14 @@ export async function serveApi(request, stores, options) {
     if (!token && hasTokens && pathOf(request) === '/version')
       return Response.json(VERSION, { headers: CORS });
     const user = headers.get('Grpc-Metadata-Token') ?? (hasTokens ? undefined : token);
-    const remote = new Remote(stores, { ...(await admit(request, token)), user }, options);
+    const caller = { ...(await admit(request, token)), user };
     const path = pathOf(request);
+    if (path === CHANNEL) {
+      if (!lifeMs || !isSocket) throw noChannel();
+      caller.hasChannel = true;
+      caller.expires = Math.min(caller.expires ?? Infinity, Date.now() + lifeMs);
+    }
+    const remote = new Remote(stores, caller, options);
     response = await (isSocket ? connectSocket : answer)(request, remote, path);
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
@@ -99,11 +112,23 @@ export async function serveApi(request, stores, options) {
     headers: {
       ...JSON_TYPE,
       'Cache-Control': 'no-store',
+      [OFFER]: lifeMs ? 'on' : 'off',
       ...encoding,
       ...heartbeat,
       ...(hasTokens && CORS),
     },
   });
+}
+
+/** The life of a socket by the option `socket`; 0 if there is none. @param {import('../index.js').ApiOptions['socket']} option */
+function socketLifeMs(option = false) {
+  if (typeof option === 'boolean') return option ? 1000 * SOCKET_SECONDS : 0;
+  checkOptions('socket', option, ['ttl']);
+  const { ttl = SOCKET_SECONDS } = option;
+  if (typeof ttl === 'number' && ttl >= 1 && ttl <= SOCKET_SECONDS_MAX) return 1000 * ttl;
+  throw new TypeError(
+    `the ttl of a socket is 1 to ${SOCKET_SECONDS_MAX} seconds, and not ${shown(ttl)}`,
+  );
 }
 
 /** The path as etcd would get it. @param {Request} request */
@@ -137,7 +162,7 @@ function refusingSocket(error) {
  */
 async function connectSocket(request, remote, path) {
   // The Worker's own pings would keep a silent client present.
-  if (path === PRESENT || new URL(request.url).searchParams.has('acknowledges')) {
+  if ([PRESENT, CHANNEL].includes(path) || new URL(request.url).searchParams.has('acknowledges')) {
     const response = await remote.fetch(path, { Upgrade: 'websocket' });
     if (!response.webSocket) throw await errorOf(response);
     return response;
@@ -153,10 +178,7 @@ async function connectSocket(request, remote, path) {
   /** @type {Promise<void> | undefined} */
   let draining;
   const drain = async () => {
-    do
-      await new Promise((resume) => {
-        setTimeout(resume, ROOM_EVERY_MS);
-      });
+    do await sleep(ROOM_EVERY_MS, REAL_TIME);
     while (isOpen() && ours.bufferedAmount > WAITING_BYTES);
     draining = undefined;
   };

@@ -1,5 +1,5 @@
 // A store's hibernatable WebSockets, in the protocol of etcd's gateway: one path for each socket,
-// and a request or an answer in each message.
+// and a request or an answer in each message. The path of channel.js carries all of a client's requests.
 //
 // The object forgets all when it hibernates, so each socket's attachment says what it waits for. On
 // waking, that is asked again before anything can change the store.
@@ -9,21 +9,27 @@
 
 /* global WebSocketPair, WebSocketRequestResponsePair */
 
+import { CHANNEL } from '../../client/channel.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { PRESENT } from '../../client/presence.js';
 import { ALIVE, HEARTBEAT, PING } from '../../client/pulse.js';
+import { REAL_TIME } from '../../client/time.js';
 import { line, values } from '../../http/json.js';
 import { REQUEST_BYTES } from '../../http/routes.js';
+import { nextEvent } from '../object/events.js';
 import {
   KEEP_ALIVE,
   MARKER,
   OBSERVE,
   WATCH,
   checkExpiry,
+  noChannel,
   refusal,
   tooLarge,
   waits,
 } from './calls.js';
+import { Channel } from './channel.js';
+import { Feeds } from './feeds.js';
 import { Observer } from './observer.js';
 import { Presence } from './presence.js';
 import { Waiter } from './waiter.js';
@@ -45,6 +51,7 @@ import { Watches } from './watches.js';
  * @property {() => void} resume
  * @property {(isHeld: boolean) => void} hold
  * @property {() => unknown} end
+ * @property {() => void} [hearPing]
  */
 
 /** A socket for which more waits gets no events until it has read half of that. */
@@ -69,6 +76,8 @@ const ATTACHMENT_BYTES = 16 * 1024;
 
 /** @param {ObjectState} ctx @param {import('./calls.js').Caller} caller @param {string} path */
 export function acceptSocket(ctx, caller, path) {
+  // A Worker of an earlier release passes any path on.
+  if (path === CHANNEL && !caller.hasChannel) throw noChannel();
   const sockets = ctx.getWebSockets();
   if (sockets.length >= SOCKETS_MAX && sockets.filter(keepUnlessExpired).length >= SOCKETS_MAX) {
     throw new EtcdError(
@@ -129,8 +138,16 @@ export function isWaiting(socket) {
   return waits(path) && Boolean(state);
 }
 
+/** @param {Task | undefined} task */
+const hasWatches = (task) => task instanceof Watches || task instanceof Channel;
+
 export class Sockets {
+  /** @type {Map<string | undefined, Connection>} The socket of each session of channel.js. */
+  sessions = new Map();
   #running;
+  #resident;
+  /** @type {Set<Channel>} */
+  #unflushed = new Set();
   /** @type {Map<WebSocket, Connection>} */
   #connections = new Map();
   /** @type {any} */
@@ -143,9 +160,11 @@ export class Sockets {
   /** No less than the bytes that wait for all sockets, and the time at which they were last counted. */
   #waiting = { bytes: 0, countedAt: 0 };
 
-  /** @param {Running} running */
-  constructor(running) {
+  /** @param {Running} running @param {import('./memory.js').Resident} resident */
+  constructor(running, resident) {
     this.#running = running;
+    this.#resident = resident;
+    this.feeds = new Feeds(running);
   }
 
   /** Whether the attachments lack a revision that they are about to get. */
@@ -179,14 +198,29 @@ export class Sockets {
       this.#steps -= 1;
     };
     this.#steps += 1;
-    this.#timer = setTimeout(step, Math.min(Math.max(PROGRESS_AFTER_MS, rest), PROGRESS_EVERY_MS));
+    this.#timer = REAL_TIME.setTimeout(
+      step,
+      Math.min(Math.max(PROGRESS_AFTER_MS, rest), PROGRESS_EVERY_MS),
+    );
+  }
+
+  /** Flushes a channel behind the events that wait, so that a busy store sends fewer messages. @param {Channel} channel */
+  flushSoon(channel) {
+    const isPlanned = this.#unflushed.size > 0;
+    this.#unflushed.add(channel);
+    if (isPlanned) return;
+    this.#resident.hold(async () => {
+      await nextEvent();
+      const channels = this.#unflushed;
+      this.#unflushed = new Set();
+      for (const one of channels) one.flush();
+    });
   }
 
   /** Throws if the store has no room for another watch. */
   checkRoomForWatch() {
     let bytes = 0;
-    for (const { task } of this.#connections.values())
-      bytes += task instanceof Watches ? task.bytes : 0;
+    for (const { task } of this.#connections.values()) bytes += hasWatches(task) ? task.bytes : 0;
     if (bytes > ALL_WATCHES_BYTES) {
       throw new EtcdError(
         Code.ResourceExhausted,
@@ -212,7 +246,7 @@ export class Sockets {
   }
 
   stop() {
-    clearTimeout(this.#timer);
+    REAL_TIME.clearTimeout(this.#timer);
     this.abandon();
   }
 
@@ -230,7 +264,7 @@ export class Sockets {
     if (this.#round.length === 0) return;
     this.#lastRound = Date.now();
     for (const connection of this.#round.splice(0, PROGRESS_STEP))
-      connection.laggingWatches(revision)?.requestProgress();
+      connection.laggingWatches(revision)?.requestProgress(revision);
     // The store may have changed during the round, and the member does not answer for watches that
     // still read the history.
     const latest = await this.#running.revision();
@@ -276,6 +310,7 @@ export class Connection {
     this.caller = caller;
     this.path = path;
     if (path === WATCH) this.task = new Watches(this, state);
+    else if (path === CHANNEL) this.task = new Channel(this, state);
     else if (path === OBSERVE) this.task = new Observer(this, state);
     else if (waits(path)) this.task = new Waiter(this, state);
     else if (path === PRESENT) this.task = new Presence(this, state);
@@ -293,9 +328,7 @@ export class Connection {
   /** The socket's watches, if a progress request could advance them. @param {number} revision */
   laggingWatches(revision) {
     const { task, isHeld, isClosed } = this;
-    return !isHeld && !isClosed && task instanceof Watches && task.lags(revision)
-      ? task
-      : undefined;
+    return !isHeld && !isClosed && hasWatches(task) && task.lags(revision) ? task : undefined;
   }
 
   resume() {
@@ -311,7 +344,7 @@ export class Connection {
     const text = typeof message === 'string' ? message : new TextDecoder().decode(message);
     // A ping gets here if a subclass has replaced the auto-response since the socket was accepted.
     if (text === PING) {
-      if (this.task instanceof Presence) this.task.hearPing();
+      this.task?.hearPing?.();
       return this.#socket.send(ALIVE);
     }
     if (text.startsWith(MARKER)) return this.#acknowledge(text);
@@ -358,7 +391,9 @@ export class Connection {
       if (this.waiting + text.length > MARKER_BYTES) this.running.sockets.reserve(text.length);
       this.#socket.send(text);
       this.#attachment.unread += text.length;
-      this.#mark();
+      // A channel saves its attachment with each report of progress.
+      if (this.#mark() || this.path !== CHANNEL || text.length > MARKER_BYTES)
+        this.save(this.#attachment.state);
     } catch (error) {
       this.close(refusal(error));
       return false;
@@ -389,6 +424,7 @@ export class Connection {
   /** @param {string} text */
   async #serve(text) {
     const { running, caller, path, task } = this;
+    if (task instanceof Channel) return void (await task.say(text));
     for (const request of values(text)) {
       if (this.isClosed) return;
       if (task) {
@@ -403,23 +439,23 @@ export class Connection {
     }
   }
 
-  /** Sends a marker if one is due. */
+  /** Sends a marker if one is due, and returns whether it was. */
   #mark() {
     const attachment = this.#attachment;
-    if (!attachment.marker && attachment.unread > MARKER_BYTES) {
-      attachment.marker = {
-        text: `${MARKER}"${crypto.randomUUID()}"}`,
-        unread: attachment.unread,
-        sentAt: Date.now(),
-      };
-      this.#socket.send(attachment.marker.text);
-    }
-    this.save(attachment.state);
+    if (attachment.marker || attachment.unread <= MARKER_BYTES) return false;
+    attachment.marker = {
+      text: `${MARKER}"${crypto.randomUUID()}"}`,
+      unread: attachment.unread,
+      sentAt: Date.now(),
+    };
+    this.#socket.send(attachment.marker.text);
+    return true;
   }
 
   #holdIfFull() {
     if (this.isHeld || this.waiting <= WAITING_BYTES) return;
     this.isHeld = true;
+    this.save(this.#attachment.state);
     this.task?.hold(true);
   }
 
@@ -430,6 +466,7 @@ export class Connection {
     attachment.unread -= attachment.marker.unread;
     attachment.marker = undefined;
     this.#mark();
+    this.save(attachment.state);
     if (!this.isHeld || this.waiting > WAITING_BYTES / 2) return;
     this.isHeld = false;
     this.task?.hold(false);

@@ -26,7 +26,7 @@ import {
   replacement,
   revisionAfterExpiry,
 } from './restore.js';
-import { Roster, presentKey } from './roster.js';
+import { Roster, presentKeys } from './roster.js';
 import { Running } from './running.js';
 import { refuse } from './serve.js';
 import { acceptSocket, closeSocket, isWaiting } from './sockets.js';
@@ -246,13 +246,13 @@ export class Store extends DurableObject {
   /** @param {WebSocket} socket */
   async webSocketClose(socket) {
     closeSocket(socket);
-    const key = presentKey(socket);
+    const keys = presentKeys(socket);
     // Only a waiter that leaves wakes the member.
     if ((this.#started && !this.#running?.isLost) || isWaiting(socket)) {
       await this.#event(async () => (await this.#runIfExists())?.sockets.end(socket));
-    } else if (key) {
+    } else if (keys.length > 0) {
       await this.#alarm.load();
-      this.#parts.roster.noteClose(key);
+      for (const key of keys) this.#parts.roster.noteClose(key);
     }
   }
 

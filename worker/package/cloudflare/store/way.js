@@ -10,6 +10,7 @@ import { resultOf, tooLarge, waits } from './calls.js';
 
 /** @implements {Way} */
 export class StoreWay {
+  isStore = true;
   #remote;
   /** @type {Set<(error: Error) => void>} Each of these ends an open stream. */
   #streams = new Set();

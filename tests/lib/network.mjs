@@ -1,0 +1,60 @@
+// A TCP proxy for a local server that delays, stalls and breaks connections. Each connection keeps the
+// order of its bytes, and different ones overtake each other.
+
+import { once } from 'node:events';
+import { connect, createServer } from 'node:net';
+
+import { sleep } from './until.mjs';
+
+export class Network {
+  /** While set, new connections are reset. */
+  isDown = false;
+  #links = new Set();
+
+  /** `delay` returns the milliseconds for a piece of data, in one direction. */
+  static async start(stage, url, delay = () => 15 + 75 * Math.random()) {
+    const network = Object.assign(new Network(), { delay });
+    const server = createServer({ noDelay: true }, (near) => network.#join(near, url));
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    stage.ends({ end: () => server.close() && network.cut() });
+    network.url = `http://127.0.0.1:${server.address().port}`;
+    return network;
+  }
+
+  /** Breaks all connections. With `'client'`, what the clients have sent still reaches the server. */
+  cut(side) {
+    for (const { near, far } of this.#links) {
+      near.destroy();
+      if (side !== 'client') far.destroy();
+    }
+  }
+
+  /** Holds the data of the present connections, `'up'` or `'down'`, until the returned function is called. */
+  stall(direction) {
+    let release;
+    const released = new Promise((resolve) => (release = resolve));
+    for (const link of this.#links) link[direction] = link[direction].then(() => released);
+    return release;
+  }
+
+  #join(near, url) {
+    if (this.isDown) return void near.destroy();
+    const far = connect({ port: new URL(url).port, host: '127.0.0.1', noDelay: true });
+    const link = { near, far, up: Promise.resolve(), down: Promise.resolve() };
+    this.#links.add(link);
+    for (const [direction, from, to] of [
+      ['up', near, far],
+      ['down', far, near],
+    ]) {
+      const later = (step) => {
+        link[direction] = Promise.all([link[direction], sleep(this.delay())]).then(step);
+      };
+      from.on('error', () => {});
+      from.on('data', (data) => later(() => to.write(data)));
+      from.on('close', () => {
+        later(() => to.end());
+        if (to.destroyed) this.#links.delete(link);
+      });
+    }
+  }
+}

@@ -1,0 +1,64 @@
+// Adds to store-worker.js the option `socket`, a rule, a clock that jumps, and a way to put a store to sleep.
+
+import { serveApi } from 'kvorum/cloudflare';
+
+import { Running } from '../../worker/package/cloudflare/store/running.js';
+import { ahead, jump } from './ahead.js';
+import worker, { Store as Base, actions } from './store-worker.js';
+
+const awake = new Map();
+const { start } = Running;
+Running.start = async (parts, name, settings) => {
+  awake.set(name, await start(parts, name, settings));
+  return awake.get(name);
+};
+let isBanned = false;
+let diesAfterWrite = false;
+
+const { call } = Running.prototype;
+Running.prototype.call = async function (...args) {
+  const dies = diesAfterWrite;
+  diesAfterWrite = false;
+  const answer = await call.apply(this, args);
+  if (dies) await this.ctx.storage.sync().then(() => this.ctx.abort('a test ends it'));
+  return answer;
+};
+
+export class Store extends ahead(Base) {
+  options(name) {
+    return name.startsWith('ruled')
+      ? { allow: ({ value }) => !value?.includes('!') || 'no shouting' }
+      : {};
+  }
+
+  receipts() {
+    return this.ctx.storage.sql.exec('SELECT * FROM kvorum_receipts').toArray().length;
+  }
+
+  /** Frees the member as hibernation does, without the wait of 10 s. */
+  async doze(name) {
+    while (awake.get(name) && !awake.get(name).isLost && awake.get(name).state() !== 'resting')
+      await new Promise((resume) => setTimeout(resume, 20));
+    awake.get(name)?.abandon();
+  }
+}
+
+Object.assign(actions, {
+  ban: () => (isBanned = true),
+  dieAfterWrite: () => (diesAfterWrite = true),
+  doze: (env, name) => env.STORES.getByName(name).doze(name),
+  receipts: (env, name) => env.STORES.getByName(name).receipts(),
+  jump: (env, name, ms) => jump(env, [name], ms),
+});
+
+export default {
+  fetch(request, env) {
+    const [, route, store] = new URL(request.url).pathname.split('/');
+    if (route === 'one') return serveApi(request, env.STORES, { secret: env.SECRET, socket: true });
+    if (route === 'blocked' && request.headers.has('Upgrade'))
+      return new Response('', { status: 400 });
+    if (route !== 'brief' && route !== 'blocked') return worker.fetch(request, env);
+    if (isBanned) return new Response('banned', { status: 403 });
+    return serveApi(request, env.STORES, { store, access: 'write', socket: { ttl: 60 } });
+  },
+};

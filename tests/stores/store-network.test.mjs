@@ -1,0 +1,259 @@
+// Seeded tests of the one socket: clients on a bad network, and messages that no client sends. A seed
+// determines the calls and the faults, but not their timing. `KVORUM_SEED` runs one.
+
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { isDeepStrictEqual } from 'node:util';
+
+import { seededRandom } from '../../worker/package/client/time.js';
+import { startRooms, view } from '../lib/rooms.mjs';
+import { LONG, scene } from '../lib/scene.mjs';
+import { WebSocket } from '../lib/stores.mjs';
+import { sleep, until } from '../lib/until.mjs';
+
+const SEEDS = process.env.KVORUM_SEED
+  ? [Number(process.env.KVORUM_SEED)]
+  : LONG
+    ? [1, 2, 3, 4]
+    : [1];
+const ALL = { prefix: true };
+
+function chooser(seed) {
+  const random = seededRandom(`${seed}`);
+  return (...items) => items[Math.floor(random() * items.length)];
+}
+
+function collect(watch) {
+  const events = [];
+  (async () => {
+    for await (const event of watch) events.push(event);
+  })().catch((error) => events.push(error));
+  return events;
+}
+
+/** Makes a write. Each value names its client and its place among that client's writes. */
+function write({ name, etcd, writes }, pick) {
+  const [key, value] = [`k/${pick(...'abcdefghijklmnop')}`, `${name} ${writes.length}`];
+  const calls = {
+    put: () => etcd.put(key, value),
+    ttl: () => etcd.put(key, value, { ttl: 600 }),
+    txn: () => etcd.txn({ then: [{ put: [key, value] }] }),
+    shout: () => etcd.put(key, '!'),
+    delete: () => etcd.delete(key),
+    increment: () => etcd.increment(`count/${name}`),
+  };
+  const kind = pick('put', 'put', ...Object.keys(calls));
+  writes.push(
+    calls[kind]().then(
+      (answer) => ({ kind, key, value, answer }),
+      (error) => ({ kind, error }),
+    ),
+  );
+}
+
+function checkWrites(name, outcomes, history) {
+  const places = history
+    .filter(({ value }) => value.startsWith(name))
+    .map(({ value }) => Number(value.split(' ')[1]));
+  assert.deepEqual(
+    places,
+    [...new Set(places)].sort((a, b) => a - b),
+    'in order, and once',
+  );
+  let [least, most] = [0, 0];
+  for (const { kind, key, value, answer, error } of outcomes) {
+    if (error) {
+      assert.match(error.message, /may have been applied|no shouting/);
+      if (kind === 'increment') most += 1;
+    } else if (kind === 'increment') {
+      assert.ok(
+        answer > least && answer <= most + 1,
+        `${name} has counted ${answer} after ${least}`,
+      );
+      least = most = answer;
+    } else if (answer.deleted !== 0) {
+      const event = history.find(({ modRevision }) => modRevision === answer.revision);
+      assert.deepEqual(
+        [event?.key, event?.value],
+        [key, { delete: '', shout: '!' }[kind] ?? value],
+      );
+    }
+  }
+}
+
+for (const seed of SEEDS) {
+  scene(`writes keep their order and apply once on a bad network, seed ${seed}`, async (stage) => {
+    const { stores, page } = await startRooms(stage);
+    const [pick, jitter, room] = [chooser(seed), chooser(-seed), seed % 2 ? 'ruled' : 'plain'];
+    const clients = [];
+    for (const name of ['ann', 'bob', 'eve']) {
+      const token = () => stores.token(room, 'write', { ttl: name === 'eve' ? 3 : 600 });
+      const { etcd, network } = await page(room, { token, delay: () => jitter(15, 30, 90) });
+      const views = [{}, { optimistic: true }, { optimistic: true, last: 2 }].map((options) => ({
+        ...options,
+        ...view(etcd, 'k/', { ...ALL, ...options }),
+      }));
+      clients.push({
+        name,
+        etcd,
+        network,
+        views,
+        writes: [],
+        events: collect(etcd.watch('k/', { ...ALL, revision: 1 })),
+      });
+    }
+    const settled = () => Promise.all(clients.map(({ writes }) => Promise.all(writes)));
+    const faults = [
+      ({ network }) => network.cut(),
+      ({ network }) => void sleep(pick(100, 900)).then(network.stall(pick('up', 'down'))),
+      () => stores.act('crash', room),
+      ({ network }) => {
+        sleep(1000).then(network.stall('up'));
+        sleep(100).then(() => network.cut('client'));
+      },
+      () => settled().then(() => stores.act('doze', room)),
+      ({ network }) => network.cut('client'),
+      () => stores.deploy(),
+    ];
+    const plan = [...faults, ...Array.from({ length: LONG ? 30 : 1 }, () => pick(...faults))];
+    for (const fault of plan) {
+      for (let count = 0; count < 40; count += 1) {
+        write(pick(...clients), pick);
+        await sleep(pick(0, 0, 40));
+      }
+      await fault(pick(...clients));
+    }
+    const outcomes = await settled();
+    const admin = await stores.connect(room);
+    await admin.put('k/a', 'end');
+    const history = collect(admin.watch('k/', { ...ALL, revision: 1 }));
+    const { kvs } = await admin.get('k/', ALL);
+    for (const [index, { name, events, views }] of clients.entries()) {
+      await until('the last event', () =>
+        [events, history].every((list) => list.at(-1)?.value === 'end'),
+      );
+      assert.deepEqual(events, history);
+      checkWrites(name, outcomes[index], history);
+      for (const { live, last = Infinity } of views)
+        await until(`the views of ${name}`, () => isDeepStrictEqual(live.value, kvs.slice(-last)));
+    }
+    // Only a kill in the midst of a write leaves its outcome open.
+    const unknown = outcomes.flat().filter(({ error }) => error?.code === 14);
+    console.log(`${unknown.length} of ${outcomes.flat().length} outcomes are unknown`);
+    assert.ok(unknown.length <= plan.length / 2, `${unknown[0]?.error}`);
+  });
+
+  scene(
+    `no message gets past its token or disturbs another client, seed ${seed}`,
+    async (stage) => {
+      const { stores, page, sockets } = await startRooms(stage);
+      const [pick, { etcd }] = [chooser(seed), await page('a')];
+      await etcd.put('secret', 'hidden');
+      const bystander = view(etcd, 'a/k');
+      const token = await stores.token('a', 'write', { prefix: 'a/' });
+      const odd = () =>
+        pick(
+          undefined,
+          null,
+          -1,
+          0,
+          1.5,
+          1e99,
+          '',
+          '1,"x":',
+          'AA==',
+          btoa('secret'),
+          [],
+          [[]],
+          { toString: 1 },
+          true,
+          'é'.repeat(9000),
+        );
+      const spoil = (part) => {
+        if (pick(true, ...Array(24))) return odd();
+        if (Array.isArray(part)) return part.map(spoil);
+        return typeof part === 'object'
+          ? Object.fromEntries(Object.entries(part).map(([name, field]) => [name, spoil(field)]))
+          : part;
+      };
+      let [lastId, answers] = [0, 0];
+      const request = () => {
+        const pair = {
+          key: btoa(pick('a/k', 'a/k', 'a/j', 'secret')),
+          range_end: '',
+          value: 'eA==',
+          prev_kv: true,
+        };
+        const [path, body] = pick(
+          [
+            pick(
+              'kv/put',
+              'kv/range',
+              'kv/deleterange',
+              'lock/lock',
+              'auth/enable',
+              'kvorum/socket',
+            ),
+            pair,
+          ],
+          ['kv/txn', pick({ success: [{ request_put: pair }] }, { kvorum_increment: pair })],
+          ['lease/grant', { TTL: 600, kvorum_write: { ...pair, ttl: 600 } }],
+          [
+            'watch',
+            { create_request: { ...pair, start_revision: pick(0, 1, 1e9), filters: ['NODELETE'] } },
+          ],
+          [pick('kvorum/present', 'kvorum/leave'), { ...pair, id: 'x', resumes: false }],
+        );
+        const id = (lastId += pick(0, 1, 1, 1));
+        const call = {
+          id,
+          path: `/v3/${path}`,
+          body: JSON.stringify(spoil(body)),
+          until: Date.now() + 30_000,
+          acked: id,
+          paced: true,
+        };
+        return pick(call, call, call, call, spoil(call), { cancel: id - 1 });
+      };
+      for (let round = 0; round < (LONG ? 300 : 60); round += 1) {
+        const socket = new WebSocket(`${stores.url.replace('http', 'ws')}/one/v3/kvorum/socket`, [
+          'Bearer',
+          token,
+        ]);
+        const heard = [];
+        const ended = new Promise((resolve) => {
+          socket.on('close', resolve).on('message', (data) => {
+            heard.push(`${data}`);
+            if (/^\{"error"|"id":999999,/.test(data)) resolve();
+          });
+        });
+        await once(socket, 'open');
+        const messages = [
+          spoil({ session: pick('a', 'b') }),
+          ...Array.from({ length: 6 }, () => [request(), request()]),
+        ];
+        for (const text of messages.map((message) => `${JSON.stringify(message)}`))
+          socket.send(
+            pick(...Array(40).fill(text), Buffer.from(text), text.slice(0, -2), '['.repeat(99_999)),
+          );
+        socket.send('[{"id":999999,"path":"","body":""}]');
+        await ended;
+        socket.terminate();
+        for (const text of heard) {
+          assert.ok(!text.includes(btoa('hidden')), text);
+          answers += JSON.parse(text).result?.filter?.(({ answer }) => answer).length ?? 0;
+        }
+      }
+      assert.ok(answers > 60, `${answers}`);
+      await etcd.put('a/k', 'end');
+      await bystander.shows('end');
+      const outside = (await etcd.get('', ALL)).kvs.filter(({ key }) => !key.startsWith('a/'));
+      assert.deepEqual(
+        outside.map(({ key, modRevision }) => [key, modRevision]),
+        [['secret', 2]],
+      );
+      assert.deepEqual([sockets.length, await stores.act('starts', 'a')], [1, 1]);
+      assert.doesNotMatch(stores.log, /Uncaught.*(Type|Range|Syntax|Etcd)Error/);
+    },
+  );
+}

@@ -1,0 +1,120 @@
+// The plain puts and deletions of a client and its namespaces, from their call to their outcome. They
+// are shown to optimistic `live()` views, and those of one key keep their order:
+//
+//   call ──► views ──► wait for the key's last write, if the transport reorders ──► send ──► views
+
+import { abortable } from './abortable.js';
+import { DEADLINE_MS } from './channel.js';
+import { REAL_TIME } from './time.js';
+
+/**
+ * @typedef {object} Write
+ * @property {{ key: string, range_end?: string, value?: string, ignore_value?: boolean }} request with the full keys; a deletion has no value
+ * @property {(signal?: AbortSignal) => Promise<any>} send
+ * @property {AbortSignal | undefined} signal
+ * @property {boolean} coalesces
+ * @property {number} madeAt
+ * @property {(outcome: Promise<any>) => void} resolve
+ * @property {Promise<any>} outcome
+ * @property {boolean} [isOrdered] whether it was sent by a transport that keeps its place
+ *
+ * @typedef {{ sent?: Write, waiting: Write[] }} Queue
+ */
+
+/** The time after which a write without an answer lets the next one of its key go. */
+const STALLED_MS = 10_000;
+/** How long a call is tried anew while nobody takes it. */
+export const PATIENCE_MS = 5000;
+
+export class OwnWrites {
+  #way;
+  /** @type {Set<Write>} */
+  #pending = new Set();
+  /** @type {Set<(write: Write) => void>} */
+  #views = new Set();
+  /** @type {Map<string, Queue>} By key. */
+  #queues = new Map();
+
+  /** @param {import('./way.js').Way} way */
+  constructor(way) {
+    this.#way = way;
+  }
+
+  get hasViews() {
+    return this.#views.size > 0;
+  }
+
+  /** Tells a view of each pending write, until the returned function is called. @param {(write: Write) => void} view */
+  observe(view) {
+    this.#views.add(view);
+    for (const write of [...this.#pending]) view(write);
+    return () => void this.#views.delete(view);
+  }
+
+  /**
+   * @param {Write['request']} request
+   * @param {Write['send']} send
+   * @param {{ signal?: AbortSignal, coalesce?: boolean }} options
+   */
+  run(request, send, { signal, coalesce }) {
+    signal?.throwIfAborted();
+    const coalesces = coalesce === true && request.value !== undefined;
+    const write = /** @type {Write} */ ({ request, send, coalesces, madeAt: REAL_TIME.now() });
+    // A transport knows the call that it is to withdraw by its signal.
+    write.signal = coalesces ? AbortSignal.any(signal ? [signal] : []) : signal;
+    write.outcome = abortable(new Promise((resolve) => (write.resolve = resolve)), signal);
+    const forget = () => this.#pending.delete(write);
+    write.outcome.then(forget, forget);
+    this.#pending.add(write);
+    if (this.#way.reorders === undefined || request.range_end) write.resolve(send(signal));
+    else this.#enqueue(write);
+    for (const view of [...this.#views]) view(write);
+    return write.outcome;
+  }
+
+  /** @param {Write} write */
+  #enqueue(write) {
+    const { key } = write.request;
+    const queue = this.#queues.get(key) ?? { waiting: [] };
+    this.#queues.set(key, queue);
+    const last = queue.waiting.at(-1) ?? queue.sent;
+    if (write.coalesces && last?.coalesces) {
+      if (queue.waiting.pop() || this.#way.withdraw?.(last.signal)) last.resolve(write.outcome);
+    }
+    queue.waiting.push(write);
+    this.#advance(key, queue);
+  }
+
+  /** @param {string} key @param {Queue} queue */
+  #advance(key, queue) {
+    while (!queue.sent || (queue.sent.isOrdered && !this.#way.reorders)) {
+      const write = queue.waiting.shift();
+      if (!write) break;
+      this.#send(write, queue);
+    }
+    if (!queue.sent) this.#queues.delete(key);
+  }
+
+  /** @param {Write} write @param {Queue} queue */
+  #send(write, queue) {
+    const release = () => {
+      REAL_TIME.clearTimeout(timer);
+      if (queue.sent !== write) return;
+      queue.sent = undefined;
+      this.#advance(write.request.key, queue);
+    };
+    queue.sent = write;
+    write.isOrdered = !this.#way.reorders;
+    const timer = REAL_TIME.setTimeout(release, STALLED_MS + (write.isOrdered ? DEADLINE_MS : 0));
+    timer.unref?.();
+    const answer = write.send(write.signal);
+    const end = (/** @type {any} */ result) => {
+      write.resolve(answer);
+      // While the server is down, the waiting writes do not each get the whole time again.
+      while (result?.unsent && REAL_TIME.now() - queue.waiting[0]?.madeAt >= PATIENCE_MS)
+        queue.waiting.shift()?.resolve(answer);
+      release();
+    };
+    answer.then(end, end);
+  }
+}

@@ -1,0 +1,347 @@
+// The task of a socket that carries all calls, watches and presences of one client, and runs them in
+// order. client/channel.js has the protocol.
+//
+// The attachment has the presences, and the watches if they fit. Otherwise the client is asked for its
+// watches after waking. Their revisions are saved only now and then: a client skips events that it has.
+
+import { CARRIED, IDEMPOTENT, WINDOW } from '../../client/channel.js';
+import { Code, EtcdError } from '../../client/error.js';
+import { sleep } from '../../client/pauses.js';
+import { PRESENT } from '../../client/presence.js';
+import { REAL_TIME } from '../../client/time.js';
+import { nextEvent } from '../object/events.js';
+import { WATCH, checkExpiry, fieldOf, parseRequest, refusal } from './calls.js';
+import { nextOf } from './feeds.js';
+import { Presence, needsLease } from './presence.js';
+
+/**
+ * @typedef {import('./calls.js').Answer} Answer
+ * @typedef {import('./presence.js').State} PresenceState
+ * @typedef {{ id: number, path: string, body: string, until: number, acked: number, paced?: boolean, cancel?: number }} Request
+ *
+ * @typedef {object} State
+ * @property {string} session
+ * @property {Array<[id: number, create: string, next: number]>} [watches] none if they do not fit
+ * @property {Array<[id: number, PresenceState]>} presences
+ */
+
+/** The room in an attachment for the caller, the watches and the presences, and what each of these adds. */
+const [STATE_BYTES, ENTRY_BYTES] = [15 * 1024, 48];
+const WATCH_BYTES_MAX = 512 * 1024;
+const CREATE = ['key', 'range_end', 'filters', 'prev_kv'];
+/** The characters from which a message does not wait for further answers and events. */
+const MESSAGE_BYTES = 32 * 1024;
+/** The pause of a request that waits for its client to read. */
+const ROOM_MS = 20;
+/** The requests after which other clients get a turn. */
+const TURN_REQUESTS = 50;
+const REPLACED = { code: Code.Unavailable, text: 'kvorum: this client has a newer socket' };
+
+const malformed = () =>
+  new EtcdError(Code.InvalidArgument, 'kvorum: the socket has got a malformed message');
+
+/** @param {string} text @returns {Request[]} */
+function requestsOf(text) {
+  const { list } = parseRequest(`{"list":${text}}`);
+  const isValid = (/** @type {any} */ one) =>
+    Number.isSafeInteger(one?.cancel) ||
+    (Number.isSafeInteger(one?.id) &&
+      one.id > 0 &&
+      typeof one.path === 'string' &&
+      typeof one.body === 'string');
+  if (!Array.isArray(list) || list.length > WINDOW || !list.every(isValid)) throw malformed();
+  return list;
+}
+
+export class Channel {
+  /** The size of the requests of its watches. */
+  bytes = 0;
+  #connection;
+  #running;
+  #saved;
+  /** @type {import('./receipts.js').Session | undefined} */
+  #session;
+  /** @type {Map<number, import('./feeds.js').Watcher & { isCreated: boolean, answered?: () => void }>} */
+  #watchers = new Map();
+  /** @type {Map<number, { task: Presence, state?: PresenceState }>} */
+  #presences = new Map();
+  #outbox = '';
+  #served = 0;
+  #hasChanged = false;
+  /** The revision up to which the client and the attachment know that all watches are complete. */
+  #reported = 0;
+
+  /** @param {import('./sockets.js').Connection} connection @param {State} [state] */
+  constructor(connection, state) {
+    this.#connection = connection;
+    this.#running = connection.running;
+    this.#saved = state;
+  }
+
+  /** @param {string} text */
+  async say(text) {
+    const connection = this.#connection;
+    checkExpiry(connection.caller);
+    if (!this.#session) return this.#greet(parseRequest(text).session);
+    for (const request of requestsOf(text)) {
+      while (connection.isHeld && connection.isOpen) {
+        await sleep(ROOM_MS, REAL_TIME);
+        connection.closeIfStalled();
+      }
+      if (++this.#served % TURN_REQUESTS === 0) await nextEvent();
+      if (connection.isClosed) break;
+      // A request may have waited behind others, and no further message may come to resume its steps.
+      this.#running.steps.noteEvent();
+      await this.#serve(request, this.#session).catch((error) => {
+        if (error.code === Code.Unauthenticated) throw error;
+        this.#finish(request.id, refusal(error));
+      });
+    }
+    return undefined;
+  }
+
+  resume() {
+    const { session, watches, presences } = /** @type {State} */ (this.#saved);
+    this.#saved = undefined;
+    this.#begin(session);
+    for (const [id, state] of presences) this.#addPresence(id, state).resume();
+    for (const [id, create, next] of watches ?? []) this.#addWatcher(id, create, next);
+    if (watches?.length) this.#reported = this.#complete;
+    if (!watches) this.#change('{"rewatch":true}');
+  }
+
+  /** A client that reads slowly leaves its feeds, and later reads on from the history. @param {boolean} isHeld */
+  hold(isHeld) {
+    const { feeds } = this.#running.sockets;
+    for (const watcher of this.#watchers.values()) {
+      if (isHeld && watcher.isCreated) feeds.remove(watcher);
+      else if (!watcher.feed) feeds.add(watcher, this.#connection.caller.user, false);
+    }
+  }
+
+  end() {
+    const { sessions } = this.#running.sockets;
+    if (sessions.get(this.#session?.name) === this.#connection)
+      sessions.delete(this.#session?.name);
+    for (const id of [...this.#watchers.keys(), ...this.#presences.keys()]) this.#cancel(id);
+    // The socket has closed while the store slept.
+    for (const [, { key }] of this.#saved?.presences ?? [])
+      this.#running.presences.roster.noteClose(key);
+  }
+
+  hearPing() {
+    for (const { task } of this.#presences.values()) task.hearPing();
+  }
+
+  /** @param {number} revision */
+  lags(revision) {
+    return this.#watchers.size > 0 && this.#reported < revision;
+  }
+
+  /** The member's answers are reported with the next message. @param {number} revision */
+  requestProgress(revision) {
+    for (const watcher of this.#watchers.values())
+      this.#running.sockets.feeds.requestProgress(watcher, revision);
+    this.#change();
+  }
+
+  /** Sends what has gathered, and then saves the state that counts on it. */
+  flush() {
+    const isChanged = this.#hasChanged && this.#session;
+    const complete = isChanged ? this.#complete : Infinity;
+    if (complete < Infinity) {
+      if (complete > this.#reported) this.#outbox += `,{"progress":${complete}}`;
+      this.#reported = complete;
+    }
+    this.#hasChanged = false;
+    this.#send();
+    if (isChanged) this.#save();
+  }
+
+  #send() {
+    const items = this.#outbox;
+    this.#outbox = '';
+    if (items) this.#connection.send(`{"result":[${items.slice(1)}]}`);
+  }
+
+  get #complete() {
+    return [...this.#watchers.values()].reduce(
+      (least, one) => Math.min(least, nextOf(one) - 1),
+      Infinity,
+    );
+  }
+
+  /** @returns {State['presences']} */
+  get #present() {
+    return [...this.#presences].flatMap(([id, { state }]) => (state ? [[id, state]] : []));
+  }
+
+  /** The free bytes of the attachment, without the watches. A character may take two. */
+  get #room() {
+    return STATE_BYTES - 2 * JSON.stringify([this.#connection.caller, this.#present]).length;
+  }
+
+  #save() {
+    const created = [...this.#watchers].filter(([, { isCreated }]) => isCreated);
+    const fits = this.bytes <= this.#room;
+    const watches = fits ? created.map(([id, one]) => [id, one.create, nextOf(one)]) : undefined;
+    this.#connection.save({ session: this.#session?.name, watches, presences: this.#present });
+  }
+
+  /** @param {unknown} id */
+  async #greet(id) {
+    const { caller } = this.#connection;
+    if (typeof id !== 'string' || id.length > 64) throw malformed();
+    const session = await this.#running.receipts.nameOf(caller, id);
+    if (this.#connection.isClosed) return;
+    this.#begin(session);
+    this.#save();
+    this.#connection.sendResult(
+      JSON.stringify({ session, now: Date.now(), endsAt: caller.expires }),
+    );
+  }
+
+  /** Closes the session's earlier socket, in which copies of its writes may still wait. @param {string} name */
+  #begin(name) {
+    const { sessions } = this.#running.sockets;
+    this.#session = { name, unsaved: [] };
+    sessions.get(name)?.close(REPLACED);
+    sessions.set(name, this.#connection);
+  }
+
+  /** @param {Request} request @param {import('./receipts.js').Session} session */
+  async #serve(request, session) {
+    const [{ id, path, body, cancel }, { caller }, running] = [
+      request,
+      this.#connection,
+      this.#running,
+    ];
+    if (Number.isSafeInteger(cancel)) return this.#cancel(Number(cancel));
+    this.#cancel(id);
+    if (path === WATCH || path === PRESENT) {
+      const admitted = await running.admit(caller, path, body);
+      if (this.#connection.isClosed) return undefined;
+      return path === WATCH ? this.#watch(id, admitted) : this.#addPresence(id).say(admitted);
+    }
+    if (!CARRIED.test(path))
+      throw new EtcdError(Code.Unimplemented, 'kvorum: the socket does not carry this call');
+    if (![request.until, request.acked].every(Number.isSafeInteger)) throw malformed();
+    const call = () => running.call(caller, path, body);
+    if (IDEMPOTENT.test(path) || caller.access === 'read') {
+      const answer = await call();
+      if (answer.code !== 0) throw new EtcdError(answer.code, answer.text);
+      return this.#finish(id, answer);
+    }
+    // The writes of a break arrive together, and must not be refused for that.
+    for (
+      let ms;
+      request.paced && !this.#connection.isClosed && (ms = running.rates.waitMs(caller.limits));
+    )
+      await sleep(ms, REAL_TIME);
+    if (this.#connection.isClosed) return undefined;
+    return this.#finish(id, await running.receipts.once(session, request, call));
+  }
+
+  /** Resolves when the member has answered. @param {number} id @param {string} body */
+  #watch(id, body) {
+    const given = fieldOf(parseRequest(body), 'create_request') ?? {};
+    const create = JSON.stringify(
+      Object.fromEntries(CREATE.map((name) => [name, fieldOf(given, name) || undefined])),
+    );
+    const next = Number(fieldOf(given, 'start_revision') ?? 0);
+    if (!Number.isSafeInteger(next)) throw malformed();
+    if (this.bytes + create.length > WATCH_BYTES_MAX)
+      throw new EtcdError(
+        Code.InvalidArgument,
+        `kvorum: the requests of one client's watches have more than ${WATCH_BYTES_MAX} bytes: use a prefix`,
+      );
+    this.#running.sockets.checkRoomForWatch();
+    return this.#running.unlessStopped(
+      new Promise((answered) => this.#addWatcher(id, create, next, answered)),
+    );
+  }
+
+  /** @param {number} id @param {string} create @param {number} next @param {(value?: unknown) => void} [answered] none after waking */
+  #addWatcher(id, create, next, answered) {
+    const { sockets } = this.#running;
+    const start = `{"id":${id},"answer":`;
+    const watcher = {
+      create,
+      next,
+      answered,
+      isCreated: !answered,
+      hear: (/** @type {string} */ text) => {
+        this.#push(`${start}${text}}`);
+        if (watcher.isCreated) return;
+        watcher.isCreated = true;
+        if (this.#connection.isHeld) sockets.feeds.remove(watcher);
+        this.#change();
+        sockets.noteChange();
+        answered?.();
+      },
+      end: (/** @type {Answer} */ last) => this.#finish(id, last),
+    };
+    this.#watchers.set(id, watcher);
+    this.bytes += create.length + ENTRY_BYTES;
+    sockets.feeds.add(watcher, this.#connection.caller.user, !watcher.isCreated);
+  }
+
+  /** Gives a presence its part of the socket. @param {number} id @param {PresenceState} [state] */
+  #addPresence(id, state) {
+    const connection = this.#connection;
+    const isListed = () => this.#presences.get(id) === entry;
+    /** @type {import('./presence.js').Carrier} */
+    const carrier = {
+      running: this.#running,
+      caller: connection.caller,
+      get isOpen() {
+        return connection.isOpen && isListed();
+      },
+      save: (/** @type {any} */ changed) => {
+        entry.state = changed;
+        if (this.#room < 0) throw needsLease('this socket has no room for another presence');
+        this.#change();
+      },
+      sendResult: (text) => this.#push(`{"id":${id},"answer":${text}}`),
+      close: async (error = REPLACED) => void (isListed() && this.#finish(id, error)),
+    };
+    const entry = { task: new Presence(carrier, state), state };
+    this.#presences.set(id, entry);
+    return entry.task;
+  }
+
+  /** Sends the last answer to a request. @param {number} id @param {Answer} answer */
+  #finish(id, { code, text }) {
+    this.#cancel(id);
+    const outcome =
+      code === 0 ? `"answer":${text}` : `"error":${JSON.stringify({ code, message: text })}`;
+    this.#push(`{"id":${id},"now":${Date.now()},${outcome}}`);
+  }
+
+  /** @param {number} id */
+  #cancel(id) {
+    const [watcher, presence] = [this.#watchers.get(id), this.#presences.get(id)];
+    if (!this.#watchers.delete(id) && !this.#presences.delete(id)) return;
+    if (watcher) {
+      this.bytes -= watcher.create.length + ENTRY_BYTES;
+      this.#running.sockets.feeds.remove(watcher);
+      watcher.answered?.();
+    }
+    presence?.task.end();
+    this.#change();
+  }
+
+  /** Notes that the attachment is out of date. @param {string} [item] what the client is told of it */
+  #change(item) {
+    this.#hasChanged = true;
+    if (item) this.#push(item);
+    else this.#running.sockets.flushSoon(this);
+  }
+
+  /** @param {string} item */
+  #push(item) {
+    this.#outbox += `,${item}`;
+    if (this.#outbox.length > MESSAGE_BYTES) this.#send();
+    else this.#running.sockets.flushSoon(this);
+  }
+}

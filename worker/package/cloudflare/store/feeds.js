@@ -1,0 +1,135 @@
+// The member's watches for the sockets of channel.js. All pages of a room watch the same keys, so they
+// share one watch, a feed, and each event is encoded once.
+//
+// A new watcher gets a feed of its own, so that the member checks its rights and sends its history. Two
+// feeds of the same request merge when neither has sent an event that the other one still owes.
+
+import { Code, EtcdError } from '../../client/error.js';
+import { WATCH } from './calls.js';
+
+/**
+ * @typedef {object} Watcher
+ * @property {string} create its request, without ID and revision
+ * @property {number} next the first revision that it lacks, while it has no feed; 0 for "from now on"
+ * @property {Feed} [feed]
+ * @property {(text: string) => void} hear
+ * @property {(last: import('./calls.js').Answer) => void} end
+ *
+ * @typedef {object} Feed
+ * @property {string} name
+ * @property {Set<Watcher>} watchers
+ * @property {Watcher} [creator] the new watcher that has asked for exactly this watch
+ * @property {number} from it has sent no event from this revision on, …
+ * @property {number} next … and all events before this one
+ * @property {number} [askedAt] the time of its last progress request
+ * @property {ReturnType<import('../object/services.js').Services['open']>} stream
+ */
+
+/** The feeds of a store. Each has a session in the member. */
+const FEEDS_MAX = 10_000;
+/** The least time between two progress requests for a feed. */
+const PROGRESS_MS = 500;
+const ENDED = { code: Code.Unavailable, text: 'kvorum: a shared watch has ended; watch again' };
+
+export class Feeds {
+  #running;
+  /** @type {Map<string, Feed>} By name, the feed that others may join. */
+  #shared = new Map();
+  #count = 0;
+
+  /** @param {import('./running.js').Running} running */
+  constructor(running) {
+    this.#running = running;
+  }
+
+  /** @param {Watcher} watcher @param {string | undefined} user @param {boolean} isNew whether it waits for `created` */
+  add(watcher, user, isNew) {
+    const [name, { next }] = [`${watcher.create} ${user}`, watcher];
+    const shared = this.#shared.get(name);
+    if (!isNew && shared && shared.from <= next && next <= shared.next)
+      return join(watcher, shared);
+    if (isNew && this.#count >= FEEDS_MAX)
+      throw new EtcdError(
+        Code.ResourceExhausted,
+        `kvorum: the sockets of a store have at most ${FEEDS_MAX} different watches`,
+      );
+    const hear = (/** @type {import('./calls.js').Answer} */ answer) => this.#hear(feed, answer);
+    const stream = this.#running.services.open(WATCH, hear, user);
+    /** @type {Feed} */
+    const feed = { name, watchers: new Set(), from: next, next, stream };
+    if (isNew) feed.creator = watcher;
+    else this.#shared.set(name, feed);
+    this.#count += 1;
+    join(watcher, feed);
+    return stream.say(
+      JSON.stringify({ create_request: { ...JSON.parse(watcher.create), start_revision: next } }),
+    );
+  }
+
+  /** @param {Watcher} watcher */
+  remove(watcher) {
+    const { feed } = watcher;
+    if (!feed) return;
+    watcher.next = nextOf(watcher);
+    watcher.feed = undefined;
+    feed.watchers.delete(watcher);
+    if (feed.watchers.size > 0) return;
+    if (this.#shared.get(feed.name) === feed) this.#shared.delete(feed.name);
+    this.#count -= 1;
+    feed.stream.end();
+  }
+
+  /** @param {Watcher} watcher @param {number} revision the store's */
+  requestProgress({ feed }, revision) {
+    if (!feed || feed.next > revision || Date.now() - (feed.askedAt ?? 0) < PROGRESS_MS) return;
+    feed.askedAt = Date.now();
+    feed.stream.say('{"progress_request":{}}');
+  }
+
+  /** @param {Feed} feed @param {import('./calls.js').Answer} answer */
+  #hear(feed, answer) {
+    const { header, created, canceled, events } = JSON.parse(
+      answer.code === 0 ? answer.text : '{"canceled":true}',
+    );
+    if (canceled) {
+      // The others may be further on than the feed, so each asks for itself.
+      for (const watcher of feed.watchers) watcher.end(watcher === feed.creator ? answer : ENDED);
+      return;
+    }
+    if (created) {
+      feed.from = feed.next ||= Number(header.revision) + 1;
+      feed.creator?.hear(answer.text);
+    } else if (events) {
+      const [text, next] = [JSON.stringify({ events }), Number(events.at(-1).kv.mod_revision) + 1];
+      feed.from = feed.next = next;
+      // One watcher's event may fill its socket, and so remove others, which count as having it.
+      for (const watcher of [...feed.watchers]) watcher.hear(text);
+    } else {
+      feed.next = Math.max(feed.next, Number(header.revision) + 1);
+    }
+    this.#merge(feed);
+  }
+
+  /** @param {Feed} feed */
+  #merge(feed) {
+    const shared = this.#shared.get(feed.name);
+    if (shared === feed || feed.watchers.size === 0) return;
+    if (!shared || shared.from > feed.next || feed.from > shared.next) {
+      this.#shared.set(feed.name, feed);
+      return;
+    }
+    for (const watcher of feed.watchers) {
+      this.remove(watcher);
+      join(watcher, shared);
+    }
+  }
+}
+
+/** The first revision that a watcher lacks. @param {Watcher} watcher */
+export const nextOf = ({ next, feed }) => Math.max(next, feed?.next ?? 0);
+
+/** @param {Watcher} watcher @param {Feed} feed */
+function join(watcher, feed) {
+  watcher.feed = feed;
+  feed.watchers.add(watcher);
+}
