@@ -6,6 +6,7 @@ import { join } from 'node:path';
 
 import { build } from 'vite';
 
+import { Network } from '../lib/network.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { Stores } from '../lib/stores.mjs';
@@ -29,7 +30,7 @@ async function startBoard(stage) {
   const stores = await Stores.start(stage, { main: MAIN, files });
   const { dir } = stores.project;
   await cp(example('public'), join(dir, 'public'), { recursive: true });
-  await cp(example('page.js'), join(dir, 'page.js'));
+  for (const name of ['page.js', 'notes.js']) await cp(example(name), join(dir, name));
   await build({
     root: dir,
     configFile: false,
@@ -41,7 +42,7 @@ async function startBoard(stage) {
       rolldownOptions: { input: join(dir, 'page.js'), output: { entryFileNames: 'bundle.js' } },
     },
   });
-  return stores;
+  return Network.start(stage, stores.url, () => 150);
 }
 
 scene('two pages share the board of their room, and no other', async (stage) => {
@@ -69,10 +70,9 @@ scene('two pages share the board of their room, and no other', async (stage) => 
   await click(bob, '#todo li:first-child .on');
   await shows(ann, '#doing li p', '<b>one</b>');
   await shows(ann, '#news', '“<b>one</b>” is in Doing.');
-  stage.expects(/status of 403/);
   await bob.page.fill('#text', 'x'.repeat(281));
   await bob.page.press('#text', 'Enter');
-  await shows(bob, '#error', 'etcdserver: permission denied: a card has at most 280 characters');
+  await shows(bob, '#error', 'a text has at most 280 characters');
   await click(ann, '#todo .delete');
   await shows(bob, 'li p', '<b>one</b>');
 
@@ -82,4 +82,40 @@ scene('two pages share the board of their room, and no other', async (stage) => 
 
   await bob.page.close();
   await shows(ann, '#people', 'Only you. Share this page’s address.');
+});
+
+scene('a note is typed and dragged in two browsers, through a break', async (stage) => {
+  const network = await startBoard(stage);
+  const open = async () => (await stage.browser(network)).open('/?room=one');
+  const [ann, bob] = [await open(), await open()];
+  const { page } = ann;
+  const bothShow = (text) =>
+    Promise.all(
+      [ann, bob].map((tab) =>
+        until(text, async () => (await tab.page.inputValue('textarea')) === text),
+      ),
+    );
+  stage.expects(/WebSocket|ERR_/);
+  await ann.says('#saved', /Saved/);
+  await page.click('#add-note');
+  await page.keyboard.type('estimate page', { delay: 30 });
+  for (let count = 0; count < 4; count += 1) await page.keyboard.press('ArrowLeft');
+  network.cut();
+  await page.keyboard.type('the login ', { delay: 60 });
+  await bothShow('estimate the login page');
+
+  const place = (tab) => tab.page.locator('article').boundingBox();
+  const from = await place(ann);
+  await page.mouse.move(from.x + 20, from.y + 10);
+  await page.mouse.down();
+  await page.mouse.move(from.x + 320, from.y + 60, { steps: 40 });
+  await page.mouse.up();
+  assert.ok(Math.abs((await place(ann)).x - from.x - 300) < 2);
+  await until('the same place', async () => (await place(bob)).x === (await place(ann)).x);
+
+  await page.fill('textarea', 'x'.repeat(281));
+  await ann.says('#error', /^a text has at most 280 characters$/);
+  await bothShow('estimate the login page');
+  await bob.page.click('.remove');
+  await page.locator('article').waitFor({ state: 'detached' });
 });

@@ -1,11 +1,14 @@
 // The board in the browser. The page keeps no state of its own: it shows these keys of its room.
 //
 //   board/cards/COLUMN/ID   the text of a card
+//   board/notes/ID/…        the text and the place of a note: see notes.js
 //   board/people/ID         exists while a page is open
 //   news                    the last card that was added or moved, as the store has written it
 
 // @ts-ignore The types come with the package, which is not installed in the repository.
 import { connect } from 'kvorum';
+
+import { showNotes } from './notes.js';
 
 /** @typedef {{ key: string, value: string, modRevision: number }} Card */
 
@@ -29,7 +32,7 @@ async function enter(room) {
     fail(error);
     throw error;
   };
-  const etcd = connect(`${location.origin}/kv`, { token });
+  const etcd = connect(`${location.origin}/kv`, { token, socket: true });
   const board = etcd.namespace('board/');
 
   board
@@ -42,6 +45,8 @@ async function enter(room) {
   etcd.live('news').subscribe((/** @type {Card[]} */ [news]) => {
     $('#news').textContent = news?.value ?? '';
   }, fail);
+
+  showNotes(board.namespace('notes/'), report, fail);
 
   const input = $('#text');
   $('form').onsubmit = (/** @type {Event} */ event) => {
@@ -126,5 +131,5 @@ function report(write) {
 
 /** @param {any} error */
 function fail(error) {
-  $('#error').textContent = error.message;
+  $('#error').textContent = error.reason ?? error.message;
 }

@@ -6,8 +6,9 @@ import { Store, ownStore, serveApi, signToken } from 'kvorum/cloudflare';
 
 const ROOM = /^[\w-]{1,64}$/;
 const TOKEN_SECONDS = 60 * 60;
-const LIMITS = { writesPerSecond: 20 };
+const LIMITS = { writesPerSecond: 60 };
 const CARD = /^board\/cards\/(todo|doing|done)\/[\w-]{1,64}$/;
+const NOTE = /^board\/notes\/[\w-]{1,64}\/(text|place)$/;
 const PERSON = /^board\/people\/[\w-]{1,64}$/;
 const CARD_CHARACTERS = 280;
 /** @type {Record<string, string>} */
@@ -21,8 +22,8 @@ const COLUMNS = { todo: 'To do', doing: 'Doing', done: 'Done' };
 function allow({ key, value, expires }) {
   if (value === undefined) return true;
   if (PERSON.test(key)) return value === '' && expires;
-  if (value.length > CARD_CHARACTERS) return `a card has at most ${CARD_CHARACTERS} characters`;
-  return CARD.test(key) && !expires;
+  if (value.length > CARD_CHARACTERS) return `a text has at most ${CARD_CHARACTERS} characters`;
+  return (CARD.test(key) || NOTE.test(key)) && !expires;
 }
 
 export class Room extends Store {
@@ -49,7 +50,8 @@ export default {
    */
   async fetch(request, env) {
     const { pathname, searchParams } = new URL(request.url);
-    if (pathname.startsWith('/kv/')) return serveApi(request, env.STORES, { secret: env.SECRET });
+    if (pathname.startsWith('/kv/'))
+      return serveApi(request, env.STORES, { secret: env.SECRET, socket: true });
     if (pathname !== '/token') return new Response('Not Found', { status: 404 });
 
     const room = searchParams.get('room') ?? '';
