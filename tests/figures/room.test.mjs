@@ -1,5 +1,6 @@
 // A busy room in a store and in a plain Durable Object under workerd: `cargo xtask figures room`, on
-// Linux. All pages run in this process, on loopback. It asserts nothing about times.
+// Linux. All pages run in this process, on loopback. It asserts nothing about times. `BENCH_RATE` lowers
+// the writes a second of each writer, for a machine that cannot keep up.
 
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
@@ -8,7 +9,7 @@ import { scene } from '../lib/scene.mjs';
 import { Stores, WebSocket } from '../lib/stores.mjs';
 import { sleep, until } from '../lib/until.mjs';
 
-const [PAGES, WRITERS, WRITES_PER_SECOND] = [200, 10, 20];
+const [PAGES, WRITERS, WRITES_PER_SECOND] = [200, 10, Number(process.env.BENCH_RATE ?? 20)];
 const [WARM_UP_SECONDS, SECONDS] = [3, Number(process.env.BENCH_SECONDS ?? 10)];
 /** Cloudflare bills this many incoming messages as one request. */
 const MESSAGES_PER_REQUEST = 20;
@@ -77,6 +78,7 @@ scene(
     console.log('|---|---:|---:|---:|---:|---:|');
     for (const [kind, open] of Object.entries(KINDS)) {
       const [pages, delays] = [[], []];
+      stage.others.unshift({ end: () => Promise.all(pages.map((page) => page.close())) });
       while (pages.length < PAGES)
         pages.push(await open(stores, (value) => delays.push(performance.now() - Number(value))));
       await load(pages, delays, WARM_UP_SECONDS);
