@@ -87,10 +87,10 @@ scene('pages and Node notice a silent connection, and pings wake nothing', async
   closed.watch('k').close();
   assert.equal(sockets.length, opened, 'a closed client opens no socket');
 
-  // An object with an auto-response of its own is not pinged.
+  // An object with an auto-response of its own is not pinged, and one read shows that it is a store.
   await stores.act('ownAutoResponse', 's');
   await watch('/kv', { token }).ready;
-  assert.equal(beat(), 0);
+  await until('the pulse to stop', () => sleep(500).then(() => beat() === 0));
 });
 
 scene('a Worker notices a silent socket, and keeps HTTP watches alive', async (stage) => {

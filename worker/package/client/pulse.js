@@ -23,6 +23,8 @@ export class Pulse {
   /** @type {(() => void) | undefined} Set once the server has promised signs of life. */
   #ping;
   #checkOf;
+  /** @type {(() => Promise<boolean>) | undefined} */
+  #check;
   #silentBeats = 0;
   /** @type {any} */
   #timer;
@@ -49,9 +51,8 @@ export class Pulse {
   /** Notes anything that the server has sent. */
   hear() {
     this.#silentBeats = 0;
-    const check = this.#checkOf?.();
-    if (check) this.#ping ??= async () => (await check()) && this.hear();
-    if (!this.#ping) this.stop();
+    this.#check = this.#ping ? undefined : this.#checkOf?.();
+    if (!this.#ping && !this.#check) this.stop();
   }
 
   stop() {
@@ -71,5 +72,6 @@ export class Pulse {
     }
     this.#schedule();
     this.#ping?.();
+    this.#check?.().then((serves) => serves && this.hear());
   }
 }
