@@ -27,12 +27,13 @@ class Tenant {
 
   constructor(stores, number, counts) {
     this.options = {
-      quotaBytes: QUOTA_BYTES,
+      quotaBytes: number % 3 === 2 ? QUOTA_BYTES : QUOTA_BYTES / 2,
       history: ['24h', '3d', 5][number % 3],
       compactWhenFull: number % 4 === 0,
       ...(number % 5 === 0 && { archive: { url: 'r2://BUCKET/stores', keep: '48h,14d' } }),
     };
     this.name = `${number} ${JSON.stringify(this.options)}`;
+    this.hasReactions = number % 2 === 0;
     this.stores = stores;
     this.etcd = stores.client(this.name);
     this.count = (what) => counts.set(what, (counts.get(what) ?? 0) + 1);
@@ -130,6 +131,8 @@ class Tenant {
       await this.#writeAsPage(week);
     } else if (this.options.archive) {
       await this.#destroyAndRestore(week);
+    } else if (this.hasReactions && random(4) === 0) {
+      await this.#destroyByReaction();
     }
   }
 
@@ -208,6 +211,16 @@ class Tenant {
     this.count('takes');
   }
 
+  async #destroyByReaction() {
+    await this.#once(() => this.etcd.put('end', ''));
+    const read = () => this.sure(() => this.etcd.get('end'));
+    await until('the deletion', async () => (await read()).count === 0, 60_000);
+    // A full store has refused the put.
+    if ((await read()).revision > 1) return;
+    this.keys.clear();
+    this.count('deletions by a reaction');
+  }
+
   async #destroyAndRestore(week) {
     // A restore gives leases their whole time again.
     await this.sure(() => this.etcd.delete('k/session-', { prefix: true }));
@@ -255,6 +268,7 @@ scene(
       await tenant.check(WEEKS + 16);
       assert.equal((await etcd.get('online/', { prefix: true })).count, 0, name);
       assert.equal((await etcd.call('lease/leases')).leases, undefined, name);
+      assert.ok(await tenant.put('k/large', 50_000, WEEKS + 16), `${name} stays full`);
     }
     await until('all stores to rest', async () => {
       await pass(WEEK_MS);
@@ -262,6 +276,7 @@ scene(
       return alarms.every((at) => at === null);
     });
     for (const tenant of tenants.filter((_, at) => at % 2 === 0)) await tenant.checkCopy();
+    for (const { name, etcd } of tenants) assert.deepEqual((await etcd.status()).errors, [], name);
     console.log(Object.fromEntries(counts), await stores.act('peaks'));
     const wanted = ['calls that met a kill', 'puts refused', 'locks', 'deletions undone'];
     for (const what of [
@@ -271,9 +286,10 @@ scene(
       'presences',
       'writes allowed',
       'writes denied',
+      'deletions by a reaction',
       'reactions with gaps',
     ])
       assert.ok(counts.has(what), `the year has had no ${what}`);
   },
-  { long: true, timeout: 1_200_000 },
+  { long: true, timeout: 2_400_000 },
 );

@@ -61,8 +61,17 @@ export class Store extends ahead(metered(Base)) {
   /** The name of a tenant is its number, a space, and its options in JSON. */
   options(name) {
     const options = JSON.parse(name.slice(name.indexOf(' ')));
-    const on = { 'k/': (change) => this.#react(change) };
-    return parseInt(name, 10) % 2 === 0 ? { ...options, allow, on } : { ...options, allow };
+    const on = {
+      'k/': (change) => this.#react(change),
+      // This reaction writes as much as its tenant does, also into a full store.
+      'k/large': ({ value = '' }) => ownStore(this).put('news', value),
+      'k/0': ({ type }) => type === 'put' && Promise.reject(new Error('this change is bad')),
+      end: ({ type }) => type === 'put' && ownStore(this).destroy(),
+    };
+    const onFailure = ({ prefix, attempt }) => prefix === 'k/0' && attempt >= 2 && 'skip';
+    return parseInt(name, 10) % 2 === 0
+      ? { ...options, allow, on, onFailure }
+      : { ...options, allow };
   }
 
   /** Keeps a copy of the keys from their changes alone. Each change must continue the copy, or repeat the last one. */
