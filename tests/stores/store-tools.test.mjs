@@ -48,7 +48,7 @@ const ARCHIVED = `
 import { evictDurableObject } from 'cloudflare:test';
 import { env } from 'cloudflare:workers';
 import { store } from 'kvorum/cloudflare';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 test('a store is restored from R2', async () => {
   const etcd = store(env.STORES, 'archived');
   await etcd.put('k', 'v');
@@ -58,6 +58,13 @@ test('a store is restored from R2', async () => {
   await etcd.restoreArchive();
   await etcd.restore(await etcd.backup());
   for await (const { value } of etcd.watch('k', { revision: 1 })) return expect(value).toBe('v');
+}, 60_000);
+test('a key expires by fake timers', async () => {
+  vi.useFakeTimers();
+  const etcd = store(env.STORES, 'faked');
+  await etcd.put('code', '1234', { ttl: 60 });
+  vi.advanceTimersByTime(61_000);
+  expect((await etcd.get('code').finally(vi.useRealTimers)).count).toBe(0);
 }, 60_000);`;
 
 scene(
@@ -130,7 +137,7 @@ scene(
     await project.write('vitest.config.js', await block('edge.md', 'js', 'defineConfig'));
     await project.write('manual.test.js', await block('edge.md', 'js', 'expect('));
     await project.write('archive.test.js', ARCHIVED);
-    assert.match((await run(join(bin, 'vitest'), 'run', '--no-color')).stdout, /Tests +2 passed/);
+    assert.match((await run(join(bin, 'vitest'), 'run', '--no-color')).stdout, /Tests +3 passed/);
 
     await cp(join(dir, 'node_modules/kvorum/page'), join(dir, 'public/kvorum'), {
       recursive: true,
