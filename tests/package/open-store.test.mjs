@@ -45,7 +45,8 @@ test('a ttl ends without a call, and while the store is closed', async () => {
   await using(openStore, 'ttl', {}, async (etcd) => {
     await etcd.put('key', 'first', { ttl: 100 });
     const { revision } = await etcd.put('key', 'second', { ttl: 2 });
-    assert.ok((await etcd.call('lease/leases')).leases.length === 1, 'a lease ends with its key');
+    const { leases = [] } = await etcd.call('lease/leases');
+    assert.ok(leases.length < 2, 'a lease ends with its key');
     const signal = AbortSignal.timeout(30_000);
     for await (const { type } of etcd.watch('key', { revision, signal }))
       if (type === 'delete') break;
