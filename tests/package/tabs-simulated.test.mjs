@@ -70,3 +70,11 @@ withTabs('calls say why the members do not start', async (life, [a, , owner], wo
   await life.kill(owner.tab);
   assert.match((await life.run(a, 'put')).error.message, /could not start: no start/);
 });
+
+withTabs('a put whose answer is lost is not sent again', async (life, [a, , owner], world) => {
+  const put = await life.begin(a, 'put');
+  await world.until('the put to be stored', () => world.disk.kvs.length === 1);
+  await life.kill(owner.tab);
+  await life.settle();
+  assert.equal(put.error?.unsent, false);
+});
