@@ -13,6 +13,7 @@ Running.start = async (parts, name, settings) => {
   return awake.get(name);
 };
 let isBanned = false;
+let upgrades = 0;
 let diesAfterWrite = false;
 
 const { call } = Running.prototype;
@@ -51,9 +52,19 @@ Object.assign(actions, {
   jump: (env, name, ms) => jump(env, [name], ms),
 });
 
+/** Fails the second socket, and hides the offer, as an application's own CORS headers do. */
+async function flaky(request, env) {
+  const isSocket = request.headers.has('Upgrade');
+  if (isSocket && ++upgrades === 2) return new Response('', { status: 502 });
+  const response = await serveApi(request, env.STORES, { secret: env.SECRET, socket: true });
+  if (!isSocket) response.headers.delete('Kvorum-Socket');
+  return response;
+}
+
 export default {
   fetch(request, env) {
     const [, route, store] = new URL(request.url).pathname.split('/');
+    if (route === 'flaky') return flaky(request, env);
     if (route === 'one') return serveApi(request, env.STORES, { secret: env.SECRET, socket: true });
     if (route === 'blocked' && request.headers.has('Upgrade'))
       return new Response('', { status: 400 });

@@ -180,6 +180,51 @@ scene(
   },
 );
 
+scene('a store that has slept before its first write does not count as restored', async (stage) => {
+  const { stores, page, sockets } = await startRooms(stage);
+  const pages = [await page('a'), await page('a', { socket: false }), await page('a')];
+  const [[{ etcd, network }, plain, away], admin] = [pages, stores.client('a')];
+  const watches = pages.map((one) => one.etcd.watch('n'));
+  await Promise.all(watches.map(({ ready }) => ready));
+  await stores.act('doze', 'a');
+  await etcd.increment('n');
+  for (const watch of watches) assert.equal(await nextValue(watch), '1');
+  await until(
+    'progress',
+    () => sockets.filter(({ heard }) => /"progress":2/.test(heard)).length === 2,
+  );
+  away.network.isDown = true;
+  away.network.cut();
+  plain.network.cut();
+  network.stall('down');
+  const sum = etcd.increment('n');
+  await holds(admin, 'n', '2');
+  network.cut();
+  assert.equal(await sum, 2);
+  for (const watch of watches.slice(0, 2)) assert.equal(await nextValue(watch), '2');
+  await restore(stores, await backUp(stores));
+  away.network.isDown = false;
+  await assert.rejects(nextValue(watches[2]), { code: 11, message: /restored/ });
+});
+
+scene('a failed socket is tried again, but not the wrong token of a user', async (stage) => {
+  const { stores, page } = await startRooms(stage);
+  const [{ etcd, network }, admin] = [await page('a', { route: 'flaky' }), stores.client('a')];
+  await etcd.increment('n');
+  network.stall('down');
+  const sum = etcd.increment('n');
+  await holds(admin, 'n', '2');
+  network.cut();
+  assert.equal(await sum, 2);
+
+  await admin.call('auth/user/add', { name: 'root', password: 'secret' });
+  await admin.call('auth/user/grant', { user: 'root', role: 'root' });
+  await admin.call('auth/enable', {});
+  const stranger = (await page('a', { route: 'brief/a', token: 'wrong.1' })).etcd;
+  await assert.rejects(stranger.get('n'), { code: 16 });
+  await assert.rejects(stranger.put('n', ''), /invalid auth token/);
+});
+
 scene('a page takes the socket when it is offered, and HTTP when there is none', async (stage) => {
   const { page, sockets } = await startRooms(stage);
   const offered = (await page('a', { socket: undefined })).etcd;

@@ -5,7 +5,8 @@
 //   { session: ID }                          ──►
 //                                            ◄──  { session, now, endsAt }
 //   [{ id, path, body, until, acked, paced } ──►
-//    | { cancel: id }, …]                    ◄──  [{ id, answer | error } | { progress } | { rewatch }, …]
+//    | { cancel: id }, …]                    ◄──  [{ id, answer | error } | { progress, clusterId }
+//                                                  | { rewatch } | { session }, …]
 //
 // The store runs requests in order, and keeps a receipt for each write. So after a break, all calls
 // without an answer are sent again. `until` is a write's deadline by the store's clock, and the client
@@ -47,6 +48,8 @@ export const IDEMPOTENT = /\/(range|keepalive|timetolive)$/;
 export const DEADLINE_MS = 30_000;
 /** The requests in one message, and the calls that are sent without an answer. */
 export const WINDOW = 200;
+/** The reason with which a store ends a socket at its age, or at that of its token. */
+export const EXPIRED = 'it has expired';
 
 const WATCH = '/v3/watch';
 const MESSAGE_BYTES = 64 * 1024;
@@ -255,9 +258,10 @@ export class Channel {
     const greeting = this.#greeting;
     this.#silence.checks = 0;
     if (!greeting) return this.#greet(message);
-    for (const { id, answer, error, now, progress, rewatch } of message) {
+    for (const { id, answer, error, now, progress, clusterId, rewatch, session } of message) {
       const failure = error && new EtcdError(error.code, error.message);
       const stream = this.#streams.get(id);
+      if (session) this.#session = session;
       if (now) greeting.lead = Math.max(greeting.lead, now - REAL_TIME.now());
       if (this.#calls.has(id)) {
         this.#silence.limit = SILENT_CHECKS;
@@ -272,7 +276,7 @@ export class Channel {
         const woken = rewatch && routine(unavailable('the store has woken'));
         for (const watch of [...this.#streams.values()].filter((one) => one.isCreated)) {
           if (woken) watch.lost(woken);
-          else watch.hear({ header: { revision: progress } });
+          else watch.hear({ header: { revision: progress, cluster_id: clusterId } });
         }
       }
     }
@@ -296,7 +300,7 @@ export class Channel {
   #lost(error) {
     const { code, status } = error;
     const wasReady = Boolean(this.#greeting);
-    if (wasReady && code === Code.Unauthenticated) {
+    if (wasReady && code === Code.Unauthenticated && error.message.endsWith(EXPIRED)) {
       this.#retry(routine(unavailable('the socket has reached its age')));
     } else if (!wasReady && this.#isMissing(error)) {
       this.#fallBack();
@@ -319,8 +323,10 @@ export class Channel {
   #isMissing({ code, status }) {
     if (code === Code.Unauthenticated || status === 429 || status >= 500) return false;
     if (status === undefined) return code !== Code.Unavailable;
+    // A Worker's own CORS headers may hide the offer.
+    const isOffered = this.#gateway.offersSocket || this.#session !== undefined;
     // A server may have come back between the socket and the request.
-    return !this.#gateway.offersSocket || ++this.#blocked >= BLOCKED_ATTEMPTS;
+    return !isOffered || ++this.#blocked >= BLOCKED_ATTEMPTS;
   }
 
   /** @param {Error} error */

@@ -152,11 +152,12 @@ export class Watch {
       return;
     }
     this.#retries.succeeded();
+    const { cluster_id: clusterId = this.#clusterId } = response.header ?? {};
+    // Until its first write, a store has a new ID each time that it wakes. For `live` that costs only a read.
+    if (revision > 1 || this.#whole) this.#clusterId ??= clusterId;
     if (response.created) {
-      const { cluster_id: clusterId = this.#clusterId } = response.header ?? {};
-      this.#clusterId ??= clusterId;
       // Outside of stores, a replica with another ID may go on with the same history.
-      if (clusterId !== this.#clusterId && (this.#whole || this.#way.isStore)) {
+      if (this.#clusterId && clusterId !== this.#clusterId && (this.#whole || this.#way.isStore)) {
         this.#finish(new EtcdError(Code.OutOfRange, 'kvorum: the store was restored, and has another history now'));
         return;
       }

@@ -1,5 +1,6 @@
 // What a Worker and a store's object say to each other: callers, paths, answers and their limits.
 
+import { EXPIRED } from '../../client/channel.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { shown } from '../../client/options.js';
 import { REQUEST_BYTES } from '../../http/routes.js';
@@ -51,7 +52,7 @@ export const invalidToken = (reason) =>
 
 /** @param {Caller} caller */
 export function checkExpiry({ expires = Infinity }) {
-  if (Date.now() >= expires) throw invalidToken('it has expired');
+  if (Date.now() >= expires) throw invalidToken(EXPIRED);
 }
 
 /** A code unit takes at most three bytes, so most texts need not be encoded. @param {string} text @param {number} bytes */

@@ -103,7 +103,10 @@ export class Channel {
   resume() {
     const { session, watches, presences } = /** @type {State} */ (this.#saved);
     this.#saved = undefined;
-    this.#begin(session);
+    // A store that slept before its first write has begun another history.
+    const name = this.#running.receipts.inThisHistory(session);
+    this.#begin(name);
+    if (name !== session) this.#change(JSON.stringify({ session: name }));
     for (const [id, state] of presences) this.#addPresence(id, state).resume();
     for (const [id, create, next] of watches ?? []) this.#addWatcher(id, create, next);
     if (watches?.length) this.#reported = this.#complete;
@@ -150,7 +153,9 @@ export class Channel {
     const isChanged = this.#hasChanged && this.#session;
     const complete = isChanged ? this.#complete : Infinity;
     if (complete < Infinity) {
-      if (complete > this.#reported) this.#outbox += `,{"progress":${complete}}`;
+      const { clusterId } = this.#running.sockets.feeds;
+      if (complete > this.#reported)
+        this.#append(JSON.stringify({ progress: complete, clusterId }));
       this.#reported = complete;
     }
     this.#hasChanged = false;
@@ -161,7 +166,7 @@ export class Channel {
   #send() {
     const items = this.#outbox;
     this.#outbox = '';
-    if (items) this.#connection.send(`{"result":[${items.slice(1)}]}`);
+    if (items) this.#connection.send(`{"result":[${items}]}`);
   }
 
   get #complete() {
@@ -339,8 +344,13 @@ export class Channel {
   }
 
   /** @param {string} item */
+  #append(item) {
+    this.#outbox += this.#outbox ? `,${item}` : item;
+  }
+
+  /** @param {string} item */
   #push(item) {
-    this.#outbox += `,${item}`;
+    this.#append(item);
     if (this.#outbox.length > MESSAGE_BYTES) this.#send();
     else this.#running.sockets.flushSoon(this);
   }

@@ -32,6 +32,8 @@ const PROGRESS_MS = 500;
 const ENDED = { code: Code.Unavailable, text: 'kvorum: a shared watch has ended; watch again' };
 
 export class Feeds {
+  /** @type {string | undefined} That of the member's answers. Events are sent without their header. */
+  clusterId;
   #running;
   /** @type {Map<string, Feed>} By name, the feed that others may join. */
   #shared = new Map();
@@ -97,6 +99,7 @@ export class Feeds {
       return;
     }
     if (created) {
+      this.clusterId = header.cluster_id;
       feed.from = feed.next ||= Number(header.revision) + 1;
       feed.creator?.hear(answer.text);
     } else if (events) {

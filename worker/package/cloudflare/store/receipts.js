@@ -21,6 +21,7 @@ import { RECEIPTS_TABLE, schemaOf } from './record.js';
 
 const KEPT_MS = 2 * DEADLINE_MS;
 const SESSIONS_MAX = 10_000;
+const HISTORY_CHARACTERS = 13;
 /** The characters of one answer and of all answers of a session, and what each counts beside its text. */
 const [ANSWER_SIZE, RECEIPT_SIZE, ENTRY_SIZE] = [16_000, 32_000, 20];
 /** The least time between two searches for old rows. */
@@ -73,15 +74,14 @@ export class Receipts {
 
   /** The name of a session, which differs for other rights, and after a restore. @param {import('./calls.js').Caller} caller @param {string} id */
   async nameOf({ access, prefix, readPrefix, claims }, id) {
-    const text = JSON.stringify([
-      this.#running.fields.token,
-      access,
-      prefix,
-      readPrefix,
-      claims,
-      id,
-    ]);
-    return toBase64(await crypto.subtle.digest('SHA-256', new TextEncoder().encode(text)));
+    const text = JSON.stringify([access, prefix, readPrefix, claims, id]);
+    const digest = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(text));
+    return this.inThisHistory(toBase64(digest));
+  }
+
+  /** A session's name, with the start of the present history's random token at its end. @param {string} name */
+  inThisHistory(name) {
+    return `${name.split(' ')[0]} ${this.#running.fields.token.slice(0, HISTORY_CHARACTERS)}`;
   }
 
   /**
