@@ -354,10 +354,10 @@ export class Live {
    */
   #decode(kv) {
     const { bytes, as, onError = logError } = this.#options;
-    if (bytes && !as) return kv;
+    if (bytes) return kv;
     const key = toText(kv.key);
     try {
-      return typed(bytes ? kv : { ...kv, key, value: toText(kv.value) }, as);
+      return typed({ ...kv, key, value: toText(kv.value) }, as);
     } catch (error) {
       queueMicrotask(() => onError(Object.assign(/** @type {Error} */ (error), { key })));
       return undefined;
