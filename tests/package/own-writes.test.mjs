@@ -59,6 +59,25 @@ test('writes of one key wait for each other, and a newer put may replace one tha
   assert.deepEqual([answers[3], answers[4]], [{ revision: 4 }, { revision: 4 }]);
 });
 
+test('the deletion of a range keeps its place, and a put without a value replaces none', async (t) => {
+  const { etcd, held, sent } = await holding(t);
+  const coalesce = true;
+  const calls = [
+    etcd.put('a/k', '1'),
+    etcd.put('a/k', '2', { coalesce }),
+    etcd.delete('a/', { prefix: true }),
+    etcd.put('a/k', '3', { coalesce }),
+    etcd.put('a/k', '', { coalesce, ignoreValue: true }),
+  ];
+  for (const values of ['1', '1,2', '1,2,', '1,2,,3', '1,2,,3,']) {
+    await sent(values);
+    held.at(-1).answer();
+  }
+  await Promise.all(calls);
+  const [{ value, version }] = (await etcd.get('a/k')).kvs;
+  assert.deepEqual([value, version], ['3', 2]);
+});
+
 test('a stalled write lets the next one of its key go', async (t) => {
   const { etcd, sent } = await holding(t);
   const { useTimers } = await import(
@@ -105,14 +124,13 @@ test('live() shows own writes at once, without flicker, and takes refused ones b
   assert.ok(!plain.seen.join().includes('?'));
 });
 
-test('live() keeps the last keys, and decodes bytes with a type', async (t) => {
+test('live() keeps the last keys', async (t) => {
   const { client: etcd } = await start(t, { members: 1 });
   for (let number = 10; number < 40; number += 1) await etcd.put(`m/${number}`, `${number}`);
   const chat = view(etcd, 'm/', {
     prefix: true,
     last: 2,
     optimistic: true,
-    bytes: true,
     as: kvorum.number,
   });
   await chat.shows('38,39');
@@ -124,6 +142,12 @@ test('live() keeps the last keys, and decodes bytes with a type', async (t) => {
   await chat.shows('19,40');
   assert.deepEqual(chat.seen, ['38,39', '39,40?', '39,40', '19,40']);
   assert.throws(() => etcd.live('m/', { last: 0 }), /last is a whole number/);
+});
+
+test('live() ignores `as` if `bytes` is set', async (t) => {
+  const { client: etcd } = await start(t, { members: 1 });
+  await etcd.put('k', '12');
+  await view(etcd, 'k', { bytes: true, as: kvorum.number }).shows('49,50');
 });
 
 test('live() notices a stalled server at its only address', async (t) => {

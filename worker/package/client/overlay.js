@@ -21,7 +21,7 @@ import { concat } from './protobuf.js';
  */
 
 /** @param {Write['request']} request @returns {Range} */
-const rangeOf = ({ key, range_end: end }) => ({
+export const rangeOf = ({ key, range_end: end }) => ({
   key: fromBase64(key),
   end: end ? fromBase64(end) : undefined,
 });
@@ -33,6 +33,9 @@ function contains({ key, end }, other) {
     compare(key, other) <= 0 && (compare(other, end) < 0 || (end.length === 1 && end[0] === 0))
   );
 }
+
+/** @param {Range} one @param {Range} other */
+export const overlap = (one, other) => contains(one, other.key) || contains(other, one.key);
 
 export class Overlay {
   #prefix;
@@ -47,7 +50,7 @@ export class Overlay {
       /** @type {Change} */
       const change = rangeOf(request);
       if (request.ignore_value) return;
-      if (!contains(view, change.key) && !contains(change, view.key)) return;
+      if (!overlap(view, change)) return;
       if (request.value !== undefined) change.value = fromBase64(request.value);
       this.#changes.push(change);
       const confirm = (/** @type {any} */ { header, deleted }) => {

@@ -5,6 +5,7 @@
 
 import { abortable } from './abortable.js';
 import { DEADLINE_MS } from './channel.js';
+import { overlap, rangeOf } from './overlay.js';
 import { REAL_TIME } from './time.js';
 
 /**
@@ -16,6 +17,7 @@ import { REAL_TIME } from './time.js';
  * @property {number} madeAt
  * @property {(outcome: Promise<any>) => void} resolve
  * @property {Promise<any>} outcome
+ * @property {boolean} [isHeld] whether it waits for a write beside those of its queue
  * @property {boolean} [isOrdered] whether it was sent by a transport that keeps its place
  *
  * @typedef {{ sent?: Write, waiting: Write[] }} Queue
@@ -30,6 +32,8 @@ export class OwnWrites {
   #way;
   /** @type {Set<Write>} */
   #pending = new Set();
+  /** @type {Set<Write>} The pending deletions of ranges that later writes could overtake. */
+  #ranges = new Set();
   /** @type {Set<(write: Write) => void>} */
   #views = new Set();
   /** @type {Map<string, Queue>} By key. */
@@ -58,18 +62,41 @@ export class OwnWrites {
    */
   run(request, send, { signal, coalesce }) {
     signal?.throwIfAborted();
-    const coalesces = coalesce === true && request.value !== undefined;
+    const coalesces = coalesce === true && request.value !== undefined && !request.ignore_value;
     const write = /** @type {Write} */ ({ request, send, coalesces, madeAt: REAL_TIME.now() });
     // A transport knows the call that it is to withdraw by its signal.
     write.signal = coalesces ? AbortSignal.any(signal ? [signal] : []) : signal;
     write.outcome = abortable(new Promise((resolve) => (write.resolve = resolve)), signal);
-    const forget = () => this.#pending.delete(write);
+    const forget = () => this.#pending.delete(write) && this.#ranges.delete(write);
     write.outcome.then(forget, forget);
+    if (this.#way.reorders !== undefined) this.#orderWithRanges(write);
     this.#pending.add(write);
-    if (this.#way.reorders === undefined || request.range_end) write.resolve(send(signal));
+    if (this.#way.reorders === undefined || request.range_end) write.resolve(write.send(signal));
     else this.#enqueue(write);
     for (const view of [...this.#views]) view(write);
     return write.outcome;
+  }
+
+  /** Lets the deletion of a range wait for the earlier writes in it, and the later ones for it. @param {Write} write */
+  #orderWithRanges(write) {
+    const { request, send } = write;
+    const isRange = request.range_end && this.#way.reorders;
+    const earlier = [...(isRange ? this.#pending : this.#ranges)].filter((other) =>
+      overlap(rangeOf(request), rangeOf(other.request)),
+    );
+    if (isRange) this.#ranges.add(write);
+    if (earlier.length === 0) return;
+    // A put from after the deletion must not replace one that the deletion waits for.
+    for (const other of earlier) other.coalesces = false;
+    const turn = new Promise((resume) => {
+      const timer = REAL_TIME.setTimeout(() => resume(undefined), STALLED_MS);
+      timer.unref?.();
+      Promise.allSettled(earlier.map(({ outcome }) => outcome)).then(() =>
+        resume(REAL_TIME.clearTimeout(timer)),
+      );
+    });
+    write.isHeld = true;
+    write.send = (signal) => turn.then(() => send(signal));
   }
 
   /** @param {Write} write */
@@ -104,7 +131,7 @@ export class OwnWrites {
       this.#advance(write.request.key, queue);
     };
     queue.sent = write;
-    write.isOrdered = !this.#way.reorders;
+    write.isOrdered = !this.#way.reorders && !write.isHeld;
     const timer = REAL_TIME.setTimeout(release, STALLED_MS + (write.isOrdered ? DEADLINE_MS : 0));
     timer.unref?.();
     const answer = write.send(write.signal);
