@@ -41,6 +41,13 @@ const page = (url, token) => `
     });
     return createElement('input', { value: kv?.value.text ?? '', onChange: put('react'), title: JSON.stringify(status) });
   }
+  const [ONES, TENS] = [1, 10].map((by) => ({ encode: (value) => '' + value / by, decode: (text) => text * by }));
+  const initial = (await etcd.get('scaled', { as: ONES })).kvs;
+  function Scaled() {
+    const [as, setType] = useState(ONES);
+    return createElement('button', { onClick: () => setType(TENS) }, useLive(etcd, 'scaled', { as, initial })[0].value);
+  }
+  createRoot(scaled).render(createElement(Scaled));
   const Cell = ({ index }) => useLive(etcd, 'cell/' + index)?.[0]?.value;
   createRoot(react).render(createElement(StrictMode, null, createElement(Input)));
   createRoot(cells).render(Array.from({ length: 1000 }, (_, index) => createElement(Cell, { index, key: index })));
@@ -59,9 +66,10 @@ scene(
       stores.client('ruled'),
       ['react', 'vue', 'svelte'],
     ];
+    await admin.put('scaled', '7');
     const network = await Network.start(stage, stores.url);
     await project.write('input.js', compile(SVELTE, { generate: 'client' }).js.code);
-    const roots = [...names, 'cells'].map((name) => `<div id="${name}"></div>`).join('');
+    const roots = [...names, 'cells', 'scaled'].map((name) => `<div id="${name}"></div>`).join('');
     await project.write(
       'public/index.html',
       `<!doctype html><link rel="icon" href="data:,">${roots}<script type="module" src="main.js"></script>`,
@@ -99,6 +107,8 @@ scene(
       await tab.page.getAttribute('#react input', 'title'),
       '{"connected":true,"pending":0}',
     );
+    await tab.page.click('#scaled button');
+    await tab.says('#scaled', /^70$/);
     await stores.act('doze', 'ruled');
     for (let from = 0; from < 1000; from += 100)
       await admin.txn({

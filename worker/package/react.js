@@ -6,6 +6,7 @@
 import { useCallback, useEffect, useMemo, useRef, useState, useSyncExternalStore } from 'react';
 
 import { toBase64 } from './client/bytes.js';
+import { json, number } from './client/values.js';
 
 /** @param {import('./index.js').Data | undefined} data */
 const contentOf = (data) => (data && typeof data === 'object' ? `\0${toBase64(data)}` : data);
@@ -25,6 +26,11 @@ function useType(as) {
   useEffect(() => {
     seen.current = { as, isKept, type };
   });
+  // Only a second rendering shows whether the application keeps a type of its own.
+  const [, render] = useState();
+  useEffect(() => {
+    if (type && type !== json && type !== number) render({});
+  }, [type]);
   return type;
 }
 
