@@ -33,6 +33,10 @@ pub(super) const LEAVE_TIMEOUT_MS: u64 = 2200;
 /// that waits two election timeouts before it campaigns.
 pub(super) const LEADER_TIMEOUT_MS: u64 = 5000;
 
+/// Likewise, after faults that have lasted. A member whose disk was full names no leader until it
+/// has flushed its backlog, one row in each step.
+const LONG_FLUSH_MS: u64 = 60_000;
+
 /// The time limit for a recovered member to answer a write or a read.
 pub(super) const REQUEST_TIMEOUT_MS: u64 = 2000;
 
@@ -233,7 +237,8 @@ impl Simulation {
         if self.plan.churn.is_some() {
             self.wait_for_final_members()?;
         }
-        self.wait_for(LEADER_TIMEOUT_MS, "common leader", Cluster::has_leader)?;
+        let ms = if self.plan.has_lasting_faults { LONG_FLUSH_MS } else { LEADER_TIMEOUT_MS };
+        self.wait_for(ms, "common leader", Cluster::has_leader)?;
         if self.plan.has_lasting_faults {
             self.wait_for_snapshots(LONG_SNAPSHOT_PERIODS)?;
         }
