@@ -84,13 +84,13 @@ impl OperatorLog {
                 self.info("sending", &line);
             }
             Notice::SentSnapshot(to) => {
-                self.info("sent", &format!("sent a snapshot to member {:x}", to.0))
+                self.info("sent", &format!("sent a snapshot to member {:x}", to.0));
             }
             Notice::ReceivingSnapshot => {
-                self.info("receiving", "receiving a snapshot from the leader")
+                self.info("receiving", "receiving a snapshot from the leader");
             }
             Notice::ReceivedSnapshot(bytes) => {
-                self.info("received", &format!("received a snapshot of {}", size(bytes)))
+                self.info("received", &format!("received a snapshot of {}", size(bytes)));
             }
             Notice::DroppedSnapshot => self.info(
                 "dropped",

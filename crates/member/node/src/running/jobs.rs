@@ -110,7 +110,7 @@ impl Jobs<'_> {
         match (job.0, self.scheduler.next) {
             (JobKind::Begin(_), _) => self.local.notify(Notice::ReceivingSnapshot),
             (JobKind::Abandon, Next::Filling(Source::Peer)) => {
-                self.local.notify(Notice::DroppedSnapshot)
+                self.local.notify(Notice::DroppedSnapshot);
             }
             _ => {}
         }
