@@ -43,6 +43,11 @@ export class Store extends Base {
     super(ctx, { BUCKET, STORE_ARCHIVE: 'r2://BUCKET', STORE_ARCHIVE_INTERVAL: '1h', ...env });
   }
 
+  options(name) {
+    if (this.env.HAS_BUG) throw new Error('a bug in options');
+    return super.options(name);
+  }
+
   /** Resolves to the most SQL statements in one event, once `endCount` is called. */
   async count() {
     const sql = Object.getPrototypeOf(this.ctx.storage.sql);

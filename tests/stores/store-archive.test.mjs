@@ -114,6 +114,8 @@ scene('a failed last upload is reported, or stops a restore and a deletion', asy
   await assert.rejects(a.destroy(), refusal);
   await assert.rejects(stores.act('copy', 'empty', 'a'), refusal);
   assert.deepEqual([await value(a), (await a.put('other', '')).revision], ['precious', 3]);
+  await stores.deploy({ vars: { HAS_BUG: true } });
+  await assert.rejects(a.destroy(), /archive is required.*a bug in options/);
 
   await stores.deploy({ vars: {} });
   await stores.act('loseBucket');
@@ -121,6 +123,9 @@ scene('a failed last upload is reported, or stops a restore and a deletion', asy
   assert.match((await stores.act('copy', 'a', 'a')).archiveError, /no such binding/);
   assert.match((await a.destroy()).archiveError, /no such binding/);
   assert.deepEqual([await value(a), await a.destroy()], [undefined, undefined]);
+  await a.put('k', '');
+  await stores.deploy({ vars: { HAS_BUG: true } });
+  assert.match((await a.destroy()).archiveError, /a bug in options/);
 });
 
 scene(

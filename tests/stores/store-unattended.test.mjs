@@ -4,13 +4,18 @@ import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
+import { view } from '../lib/rooms.mjs';
 import { scene } from '../lib/scene.mjs';
+import { actAsPage, connectTo } from '../lib/store_clients.mjs';
 import { Stores } from '../lib/stores.mjs';
 import { until } from '../lib/until.mjs';
 
 const source = (name) => readFile(new URL(name, import.meta.url), 'utf8');
 const [main, ahead] = await Promise.all(['unattended-worker.js', 'ahead.js'].map(source));
 const start = (stage, more) => Stores.start(stage, { main, files: { 'ahead.js': ahead }, ...more });
+
+const pageOf = ({ stage, kvorum, url }, name, socket = true) =>
+  connectTo(stage, kvorum, `${url}/socket/${name}`, { socket });
 
 function storeOf(stores, kind, options) {
   const name = options ? `${kind} ${JSON.stringify(options)}` : kind;
@@ -232,6 +237,62 @@ scene('a write after the call of a restore or a deletion is kept or refused', as
   await stores.client('plain').put('before', '');
   await stores.act('putDuringRestore', 'plain');
   assert.equal((await stores.client('plain').get('', { prefix: true })).count, 2);
+});
+
+scene('a page that arrives during a deletion joins the new store', async (stage) => {
+  const stores = await start(stage);
+  const { etcd, noted } = storeOf(stores, 'room');
+  await etcd.put('end', 'old');
+  await noted(1);
+  actAsPage(stage);
+  const pages = [true, false].map((socket) => pageOf(stores, 'room', socket));
+  const views = pages.map((page) => view(page, '', { prefix: true }));
+  await Promise.all(pages.map((page, at) => page.put(`newcomer/${at}`, 'new')));
+  for (const { shows, seen } of views) {
+    await shows('new,new');
+    assert.doesNotMatch(seen.join(), /old/);
+  }
+});
+
+scene('a socket obeys a rule that reads, and its writes wait for a restore', async (stage) => {
+  const stores = await start(stage);
+  const { etcd, pass } = storeOf(stores, 'poll');
+  actAsPage(stage);
+  const page = pageOf(stores, 'poll');
+  await etcd.put('room', 'a');
+  await assert.rejects(page.increment('votes'), { code: 7 });
+  await etcd.put('members/a', '1');
+  const duringRestore = async (ms, write) => {
+    const refused = assert.rejects(stores.act('stallRestore', 'poll'), /backup is refused/);
+    await until('the restore', () => stores.act('isRestoreStalled'));
+    // The answer to the read shows that the store has the message with the writes.
+    const [read, written] = [page.get('room'), Promise.allSettled(write())];
+    await read;
+    await pass(ms);
+    await stores.act('endRestore');
+    await refused;
+    return (await written).map(({ reason }) => reason?.code ?? 0);
+  };
+  assert.deepEqual(await duringRestore(0, () => [page.put('late', 'no')]), [0]);
+  assert.deepEqual(await duringRestore(31_000, () => [page.put('late', 'yes')]), [14]);
+  assert.equal((await etcd.get('late')).kvs[0].value, 'no');
+  const votes = () => [
+    page.increment('votes'),
+    page.put('closed', '', { ttl: 600 }),
+    page.increment('votes'),
+  ];
+  assert.deepEqual(await duringRestore(0, votes), [0, 0, 7]);
+});
+
+scene('steady large writes leave time for purges', async (stage) => {
+  const stores = await start(stage);
+  for (const [writers, count, bytes] of [
+    [1, 100, 300_000],
+    [8, 60, 60_000],
+  ]) {
+    const size = await stores.act('overwrite', `${writers} {"history":5}`, writers, count, bytes);
+    assert.ok(size < 20e6, `${size} bytes with ${writers} writers`);
+  }
 });
 
 for (const kind of ['WithoutSuper', 'WithSuper']) {

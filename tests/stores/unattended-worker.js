@@ -8,6 +8,7 @@ import { ahead, jump } from 'ahead.js';
 const notes = {};
 let isDown = false;
 let afterRead = () => {};
+let isRestoreStalled = false;
 
 const KINDS = {
   news: (etcd, note) => ({
@@ -173,6 +174,28 @@ const actions = {
     await Promise.all([writer.close(), restored, put]);
   },
 
+  /** Begins a restore whose file comes, and is refused, after `endRestore`. */
+  stallRestore(env, name) {
+    isRestoreStalled = true;
+    const pull = async (stream) => {
+      while (isRestoreStalled) await new Promise((resolve) => setTimeout(resolve, 20));
+      stream.close();
+    };
+    return store(env.STORES, name).restore(new ReadableStream({ pull }));
+  },
+  isRestoreStalled: () => isRestoreStalled,
+  endRestore: () => (isRestoreStalled = false),
+
+  /** Overwrites a key without a pause. Returns the size of the store's file. */
+  async overwrite(env, name, writers, count, bytes) {
+    const etcd = store(env.STORES, name);
+    const write = async () => {
+      for (let at = 0; at < count; at += 1) await etcd.put('k', 'v'.repeat(bytes));
+    };
+    await Promise.all(Array.from({ length: writers }, write));
+    return (await etcd.status()).dbSize;
+  },
+
   stopTimers() {
     globalThis.setTimeout = () => 0;
   },
@@ -180,7 +203,10 @@ const actions = {
 
 export default {
   async fetch(request, env) {
-    const action = actions[new URL(request.url).pathname.slice('/act/'.length)];
+    const [, route, name] = new URL(request.url).pathname.split('/');
+    if (route === 'socket')
+      return serveApi(request, env.STORES, { store: name, access: 'write', socket: true });
+    const action = actions[name];
     try {
       return Response.json({ result: await action?.(env, ...(await request.json())) });
     } catch ({ code, message }) {

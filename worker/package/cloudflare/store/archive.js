@@ -184,7 +184,8 @@ export class Archive {
   #save(changes) {
     const running = this.#running;
     if (!running.host.runs) return;
-    writeFields(running.ctx, Object.assign(running.fields, changes));
+    const isArchiveRequired = this.#settings.required || undefined;
+    writeFields(running.ctx, Object.assign(running.fields, changes, { isArchiveRequired }));
     running.setAlarm();
   }
 }

@@ -231,7 +231,7 @@ export class Channel {
     if (!CARRIED.test(path))
       throw new EtcdError(Code.Unimplemented, 'kvorum: the socket does not carry this call');
     if (![request.until, request.acked].every(Number.isSafeInteger)) throw malformed();
-    const call = () => running.call(caller, path, body);
+    const call = () => running.call(caller, path, body, request.until);
     if (IDEMPOTENT.test(path) || caller.access === 'read') {
       const answer = await call();
       if (answer.code !== 0) throw new EtcdError(answer.code, answer.text);

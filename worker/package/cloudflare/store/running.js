@@ -35,6 +35,10 @@ import { Writes } from './writes.js';
 /** The session of all calls in `Services`. */
 const CALLS = 1;
 const STOPPED = { code: Code.Unavailable, text: 'kvorum: the store has stopped, to start again' };
+const HELD_TOO_LONG = {
+  code: Code.Unavailable,
+  text: 'kvorum: this write has waited too long for a restore or a deletion; nothing was written',
+};
 /** The writes that create no store, because they find nothing in an empty one. */
 const IDLE_WRITES = [Effect.Deletion, Effect.Renewal];
 /** What such writes may add to the log of a store that is only in memory. It must stay one file. */
@@ -188,19 +192,23 @@ export class Running {
    * @param {Caller} caller
    * @param {string} path
    * @param {string} body
+   * @param {number} [deadline] the time after which a write that was held back is not made
    * @returns {Promise<import('./calls.js').Answer>}
    */
-  call(caller, path, body) {
+  call(caller, path, body, deadline) {
     const { id, request } = splitId(body);
-    const call = () => this.#call(caller, path, request);
+    const call = () => this.#call(caller, path, request, deadline);
     const mayBeCopy = id && isWrite(this.wasm, path, request);
     return mayBeCopy ? this.#answered.once(caller, id, request, call) : call();
   }
 
   /** @param {Caller} caller @param {string} path @param {string} body */
-  async #call(caller, path, body) {
+  async #call(caller, path, body, deadline = Infinity) {
     const { ending } = this.#parts;
-    if (ending.pending && isWrite(this.wasm, path, body)) await ending.passed();
+    if (ending.pending && isWrite(this.wasm, path, body)) {
+      await ending.passed();
+      if (Date.now() > deadline) return HELD_TOO_LONG;
+    }
     if (path === LEAVE) return this.presences.leave(caller, await this.admit(caller, path, body));
     const isMarked = (path === TXN || path === GRANT) && body.includes('"kvorum_');
     const marked = isMarked ? parseRequest(body) : {};

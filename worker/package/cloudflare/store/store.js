@@ -83,6 +83,7 @@ export class Store extends DurableObject {
   #running;
   /** @type {Promise<unknown> | undefined} The last of the restores and deletions that run or wait. */
   #replacing;
+  #deletions = new Ending();
 
   /** @param {ObjectState} ctx @param {Record<string, any>} env */
   constructor(ctx, env) {
@@ -124,6 +125,7 @@ export class Store extends DurableObject {
         throw new EtcdError(Code.InvalidArgument, `${path} is a stream, not a call`);
       if (path === PRESENT) throw needsLease('presence needs a WebSocket from the client itself');
       const { ending, reactionCalls } = this.#parts;
+      if (this.#deletions.pending) await this.#awaitDeletions(caller);
       const mayWait = ending.pending || reactionCalls.hasOutdated;
       if (mayWait && isWrite(await sharedInstance(loadMember), path, body)) {
         if (caller.isOwn && reactionCalls.isRunning) return OUTDATED_CALL;
@@ -171,13 +173,14 @@ export class Store extends DurableObject {
   }
 
   kvorumDestroy() {
+    const admit = this.#deletions.begin();
     return this.#inTurn(async () => {
       const archiveError = await this.#endHistory(DELETED, () => {
         this.#parts.tables.forget();
         return this.#alarm.deleteAll();
       });
       return { archiveError };
-    });
+    }).finally(admit);
   }
 
   /** Serves what RPC cannot: sockets, and the lines of a backup. @param {Request} request */
@@ -193,6 +196,8 @@ export class Store extends DurableObject {
       const caller = JSON.parse(decodeURIComponent(header));
       const { pathname } = new URL(request.url);
       if (pathname === RELAY) await this.#parts.ending.passed();
+      // A watch may follow a read of the old data, and so has to hear of the deletion.
+      else if (pathname !== WATCH) await this.#awaitDeletions(caller);
       const running = await this.#event(() => this.#run(caller.store));
       if (request.headers.has('Upgrade')) running.create();
       if (pathname === RELAY && caller.access === 'admin')
@@ -261,6 +266,11 @@ export class Store extends DurableObject {
     return this.webSocketClose(socket);
   }
 
+  /** Holds a caller from outside back, because a deletion would end its `live()` for good. @param {Caller} caller */
+  async #awaitDeletions({ prefix }) {
+    if (prefix !== undefined) await this.#deletions.passed();
+  }
+
   /** Handles an incoming event, once the isolate has memory for it. @template T @param {() => Promise<T>} work */
   #event(work) {
     this.#parts.upkeep.steps.noteEvent();
@@ -321,7 +331,8 @@ export class Store extends DurableObject {
     try {
       return fields && this.options(fields.name).archive;
     } catch {
-      return undefined;
+      // Only a store with an archive plans uploads.
+      return fields?.uploadAt ? { required: fields.isArchiveRequired } : undefined;
     }
   }
 
@@ -347,7 +358,7 @@ export class Store extends DurableObject {
    *
    * @param {(release: () => void) => Promise<object>} work may release the writes before it ends
    */
-  #inTurn(work) {
+  async #inTurn(work) {
     this.#parts.upkeep.steps.noteEvent();
     if (this.#defect?.message === NO_SQLITE) return refusal(this.#defect);
     const release = this.#parts.ending.begin();
