@@ -101,3 +101,15 @@ test('openStore refuses wrong options, and a cluster of several members', async 
   await (await open({ dir, members: 2 })).close();
   await assert.rejects(openStore({ dir }), /a store has one member/);
 });
+
+test('a loop over list() can rewrite more than the history holds', () =>
+  using(openStore, 'migration', {}, async (etcd) => {
+    for (let count = 0; count < 100; count += 1) await etcd.put(`old/${count}`, LARGE);
+    const listing = etcd.list('old/');
+    for await (const { key, value } of listing) await etcd.put(key, `${value}!`);
+    await until('the history to be freed', async () => {
+      await rewrite(etcd, 20);
+      await etcd.get('old/', { prefix: true, limit: 1 });
+      return isCompacted(etcd, listing.revision);
+    });
+  }));

@@ -3,6 +3,7 @@
 
 import { Code } from '../client/error.js';
 import { ENDS_WITH_KEYS } from '../client/ttl.js';
+import { PagedReads } from './paged-reads.js';
 
 /** The session of the upkeep's own calls. Those of clients count up from 1. */
 const SESSION = 2 ** 48;
@@ -25,6 +26,7 @@ export class Upkeep {
   /** @type {any[]} The clients' messages that wait for a purge. */
   #held = [];
   #backlogBytes = 0;
+  #pagedReads = new PagedReads();
   /** @type {Map<number, string | undefined>} The token of each watch's session. */
   #watches = new Map();
   /** @type {(response?: any) => void} Takes the answer to the call in flight. */
@@ -56,6 +58,7 @@ export class Upkeep {
       return this.#awaitPurge(PAUSES);
     }
     this.#backlogBytes += request?.length ?? 0;
+    this.#pagedReads.noteRequest(message);
     if (type === 'end') this.#watches.delete(session);
     if (path === WATCH) this.#watches.set(session, token);
     // The member reads no field that etcd lacks.
@@ -64,13 +67,15 @@ export class Upkeep {
   }
 
   /** Notes a message of the host. Returns whether it was only for the upkeep. @param {any} message */
-  takes({ type, at, session, code, text }) {
+  takes(message) {
+    const { type, at, session, code, text } = message;
     if (type === 'alarm') this.#setAlarm(at);
     if (type !== 'answer') return false;
     if (session === SESSION) {
       this.#answer(code ? undefined : JSON.parse(text));
       return true;
     }
+    this.#pagedReads.noteAnswer(message);
     if (code) this.#watches.delete(session);
     this.#review(code === Code.ResourceExhausted);
     return false;
@@ -124,9 +129,8 @@ export class Upkeep {
     const newest = Number((await this.#call('auth/status', {}))?.header.revision);
     const oldest = Math.max(this.#host.history?.compactRevision ?? 0, 1);
     if (!newest || !(this.#isFull || this.#lastBytes >= this.#next.bytes)) return;
-    const revision = this.#isFull
-      ? newest
-      : this.#next.revision || Math.floor((oldest + newest) / 2);
+    const due = this.#next.revision || Math.floor((oldest + newest) / 2);
+    const revision = this.#isFull ? newest : Math.min(due, this.#pagedReads.oldest());
     this.#next = {
       bytes: this.#lastBytes + (this.#options.historyBytes ?? Infinity),
       revision: newest,
