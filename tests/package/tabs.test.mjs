@@ -22,12 +22,6 @@ const OPEN = 'globalThis.etcd = await kvorum.openStore({ dir: "data" });';
 const READ = 'return (await etcd.get("key")).kvs[0]?.value;';
 const LOST = /^15 .*was deleted, or the browser has cleared/;
 
-async function tabWith(site, code) {
-  const tab = await site.openTab();
-  await tab.run(code);
-  return tab;
-}
-
 for (const seed of SEEDS) {
   scene(`the life of seed ${seed}`, async (stage) => {
     await new Life(await Site.start(stage)).play(seed, 20);
@@ -92,7 +86,7 @@ scene(
   async (stage) => {
     const site = await Site.start(stage);
     const open = 'globalThis.etcd = await kvorum.open({ dir: "data", members: 3 });';
-    const first = await tabWith(site, open);
+    const first = await site.tabWith(open);
     const second = await site.openTab();
     await first.show();
     await second.run(open);
@@ -114,7 +108,7 @@ scene(
   'a frozen owner is named, and its clients recover',
   async (stage) => {
     const site = await Site.start(stage);
-    const [other, owner] = [await tabWith(site, OPEN), await tabWith(site, OPEN)];
+    const [other, owner] = [await site.tabWith(OPEN), await site.tabWith(OPEN)];
     await until('the handover', owner.owns);
     await owner.run('await etcd.put("key", "kept")');
     await owner.freeze();
@@ -132,9 +126,9 @@ scene(
   'after site data is cleared, old clients fail, and old and new pages share one member',
   async (stage) => {
     const site = await Site.start(stage);
-    const old = await tabWith(site, `${OPEN} await etcd.put("key", "gone")`);
+    const old = await site.tabWith(`${OPEN} await etcd.put("key", "gone")`);
     await site.clear();
-    const fresh = await tabWith(site, OPEN);
+    const fresh = await site.tabWith(OPEN);
     assert.equal(await fresh.run(READ), undefined);
     assert.match(await old.run('return failure(etcd.put("key", "lost"))'), LOST);
     await old.run(`${OPEN} await etcd.put("key", "new")`);
@@ -169,9 +163,9 @@ scene(
     (async () => { for await (const { value } of etcd.watch('key', { revision: 1 })) seen.push(value); })();`;
     const [OLD, NEW] = [open('await import("/released/browser/index.js")'), open('kvorum')];
     const values = [];
-    let owner = await tabWith(site, OLD);
+    let owner = await site.tabWith(OLD);
     for (const code of [NEW, OLD, NEW]) {
-      const next = await tabWith(site, code);
+      const next = await site.tabWith(code);
       for (const tab of [owner, next])
         await tab.run(`await etcd.put('key', '${values.push(values.length + 1)}')`);
       for (const tab of [owner, next])
@@ -218,7 +212,7 @@ scene(
   async (stage) => {
     const site = await Site.start(stage);
     await site.send('Storage.overrideQuotaForOrigin', { origin: site.server.url, quotaSize: 24e6 });
-    const tab = await tabWith(site, OPEN);
+    const tab = await site.tabWith(OPEN);
     const put = (key, bytes) => tab.run(`return failure(etcd.put('${key}', 'x'.repeat(${bytes})))`);
     for (const bytes of [100_000, 1_400_000]) {
       let outcome = 'none';
@@ -244,8 +238,7 @@ scene(
     const plain = await site.openTab(undefined, site.server.url.replace('127.0.0.1', 'plain.test'));
     assert.match(await plain.run(open), /^9 .*plain http: serve it by https/);
     assert.equal(await plain.run('return kvorum.persistStorage()'), false);
-    const refused = await tabWith(
-      site,
+    const refused = await site.tabWith(
       'navigator.storage.getDirectory = () => Promise.reject(new DOMException("", "SecurityError"))',
     );
     assert.match(await refused.run(open), /^9 .*SecurityError.*private browsing/);
@@ -256,7 +249,7 @@ scene(
 scene(
   'the watch of a quiet key outlasts compactions and a handover',
   async (stage) => {
-    const tab = await tabWith(await Site.start(stage), OPEN);
+    const tab = await (await Site.start(stage)).tabWith(OPEN);
     const value = await tab.run(`
     const other = await kvorum.openStore({ dir: 'data' });
     const watch = other.watch('quiet');

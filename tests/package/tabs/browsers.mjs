@@ -81,6 +81,12 @@ export class Site {
     return tab;
   }
 
+  async tabWith(code) {
+    const tab = await this.openTab();
+    await tab.run(code);
+    return tab;
+  }
+
   async send(method, parameters, page = this.control) {
     return (await this.browser.context.newCDPSession(page)).send(method, parameters);
   }

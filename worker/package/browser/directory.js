@@ -5,7 +5,7 @@
 
 import { Code, EtcdError } from '../client/error.js';
 import { sleep } from '../client/pauses.js';
-import { REAL_TIME } from '../client/time.js';
+import { REAL_TIME, nextTurn } from '../client/time.js';
 import { directoryOf, namesIn } from './files.js';
 import { TAKEN } from './opfs.js';
 import { wasmModule } from './parts.js';
@@ -34,11 +34,14 @@ function thisBrowser() {
     isVisible: () => globalThis.document?.visibilityState === 'visible',
     isFrozen: () => isFrozen,
     subscribe(onTick, onVisibility) {
+      // In a hidden tab, Chromium runs a timer that another timer has set only once a minute.
+      const schedule = () => REAL_TIME.setTimeout(() => nextTurn(tick), TICK_MS);
       const tick = () => {
-        timer = REAL_TIME.setTimeout(tick, TICK_MS);
+        if (over.signal.aborted) return;
+        timer = schedule();
         onTick();
       };
-      let timer = REAL_TIME.setTimeout(tick, TICK_MS);
+      let timer = schedule();
       const over = new AbortController();
       const listeners = {
         visibilitychange: onVisibility,
@@ -115,6 +118,7 @@ export async function deleteDirectory(dir) {
   await whileSettingUp(dir, async () => {
     const directory = await directoryOf(dir, false).catch(ignoreMissing);
     if (!directory) return;
+    await deleteInner(dir, directory);
     // Without their marker, all clients end, and the owner releases the lock.
     for (const marker of (await namesIn(directory)).filter(isMarker))
       await directory.removeEntry(marker);
@@ -124,6 +128,21 @@ export async function deleteDirectory(dir) {
     const parent = await directoryOf(parts.join('/'));
     await whileLocked(dir, namesOf(dir), () => remove(dir, parent, name));
   });
+}
+
+/**
+ * Deletes the shared directories below this one, each of which has its own clients and lock.
+ *
+ * @param {string} dir
+ * @param {FileSystemDirectoryHandle} directory
+ */
+async function deleteInner(dir, directory) {
+  for (const name of await namesIn(directory)) {
+    const inner = await directory.getDirectoryHandle(name).catch(() => undefined);
+    if (!inner) continue;
+    if ((await namesIn(inner)).some(isMarker)) await deleteDirectory(`${dir}/${name}`);
+    else await deleteInner(`${dir}/${name}`, inner);
+  }
 }
 
 /** @type {typeof import('../index.js').persistStorage} */
