@@ -113,7 +113,7 @@ scene(
     await timer.noted(18, 60_000);
     assert.doesNotMatch(stores.log, /slowed down/);
 
-    const kinds = ['loop', 'unawaited', 'remote', 'pair', 'blink'];
+    const kinds = ['loop', 'unawaited', 'remote', 'pair', 'blink', 'fan'];
     const loops = kinds.map((kind) => storeOf(stores, kind));
     for (const { etcd } of loops) await etcd.put('a', '0');
     for (const [at, { errors }] of loops.entries())

@@ -31,6 +31,7 @@ const KINDS = {
   unawaited: (etcd) => ({ on: { a: () => void etcd.put('a', '') } }),
   remote: (etcd, note, { env }) => ({ on: { a: () => store(env.STORES, 'remote').put('a', '') } }),
   pair: (etcd) => ({ on: { a: () => etcd.put('b', ''), b: () => etcd.increment('a') } }),
+  fan: (etcd) => ({ on: { a: () => Promise.all([1, 2, 3].map((at) => etcd.put(`a${at}`, ''))) } }),
   blink: (etcd) => ({
     on: { a: ({ type }) => (type === 'put' ? etcd.delete('a') : etcd.put('a', '')) },
   }),

@@ -5,7 +5,8 @@
 //
 // A long queue is many short chains, and each expiry begins a new one. Only the puts of deep calls
 // below a reaction's prefix count. Past a number of them, a reaction pauses after each, and the pause
-// doubles with each further depth.
+// doubles with each further depth. A cycle with several puts in each call grows wide instead. It shows
+// in a key that causes its own put more often than the chain is deep, and each call doubles its pause.
 //
 // The platform does not say which call a write is from. So a write by the application's code counts
 // for the deepest call that runs. If such puts go on while the reaction pauses, they have another
@@ -22,14 +23,18 @@ import { PUT, TXN, bytesOf, parseRequest } from './calls.js';
  * @property {number} depth that of its deepest call with a counted put
  * @property {number} pauseMs
  * @property {number} last its newest revision
+ * @property {{ key: string, count: number }} [cycle] the first key that has caused its own put
+ * @property {boolean} [isWide]
  * @property {boolean} [isDissolved]
  *
  * @typedef {{ chain: Chain, depth: number }} Link the place of a revision in a chain
- * @typedef {{ prefix: string, link?: Link, next?: Link }} Call with the places of its change and its writes
+ * @typedef {{ prefix: string, key: string, link?: Link, next?: Link }} Call with the places of its change and its writes
  * @typedef {{ chain: Chain, retryAt: number }} Brake
  */
 
 const [FREE_DEPTH, FREE_PUTS] = [5, 500];
+/** The depth from which cycles are counted, and the longest key that is saved for that. */
+const [CYCLE_DEPTH, KEY_CHARACTERS] = [3, 1024];
 const [PAUSE_MS, PAUSE_MAX_MS] = [50, 60_000];
 /** The time after a call in which a write that it has not awaited may arrive. */
 const UNAWAITED_MS = 20;
@@ -38,6 +43,14 @@ const LINKS_MAX = 50_000;
 
 /** @param {Call | undefined} call */
 const depthOf = (call) => (call?.link && !call.link.chain.isDissolved ? call.link.depth : 0);
+
+/** Notes that a call has put the key of its change. @param {Call} call @param {boolean} isOwn */
+function countCycle({ key, link }, isOwn) {
+  if (link?.chain.isOwn !== isOwn || link.depth < CYCLE_DEPTH || key.length > KEY_CHARACTERS)
+    return;
+  const cycle = (link.chain.cycle ??= { key, count: 0 });
+  if (cycle.key === key && (cycle.count += 1) > link.depth) link.chain.isWide = true;
+}
 
 export class Chains {
   #prefixes;
@@ -75,10 +88,10 @@ export class Chains {
     return brake;
   }
 
-  /** Notes a call of a reaction. Returns the function that notes its end. @param {string} prefix @param {number} revision */
-  begin(prefix, revision) {
+  /** Notes a call of a reaction. Returns the function that notes its end. @param {string} prefix @param {{ key: string, revision: number }} change */
+  begin(prefix, { key, revision }) {
     const link = this.#links.get(revision) ?? this.#saved.find(({ until }) => revision <= until);
-    const call = { prefix, link };
+    const call = { prefix, key, link };
     this.#calls.add(call);
     return () => {
       this.#calls.delete(call);
@@ -106,7 +119,8 @@ export class Chains {
         const puts = path === PUT || path === TXN ? putsOf(parseRequest(body), response) : [];
         const keys = puts.map(({ key }) => toText(bytesOf(key)));
         const fed = this.#prefixes.filter((one) => keys.some((key) => key.startsWith(one)));
-        if (depthOf(call) < FREE_DEPTH)
+        if (call && keys.includes(call.key)) countCycle(call, isOwn);
+        if (depthOf(call) < (call?.link?.chain.isWide ? 1 : FREE_DEPTH))
           for (const other of fed) if (other !== call?.prefix) this.#dissolve(other, isOwn);
         if (call && (fed.length > 0 || hasDeleted(response)))
           this.#extend(call, isOwn, Number(response.header.revision), fed.length > 0);
@@ -135,8 +149,10 @@ export class Chains {
     call.next = { chain, depth: depth + 1 };
     this.#links.set(revision, call.next);
     chain.last = revision;
-    if (!isPut || depth < FREE_DEPTH || (chain.puts += 1) <= FREE_PUTS) return;
-    if (depth > chain.depth) chain.pauseMs = Math.min(2 * chain.pauseMs || PAUSE_MS, PAUSE_MAX_MS);
+    const isWide = continues && link.chain.isWide;
+    if (!isPut || (depth < FREE_DEPTH && !isWide) || (chain.puts += 1) <= FREE_PUTS) return;
+    if (depth > chain.depth || (isWide && !next))
+      chain.pauseMs = Math.min(2 * chain.pauseMs || PAUSE_MS, PAUSE_MAX_MS);
     chain.depth = Math.max(chain.depth, depth);
     this.#brakes.set(call.prefix, { chain, retryAt: Date.now() + chain.pauseMs });
   }

@@ -303,8 +303,8 @@ export class Reaction {
     return verdict === 'skip';
   }
 
-  /** Calls the application's code. @param {{ revision: number }} change @param {(signal: AbortSignal) => unknown} call */
-  async #run({ revision }, call) {
+  /** Calls the application's code. @param {{ key: string, revision: number }} change @param {(signal: AbortSignal) => unknown} call */
+  async #run(change, call) {
     const { calls, chains, ending } = this.#shared;
     while (ending.pending) await ending.pending;
     this.#checkRunning();
@@ -313,7 +313,7 @@ export class Reaction {
     const { signal } = controller;
     const deadline = Date.now() + TIMEOUT_MS;
     this.#call = { controller, deadline };
-    const end = chains.begin(this.prefix, revision);
+    const end = chains.begin(this.prefix, change);
     return new Promise((resolve, reject) => {
       signal.addEventListener('abort', () => reject(signal.reason));
       const result = Promise.resolve(signal).then(call);
