@@ -52,7 +52,9 @@ scene(
     stage.expects(/status of 503/, /net::ERR_/, ...HUB_GONE);
     const server = await up(stage);
     assert.match(await server.nextLine(), /^The web UI is at /);
-    const tab = await (await stage.browser(server)).open('/');
+    const url = server.url.replace('127.0.0.1', 'localhost');
+    const tab = await (await stage.browser({ url })).open('/');
+    assert.equal(new URL(tab.page.url()).origin, server.url);
     await tab.leader();
     await tab.put('color', 'red');
     await tab.rowOf('color').waitFor();
@@ -73,7 +75,10 @@ scene(
 
     server.build('program');
     assert.equal(await server.nextLine(), `kvorum ready: ${server.url}/\n`);
-    assert.equal(await new Etcdctl(server.url).run('get', 'color'), 'color\nred\n');
+    const etcdctl = new Etcdctl(server.url);
+    // Unlike a read, a write is not sent again.
+    await etcdctl.run('put', 'size', 'large');
+    assert.equal(await etcdctl.run('get', 'color'), 'color\nred\n');
     await tab.page.locator(NOTICE).waitFor({ state: 'detached' });
     assert.equal(await tab.page.locator('[data-notice]').count(), 0);
   },

@@ -5,29 +5,39 @@
 
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, OnceLock};
 use std::thread;
+use std::time::Duration;
 
 use crate::packaging::site::Files;
 
 /// The most bytes of a request that are read.
 const REQUEST_BYTES: u64 = 64 * 1024;
 
-const NO_MODULES: &str = "The terminal, the Lab, Health, Space, Access, imports and backups wait \
-    for their code, and other tabs and etcdctl for the hub.";
+/// A page that has asked for no file for this long has finished loading.
+const QUIET: Duration = Duration::from_secs(3);
+
+const NO_MODULES: &str = "The terminal, most lessons, the Lab, Health, Space, Access and backups \
+    wait for their code, and other tabs and etcdctl for the hub.";
 const NO_HUB: &str = "Other tabs and etcdctl cannot reach this cluster until the hub has started.";
 
+#[derive(Default)]
 pub(crate) struct EarlyPage {
     /// The site with only its first modules.
     first: Files,
     whole: OnceLock<Files>,
     /// Whether the hub will start without data, so that no cluster owns a name there.
     is_hub_new: bool,
+    /// The requests for files since the last check.
+    files: AtomicUsize,
+    /// The WebSockets that wait for the hub.
+    sockets: AtomicUsize,
 }
 
 impl EarlyPage {
     pub(crate) fn serve(listener: TcpListener, first: Files, is_hub_new: bool) -> Arc<Self> {
-        let page = Arc::new(Self { first, whole: OnceLock::new(), is_hub_new });
+        let page = Arc::new(Self { first, is_hub_new, ..Self::default() });
         let served = Arc::clone(&page);
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
@@ -43,6 +53,15 @@ impl EarlyPage {
         self.whole.get_or_init(|| files);
     }
 
+    /// Waits until no page is loading, because the hub's start breaks all connections. `is_opening`
+    /// says that a browser may be about to load one. Returns whether a page is open.
+    pub(crate) fn drain(&self, mut is_opening: bool) -> bool {
+        while (self.files.swap(0, SeqCst) > 0) | std::mem::take(&mut is_opening) {
+            thread::sleep(QUIET);
+        }
+        self.sockets.load(SeqCst) > 0
+    }
+
     fn answer(&self, mut stream: &TcpStream) -> io::Result<()> {
         let mut lines = BufReader::new(stream.take(REQUEST_BYTES)).lines().map_while(Result::ok);
         let head: String = lines.by_ref().take_while(|line| !line.is_empty()).collect();
@@ -50,13 +69,25 @@ impl EarlyPage {
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         if path == "/relay" {
             // A WebSocket is left waiting, because browsers delay new ones after each failure.
+            self.sockets.fetch_add(1, SeqCst);
             lines.for_each(drop);
+            self.sockets.fetch_sub(1, SeqCst);
             return Ok(());
+        }
+        let address = stream.local_addr()?;
+        // Browsers keep data by origin, and the hub sends the visitors of localhost to this one.
+        if head.to_lowercase().contains("host: localhost:") {
+            let location = format!("Location: http://{address}{target}");
+            return write!(stream, "HTTP/1.1 307 Moved\r\n{location}\r\nConnection: close\r\n\r\n");
         }
         let index = if path.ends_with('/') { "index.html" } else { "" };
         let name = format!("{}{index}", path.trim_start_matches('/'));
         let (status, name, body) = match self.file(&name, query) {
-            Some(body) => ("200 OK", name.as_str(), body),
+            Some(body) => {
+                self.files
+                    .fetch_add(usize::from(name != "build.json" && name != "index.html"), SeqCst);
+                ("200 OK", name.as_str(), body)
+            }
             None => ("503 Building\r\nRefresh: 2", "", "This part is still being built.\n".into()),
         };
         let media_type = match name.rsplit('.').next() {
@@ -71,10 +102,9 @@ impl EarlyPage {
         // The page recognises a hub by the `ws://` in its policy.
         let head = format!(
             "HTTP/1.1 {status}\r\nContent-Type: {media_type}\r\nContent-Length: {}\r\n\
-             Content-Security-Policy: connect-src 'self' ws://{}; frame-ancestors 'self'\r\n\
+             Content-Security-Policy: connect-src 'self' ws://{address}; frame-ancestors 'self'\r\n\
              Kvorum-Building: {missing}\r\nCache-Control: no-store\r\nConnection: close\r\n\r\n",
-            body.len(),
-            stream.local_addr()?
+            body.len()
         );
         stream.write_all(&[head.into_bytes(), body].concat())
     }

@@ -1,9 +1,11 @@
 //! `cargo xtask up`: builds and serves the page.
 
-use std::env;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::os::unix::process::CommandExt as _;
 use std::process::Stdio;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::Duration;
+use std::{env, thread};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
@@ -13,6 +15,9 @@ use crate::early_page::EarlyPage;
 use crate::packaging::{generated, site};
 use crate::serve::responds_with;
 use crate::{root, run};
+
+/// A build that ends within this time needs no early page.
+const QUICK_BUILD: Duration = Duration::from_secs(10);
 
 /// Options of `cargo xtask up`.
 #[derive(Args)]
@@ -40,14 +45,13 @@ pub(crate) fn up(options: &Options) -> Result<()> {
     run::step("Step 1/3", "the page and its members");
     let (files, build) = site::assemble(&generated::modules(compile::FIRST_MODULES, kind)?, None)?;
     let page = EarlyPage::serve(listen(address)?, files, !data_dir.exists());
-    println!("The web UI is at http://{address}/ while the rest is built.");
-    let has_display = ["DISPLAY", "WAYLAND_DISPLAY"].iter().any(|it| env::var_os(it).is_some());
-    // Without a display, xdg-open would start a browser in the terminal.
-    if !options.no_open && (cfg!(target_os = "macos") || has_display) {
-        let mut opener = run::command(if cfg!(target_os = "macos") { "open" } else { "xdg-open" });
-        opener.arg(format!("http://{address}/")).stdout(Stdio::null()).stderr(Stdio::null());
-        let _ = opener.spawn();
-    }
+    // If the rest is built already, the hub opens the page.
+    let (built, wait) = mpsc::channel::<()>();
+    let (is_first, no_open) = (!root::target().join("debug/kvorum").exists(), options.no_open);
+    let announcer = thread::spawn(move || {
+        let is_slow = is_first || wait.recv_timeout(QUICK_BUILD) == Err(RecvTimeoutError::Timeout);
+        is_slow.then(|| announce(address, no_open))
+    });
 
     run::step("Step 2/3", &format!("the terminal and the other parts of http://{address}/"));
     let (dir, mut files) = (root::target().join("site-dev"), site::Files::new());
@@ -58,10 +62,25 @@ pub(crate) fn up(options: &Options) -> Result<()> {
 
     run::step("Step 3/3", &format!("the program, which lets etcdctl reach http://{address}/"));
     let mut command = run::command(compile::program("kvorum")?);
-    command.args(["open", "--no-open", "--port", &port.to_string(), "--site"]).arg(dir);
+    command.args(["open", "--port", &port.to_string(), "--site"]).arg(dir);
     command.arg("--data-dir").arg(data_dir);
+    drop(built);
+    let is_announced = matches!(announcer.join(), Ok(Some(())));
+    command.args((no_open || is_announced).then_some("--no-open"));
+    command.args(page.drain(is_announced).then_some("--await-members"));
     // `exec` closes the sockets of the early page.
     Err(command.exec()).with_context(|| format!("cannot start `{}`", run::line(&command)))
+}
+
+fn announce(address: SocketAddr, no_open: bool) {
+    println!("The web UI is at http://{address}/ while the rest is built.");
+    let has_display = ["DISPLAY", "WAYLAND_DISPLAY"].iter().any(|it| env::var_os(it).is_some());
+    // Without a display, xdg-open would start a browser in the terminal.
+    if !no_open && (cfg!(target_os = "macos") || has_display) {
+        let mut opener = run::command(if cfg!(target_os = "macos") { "open" } else { "xdg-open" });
+        opener.arg(format!("http://{address}/")).stdout(Stdio::null()).stderr(Stdio::null());
+        let _ = opener.spawn();
+    }
 }
 
 /// Opens a port. The error has advice if another program uses it.

@@ -16,7 +16,7 @@ fn main() -> ExitCode {
         }
     }
     cargo.env_remove("CARGO_MANIFEST_DIR").env_remove("CARGO_MANIFEST_PATH");
-    match cargo.args(["build", "--bin=tools", "--example=features"]).status() {
+    match cargo.args(["build", "--workspace", "--bin=tools", "--example=features"]).status() {
         Ok(status) if status.success() => {}
         Ok(_) => return ExitCode::FAILURE,
         Err(error) => {

@@ -94,6 +94,9 @@ pub(crate) struct OpenArgs {
     /// Do not open the web UI in a browser
     #[arg(long)]
     pub(crate) no_open: bool,
+    /// Report readiness only after the members of an open page have connected.
+    #[arg(long, hide = true)]
+    pub(crate) await_members: bool,
     /// Where to record which cluster owns which name [default: in the user's data directory]
     #[arg(long, value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,

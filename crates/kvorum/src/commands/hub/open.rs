@@ -1,8 +1,10 @@
 //! `kvorum open`: starts a hub on this machine, and opens its page in the browser.
 
-use std::io::Write as _;
-use std::net::{Ipv4Addr, TcpListener};
+use std::io::{self, Read as _, Write as _};
+use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::process::{Command, Stdio};
+use std::thread;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use etcetera::BaseStrategy as _;
@@ -10,6 +12,10 @@ use etcetera::BaseStrategy as _;
 use crate::commands::args::{HubArgs, OpenArgs};
 use crate::services::embedded;
 use crate::transport::url::ListenUrl;
+
+/// The longest wait of `--await-members`. The visitor may have crashed the majority on purpose.
+const MEMBERS_TIMEOUT: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Serves the page until a signal ends it.
 pub(crate) async fn open(args: OpenArgs) -> Result<()> {
@@ -44,14 +50,29 @@ pub(crate) async fn open(args: OpenArgs) -> Result<()> {
         frame_ancestors: Vec::new(),
     };
     super::run(hub, |page| {
-        println!("kvorum ready: {page}");
-        // This fails only if stdout is closed.
-        let _ = std::io::stdout().flush();
-        if !args.no_open {
-            open_browser(page);
-        }
+        let page = page.to_owned();
+        thread::spawn(move || {
+            let end = Instant::now() + MEMBERS_TIMEOUT;
+            while args.await_members && Instant::now() < end && !is_healthy(port).unwrap_or(false) {
+                thread::sleep(POLL_INTERVAL);
+            }
+            println!("kvorum ready: {page}");
+            if !args.no_open {
+                open_browser(&page);
+            }
+        });
     })
     .await
+}
+
+/// Whether the default cluster answers through the hub on this port.
+fn is_healthy(port: u16) -> io::Result<bool> {
+    let (mut stream, mut status) = (TcpStream::connect((Ipv4Addr::LOCALHOST, port))?, [0; 12]);
+    stream.set_read_timeout(Some(MEMBERS_TIMEOUT))?;
+    stream
+        .write_all(format!("GET /health HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\n\r\n").as_bytes())?;
+    stream.read_exact(&mut status)?;
+    Ok(status.ends_with(b"200"))
 }
 
 /// Opens the page in the user's browser, if there is one.
