@@ -8,12 +8,12 @@ use api::{ETCD_CLUSTER_VERSION, ETCD_VERSION, Error};
 
 use crate::{Member, mismatch};
 
-const UNSEEN_ALARMS: &str = "kvorum: the member shows its alarms only after a login, because it runs \
-    etcd or an earlier release. Send a token, or check the member itself";
+const UNSEEN_ALARMS: &str = "kvorum: the member shows its alarms only after a login, because it \
+    runs etcd or an earlier release. Send a token, or check the member itself";
 
 /// A member whose health can be checked.
 pub trait Probed: Member {
-    /// The same member, for calls with other credentials.
+    /// A handle to this member, for calls with other credentials.
     #[must_use]
     fn with_credentials(&self, credentials: Credentials) -> Self;
 }

@@ -14,7 +14,7 @@ pub(super) fn check() -> Result<()> {
     Ok(())
 }
 
-/// The crates that get the feature from these packages, in lines such as `node v1 (/path),testing,`.
+/// The crates that get the feature from these packages, each as `node v1 (/path),testing,`.
 fn with_hooks(packages: impl IntoIterator<Item = &'static str>) -> Result<String> {
     let mut cargo = run::cargo();
     cargo.args(["tree", "--edges=normal", "--target=all", "--prefix=none", "--format={p},{f},"]);

@@ -13,8 +13,8 @@ use crate::maintenance::holds::awaits_archive;
 use crate::maintenance::jobs::ARCHIVE_WAIT_MS;
 use crate::state::replicated::Replicated;
 
-const UNARCHIVED: &str = "kvorum: the history is compacted, but stays on disk until the archive has \
-    it, or space runs short. `endpoint status` shows the state of the archive";
+const UNARCHIVED: &str = "kvorum: the history is compacted, but stays on disk until the archive \
+    has it, or space runs short. `endpoint status` shows the state of the archive";
 
 impl Running {
     /// Answers the callers whose condition holds, or whose deadline has passed.
