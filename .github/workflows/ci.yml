@@ -30,6 +30,11 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: 20
+      # Long tests install Kubernetes and wasm-pack from conda-forge.
+      - if: inputs.command
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
       - run: ${{ inputs.command || '.ci/run' }}

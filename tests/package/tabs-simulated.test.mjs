@@ -9,11 +9,12 @@ import { Life } from './tabs/lives.mjs';
 import { Simulation } from './tabs/simulation.mjs';
 
 const { KVORUM_SEED: SEED, KVORUM_LONG } = process.env;
+const FIRST = SEED ?? process.env.KVORUM_TEST_SEED ?? 0;
 const LIVES = KVORUM_LONG === '1' ? 5000 : 1000;
 
 test('seeded lives have one owner, lose no write, repeat no event, and end each call', () => {
   const program = fileURLToPath(new URL('tabs/seeds.mjs', import.meta.url));
-  const outcomes = String(execFileSync(process.execPath, [program, SEED ?? 0, SEED ? 1 : LIVES]));
+  const outcomes = String(execFileSync(process.execPath, [program, FIRST, SEED ? 1 : LIVES]));
   const reached = [/succeeded/, /frozen/, /cleared/, /could not start/, /another tab now/];
   for (const outcome of SEED ? [] : reached) assert.match(outcomes, outcome);
 });

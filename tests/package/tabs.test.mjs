@@ -9,14 +9,14 @@ import { fileURLToPath } from 'node:url';
 import { FileServer } from '../lib/files.mjs';
 import { pageOf, writeExamples } from '../lib/manual.mjs';
 import { Project } from '../lib/package.mjs';
-import { LONG, scene } from '../lib/scene.mjs';
+import { scene } from '../lib/scene.mjs';
+import { seeds } from '../lib/seeds.mjs';
 import { until } from '../lib/until.mjs';
 import { Site } from './tabs/browsers.mjs';
 import { Life } from './tabs/lives.mjs';
 
 const here = (path) => fileURLToPath(new URL(path, import.meta.url));
-const { KVORUM_SEED: SEED } = process.env;
-const SEEDS = SEED ? SEED.split(',').map(Number) : LONG ? [1, 2, 3, 4, 5, 6] : [1];
+const SEEDS = seeds(6);
 const BY_CDP = { long: true, chromium: "it needs Chromium's DevTools protocol" };
 const OPEN = 'globalThis.etcd = await kvorum.openStore({ dir: "data" });';
 const READ = 'return (await etcd.get("key")).kvs[0]?.value;';

@@ -11,7 +11,7 @@ import { Stores } from '../lib/stores.mjs';
 import { changedTexts } from '../lib/texts.js';
 import { kvorum } from './installed.mjs';
 
-const SEED = process.env.KVORUM_SEED ?? '1';
+const SEED = process.env.KVORUM_SEED ?? process.env.KVORUM_TEST_SEED ?? '1';
 const ROUNDS = LONG ? 400 : 40;
 
 const WORKER = `

@@ -4,12 +4,13 @@
 
 import { readFileSync } from 'node:fs';
 
-import { LONG, scene } from '../lib/scene.mjs';
+import { scene } from '../lib/scene.mjs';
+import { seeds } from '../lib/seeds.mjs';
 import { sleep, until } from '../lib/until.mjs';
 import { Learner, PREPARED_MS, SCENE_MS } from './lib/learner.mjs';
 import { waysOf } from './lib/ways.mjs';
 
-const SEEDS = process.env.KVORUM_SEED ? [Number(process.env.KVORUM_SEED)] : LONG ? [1, 2, 3] : [1];
+const SEEDS = seeds(3);
 const DETOURS_PER_STEP = 3;
 /** A learner presses Ctrl-C after this time. The test holds whether or not the command has ended. */
 const IMPATIENCE_MS = 700;

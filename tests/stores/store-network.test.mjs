@@ -8,14 +8,11 @@ import { isDeepStrictEqual } from 'node:util';
 import { seededRandom } from '../../worker/package/client/time.js';
 import { startRooms, view } from '../lib/rooms.mjs';
 import { LONG, scene } from '../lib/scene.mjs';
+import { seeds } from '../lib/seeds.mjs';
 import { WebSocket } from '../lib/stores.mjs';
 import { sleep, until } from '../lib/until.mjs';
 
-const SEEDS = process.env.KVORUM_SEED
-  ? [Number(process.env.KVORUM_SEED)]
-  : LONG
-    ? [1, 2, 3, 4]
-    : [1];
+const SEEDS = seeds(4);
 const ALL = { prefix: true };
 
 function chooser(seed) {

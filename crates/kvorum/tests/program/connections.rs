@@ -160,7 +160,9 @@ async fn too_many_clients_are_refused_and_the_member_goes_on() {
 #[tokio::test(flavor = "multi_thread")]
 async fn addresses_and_empty_settings_are_taken_as_in_etcd() {
     if std::net::TcpListener::bind("[::1]:0").is_err() {
-        return eprintln!("skipped: this machine has no IPv6");
+        // The test runner would hide the output of `eprintln!`.
+        let line = b"SKIPPED: this machine has no IPv6\n";
+        return std::io::Write::write_all(&mut std::io::stderr(), line).expect("write to stderr");
     }
     for hosts in [&["0.0.0.0"][..], &["[::]"], &["127.0.0.1", "[0:0::0001]", "localhost"]] {
         let server = members(&["a"]).remove(0);

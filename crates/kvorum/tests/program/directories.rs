@@ -139,7 +139,7 @@ fn the_clusters_and_the_archives_of_releases_are_opened() {
         let dir = tempfile::tempdir().expect("create a temp dir");
         tar(&["-xzf"], &Path::new(FIXTURES).join(release).join("servers.tar.gz"), dir.path(), &[]);
         let path = |name: &str| dir.path().join(name).display().to_string();
-        let keys = upgrade_cluster(&dir.path().join("m"), hash);
+        let keys = upgrade_cluster(&dir.path().join("m"), hash, release);
 
         let mut restored = members(&["default"]).remove(0);
         let mut restore = Command::new(KVORUM);
@@ -194,8 +194,10 @@ const ALL_KEYS: [&str; 3] = ["get", "", "--from-key"];
 
 /// Starts the cluster in `dir`, and restarts one member after the other while it takes writes.
 /// Until then they run the program in `KVORUM_RELEASE`, if that is set. Returns its keys.
-fn upgrade_cluster(dir: &Path, hash: [u32; 3]) -> String {
-    let program = env::var_os("KVORUM_RELEASE").unwrap_or(KVORUM.into());
+fn upgrade_cluster(dir: &Path, hash: [u32; 3], release: &str) -> String {
+    // Members that have all used Noise cannot go back to the program of fec41e93.
+    let can_open = |program: &String| release != "fc59a8ba" || !program.contains("fec41e93");
+    let program = env::var("KVORUM_RELEASE").ok().filter(can_open).unwrap_or(KVORUM.into());
     let at_fixture = |(mut server, peer): (Server, u16)| {
         // The members dial the peer URLs that their directories have.
         server.peer = peer;

@@ -68,7 +68,7 @@ pub(super) fn release() -> Result<[(&'static str, PathBuf); 2]> {
 /// Counts lines such as `--- PASS: TestList (0.10s)`. Lines of subtests are indented, and ignored.
 pub(super) fn of_go(log: &str) -> Counts {
     let count = |head| log.lines().filter(|line| line.starts_with(head)).count() as u64;
-    Counts::new(count("--- PASS: "), count("--- FAIL: "))
+    Counts { skipped: count("--- SKIP"), ..Counts::new(count("--- PASS: "), count("--- FAIL: ")) }
 }
 
 /// Builds the storage tests and the API server.

@@ -13,7 +13,7 @@ use self::list::{LONG_TESTS, LongTest};
 use self::results::{Row, is_fresh, read, record, sum};
 pub(super) use self::round::FAULT_CALLS;
 use self::round::Round;
-use super::{prepare, reconcile};
+use super::{Need, prepare, reconcile};
 use crate::compile::Kind;
 use crate::digest::Digest;
 use crate::{root, run};
@@ -22,6 +22,9 @@ const RESULTS: &str = "tests/long-runs.tsv";
 
 /// The minutes that `stale` gives to each test with several rounds.
 const STALE_MINUTES: u64 = 5;
+
+/// The assumed length of a test that has not passed yet.
+const UNKNOWN_MINUTES: u64 = 20;
 
 /// Runs the tests that `name` selects, also after a failure. Returns whether all have passed.
 pub(super) fn run(name: &str, minutes: u64) -> Result<bool> {
@@ -32,13 +35,14 @@ pub(super) fn run(name: &str, minutes: u64) -> Result<bool> {
     let covered = tests.iter().flat_map(|long| long.covers);
     let mut status = run::command("git");
     let changed =
-        run::output(status.args(["status", "--porcelain", "--", ".cargo"]).args(covered))?;
+        run::output(status.args(["status", "--porcelain", "--", "Cargo.lock"]).args(covered))?;
     ensure!(changed.is_empty(), "results are recorded by commit, so commit these:\n{changed}");
     let (start, earlier, mut rows) = (Instant::now(), read(&root::path(RESULTS))?, Vec::new());
     for long in tests {
         let left = minutes.saturating_sub(start.elapsed().as_secs() / 60);
-        let last = earlier.iter().rfind(|row| row.name == long.name).map_or(0, |row| row.seconds);
-        let least = if matches!(long.round, Round::Once(..)) { last / 60 } else { 0 };
+        let last = earlier.iter().rfind(|row| row.name == long.name && row.has_passed());
+        let last = last.map_or(UNKNOWN_MINUTES, |row| row.seconds / 60);
+        let least = if matches!(long.round, Round::Once(..)) { last } else { 0 };
         // The stalest test runs even if it does not fit, or it would never get its turn.
         if !is_stale || least < left || rows.is_empty() {
             rows.push(run_one(long, if is_stale { left.min(STALE_MINUTES) } else { minutes })?);
@@ -88,7 +92,8 @@ fn run_one(long: &LongTest, minutes: u64) -> Result<Row> {
 fn stale() -> Result<Vec<&'static LongTest>> {
     let (rows, mut stale) = (read(&root::path(RESULTS))?, Vec::new());
     for long in LONG_TESTS {
-        stale.extend((!is_fresh(&rows, long.name, &code(long)?)).then_some(long));
+        let is_seeded = !matches!(long.round, Round::Once(..));
+        stale.extend((!is_fresh(&rows, long.name, &code(long)?, is_seeded)).then_some(long));
     }
     stale.sort_by_key(|long| rows.iter().rposition(|row| row.name == long.name));
     Ok(stale)
@@ -109,10 +114,17 @@ pub(super) fn print_list() {
     }
 }
 
-/// The hash of the committed files that a test covers.
+/// The hash of the committed files that a test covers, and of the versions of libraries.
 fn code(long: &LongTest) -> Result<String> {
     let mut code = Digest::default();
-    for path in long.covers {
+    let lock = std::fs::read_to_string(root::path("Cargo.lock"))?;
+    code.add(
+        "",
+        String::from_iter(lock.lines().filter(|it| it.starts_with("checksum"))).as_bytes(),
+    );
+    for path in
+        long.covers.iter().chain(long.round.needs().contains(&Need::Node).then_some(&"tests/lib"))
+    {
         code.add(path, object_id(&format!("HEAD:{path}"))?.as_bytes());
     }
     Ok(code.hex())

@@ -204,6 +204,8 @@ fn provide(need: Need, kind: Kind, prepared: &mut Prepared) -> Result<()> {
         Need::WebKit => tools::webkit()?,
         Need::Node => tools::node()?,
         Need::Etcd => tools::etcd()?,
+        Need::Kubernetes => kubernetes::release()?.into(),
+        Need::WasmPack => wasm_pack::install()?,
         Need::Checker => vec![("KVORUM_CHECKER", robustness::checker()?)],
         Need::GoProxy => vec![("GO", tools::go()?), ("KVORUM_GO_PROXY", go::build()?)],
         Need::WasmTests => {

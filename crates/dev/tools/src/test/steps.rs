@@ -29,6 +29,10 @@ pub(crate) enum Need {
     Node,
     /// etcd, etcdctl and etcdutl.
     Etcd,
+    /// The programs of a release of Kubernetes.
+    Kubernetes,
+    /// wasm-pack and geckodriver.
+    WasmPack,
     /// The program that records histories, and checks them with etcd's code.
     Checker,
     /// The page, its wasm modules and the native program.

@@ -1,36 +1,43 @@
-//! The long test `upgrade`: runs a cluster of the last release, and upgrades it member by member.
+//! The long test `upgrade`: runs clusters of releases, and upgrades them member by member.
 
 use std::fs;
 use std::path::PathBuf;
-use std::process::Command;
 
 use anyhow::Result;
 
+use super::steps::logged;
 use super::tools::when_changed;
+use super::{Counts, Outcome, attempt};
 use crate::{root, run};
 
-/// The commit of the last release.
-const RELEASE: &str = "fc59a8ba";
+/// The commits of the releases. The first has the older handshake.
+const RELEASES: [&str; 2] = ["fec41e93", "fc59a8ba"];
 
-/// The variable that names the program of that release. If it is not set, the program is built.
+/// The variable that names the program of a release. If it is not set, those above are built.
 const PROGRAM: &str = "KVORUM_RELEASE";
 
-/// The command that runs the test.
-pub(super) fn tests() -> Result<Command> {
-    let program = std::env::var_os(PROGRAM).map_or_else(build, |path| Ok(path.into()))?;
-    let mut cargo = run::cargo();
-    cargo.args(["test", "--test", "program", "--", "directories::"]).env(PROGRAM, program);
-    Ok(cargo)
+pub(super) fn run() -> Outcome {
+    attempt(|| {
+        let given = std::env::var_os(PROGRAM).map(|path| vec![Ok(path.into())]);
+        let mut total = Counts::default();
+        for program in given.unwrap_or_else(|| RELEASES.map(build).into()) {
+            let mut cargo = run::cargo();
+            cargo.args(["test", "--test", "program", "--", "directories::"]).env(PROGRAM, program?);
+            let (counts, result) = logged("long-upgrade", &mut cargo, Counts::of_cargo);
+            total += result.map(|()| counts)?;
+        }
+        Ok((total, Ok(())))
+    })
 }
 
-fn build() -> Result<PathBuf> {
-    let dir = root::target().join(format!("release-{RELEASE}"));
+fn build(release: &str) -> Result<PathBuf> {
+    let dir = root::target().join(format!("release-{release}"));
     let program = dir.join("target/debug/kvorum");
-    when_changed("release", RELEASE.as_bytes(), &program, || {
-        run::step("Building", &format!("the release {RELEASE}"));
+    when_changed(release, &[], &program, || {
+        run::step("Building", &format!("the release {release}"));
         fs::create_dir_all(&dir)?;
         let sources = dir.join("sources.tar");
-        run::run(run::command("git").args(["archive", RELEASE, "--output"]).arg(&sources))?;
+        run::run(run::command("git").args(["archive", release, "--output"]).arg(&sources))?;
         run::run(run::command("tar").arg("-xf").arg(&sources).current_dir(&dir))?;
         let mut cargo = run::cargo();
         cargo.args(["build", "--package", "kvorum"]).current_dir(&dir);

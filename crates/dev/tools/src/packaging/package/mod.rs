@@ -34,6 +34,10 @@ pub(crate) fn package(kind: Kind) -> Result<PathBuf> {
     let file = root::target()
         .join(kind.dir("npm"))
         .join(format!("kvorum-{}.tgz", env!("CARGO_PKG_VERSION")));
+    if !file.exists() {
+        // Recipes install `kvorum-*.tgz`, which must not match another version.
+        super::bindgen::remove_dir(&root::target().join(kind.dir("npm")))?;
+    }
     fs::create_dir_all(file.parent().unwrap_or(&file))?;
     let tar = archive::tar(files.iter().map(|(name, bytes)| Entry {
         path: format!("package/{name}"),

@@ -2,7 +2,7 @@
 
 use super::round::{self, Round};
 use crate::test::steps::{IN_BROWSERS, MIXED, Need, PACKAGED, check, step_tests};
-use crate::test::{attempt, wasm_pack};
+use crate::test::wasm_pack;
 use crate::test::{etcd_suite, etcd_versions, kubernetes, library, robustness, soak, upgrade};
 use crate::{next_build, verify};
 
@@ -45,7 +45,9 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         about: "random histories of the store against its model",
         unit: "cases",
         covers: &["crates/member/api", "crates/member/mvcc"],
-        round: Round::Many(&[], |_| round::cases("--test=model", 1000)),
+        round: Round::Many(&[], |_| {
+            round::cases("--test=model -- as_the_model one_at_once watch:: each_step_of", 1000)
+        }),
     },
     LongTest {
         name: "wal-crash",
@@ -53,7 +55,7 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         unit: "cases",
         covers: &["crates/member/wal", "crates/member/storage"],
         round: Round::Many(&[], |_| {
-            round::cases("--test=suite -- a_crash a_failing_disk a_lying_disk", 5000)
+            round::cases("--test=suite -- keeps_what_was_synced invents_nothing", 5000)
         }),
     },
     LongTest {
@@ -72,10 +74,10 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
     },
     LongTest {
         name: "upgrade",
-        about: "a cluster of the last release is upgraded one member at a time",
+        about: "clusters of the last two releases are upgraded one member at a time",
         unit: "tests",
         covers: &["crates", "tests/directories"],
-        round: Round::Once(&[], |_| round::cargo("upgrade", upgrade::tests())),
+        round: Round::Once(&[], |_| upgrade::run()),
     },
     LongTest {
         name: "mutants",
@@ -116,7 +118,7 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
             "crates/member/node",
             "crates/copies/sidecar",
         ],
-        round: Round::Many(&[], |_| round::cases("--test=seeded a_replica_that", 100)),
+        round: Round::Many(&[], |_| round::cases("--test=seeded a_replica_that_serves", 100)),
     },
     LongTest {
         name: "archives",
@@ -171,6 +173,7 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         about: "the npm package in Jest, Next.js, esbuild, older versions of Vite, each Node",
         unit: "tests",
         covers: &[
+            "crates/dev/tools/src/packaging",
             "crates/etcd/callers",
             "crates/member/api",
             "crates/member/faults",
@@ -279,21 +282,24 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         about: "maintenance of 2 GiB under the load of the real Kubernetes API server, beside etcd",
         unit: "tests",
         covers: &["crates"],
-        round: Round::Once(ETCD, |it| check(|| kubernetes::load(it))),
+        round: Round::Once(&[Need::Etcd, Need::Kubernetes], |it| check(|| kubernetes::load(it))),
     },
     LongTest {
         name: "kubectl",
         about: "objects of all kinds are read from a backup, and applied to the real Kubernetes",
         unit: "tests",
         covers: &["web/kubernetes", "crates/cli/ctl", "crates/cli/k8s", "tests/etcd/kubectl"],
-        round: Round::Once(IN_BROWSERS, round::kubectl),
+        round: Round::Once(
+            &[Need::Chromium, Need::Node, Need::Etcd, Need::Kubernetes, Need::Site],
+            round::kubectl,
+        ),
     },
     LongTest {
         name: "wasm-pack",
         about: "`wasm-pack test` in Chromium and Firefox",
         unit: "tests",
         covers: &[".cargo", "crates/dev/sim", "crates/member", "worker"],
-        round: Round::Once(&[Need::Chromium, Need::Firefox], |_| attempt(wasm_pack::run)),
+        round: Round::Once(&[Need::Chromium, Need::Firefox, Need::WasmPack], wasm_pack::run),
     },
     LongTest {
         name: "rustdoc",

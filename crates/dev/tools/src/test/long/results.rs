@@ -35,10 +35,12 @@ impl Row {
     }
 }
 
-/// Whether a test has passed on this code, and never failed on it: other seeds mend nothing.
-pub(super) fn is_fresh(rows: &[Row], name: &str, code: &str) -> bool {
-    let runs = || rows.iter().filter(|row| row.name == name && row.code == code);
-    runs().any(Row::has_passed) && !runs().any(|row| row.result.starts_with("failed"))
+/// Whether a test has last passed on this code. A seeded one must never have failed on it, because
+/// other seeds mend nothing.
+pub(super) fn is_fresh(rows: &[Row], name: &str, code: &str, is_seeded: bool) -> bool {
+    let mut runs = rows.iter().filter(|row| row.name == name && row.code == code);
+    runs.next_back().is_some_and(Row::has_passed)
+        && !(is_seeded && runs.any(|row| row.result.starts_with("failed")))
 }
 
 /// The count and the seconds of all successful runs for this code.
@@ -113,9 +115,13 @@ mod tests {
         ];
         assert_eq!(sum(&rows, "mvcc-model", "new"), (3, 120));
         assert_eq!(sum(&rows, "wal-crash", "new"), (0, 0));
-        let fresh = [1, 3, 4].map(|runs| is_fresh(&rows[..runs], "mvcc-model", "new"));
+        let fresh = [1, 3, 4].map(|runs| is_fresh(&rows[..runs], "mvcc-model", "new", true));
         assert_eq!(fresh, [false, true, false]);
-        assert!(!is_fresh(&[row("new", 0, "skipped")], "mvcc-model", "new"));
+        let again = [row("new", 0, "failed"), row("new", 1, "passed")];
+        assert_eq!(
+            [true, false].map(|it| is_fresh(&again, "mvcc-model", "new", it)),
+            [false, true]
+        );
         assert!(rows[1].replaces(&rows[0]) && !rows[1].replaces(&rows[3]));
     }
 

@@ -6,7 +6,7 @@ use anyhow::Result;
 
 use crate::test::count::{self, Counts};
 use crate::test::steps::{Need, logged, node_tests, test_files};
-use crate::test::{Outcome, Prepared, attempt, kubernetes, tools};
+use crate::test::{Outcome, Prepared, attempt, tools};
 use crate::{compile, root, run, vopr};
 
 /// The module of the long test `fault-calls`, which the step `native` skips.
@@ -89,7 +89,7 @@ pub(super) fn clients(prepared: &Prepared) -> Outcome {
 pub(super) fn kubectl(prepared: &Prepared) -> Outcome {
     attempt(|| {
         let mut node = node_tests(prepared, &test_files(&root::path("tests/etcd/kubectl"))?);
-        Ok(logged("long-kubectl", node.envs(kubernetes::release()?), Counts::of_node))
+        Ok(logged("long-kubectl", &mut node, Counts::of_node))
     })
 }
 
