@@ -78,6 +78,61 @@ test('the deletion of a range keeps its place, and a put without a value replace
   assert.deepEqual([value, version], ['3', 2]);
 });
 
+/** A client's own writes, on a transport that answers when the test says so, with the test's timers. */
+async function ownWrites(t, way) {
+  const load = (name) =>
+    import(pathToFileURL(join(project.dir, 'node_modules/kvorum/client', name)));
+  const [{ OwnWrites }, { useTimers }] = await Promise.all(['own-writes.js', 'time.js'].map(load));
+  const timers = { now: () => performance.now(), setTimeout, clearTimeout, setImmediate };
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  useTimers({ ...timers, setTimeout, clearTimeout });
+  t.after(() => useTimers(timers));
+  const [writes, sent] = [new OwnWrites(way), []];
+  const run = (name, request, options = {}) =>
+    writes.run(request, () => new Promise((answer) => sent.push({ name, answer })), options);
+  return {
+    put: (value, more, options) => run(value, { key: btoa('k'), value, ...more }, options),
+    clear: () => run('clear', { key: btoa('a'), range_end: btoa('z') }),
+    async sendsInTurn(names, ms = 0) {
+      for (const expected of names) {
+        await new Promise(setImmediate);
+        t.mock.timers.tick(ms);
+        await new Promise(setImmediate);
+        assert.equal(sent.map(({ name }) => name).join(), expected);
+        sent.pop().answer({});
+      }
+    },
+  };
+}
+
+test('the deletion of a range keeps its place in a long queue', async (t) => {
+  const { put, clear, sendsInTurn } = await ownWrites(t, { reorders: true });
+  const names = ['1', '2', '3', '4', 'clear', '5', '6'];
+  for (const name of names) (name === 'clear' ? clear : put)(name);
+  await sendsInTurn(names, 6000);
+});
+
+for (const reorders of [true, false]) {
+  test(`the deletion of a range keeps its place when a socket ${reorders ? 'comes' : 'goes'}`, async (t) => {
+    const way = { reorders };
+    const { put, clear, sendsInTurn } = await ownWrites(t, way);
+    const names = reorders ? ['1', 'clear'] : ['clear', '1'];
+    for (const name of names) {
+      (name === 'clear' ? clear : put)(name);
+      way.reorders = !reorders;
+    }
+    await sendsInTurn(names);
+  });
+}
+
+test('a put with a lease keeps its place before one that counts on that lease', async (t) => {
+  const { put, sendsInTurn } = await ownWrites(t, { reorders: true });
+  put('1');
+  put('2', { lease: '7' }, { coalesce: true });
+  put('3', { ignore_lease: true }, { coalesce: true });
+  await sendsInTurn(['1', '2', '3']);
+});
+
 test('a stalled write lets the next one of its key go', async (t) => {
   const { etcd, sent } = await holding(t);
   const { useTimers } = await import(
@@ -142,6 +197,44 @@ test('live() keeps the last keys', async (t) => {
   await chat.shows('19,40');
   assert.deepEqual(chat.seen, ['38,39', '39,40?', '39,40', '19,40']);
   assert.throws(() => etcd.live('m/', { last: 0 }), /last is a whole number/);
+});
+
+test('live() ends with the last keys of the server, after any mix of writes', async (t) => {
+  const cluster = await start(t, { members: 1 });
+  const etcd = kvorum.connect(cluster.endpoints[0]);
+  t.after(() => etcd.close());
+  let seed = 1;
+  const below = (limit) => (seed = (seed * 48_271) % 2_147_483_647) % limit;
+  const chat = view(etcd.namespace('m/'), '', { prefix: true, last: 3, optimistic: true });
+  const write = () => {
+    const [client, number, kind] = [below(2) ? etcd : cluster.client, 10 + below(40), below(12)];
+    if (kind > 2) return client.put(`m/${number}`, `${seed}`, { coalesce: kind > 6 });
+    return client.delete(`m/${number}`, kind ? {} : { rangeEnd: `m/${number + below(30)}` });
+  };
+  for (let round = 0; round < 20; round += 1) {
+    await Promise.all(Array.from({ length: 12 }, write));
+    const { kvs } = await etcd.get('m/', { prefix: true });
+    await chat.shows(`${kvs.slice(-3).map(({ value }) => value)}`);
+  }
+});
+
+test('live() reports a read without an answer, and reads again', async (t) => {
+  const cluster = await start(t, { members: 1 });
+  const { useTimers } = await import(
+    pathToFileURL(join(project.dir, 'node_modules/kvorum/client/time.js'))
+  );
+  const timers = { now: () => performance.now(), setTimeout, clearTimeout, setImmediate };
+  useTimers({ ...timers, setTimeout: (then, ms) => setTimeout(then, ms === 30_000 ? 50 : ms) });
+  t.after(() => useTimers(timers));
+  const errors = [];
+  const stall = ({ signal }) =>
+    new Promise((_, reject) => (signal.onabort = () => reject(signal.reason)));
+  const etcd = kvorum.connect(cluster.endpoints[0], {
+    fetch: (url, init) => (errors.length > 0 ? fetch(url, init) : stall(init)),
+  });
+  t.after(() => etcd.close());
+  await view(etcd, 'k', { onError: (error) => errors.push(error) }).shows('');
+  assert.match(errors[0].message, /no answer for 30 s/);
 });
 
 test('live() ignores `as` if `bytes` is set', async (t) => {

@@ -10,14 +10,16 @@ import { REAL_TIME } from './time.js';
 
 /**
  * @typedef {object} Write
- * @property {{ key: string, range_end?: string, value?: string, ignore_value?: boolean }} request with the full keys; a deletion has no value
+ * @property {{ key: string, range_end?: string, value?: string, ignore_value?: boolean, ignore_lease?: boolean }} request with the full keys; a deletion has no value
  * @property {(signal?: AbortSignal) => Promise<any>} send
  * @property {AbortSignal | undefined} signal
  * @property {boolean} coalesces
  * @property {number} madeAt
  * @property {(outcome: Promise<any>) => void} resolve
  * @property {Promise<any>} outcome
- * @property {boolean} [isHeld] whether it waits for a write beside those of its queue
+ * @property {Promise<void>} passed resolves when it has ended or stalled, or is replaced
+ * @property {() => void} pass
+ * @property {Promise<unknown>} [turn] is set if it waits for writes beside those of its queue
  * @property {boolean} [isOrdered] whether it was sent by a transport that keeps its place
  *
  * @typedef {{ sent?: Write, waiting: Write[] }} Queue
@@ -32,7 +34,7 @@ export class OwnWrites {
   #way;
   /** @type {Set<Write>} */
   #pending = new Set();
-  /** @type {Set<Write>} The pending deletions of ranges that later writes could overtake. */
+  /** @type {Set<Write>} The pending deletions of ranges. */
   #ranges = new Set();
   /** @type {Set<(write: Write) => void>} */
   #views = new Set();
@@ -67,11 +69,17 @@ export class OwnWrites {
     // A transport knows the call that it is to withdraw by its signal.
     write.signal = coalesces ? AbortSignal.any(signal ? [signal] : []) : signal;
     write.outcome = abortable(new Promise((resolve) => (write.resolve = resolve)), signal);
-    const forget = () => this.#pending.delete(write) && this.#ranges.delete(write);
+    write.passed = new Promise((resolve) => (write.pass = resolve));
+    const forget = () => {
+      this.#pending.delete(write);
+      this.#ranges.delete(write);
+      write.pass();
+    };
     write.outcome.then(forget, forget);
     if (this.#way.reorders !== undefined) this.#orderWithRanges(write);
     this.#pending.add(write);
-    if (this.#way.reorders === undefined || request.range_end) write.resolve(write.send(signal));
+    if (this.#way.reorders === undefined) write.resolve(send(signal));
+    else if (request.range_end) write.resolve(this.#sendInTurn(write));
     else this.#enqueue(write);
     for (const view of [...this.#views]) view(write);
     return write.outcome;
@@ -79,24 +87,31 @@ export class OwnWrites {
 
   /** Lets the deletion of a range wait for the earlier writes in it, and the later ones for it. @param {Write} write */
   #orderWithRanges(write) {
-    const { request, send } = write;
-    const isRange = request.range_end && this.#way.reorders;
-    const earlier = [...(isRange ? this.#pending : this.#ranges)].filter((other) =>
-      overlap(rangeOf(request), rangeOf(other.request)),
+    const { request } = write;
+    // The transport may have changed since an earlier write.
+    const earlier = [...(request.range_end ? this.#pending : this.#ranges)].filter(
+      (other) =>
+        (this.#way.reorders || !other.isOrdered) &&
+        overlap(rangeOf(request), rangeOf(other.request)),
     );
-    if (isRange) this.#ranges.add(write);
+    if (request.range_end) this.#ranges.add(write);
     if (earlier.length === 0) return;
     // A put from after the deletion must not replace one that the deletion waits for.
     for (const other of earlier) other.coalesces = false;
-    const turn = new Promise((resume) => {
-      const timer = REAL_TIME.setTimeout(() => resume(undefined), STALLED_MS);
+    write.turn = Promise.all(earlier.map(({ passed }) => passed));
+  }
+
+  /** The time until a write counts as stalled begins when it is sent. @param {Write} write */
+  #sendInTurn(write) {
+    write.isOrdered = !this.#way.reorders && !write.turn;
+    const send = () => {
+      const ms = STALLED_MS + (this.#way.reorders ? 0 : DEADLINE_MS);
+      const timer = REAL_TIME.setTimeout(write.pass, ms);
       timer.unref?.();
-      Promise.allSettled(earlier.map(({ outcome }) => outcome)).then(() =>
-        resume(REAL_TIME.clearTimeout(timer)),
-      );
-    });
-    write.isHeld = true;
-    write.send = (signal) => turn.then(() => send(signal));
+      write.passed.then(() => REAL_TIME.clearTimeout(timer));
+      return write.send(write.signal);
+    };
+    return write.turn ? write.turn.then(send) : send();
   }
 
   /** @param {Write} write */
@@ -105,8 +120,12 @@ export class OwnWrites {
     const queue = this.#queues.get(key) ?? { waiting: [] };
     this.#queues.set(key, queue);
     const last = queue.waiting.at(-1) ?? queue.sent;
-    if (write.coalesces && last?.coalesces) {
-      if (queue.waiting.pop() || this.#way.withdraw?.(last.signal)) last.resolve(write.outcome);
+    // A put that keeps the key's lease needs the put that sets it.
+    const needsLast = write.request.ignore_lease && !last?.request.ignore_lease;
+    const mayReplace = write.coalesces && last?.coalesces && !needsLast;
+    if (mayReplace && (queue.waiting.pop() || this.#way.withdraw?.(last.signal))) {
+      last.resolve(write.outcome);
+      last.pass();
     }
     queue.waiting.push(write);
     this.#advance(key, queue);
@@ -125,16 +144,13 @@ export class OwnWrites {
   /** @param {Write} write @param {Queue} queue */
   #send(write, queue) {
     const release = () => {
-      REAL_TIME.clearTimeout(timer);
       if (queue.sent !== write) return;
       queue.sent = undefined;
       this.#advance(write.request.key, queue);
     };
     queue.sent = write;
-    write.isOrdered = !this.#way.reorders && !write.isHeld;
-    const timer = REAL_TIME.setTimeout(release, STALLED_MS + (write.isOrdered ? DEADLINE_MS : 0));
-    timer.unref?.();
-    const answer = write.send(write.signal);
+    write.passed.then(release);
+    const answer = this.#sendInTurn(write);
     const end = (/** @type {any} */ result) => {
       write.resolve(answer);
       // While the server is down, the waiting writes do not each get the whole time again.
