@@ -14,6 +14,14 @@ const source = (name) => readFile(new URL(name, import.meta.url), 'utf8');
 const [main, ahead] = await Promise.all(['unattended-worker.js', 'ahead.js'].map(source));
 const start = (stage, more) => Stores.start(stage, { main, files: { 'ahead.js': ahead }, ...more });
 
+async function startWithShortChains(stage, more) {
+  const stores = await start(stage, more);
+  const path = join(stores.project.dir, 'node_modules/kvorum/cloudflare/store/chains.js');
+  await writeFile(path, (await readFile(path, 'utf8')).replace('[5, 500]', '[5, 5]'));
+  await stores.deploy();
+  return stores;
+}
+
 const pageOf = ({ stage, kvorum, url }, name, socket = true) =>
   connectTo(stage, kvorum, `${url}/socket/${name}`, { socket });
 
@@ -100,11 +108,7 @@ scene(
 scene(
   'reactions that cause themselves are slowed down, and queues and timers are not',
   async (stage) => {
-    const stores = await start(stage);
-    const path = join(stores.project.dir, 'node_modules/kvorum/cloudflare/store/chains.js');
-    await writeFile(path, (await readFile(path, 'utf8')).replace('[5, 500]', '[5, 5]'));
-    await stores.deploy();
-
+    const stores = await startWithShortChains(stage);
     const pipeline = storeOf(stores, 'pipeline');
     await pipeline.object('enqueue', 40);
     await pipeline.noted(40);
@@ -160,6 +164,39 @@ scene(
     assert.deepEqual(await noted(1), ['jobs/2']);
   },
 );
+
+for (const [kind, flags] of [
+  ['late', []],
+  ['wandering', ['nodejs_compat']],
+]) {
+  scene(`a loop of writes after their calls is slowed down (${kind})`, async (stage) => {
+    const stores = await startWithShortChains(stage, { date: '2026-05-01', flags });
+    const listener = storeOf(stores, 'listener');
+    await listener.object('tick', 25);
+    await listener.noted(25);
+    assert.doesNotMatch(stores.log, /slowed down/);
+    const { etcd, errors } = storeOf(stores, kind);
+    await etcd.put('a', '');
+    await until('the report', async () => /keeps causing itself/.test(await errors()));
+  });
+}
+
+scene('a gap shares its attempts with no change', async (stage) => {
+  const stores = await start(stage);
+  for (const count of [1, 2]) {
+    const { etcd, noted, notes, passUntil, crash } = storeOf(stores, 'failing', { history: count });
+    await etcd.put('a', 'good');
+    for (let at = 0; at < count; at += 1) await etcd.put('a', 'bad');
+    await noted(2, 1000);
+    await etcd.compact(2 + count, { physical: true });
+    const fromGap = async () => /gap.*/.exec((await notes()).join())?.[0].split(',') ?? [];
+    await passUntil('the change', 1000, async () => (await fromGap()).length >= 3);
+    assert.deepEqual((await fromGap()).slice(0, 3), ['gap 1', 'gap 2', 'put 1']);
+    await crash();
+    await noted((await notes()).length + 1, 1000);
+    assert.doesNotMatch((await fromGap()).slice(2).join(), /gap/);
+  }
+});
 
 scene('a reaction tells an expiry from a deletion, and works beside users', async (stage) => {
   const stores = await start(stage);
@@ -295,7 +332,7 @@ scene('steady large writes leave time for purges', async (stage) => {
   }
 });
 
-for (const kind of ['WithoutSuper', 'WithSuper']) {
+for (const kind of ['WithoutSuper', 'WithSuper', 'WithField']) {
   scene(
     `a subclass has an alarm of its own, and fake timers stop nothing (${kind})`,
     async (stage) => {

@@ -10,6 +10,8 @@ let isDown = false;
 let afterRead = () => {};
 let isRestoreStalled = false;
 
+const soon = () => new Promise((resolve) => setTimeout(resolve, 40));
+
 const KINDS = {
   news: (etcd, note) => ({
     on: {
@@ -29,6 +31,20 @@ const KINDS = {
   }),
   loop: (etcd) => ({ on: { a: () => etcd.put('a', '') } }),
   unawaited: (etcd) => ({ on: { a: () => void etcd.put('a', '') } }),
+  late: (etcd, note, { ctx }) => ({
+    on: { a: () => ctx.waitUntil(soon().then(() => etcd.put('a', ''))) },
+  }),
+  wandering: (etcd) => ({
+    on: { a: ({ revision }) => void soon().then(() => etcd.put(`a${revision}`, '')) },
+  }),
+  listener: (etcd, note) => ({ on: { a: ({ key }) => note(key) } }),
+  failing: (etcd, note) => ({
+    on: { a: ({ value }) => value === 'good' || Promise.reject(new Error('bad')) },
+    onFailure({ change, attempt }) {
+      note(`${change.type} ${attempt}`);
+      return change.type === 'gap' && attempt === 2 && 'skip';
+    },
+  }),
   remote: (etcd, note, { env }) => ({ on: { a: () => store(env.STORES, 'remote').put('a', '') } }),
   pair: (etcd) => ({ on: { a: () => etcd.put('b', ''), b: () => etcd.increment('a') } }),
   fan: (etcd) => ({ on: { a: () => Promise.all([1, 2, 3].map((at) => etcd.put(`a${at}`, ''))) } }),
@@ -116,6 +132,10 @@ export class Store extends ahead(Base) {
     }
   }
 
+  async tick(count) {
+    for (let at = 0; at < count; at += 1) await ownStore(this).put('a', '').then(soon);
+  }
+
   storage(method, ...args) {
     return this.ctx.storage[method](...args);
   }
@@ -142,6 +162,10 @@ export class WithSuper extends Store {
     this.note(`alarm ${info.retryCount} ${await this.ctx.storage.getAlarm()}`);
     if (info.retryCount === 0) throw new Error('the first attempt fails');
   }
+}
+
+export class WithField extends Store {
+  alarm = (info) => WithoutSuper.prototype['alarm'].call(this, info);
 }
 
 const actions = {

@@ -11,6 +11,9 @@
 // The platform does not say which call a write is from. So a write by the application's code counts
 // for the deepest call that runs. If such puts go on while the reaction pauses, they have another
 // source, and the chain is dissolved.
+//
+// A write may also come after its call has returned. `AsyncLocalStorage` knows that call, but needs
+// `nodejs_compat`. Without it, a put counts for the last call if it comes soon, and has that call's key.
 
 import { toText } from '../../client/bytes.js';
 import { putsOf } from '../../client/ttl.js';
@@ -38,6 +41,8 @@ const [CYCLE_DEPTH, KEY_CHARACTERS] = [3, 1024];
 const [PAUSE_MS, PAUSE_MAX_MS] = [50, 60_000];
 /** The time after a call in which a write that it has not awaited may arrive. */
 const UNAWAITED_MS = 20;
+/** Likewise for a put of the call's key. Another source then shows before a pause is long enough to be reported. */
+const SAME_KEY_MS = 750;
 /** The revisions whose places are kept for a reaction that lags. */
 const LINKS_MAX = 50_000;
 
@@ -52,7 +57,18 @@ function countCycle({ key, link }, isOwn) {
   if (cycle.key === key && (cycle.count += 1) > link.depth) link.chain.isWide = true;
 }
 
+/** @returns {{ run<T>(call: Call, work: () => T): T, getStore(): Call | undefined } | undefined} */
+function newAsyncContext() {
+  try {
+    const { process } = /** @type {any} */ (globalThis);
+    return new (process.getBuiltinModule('node:async_hooks').AsyncLocalStorage)();
+  } catch {
+    return undefined;
+  }
+}
+
 export class Chains {
+  #context = newAsyncContext();
   #prefixes;
   /** @type {Map<number, Link>} By revision, the oldest first. */
   #links = new Map();
@@ -62,8 +78,8 @@ export class Chains {
   #brakes = new Map();
   /** @type {Set<Call>} */
   #calls = new Set();
-  /** @type {{ call: Call, at: number } | undefined} */
-  #ended;
+  /** @type {Map<string, { call: Call, at: number }>} The last call of each reaction, by its prefix. */
+  #ended = new Map();
   /** @type {Promise<unknown> | undefined} The last write that may get a link. */
   #linking;
 
@@ -84,18 +100,22 @@ export class Chains {
     await this.#linking;
     const brake = this.#brakes.get(prefix);
     if (!brake || brake.retryAt <= Date.now()) return undefined;
-    this.#ended = undefined;
+    this.#ended.clear();
     return brake;
   }
 
-  /** Notes a call of a reaction. Returns the function that notes its end. @param {string} prefix @param {{ key: string, revision: number }} change */
+  /** Notes a call of a reaction. It has to run `within`, and to note its `end`. @param {string} prefix @param {{ key: string, revision: number }} change */
   begin(prefix, { key, revision }) {
     const link = this.#links.get(revision) ?? this.#saved.find(({ until }) => revision <= until);
     const call = { prefix, key, link };
     this.#calls.add(call);
-    return () => {
-      this.#calls.delete(call);
-      this.#ended = { call, at: Date.now() };
+    return {
+      /** @param {() => Promise<unknown>} work */
+      within: (work) => (this.#context ? this.#context.run(call, work) : work()),
+      end: () => {
+        this.#calls.delete(call);
+        this.#ended.set(prefix, { call, at: Date.now() });
+      },
     };
   }
 
@@ -108,16 +128,18 @@ export class Chains {
    */
   trace({ store, prefix, isOwn = false }, path) {
     if (store === undefined || prefix !== undefined) return undefined;
-    const isRecent = isOwn && Date.now() - (this.#ended?.at ?? 0) <= UNAWAITED_MS;
-    const calls = [...this.#calls, ...(isRecent && this.#ended ? [this.#ended.call] : [])];
-    const [call] = calls.sort((a, b) => depthOf(b) - depthOf(a));
-    if (!call && this.#brakes.size === 0) return undefined;
+    const late = isOwn ? [this.#context?.getStore(), ...this.#endedWithin(UNAWAITED_MS)] : [];
+    const calls = [...this.#calls, ...late].filter(Boolean);
+    const recent = isOwn && !this.#context ? this.#endedWithin(SAME_KEY_MS) : [];
+    if (calls.length + recent.length === 0 && this.#brakes.size === 0) return undefined;
     return (body, answer) => {
       const linked = answer.then(({ code, text }) => {
         if (code !== 0) return;
         const response = JSON.parse(text);
         const puts = path === PUT || path === TXN ? putsOf(parseRequest(body), response) : [];
         const keys = puts.map(({ key }) => toText(bytesOf(key)));
+        const causes = [...calls, ...recent.filter(({ key }) => keys.includes(key))];
+        const [call] = causes.sort((a, b) => depthOf(b) - depthOf(a));
         const fed = this.#prefixes.filter((one) => keys.some((key) => key.startsWith(one)));
         if (call && keys.includes(call.key)) countCycle(call, isOwn);
         if (depthOf(call) < (call?.link?.chain.isWide ? 1 : FREE_DEPTH))
@@ -136,6 +158,11 @@ export class Chains {
       if (revision >= oldest && this.#links.size <= LINKS_MAX) break;
       this.#links.delete(revision);
     }
+  }
+
+  /** @param {number} ms */
+  #endedWithin(ms) {
+    return [...this.#ended.values()].flatMap(({ call, at }) => (Date.now() - at <= ms ? call : []));
   }
 
   /** @param {Call} call @param {boolean} isOwn @param {number} revision @param {boolean} isPut */

@@ -13,7 +13,8 @@ import { changeOf } from './rule.js';
  * @property {number} next the first revision that has not been handled completely
  * @property {number} [done] the changes of that revision that have been handled
  * @property {true} [hasGap] is set until the function has heard that it has missed changes
- * @property {Failure} [failure]
+ * @property {number} [gapAt] the revision of the last gap that the function has heard of
+ * @property {Failure} [failure] that of the gap if there is one, or else of the next change
  * @property {import('./chains.js').Brake} [brake]
  *
  * @typedef {object} Failure
@@ -78,8 +79,6 @@ export class Reaction {
   #wasSuspect = false;
   /** The events of the cursor's revision that the watch has delivered. */
   #delivered = 0;
-  /** The revision of the last gap that the function has heard of. */
-  #gapAt = 0;
   /** @type {{ controller: AbortController, deadline: number } | undefined} */
   #call;
 
@@ -220,15 +219,13 @@ export class Reaction {
     const oversized = oversizedRevision(response.cancel_reason);
     const afterGap = oversized ? oversized + 1 : Number(response.compact_revision ?? 0);
     if (afterGap > 0) {
-      this.#move({ next: afterGap, hasGap: true, failure: this.cursor.failure });
+      const { hasGap, failure } = this.cursor;
+      this.#move({ next: afterGap, hasGap: true, failure: hasGap && failure });
       this.#endWatch();
       return this.#watch();
     }
     if (response.canceled) throw new Error(response.cancel_reason);
-    if (this.cursor.hasGap) {
-      await this.#deliverGap(this.cursor.next);
-      this.#move({ next: this.cursor.next });
-    }
+    if (this.cursor.hasGap) await this.#deliverGap();
     const next = Number(response.header.revision) + 1;
     if (response.watch_id === ALL && next > this.cursor.next) this.#move({ next });
     return this.#handleEvents(response.events ?? [], Boolean(response.fragment));
@@ -249,24 +246,28 @@ export class Reaction {
         return;
       }
       this.#checkRunning();
-      this.#key = kv.key.length <= KEY_CHARACTERS ? kv.key : undefined;
       const cause = type === 'DELETE' && { expired: this.#shared.expiries.has(revision) };
       // A compaction at this very revision keeps the change, but not the value before it.
       const lacksPrevious = !before && (type === 'DELETE' || Number(kv.version) > 1);
-      if (lacksPrevious && this.#gapAt !== revision) await this.#deliverGap(revision);
+      if (lacksPrevious && this.cursor.gapAt !== revision) await this.#deliverGap();
+      this.#key = kv.key.length <= KEY_CHARACTERS ? kv.key : undefined;
       const change = changeOf(kv.key, type === 'DELETE' ? undefined : kv, before);
       await this.#deliver({ ...change, ...cause, revision });
       const following = events[index + 1]?.kv.mod_revision;
       const isLast = following ? following !== kv.mod_revision : !isFragment;
-      this.#move(isLast ? { next: revision + 1 } : { next: revision, done: this.#delivered });
+      const within = { next: revision, done: this.#delivered, gapAt: this.cursor.gapAt };
+      this.#move(isLast ? { next: revision + 1 } : within);
       if (isLast) this.#delivered = 0;
     }
   }
 
-  /** @param {number} revision */
-  async #deliverGap(revision) {
-    await this.#deliver({ type: 'gap', key: this.prefix, revision });
-    this.#gapAt = revision;
+  /** Reports a gap before the cursor. It shares its attempts with no change. */
+  async #deliverGap() {
+    const { next, done, hasGap } = this.cursor;
+    if (!hasGap) this.#move({ next, done, hasGap: true });
+    this.#key = undefined;
+    await this.#deliver({ type: 'gap', key: this.prefix, revision: next });
+    this.#move({ next, done, gapAt: next });
   }
 
   /** @param {any} change */
@@ -313,10 +314,10 @@ export class Reaction {
     const { signal } = controller;
     const deadline = Date.now() + TIMEOUT_MS;
     this.#call = { controller, deadline };
-    const end = chains.begin(this.prefix, change);
+    const { within, end } = chains.begin(this.prefix, change);
     return new Promise((resolve, reject) => {
       signal.addEventListener('abort', () => reject(signal.reason));
-      const result = Promise.resolve(signal).then(call);
+      const result = within(() => Promise.resolve(signal).then(call));
       calls.add(result, deadline);
       result.then(resolve, reject);
     }).finally(() => {

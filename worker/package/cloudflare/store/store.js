@@ -11,6 +11,7 @@ import { loadMember } from '../object/modules.js';
 import { Alarm } from './alarm.js';
 import { noArchive } from './archive.js';
 import { CALLER_HEADER, NEEDS_UPLOAD, OBSERVE, RELAY, SNAPSHOT, WATCH, refusal } from './calls.js';
+import { afterClassFields } from './class-fields.js';
 import { isWrite } from './effect.js';
 import { Ending } from './ending.js';
 import { Rates } from './limits.js';
@@ -106,7 +107,13 @@ export class Store extends DurableObject {
       ending: new Ending(),
       reactionCalls: new ReactionCalls(),
     };
-    if (this.alarm === Store.prototype.alarm) return;
+    this.#shareAlarm(ctx);
+    if (!this.#subclassAlarm) afterClassFields(this, ctx.storage, () => this.#shareAlarm(ctx));
+  }
+
+  /** Gives the subclass an alarm of its own, if it has a handler. @param {ObjectState} ctx */
+  #shareAlarm(ctx) {
+    if (this.alarm === Store.prototype.alarm || typeof this.alarm !== 'function') return;
     const subclass = (this.#subclassAlarm = new SubclassAlarm(ctx, this.#alarm, this.alarm));
     /** @type {Store['alarm']} */
     const alarm = (info) => subclass.ring(this, info, () => this.#ring(info));
