@@ -2,11 +2,12 @@
 
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 
 import { view } from '../lib/rooms.mjs';
 import { test } from '../lib/slow.mjs';
-import { manualBeats } from '../lib/store_clients.mjs';
+import { actAsPage, manualBeats } from '../lib/store_clients.mjs';
 import { until } from '../lib/until.mjs';
 import { kvorum, project, start } from './installed.mjs';
 
@@ -124,6 +125,45 @@ for (const reorders of [true, false]) {
     await sendsInTurn(names);
   });
 }
+
+test('an aborted put lets no later one overtake those before it when a socket goes', async (t) => {
+  const [way, abort] = [{ reorders: false }, new AbortController()];
+  const { put, sendsInTurn } = await ownWrites(t, way);
+  put('1');
+  put('2', {}, { signal: abort.signal }).catch(() => {});
+  abort.abort();
+  way.reorders = true;
+  put('3');
+  await sendsInTurn(['1,2', '1', '3']);
+});
+
+test('writes with a ttl keep their place if the server has no socket', async (t) => {
+  const cluster = await start(t, { members: 1 });
+  const sockets = actAsPage({ ends: ({ end }) => t.after(end) });
+  const { fetch } = globalThis;
+  t.mock.method(globalThis, 'fetch', async (url, init) => {
+    if (/"lease":"/.test(init.body)) await sleep(100);
+    return fetch(url, init);
+  });
+  const client = kvorum.connect(cluster.endpoints[0], { socket: true });
+  t.after(() => client.close());
+  const [etcd, ttl] = [client.namespace('a/'), 600];
+  const answers = await Promise.all([
+    etcd.put('k', '1', { ttl }),
+    etcd.delete('k'),
+    etcd.txn({ then: [{ put: ['k', '2', { ttl }] }] }),
+    etcd.put('k', '3'),
+    etcd.put('k', '4', { ttl }),
+  ]);
+  assert.equal(sockets.length, 1);
+  answers.push(await etcd.put('l', '5', { ttl }));
+  assert.deepEqual(
+    answers.map(({ revision }) => revision),
+    answers.map((_, index) => index + 2),
+  );
+  const { kvs } = await client.get('a/', { prefix: true });
+  assert.equal(`${kvs.map(({ value, lease }) => lease && value)}`, '4,5');
+});
 
 test('a put with a lease keeps its place before one that counts on that lease', async (t) => {
   const { put, sendsInTurn } = await ownWrites(t, { reorders: true });

@@ -18,6 +18,7 @@ import { Code, EtcdError } from './error.js';
 import { PRESENT } from './presence.js';
 import { Retries, isRoutine, routine } from './retries.js';
 import { REAL_TIME } from './time.js';
+import { WRITE, withLeases } from './ttl.js';
 
 /**
  * @typedef {import('./way.js').Way} Way
@@ -348,7 +349,7 @@ export class Channel {
     for (const { id, path, body, signal, madeAt } of this.#calls.values()) {
       const answer = last.then(() => {
         if (since(madeAt) > DEADLINE_MS) throw unavailable('the store has not answered in time');
-        return this.#http.call(path, JSON.parse(JSON.parse(body)), signal);
+        return callByHttp(this.#http, path, JSON.parse(JSON.parse(body)), signal);
       });
       if (!IDEMPOTENT.test(path))
         last = abortable(answer, AbortSignal.timeout(DEADLINE_MS)).catch(() => {});
@@ -410,6 +411,23 @@ export class Channel {
 
 /** @param {Call} call */
 const mayBeApplied = ({ until, path }) => until !== undefined && !IDEMPOTENT.test(path);
+
+/**
+ * Makes a call that was meant for the socket. A write with a `ttl` takes all its steps here, as it would
+ * in a store, so that the next call cannot come between its grant and its put.
+ *
+ * @param {Way} http
+ * @param {string} path
+ * @param {any} request
+ * @param {AbortSignal | undefined} signal
+ */
+async function callByHttp(http, path, request, signal) {
+  const write = request?.[WRITE];
+  if (!write) return http.call(path, request, signal);
+  const call = (/** @type {string} */ name, body = {}) => http.call(`/v3/${name}`, body, signal);
+  const send = () => call(write.key === undefined ? 'kv/txn' : 'kv/put', write);
+  return { [WRITE]: await withLeases({ call }, write, send, { signal }, {}) };
+}
 
 /** A request as a string in JSON. A message that is too large would end the socket. @param {object} request */
 function quoted(request) {

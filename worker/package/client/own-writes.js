@@ -22,7 +22,7 @@ import { REAL_TIME } from './time.js';
  * @property {Promise<unknown>} [turn] is set if it waits for writes beside those of its queue
  * @property {boolean} [isOrdered] whether it was sent by a transport that keeps its place
  *
- * @typedef {{ sent?: Write, waiting: Write[] }} Queue
+ * @typedef {{ sent?: Write, inFlight: Set<Write>, waiting: Write[] }} Queue `sent` is the last one, while any is in flight
  */
 
 /** The time after which a write without an answer lets the next one of its key go. */
@@ -117,7 +117,7 @@ export class OwnWrites {
   /** @param {Write} write */
   #enqueue(write) {
     const { key } = write.request;
-    const queue = this.#queues.get(key) ?? { waiting: [] };
+    const queue = this.#queues.get(key) ?? { inFlight: new Set(), waiting: [] };
     this.#queues.set(key, queue);
     const last = queue.waiting.at(-1) ?? queue.sent;
     // A put that keeps the key's lease needs the put that sets it.
@@ -144,11 +144,12 @@ export class OwnWrites {
   /** @param {Write} write @param {Queue} queue */
   #send(write, queue) {
     const release = () => {
-      if (queue.sent !== write) return;
+      if (!queue.inFlight.delete(write) || queue.inFlight.size > 0) return;
       queue.sent = undefined;
       this.#advance(write.request.key, queue);
     };
     queue.sent = write;
+    queue.inFlight.add(write);
     write.passed.then(release);
     const answer = this.#sendInTurn(write);
     const end = (/** @type {any} */ result) => {
