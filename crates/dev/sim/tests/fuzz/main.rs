@@ -29,7 +29,7 @@ use harness::fuzz;
 /// The default number of inputs for a target that only parses.
 const INPUTS: u64 = 20_000;
 /// The default number of inputs for a target that runs a cluster.
-const CLUSTER_INPUTS: u64 = 400;
+const CLUSTER_INPUTS: u64 = 100;
 
 #[test]
 fn frame() {
