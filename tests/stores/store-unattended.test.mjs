@@ -166,18 +166,28 @@ scene(
 );
 
 for (const [kind, flags] of [
-  ['late', []],
+  ['unawaited', []],
   ['wandering', ['nodejs_compat']],
 ]) {
-  scene(`a loop of writes after their calls is slowed down (${kind})`, async (stage) => {
+  scene(`a loop of writes after their calls is slowed, and no other (${kind})`, async (stage) => {
     const stores = await startWithShortChains(stage, { date: '2026-05-01', flags });
-    const listener = storeOf(stores, 'listener');
-    await listener.object('tick', 25);
-    await listener.noted(25);
+    const [clock, responder] = ['clock', 'responder'].map((name) => storeOf(stores, name));
+    await clock.etcd.put('a', '');
+    const writers = [true, false].map((isOneKey, at) =>
+      storeOf(stores, 'listener', { history: 100 + at }).object('putInTurn', 18, isOneKey),
+    );
+    for (let count = 1; count <= 18; count += 1) {
+      await responder.etcd.put('a', count < 18 ? `${count}` : '');
+      await responder.noted(count);
+    }
+    await Promise.all(writers);
+    await until('the ticks', async () => (await clock.notes()).length >= 17);
     assert.doesNotMatch(stores.log, /slowed down/);
-    const { etcd, errors } = storeOf(stores, kind);
-    await etcd.put('a', '');
-    await until('the report', async () => /keeps causing itself/.test(await errors()));
+    for (const name of [kind, 'pair', 'fan']) {
+      const { etcd, errors } = storeOf(stores, name);
+      await etcd.put('a', '0');
+      await until(name, async () => /keeps causing itself/.test(await errors()));
+    }
   });
 }
 

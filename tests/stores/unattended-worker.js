@@ -31,13 +31,23 @@ const KINDS = {
   }),
   loop: (etcd) => ({ on: { a: () => etcd.put('a', '') } }),
   unawaited: (etcd) => ({ on: { a: () => void etcd.put('a', '') } }),
-  late: (etcd, note, { ctx }) => ({
-    on: { a: () => ctx.waitUntil(soon().then(() => etcd.put('a', ''))) },
+  clock: (etcd, note) => ({
+    on: { a: () => void setTimeout(() => etcd.put('a', '').then(() => note('tick')), 600) },
   }),
   wandering: (etcd) => ({
     on: { a: ({ revision }) => void soon().then(() => etcd.put(`a${revision}`, '')) },
   }),
-  listener: (etcd, note) => ({ on: { a: ({ key }) => note(key) } }),
+  listener: (etcd, note, object) => ({ on: { a: () => object.onHandled() } }),
+  // Each call lasts until the next job has arrived.
+  responder: (etcd, note) => ({
+    on: {
+      async a({ value }) {
+        await etcd.put('result', value);
+        note(value);
+        while (value && (await etcd.get('a')).kvs[0].value === value) await soon();
+      },
+    },
+  }),
   failing: (etcd, note) => ({
     on: { a: ({ value }) => value === 'good' || Promise.reject(new Error('bad')) },
     onFailure({ change, attempt }) {
@@ -132,8 +142,13 @@ export class Store extends ahead(Base) {
     }
   }
 
-  async tick(count) {
-    for (let at = 0; at < count; at += 1) await ownStore(this).put('a', '').then(soon);
+  /** Waits for the reaction after each put. */
+  async putInTurn(count, isOneKey) {
+    for (let at = 0; at < count; at += 1) {
+      const handled = new Promise((resolve) => (this.onHandled = resolve));
+      await Promise.all([ownStore(this).put(isOneKey ? 'a' : `a${at}`, ''), handled]);
+      if (isOneKey) await soon();
+    }
   }
 
   storage(method, ...args) {

@@ -8,12 +8,9 @@
 // doubles with each further depth. A cycle with several puts in each call grows wide instead. It shows
 // in a key that causes its own put more often than the chain is deep, and each call doubles its pause.
 //
-// The platform does not say which call a write is from. So a write by the application's code counts
-// for the deepest call that runs. If such puts go on while the reaction pauses, they have another
-// source, and the chain is dissolved.
-//
-// A write may also come after its call has returned. `AsyncLocalStorage` knows that call, but needs
-// `nodejs_compat`. Without it, a put counts for the last call if it comes soon, and has that call's key.
+// With `nodejs_compat`, `AsyncLocalStorage` says which call a write through `ownStore()` is from. Any
+// other write by the application's code counts for the deepest call that runs. If such puts go on while
+// the reaction pauses, they have another source, and the chain is dissolved.
 
 import { toText } from '../../client/bytes.js';
 import { putsOf } from '../../client/ttl.js';
@@ -31,7 +28,7 @@ import { PUT, TXN, bytesOf, parseRequest } from './calls.js';
  * @property {boolean} [isDissolved]
  *
  * @typedef {{ chain: Chain, depth: number }} Link the place of a revision in a chain
- * @typedef {{ prefix: string, key: string, link?: Link, next?: Link }} Call with the places of its change and its writes
+ * @typedef {{ prefix: string, key: string, link?: Link, next?: Link, endedAt?: number, usesOwn?: boolean }} Call with the places of its change and its writes
  * @typedef {{ chain: Chain, retryAt: number }} Brake
  */
 
@@ -39,15 +36,18 @@ const [FREE_DEPTH, FREE_PUTS] = [5, 500];
 /** The depth from which cycles are counted, and the longest key that is saved for that. */
 const [CYCLE_DEPTH, KEY_CHARACTERS] = [3, 1024];
 const [PAUSE_MS, PAUSE_MAX_MS] = [50, 60_000];
-/** The time after a call in which a write that it has not awaited may arrive. */
+/** The time after a call in which a put of its key that it has not awaited may arrive. */
 const UNAWAITED_MS = 20;
-/** Likewise for a put of the call's key. Another source then shows before a pause is long enough to be reported. */
-const SAME_KEY_MS = 750;
+/** The time after a call from which its writes are those of a timer, and begin a new chain. */
+const TIMER_MS = 500;
 /** The revisions whose places are kept for a reaction that lags. */
 const LINKS_MAX = 50_000;
 
 /** @param {Call | undefined} call */
 const depthOf = (call) => (call?.link && !call.link.chain.isDissolved ? call.link.depth : 0);
+
+/** @param {Call} call */
+const msSinceEnd = ({ endedAt = Date.now() }) => Date.now() - endedAt;
 
 /** Notes that a call has put the key of its change. @param {Call} call @param {boolean} isOwn */
 function countCycle({ key, link }, isOwn) {
@@ -78,7 +78,7 @@ export class Chains {
   #brakes = new Map();
   /** @type {Set<Call>} */
   #calls = new Set();
-  /** @type {Map<string, { call: Call, at: number }>} The last call of each reaction, by its prefix. */
+  /** @type {Map<string, Call>} The last call of each reaction, by its prefix. */
   #ended = new Map();
   /** @type {Promise<unknown> | undefined} The last write that may get a link. */
   #linking;
@@ -107,6 +107,7 @@ export class Chains {
   /** Notes a call of a reaction. It has to run `within`, and to note its `end`. @param {string} prefix @param {{ key: string, revision: number }} change */
   begin(prefix, { key, revision }) {
     const link = this.#links.get(revision) ?? this.#saved.find(({ until }) => revision <= until);
+    /** @type {Call} */
     const call = { prefix, key, link };
     this.#calls.add(call);
     return {
@@ -114,7 +115,8 @@ export class Chains {
       within: (work) => (this.#context ? this.#context.run(call, work) : work()),
       end: () => {
         this.#calls.delete(call);
-        this.#ended.set(prefix, { call, at: Date.now() });
+        call.endedAt = Date.now();
+        this.#ended.set(prefix, call);
       },
     };
   }
@@ -128,9 +130,10 @@ export class Chains {
    */
   trace({ store, prefix, isOwn = false }, path) {
     if (store === undefined || prefix !== undefined) return undefined;
-    const late = isOwn ? [this.#context?.getStore(), ...this.#endedWithin(UNAWAITED_MS)] : [];
-    const calls = [...this.#calls, ...late].filter(Boolean);
-    const recent = isOwn && !this.#context ? this.#endedWithin(SAME_KEY_MS) : [];
+    const calls = this.#sources(isOwn);
+    for (const call of calls) call.usesOwn ||= isOwn;
+    const ended = isOwn && !this.#context ? [...this.#ended.values()] : [];
+    const recent = ended.filter((call) => msSinceEnd(call) <= UNAWAITED_MS);
     if (calls.length + recent.length === 0 && this.#brakes.size === 0) return undefined;
     return (body, answer) => {
       const linked = answer.then(({ code, text }) => {
@@ -160,9 +163,13 @@ export class Chains {
     }
   }
 
-  /** @param {number} ms */
-  #endedWithin(ms) {
-    return [...this.#ended.values()].flatMap(({ call, at }) => (Date.now() - at <= ms ? call : []));
+  /** The calls that a write may be from, which arrives now. @param {boolean} isOwn */
+  #sources(isOwn) {
+    // After a call has written through `ownStore()`, a write through `store()` is a Worker's response.
+    if (!isOwn) return [...this.#calls].filter(({ usesOwn }) => !usesOwn);
+    if (!this.#context) return [...this.#calls];
+    const call = this.#context.getStore();
+    return call && msSinceEnd(call) < TIMER_MS ? [call] : [];
   }
 
   /** @param {Call} call @param {boolean} isOwn @param {number} revision @param {boolean} isPut */
