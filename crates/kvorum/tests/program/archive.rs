@@ -316,6 +316,7 @@ async fn a_revision_keeps_authentication_on_and_a_time_warns() {
     ctl(&server, &["user", "add", "root:secret"]);
     ctl(&server, &["auth", "enable"]);
     ctl(&server, &["--user=root:secret", "del", "secret"]);
+    wait_until_archived(&[&server]).await;
     assert!(server.terminate().success());
 
     let restore = |at: &str, to| {
