@@ -19,5 +19,7 @@ fn with_hooks(packages: impl IntoIterator<Item = &'static str>) -> Result<String
     let mut cargo = run::cargo();
     cargo.args(["tree", "--edges=normal", "--target=all", "--prefix=none", "--format={p},{f},"]);
     let tree = run::output(cargo.args(packages.into_iter().flat_map(|it| ["--package", it])))?;
-    Ok(tree.split_inclusive('\n').filter(|line| line.contains(",testing,")).collect())
+    // Only the crates of this workspace have a path.
+    let ours = tree.split_inclusive('\n').filter(|line| line.contains(" (/"));
+    Ok(ours.filter(|line| line.contains(",testing,")).collect())
 }

@@ -22,7 +22,7 @@ pub(super) fn check() -> Result<()> {
     if new.is_empty() {
         return Ok(());
     }
-    tools::packages(&root::path("tests"), "eslint")?;
+    tools::packages(&root::path("tests"), "playwright-core")?;
     run::run(&mut prettier("--check", &new))
         .map_err(|_| anyhow!("the scripts above are not formatted; `cargo xtask fix` does that"))?;
     run::run(program("eslint").args(["--config", "tests/eslint.config.mjs"]).args(&new))?;
@@ -46,7 +46,7 @@ pub(super) fn check() -> Result<()> {
 
 /// Formats the new scripts.
 pub(super) fn format() -> Result<()> {
-    tools::packages(&root::path("tests"), "eslint")?;
+    tools::packages(&root::path("tests"), "playwright-core")?;
     run::run(&mut prettier("--write", &scripts()?.1))
 }
 

@@ -346,7 +346,7 @@ fn a_first_flush_a_copy_and_a_snapshot_begin_anew_for_a_large_row() {
     assert_eq!(flushed_rows(&store), 1);
     store_worker.grow_in_steps();
     let piece = mvcc::piece::read_piece(&**store.base().expect("a base"), Revision::first(0), 1);
-    let fill = Job::Fill(piece.expect("a piece").rows.into());
+    let fill = Job::Fill(piece.expect("a piece").rows);
     for fits in [false, true] {
         run(&mut store_worker, Job::Begin { generation: 3, from: Source::Peer });
         assert_eq!(run(&mut store_worker, fill.clone()).is_success(), fits);
