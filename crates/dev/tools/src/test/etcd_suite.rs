@@ -35,22 +35,8 @@ pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {
         return (Counts::default(), Err(anyhow!("cannot read {}", file.display())));
     };
     let left_out: Vec<&str> = left_out.lines().filter_map(|line| line.split('\t').next()).collect();
-    run_selected(prepared, build_release(), |test| !left_out.contains(&test))
-}
-
-/// Builds an optimised program without the page.
-pub(super) fn build_release() -> Result<PathBuf> {
-    run::run(&mut build::program_with(Path::new("none")))?;
-    Ok(root::target().join("release/kvorum"))
-}
-
-fn run_selected(
-    prepared: &Prepared,
-    kvorum: Result<PathBuf>,
-    is_selected: impl Fn(&str) -> bool,
-) -> (Counts, Result<()>) {
     let mut counts = Counts::default();
-    let dir = match kvorum.and_then(|kvorum| build(prepared, &kvorum)) {
+    let dir = match build_release().and_then(|kvorum| build(prepared, &kvorum)) {
         Ok(dir) => dir,
         Err(error) => return (counts, Err(error)),
     };
@@ -64,7 +50,8 @@ fn run_selected(
             Err(error) => return (counts, Err(error)),
         };
         // Each test runs in a separate process, so that a panic does not end others.
-        for test in list.lines().filter(|test| test.starts_with("Test") && is_selected(test)) {
+        for test in list.lines().filter(|test| test.starts_with("Test") && !left_out.contains(test))
+        {
             let mut command = run::command(&test_binary);
             command.current_dir(&home).arg("--bin-dir").arg(dir.join("bin"));
             command.args(["-test.v", TIMEOUT, "-test.run", &format!("^{test}$")]);
@@ -86,6 +73,12 @@ fn run_selected(
     }
     let result = if failures.is_empty() { Ok(()) } else { Err(anyhow!(failures.join("\n"))) };
     (counts, result)
+}
+
+/// Builds an optimised program without the page.
+pub(super) fn build_release() -> Result<PathBuf> {
+    run::run(&mut build::program_with(Path::new("none")))?;
+    Ok(root::target().join("release/kvorum"))
 }
 
 /// Builds the tests, and creates the files that they need.
