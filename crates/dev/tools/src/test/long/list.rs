@@ -176,7 +176,7 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
             "crates/dev/tools/src/packaging",
             "crates/etcd/callers",
             "crates/member/api",
-            "crates/member/faults",
+            "crates/etcd/faults",
             "crates/member/mvcc",
             "crates/member/node",
             "tests/package",
@@ -225,7 +225,7 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         name: "fault-calls",
         about: "each call of the API during faults, at etcd and at a test cluster",
         unit: "tests",
-        covers: &["crates/kvorum", "crates/member", "tests/fault-calls.txt"],
+        covers: &["crates/etcd/faults", "crates/kvorum", "crates/member", "tests/fault-calls.txt"],
         round: Round::Once(ETCD, round::fault_calls),
     },
     LongTest {
