@@ -47,7 +47,7 @@ use api::Error;
 use api::follow::UNFED;
 use api::identity::Incarnation;
 use api::kv::RangeRequest;
-use api::report::MemberReport;
+use api::report::{MemberReport, Role};
 use api::session::Request;
 use api::sidecar::SidecarTasks;
 use node::{Config, Input, Node};
@@ -81,6 +81,8 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
 /// calls ends once they are answered. Watch streams end only with the member, but their connections
 /// accept no new calls by then.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(250);
+/// How long connections wait for the first syncs of a single member.
+const START_TIMEOUT: Duration = Duration::from_secs(5);
 const READY_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The interval for a replica that nobody feeds, which may stay so for long.
 const UNFED_POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -162,6 +164,10 @@ where
             .with_own_urls(node.faults.clone().map(MemberFaults::into_own_urls))
             .counted_by(metrics.clone());
     let routes = Routes { services, addresses, site, build, relay: client_relay, metrics };
+    let joins = settings.membership.joins || settings.membership.invitation.is_some();
+    if settings.initial.len() == 1 && !joins {
+        await_own_start(&node).await;
+    }
     let health =
         client_ports.serve(routes, Transport::Clients(args.transport), &node, client_stop).await;
     tokio::spawn(bridge_to_relay::bridge_to_relay(node.clone(), relay.clone()));
@@ -202,6 +208,16 @@ where
     };
     tokio::join!(client_stopper.stop(), stopper.stop());
     result
+}
+
+/// Waits until a member that needs no other has started raft. A client that was started together
+/// with the server then waits in the port's backlog, as at etcd, instead of being refused.
+async fn await_own_start(node: &NodeHandle) {
+    let has_started = |report: &Option<MemberReport>| {
+        report.as_ref().is_some_and(|report| !matches!(report.role, Role::Waiting { .. }))
+    };
+    // After a timeout, the member's errors tell its clients what it waits for.
+    let _ = timeout(START_TIMEOUT, node.report().wait_for(has_started)).await;
 }
 
 /// Waits until the member can serve writes, and reports that to the log, the health service and

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::common::ctl::{KVORUM, ctl_at};
-use crate::common::server::{Server, members, start_one};
+use crate::common::server::{Server, members, put, start_one};
 
 /// Runs a script in a directory, and returns all that it prints. `$K` is the program.
 fn bash(dir: &Path, script: &str) -> String {
@@ -47,6 +47,20 @@ async fn an_endpoint_may_lack_its_host_or_have_a_path() {
     let port = server.client;
     for endpoint in [format!(":{port}"), format!("HTTP://:{port}/health?a=b")] {
         assert_eq!(ctl_at(&endpoint, &["put", "a", "b"], b"").out, "OK\n", "{endpoint}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_may_call_as_soon_as_the_port_is_open() {
+    let mut server = members(&["default"]).remove(0);
+    for _ in 0..2 {
+        server.start();
+        while tokio::net::TcpStream::connect(server.address()).await.is_err() {
+            assert!(!server.has_exited(), "{}", server.printed());
+            tokio::time::sleep(std::time::Duration::from_millis(1)).await;
+        }
+        server.kv().put(put("a", "b")).await.expect("the first put");
+        server.kill();
     }
 }
 
