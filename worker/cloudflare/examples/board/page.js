@@ -6,7 +6,7 @@
 //   news                    the last card that was added or moved, as the store has written it
 
 // @ts-ignore The types come with the package, which is not installed in the repository.
-import { connect } from 'kvorum';
+import { connect } from 'kvorum/client';
 
 import { showNotes } from './notes.js';
 
