@@ -19,7 +19,8 @@ use super::Prepared;
 use super::count::Counts;
 use super::steps::logged;
 use super::tools;
-use crate::{build, root, run};
+use crate::compile::Kind;
+use crate::{build, dist, root, run};
 
 const PACKAGES: [&str; 2] = ["common", "e2e"];
 const TIMEOUT: &str = "-test.timeout=180s";
@@ -75,10 +76,9 @@ pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {
     (counts, result)
 }
 
-/// Builds an optimised program without the page.
+/// Builds the program as it is released.
 pub(super) fn build_release() -> Result<PathBuf> {
-    run::run(&mut build::program_with(Path::new("none")))?;
-    Ok(root::target().join("release/kvorum"))
+    dist::program(&build::site(Kind::Release)?)
 }
 
 /// Builds the tests, and creates the files that they need.
