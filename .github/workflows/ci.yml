@@ -37,4 +37,12 @@ jobs:
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
+      # With this directory, .ci/run builds where the cache is restored.
+      - run: mkdir -p target
+      - uses: Swatinem/rust-cache@v2
+        with:
+          shared-key: ci
+          cache-on-failure: true
+          # No other ref can read the cache of a tag or a pull request.
+          save-if: ${{ startsWith(github.ref, 'refs/heads/') }}
       - run: ${{ inputs.command || '.ci/run' }}

@@ -1,22 +1,37 @@
-# A tag makes a release: the program for Linux and macOS, the npm package, wheels and the page.
+# A tag makes a release: the program for Linux and macOS, the npm package, wheels and the web UI.
 name: release
 on:
   push:
     tags: ["v*"]
 permissions:
-  contents: write
+  contents: read
 jobs:
+  version:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v4
+      - name: Check the tag against the version
+        run: |
+          version=$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml)
+          if [ "$GITHUB_REF_NAME" != "v$version" ]; then
+            echo "::error::The tag is $GITHUB_REF_NAME, but Cargo.toml has the version $version."
+            exit 1
+          fi
   ci:
+    needs: version
     uses: ./.github/workflows/ci.yml
   # Together these are `cargo xtask test --long release`, in parallel.
   long:
+    needs: version
     strategy:
+      fail-fast: false
       matrix:
         product: [core, server, page, package, stores, mixed, etcd]
     uses: ./.github/workflows/ci.yml
     with:
       command: cargo xtask test --long ${{ matrix.product }}
   dist:
+    needs: version
     strategy:
       matrix:
         os: [ubuntu-24.04, ubuntu-24.04-arm, macos-15]
@@ -26,6 +41,7 @@ jobs:
       # musl-gcc for the program that needs no C library of the system.
       - if: runner.os == 'Linux'
         run: sudo apt-get update && sudo apt-get install -y musl-tools
+      - run: rustup toolchain install
       - run: cargo xtask dist
       - uses: actions/upload-artifact@v4
         with:
@@ -34,35 +50,74 @@ jobs:
   release:
     needs: [ci, long, dist]
     runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+    env:
+      GH_REPO: ${{ github.repository }}
+      PRERELEASE: ${{ contains(github.ref_name, '-') }}
+      NPM_TAG: ${{ contains(github.ref_name, '-') && 'next' || 'latest' }}
     steps:
       - uses: actions/download-artifact@v4
         with:
+          pattern: dist-*
           path: dist
-      # The page and the npm package are the same from each machine; the sums are of all files together.
-      - run: |
-          mkdir release
-          cp -n dist/*/*.tar.gz dist/*/*.deb dist/*/*.tgz dist/*/*.whl release/
-          cd release && sha256sum * > SHA256SUMS
       - uses: actions/setup-node@v4
         with:
           node-version: 20
-      - run: npm publish --dry-run ./release/*.tgz
-      - env:
-          GH_TOKEN: ${{ github.token }}
-          GH_REPO: ${{ github.repository }}
-        run: gh release create "${GITHUB_REF_NAME}" --generate-notes release/*
-      # The package is published only where the repository has the secret NPM_TOKEN.
-      - env:
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+      # Each machine builds the site, the npm package and the Go modules. One copy is kept.
+      - name: Collect the files
         run: |
-          [ -n "$NPM_TOKEN" ] || exit 0
-          registry=$(npm config get registry)
-          npm publish "--${registry#https:}:_authToken=$NPM_TOKEN" ./release/*.tgz
+          mkdir release
+          for file in dist/*/kvorum*; do cp "$file" release/; done
+          cd release && sha256sum kvorum* > SHA256SUMS
+      - name: Check the npm package
+        run: npm publish --dry-run --tag "$NPM_TAG" ./release/*.tgz
       - run: pipx run twine check --strict release/*.whl
-      # The wheels are published only where the repository has the secret PYPI_TOKEN.
-      - env:
+      # The release exists already if this job is repeated after a later step has failed.
+      - name: Create the release
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          gh release view "$GITHUB_REF_NAME" && exit 0
+          gh release create "$GITHUB_REF_NAME" --verify-tag --prerelease="$PRERELEASE" release/* \
+            --notes "[Changelog]($GITHUB_SERVER_URL/$GH_REPO/blob/$GITHUB_REF_NAME/CHANGELOG.md)"
+      - name: Publish to PyPI, if the secret is set
+        env:
           TWINE_USERNAME: __token__
           TWINE_PASSWORD: ${{ secrets.PYPI_TOKEN }}
         run: |
           [ -n "$TWINE_PASSWORD" ] || exit 0
-          pipx run twine upload --non-interactive release/*.whl
+          pipx run twine upload --non-interactive --skip-existing release/*.whl
+      - name: Publish to npm, if the secret is set
+        env:
+          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+        run: |
+          [ -n "$NPM_TOKEN" ] || exit 0
+          registry=$(npm config get registry)
+          npm publish "--${registry#https:}:_authToken=$NPM_TOKEN" --tag "$NPM_TAG" ./release/*.tgz
+  pages:
+    needs: release
+    if: ${{ !contains(github.ref_name, '-') }}
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: read
+      pages: write
+      id-token: write
+    concurrency: pages
+    environment:
+      name: github-pages
+      url: ${{ steps.deploy.outputs.page_url }}
+    steps:
+      - uses: actions/checkout@v4
+      - id: pages
+        uses: actions/configure-pages@v5
+      - run: rustup toolchain install
+      # The site is built again, because the preview picture of shared links needs its address.
+      - run: cargo xtask build --page-only
+        env:
+          KVORUM_SITE_URL: ${{ steps.pages.outputs.base_url }}/
+      - uses: actions/upload-pages-artifact@v3
+        with:
+          path: target/site
+      - id: deploy
+        uses: actions/deploy-pages@v4
