@@ -23,7 +23,7 @@ import { promisify } from 'node:util';
 import { project } from './installed.mjs';
 
 /** The commits of the releases, the oldest first. */
-const RELEASES = ['e0f094e', '2da540c0', '3a1c10af'];
+const RELEASES = ['e0f094e', '2da540c0', '3a1c10af', 'fec41e93', 'fc59a8ba'];
 /** The directory of the package's sources in these commits. */
 const SOURCES = 'worker/package';
 
@@ -73,7 +73,11 @@ function entriesOf({ exports }) {
     .filter(([, { types }]) => types)
     .map(([path, { types }]) => {
       const file = types.default ?? types;
-      return { entry: /\w+/.exec(file)[0], module: join('kvorum', path), file };
+      return {
+        entry: /([\w-]+)(\/index)?\.d\.ts$/.exec(file)[1],
+        module: join('kvorum', path),
+        file,
+      };
     });
 }
 
@@ -99,6 +103,8 @@ function wholeness(declarations, module, program) {
     `import type * as P from './${program.replace('.mts', '.mjs')}';`,
   ];
   for (const [statement] of declarations.matchAll(/^export .*/gm)) {
+    // Types from another entry are checked there.
+    if (/^export type [{*]/.test(statement)) continue;
     const [, kind, name, parameter] = /^export (\w+) (\w+)(<\w+>)?/.exec(statement) ?? [];
     const listed = /^export { (.*) }/.exec(statement)?.[1].split(', ');
     const names = listed ?? [kind === 'default' ? kind : name];
