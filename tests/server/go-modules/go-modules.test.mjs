@@ -1,6 +1,7 @@
 // The Go modules as a release has them: `go get` in an empty project, with no kvorum on the PATH.
 
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import {
   chmod,
   cp,
@@ -12,6 +13,7 @@ import {
   truncate,
   writeFile,
 } from 'node:fs/promises';
+import { createServer } from 'node:http';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
@@ -124,6 +126,7 @@ scene(
     );
     const block = (await pageOf('faults.md')).match(/^mkdir -p integration.*\n([^`]*)/m)[1];
     for (const [, words] of block.matchAll(/^go (mod .*?) *(?:#.*)?$/gm)) await go(tests, words);
+    await go(tests, 'mod tidy');
     await go(tests, 'vet .');
     const modules = await go(tests, 'list -m -f {{.Path}} all');
     assert.equal(modules, 'example.com/lib/integration\nexample.com/lib\nkvorum.dev/kvorumtest\n');
@@ -133,6 +136,46 @@ scene(
     await go(user, 'mod edit -replace example.com/lib=../lib');
     await go(user, 'mod tidy', { GOPROXY: 'off', GOMODCACHE: join(stage.dir, 'empty') });
     assert.doesNotMatch(await readFile(join(user, 'go.mod'), 'utf8'), /kvorum/);
+  },
+  SLOW,
+);
+
+scene(
+  "the manual's commands ask no proxy for the modules, even with a wrong path",
+  async (stage) => {
+    const go = need('GO');
+    await succeed(here('../../../crates/kvorum/fixtures/go-wasm'), [go, 'mod', 'download']);
+    const asked = [];
+    const proxy = createServer((request, response) => {
+      asked.push(request.url);
+      response.writeHead(404).end();
+    });
+    await once(proxy.listen(0, '127.0.0.1'), 'listening');
+    stage.ends({ end: () => proxy.close().closeAllConnections() });
+    const cache = (await succeed(stage.dir, [go, 'env', 'GOMODCACHE'])).trim();
+    const env = {
+      GOPROXY: `http://127.0.0.1:${proxy.address().port},${pathToFileURL(cache)}/cache/download`,
+      GOSUMDB: 'off',
+      GONOPROXY: 'none',
+      GOMODCACHE: join(stage.dir, 'modules'),
+      GOFLAGS: '-modcacherw',
+      PATH: `${dirname(go)}:${process.env.PATH}`,
+    };
+    const [commands] = (await pageOf('faults.md')).match(/^module=.*?^go mod tidy$/ms);
+    for (const module of [WASM_MODULE, 'kvorum.dev/kvorumtest']) {
+      for (const typo of ['x', '']) {
+        const dir = join(stage.dir, module + typo);
+        await mkdir(dir, { recursive: true });
+        await writeFile(join(dir, 'app_test.go'), `package app\nimport _ "${module}"\n`);
+        const script = commands
+          .replace(WASM_MODULE, module)
+          .replace('/PATH/TO/go', need('KVORUM_GO_PROXY') + typo);
+        const { code, text } = await run(dir, ['sh', '-c', `go mod init app\n${script}`], env);
+        assert.equal(code, typo ? 1 : 0, text);
+      }
+    }
+    assert.match(asked.join(), /wazero/);
+    assert.doesNotMatch(asked.join(), /kvorum/);
   },
   SLOW,
 );
