@@ -156,3 +156,7 @@ for (const release of RELEASES) {
     await compile(dir, checks);
   });
 }
+
+test("wrappers of the adapters of fec41e93 compile with today's types", async () => {
+  await compile(project.dir, ['fec41e93/wrappers.mts']);
+});

@@ -13,5 +13,7 @@ export interface SecondaryStorage {
 export function secondaryStorage(
   storeAt: (index: number) => ExtendedClient, options: { stores: number; prefix?: string },
 ): SecondaryStorage;
+/** This overload takes no call. It lets a wrapper of this function pass its arguments on. */
+export function secondaryStorage(etcd: any, options: never): SecondaryStorage;
 /** Keeps Better Auth's sessions, codes and rate limits below `prefix`; by default `auth/`. */
 export function secondaryStorage(etcd: ExtendedClient, options?: { prefix?: string }): SecondaryStorage;

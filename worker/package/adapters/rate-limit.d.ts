@@ -22,6 +22,8 @@ export interface RateLimitStore {
 export function rateLimitStore(
   storeAt: (index: number) => ExtendedClient, options: { stores: number; prefix?: string },
 ): RateLimitStore;
+/** This overload takes no call. It lets a wrapper of this function pass its arguments on. */
+export function rateLimitStore(etcd: any, options: never): RateLimitStore;
 /**
  * Counts hits below `prefix`; by default `rate/`. Rate limiters with the same prefix and the same
  * `windowMs` share their counters.

@@ -35,5 +35,7 @@ export interface Driver {
 export function driver(
   storeAt: (index: number) => ExtendedClient, options: DriverOptions & { stores: number },
 ): Driver;
+/** This overload takes no call. It lets a wrapper of this function pass its arguments on. */
+export function driver(etcd: any, options: never): Driver;
 /** A driver for `createStorage({ driver })` or `mount`. */
 export function driver(etcd: ExtendedClient, options?: DriverOptions): Driver;
