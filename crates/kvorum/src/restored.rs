@@ -285,7 +285,7 @@ pub(crate) fn origin(dir: &Path) -> Option<String> {
     fs::read_to_string(dir.join(MEMBER_DIR).join(ORIGIN_FILE)).ok()
 }
 
-/// What [`Restoring::set_members`] has recorded; `None` for an archive, and for earlier releases.
+/// What [`Restoring::set_members`] has recorded, if the restore has named members.
 pub(crate) fn members(dir: &Path) -> Result<Option<(String, String)>> {
     let path = dir.join(MEMBER_DIR).join(MEMBERS_FILE);
     let context = || format!("cannot read {}", path.display());

@@ -18,6 +18,7 @@ use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields as _};
 use super::restore::Destination;
 use super::{KeyArgs, inspect};
 use crate::long_work;
+use crate::server::flags::parse_members;
 
 /// List, verify and restore what `kvorum server --archive` has written
 #[derive(Debug, Parser)]
@@ -64,6 +65,12 @@ struct RestoreArgs {
     /// The data directory to create, for `kvorum server --data-dir`
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
+    /// The name of the member that the data directory is for
+    #[arg(long, requires = "initial_cluster")]
+    name: Option<String>,
+    /// All members of the new cluster, as for `kvorum server`
+    #[arg(long, value_name = "MEMBERS", requires = "name", conflicts_with = "file")]
+    initial_cluster: Option<String>,
     /// A revision, a time in UTC such as "2026-12-31 23:59:00", a time with an offset such as
     /// 2026-12-31T23:59:00+01:00, or how long ago, such as 10m [default: the latest revision]
     #[arg(long, value_name = "MOMENT", value_parser = parse_moment)]
@@ -131,14 +138,23 @@ async fn restore(args: &RestoreArgs) -> Result<()> {
     if real(&args.file).is_some_and(|file| Some(file) == real(&args.from.key.archive_key_file)) {
         bail!("the backup would overwrite the key of the archive: give it another file name");
     }
+    let members = args.name.as_deref().zip(args.initial_cluster.as_deref());
+    if let Some((name, all)) = members
+        && !parse_members(all)?.contains_key(name)
+    {
+        bail!("couldn't find local name {name:?} in the initial cluster configuration");
+    }
     let archive = args.from.open().await?;
     let cluster = archive.choose(args.from.cluster.as_deref()).await?;
     let point = args.at.unwrap_or(RestorePoint::Newest);
     ctl::bump_revision(0, args.bump_revision).map_err(anyhow::Error::msg)?;
     let (mut destination, hint) = match (&args.data_dir, &args.file) {
         (Some(dir), _) => (
-            Destination::directory(dir, &cluster, long_work::stderr())?,
-            format!("`kvorum server --data-dir {}` serves it", dir.display()),
+            Destination::directory(dir, &cluster, members, long_work::stderr())?,
+            match members {
+                Some((name, _)) => format!("{} is the data directory of {name}", dir.display()),
+                None => format!("`kvorum server --data-dir {}` serves it", dir.display()),
+            },
         ),
         (None, Some(file)) => {
             (Destination::backup(file)?, format!("{} is a backup of it", file.display()))

@@ -34,10 +34,19 @@ enum Kind<'a> {
 }
 
 impl<'a> Destination<'a> {
-    /// A data directory from which a member starts a new cluster.
-    pub(super) fn directory(dir: &Path, cluster: &str, output: Output) -> Result<Self> {
+    /// A data directory from which a member starts a new cluster. `members` has its name, and the
+    /// initial cluster.
+    pub(super) fn directory(
+        dir: &Path,
+        cluster: &str,
+        members: Option<(&str, &str)>,
+        output: Output,
+    ) -> Result<Self> {
         let restoring = Restoring::create(dir)?;
         restoring.set_origin(cluster)?;
+        if let Some((name, all)) = members {
+            restoring.set_members(name, all)?;
+        }
         Ok(Self { kind: Kind::Directory(restoring), progress: Progress::new("restoring", output) })
     }
 
@@ -122,7 +131,7 @@ fn write_backup(
 
 /// Creates a data directory from the latest archived revision of a cluster.
 pub(super) async fn restore_newest(archive: &Archive, cluster: &str, dir: &Path) -> Result<()> {
-    let mut destination = Destination::directory(dir, cluster, Output::Log)?;
+    let mut destination = Destination::directory(dir, cluster, None, Output::Log)?;
     let rebuilt = archive.rebuild(cluster, RestorePoint::Newest, &mut destination).await?;
     let (revision, time) = (rebuilt.moment.revision, format_time(rebuilt.moment.time_ms));
     destination.finish(rebuilt, None)?;

@@ -303,6 +303,31 @@ async fn a_compaction_frees_space_while_changes_are_archived() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn restored_members_form_the_cluster_that_the_restore_has_named() {
+    let dir = tempfile::tempdir().expect("create a temp dir");
+    let url = dir.path().display().to_string();
+    let flags = ["--archive", &url, "--archive-interval", "200ms"];
+    let mut source = server::members(&["default"]).remove(0).with(&flags);
+    source.start_and_wait().await;
+    ctl(&source, &["put", "old", "1"]);
+    wait_until_archived(&[&source]).await;
+    source.kill();
+
+    let mut restored = Vec::new();
+    for (name, server) in ["a", "b"].into_iter().zip(server::members(&["a", "b"])) {
+        let data = format!("--data-dir={}", server.data().display());
+        let all = format!("--initial-cluster={}", server.cluster());
+        let restore = |name| text(&archive(&[], &["restore", &url, &data, &all, "--name", name]));
+        assert!(restore("c").contains("couldn't find local name"));
+        assert!(restore(name).contains("restored revision 2"));
+        restored.push(server.without_initial_cluster());
+    }
+    server::start_all(&mut restored).await;
+    ctl(&restored[0], &["put", "new", "2"]);
+    assert_eq!(ctl(&restored[1], &["get", "a", "z"]), "new\n2\nold\n1\n");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_revision_keeps_authentication_on_and_a_time_warns() {
     let dir = tempfile::tempdir().expect("create a temp dir");
     let path = |name: &str| dir.path().join(name).display().to_string();
