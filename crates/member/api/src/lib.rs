@@ -20,6 +20,7 @@
 //! * [`sidecar`]: the messages between a member and its task for following and archiving.
 //! * [`limits`]: limits on sizes and counts.
 //! * [`lists`]: the memory that a request will take when it is decoded.
+//! * [`sort`]: a sort with little code.
 
 pub mod ask;
 pub mod auth;
@@ -46,6 +47,7 @@ mod prefix;
 pub mod report;
 pub mod session;
 pub mod sidecar;
+pub mod sort;
 mod through;
 pub mod watch;
 pub mod wire;

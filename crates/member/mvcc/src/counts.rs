@@ -70,31 +70,25 @@ struct SavedBucket {
 
 impl Counts {
     pub(crate) fn empty() -> Self {
-        let bucket = Bucket { keys: Some(0), valid_from: 0 };
-        Self {
-            buckets: BTreeMap::from([(LOWEST_KEY, bucket)]),
-            pending: Vec::new(),
-            max_keys: KEYS_MAX,
-        }
+        // Unlike `from` and `collect`, `insert` adds no sort to a wasm module.
+        let mut buckets = BTreeMap::new();
+        buckets.insert(LOWEST_KEY, Bucket { keys: Some(0), valid_from: 0 });
+        Self { buckets, pending: Vec::new(), max_keys: KEYS_MAX }
     }
 
     /// Decodes the counts that a base has saved. If it has none, all keys have to be counted.
     pub(crate) fn decode(bytes: &Bytes) -> Self {
-        let saved = SavedCounts::decode(bytes.clone()).unwrap_or_default().buckets.into_iter();
-        let buckets: BTreeMap<Bytes, Bucket> = saved
-            .map(|SavedBucket { first, keys, valid_from }| {
-                (first, Bucket { keys: Some(keys), valid_from })
-            })
-            .collect();
-        if buckets.contains_key(&LOWEST_KEY) {
-            return Self { buckets, ..Self::empty() };
+        let saved = SavedCounts::decode(bytes.clone()).unwrap_or_default().buckets;
+        let mut counts = Self::empty();
+        if saved.iter().any(|bucket| bucket.first == LOWEST_KEY) {
+            for SavedBucket { first, keys, valid_from } in saved {
+                counts.buckets.insert(first, Bucket { keys: Some(keys), valid_from });
+            }
+        } else {
+            counts.buckets.insert(LOWEST_KEY, Bucket { keys: None, valid_from: 0 });
+            counts.pending.push(LOWEST_KEY);
         }
-        let unknown = Bucket { keys: None, valid_from: 0 };
-        Self {
-            buckets: BTreeMap::from([(LOWEST_KEY, unknown)]),
-            pending: vec![LOWEST_KEY],
-            max_keys: KEYS_MAX,
-        }
+        counts
     }
 
     /// Encodes the counts for a base to save; empty while some keys are not counted.

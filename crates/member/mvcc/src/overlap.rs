@@ -37,7 +37,7 @@ fn writes(ops: &[RequestOp]) -> Result<Writes<'_>> {
         _ => None,
     });
     let mut deletions: Vec<&DeleteRangeRequest> = deletions.collect();
-    deletions.sort_by(|a, b| a.key.cmp(&b.key));
+    api::sort::by(&mut deletions, |a, b| a.key.cmp(&b.key));
     for delete in deletions {
         all.deletes.insert(&delete.key, &delete.range_end);
     }

@@ -438,7 +438,7 @@ pub enum StartError {
 /// Refuses an invalid configuration, and sorts the names.
 pub(crate) fn check_config(config: &mut Config) -> Result<(), StartError> {
     let invalid = |text: String| Err(StartError::Config(text));
-    config.initial.sort();
+    api::sort::by(&mut config.initial, Ord::cmp);
     config.initial.dedup();
     config.nonce = config.nonce.max(1);
     if !config.initial.contains(&config.name) {

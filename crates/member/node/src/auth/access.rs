@@ -196,7 +196,7 @@ fn covers(mut allowed: impl Iterator<Item = KeyRange>, wanted: &KeyRange) -> boo
         return allowed.any(|range| range.contains(key));
     }
     let mut allowed: Vec<(Bytes, Option<Bytes>)> = allowed.map(bounds).collect();
-    allowed.sort_unstable();
+    api::sort::by(&mut allowed, Ord::cmp);
     let (mut next, end) = bounds(wanted.clone());
     for (from, to) in allowed {
         if from > next {

@@ -59,8 +59,8 @@ impl Users {
     /// Imports users and roles from a backup.
     pub(crate) fn restored(stored: StoredAuth) -> Self {
         let StoredAuth { enabled, revision, mut users, mut roles, .. } = stored;
-        users.sort_by(|a, b| a.name.cmp(&b.name));
-        roles.sort_by(|a, b| a.name.cmp(&b.name));
+        api::sort::by(&mut users, |a, b| a.name.cmp(&b.name));
+        api::sort::by(&mut roles, |a, b| a.name.cmp(&b.name));
         Self { enabled, change_count: revision.saturating_sub(1), users, roles }
     }
 

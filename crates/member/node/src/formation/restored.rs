@@ -38,7 +38,7 @@ pub fn leases_and_state(
     auth: StoredAuth,
     sleeps: bool,
 ) -> (LeaseList, Bytes) {
-    leases.sort_unstable_by_key(|lease| lease.id);
+    api::sort::by_key(&mut leases, |lease| lease.id);
     leases.dedup_by_key(|lease| lease.id);
     if !sleeps {
         leases.iter_mut().for_each(|lease| lease.deadline_ms = 0);

@@ -145,7 +145,7 @@ impl Leases {
     /// All leases. On a leader the next to expire come first, as in etcd.
     pub(crate) fn list(&self, store: &Store, schedule: &Schedule) -> LeaseLeasesResponse {
         let mut ids: Vec<i64> = store.leases().map(|(id, _)| id).collect();
-        ids.sort_by_key(|id| (self.expiry.get(id), schedule.deadline(*id)));
+        api::sort::by_key(&mut ids, |id| (self.expiry.get(id), schedule.deadline(*id)));
         let leases = ids.into_iter().map(|id| LeaseStatus { id }).collect();
         let mut response = LeaseLeasesResponse { leases, ..LeaseLeasesResponse::default() };
         response.header.revision = store.revision();

@@ -321,7 +321,7 @@ impl Comparer<'_> {
         let names = |ids: Vec<RaftId>| {
             let members = ids.into_iter().filter_map(|id| self.state.members.get(id));
             let mut names: Vec<_> = members.map(|member| member.name.clone()).collect();
-            names.sort();
+            api::sort::by(&mut names, Ord::cmp);
             names
         };
         let with = |is_equal: bool| {

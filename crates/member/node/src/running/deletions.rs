@@ -104,7 +104,7 @@ pub(super) fn next_overdue(
     let now = local.clock.wall();
     let urgent = urgent.filter(|id| state.schedule.is_overdue(*id, now));
     let mut due: Vec<i64> = urgent.take(EXPIRY_BATCH).collect();
-    due.sort_unstable();
+    api::sort::by(&mut due, Ord::cmp);
     due.dedup();
     let flushes = if due.is_empty() { EXPIRY_FLUSHES } else { 2 * EXPIRY_FLUSHES };
     if due.is_empty() {

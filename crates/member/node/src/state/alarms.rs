@@ -13,7 +13,7 @@ pub(crate) struct Alarms(#[prost(message, repeated, tag = "1")] Vec<AlarmMember>
 impl Alarms {
     /// The alarms from a backup or an older format.
     pub(crate) fn from_list(mut alarms: Vec<AlarmMember>) -> Self {
-        alarms.sort_unstable();
+        api::sort::by(&mut alarms, Ord::cmp);
         Self(alarms)
     }
 

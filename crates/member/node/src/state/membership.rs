@@ -210,7 +210,7 @@ impl Members {
         let present = formation.members.iter().map(|initial| member(initial, true));
         let absent = formation.absent.iter().map(|initial| member(initial, false));
         let mut list: Vec<ClusterMember> = present.chain(absent).collect();
-        list.sort_by_key(|member| member.id);
+        api::sort::by_key(&mut list, |member| member.id);
         Self { list, ..Self::default() }
     }
 

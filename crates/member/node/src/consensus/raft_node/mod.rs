@@ -461,7 +461,7 @@ impl RaftNode {
     /// 32 and 64 bits.
     pub(crate) fn take_messages(&mut self) -> Vec<Message> {
         let mut messages = std::mem::take(&mut self.outbox);
-        messages.sort_by_key(|message| message.to);
+        api::sort::by_key(&mut messages, |message| message.to);
         messages
     }
 

@@ -294,7 +294,7 @@ impl Handshaker<'_> {
         }
         let mut listed: Vec<&String> =
             formation.members.iter().chain(&formation.absent).map(|member| &member.name).collect();
-        listed.sort();
+        api::sort::by(&mut listed, Ord::cmp);
         if !listed.iter().copied().eq(self.initial) {
             return Some(Action::Refused(format!(
                 "the cluster formed with the members {listed:?}, and this one was started with \
