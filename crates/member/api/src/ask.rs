@@ -55,7 +55,7 @@ impl AskMemberRequest {
     /// member itself, and have small answers.
     #[must_use]
     pub fn inner(&self) -> Option<Request> {
-        let encoded = Some(self.request.clone()).filter(|bytes| bytes.len() <= REQUEST_BYTES)?;
+        let encoded = Some(&*self.request).filter(|bytes| bytes.len() <= REQUEST_BYTES)?;
         Request::decode(encoded).ok().filter(|request| match request {
             Request::Status(_)
             | Request::HashKv(_)
@@ -71,7 +71,7 @@ impl AskMemberResponse {
     /// The response within.
     #[must_use]
     pub fn inner(&self) -> Response {
-        Response::decode(self.response.clone()).unwrap_or(Response::Nothing)
+        Response::decode(&*self.response).unwrap_or(Response::Nothing)
     }
 }
 

@@ -16,7 +16,9 @@ macro_rules! one_of {
             $($(#[$doc])* $variant($message),)*
         }
 
+        // With `inline(never)`, crates share the instances of these large generic functions.
         impl prost::Message for $name {
+            #[inline(never)]
             fn encode_raw(&self, buf: &mut impl bytes::BufMut) {
                 match self {
                     Self::Nothing => {}
@@ -35,6 +37,7 @@ macro_rules! one_of {
                 }
             }
 
+            #[inline(never)]
             fn merge_field(
                 &mut self,
                 tag: u32,

@@ -79,10 +79,14 @@ macro_rules! calls {
             /// Returns `None` if the name is unknown or the message is invalid.
             #[must_use]
             pub fn named(call: &str, message: &[u8]) -> Option<Self> {
-                $(if call.eq_ignore_ascii_case(stringify!($name)) {
-                    return <$request>::decode(message).ok().map(Self::$name);
-                })*
-                None
+                let tags: &[(&str, u32)] = &[$((stringify!($name), $tag)),*];
+                let (_, tag) = tags.iter().find(|(name, _)| call.eq_ignore_ascii_case(name))?;
+                // As a field of this enum, the message needs no second decoder.
+                let mut field = Vec::new();
+                encoding::encode_key(*tag, WireType::LengthDelimited, &mut field);
+                encoding::encode_varint(message.len() as u64, &mut field);
+                field.extend_from_slice(message);
+                Self::decode(&*field).ok()
             }
 
             /// The method name of the variant with this field number; empty if it is unknown.

@@ -32,8 +32,8 @@ fn describe_entry(entry: &Entry, names_keys: bool) -> String {
     } else if entry.data.is_empty() {
         return "new leader".into();
     }
-    // Decoding from `Bytes` copies no value.
-    let request = Command::decode(entry.data.clone()).unwrap_or_default().request;
+    // Decoding from `Bytes` would save a copy, but compile the decoders of all requests twice.
+    let request = Command::decode(&*entry.data).unwrap_or_default().request;
     match operation(&request) {
         (name, Some(key)) if names_keys => {
             format!("{name} {}", String::from_utf8_lossy(&key[..key.len().min(KEY_BYTES)]))
