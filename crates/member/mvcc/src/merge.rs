@@ -51,17 +51,31 @@ impl Store {
         range: &KeyRange,
         main: i64,
     ) -> impl Iterator<Item = Result<(Bytes, Option<KeyVersion>)>> {
-        let empty = || Box::new(std::iter::empty()) as Items<'_, _>;
-        let base = self.base.as_ref().filter(|_| !range.is_empty());
-        let base = base.map_or_else(empty, |base| base.versions_in(range, Revision::last(main)));
         let flushing =
             self.flushing.as_ref().map(|layer| layer.changes.versions_in(range, main).peekable());
         let parts = MergeIter {
-            base: base.peekable(),
+            base: self.keys_of_base(range, main).peekable(),
             flushing,
             recent: self.recent.versions_in(range, main).peekable(),
         };
         parts.map(|item| item.map(|(key, version)| (key, version.filter(KeyVersion::is_live))))
+    }
+
+    /// What the base adds to [`Self::keys`]. The newest version of a single key needs no scan, and
+    /// no lookup either if a layer has it.
+    fn keys_of_base(&self, range: &KeyRange, main: i64) -> Items<'_, (Bytes, Option<KeyVersion>)> {
+        let is_in_memory = |key| self.layers().any(|layer| layer.version(key, main).is_some());
+        match (&self.base, range) {
+            (_, KeyRange::Key(key)) if is_in_memory(key) => Box::new(std::iter::empty()),
+            (Some(base), KeyRange::Key(key)) if main >= base.summary().revision => {
+                let found = base.version(key, Revision::last(main)).transpose();
+                // The key is copied, because a tombstone would keep its whole request in memory.
+                let item = |version| (Bytes::copy_from_slice(key), Some(version));
+                Box::new(found.map(|version| version.map(item)).into_iter())
+            }
+            (Some(base), _) if !range.is_empty() => base.versions_in(range, Revision::last(main)),
+            _ => Box::new(std::iter::empty()),
+        }
     }
 
     /// The versions of a key from revision `main` on, in order.

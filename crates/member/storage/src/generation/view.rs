@@ -55,6 +55,7 @@ impl Generation {
             versions: transaction
                 .open_table(VERSIONS)
                 .map_err(|error| to_file_error(error.into()))?,
+            last_lookup: Mutex::default(),
             attached,
             file_state: self.file_state.clone(),
             _database: self.database.clone(),
@@ -94,6 +95,9 @@ struct View {
     rows: ReadOnlyTable<Key, &'static [u8]>,
     row_finder: RowFinder,
     versions: ReadOnlyTable<Key, &'static [u8]>,
+    /// The last key with a revision that was sought in `versions`, and the result. The comparison,
+    /// the put and the watches of an update all seek the same.
+    last_lookup: Mutex<(Vec<u8>, Option<KeyVersion>)>,
     attached: Option<ReadOnlyTable<Key, &'static [u8]>>,
     file_state: Arc<FileState>,
     /// Keeps the database open until its last reader is dropped. It must be the last field, so that
@@ -171,8 +175,16 @@ impl Base for View {
     }
 
     fn version(&self, key: &[u8], at: Revision) -> Result<Option<KeyVersion>, Damage> {
-        let (first, last) = (version_key(key, FIRST), version_key(key, at.min(self.last())));
-        last_version(self.versions_between(Bound::Included(&first), Bound::Included(&last))?)
+        let last = version_key(key, at.min(self.last()));
+        let mut lookup = self.last_lookup.lock().unwrap_or_else(PoisonError::into_inner);
+        if lookup.0 != last {
+            let first = version_key(key, FIRST);
+            let versions =
+                self.versions_between(Bound::Included(&first), Bound::Included(&last))?;
+            let found = last_version(versions)?;
+            *lookup = (last, found);
+        }
+        Ok(lookup.1)
     }
 
     fn versions_in(
