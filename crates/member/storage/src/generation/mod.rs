@@ -178,7 +178,9 @@ impl Generation {
                 change.check_space()?;
             }
         }
-        change.commit(None, false)?;
+        // Until the next durable commit, each miss of redb's cache tries 131 locks. So a server,
+        // whose store has its own thread, syncs a whole reserve at once.
+        change.commit(None, self.file_state.is_stepped() && !leaves_as_much)?;
         self.file_state.set_reserved(bytes);
         Ok(())
     }
