@@ -18,7 +18,7 @@ use crate::file::{self, File, FileError, FileErrorKind};
 use crate::lost_log;
 
 /// The log's files are `log-00000001` and so on.
-const KIND: &str = "log";
+pub(crate) const KIND: &str = "log";
 
 /// The first file of a new directory. Where files are opened asynchronously, as in a browser, this
 /// file must be opened before the member starts.

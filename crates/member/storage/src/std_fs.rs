@@ -11,10 +11,13 @@ use rayon_core::{ThreadPool, ThreadPoolBuilder};
 use crate::directory::Directory;
 use crate::file::{File, FileError, FileErrorKind, ForkJoin};
 use crate::paced::Paced;
-use crate::store_worker;
+use crate::{log, store_worker};
 
 /// The name of the file whose lock protects the directory.
 const LOCK: &str = "lock";
+
+/// With this much free space, nothing waits for the space of a removed segment of the log.
+const AMPLE_BYTES: u64 = 1024 * 1024 * 1024;
 
 /// The mode of new files. They hold all values, so only their owner may read them.
 pub const FILE_MODE: u32 = 0o600;
@@ -67,7 +70,17 @@ impl Directory for StdDirectory {
 
     fn remove(&self, name: &str) -> Result<(), FileError> {
         let path = self.path.join(name);
-        match fs::remove_file(&path) {
+        // The system frees a file when its last handle closes, which takes as long as many syncs.
+        // Writes wait for the log's thread, so another thread closes a segment.
+        let defers = name.starts_with(log::KIND)
+            && fs4::available_space(&self.path).is_ok_and(|free| free >= AMPLE_BYTES);
+        let handle = defers.then(|| fs::File::open(&path));
+        let removed = fs::remove_file(&path);
+        if let Some(Ok(handle)) = handle {
+            // If no thread can start, the handle closes here.
+            let _ = std::thread::Builder::new().name("remove".into()).spawn(|| drop(handle));
+        }
+        match removed {
             Err(error) if error.kind() != ErrorKind::NotFound => {
                 Err(to_file_error(&path, "cannot be removed", &error))
             }
