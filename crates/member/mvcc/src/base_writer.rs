@@ -4,6 +4,12 @@
 //! The storage engine implements [`BaseWriter`]; the changes of one writer become visible all at
 //! once. Every job works in steps of bounded size, so that it can share a thread with requests.
 //!
+//! Invariants:
+//! * A purge changes no read or watch at or after the compact revision, wherever it is interrupted.
+//! * It removes a row, its version and its lease's record in one transaction, with the summary.
+//! * It removes a tombstone only after the versions that the tombstone hides.
+//! * The rows of a flush are invisible until the summary has their revision.
+//!
 //! ```text
 //!  FrozenLayer ──► Flush::step  (rows, then versions by key)      ──► Summary
 //!  compact ──────► purge        (rows from `Purge::next` on)      ──► Summary

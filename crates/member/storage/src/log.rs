@@ -4,6 +4,13 @@
 //! A *batch* is a group of records that is written as one unit. A record appends a raft entry, sets
 //! a *slot* (a numbered value, such as raft's hard state), *cuts* off the entries below an index,
 //! or *resets* the log by removing all entries.
+//!
+//! Invariants:
+//! * Batches have consecutive numbers. A crash keeps a prefix of them, with all that were synced.
+//! * Space is allocated before a batch is written, so a full disk leaves the log unchanged.
+//! * A segment begins after a sync of all earlier batches. Its first batch repeats slots and cut.
+//! * A segment is removed only once that batch of the next, and a cut of its entries, are durable.
+//! * After any other error of a write or a sync, no append and no sync succeeds.
 
 use std::collections::VecDeque;
 

@@ -1,6 +1,12 @@
 //! raft's in-memory log: the entries whose changes are not yet in the *base* (the on-disk store),
 //! and some older ones for slow followers. The log on disk is written asynchronously.
 //!
+//! Invariants:
+//! * Indexes follow the anchor without a gap, and terms never decrease.
+//! * An append replaces all entries from its first index on, but never a committed one.
+//! * Entries with the same index and term are equal on all members, as are all before them.
+//! * The base has the changes of all entries up to the anchor.
+//!
 //! ```text
 //!            anchor     first                       last
 //!  ── cut ───┤ 41 ├──────┤ 42 ├── … ────────────────┤ 99 ├

@@ -1,5 +1,10 @@
 //! Linearizable reads, by raft's ReadIndex (section 6.4 of the raft thesis).
 //!
+//! Invariants:
+//! * A linearizable read is answered only once its confirmed index is applied. No clock confirms.
+//! * An answer confirms only reads that began before its context was sent, however late it arrives.
+//! * No context is used twice, not even after a restart.
+//!
 //! ```text
 //!  waiting ──► asked (one context for all) ──leader confirms index──► confirmed
 //!                │ ▲ no answer for a while, or a new leader:              │ applied >= index
@@ -8,8 +13,6 @@
 //!                                                                         │ their link is not full
 //!                                                                         ▼ answered
 //! ```
-//! An answer confirms all reads that began before its context was sent, however late it arrives.
-//! With slow links or disks, it may arrive after the next context was sent.
 
 use std::collections::VecDeque;
 

@@ -1,7 +1,12 @@
-//! A wrapper of the crate `raft`. It checks incoming messages, and sends outgoing ones only once
-//! the state that they reveal is durable. It also removes the crate's sources of randomness: random
-//! numbers and the order of hash maps. A *batch* is a group of log records that are synced as a
-//! unit.
+//! A wrapper of the crate `raft`. A *batch* is a group of log records that are synced as a unit.
+//!
+//! Invariants:
+//! * A peer's message is validated before raft sees it.
+//! * No message is sent before this member's term and vote are durable.
+//! * An entry is acknowledged, and counts for a majority, only once it is durable here. A leader
+//!   may send it earlier.
+//! * The same inputs give the same outputs: none depends on the crate's random numbers, or on the
+//!   order of its hash maps.
 //!
 //! ```text
 //!  Ready n ──► records ──► batch b (host syncs) ──► persisted(b) ──► on_persist_ready(n)
