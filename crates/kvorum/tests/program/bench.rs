@@ -66,13 +66,15 @@ fn the_table_for_kubernetes_comes_first_and_has_every_step() {
         [2, 3].map(|cell| cells[cell].replace(',', "").parse::<f64>().expect("a number"))
     };
     for step in ["no maintenance", "backup", "compaction", "defrag"] {
-        for figure in ["slowest write", "delay of watches, p99"] {
+        for figure in ["time of writes, p99.9", "slowest write", "delay of watches, p99"] {
             assert!(results(&format!("{step}: {figure}")).iter().all(|ms| *ms > 0.0), "{lines:?}");
         }
     }
     for work in ["backup: size", "on disk, with the history"] {
         assert!(results(work).iter().all(|mib| *mib >= 4.0), "{lines:?}");
     }
+    let cpu = results("no maintenance: CPU for a write");
+    assert!(cpu.iter().all(|us| *us > 0.0) || !cfg!(target_os = "linux"), "{lines:?}");
     assert_eq!(results("failed requests"), [0.0, 0.0]);
 }
 

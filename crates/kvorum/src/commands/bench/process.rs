@@ -55,7 +55,8 @@ fn find_listener(port: u16) -> Option<String> {
     found.next().map(|process| process.display().to_string())
 }
 
-fn cpu(process: &str) -> Option<Duration> {
+/// Reads the CPU time so far from a process's directory in `/proc`.
+pub(super) fn cpu(process: &str) -> Option<Duration> {
     let stat = fs::read_to_string(format!("{process}/stat")).ok()?;
     // Skip past the process name in parentheses, because it may contain spaces. Fields 14 and 15
     // are utime and stime, in ticks of 10 ms.

@@ -280,6 +280,12 @@ impl Server {
         self.memory().map_or(0, |memory| memory.peak)
     }
 
+    /// The CPU time since the start; zero on a system without `/proc`.
+    pub(super) fn cpu(&self) -> Duration {
+        let process = self.child.as_ref().map(|child| format!("/proc/{}", child.0.id()));
+        process.as_deref().and_then(process::cpu).unwrap_or_default()
+    }
+
     pub(super) fn reset_peak_memory(&self) {
         if let Some(child) = &self.child {
             process::reset_peak(&format!("/proc/{}", child.0.id()));

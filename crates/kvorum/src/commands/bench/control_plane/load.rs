@@ -14,7 +14,6 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use crate::commands::bench::control_plane::objects::Object;
-use crate::commands::bench::report::quantile_ms;
 
 pub(super) const WRITERS: usize = 50;
 /// The writes before the work begins, so that all connections are open and all writers are busy.
@@ -45,14 +44,30 @@ pub(super) struct Event {
 pub(super) type Events = BoxStream<'static, Result<Vec<Event>>>;
 
 /// What the writers and watches have noticed during some work.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Impact {
     pub(super) seconds: f64,
-    pub(super) writes_per_second: f64,
-    pub(super) slowest_ms: f64,
-    pub(super) watch_p99_ms: f64,
+    /// The writes that were answered during the work.
+    pub(super) answered: u32,
+    /// All writes, with those before and after the work.
+    pub(super) writes: usize,
+    /// The times from sending a write to its answer, and to its event.
+    pub(super) latencies: Vec<Duration>,
+    pub(super) delays: Vec<Duration>,
     /// The requests that failed, and were sent again.
     pub(super) failures: u64,
+}
+
+impl Impact {
+    /// Adds another round of the same work.
+    pub(super) fn add(&mut self, round: Self) {
+        self.seconds += round.seconds;
+        self.answered += round.answered;
+        self.writes += round.writes;
+        self.latencies.extend(round.latencies);
+        self.delays.extend(round.delays);
+        self.failures += round.failures;
+    }
 }
 
 /// An acknowledged write.
@@ -149,6 +164,9 @@ async fn keep_writing(
     progress: Arc<Progress>,
 ) -> Result<(Vec<Object>, Vec<Write>)> {
     let mut writes = Vec::new();
+    // The turn goes on where the last round has ended, so that no cache has the next objects.
+    let oldest = (0..objects.len()).min_by_key(|index| objects[*index].revision);
+    objects.rotate_left(oldest.unwrap_or_default());
     while !progress.is_over.load(Ordering::Relaxed) {
         let (sent, index) = (Instant::now(), writes.len() % objects.len());
         let object = &mut objects[index];
@@ -207,27 +225,20 @@ impl Seen {
     /// The rate counts the writes that were answered during the work. The times count all that were
     /// under way during it, so that a write which the work has blocked is among them.
     fn impact(&self, writes: &[Write], began: Instant, ended: Instant) -> Result<Impact> {
-        let (mut answered, mut slowest, mut delays) = (0_u32, Duration::ZERO, Vec::new());
+        let (mut answered, mut latencies, mut delays) = (0, Vec::new(), Vec::new());
         for write in writes {
             let missed = || format!("the write of revision {} has no event", write.revision);
             let arrived = *self.times.get(&write.revision).with_context(missed)?;
             if write.sent <= ended && write.answered >= began {
                 answered += u32::from(write.answered <= ended);
-                slowest = slowest.max(write.answered - write.sent);
+                latencies.push(write.answered - write.sent);
                 delays.push(arrived - write.sent);
             }
         }
         let (events, count) = (self.times.len(), writes.len());
         ensure!(events == count, "{count} writes have {events} events");
-        delays.sort_unstable();
         let seconds = (ended - began).as_secs_f64();
-        Ok(Impact {
-            seconds,
-            writes_per_second: f64::from(answered) / seconds,
-            slowest_ms: slowest.as_secs_f64() * 1000.0,
-            watch_p99_ms: quantile_ms(&delays, 0.99),
-            failures: 0,
-        })
+        Ok(Impact { seconds, answered, writes: count, latencies, delays, failures: 0 })
     }
 }
 
@@ -250,8 +261,10 @@ mod tests {
         let write = |revision, sent, end| Write { revision, sent: at(sent), answered: at(end) };
         let writes = [write(1, 0, 9), write(2, 9, 11), write(3, 11, 15)];
         let impact = seen(&[1, 2, 3], at(16)).and_then(|seen| seen.impact(&writes, at(10), at(12)));
-        let Impact { writes_per_second, slowest_ms, watch_p99_ms, .. } = impact.expect("figures");
-        assert_eq!((writes_per_second, slowest_ms, watch_p99_ms), (0.5, 4000.0, 7000.0));
+        let Impact { seconds, answered, latencies, delays, .. } = impact.expect("figures");
+        assert_eq!((answered, seconds), (1, 2.0));
+        assert_eq!(latencies, [2, 4].map(Duration::from_secs));
+        assert_eq!(delays, [7, 5].map(Duration::from_secs));
     }
 
     #[test]

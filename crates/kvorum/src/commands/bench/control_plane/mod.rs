@@ -30,12 +30,17 @@ use self::direct::Direct;
 use self::load::{Events, Impact, Progress, Writer};
 use self::objects::{Object, Templates, with_prefix};
 use crate::commands::bench::process;
+use crate::commands::bench::report::quantile_ms;
 use crate::commands::bench::server::{Server, WAIT_TIMEOUT};
 use crate::commands::bench::table::{Line, Unit, short_table, thousands};
 
 const MIB: f64 = 1024.0 * 1024.0;
 /// The versions of each object in the history.
 const VERSIONS: u64 = 8;
+/// The rounds of each program without maintenance.
+const ROUNDS: u64 = 4;
+/// The pause after a round, so that its last flush does not slow the other program.
+const ROUND_PAUSE: Duration = Duration::from_millis(250);
 /// The keys in a page of the check.
 const PAGE_KEYS: i64 = 10_000;
 /// A server is at rest once it has not defragmented for this long.
@@ -90,7 +95,7 @@ struct Filled {
 /// The figures of one program, in the order of the table: the work, its unit, and the result.
 type Figures = Vec<(String, Unit, f64)>;
 
-/// Measures Kvorum and then etcd. Returns the table in Markdown.
+/// Measures Kvorum and etcd. Returns the table in Markdown.
 pub(super) async fn compare(
     args: &ControlPlaneArgs,
     etcd: &Path,
@@ -99,11 +104,10 @@ pub(super) async fn compare(
 ) -> Result<String> {
     let templates = args.objects.as_deref().map_or_else(Templates::built_in, Templates::of_backup);
     let templates = Arc::new(templates?);
-    // etcd is measured last, so a wrong path would otherwise be noticed only after minutes.
+    // etcd is filled last, so a wrong path would otherwise be noticed only after minutes.
     drop(Server::start(Some(etcd), &[]).await.context("--etcd")?);
-    let measure = async |program: &str, etcd| {
-        let announce = |step: &str| announce(format!("Kubernetes on {program}: {step}"));
-        announce("fill");
+    let prepare = async |program: &'static str, etcd| {
+        announce(format!("Kubernetes on {program}: fill"));
         let server = Server::start(etcd, &[]).await?;
         let mut access: Box<dyn Access> = match &args.api_server {
             Some(path) => Box::new(ApiServer::start(path, scale, &server).await?),
@@ -112,11 +116,18 @@ pub(super) async fn compare(
         let filled = access.fill().await.context("cannot fill the database")?;
         let objects = thousands((filled.updated.len() + filled.resting.len()) as u64);
         let history = thousands((filled.history_bytes as f64 / MIB).round() as u64);
-        let run = Run { access, server, filled, announce: &announce, figures: vec![], failures: 0 };
-        anyhow::Ok((format!("{objects} objects, {history} MiB of history"), run.steps().await?))
+        let title = format!("{objects} objects, {history} MiB of history");
+        let (figures, start) = <_>::default();
+        let mut run =
+            Run { program, access, server, filled, announce, figures, start, failures: 0 };
+        run.restart().await?;
+        anyhow::Ok((title, run))
     };
-    let (title, ours) = measure("Kvorum", None).await.context("Kubernetes on Kvorum")?;
-    let (_, theirs) = measure("etcd", Some(etcd)).await.context("Kubernetes on etcd")?;
+    let (title, mut ours) = prepare("Kvorum", None).await.context("Kubernetes on Kvorum")?;
+    let (_, mut theirs) = prepare("etcd", Some(etcd)).await.context("Kubernetes on etcd")?;
+    write_in_rounds([&mut ours, &mut theirs]).await?;
+    let ours = ours.maintain().await.context("Kubernetes on Kvorum")?;
+    let theirs = theirs.maintain().await.context("Kubernetes on etcd")?;
     let lines = ours.into_iter().zip(theirs).map(|((work, unit, ours), (_, _, theirs))| Line {
         work,
         unit,
@@ -126,30 +137,58 @@ pub(super) async fn compare(
     Ok(short_table(&title, lines))
 }
 
+/// Measures the writes without maintenance. The programs alternate, so that a change of the
+/// machine's speed affects both. The CPU time includes what a server does between its rounds.
+async fn write_in_rounds(runs: [&mut Run<'_>; 2]) -> Result<()> {
+    let name = "no maintenance";
+    let mut sides = runs.map(|run| (run.server.cpu(), Impact::default(), run));
+    for _ in 0..ROUNDS {
+        for (_, impact, run) in &mut sides {
+            let writes = run.access.steady_writes().div_ceil(ROUNDS);
+            let steady = async |_: &Server, progress: &Progress| {
+                progress.wait_for(writes).await;
+                Ok(())
+            };
+            let round = run.measure(name, steady).await;
+            impact.add(round.with_context(|| format!("Kubernetes on {}", run.program))?.0);
+            sleep(ROUND_PAUSE).await;
+        }
+    }
+    for (before, impact, run) in sides {
+        let cpu = run.server.cpu().saturating_sub(before).as_secs_f64() / impact.writes as f64;
+        run.add_impact(name, impact);
+        run.add(&format!("{name}: CPU for a write"), Unit::Microseconds, cpu * 1e6);
+    }
+    Ok(())
+}
+
 /// The steps of one program.
 struct Run<'a> {
+    program: &'static str,
     access: Box<dyn Access>,
     server: Server,
     filled: Filled,
-    announce: &'a dyn Fn(&str),
+    announce: &'a dyn Fn(String),
     figures: Figures,
+    /// The time of the start after SIGKILL.
+    start: Duration,
     failures: u64,
 }
 
 impl Run<'_> {
-    async fn steps(mut self) -> Result<Figures> {
-        (self.announce)("start after SIGKILL");
-        self.server.kill();
-        let start = self.server.restart().await?;
-        self.check_objects().await.context("after SIGKILL")?;
-        self.access.reconnect(&self.server).await?;
+    fn announce(&self, step: &str) {
+        (self.announce)(format!("Kubernetes on {}: {step}", self.program));
+    }
 
-        let writes = self.access.steady_writes();
-        let steady = async |_: &Server, progress: &Progress| {
-            progress.wait_for(writes).await;
-            Ok(())
-        };
-        self.under_load("no maintenance", steady).await?;
+    async fn restart(&mut self) -> Result<()> {
+        self.announce("start after SIGKILL");
+        self.server.kill();
+        self.start = self.server.restart().await?;
+        self.check_objects().await.context("after SIGKILL")?;
+        self.access.reconnect(&self.server).await
+    }
+
+    async fn maintain(mut self) -> Result<Figures> {
         // Up to here both programs have had the same writes. Later, the faster one gets more.
         let (revision, full_bytes) = (revision(&self.server).await?, self.server.allocated()?);
 
@@ -173,7 +212,7 @@ impl Run<'_> {
         self.add("peak memory", Unit::Mib, peak as f64 / MIB);
         self.add("on disk, with the history", Unit::Mib, full_bytes as f64 / MIB);
         self.add("on disk, without it", Unit::Mib, self.server.allocated()? as f64 / MIB);
-        self.add("start after SIGKILL", Unit::Seconds, start.as_secs_f64());
+        self.add("start after SIGKILL", Unit::Seconds, self.start.as_secs_f64());
         self.add("failed requests", Unit::Count, self.failures as f64);
         Ok(self.figures)
     }
@@ -184,7 +223,19 @@ impl Run<'_> {
         name: &str,
         work: impl AsyncFnOnce(&Server, &Progress) -> Result<T>,
     ) -> Result<(f64, T)> {
-        (self.announce)(name);
+        let (impact, result) = self.measure(name, work).await?;
+        let seconds = impact.seconds;
+        self.add_impact(name, impact);
+        Ok((seconds, result))
+    }
+
+    /// Runs the writers and watches during `work`.
+    async fn measure<T>(
+        &mut self,
+        name: &str,
+        work: impl AsyncFnOnce(&Server, &Progress) -> Result<T>,
+    ) -> Result<(Impact, T)> {
+        self.announce(name);
         let (access, server) = (&self.access, &self.server);
         let work = async |progress: &Progress| {
             let result = timeout(WAIT_TIMEOUT, work(server, progress)).await;
@@ -192,13 +243,23 @@ impl Run<'_> {
         };
         let events = access.watch().await?;
         let measured = load::during(&mut self.filled.updated, || access.writer(), events, work);
-        let (impact, result) = measured.await.with_context(|| format!("the step `{name}`"))?;
-        let Impact { seconds, writes_per_second, slowest_ms, watch_p99_ms, failures } = impact;
-        self.add(&format!("{name}: writes"), Unit::PerSecond, writes_per_second);
-        self.add(&format!("{name}: slowest write"), Unit::Milliseconds, slowest_ms);
-        self.add(&format!("{name}: delay of watches, p99"), Unit::Milliseconds, watch_p99_ms);
+        measured.await.with_context(|| format!("the step `{name}`"))
+    }
+
+    fn add_impact(&mut self, name: &str, impact: Impact) {
+        let Impact { seconds, answered, mut latencies, mut delays, failures, .. } = impact;
+        latencies.sort_unstable();
+        delays.sort_unstable();
+        self.add(&format!("{name}: writes"), Unit::PerSecond, f64::from(answered) / seconds);
+        for (figure, times, quantile) in [
+            ("time of writes, p99.9", &latencies, 0.999),
+            ("slowest write", &latencies, 1.0),
+            ("delay of watches, p99", &delays, 0.99),
+        ] {
+            let ms = quantile_ms(times, quantile);
+            self.add(&format!("{name}: {figure}"), Unit::Milliseconds, ms);
+        }
         self.failures += failures;
-        Ok((seconds, result))
     }
 
     fn add(&mut self, work: &str, unit: Unit, result: f64) {
@@ -208,7 +269,7 @@ impl Run<'_> {
     /// Compacts all history, so that both programs have the same data again. Kvorum may then
     /// defragment by itself, which must end before the next step.
     async fn drop_history(&self) -> Result<()> {
-        (self.announce)("compaction without writers");
+        self.announce("compaction without writers");
         compact(&self.server, revision(&self.server).await?).await?;
         let (started, mut busy_at) = (Instant::now(), Instant::now());
         while busy_at.elapsed() < REST {
