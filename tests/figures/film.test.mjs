@@ -37,9 +37,9 @@ scene('the picture of shared links', async (stage) => {
   await tab.leader();
   await page.getByRole('button', { name: 'Put it' }).click();
   await page.getByRole('button', { name: 'Crash the leader' }).click();
-  await tab.says('.first-steps', /still there/);
+  await tab.says('.next-step', /leads without/);
   await page.evaluate(() => {
-    for (const part of document.querySelectorAll('.top > :not(h1), .dock, .controls, .first-steps button')) part.hidden = true;
+    for (const part of document.querySelectorAll('.top > :not(h1), .dock, .controls, .next-step button')) part.hidden = true;
   });
   await sleep(1500);
   await writeFile(PREVIEW, await page.screenshot());
@@ -63,12 +63,14 @@ scene('the film of the page', async (stage) => {
       await sleep(EVERY_MS);
     }
   };
-  const press = (name) => page.locator('.first-steps').getByRole('button', { name }).click();
+  const press = (name) => page.locator('.live').getByRole('button', { name }).click();
   await film(2000);
   await press('Put it');
   await film(2500);
   await press('Crash the leader');
-  await film(4000);
+  await film(3000);
+  await press('Get it');
+  await film(1500);
   await press(/^Bring member/);
   await film(1500);
 
@@ -84,7 +86,6 @@ scene('the film of the page', async (stage) => {
 
   await page.goto(`${hub.url}/#/health`);
   await tab.leader();
-  await hub.etcdctl.run('del', '/registry/', '--prefix');
   await fill(hub);
   for (const section of ['Health', 'Space']) {
     await tab.section(section);

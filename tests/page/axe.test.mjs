@@ -23,7 +23,7 @@ scene('axe finds nothing wrong with the page, in light and in dark', async (stag
         `${where}, ${colorScheme}: ${id}: ${nodes.slice(0, 3).map(({ html }) => html).join(' ')}`));
     }
   };
-  const tab = await browser.open('/?lesson=leader');
+  const tab = await browser.open('/');
   await tab.leader();
   await tab.put('app/config', '{"a": 1}');
   await tab.row('app/config', '{"a": 1}');
@@ -35,16 +35,18 @@ scene('axe finds nothing wrong with the page, in light and in dark', async (stag
   await hub.etcdctl.run('put', 'app/other', 'value');
   await hub.etcdctl.run('user', 'add', 'ann:secret');
   await tab.section('Cluster');
-  await look(tab, 'a lesson');
-  await tab.page.getByRole('button', { name: 'Close the lessons' }).click();
   await tab.page.getByRole('button', { name: 'Invite', exact: true }).click();
   const shown = { Cluster: '.card', Health: '.operations button', Space: '.tile', Access: '[data-user]',
-    Data: '.deed', Learn: '.lesson-list button' };
+    Data: '.deed', Learn: '.lesson-list a' };
   for (const [section, part] of Object.entries(shown)) {
     await tab.section(section);
     await tab.page.locator(part).first().waitFor();
     await look(tab, section);
   }
+  const lesson = await browser.open('/?lesson=leader');
+  await lesson.says('.guess', /./);
+  await look(lesson, 'a lesson');
+  await lesson.close();
   const model = await browser.open('/?lesson=kubernetes');
   await model.says('.events b', /./);
   await look(model, 'the model of Kubernetes');

@@ -3,12 +3,15 @@
 import assert from 'node:assert/strict';
 
 import { ctl } from '../lib/etcdctl.mjs';
-import { scene } from '../lib/scene.mjs';
+import { IN_FIREFOX, scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
-import { button, press } from './lib/page.mjs';
+import { startGuests } from './lib/guests.mjs';
+import { ANSWER, HINT, button, press, replay, shoot } from './lib/page.mjs';
 
 async function follow(stage, hub, link, name) {
   const tab = await (await stage.browser(hub)).open(link.slice(hub.url.length));
+  // Several animated drawings would take a small machine's processor from the members.
+  if (!IN_FIREFOX) await tab.page.emulateMedia({ reducedMotion: 'reduce' });
   await tab.page.getByLabel('Your name').fill(name);
   await press(tab, 'Join');
   return tab;
@@ -28,7 +31,7 @@ scene('a class joins under its own names, and leaves without harm', async (stage
   await teacher.says('[data-invitation]', /^One more person can join/);
   const li = await follow(stage, hub, link, '李明');
   await teacher.says('.card[data-role=follower] header', /José Müllerguest\n李明guest/);
-  await teacher.says('.node', /JM José Müller · guest\n李明 guest/);
+  await teacher.says('.guests button', /^José Müller\n李明$/);
   await teacher.says('[data-invitation]', /^$/);
   await li.page.reload();
   await li.says('[data-field=welcome]', /Your browser runs a member/);
@@ -51,12 +54,95 @@ scene('a class joins under its own names, and leaves without harm', async (stage
     await li.page.getByRole('button', { name: /^Remove/, includeHidden: true }).count(),
     0,
   );
-
-  // Without guests, the lessons run on the teacher's cluster again.
-  await li.close();
-  await teacher.section('Learn');
-  await button(teacher, 'Compaction').waitFor();
 });
+
+const NAMES =
+  `Amara Ben Chloe Dmitri Elif Farid Grace Hana Ivan Jonas Kofi Lucia Mateo Nadia Omar Priya
+  Quinn Rosa Sven Tariq Uma Viktor Wanjiru Xavier Yuki Zoe Maximiliane`.split(/\s+/);
+const CLASS_MS = 90_000;
+
+/** Whether the browser would ask before it leaves the page. */
+const asksToStay = ({ page }) =>
+  page.evaluate(() => !dispatchEvent(new Event('beforeunload', { cancelable: true })));
+
+scene(
+  'thirty guests write through a crash of the leader, and fit a projector',
+  async (stage) => {
+    const hub = await stage.hub();
+    const teacher = await (await stage.browser(hub)).open('/');
+    const { page } = teacher;
+    await page.setViewportSize({ width: 1366, height: 768 });
+    if (!IN_FIREFOX) await page.emulateMedia({ reducedMotion: 'reduce' });
+    await teacher.leader();
+    assert.equal(await asksToStay(teacher), false);
+    const link = (await ctl(hub, 'member', 'invite', '--uses', '30')).trim();
+    const guests = (selector, count) =>
+      page.waitForFunction(
+        ([of, all]) => document.querySelectorAll(of).length === all,
+        [`.guests ${selector}`, count],
+        { polling: 500, timeout: CLASS_MS },
+      );
+    const present = ':is([data-role=observer], [data-role=writer])';
+    const begun = performance.now();
+    const phones = [];
+    for (const name of ['Ada', 'José Müller', 'Linus']) {
+      phones.push(await follow(stage, hub, link.replace('#', '?ask#'), name));
+      await phones.at(-1).page.setViewportSize({ width: 390, height: 740 });
+    }
+    await guests(present, 3);
+    const locking = await startGuests(stage, link, NAMES.slice(0, 3));
+    const leaving = await startGuests(stage, link, NAMES.slice(3, 17));
+    await startGuests(stage, link, NAMES.slice(17));
+    await guests(present, 30);
+    console.log(`thirty guests have joined in ${Math.round(performance.now() - begun)} ms`);
+    assert.deepEqual([await asksToStay(teacher), await asksToStay(phones[0])], [true, false]);
+
+    const putAll = async (value) => {
+      for (const phone of phones) {
+        await phone.page.getByLabel('Its value').fill(value);
+        await press(phone, 'Put it');
+        await phone.says(ANSWER, /^Stored/);
+      }
+      await teacher.says(
+        '.newest li',
+        new RegExp(`^Linus${value}\nJosé Müller${value}\nAda${value}$`),
+      );
+    };
+    await putAll('hello');
+    await teacher.says('.request .sender', /^Linus$/);
+    assert.equal(await page.locator('[data-log]').count(), 3);
+    await shoot(teacher, 'class-projector');
+    await shoot(phones[0], 'class-phone');
+    const box = (selector) => page.locator(selector).last().boundingBox();
+    assert.ok((await box('.node .body')).height >= 60);
+    assert.ok((await box('.live .controls')).y < (await box('.dock')).y);
+
+    // A phone that locks falls silent with its connection open, and one that leaves closes it.
+    const { term } = await teacher.card('1');
+    locking.kill('SIGSTOP');
+    leaving.kill('SIGKILL');
+    await guests(present, 13);
+    await putAll('still here');
+    locking.kill('SIGCONT');
+    await guests(present, 16);
+    assert.equal((await teacher.card('1')).term, term);
+
+    await page.locator('.node[data-role=leader]').click();
+    await press(teacher, 'Crash');
+    for (const tab of [teacher, ...phones]) await tab.says(HINT, /leads without member/);
+    await putAll('survived');
+    const { revision } = await teacher.card(await teacher.leader({ running: 18 }));
+    const hasAll = (card) => card.role === 'stopped' || card.revision === revision;
+    await until('all guests to have the writes', async () =>
+      Object.values(await teacher.cards()).every(hasAll),
+    );
+    await press(teacher, 'Zoe');
+    assert.equal(await page.locator('[data-log]').count(), 4);
+    await shoot(teacher, 'class-crash');
+    assert.match((await replay(teacher)).join(), /asks for votes/);
+  },
+  { timeout: 900_000 },
+);
 
 scene('a double click makes one invitation', async (stage) => {
   const hub = await stage.hub();

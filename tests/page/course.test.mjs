@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
-import { ready } from './lib/learner.mjs';
+import { PRACTICE, ready } from './lib/learner.mjs';
 import { press } from './lib/page.mjs';
 import { openTerminal } from './lib/terminal.mjs';
 
@@ -17,14 +17,13 @@ scene(
     const hub = await stage.hub();
     const tab = await (await stage.browser(hub)).open('/');
     const leader = await tab.leader();
-    const legend = () => visible(tab, '.legend [role=button]');
-    assert.deepEqual(
-      [await legend(), await visible(tab, '.figures')],
-      [['heartbeat', 'election timer'], []],
-    );
+    const legend = (names) =>
+      until(names, async () => `${await visible(tab, '.legend [role=button]')}` === names);
+    await legend('heartbeat,election timer');
+    assert.deepEqual(await visible(tab, '.figures'), []);
     await press(tab, 'Put it');
     await tab.says('.cells [data-stage=applied]:last-child', /^(#\d+ ?term \d+put key1\n?){3}$/);
-    assert.deepEqual(await legend(), ['entries', 'stored', 'synced', 'applied']);
+    await legend('heartbeat,applied,election timer');
 
     await press(tab, 'Crash the leader');
     await tab.says('[data-condition=degraded] .condition', /^2 of 3 voters are up/);
@@ -54,14 +53,14 @@ scene(
   async (stage) => {
     const hub = await stage.hub();
     const browser = await stage.browser(hub);
-    const tab = await browser.open('/#/learn');
+    const tab = await browser.open(`${PRACTICE}#/learn`);
     await browser.saves(stage.dir);
     await tab.leader();
     await tab.says(
       '.lesson-list li',
       /What etcd is for.+3 min[^]*message by message.+min · in the Lab/,
     );
-    await press(tab, 'Backup and restore, as in the exam');
+    await press(tab, 'Backup and restore');
     await ready(tab);
     let run = await openTerminal(tab);
     await run('./etcdctl put exam passed', 'etcdctl snapshot save /opt/plain.db');
@@ -83,7 +82,7 @@ scene(
     await tab.says('#lesson-title', /A leader in the minority/);
     await tab.page.getByRole('link', { name: 'Learn', exact: true }).click();
     await until('the course', () =>
-      tab.page.getByRole('button', { name: 'Start the course' }).isVisible(),
+      tab.page.getByRole('link', { name: 'Start the course' }).isVisible(),
     );
   },
 );

@@ -57,9 +57,7 @@ scene("the exam's task is done to its end, after the usual mistakes", async (sta
   await tab.says('.lessons [role=alert]', /a path inside the container/);
   await run('vi /etc/kubernetes/manifests/etcd.yaml');
   await edit(tab.page.locator('kvorum-terminal kvorum-manifest'), ' path: ');
-  await press('Restore it');
   await tab.says('.lessons .over', /Lesson complete/);
-  await tab.page.locator('dialog').waitFor({ state: 'hidden' });
   assert.equal(await run('get exam'), 'exam\npassed\n');
   await tab.section('Learn');
   await tab.page.getByRole('button', { name: 'Backup and restore' }).click();

@@ -1,10 +1,10 @@
-// The first steps of a visitor: a put, a crash of the leader, and a command.
+// The first steps of a visitor: keys, a crash of the leader, a stale read, and commands.
 
 import assert from 'node:assert/strict';
 
 import { scene } from '../lib/scene.mjs';
-
-const STEPS = '.first-steps [role=status]';
+import { ANSWER, HINT, button, press, replay, shoot } from './lib/page.mjs';
+import { openTerminal } from './lib/terminal.mjs';
 
 scene('a visitor puts a key, crashes the leader, and finds the key again', async (stage) => {
   const hub = await stage.hub();
@@ -13,15 +13,71 @@ scene('a visitor puts a key, crashes the leader, and finds the key again', async
   const { page } = tab;
   await tab.leader();
   await tab.says('[data-field=version]', /^\d+\.\d+\.\d+(-dev)?$/);
-  await tab.says('.first-screen h2', /^An etcd cluster runs in your browser/);
-  await page.getByRole('button', { name: 'Put it' }).click();
-  await tab.says(STEPS, /^key1 is on disk on a majority/);
-  assert.equal(await hub.etcdctl.value('key1'), 'value1');
-  await page.getByRole('button', { name: 'Crash the leader' }).click();
-  await tab.says(STEPS, /^New leader after \d+ ms\. key1 is still there: value1\.$/);
-  await page.getByRole('button', { name: /^Bring member . back$/ }).click();
-  await page.getByRole('link', { name: 'To the lessons' }).click();
-  await page.getByRole('button', { name: 'What etcd is for' }).waitFor();
+  await tab.says('.first-screen h2', /^An etcd cluster, live in your browser/);
+  await press(tab, 'Put it');
+  await tab.says(ANSWER, /^Stored, says member . at revision 2\.$/);
+  await hub.etcdctl.run('put', 'later', 'by a shell');
+  await tab.says('.newest li', /^laterby a shell\nkey1value1$/);
+  await tab.says(HINT, /Now crash the leader/);
+  const leader = await tab.leader();
+  await page.locator(`[data-node="${leader}"]`).click();
+  await press(tab, 'Crash');
+  await tab.says(HINT, new RegExp(`^Member . leads without member ${leader}`));
+  await press(tab, 'Get it');
+  await tab.says(ANSWER, /^“value1”/);
+
+  const steps = (await replay(tab)).join('\n');
+  assert.match(
+    steps,
+    /begins term \d+, and asks for votes\. vote\n[^]*says yes to member .\. granted\n/,
+  );
+  assert.match(steps, /The election is over.*$/);
+  await press(tab, 'Delete it');
+  await tab.says('.newest li', /^laterby a shell$/);
+  await press(tab, `Bring member ${leader} back`);
+  await tab.leader();
+});
+
+scene('a member that is cut off refuses one read, and answers the other', async (stage) => {
+  const tab = await (await stage.browser(await stage.hub())).open('/');
+  const { page } = tab;
+  await page.setViewportSize({ width: 1366, height: 768 });
+  for (const name of ['Put it', 'Crash the leader', /^Bring member/]) await press(tab, name);
+  const [member] = (await button(tab, /^Cut member/).textContent()).match(/\d/);
+  await tab.member(member, { revision: '2' });
+  await press(tab, `Cut member ${member} off`);
+  await page.getByLabel('Its value').fill('value2');
+  await press(tab, 'Put it');
+  await tab.says(HINT, /has missed a write/);
+  await tab.says('.newest li', /^key1value2$/);
+  await page.getByLabel('Whom to ask').selectOption(member);
+  await press(tab, 'Get it');
+  await tab.says(ANSWER, /^Failed: etcdserver: /);
+  await page.getByLabel('Consistency').selectOption('serializable');
+  await press(tab, 'Get it');
+  await tab.says(ANSWER, new RegExp(`^“value1”, says member ${member} at revision 2`));
+  await shoot(tab, 'stale-read');
+  await press(tab, 'Mend the links');
+  await tab.member(member, { revision: '3' });
+});
+
+scene("the question before a restore leaves the terminal's keystrokes alone", async (stage) => {
+  const browser = await stage.browser(await stage.hub());
+  const tab = await browser.open('/');
+  await browser.saves(stage.dir);
+  await tab.leader();
+  const run = await openTerminal(tab);
+  await run(
+    'put a old',
+    'snapshot save /opt/a.db',
+    'etcdutl snapshot restore /opt/a.db --data-dir /var/lib/new',
+    "sed -i 's#/var/lib/etcd#/var/lib/new#' /etc/kubernetes/manifests/etcd.yaml",
+  );
+  await button(tab, 'Restore it').waitFor();
+  await tab.page.keyboard.type('put a new\n');
+  await tab.says('.newest li', /^anew$/);
+  await press(tab, 'Restore it');
+  await tab.says('.newest li', /^aold$/);
 });
 
 scene('a command in the terminal uses the cluster of its page', async (stage) => {

@@ -8,6 +8,7 @@ import { need } from '../lib/env.mjs';
 import { FileServer } from '../lib/files.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
+import { replay } from './lib/page.mjs';
 
 /** Picks a member in a drawing. */
 const pick = (page, member) => page.locator(`[data-node="${member}"]`).click();
@@ -39,12 +40,12 @@ scene('a lesson ticks off what was done to the cluster', async (stage) => {
   assert.equal(await page.locator('.link[data-fault=down]').count(), 2, 'its links are drawn so');
   await until('the focus to be on Restart', () =>
     page.evaluate(() => document.activeElement.textContent === 'Restart'));
-  await press('Replay the election slowly');
+  await replay(tab);
   await done('Watch it slowly');
-  await press('Back to now');
   await tab.put('colour', 'blue');
   await done('Write without it');
   await tab.section('Cluster');
+  await tab.says('.goals', /Not done: All have the newest revision/);
   await press('Restart');
   await done('Bring it back');
   await tab.says('.lessons .over', /Lesson complete/);

@@ -7,9 +7,10 @@ scene('an example of the manual runs on the cluster of this browser', async (sta
   const browser = await stage.browser(hub);
   const tab = await browser.open('/');
   await tab.leader();
-  await tab.page.getByRole('link', { name: 'Manual' }).click();
-  await tab.page.getByRole('link', { name: 'etcdctl', exact: true }).first().click();
-  const { page } = tab;
+  const { page } = await browser.opens(() =>
+    tab.page.getByRole('link', { name: 'Manual' }).click(),
+  );
+  await page.getByRole('link', { name: 'etcdctl', exact: true }).first().click();
   await page.getByRole('button', { name: 'Run kvorum ctl put config/color red' }).click();
   const terminal = page.frameLocator('iframe.terminal');
   await terminal.getByText('OK', { exact: true }).waitFor();

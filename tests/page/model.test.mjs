@@ -6,7 +6,7 @@ import { need } from '../lib/env.mjs';
 import { FileServer } from '../lib/files.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
-import { ready } from './lib/learner.mjs';
+import { PRACTICE, ready } from './lib/learner.mjs';
 import { press } from './lib/page.mjs';
 import { openTerminal } from './lib/terminal.mjs';
 
@@ -24,7 +24,7 @@ async function openLesson(stage, name, { isStatic = false } = {}) {
     ? stage.ends(await FileServer.start(need('KVORUM_SITE')))
     : await stage.hub();
   const browser = await stage.browser(hub);
-  const tab = await browser.open(name ? `/?lesson=${name}` : '/');
+  const tab = await browser.open(name ? `${PRACTICE}&lesson=${name}` : PRACTICE);
   await browser.saves(stage.dir);
   await tab.leader();
   if (name) await ready(tab);
@@ -50,11 +50,10 @@ async function openLesson(stage, name, { isStatic = false } = {}) {
     const manifest = await until('the manifest', () => editor.inputValue());
     await editor.fill(manifest.replace(/ path: \/var\/lib\/etcd.*/, ` path: ${directory}`));
     await press(tab, 'Save the manifest');
-    await press(tab, 'Restore it');
-    await page.locator('dialog').waitFor({ state: 'hidden' });
+    await run('pwd');
   };
   const complete = () => tab.says('.lessons .over', /Lesson complete/);
-  return { browser, hub, tab, run, at, tryAll, guess, pods, startFrom, complete };
+  return { browser, tab, run, at, tryAll, guess, pods, startFrom, complete };
 }
 
 scene(
@@ -181,54 +180,12 @@ scene('the model goes on in another tab, whose terminal is closed', async (stage
 });
 
 scene("the model leaves a real Kubernetes' data alone", async (stage) => {
-  const { hub, tab, run } = await openLesson(stage);
+  const { tab, run } = await openLesson(stage);
   const role = { apiVersion: 'rbac.authorization.k8s.io/v1', kind: 'ClusterRole', metadata: {} };
-  await hub.etcdctl.run('put', '/registry/clusterroles/admin', JSON.stringify(role));
+  await run(`put /registry/clusterroles/admin '${JSON.stringify(role)}'`);
   await tab.section('Learn');
   await press(tab, 'Kubernetes is keys and watches');
   await tab.says('[data-part=failure]', /the data of a real Kubernetes/);
   assert.match(await run('kubectl create ns a'), /^error: this cluster has the data of a real/);
   assert.equal(await run('get / --prefix --keys-only'), '/registry/clusterroles/admin\n\n');
-});
-
-scene("the model asks before it acts on a visitor's objects", async (stage) => {
-  const { hub, tab, run, pods } = await openLesson(stage);
-  const { page } = tab;
-  const put = (kind, name, metadata, rest) => {
-    const object = {
-      apiVersion: 'v1',
-      kind,
-      metadata: { name, namespace: 'default', ...metadata },
-    };
-    const key = `/registry/${kind.toLowerCase()}s/default/${name}`;
-    return hub.etcdctl.run('put', key, JSON.stringify({ ...object, ...rest }));
-  };
-  const ownerReferences = [{ apiVersion: 'apps/v1', kind: 'Deployment', name: 'gone', uid: 'u' }];
-  const contents = () => hub.etcdctl.run('get', '/registry/', '--prefix');
-  const orphan = () => hub.etcdctl.value('/registry/configmaps/default/orphan');
-  const question = page.locator('.permission');
-
-  await put('ConfigMap', 'orphan', { ownerReferences }, { data: { a: 'precious' } });
-  const before = await contents();
-  await tab.section('Learn');
-  await press(tab, 'Kubernetes is keys and watches');
-  await question.waitFor();
-  assert.match(await run('kubectl create ns a'), /objects below \/registry\/ that the model has/);
-  assert.equal(await contents(), before);
-  const href = await question.getByRole('link').getAttribute('href');
-  assert.equal(href, '?cluster=~practice&hub=none&lesson=kubernetes');
-
-  // Without that object the model runs, until the next one appears.
-  await hub.etcdctl.run('del', '/registry/configmaps/default/orphan');
-  await tab.says('[data-part=manager]', /leads/);
-  await put('ConfigMap', 'orphan', { ownerReferences }, { data: { a: 'precious' } });
-  await put('Pod', 'mine', {}, { spec: { containers: [{ name: 'a', image: 'b' }] } });
-  await question.waitFor();
-  await tab.says('[data-part=manager]', /leaderelection lost/);
-  assert.match(await orphan(), /precious/);
-  assert.match(await hub.etcdctl.value('/registry/pods/default/mine'), /^\{"apiVersion"/);
-
-  await press(tab, 'Let the model change them');
-  await pods(1);
-  await until('the garbage collector', async () => (await orphan()) === undefined);
 });

@@ -1,5 +1,4 @@
-// Lessons never run on the data of a server or another browser, and tasks never on the visitor's
-// own: they get a cluster in the tab.
+// Lessons and tasks never run on anybody's data: they get the practice cluster.
 
 import assert from 'node:assert/strict';
 
@@ -65,18 +64,9 @@ async function ownedCluster(stage) {
 scene('no link changes the cluster of another browser', async (stage) => {
   const { hub, contents, before } = await ownedCluster(stage);
   const stranger = await stage.browser(hub);
-  await stranger.context.addInitScript(() => {
-    const look = () => (self.sawLesson ||= Boolean(document.querySelector('.lessons .steps')));
-    new MutationObserver(look).observe(document, { childList: true, subtree: true });
-  });
-  // A page takes the members' locks before it knows the owner, so each visit is a new race.
-  for (let visit = 0; visit < 3; visit += 1) {
-    const tab = await stranger.open('/?lesson=kubernetes');
-    await tab.leader();
-    await tab.page.getByRole('link', { name: 'Open the lessons in a new tab' }).waitFor();
-    assert.equal(await tab.page.evaluate(() => self.sawLesson), false);
-    await tab.close();
-  }
+  const lesson = await stranger.open('/?lesson=kubernetes');
+  await lesson.says('[data-part=manager]', /leads/);
+  await lesson.close();
   await ready(await stranger.open('/?lesson=exam-deleted&seed=7'));
   assert.deepEqual(await contents(), before);
 });
@@ -116,7 +106,7 @@ scene("a task leaves the visitor's cluster named practice alone", async (stage) 
   assert.deepEqual(stored.match(/\S+/g), keys);
 });
 
-scene("a step asks before it replaces one of the visitor's members", async (stage) => {
+scene('a new start of a step replaces a removed member', async (stage) => {
   const tab = await (await stage.browser(await stage.hub())).open('/?lesson=purpose');
   await ready(tab);
   const run = await openTerminal(tab);
@@ -128,13 +118,7 @@ scene("a step asks before it replaces one of the visitor's members", async (stag
     async () => !(await run(`member remove ${id}`, 'member list')).includes(', 3,'),
   );
   await tab.page.locator('[data-node="3"]').waitFor({ state: 'detached' });
-  const again = tab.page.locator('.again > button');
-  await again.click();
-  await tab.says('.again', /^Replace or promote members \(3\)/);
-  assert.doesNotMatch(await members(), /, 3,/);
-  // The terminal has taken the focus, which withdraws the question.
-  await again.click();
-  await again.click();
+  await tab.page.locator('.again > button').click();
   await until('the new member', async () => /started, 3,/.test(await members()));
   await ready(tab);
 });
@@ -148,13 +132,6 @@ scene('a link that only seems to name the practice cluster is redirected', async
   assert.doesNotMatch(task.page.url(), /default/);
 });
 
-scene('a task is known by its file, and not by its name', async (stage) => {
-  const browser = await stage.browser(await stage.hub());
-  const task = await browser.open('/?lesson=./exam-save');
-  await until('the redirection', () => task.page.url().includes('?cluster=~practice&hub=none'));
-  await ready(task);
-});
-
 scene('a fragment that names the practice cluster starts no task', async (stage) => {
   const { owner, contents, before } = await ownedCluster(stage);
   await owner.page.evaluate(() => {
@@ -166,19 +143,19 @@ scene('a fragment that names the practice cluster starts no task', async (stage)
   assert.deepEqual(await contents(), before);
 });
 
-scene("a step asks before it overwrites the visitor's keys", async (stage) => {
-  const hub = await stage.hub();
-  const tab = await (await stage.browser(hub)).open('/?lesson=purpose');
-  await ready(tab);
-  await hub.etcdctl.run('put', 'config/color', 'red');
-  await tab.page.locator('[data-step=now][data-number="2"]').waitFor();
-  await hub.etcdctl.run('del', 'config/color');
-  const again = tab.page.locator('.again > button');
-  await again.click();
-  await tab.says('.again', /^Overwrite the lesson’s keys/);
-  assert.equal(await hub.etcdctl.value('config/color'), undefined);
-  await again.click();
-  await until('the preparation', async () => (await hub.etcdctl.value('config/color')) === 'red');
+scene('no link ends the members, and all lessons share one other tab', async (stage) => {
+  const { browser, owner, contents, before } = await ownedCluster(stage);
+  const follow = (name) => owner.page.getByRole('link', { name }).click();
+  const practice = await browser.opens(() => follow('Rescue from a backup'));
+  await practice.says('[data-part=manager]', /leads/);
+  await owner.show();
+  await follow('Break a cluster');
+  await practice.says('#lesson-title', /Kill the leader/);
+  await owner.section('Learn');
+  await owner.says('.lesson-list a', /What a crash loses/);
+  const leaving = owner.page.locator('a[href]:not([target], [href^="#"])');
+  assert.deepEqual(await leaving.allTextContents(), []);
+  assert.deepEqual(await contents(), before);
 });
 
 scene(

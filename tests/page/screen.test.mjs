@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { need } from '../lib/env.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
-import { PREPARED_MS, ready } from './lib/learner.mjs';
+import { PRACTICE, PREPARED_MS, ready } from './lib/learner.mjs';
 import { press } from './lib/page.mjs';
 import { openTerminal } from './lib/terminal.mjs';
 
@@ -53,11 +53,11 @@ scene('the first screen has a headline, a large drawing and three ways in', asyn
   const tab = await open(stage, '/');
   for (const size of [PHONE, LAPTOP]) {
     await tab.page.setViewportSize(size);
-    await inSight(tab, '.first-screen h2, .ways a, .node .body, .first-steps button', 8);
+    await inSight(tab, '.first-screen h2, .ways a, .node .body, .at-hand button', 10);
     await inSight(tab, '.card', 0);
   }
   const { width, height } = await tab.page.locator('.diagram > svg').boundingBox();
-  assert.ok(width * height > (LAPTOP.width * LAPTOP.height) / 3, `${width} × ${height}`);
+  assert.ok(width * height > (LAPTOP.width * LAPTOP.height) / 4, `${width} × ${height}`);
 
   const ways = await tab.page.locator('.ways a').evaluateAll((all) => all.map((a) => a.href));
   assert.equal(new Set(ways).size, 3);
@@ -68,10 +68,10 @@ scene('the first screen has a headline, a large drawing and three ways in', asyn
 });
 
 scene('the address follows the lesson, also after Back and a reload', async (stage) => {
-  const tab = await open(stage, '/?cluster=mine');
+  const tab = await open(stage, PRACTICE);
   const { page } = tab;
   await page.getByRole('link', { name: 'Break a cluster' }).press('Enter');
-  await hasQuery(tab, '?cluster=mine&lesson=leader');
+  await hasQuery(tab, '?cluster=~practice&hub=none&lesson=leader');
   await tab.says('#lesson-title', /leader/);
   await page.evaluate(() => history.back());
   await page.locator('.lessons').waitFor({ state: 'detached' });
@@ -79,10 +79,10 @@ scene('the address follows the lesson, also after Back and a reload', async (sta
   await tab.says('#lesson-title', /leader/);
 
   await press(tab, 'All lessons');
-  await hasQuery(tab, '?cluster=mine');
+  await hasQuery(tab, '?cluster=~practice&hub=none');
   await page.reload();
   await press(tab, 'Compaction');
-  await hasQuery(tab, '?cluster=mine&lesson=compaction');
+  await hasQuery(tab, '?cluster=~practice&hub=none&lesson=compaction');
 });
 
 scene('a shared link names a picture that the site has', async () => {
@@ -93,7 +93,7 @@ scene('a shared link names a picture that the site has', async () => {
 });
 
 scene('a lesson on Kubernetes fits the screen, and names who writes', async (stage) => {
-  const tab = await open(stage, '/?lesson=kubernetes-outage');
+  const tab = await open(stage, `${PRACTICE}&lesson=kubernetes-outage`);
   const { page } = tab;
   await page.evaluate(() => {
     self.travelled = new Set();

@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 
 import { need } from '../lib/env.mjs';
 import { scene } from '../lib/scene.mjs';
+import { PRACTICE, ready } from './lib/learner.mjs';
 import { openTerminal } from './lib/terminal.mjs';
 import { until } from '../lib/until.mjs';
 
@@ -83,7 +84,9 @@ scene(
       );
     }
 
+    await page.goto(`${hub.url}${PRACTICE}#/learn`);
     await page.getByRole('button', { name: 'Backup and restore' }).click();
+    await ready(tab);
     await (
       await openTerminal(tab)
     )('put exam passed');
@@ -102,17 +105,14 @@ scene(
 
 scene('the keyboard keeps its focus when a control goes', async (stage) => {
   const hub = await stage.hub();
-  const tab = await (await stage.browser(hub)).open('/');
-  const enter = () => tab.page.keyboard.press('Enter');
+  const tab = await (await stage.browser(hub)).open(PRACTICE);
   await tab.leader();
   await tab.page.getByRole('button', { name: 'Put it' }).press('Enter');
-  await focused(tab, /^Crash the leader$/);
-  await enter();
+  await tab.page.getByRole('button', { name: 'Crash the leader' }).press('Enter');
   await focused(tab, /^Bring member . back$/);
-  await enter();
-  await focused(tab, /^To the lessons$/);
-  await enter();
-  await focused(tab, /^Learn$/);
+  await tab.page.keyboard.press('Enter');
+  await focused(tab, /^Cut member . off$/);
+  await tab.section('Learn');
   await tab.page.getByRole('button', { name: 'Kill the leader' }).press('Enter');
   await focused(tab, /^Kill the leader$/);
   await tab.page.getByRole('button', { name: 'The others choose a new leader' }).press('Enter');

@@ -1,16 +1,14 @@
 // The first visit on a slow device.
 
 import { scene } from '../lib/scene.mjs';
-import { press } from './lib/page.mjs';
+import { ANSWER, surviveCrash } from './lib/page.mjs';
 
-const STEPS = '.first-steps [role=status]';
 const PATIENCE_MS = 90_000;
 
 async function takeFirstSteps(tab) {
   await tab.page.getByRole('button', { name: 'Put it' }).click({ timeout: PATIENCE_MS });
-  await tab.says(STEPS, /^key1 is on disk on a majority/, PATIENCE_MS);
-  await press(tab, 'Crash the leader');
-  await tab.says(STEPS, /key1 is still there: value1\.$/, PATIENCE_MS);
+  await tab.says(ANSWER, /^Stored, /, PATIENCE_MS);
+  await surviveCrash(tab, PATIENCE_MS);
 }
 
 // Runs in the page: it stalls after asking for its first lock, and after the first click.

@@ -95,7 +95,6 @@ scene('a restore counts once etcd runs on it and the API server knows', async (s
     'systemctl daemon-reload',
     `mv /tmp/held/*.yaml ${MANIFESTS}/`,
   );
-  await learner.confirmRestore();
   await expect('✓✓✓✓✓');
   assert.match(await run('k get deploy'), new RegExp(app));
 });
@@ -177,10 +176,9 @@ scene('a refused removal has a hint, and a new start has three voters', async (s
 });
 
 scene('a lost majority is recovered with the solution that the task shows', async (stage) => {
-  const { learner, page, run, check, expect } = await openTask(stage, 'majority');
+  const { page, run, check, expect } = await openTask(stage, 'majority');
   assert.equal(await check(), '✕✕✕✕✕✓');
   await run(...(await page.locator('.solution pre').textContent()).split('\n'));
-  await learner.confirmRestore();
   await expect('✓✓✓✓✓✓');
 });
 
@@ -202,7 +200,6 @@ for (const name of ['restore', 'majority']) {
     const file = words.find((word) => word.endsWith('.db'));
     await check();
     await run(...(await page.locator('.solution pre').textContent()).split('\n'));
-    await learner.confirmRestore();
     // A check that passes ends the task, so the faults come first.
     const rest = name === 'restore' ? '✓✓' : '✓✓✓';
     for (const [fault, undo] of [
@@ -263,4 +260,22 @@ scene('a deleted object counts only with exactly its data, in its namespace', as
   await run(`${saved(`recover cm ${lost}`)} | kubectl apply -f -`);
   await run(`etcdctl del /registry/namespaces/${space}`);
   assert.match(await check(), /^✓.✕/);
+});
+
+scene('an API server that points to the wrong etcd is repaired in its manifest', async (stage) => {
+  const { page, tab, run, check, expect } = await openTask(stage, 'endpoint');
+  assert.match(await run('kubectl get pods'), /6443 was refused/);
+  assert.equal(await check(), '✕✓✕');
+  await run(`vi ${API_SERVER}`);
+  const editor = page.locator('kvorum-manifest textarea');
+  const manifest = await until('the manifest', () => editor.inputValue());
+  await editor.fill(manifest.replace(/servers=.*/, 'servers=https://localhost:2379'));
+  await press(tab, 'Save the manifest');
+  await expect('✓✓✓');
+
+  await press(tab, 'Start again');
+  await ready(tab);
+  assert.equal(await check(), '✕✓✕');
+  await run(...(await page.locator('.solution pre').textContent()).split('\n'));
+  await expect('✓✓✓');
 });

@@ -8,9 +8,9 @@ import { join } from 'node:path';
 import { FileServer } from '../lib/files.mjs';
 import { HUB_GONE, scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
+import { ANSWER, surviveCrash } from './lib/page.mjs';
 
 const MEMBERS = ['1', '2', '3'];
-const STEPS = '.first-steps [role=status]';
 
 /** What browsers refuse, as some do in a private window, and what the page says of it. */
 const REFUSALS = {
@@ -57,9 +57,8 @@ async function liveInMemory(stage, hub, browser, why) {
   // The first steps crash the leader without its Worker.
   await page.section('Cluster');
   await page.page.getByRole('button', { name: 'Put it' }).click();
-  await page.says(STEPS, /^key1 is in the memory of a majority/);
-  await page.page.getByRole('button', { name: 'Crash the leader' }).click();
-  await page.says(STEPS, /^New leader after \d+ ms\. key1 is still there: value1\.$/);
+  await page.says(ANSWER, /^Stored in memory/);
+  await surviveCrash(page);
   await page.page.getByRole('button', { name: /^Bring member . back$/ }).click();
   await page.leader();
 

@@ -1,6 +1,6 @@
 // A learner who does things out of order, twice and in other ways can always finish a lesson. In each
 // step the learner first acts at random, then starts the step again, and takes one of the ways to its
-// goal. KVORUM_SEED repeats the choices of one seed.
+// goal. KVORUM_SEED repeats the choices of one seed, and KVORUM_SHOTS=1 saves a picture of each step.
 
 import { readFileSync } from 'node:fs';
 
@@ -8,6 +8,7 @@ import { scene } from '../lib/scene.mjs';
 import { seeds } from '../lib/seeds.mjs';
 import { sleep, until } from '../lib/until.mjs';
 import { Learner, PREPARED_MS, SCENE_MS } from './lib/learner.mjs';
+import { shoot } from './lib/page.mjs';
 import { waysOf } from './lib/ways.mjs';
 
 const SEEDS = seeds(3);
@@ -27,13 +28,11 @@ function picker(seed, name) {
 }
 
 async function typeImpatiently(learner, line) {
-  const ended = learner.run(line);
-  const isLate = await Promise.race([
-    ended.then(() => false),
-    sleep(IMPATIENCE_MS).then(() => true),
-  ]);
-  if (isLate) await learner.page.getByRole('textbox', { name: 'Command' }).press('Control+c');
-  await ended;
+  const ended = learner.run(line).then(() => true);
+  // On a busy machine, the first Ctrl-C may come before the command, and `txn` would read for ever.
+  while (!(await Promise.race([ended, sleep(IMPATIENCE_MS)]))) {
+    await learner.page.getByRole('textbox', { name: 'Command' }).press('Control+c');
+  }
 }
 
 /** What a learner may do at any time in this lesson. Each detour says what it has done. */
@@ -95,6 +94,7 @@ async function play(stage, name, text, seed) {
       const current = await learner.step();
       // A step that has ended by itself leads to one whose cluster is not prepared.
       if (!current || !visited.has(current.number)) continue;
+      if (process.env.KVORUM_SHOTS) await shoot(learner.tab, `lesson-${name}-${current.number}`);
       story.push(`solve "${current.title}"`);
       await pick(waysOf(name, current.title))(learner);
       const hasEnded = async () => (await learner.step())?.number !== current.number;

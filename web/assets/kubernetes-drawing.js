@@ -13,7 +13,6 @@ document.head.append(Object.assign(document.createElement('link'), { rel: 'style
  * @typedef {object} View
  * @property {string} apiServer
  * @property {string | null} failure why the API server does not start
- * @property {boolean} needsPermission whether it has stopped at objects of the visitor
  * @property {number | null} revision that of its cache
  * @property {string | null} contradiction how its cache differs from etcd
  * @property {Change[]} events
@@ -35,14 +34,6 @@ const STATES = {
 };
 
 const LAYOUT = `
-  <div class="question permission" role="alert" hidden>
-    <p>
-      <strong>This cluster has objects that the model has not created</strong>, below
-      <code>/registry/</code>. Its controllers could change or delete them, so it has stopped.
-    </p>
-    <a class="button primary" target="_blank">Open the lesson on the practice cluster</a>
-    <button type="button" class="danger">Let the model change them</button>
-  </div>
   <p class="title">
     <strong>A model of Kubernetes</strong>: real keys, and no containers.
   </p>
@@ -72,12 +63,11 @@ export class Drawing {
   /** What each list shows, in JSON. @type {Map<string, string>} */
   #drawn = new Map();
 
-  /** @param {HTMLElement} root @param {{restart: () => void, allow: () => void}} actions */
-  constructor(root, { restart, allow }) {
+  /** @param {HTMLElement} root @param {() => void} restart */
+  constructor(root, restart) {
     this.#root = root;
     root.innerHTML = LAYOUT;
     this.#find('.api button').addEventListener('click', restart);
-    this.#find('.permission button').addEventListener('click', allow);
     this.#traffic = new Traffic(root);
   }
 
@@ -96,7 +86,6 @@ export class Drawing {
     const cache = view.revision === null ? undefined : `cache at revision ${view.revision}`;
     this.#write('traffic', `Requests that pods have answered: ${view.answered}.${waiting}${full}`);
     this.#write('failure', view.failure ? `The API server does not start: ${view.failure}.` : '');
-    this.#askPermission(view.needsPermission);
     if (view.contradiction) this.#write('api', view.contradiction, 'contradicts');
     else this.#write('api', cache ?? STATES[view.apiServer], view.apiServer);
     if (isAsked) this.#write('kubectl', `${this.#command}: waits…`, 'waits');
@@ -107,15 +96,6 @@ export class Drawing {
     this.#list('.events', view.events, drawChange);
     this.#traffic.connect();
     this.#sendNew(view.events);
-  }
-
-  /** Shows or hides the question about the visitor's objects. @param {boolean} isNeeded */
-  #askPermission(isNeeded) {
-    this.#find('.permission').hidden = !isNeeded;
-    if (!isNeeded) return;
-    const lesson = new URLSearchParams(location.search).get('lesson') ?? '';
-    const query = new URLSearchParams({ hub: 'none', lesson });
-    this.#find('.permission a').setAttribute('href', `?cluster=~practice&${query}`);
   }
 
   /** @param {Change[]} changes */

@@ -14,7 +14,6 @@ const DRAW_MS = 60;
  * @property {HTMLElement} element the place of the drawing
  * @property {(port: MessagePort) => void} serve answers on a port as a member would
  * @property {(facts: string) => void} tell takes the facts for lessons, in JSON
- * @property {boolean} isPractice whether the cluster may be changed unasked
  *
  * @typedef {object} Io what a command gets from the terminal
  * @property {(text: string) => void} print
@@ -43,11 +42,7 @@ class Host {
     this.#page = page;
     this.#module = module;
     this.#model = new module.Model(now(), seed);
-    this.#drawing = new Drawing(page.element, {
-      restart: () => this.restartApiServer(),
-      allow: () => this.#allowAll(),
-    });
-    if (page.isPractice) this.#model.allowAll(now());
+    this.#drawing = new Drawing(page.element, () => this.restartApiServer());
     this.#turn();
   }
 
@@ -104,11 +99,6 @@ class Host {
     if (stdout) io?.print(stdout);
     if (stderr) io?.complain(stderr);
     resolve?.(code);
-  }
-
-  #allowAll() {
-    this.#model.allowAll(now());
-    this.#turn();
   }
 
   /** @param {number} session */

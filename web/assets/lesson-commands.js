@@ -1,5 +1,6 @@
 // Runs commands of the terminal for a lesson, unseen: to prepare a step, and to check a task.
 
+import { restoreEnded } from './manifest.js';
 import { loadModule } from '../scripts/wasm.js';
 
 /**
@@ -29,6 +30,7 @@ export async function run({ line, serve }) {
     save() {},
     count() {},
   };
+  await restoreEnded();
   const code = await (await loadModule('terminal')).run(line, io);
   if (code !== 0) throw new Error(`\`${line}\` has failed: ${printed.errors}`);
   return printed.output;

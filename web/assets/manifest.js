@@ -1,10 +1,11 @@
-// <kvorum-manifest>: an editor for the manifest of etcd's static pod, in a lesson or the terminal.
+// <kvorum-manifest>: an editor for the manifest of a static pod, in a lesson or the terminal.
 // If a saved manifest names a restored directory, the event `restore` has its database. The
-// page answers with `restored` once its cluster runs on that.
+// page answers with `restored` once its cluster runs on that, and in any case with `restore-ended`.
 
 import { loadModule } from '../scripts/wasm.js';
 
 const PATH = '/etc/kubernetes/manifests/etcd.yaml';
+const API_SERVER = '/etc/kubernetes/manifests/kube-apiserver.yaml';
 
 /** Notes that etcd has started from the manifest that was saved last. @type {(() => void) | undefined} */
 let noteStart;
@@ -13,15 +14,34 @@ addEventListener('restored', () => {
   noteStart = undefined;
 });
 
+/** @type {Promise<unknown>} */
+let restoring = Promise.resolve();
+
+/** Resolves when no restore runs. A command that is typed meanwhile waits for this. */
+export const restoreEnded = () => restoring;
+
+/** Has the page restore a database. @param {BlobPart} database @param {() => void} onStart */
+function restore(database, onStart) {
+  noteStart = onStart;
+  const event = new CustomEvent('restore', {
+    detail: new File([database], 'db'),
+    cancelable: true,
+  });
+  if (dispatchEvent(event)) return Promise.resolve();
+  return new Promise((resolve) => addEventListener('restore-ended', resolve, { once: true }));
+}
+
+const restartApiServer = () => dispatchEvent(new Event('restart-api-server'));
+
 // A command has changed the manifest, which names a restored directory: see kubelet.rs.
-addEventListener('start-etcd', async (event) => {
-  const { manifest, noteStarted, saveManifest } = await loadModule('terminal');
-  const detail = new File([saveManifest(manifest())], 'db');
-  noteStart = () => {
-    noteStarted();
-    if (/** @type {CustomEvent} */ (event).detail) dispatchEvent(new Event('restart-api-server'));
-  };
-  dispatchEvent(new CustomEvent('restore', { detail }));
+addEventListener('start-etcd', (event) => {
+  const started = loadModule('terminal').then(({ manifest, noteStarted, saveManifest }) =>
+    restore(saveManifest(manifest()), () => {
+      noteStarted();
+      if (/** @type {CustomEvent} */ (event).detail) restartApiServer();
+    }),
+  );
+  restoring = started.catch(reportError);
 });
 
 class Manifest extends HTMLElement {
@@ -42,21 +62,26 @@ class Manifest extends HTMLElement {
       className: 'error',
       role: 'alert',
     });
-    label.append(`${PATH}: edit it as plain text, and press the button`, text);
+    const { path } = this.dataset;
+    label.append(`${path ?? PATH}: edit it as plain text, and press the button`, text);
     save.append('Save the manifest');
     this.append(label, save, status);
     try {
-      const { manifest, noteStarted, saveManifest } = await loadModule('terminal');
-      text.value = manifest();
+      const { manifest, noteStarted, saveApiServer, saveManifest } = await loadModule('terminal');
+      text.value = manifest(path);
       text.scrollTop = text.scrollHeight;
       if (this.hasAttribute('autofocus')) text.focus();
-      save.addEventListener('click', () => {
+      save.addEventListener('click', async () => {
+        await restoring;
         status.textContent = '';
         noteStart = undefined;
         try {
-          const detail = new File([saveManifest(text.value)], 'db');
-          noteStart = noteStarted;
-          this.dispatchEvent(new CustomEvent('restore', { detail, bubbles: true }));
+          if (path !== API_SERVER) restoring = restore(saveManifest(text.value), noteStarted);
+          else if (saveApiServer(text.value)) restartApiServer();
+          // The editor of a terminal ends like vi, and gives the prompt back.
+          const terminal = /** @type {HTMLElement | null} */ (this.closest('kvorum-terminal'));
+          terminal?.focus();
+          if (terminal) this.remove();
         } catch (error) {
           status.textContent = /** @type {Error} */ (error).message;
         }

@@ -3,7 +3,7 @@
 // session that it needs is an event `session` with a port, at whose other end somebody answers as a
 // member would.
 
-import { define } from './manifest.js';
+import { define, restoreEnded } from './manifest.js';
 import { continues, dropRestOfPaste, withPaste } from './paste.js';
 import { loadModule } from '../scripts/wasm.js';
 
@@ -84,11 +84,12 @@ class Job {
     dispatchEvent(new CustomEvent(name, { detail }));
   }
 
-  /** Shows the editor of etcd's manifest below the command. */
-  editManifest() {
+  /** Shows the editor of a manifest below the command. */
+  editManifest(path) {
     define();
     this.terminal.querySelector('kvorum-manifest')?.remove();
     const editor = document.createElement('kvorum-manifest');
+    editor.dataset.path = path;
     editor.autofocus = true;
     this.terminal.log.append(editor);
   }
@@ -177,6 +178,7 @@ class Terminal extends HTMLElement {
   /** Ends with the command, or once it runs on beside the prompt. */
   async run(line) {
     const { run, runsOn } = await module;
+    await restoreEnded();
     const job = new Job(this, line);
     const ended = run(line, job).then((code) => {
       if (code !== 0 && code !== INTERRUPTED) this.say(`exit code ${code}\n`, 'code', job);

@@ -15,6 +15,7 @@ pub mod page;
 pub mod shared;
 
 mod browser;
+#[allow(unreachable_pub, reason = "`#[component]` makes its items public")]
 mod reactive;
 
 /// Components and helpers that the Lab (`web/lab`) and `web/admin` share.
@@ -38,7 +39,6 @@ use wasm_bindgen_futures::spawn_local;
 
 use crate::cluster::rules::name;
 use crate::cluster::view::guest::with_member;
-use crate::learn::view::course::names_task_elsewhere;
 use crate::page::rules::address::Address;
 use crate::page::rules::plan;
 use crate::page::rules::source::Source;
@@ -50,7 +50,8 @@ pub fn start() {
         let location = window().location();
         let address = browser::visit::address();
         // This call fixes the answer for this address, before a link can change the fragment.
-        browser::visit::is_practice();
+        let is_practice = browser::visit::is_practice();
+        browser::visit::name_tab();
         let source = match &address {
             Ok(address) if address.is_without_hub => Source::Static,
             Ok(address) if address.has_own_hub() => Source::Hub,
@@ -63,7 +64,8 @@ pub fn start() {
             _ => source,
         };
         if let Some(lesson) = browser::visit::parameter("lesson")
-            && (source == Source::Server || names_task_elsewhere(&lesson).await)
+            && !is_practice
+            && address.as_ref().is_ok_and(|address| address.join.is_none())
         {
             // Navigating fails only if the page is being closed.
             let _ = location.replace(&browser::visit::practice_url(&lesson));

@@ -3,9 +3,9 @@
 import { need } from '../../lib/env.mjs';
 import { FileServer } from '../../lib/files.mjs';
 import { until } from '../../lib/until.mjs';
-import { button, press } from './page.mjs';
 import { openTerminal } from './terminal.mjs';
 
+export const PRACTICE = '/?cluster=~practice&hub=none';
 export const MANIFESTS = '/etc/kubernetes/manifests';
 
 /** Longer than the page itself waits for a preparation. */
@@ -22,7 +22,7 @@ export const ready = ({ page }) => page.locator(READY).first().waitFor({ timeout
 export async function openLessonTab(stage, query) {
   const host = stage.ends(await FileServer.start(need('KVORUM_SITE')));
   const browser = await stage.browser(host);
-  const tab = await browser.open(`/?${query}`);
+  const tab = await browser.open(query.startsWith('lab') ? `/?${query}` : `${PRACTICE}&${query}`);
   await browser.saves(stage.dir);
   await ready(tab);
   return tab;
@@ -48,18 +48,10 @@ export class Learner {
     });
   }
 
-  /** Starts the step again, and confirms that if the page asks. At a lesson's end, does nothing. */
+  /** Starts the step again. At a lesson's end, does nothing. */
   async startAgain() {
-    await this.page.evaluate(async () => {
-      for (const selector of ['.again > button', '.again > .danger']) {
-        document.querySelector(selector)?.click();
-        await new Promise((resolve) => setTimeout(resolve));
-      }
-    });
-    // A removed member may show only once there is a leader again, and then needs a new question.
-    const refusal = this.page.locator('.lessons .waiting', { hasText: 'only if you agree' });
-    await refusal.or(this.page.locator(READY)).first().waitFor({ timeout: PREPARED_MS });
-    if (await refusal.count()) await this.startAgain();
+    await this.page.evaluate(() => document.querySelector('.again > button')?.click());
+    await ready(this.tab);
   }
 
   /** Gives the first answer, if the step asks a question. */
@@ -118,12 +110,6 @@ export class Learner {
     }, names);
   }
 
-  /** Confirms the restore that a changed manifest has started. */
-  async confirmRestore() {
-    await press(this.tab, 'Restore it');
-    await this.page.locator('dialog').waitFor({ state: 'hidden', timeout: PREPARED_MS });
-  }
-
   /** Names a directory in etcd's manifest, with vi. Returns whether etcd has started from it. */
   async startFrom(directory) {
     await this.run(`vi ${MANIFESTS}/etcd.yaml`);
@@ -132,12 +118,11 @@ export class Learner {
     const edited = manifest.replace(/ path: \/var\/lib\/etcd.*/, ` path: ${directory}`);
     await editor.locator('textarea').fill(edited);
     await editor.getByRole('button').click();
-    const isAsked = () => button(this.tab, 'Restore it').isVisible();
-    const refusal = () => editor.getByRole('alert', { includeHidden: true }).textContent();
-    await until('the kubelet', async () => (await isAsked()) || (await refusal()));
-    if (await refusal()) return false;
-    await this.confirmRestore();
-    return true;
+    // The editor closes unless it refuses, and the next command waits for the restore.
+    await editor.filter({ has: this.page.locator('.error:empty') }).waitFor({ state: 'detached' });
+    const hasStarted = (await editor.count()) === 0;
+    await this.run('pwd');
+    return hasStarted;
   }
 
   /** Restarts the API server as on a real node. */

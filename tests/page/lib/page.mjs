@@ -1,5 +1,8 @@
 // What several scenes do with a page.
 
+import { dirname, join } from 'node:path';
+
+import { need } from '../../lib/env.mjs';
 import { until } from '../../lib/until.mjs';
 
 export const button = ({ page }, name) => page.getByRole('button', { name, exact: true });
@@ -36,3 +39,41 @@ export async function serverWithPage(stage, fill, path = '/#/keys') {
   const tab = await (await stage.browser(server)).open(path);
   return { server, etcdctl: server.etcdctl, tab };
 }
+
+/** The hint of the first screen, and the answer to its form. */
+export const HINT = '.next-step p';
+export const ANSWER = '.at-hand p';
+
+/** Crashes the leader from the first screen, and reads the first key from the others. */
+export async function surviveCrash(tab, within) {
+  await button(tab, 'Crash the leader').click({ timeout: within });
+  await tab.says(HINT, /^Member . leads without member/, within);
+  await press(tab, 'Get it');
+  await tab.says(ANSWER, /^“value1”/, within);
+}
+
+/** Steps through a replay of the last election. Returns each step's caption and legend. */
+export async function replay(tab) {
+  await press(tab, 'Replay the election slowly');
+  return tab.page.evaluate(async () => {
+    const caption = () => document.querySelector('.replayed')?.textContent;
+    const step = (way) => {
+      document.querySelector(`[aria-label="Step ${way}"]`).click();
+      return new Promise((resume) => setTimeout(resume));
+    };
+    do await step('back');
+    while (!caption().startsWith('1/'));
+    const steps = [];
+    for (; caption(); await step('forward')) {
+      const signs = document.querySelectorAll('.legend li:not([hidden]) [data-kind]');
+      steps.push(
+        `${caption()} ${[...signs].map((sign) => sign.dataset.kind).filter((kind) => kind !== 'timer')}`,
+      );
+    }
+    return steps;
+  });
+}
+
+/** Saves a screenshot in the directory `shots`, beside the site. */
+export const shoot = ({ page }, name) =>
+  page.screenshot({ path: join(dirname(need('KVORUM_SITE')), 'shots', `${name}.png`) });

@@ -3,7 +3,7 @@
 
 import { until } from '../../lib/until.mjs';
 import { operate } from './health.mjs';
-import { press } from './page.mjs';
+import { press, replay } from './page.mjs';
 
 const commands = async (learner) => learner.run(...(await learner.commands()));
 
@@ -109,9 +109,7 @@ const WAYS = {
   'quorum: Slow a link down': [troubleLink('Slow'), troubleLink('Cut')],
   'quorum: Mend the link': links('Up'),
   'leader: Crash it': unseat,
-  'leader: Watch it slowly': inTurn(pressed('Replay the election slowly'), (learner) =>
-    learner.pressAny('Back to now'),
-  ),
+  'leader: Watch it slowly': (learner) => replay(learner.tab),
   'leader: Bring it back': bringBack,
   'majority: Crash two members': loseMajority,
   'majority: Bring one back': bringBack,

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { scene } from '../../lib/scene.mjs';
 import { WebKit } from './webkit.mjs';
 
-const STEPS = '.first-steps [role=status]';
+const STEPS = '.live';
 const LEADER = '[data-member][data-role=leader]';
 
 scene(
@@ -18,10 +18,12 @@ scene(
     await page.waitForText(LEADER, /leader/);
     await page.waitForText('body', /This browser cannot store files\./);
     await page.press('Put it');
-    await page.waitForText(STEPS, /^key1 is in the memory of a majority/);
+    await page.waitForText(STEPS, /Now crash the leader[^]*Stored in memory/);
     assert.equal(await hub.etcdctl.value('key1'), 'value1');
     await page.press('Crash the leader');
-    await page.waitForText(STEPS, /^New leader after \d+ ms\. key1 is still there: value1\.$/);
+    await page.waitForText(STEPS, /leads without member/);
+    await page.press('Get it');
+    await page.waitForText(STEPS, /“value1”/);
 
     // A reload loses the data in memory, so the page starts a new, empty cluster.
     await page.goto(hub.url);

@@ -69,12 +69,6 @@ impl Model {
         self.0.restart_api_server(now as u64);
     }
 
-    /// Lets the model change objects that it has not created.
-    #[wasm_bindgen(js_name = allowAll)]
-    pub fn allow_all(&mut self, now: f64) {
-        self.0.allow_all(now as u64);
-    }
-
     /// Does what is due, and passes all outputs to the host. Returns the time of the next turn.
     pub fn turn(&mut self, now: f64, host: &Host) -> f64 {
         self.0.tick(now as u64);

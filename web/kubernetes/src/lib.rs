@@ -151,13 +151,6 @@ impl ControlPlane {
         self.tick(now);
     }
 
-    /// Lets the model change and delete objects that it has not created. Without this, its API
-    /// server stops while etcd has such an object.
-    pub fn allow_all(&mut self, now: u64) {
-        self.parts.api.allow_all();
-        self.tick(now);
-    }
-
     /// Runs all tasks until each of them waits.
     pub fn tick(&mut self, now: u64) {
         let runtime = &self.parts.runtime;

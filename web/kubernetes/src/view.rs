@@ -28,7 +28,6 @@ pub(crate) fn of(parts: &Parts) -> Value {
     json!({
         "apiServer": api_state(parts),
         "failure": failure,
-        "needsPermission": parts.api.needs_permission(),
         "revision": cache.as_ref().map(|cache| cache.revision),
         "contradiction": cache.as_deref().and_then(contradiction),
         "events": Vec::from_iter(events),

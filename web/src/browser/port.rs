@@ -10,7 +10,10 @@ pub(crate) struct Port(MessagePort);
 
 impl Port {
     /// Passes each message of the other end to `on_message`, until [`close`](Self::close).
-    pub(crate) fn open(inner: MessagePort, mut on_message: impl FnMut(&Self, Vec<u8>) + 'static) {
+    pub(crate) fn open(
+        inner: MessagePort,
+        mut on_message: impl FnMut(&Self, Vec<u8>) + 'static,
+    ) -> Self {
         let port = Self(inner.clone());
         let on_message = move |event: MessageEvent| {
             on_message(&port, Uint8Array::new(&event.data()).to_vec());
@@ -18,6 +21,7 @@ impl Port {
         // The browser frees the closure together with the port.
         let on_message = Closure::<dyn FnMut(MessageEvent)>::new(on_message).into_js_value();
         inner.set_onmessage(Some(on_message.unchecked_ref()));
+        Self(inner)
     }
 
     pub(crate) fn send(&self, bytes: &[u8]) {

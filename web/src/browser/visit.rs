@@ -91,10 +91,22 @@ pub(crate) fn is_practice() -> bool {
     *IS_PRACTICE.get_or_init(|| address().is_ok_and(|address| address.is_practice()))
 }
 
-/// The relative URL of a lesson on the practice cluster, with the seed of this page's URL.
+/// The relative URL of a lesson on the practice cluster, with this page's seed and looks.
 pub(crate) fn practice_url(lesson: &str) -> String {
     let url = format!("?{}&lesson={lesson}", address::PRACTICE);
-    address::with_parameter(&url, "seed", parameter("seed").as_deref())
+    let keep = |url: String, name| address::with_parameter(&url, name, parameter(name).as_deref());
+    ["seed", "show", "theme"].into_iter().fold(url, keep)
+}
+
+/// The target of all links to lessons. They share a tab, because only one can run their members.
+pub(crate) const PRACTICE_TAB: &str = "kvorum-practice";
+
+/// Makes this tab the target of links to lessons, unless they would replace a cluster that matters.
+pub(crate) fn name_tab() {
+    if is_practice() || window().name().is_ok_and(|name| name == PRACTICE_TAB) {
+        // Without the name, a link opens one more tab.
+        let _ = window().set_name(if is_practice() { PRACTICE_TAB } else { "" });
+    }
 }
 
 /// The value of a query parameter of the page's URL, not decoded.

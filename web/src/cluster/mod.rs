@@ -8,6 +8,7 @@
 pub mod rules {
     pub mod card;
     pub mod flight;
+    pub mod hint;
     pub mod live;
     pub mod name;
     pub mod native;
@@ -30,7 +31,9 @@ pub(crate) mod view {
     pub(crate) mod card;
     pub(crate) mod diagram;
     pub(crate) mod guest;
+    pub(crate) mod hint;
     pub(crate) mod invite;
+    pub(crate) mod keys;
     pub(crate) mod legend;
     pub(crate) mod live;
     pub(crate) mod members;

@@ -1,11 +1,10 @@
-//! The section *Learn*: lessons, the first steps of a visitor, and the glossary.
+//! The section *Learn*: lessons, which run on the practice cluster, and the glossary.
 //!
 //! A lesson is a text in `web/lessons`. Each of its steps has a condition on *facts*, which the
 //! page collects from the members' reports, the keys and the user's requests.
 
 /// The logic that needs no browser.
 pub mod rules {
-    pub mod first_steps;
     pub mod glossary;
     pub mod lesson;
     pub mod request_kind;
@@ -22,7 +21,6 @@ pub(crate) mod state {
 pub(crate) mod view {
     pub(crate) mod course;
     pub(crate) mod first_commands;
-    pub(crate) mod first_steps;
     pub(crate) mod highlight;
     pub(crate) mod kubernetes;
     pub(crate) mod learn;

@@ -84,6 +84,7 @@ use crate::page::rules::plan::{self, Binding};
 use crate::page::rules::source::Source;
 use crate::page::state::connection::{Carrier as _, Connection};
 use crate::page::state::{alarms, hosting, hub, ports, restore};
+use crate::reactive::{effect, memo};
 
 /// The state of the page's link to the hub.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -134,11 +135,11 @@ impl Page {
             reports.values().any(|report| report.leader.is_some())
         };
         let connection = Connection::new(
-            Memo::new(move |_| {
+            memo(move || {
                 let (local, remote) = (local.read(), remote.read());
                 card::cluster_id(relay.binding.get(), local.values().chain(remote.values()))
             }),
-            Memo::new(move |_| local.with(knows_leader) || remote.with(knows_leader)),
+            memo(move || local.with(knows_leader) || remote.with(knows_leader)),
         );
         let (address, channel) = (StoredValue::new(address), StoredValue::default());
         let roster = roster::Roster::new(address, source, hosting, relay);
@@ -162,7 +163,7 @@ impl Page {
             channel,
         };
         connection.set_carrier(page);
-        Effect::new(move |_| {
+        effect(move || {
             page.experiments.frozen.track();
             untrack(|| page.reroute());
         });
@@ -194,9 +195,10 @@ impl Page {
         self.address.get_value()
     }
 
-    /// Whether the page offers first steps. That of a server or of a single member does not.
+    /// Whether the page has keys beside its drawing. That of a server or an initial member has not.
     pub(crate) fn is_for_visitors(self) -> bool {
-        self.source.runs_members() && self.address().member.is_none()
+        let address = self.address();
+        self.source.runs_members() && address.member.as_ref().is_none_or(|name| address.joins(name))
     }
 
     pub(crate) fn notices(self) -> Vec<Notice> {

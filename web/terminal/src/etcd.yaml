@@ -12,6 +12,7 @@ spec:
     - etcd
     - --data-dir=/var/lib/etcd
     - --listen-client-urls=https://127.0.0.1:2379
+    - --listen-peer-urls=https://127.0.0.1:2380
     - --client-cert-auth=true
     - --trusted-ca-file=/etc/kubernetes/pki/etcd/ca.crt
     - --cert-file=/etc/kubernetes/pki/etcd/server.crt

@@ -69,9 +69,9 @@ extern "C" {
     #[wasm_bindgen(method)]
     pub(crate) fn announce(this: &Io, name: &str, detail: bool);
 
-    /// Shows the editor of etcd's manifest.
+    /// Shows the editor of a manifest.
     #[wasm_bindgen(method, js_name = editManifest)]
-    pub(crate) fn edit_manifest(this: &Io);
+    pub(crate) fn edit_manifest(this: &Io, path: &str);
 
     /// The page's description of itself, with the fields of [`Page`].
     type Description;

@@ -4,6 +4,7 @@
 use crate::control_plane::{self, API_SERVER_MANIFEST, MANIFEST};
 use crate::files::{self, Files};
 use crate::io::Io;
+use crate::static_pods::api_server;
 
 /// How the API server is restarted, which people try in other ways first.
 pub(crate) const API_SERVER_HINT: &str = "Hint: the API server is a static pod. To restart it, \
@@ -22,7 +23,7 @@ pub(crate) struct Manifests {
 
 impl Manifests {
     pub(crate) fn of(files: &Files) -> Self {
-        Self { etcd: files.get(MANIFEST), has_api_server: files.get(API_SERVER_MANIFEST).is_some() }
+        Self { etcd: files.get(MANIFEST), has_api_server: api_server(files).is_ok() }
     }
 }
 
@@ -58,17 +59,18 @@ fn why_no_start(files: &Files, has_changed: bool, why: &str) -> String {
 }
 
 /// The answer to a kubectl command that the model does not get: about contexts, while the API
-/// server's manifest is away, and about the static pods.
+/// server's manifest is away or wrong, and about the static pods.
 pub(crate) fn answer(files: &Files, words: &[String]) -> Option<Result<String, String>> {
     let words = Vec::from_iter(words.iter().map(String::as_str));
     if *words.first()? != "kubectl" {
         return None;
     } else if let [_, "config", "use-context", name] = *words {
         return Some(Ok(format!("Switched to context {name:?}.\n")));
-    } else if files.get(API_SERVER_MANIFEST).is_none() {
+    } else if api_server(files).is_err() {
         return Some(Err(format!(
             "The connection to the server 127.0.0.1:6443 was refused - did you specify the right \
-             host or port?\nHint: the API server runs only while there is {API_SERVER_MANIFEST}."
+             host or port?\nHint: the API server runs only while {API_SERVER_MANIFEST} is there, \
+             and leads it to etcd."
         )));
     }
     if !words.iter().any(|word| word.ends_with("kube-system")) {

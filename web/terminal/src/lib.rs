@@ -198,8 +198,8 @@ fn run_utility(line: &Line, io: &Io) -> Option<u8> {
     Some(match outcome {
         Ok(Outcome::Printed(text)) => report(Ok(text), io),
         Ok(Outcome::FoundNothing) => 1,
-        Ok(Outcome::EditsManifest) => {
-            io.edit_manifest();
+        Ok(Outcome::EditsManifest(path)) => {
+            io.edit_manifest(&path);
             0
         }
         Ok(Outcome::RestartsKubelet) => 0,
@@ -207,16 +207,29 @@ fn run_utility(line: &Line, io: &Io) -> Option<u8> {
     })
 }
 
-/// The manifest of etcd's static pod.
+/// The manifest at this path, or else that of etcd's static pod.
 #[wasm_bindgen]
 #[must_use]
-pub fn manifest() -> String {
+pub fn manifest(path: Option<String>) -> String {
     files::with(open_node);
-    let manifest = files::with(|files| files.get(&control_plane::manifest_path(files)));
+    let manifest = files::with(|files| {
+        files.get(&path.unwrap_or_else(|| control_plane::manifest_path(files)))
+    });
     String::from_utf8_lossy(&manifest.unwrap_or_default()).into_owned()
 }
 
-/// Saves the manifest. Returns the restored database that it names, or throws an error that says
+/// Saves the API server's manifest. Returns whether the API server starts from it.
+#[wasm_bindgen(js_name = saveApiServer)]
+#[must_use]
+pub fn save_api_server(manifest: &str) -> bool {
+    files::with(|files| {
+        files.write(control_plane::API_SERVER_MANIFEST, manifest.into());
+        saved::save(files);
+        static_pods::api_server(files).is_ok()
+    })
+}
+
+/// Saves etcd's manifest. Returns the restored database that it names, or throws an error that says
 /// what a real node would do.
 #[wasm_bindgen(js_name = saveManifest)]
 pub fn save_manifest(manifest: &str) -> Result<Vec<u8>, JsError> {

@@ -20,9 +20,12 @@ pub(crate) fn etcd_directory(files: &Files) -> Result<String, String> {
 
 /// The word `running`, or the first fault of the two pods.
 pub(crate) fn report(files: &Files) -> String {
-    let api_server =
-        |_| working_pod(files, API_SERVER_MANIFEST, include_str!("kube-apiserver.yaml"));
-    etcd_directory(files).and_then(api_server).err().unwrap_or_else(|| RUNNING.into())
+    etcd_directory(files).and_then(|_| api_server(files)).err().unwrap_or_else(|| RUNNING.into())
+}
+
+/// Fails with the reason if the API server would not run.
+pub(crate) fn api_server(files: &Files) -> Result<(), String> {
+    working_pod(files, API_SERVER_MANIFEST, include_str!("kube-apiserver.yaml")).map(drop)
 }
 
 /// Reads a manifest, which has to keep the settings of the `first` one, except for `--data-dir`.
@@ -38,7 +41,8 @@ fn working_pod(files: &Files, path: &str, first: &str) -> Result<Value, String> 
     }
     for (name, value) in command(&first).filter_map(|word| word.split_once('=')) {
         // A list of URLs may have grown.
-        let is_kept = flag(&pod, name).is_some_and(|now| now.split(',').any(|one| one == value));
+        let now = flag(&pod, name).map(|now| now.replace("//localhost:", "//127.0.0.1:"));
+        let is_kept = now.is_some_and(|now| now.split(',').any(|one| one == value));
         if !is_kept && name != "--data-dir" {
             return Err(format!("{path} needs {name}={value}."));
         }

@@ -1,6 +1,6 @@
 //! The few programs beside etcdctl that a backup and a restore need: they show and change files.
 
-use crate::control_plane::{self, MANIFEST};
+use crate::control_plane::{self, API_SERVER_MANIFEST, MANIFEST};
 use crate::files::{Files, HOME, absolute};
 use crate::kubelet::API_SERVER_HINT;
 use crate::options::Options;
@@ -18,8 +18,8 @@ pub(crate) enum Outcome {
     Printed(String),
     /// `grep` has found no line.
     FoundNothing,
-    /// The terminal is to open the manifest of etcd's pod in its editor.
-    EditsManifest,
+    /// The terminal is to open the manifest at this path in its editor.
+    EditsManifest(String),
     /// The kubelet is to look at the manifests again.
     RestartsKubelet,
 }
@@ -61,7 +61,7 @@ pub(crate) fn run(files: &mut Files, words: &[String]) -> Option<Result<Outcome,
             _ => Ok(Outcome::Printed(rest.join(" ") + "\n")),
         },
         "vi" | "vim" | "nano" if matches!(rest, [path] if is_manifest(files, path)) => {
-            text(files, &rest[0]).map(|_| Outcome::EditsManifest)
+            text(files, &rest[0]).map(|_| Outcome::EditsManifest(absolute(&rest[0])))
         }
         "mv" | "cp" => file_changes::copy(files, rest, program == "mv").map(|()| nothing()),
         "sed" => file_changes::substitute(files, rest).map(|()| nothing()),
@@ -91,7 +91,9 @@ pub(crate) fn run(files: &mut Files, words: &[String]) -> Option<Result<Outcome,
 /// Why a program that tutorials use is not here; `None` if it is not one of them.
 fn refusal(program: &str) -> Option<String> {
     Some(match program {
-        "vi" | "vim" | "nano" => format!("only this works here: vi {MANIFEST}"),
+        "vi" | "vim" | "nano" => {
+            format!("only this works here: vi {MANIFEST}, or {API_SERVER_MANIFEST}")
+        }
         "cd" => "you stay in /root here: write whole paths".into(),
         "head" | "tail" | "wc" => format!("write cat FILE | {program}"),
         "journalctl" | "dmesg" => "this node keeps no logs; `endpoint health --cluster` and \
@@ -122,7 +124,7 @@ fn repeats_program(words: &[String]) -> bool {
 }
 
 fn is_manifest(files: &Files, path: &str) -> bool {
-    absolute(path) == control_plane::manifest_path(files)
+    [&control_plane::manifest_path(files), API_SERVER_MANIFEST].contains(&&*absolute(path))
 }
 
 fn operands<'a>(options: &'a Options<'_>) -> Result<&'a [&'a str], String> {
@@ -193,7 +195,10 @@ mod tests {
         assert_eq!(run(&format!("grep -- --data-dir {MANIFEST}")), flag);
         assert_eq!(run(&format!("grep -E 'none|data-dir' {MANIFEST}")), flag);
         assert!(run(&format!("grep '^a' {MANIFEST}")).unwrap().is_err());
-        assert_eq!(run(&format!("vi {MANIFEST}")), Some(Ok(Outcome::EditsManifest)));
+        assert_eq!(
+            run(&format!("vi {MANIFEST}")),
+            Some(Ok(Outcome::EditsManifest(MANIFEST.into())))
+        );
         assert_eq!(run("cat /etc"), Some(Err("cat: /etc: Is a directory".into())));
         assert!(run("rm -rf /var/lib").unwrap().is_err() && run("ls /mnt").unwrap().is_err());
         assert_eq!((run("rm -rf /var/lib/etcd-new"), run("get ls")), (printed(""), None));
@@ -212,7 +217,10 @@ mod tests {
             printed(&origins::fingerprint(b""))
         );
         assert_eq!(run(&format!("mv {MANIFEST} /tmp/")), printed(""));
-        assert_eq!(run("vi /tmp/etcd.yaml"), Some(Ok(Outcome::EditsManifest)));
+        assert_eq!(
+            run("vi /tmp/etcd.yaml"),
+            Some(Ok(Outcome::EditsManifest("/tmp/etcd.yaml".into())))
+        );
         for line in [
             "ls -R",
             "cat -n /etc",

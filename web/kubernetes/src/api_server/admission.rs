@@ -4,7 +4,7 @@
 use api::Bytes;
 use serde_json::{Value, json};
 
-use super::{Status, origin};
+use super::Status;
 use crate::kind::{Kind, Name, Stored};
 use crate::runtime::Runtime;
 
@@ -88,7 +88,9 @@ fn begin(runtime: &Runtime, name: &Name, json: &mut Value) {
         let is_own = |field: &str| field == "namespace" && !kind.is_namespaced();
         metadata.retain(|field, _| !OWN_METADATA.contains(&&**field) && !is_own(field));
     }
-    json["metadata"]["uid"] = origin::new_uid(runtime, name).into();
+    let hex = format!("{:016x}{:016x}", runtime.random(), runtime.random());
+    let [a, b, c, d, e] = [0..8, 8..12, 13..16, 17..20, 20..32].map(|digits| &hex[digits]);
+    json["metadata"]["uid"] = format!("{a}-{b}-4{c}-8{d}-{e}").into();
     json["metadata"]["creationTimestamp"] = runtime.timestamp().into();
     json["status"] = match kind {
         Kind::Pod => json!({"phase": "Pending", "qosClass": "BestEffort"}),

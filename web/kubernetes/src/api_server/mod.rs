@@ -5,7 +5,6 @@
 
 mod admission;
 mod cache;
-mod origin;
 mod reflector;
 mod status;
 mod writers;
@@ -36,11 +35,8 @@ const RETRY_MS: u64 = 250;
 /// Every real API server writes a Service, and the model never does.
 const SERVICES: &str = "/registry/services/";
 const FOREIGN: &str = "this cluster has the data of a real Kubernetes: keys below \
-    /registry/services/, or objects of other kinds. The model does not touch it. Open the page \
-    with ?cluster=~practice&hub=none for a cluster of its own";
-const NOT_ALLOWED: &str = "this cluster has objects below /registry/ that the model has not \
-    created, and its controllers could change or delete them. Allow that in the drawing, or use \
-    the practice cluster";
+    /registry/services/, or objects of other kinds. The model does not touch it. Wipe the \
+    cluster under Data, or delete those keys";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum State {
@@ -63,8 +59,6 @@ pub(crate) struct ApiServer {
     pub(crate) writers: RefCell<Writers>,
     /// Whether the watch is to be asked how far it is.
     wants_progress: Cell<bool>,
-    /// Whether it may serve objects that the model has not created.
-    may_change_all: Cell<bool>,
 }
 
 /// What a transaction has found.
@@ -77,26 +71,14 @@ enum Swap {
 
 impl ApiServer {
     pub(crate) fn new(runtime: Rc<Runtime>) -> Self {
-        let (cache, starts, lists, writers, wants_progress, may_change_all) = <_>::default();
+        let (cache, starts, lists, writers, wants_progress) = <_>::default();
         let state = State::Starting.into();
-        Self { runtime, state, cache, starts, lists, writers, wants_progress, may_change_all }
+        Self { runtime, state, cache, starts, lists, writers, wants_progress }
     }
 
     pub(crate) fn restart(&self) {
         self.state.replace(State::Starting);
         self.starts.update(|starts| starts + 1);
-    }
-
-    pub(crate) fn allow_all(&self) {
-        self.may_change_all.set(true);
-        if self.needs_permission() {
-            self.restart();
-        }
-    }
-
-    /// Whether it has stopped at an object that the model has not created.
-    pub(crate) fn needs_permission(&self) -> bool {
-        self.state() == State::Failed(Status::Foreign(NOT_ALLOWED))
     }
 
     pub(crate) fn state(&self) -> State {
@@ -222,10 +204,6 @@ impl ApiServer {
     }
 
     async fn replace(&self, by: Writer, old: &Stored, value: Option<Bytes>) -> Result<(), Status> {
-        // An object that was read from etcd may be one that the watch has not reported.
-        if !self.may_change_all.get() && !origin::is_of_model(old) {
-            return Err(self.stop(NOT_ALLOWED));
-        }
         match self.swap(by, &old.name, old.revision, value).await? {
             Swap::Done => Ok(()),
             Swap::Missing => Err(Status::NotFound(old.name.clone())),

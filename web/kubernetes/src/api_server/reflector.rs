@@ -1,17 +1,17 @@
 //! Keeps the cache up to date: lists once, watches from the next revision on, and lists again only
 //! if etcd has compacted that revision, or if an object appears that the model must not change.
 
-use api::kv::{KeyValue, RangeRequest};
+use api::kv::RangeRequest;
 use api::watch::{WatchCreateRequest, WatchProgressRequest, WatchRequest};
 
-use super::{ApiServer, FOREIGN, NOT_ALLOWED, RETRY_MS, State, Status, cache, origin};
+use super::{ApiServer, FOREIGN, RETRY_MS, State, Status, cache};
 use crate::kind::ROOT;
 use crate::runtime::unless;
 
 /// The most keys below [`ROOT`] with which the model starts.
 const KEYS_MAX: i64 = 2000;
 const TOO_MANY: &str = "this cluster has over 2,000 keys below /registry/, which are too many for \
-    the model. Open the page with ?cluster=~practice&hub=none for a cluster of its own";
+    the model. Wipe the cluster under Data, or delete those keys";
 /// How often a list is tried again that has failed, or has found foreign data.
 const RELIST_MS: u64 = 2000;
 /// After this long without a response, a watch is asked for its progress, and then replaced.
@@ -51,16 +51,8 @@ impl ApiServer {
         if list.kvs.iter().any(cache::is_foreign) {
             return Err(Status::Foreign(FOREIGN));
         }
-        if list.kvs.iter().any(|pair| self.is_protected(pair)) {
-            return Err(Status::Foreign(NOT_ALLOWED));
-        }
         self.cache.borrow_mut().replace(&list);
         Ok(())
-    }
-
-    /// Whether an object must stay out of the cache, where the controllers would find it.
-    fn is_protected(&self, pair: &KeyValue) -> bool {
-        !self.may_change_all.get() && origin::is_of_visitor(pair)
     }
 
     /// Follows a watch until it ends. Returns whether another one can go on where it has ended.
@@ -89,7 +81,7 @@ impl ApiServer {
                 _ => return true,
             };
             is_silent = false;
-            if response.canceled || response.events.iter().any(|one| self.is_protected(&one.kv)) {
+            if response.canceled {
                 return false;
             }
             let cache = &mut *self.cache.borrow_mut();

@@ -23,6 +23,7 @@ use crate::keys::rules::scope::Scope;
 use crate::page::rules::address::Address;
 use crate::page::rules::source::Source;
 use crate::page::{Link, Page};
+use crate::reactive::effect;
 use crate::shared::rules::bytes::readable_key;
 use crate::shared::rules::progress::Progress;
 use crate::shared::rules::text;
@@ -87,7 +88,7 @@ impl Branch {
             branch.progress.set(Progress::Failed(MISSING_BRANCH.into()));
         } else {
             // A failed copy is retried after a login or a reconnect.
-            Effect::new(move |_| {
+            effect(move || {
                 branch.origin.connection.reroutes.track();
                 if branch.origin.relay.link.get() == Link::Up && !branch.is_open.get_untracked() {
                     branch.run("Copying…", branch.copy());

@@ -15,6 +15,7 @@ use crate::page::view::header::Header;
 use crate::page::view::login::{LoginForm, PerLogin};
 use crate::page::view::notices::Notices;
 use crate::page::view::terminal::Terminal;
+use crate::reactive::{Show, effect, memo};
 use crate::shared::rules::bytes::readable_key;
 use crate::shared::rules::text;
 use crate::shared::view::focus;
@@ -31,10 +32,10 @@ pub(crate) fn BranchPage(address: Address) -> impl IntoView {
     provide_context(branch.page);
     let (connection, login) = (branch.page.connection.of_login(), branch.origin.connection.login);
     provide_context(connection);
-    let has_unsaved_changes = Memo::new(move |_| {
+    let has_unsaved_changes = memo(move || {
         branch.changes.with(|changes| changes.iter().next().is_some()) && !branch.is_saved.get()
     });
-    Effect::new(move |_| {
+    effect(move || {
         login.question.set(has_unsaved_changes.get().then_some("Log out, and lose the changes?"));
     });
     Effect::new(move |before: Option<()>| {

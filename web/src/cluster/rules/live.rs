@@ -73,19 +73,21 @@ pub fn facts(scene: &Scene) -> Facts {
     facts.set_if("leader", leader.map(|member| member.name.as_str()));
     facts.set_if("term", up().map(|member| member.term).max());
     facts.set_if("revision", up().map(|member| member.revision).max());
-    facts.set_if("lowest revision", up().map(|member| member.revision).min());
+    facts.set_if("lowest revision", scene.members.iter().map(|member| member.revision).min());
     facts.set("leaders", up().filter(|member| member.role == Role::Leader).count());
     facts.set("running", up().count());
     facts.set("members", scene.members.len());
     facts.set("troubled links", scene.faults.len());
     let is_cut = |a: &Member, b: &Member| scene.fault(&a.name, &b.name) == Some(FaultKind::Cut);
     facts.set("cut links", scene.faults.iter().filter(|f| f.kind == FaultKind::Cut).count());
-    let votes = |member: &&Member| !matches!(member.role, Role::Learner | Role::Guest);
+    let votes = |member: &&Member| member.votes();
     let reached = |member: &Member| up().filter(votes).filter(|to| !is_cut(member, to)).count();
     let voters = scene.members.iter().filter(votes).count();
     let has_majority = up().filter(votes).any(|member| reached(member) * 2 > voters);
     facts.set("majority", if has_majority { "yes" } else { "no" });
-    facts.set("members cut off", up().filter(votes).filter(|member| reached(member) == 1).count());
+    let cut_off = || up().filter(votes).filter(|member| reached(member) == 1);
+    facts.set("members cut off", cut_off().count());
+    facts.set_if("member cut off", cut_off().next().map(|member| member.name.as_str()));
     facts.set("members down", scene.members.len() - up().count());
     let frozen = scene.members.iter().filter(|member| member.process_state == ProcessState::Frozen);
     facts.set("frozen", frozen.count());
@@ -137,6 +139,13 @@ mod tests {
         );
         let down = member("1", &card(State::Stopped, Location::Here), None, false, Some(&runs));
         assert_eq!((down.process_state, down.log.last, down.term), (ProcessState::Down, 4, 2));
+    }
+
+    #[test]
+    fn the_lowest_revision_may_be_that_of_a_crashed_member() {
+        let at = |revision, process_state| Member { revision, process_state, ..Member::default() };
+        let members = vec![at(5, ProcessState::Up), at(4, ProcessState::Down)];
+        assert_eq!(facts(&Scene { members, ..Scene::default() }).get("lowest revision"), "4");
     }
 
     #[test]

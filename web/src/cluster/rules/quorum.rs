@@ -27,11 +27,6 @@ impl Quorum {
         self.running + self.starting > self.voters / 2
     }
 
-    /// Whether a majority remains if one more voter fails.
-    pub fn survives_a_crash(self) -> bool {
-        self.running > self.voters / 2 + 1
-    }
-
     /// The note on the card of a member that does not run: how many more may fail, and what to do.
     pub fn absence_note(self, card: &Card, is_observer: bool) -> Option<String> {
         let is_away = card.location == Location::Nowhere
@@ -47,6 +42,15 @@ impl Quorum {
         };
         Some(format!("{others} If it never comes back, remove it."))
     }
+}
+
+/// Whether members that run elsewhere would have no majority without the voters of this page.
+pub fn others_depend(cards: &[(String, Card)], observers: &[String]) -> bool {
+    let running = || cards.iter().filter(|(_, card)| card.state.runs());
+    let is_here = |card: &Card| card.location == Location::Here;
+    let own = running().filter(|(name, card)| is_here(card) && !observers.contains(name)).count();
+    let all = Quorum::of(cards, observers);
+    own > 0 && all.running - own <= all.voters / 2 && running().any(|(_, card)| !is_here(card))
 }
 
 #[cfg(test)]
@@ -79,14 +83,14 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_needs_another_vote_to_spare() {
-        let survives = |running, away, observers: &[&str]| {
-            let observers: Vec<String> = observers.iter().map(|name| (*name).into()).collect();
-            Quorum::of(&cards(running, away), &observers).survives_a_crash()
+    fn others_depend_on_a_page_whose_votes_they_need() {
+        let depend = |all, here, observer: &str| {
+            let mut cards = cards(all, 0);
+            cards.iter_mut().take(here).for_each(|(_, card)| card.location = Location::Here);
+            others_depend(&cards, &[observer.into()])
         };
-        assert!(survives(3, 0, &[]));
-        assert!(!survives(2, 1, &[]), "one is down already");
-        assert!(!survives(3, 0, &["2"]), "the last one has no vote yet");
+        assert!(depend(4, 3, "3") && depend(3, 2, ""));
+        assert!(!depend(3, 3, "") && !depend(3, 1, "") && !depend(4, 1, "0"));
     }
 
     #[test]

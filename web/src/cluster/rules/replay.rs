@@ -1,34 +1,23 @@
 //! Records the members' states and messages, so that an election can be replayed slowly.
 //!
-//! An election takes some milliseconds, most of which pass between its events. So a replay does not
-//! simply slow down time: it shows the events one after the other, in the order of cause and
-//! effect.
-//!
-//! ```text
-//!  events     ││ ││   │││
-//!  replay     ─vote─► ─granted─► leader ─append─► ─in the log─►
-//! ```
+//! An election takes some milliseconds. So a replay does not simply slow down time: it is a list of
+//! steps, each with the messages of one event and a sentence. Members report their roles later than
+//! they send messages, so the roles within a replay follow from the messages.
 
 use std::collections::VecDeque;
 
-use litemap::LiteMap;
-
 use crate::cluster::rules::flight::RecordedMessage;
-use crate::cluster::rules::scene::{Kind, Member, Message, Role, Scene};
+use crate::cluster::rules::name;
+use crate::cluster::rules::scene::{Kind, Member, Message, Role};
 
 /// The length of the recording, in milliseconds.
 const RETENTION_MS: f64 = 15_000.0;
 /// The maximum number of recorded events, which bounds memory in a busy cluster.
 const EVENTS_MAX: usize = 4000;
-/// The duration of a message in a replay, in milliseconds.
-const FLIGHT_MS: f64 = 1100.0;
-/// The shortest and the longest pause between two independent events, in milliseconds.
-const PAUSE_MS: (f64, f64) = (90.0, 500.0);
-/// Events at most this many milliseconds apart are shown together, because a broadcast is recorded
-/// as several messages in quick succession.
-const SIMULTANEOUS_MS: f64 = 2.0;
-/// The pause before the first event and after the last one, in milliseconds.
-const MARGIN_MS: f64 = 700.0;
+/// How far a replay goes back from the winner's last request for votes, in milliseconds.
+const ELECTION_MS: f64 = 3000.0;
+/// The shortest silence after which a member's timer runs out, in milliseconds.
+const TIMEOUT_MS: f64 = 900.0;
 
 #[derive(Clone, Debug, PartialEq)]
 enum Event {
@@ -76,121 +65,147 @@ impl Recorder {
 
     /// The last election, from the first request for a vote to the first entry of the new leader.
     /// `None` if no votes were recorded.
-    pub fn election(&self) -> Option<Replay> {
+    pub fn election(&self) -> Option<Vec<Step>> {
         // Events are recorded nearly in their order, so each is inserted near the end.
         let mut events: Vec<(f64, Event)> = Vec::new();
         for event in &self.events {
             events.insert(events.partition_point(|(at, _)| *at <= event.0), event.clone());
         }
-        let elected = events.iter().rposition(|(_, event)| match event {
-            Event::Changed(change) => {
-                change.1.role == Role::Leader && change.0.role != Role::Leader
+        let mut wins = events.iter().rev().filter_map(|(at, event)| match event {
+            Event::Changed(change) if change.0.role != Role::Leader => {
+                (change.1.role == Role::Leader).then_some((*at, &change.1))
             }
-            Event::Sent(_) => false,
-        })?;
-        let is_vote = |(_, event): &(f64, Event)| {
-            matches!(event, Event::Sent(RecordedMessage { kind: Kind::Vote, .. }))
-        };
-        // Go back to the election's first vote request. A gap of over three seconds separates two
-        // elections.
-        let mut first = events[..elected].iter().rposition(is_vote)?;
-        while let Some(before) = events[..first].iter().rposition(is_vote) {
-            if events[first].0 - events[before].0 > 3000.0 {
-                break;
-            }
-            first = before;
-        }
+            _ => None,
+        });
+        let (winner, previous_win) = (wins.next()?.1, wins.next().map_or(0.0, |(at, _)| at));
+        let sent = Vec::from_iter(events.iter().filter_map(|(_, event)| match event {
+            Event::Sent(message) => Some(message),
+            Event::Changed(_) => None,
+        }));
+        let last = sent.iter().rfind(|m| m.kind == Kind::Vote && m.from == winner.name)?.at;
+        let earliest = previous_win.max(last - ELECTION_MS).min(last);
+        let first = sent.iter().position(|m| m.kind == Kind::Vote && m.at >= earliest)?;
         let mut members = self.members.clone();
-        for (_, event) in events[first..].iter().rev() {
+        for (_, event) in events.iter().rev().take_while(|(at, _)| *at >= sent[first].at) {
             if let Event::Changed(change) = event
                 && let Some(member) = members.iter_mut().find(|m| m.name == change.0.name)
             {
                 *member = change.0.clone();
             }
         }
-        Some(Replay::new(members, &events[first..]))
+        let mut steps =
+            narrate(members, &sent[..first], &broadcasts(&sent[first..], winner), winner);
+        let caption =
+            format!("The election is over, and member {} takes writes.", label(&winner.name));
+        steps.push(Step { caption, members: self.members.clone(), messages: Vec::new() });
+        Some(steps)
     }
 }
 
-/// A replay of an election.
+/// One event of a replay.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Replay {
-    members: Vec<Member>,
-    /// The events, each with its time in milliseconds from the beginning.
-    events: Vec<(f64, Event)>,
-    /// The length of the replay.
-    pub duration_ms: f64,
+pub struct Step {
+    /// What happens, in one sentence.
+    pub caption: String,
+    /// The members at that moment.
+    pub members: Vec<Member>,
+    /// The messages that are sent.
+    pub messages: Vec<Message>,
 }
 
-impl Replay {
-    fn new(members: Vec<Member>, recording: &[(f64, Event)]) -> Self {
-        // The time at which the last message to each member arrives. Later events of the member are
-        // shown after that.
-        let mut arrivals = LiteMap::<String, f64>::new();
-        let mut events: Vec<(f64, Event)> = Vec::new();
-        let (mut replay_ms, mut last, mut appends) = (MARGIN_MS, recording[0].0, 0);
-        for (at, event) in recording {
-            let member_name = match event {
-                Event::Sent(recorded) if is_shown(recorded.kind) => &recorded.from,
-                Event::Changed(change) if is_visible(change) => &change.1.name,
-                _ => continue,
-            };
-            // End the replay once the new leader has sent one append to each peer.
-            if let Event::Sent(RecordedMessage { kind: Kind::Append, .. }) = event {
-                appends += 1;
-                if appends >= members.len() {
-                    break;
+/// Groups the messages of an election into events: a member sends one request to all its peers. Of
+/// the entries, only the winner's first one counts.
+fn broadcasts<'a>(sent: &[&'a RecordedMessage], winner: &Member) -> Vec<Vec<&'a RecordedMessage>> {
+    let mut events: Vec<Vec<&RecordedMessage>> = Vec::new();
+    for &message in sent {
+        let has_entry = events.iter().any(|event| event[0].kind == Kind::Append);
+        let alike =
+            events.iter_mut().rfind(|e| e[0].kind == message.kind && e[0].from == message.from);
+        match (message.kind, alike) {
+            (Kind::Vote | Kind::Append, Some(event))
+                if event.iter().all(|m| m.to != message.to) =>
+            {
+                event.push(message)
+            }
+            (Kind::Vote | Kind::VoteGranted | Kind::VoteRefused, _) if !has_entry => {
+                events.push(vec![message])
+            }
+            (Kind::Append, None) if message.from == winner.name => events.push(vec![message]),
+            (Kind::AppendAnswer, None) if has_entry && message.to == winner.name => {
+                events.push(vec![message])
+            }
+            _ => {}
+        }
+    }
+    events
+}
+
+/// Makes a step of each event. `earlier` has the messages before the election.
+fn narrate(
+    mut members: Vec<Member>,
+    earlier: &[&RecordedMessage],
+    events: &[Vec<&RecordedMessage>],
+    winner: &Member,
+) -> Vec<Step> {
+    let decisive = events.iter().rposition(|e| e[0].kind == Kind::Vote && e[0].from == winner.name);
+    let (mut steps, mut ids, term) = (Vec::new(), (0..u64::MAX).rev(), winner.term);
+    for (index, event) in events.iter().enumerate() {
+        let RecordedMessage { from, to, kind, at } = event[0];
+        let Some(sender) = members.iter_mut().find(|member| member.name == *from) else { continue };
+        let has_asked =
+            events[..index].iter().any(|e| e[0].kind == Kind::Vote && e[0].from == *from);
+        let deed = match kind {
+            Kind::Vote if Some(index) == decisive => {
+                (sender.role, sender.term) = (Role::Candidate, term);
+                format!("begins term {term}, and asks for votes")
+            }
+            Kind::Vote if has_asked => "asks again".into(),
+            Kind::Vote => {
+                sender.role = Role::Candidate;
+                // A member answers all that it hears from a leader.
+                let is_answer = |kind| matches!(kind, Kind::HeartbeatAnswer | Kind::AppendAnswer);
+                let heard = earlier.iter().rfind(|m| m.from == *from && is_answer(m.kind));
+                match heard.map(|answer| at - answer.at).filter(|ms| *ms >= TIMEOUT_MS) {
+                    Some(ms) => format!(
+                        "heard no leader for {:.1} s, and asks if it could win",
+                        ms / 1000.0
+                    ),
+                    None => "has no leader, and asks if it could win".into(),
                 }
             }
-            let gap = at - last;
-            let pause = if gap > SIMULTANEOUS_MS { gap.clamp(PAUSE_MS.0, PAUSE_MS.1) } else { 0.0 };
-            let earliest = arrivals.get(member_name).copied().unwrap_or_default();
-            (replay_ms, last) = ((replay_ms + pause).max(earliest), *at);
-            if let Event::Sent(recorded) = event {
-                arrivals.insert(recorded.to.clone(), replay_ms + FLIGHT_MS);
+            Kind::VoteGranted => format!("says yes to member {}", label(to)),
+            Kind::VoteRefused => format!("says no to member {}", label(to)),
+            Kind::Append => {
+                sender.role = Role::Leader;
+                "has a majority of the votes: it leads, and sends its first entry".into()
             }
-            events.push((replay_ms, event.clone()));
-        }
-        Self { members, events, duration_ms: replay_ms + FLIGHT_MS + MARGIN_MS }
-    }
-
-    /// The cluster at this time of the replay, in milliseconds.
-    pub fn scene(&self, elapsed_ms: f64) -> Scene {
-        let mut scene = Scene { members: self.members.clone(), ..Scene::default() };
-        for (id, (at, event)) in
-            (0..).zip(&self.events).take_while(|(_, (at, _))| *at <= elapsed_ms)
+            _ => "answers the new leader".into(),
+        };
+        if Some(index) > decisive
+            && *to == winner.name
+            && matches!(kind, Kind::VoteGranted | Kind::AppendAnswer)
         {
-            match event {
-                Event::Changed(change) => {
-                    let member = scene.members.iter_mut().find(|m| m.name == change.1.name);
-                    if let Some(member) = member {
-                        *member = change.1.clone();
-                    }
-                }
-                Event::Sent(recorded) if elapsed_ms < at + FLIGHT_MS => {
-                    scene.messages.push(Message {
-                        id,
-                        from: recorded.from.clone(),
-                        to: recorded.to.clone(),
-                        kind: recorded.kind,
-                        progress: (elapsed_ms - at) / FLIGHT_MS,
-                    });
-                }
-                Event::Sent(_) => {}
-            }
+            (sender.role, sender.term) = (Role::Follower, term);
         }
-        scene
+        let message = |(sent, id): (&&RecordedMessage, u64)| Message {
+            id,
+            from: from.clone(),
+            to: sent.to.clone(),
+            kind: *kind,
+            progress: 0.0,
+        };
+        let messages = event.iter().zip(&mut ids).map(message).collect();
+        steps.push(Step {
+            caption: format!("Member {} {deed}.", label(from)),
+            members: members.clone(),
+            messages,
+        });
     }
+    steps
 }
 
-fn is_shown(kind: Kind) -> bool {
-    use Kind::{Append, AppendAnswer, Vote, VoteGranted, VoteRefused};
-    matches!(kind, Vote | VoteGranted | VoteRefused | Append | AppendAnswer)
-}
-
-/// Whether a change is visible in the diagram.
-fn is_visible((old, new): &(Member, Member)) -> bool {
-    (old.role, old.term, old.process_state) != (new.role, new.term, new.process_state)
+fn label(member: &str) -> String {
+    name::label(member, &[])
 }
 
 #[cfg(test)]
@@ -210,19 +225,34 @@ mod tests {
         let mut recorder = Recorder::default();
         let before = [member("1", Role::Follower, 3), member("2", Role::Follower, 3)];
         assert!(!recorder.record_members(0.0, &before));
-        recorder.record_message(&sent("2", "1", Kind::Heartbeat, 1.0));
-        recorder.record_message(&sent("1", "2", Kind::Vote, 5000.0));
-        recorder.record_message(&sent("2", "1", Kind::VoteGranted, 5000.4));
+        recorder.record_message(&sent("1", "3", Kind::HeartbeatAnswer, 3800.0));
+        for at in [5000.0, 5000.5] {
+            recorder.record_message(&sent("1", "2", Kind::Vote, at));
+            recorder.record_message(&sent("1", "3", Kind::Vote, at));
+            recorder.record_message(&sent("2", "1", Kind::VoteGranted, at + 0.2));
+        }
+        for at in [5000.9, 5002.0] {
+            recorder.record_message(&sent("1", "2", Kind::Append, at));
+        }
         let after = [member("1", Role::Leader, 4), member("2", Role::Follower, 3)];
         assert!(recorder.record_members(5001.0, &after));
-        let replay = recorder.election().unwrap();
-        let kinds = |at| replay.scene(at).messages.iter().map(|m| m.kind).collect::<Vec<_>>();
-        let roles = |at| replay.scene(at).members.iter().map(|m| m.role).collect::<Vec<_>>();
-        assert_eq!(kinds(MARGIN_MS + 1.0), [Kind::Vote]);
-        assert_eq!(kinds(MARGIN_MS + FLIGHT_MS + 1.0), [Kind::VoteGranted]);
-        assert_eq!(roles(MARGIN_MS + 2.0 * FLIGHT_MS - 1.0), [Role::Follower; 2]);
-        assert_eq!(roles(MARGIN_MS + 2.0 * FLIGHT_MS + 1.0), [Role::Leader, Role::Follower]);
-        assert!(replay.duration_ms > 2.0 * FLIGHT_MS && kinds(replay.duration_ms).is_empty());
+        let steps = recorder.election().unwrap();
+        let told = steps.iter().map(|s| (&*s.caption, s.messages.len(), s.members[1].term));
+        assert_eq!(
+            Vec::from_iter(told)[..5],
+            [
+                ("Member 1 heard no leader for 1.2 s, and asks if it could win.", 2, 3),
+                ("Member 2 says yes to member 1.", 1, 3),
+                ("Member 1 begins term 4, and asks for votes.", 2, 3),
+                ("Member 2 says yes to member 1.", 1, 4),
+                (
+                    "Member 1 has a majority of the votes: it leads, and sends its first entry.",
+                    1,
+                    4
+                ),
+            ]
+        );
+        assert_eq!(steps[5].members, after);
     }
 
     #[test]

@@ -34,6 +34,13 @@ pub struct Member {
     pub log: Log,
 }
 
+impl Member {
+    /// Whether the member has a vote.
+    pub fn votes(&self) -> bool {
+        !matches!(self.role, Role::Learner | Role::Guest)
+    }
+}
+
 /// The role of a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Role {
@@ -204,8 +211,7 @@ impl Scene {
     /// Sums up the voters and the links between them.
     pub fn condition(&self) -> Condition {
         use ProcessState::{Reachable, Starting, Up};
-        let voters =
-            || self.members.iter().filter(|m| !matches!(m.role, Role::Learner | Role::Guest));
+        let voters = || self.members.iter().filter(|m| m.votes());
         let is_up = |member: &&Member| matches!(member.process_state, Up | Starting | Reachable);
         let (all, up) = (voters().count(), voters().filter(is_up).count());
         let cut = self.faults.iter().filter(|fault| fault.kind == FaultKind::Cut).count();

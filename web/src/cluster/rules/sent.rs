@@ -1,4 +1,4 @@
-//! The last request of the visitor, in the few words that the drawing has room for.
+//! The last request of the visitor or a guest, in the few words that the drawing has room for.
 
 use api::Error;
 use api::session::{Request, Response};
@@ -14,7 +14,7 @@ pub struct Sent {
     /// Tells the request from the one before.
     pub number: u32,
     /// Who has sent it, such as `terminal`.
-    pub sender: &'static str,
+    pub sender: String,
     /// What it asks for, such as `put colour`.
     pub command: String,
     /// The member that has got it, if that is known.
@@ -36,6 +36,12 @@ pub fn command(request: &Request) -> Option<String> {
     };
     let key = String::from_utf8_lossy(&key[..key.len().min(1024)]);
     Some(format!("{verb} {}", name::shortened(&key, KEY_CHARS)))
+}
+
+/// Splits the command of a log entry into the guest that has proposed it, if any, and the rest.
+pub fn split_sender(command: &str) -> (Option<&str>, &str) {
+    let split = command.split_once(": ").filter(|(name, _)| !name.contains(' '));
+    split.map_or((None, command), |(name, rest)| (Some(name), rest))
 }
 
 /// How a request has ended.
@@ -62,6 +68,12 @@ mod tests {
         assert_eq!(put("colour").unwrap(), "put colour");
         assert_eq!(put("/registry/pods/default/a").unwrap(), "put /registry…lt/a");
         assert_eq!(command(&StatusRequest {}.into()), None);
+    }
+
+    #[test]
+    fn a_key_cannot_pass_for_a_sender() {
+        assert_eq!(split_sender("Ada-0001: put a: b"), (Some("Ada-0001"), "put a: b"));
+        assert_eq!(split_sender("put Ada: b"), (None, "put Ada: b"));
     }
 
     #[test]

@@ -16,6 +16,7 @@ use crate::page::rules::source::Source;
 use crate::page::rules::title::LocalMember;
 use crate::page::state::hosting::Hosting;
 use crate::page::state::hub::Relay;
+use crate::reactive::memo;
 
 /// The members of the cluster. Copies share the same state.
 #[derive(Clone, Copy)]
@@ -29,6 +30,8 @@ pub(crate) struct Roster {
     /// The members that have a card.
     names: Memo<Vec<String>>,
     ranks: Memo<Ranks>,
+    /// The cards of `names`. Most reports change none, and then nothing is derived again.
+    cards: Option<Memo<Vec<(String, Card)>>>,
 }
 
 /// The members that are not ordinary voters, as last reported.
@@ -64,16 +67,31 @@ impl Roster {
             });
             reported.or_else(|| known.cloned()).unwrap_or_default()
         });
-        let names = Memo::new(move |_| with_hosted(listed.get(), hosting, relay.binding.get()));
-        Self { address, source, hosting, relay, listed, names, ranks }
+        let names = memo(move || with_hosted(listed.get(), hosting, relay.binding.get()));
+        let roster = Self { address, source, hosting, relay, listed, names, ranks, cards: None };
+        Self { cards: Some(memo(move || roster.cards())), ..roster }
     }
 
     /// A member's newest report, if it runs.
     pub(crate) fn report(self, name: &str) -> Option<MemberReport> {
-        if self.hosting.lifecycles.with(|lifecycles| lifecycles.contains_key(name)) {
-            return self.hosting.reports.with(|reports| reports.get(name).cloned());
+        self.reports_of(name).read().get(name).cloned()
+    }
+
+    /// That report without its lists of members, which are costly to copy in a large cluster.
+    pub(crate) fn brief_report(self, name: &str) -> Option<MemberReport> {
+        let reports = self.reports_of(name).read();
+        let report = reports.get(name)?;
+        let (peers, observers, guests) = <_>::default();
+        let (name, role) = (report.name.clone(), report.role.clone());
+        let (leader, entries) = (report.leader.clone(), report.entries.clone());
+        Some(MemberReport { name, role, leader, entries, peers, observers, guests, ..*report })
+    }
+
+    fn reports_of(self, name: &str) -> RwSignal<LiteMap<String, MemberReport>> {
+        match self.hosting.lifecycles.read().contains_key(name) {
+            true => self.hosting.reports,
+            false => self.relay.reports,
         }
-        self.relay.reports.with(|reports| reports.get(name).cloned())
     }
 
     /// The state of a member that this page runs.
@@ -86,6 +104,11 @@ impl Roster {
     }
 
     pub(crate) fn card(self, name: &str) -> Card {
+        if let Some(cards) = self.cards
+            && let Some((_, card)) = cards.read().iter().find(|(other, _)| other == name)
+        {
+            return card.clone();
+        }
         let mut card = self.card_of_voter(name);
         card.can_restart &= !self.hosting.lost_in_task.read().contains(name);
         if self.is_observer(name) { card::without_vote(card, self.is_guest(name)) } else { card }
@@ -105,7 +128,7 @@ impl Roster {
             is_locked_elsewhere: self.hosting.locked.with(|locked| locked.contains(name)),
             is_connected: self.relay.present.with(|present| present.contains_key(name)),
             linked_as: self.with_reports(|reports| native::linked_as(name, reports, has_others)),
-            report: self.report(name),
+            report: self.brief_report(name),
             binding: self.relay.binding.get(),
             belongs_here: self.belongs_here(name),
             is_storage_denied: self.hosting.is_storage_denied.get(),
@@ -140,19 +163,6 @@ impl Roster {
         self.source.runs_members()
             && !address.has_other_members()
             && self.names().iter().all(is_own)
-    }
-
-    /// Whether the cluster is proven to be this browser's own. [`Self::is_in_browser`] is also true
-    /// while nothing is known yet, so whatever changes the cluster unasked has to wait for this.
-    pub(crate) fn is_proven_own(self) -> bool {
-        // Without a connection to the hub, requests reach only the members of this page.
-        let is_alone = || {
-            self.relay.binding.get() == Binding::Unknown && !self.hosting.reports.read().is_empty()
-        };
-        self.is_in_browser()
-            && (self.source == Source::Static
-                || self.hosting.seen_here.with_value(|seen| !seen.is_empty())
-                || is_alone())
     }
 
     /// Whether a member reports, and has its data of the hub's cluster in this browser. Its lock

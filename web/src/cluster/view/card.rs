@@ -14,6 +14,7 @@ use crate::page::rules::plan;
 use crate::page::rules::rebind::Rebind;
 use crate::page::view::context::{connection, page};
 use crate::page::view::dialog::RebindPrompt;
+use crate::reactive::{Show, memo};
 use crate::shared::rules::text;
 use crate::shared::view::confirm::ConfirmButton;
 
@@ -21,8 +22,11 @@ use crate::shared::view::confirm::ConfirmButton;
 pub(crate) fn MemberCard(name: String, quorum: Memo<Quorum>) -> impl IntoView {
     let page = page();
     let stored_name = StoredValue::new(name.clone());
-    let card = Memo::new(move |_| page.roster.card(&stored_name.read_value()));
-    let report = Memo::new(move |_| page.roster.report(&stored_name.read_value()));
+    let card = memo(move || page.roster.card(&stored_name.read_value()));
+    let report = memo(move || match &*stored_name.read_value() {
+        name if page.roster.is_guest(name) => page.roster.brief_report(name),
+        name => page.roster.report(name),
+    });
     let heading = format!("member-{}", text::token(&name));
     let storage = move || storage_text(page.roster.lifecycle(&stored_name.read_value()).as_ref());
     let is_guest = move || page.roster.is_guest(&stored_name.read_value());
@@ -102,17 +106,16 @@ fn Figures(report: Signal<Option<MemberReport>>) -> impl IntoView {
 }
 
 /// The member's connections to its peers, according to its report. Only those that it lacks are
-/// shown, and none to guests, which may leave at any time.
+/// shown, and none of guests, which may leave at any time.
 #[component]
 fn Links(report: Signal<Option<MemberReport>>) -> impl IntoView {
-    let peers = move || report.with(|r| r.as_ref().map_or_else(Vec::new, |r| r.peers.clone()));
+    let peers = move || report.get().map_or_else(Vec::new, |report| report.peers);
     let page = page();
     let link = move |peer: PeerReport| {
         // Show the link as down if the peer has stopped, even if this member has not noticed yet.
         let runs = page.roster.card(&peer.name).state.runs();
         let state = link_text(if runs { peer.link } else { LinkState::Down });
-        let (is_hidden, label) =
-            (state == "up" || page.roster.is_guest(&peer.name), page.roster.label(&peer.name));
+        let (is_hidden, label) = (state == "up", page.roster.label(&peer.name));
         let text = if state == "down" { "Does not reach" } else { "Connects to" };
         view! {
             <li data-peer=peer.name.clone() data-link=state hidden=is_hidden>
@@ -121,7 +124,8 @@ fn Links(report: Signal<Option<MemberReport>>) -> impl IntoView {
             </li>
         }
     };
-    let links = move || peers().into_iter().map(link).collect_view();
+    let stays = move |peer: &PeerReport| !page.roster.is_guest(&peer.name);
+    let links = move || peers().into_iter().filter(stays).map(link).collect_view();
     view! { <ul class="links">{links}</ul> }
 }
 

@@ -1,16 +1,18 @@
 //! The diagram of a cluster: members in a circle, the links and messages between them, and their
-//! logs below. Its parent component offers the actions on members and links.
+//! logs below. Guests are a list beside the circle.
+//!
+//! Its parent component offers the actions on members and links.
 
 use leptos::prelude::*;
 use web_sys::KeyboardEvent;
 
 use crate::cluster::rules::name;
 use crate::cluster::rules::scene::{self, Condition, FaultKind, Member, ProcessState, Role, Scene};
-use crate::cluster::rules::sent::Sent;
+use crate::cluster::rules::sent::{self, Sent};
 use crate::cluster::view::legend::{Legend, mark};
 use crate::cluster::view::request::Request;
 use crate::cluster::view::strips::Strips;
-use crate::learn::rules::first_steps::Topic;
+use crate::reactive::{For, Show, memo};
 
 /// The size of the drawing, in its own units.
 const SIZE: (f64, f64) = (480.0, 270.0);
@@ -27,8 +29,6 @@ const DETAILED_MEMBERS_MAX: usize = 7;
 /// The radii for more members than that.
 const CROWDED_RADIUS_X: f64 = 120.0;
 const CROWDED_RADIUS_Y: f64 = 150.0;
-/// With more members than this, only their initials are drawn.
-const LABELLED_MEMBERS_MAX: usize = 20;
 /// The longest name that is drawn beside a member.
 const LABEL_CHARS: usize = 14;
 
@@ -49,9 +49,9 @@ pub enum Part {
 pub fn Diagram(
     scene: Signal<Scene>,
     picked: RwSignal<Option<Part>>,
-    /// What the legend explains.
-    #[prop(default = Signal::stored(Topic::All))]
-    topic: Signal<Topic>,
+    /// Whether the scene is a step of a replay.
+    #[prop(optional)]
+    is_replay: Option<Memo<bool>>,
     /// The election timers, if they are known.
     #[prop(optional)]
     timers: Option<TimersLeft>,
@@ -60,7 +60,7 @@ pub fn Diagram(
     sent: Option<Signal<Option<Sent>>>,
 ) -> impl IntoView {
     // Memoize the scene without its messages, so that only the messages are redrawn in every frame.
-    let static_scene = Memo::new(move |_| {
+    let whole = memo(move || {
         let copy = |s: &Scene| Scene {
             members: s.members.clone(),
             faults: s.faults.clone(),
@@ -68,10 +68,16 @@ pub fn Diagram(
         };
         scene.with(copy)
     });
-    let names = Memo::new(move |_| {
+    let static_scene = memo(move || {
+        let mut circle = whole.get();
+        let count = circle.members.len();
+        circle.members.retain(|member| is_in_circle(member, count));
+        circle
+    });
+    let names = memo(move || {
         static_scene.with(|s| s.members.iter().map(|m| m.name.clone()).collect::<Vec<_>>())
     });
-    let leader = Memo::new(move |_| {
+    let leader = memo(move || {
         static_scene.with(|s| s.members.iter().position(|member| role(member) == "leader"))
     });
     let pairs = move || {
@@ -90,12 +96,18 @@ pub fn Diagram(
         let (centre_y, radius) = ellipse(count);
         (centre_y + low * radius.1 + MEMBER_RADIUS + LABEL_SPACE).max(SIZE.1)
     };
-    let condition = Memo::new(move |_| match static_scene.read().condition() {
+    let condition = memo(move || match static_scene.read().condition() {
         Condition::Whole => ("whole", String::new()),
         Condition::Degraded(text) => ("degraded", text),
         Condition::Unavailable(text) => ("unavailable", text),
     });
-    let message_ids = move || scene.with(|s| s.messages.iter().map(|m| m.id).collect::<Vec<_>>());
+    let has_timers = memo(move || timers.is_some_and(|timers| !timers.read().is_empty()));
+    let message_ids = move || {
+        let (scene, names) = (scene.read(), names.read());
+        let drawn =
+            scene.messages.iter().filter(|m| names.contains(&m.from) && names.contains(&m.to));
+        drawn.map(|message| message.id).collect::<Vec<_>>()
+    };
     view! {
         <figure class="diagram" data-condition=move || condition.read().0>
             <svg
@@ -108,7 +120,7 @@ pub fn Diagram(
                 </For>
                 <g aria-hidden="true">
                     <For each=message_ids key=|id| *id let(id)>
-                        <Flight id scene/>
+                        <Flight id scene circle=static_scene/>
                     </For>
                 </g>
                 {sent.map(|sent| view! { <Request sent scene=static_scene/> })}
@@ -116,12 +128,56 @@ pub fn Diagram(
                     <Node name names static_scene picked timers/>
                 </For>
             </svg>
-            <Strips scene=static_scene names/>
+            <Guests scene=whole picked/>
+            <Strips scene=whole picked/>
             <figcaption>
                 <p class="condition" role="status">{move || condition.get().1}</p>
-                <Legend topic has_timers=timers.is_some()/>
+                <Legend scene is_replay has_timers/>
             </figcaption>
         </figure>
+    }
+}
+
+fn is_in_circle(member: &Member, count: usize) -> bool {
+    member.votes() || member.role == Role::Learner && count <= DETAILED_MEMBERS_MAX
+}
+
+/// The members outside the circle, by name. Those with a write at the end of the log stand out.
+#[component]
+fn Guests(scene: Memo<Scene>, picked: RwSignal<Option<Part>>) -> impl IntoView {
+    let names = memo(move || {
+        let members = &scene.read().members;
+        let outside = members.iter().filter(|member| !is_in_circle(member, members.len()));
+        outside.map(|member| member.name.clone()).collect::<Vec<_>>()
+    });
+    let guest = move |name: String| {
+        let (part, own) =
+            (StoredValue::new(Part::Member(name.clone())), StoredValue::new(name.clone()));
+        let label = move || name::label(&own.read_value(), &names.read());
+        let state = move || {
+            let (scene, own) = (scene.read(), own.read_value());
+            let voters = scene.members.iter().filter(|member| member.votes());
+            let mut entries = voters.flat_map(|member| &member.log.entries);
+            match scene.position_of(&own).map_or("left", |index| role(&scene.members[index])) {
+                "observer" if entries.any(|e| sent::split_sender(&e.command).0 == Some(&own)) => {
+                    "writer"
+                }
+                role => role,
+            }
+        };
+        let pressed = move || (picked.get() == Some(part.get_value())).to_string();
+        view! {
+            <button type="button" data-node=name data-role=state title=label aria-pressed=pressed
+                on:click=move |_| pick(picked, &part.read_value())>{label}</button>
+        }
+    };
+    view! {
+        <Show when=move || !names.read().is_empty()>
+            <div class="guests" role="group" aria-label="Members without a vote">
+                <p>{move || format!("{} without a vote", names.read().len())}</p>
+                <For each=move || names.get() key=Clone::clone children=guest/>
+            </div>
+        </Show>
     }
 }
 
@@ -164,18 +220,18 @@ fn Node(
 ) -> impl IntoView {
     let part = StoredValue::new(Part::Member(name.clone()));
     let stored_name = StoredValue::new(name.clone());
-    let label = Memo::new(move |_| name::label(&stored_name.read_value(), &names.read()));
-    let badge = Memo::new(move |_| name::badge(&label.read()));
-    let member = Memo::new(move |_| {
+    let label = memo(move || name::label(&stored_name.read_value(), &names.read()));
+    let badge = memo(move || name::badge(&label.read()));
+    let member = memo(move || {
         let name = stored_name.read_value();
         static_scene
             .with(|s| s.members.iter().find(|m| m.name == *name).cloned().unwrap_or_default())
     });
-    let centre = Memo::new(move |_| static_scene.with(|s| position(s, &stored_name.read_value())));
-    let count = Memo::new(move |_| names.read().len());
+    let centre = memo(move || static_scene.with(|s| position(s, &stored_name.read_value())));
+    let count = memo(move || names.read().len());
     let radius = move || MEMBER_RADIUS * scene::size(count.get());
     // The caption is outside of the ellipse: above, below, or in a crowd at a side.
-    let place = Memo::new(move |_| {
+    let place = memo(move || {
         let ((x, y), count) = (centre.get(), count.get());
         match x - CENTRE.0 {
             side if count > DETAILED_MEMBERS_MAX && side.abs() > 1.0 => {
@@ -197,16 +253,16 @@ fn Node(
             (..=DETAILED_MEMBERS_MAX, false) => {
                 format!("{label} · {}", text.split(" · ").next().unwrap_or_default())
             }
-            (..=LABELLED_MEMBERS_MAX, false) => label,
+            (_, false) => label,
             _ => String::new(),
         }
     };
-    let timer = Memo::new(move |_| {
+    let timer = memo(move || {
         let timers = timers?.read();
         let (_, left) = timers.iter().find(|(name, _)| *name == *stored_name.read_value())?;
         matches!(member.with(role), "follower" | "candidate").then_some(*left)
     });
-    let contradiction = Memo::new(move |_| static_scene.read().contradiction(&member.read()));
+    let contradiction = memo(move || static_scene.read().contradiction(&member.read()));
     let description = move || {
         let remark = contradiction.get().map(|text| format!(", {text}")).unwrap_or_default();
         format!("Member {} {}{remark}", label.read(), member.with(text))
@@ -284,15 +340,15 @@ fn Link(
     let part = StoredValue::new(Part::Link(pair.0.clone(), pair.1.clone()));
     let name = format!("Link between {} and {}", pair.0, pair.1);
     let pair = StoredValue::new(pair);
-    let ends = Memo::new(move |_| {
+    let ends = memo(move || {
         let pair = pair.read_value();
         static_scene.with(|s| (position(s, &pair.0), position(s, &pair.1)))
     });
-    let fault = Memo::new(move |_| {
+    let fault = memo(move || {
         let pair = pair.read_value();
         static_scene.with(|s| s.fault(&pair.0, &pair.1))
     });
-    let outage = Memo::new(move |_| {
+    let outage = memo(move || {
         let pair = pair.read_value();
         static_scene.with(|s| {
             let ends = || s.members.iter().filter(|m| m.name == pair.0 || m.name == pair.1);
@@ -345,12 +401,13 @@ fn fault_label(kind: FaultKind) -> &'static str {
 
 /// A message in flight.
 #[component]
-fn Flight(id: u64, scene: Signal<Scene>) -> impl IntoView {
+fn Flight(id: u64, scene: Signal<Scene>, circle: Memo<Scene>) -> impl IntoView {
     let message = scene.with_untracked(|s| s.messages.iter().find(|m| m.id == id).cloned());
     let (kind, mark) = message.map_or(("other", ""), |m| mark(m.kind));
     let at = move || {
         scene.with(|s| {
             let message = s.messages.iter().find(|m| m.id == id)?;
+            let s = &*circle.read();
             let (from, to) = (position(s, &message.from), position(s, &message.to));
             let radius = MEMBER_RADIUS * scene::size(s.members.len());
             let (x, y) = message_position(from, to, radius, message.progress);

@@ -9,6 +9,7 @@ use crate::keys::rules::link;
 use crate::page::rules::address::Address;
 use crate::page::view::context::page;
 use crate::page::view::header::Logo;
+use crate::reactive::memo;
 use crate::shared::view::focus;
 
 /// Names the member of this page, also in the page's URL.
@@ -47,7 +48,7 @@ pub(crate) fn NameForm(address: RwSignal<Address>) -> impl IntoView {
 pub(crate) fn Welcome() -> impl IntoView {
     let (page, address) = (page(), page().address());
     let (welcome, member) = address.welcome(&visit::base_url()).zip(address.member)?;
-    let card = Memo::new(move |_| page.roster.card(&member));
+    let card = memo(move || page.roster.card(&member));
     let is_refused = move || card.read().state == State::Refused;
     let text = move || match card.read().state {
         State::Refused => format!(" You could not join. {}", card.get().note.unwrap_or_default()),

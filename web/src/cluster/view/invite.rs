@@ -8,6 +8,7 @@ use crate::browser::{clipboard, js, time, visit};
 use crate::cluster::state::membership::{InvitationOptions, Membership, OpenInvitation};
 use crate::page::rules::source::Source;
 use crate::page::view::context::{connection, page};
+use crate::reactive::{For, Show, effect};
 use crate::shared::view::confirm::ConfirmButton;
 
 const HOUR: i64 = 3600;
@@ -148,7 +149,7 @@ pub(crate) fn Invite() -> impl IntoView {
 #[component]
 fn Link(link: RwSignal<Option<String>>) -> impl IntoView {
     let (copied, code) = (RwSignal::new(false), RwSignal::new(None));
-    Effect::new(move |_| {
+    effect(move || {
         copied.set(false);
         // A phone cannot reach an address of this machine.
         let Some(text) = link.get().filter(|_| !visit::is_local()) else { return };

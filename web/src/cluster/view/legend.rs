@@ -1,44 +1,67 @@
-//! The signs of the drawing, and the legend that explains those that matter at the moment.
+//! The signs of the drawing, and the legend that explains those in view.
+
+use std::time::Duration;
 
 use leptos::prelude::*;
 
-use crate::cluster::rules::scene::Kind;
-use crate::learn::rules::first_steps::Topic;
+use crate::browser::time;
+use crate::cluster::rules::scene::{Kind, Scene};
+use crate::cluster::view::strips::{SHOWN_ENTRIES, stage_label};
 use crate::learn::view::word::Word;
 
-/// The messages, each with its topic, its name and the term that explains it.
-const MESSAGES: [(Topic, Kind, &str, &str); 6] = [
-    (Topic::Rest, Kind::Heartbeat, "heartbeat", "heartbeat"),
-    (Topic::Replication, Kind::Append, "entries", "entry"),
-    (Topic::Replication, Kind::AppendAnswer, "stored", "synced"),
-    (Topic::Election, Kind::Vote, "vote for me?", "election"),
-    (Topic::Election, Kind::VoteGranted, "yes", "vote"),
-    (Topic::Election, Kind::VoteRefused, "no", "vote"),
+/// How long a sign stays in the legend, so that it can be read after a message has arrived.
+const LINGER_MS: f64 = 2500.0;
+const TICK: Duration = Duration::from_secs(1);
+
+/// The messages, each with its name and the term that explains it.
+const MESSAGES: [(Kind, &str, &str); 6] = [
+    (Kind::Heartbeat, "heartbeat", "heartbeat"),
+    (Kind::Append, "entries", "entry"),
+    (Kind::AppendAnswer, "stored", "synced"),
+    (Kind::Vote, "vote for me?", "election"),
+    (Kind::VoteGranted, "yes", "vote"),
+    (Kind::VoteRefused, "no", "vote"),
 ];
 
 /// The stages of an entry, likewise.
-const STAGES: [(Topic, &str, &str); 4] = [
-    (Topic::All, "written", "log"),
-    (Topic::Replication, "synced", "synced"),
-    (Topic::All, "committed", "committed"),
-    (Topic::Replication, "applied", "applied"),
-];
+const STAGES: [(&str, &str); 4] =
+    [("written", "log"), ("synced", "synced"), ("committed", "committed"), ("applied", "applied")];
 
 #[component]
-pub(crate) fn Legend(topic: Signal<Topic>, has_timers: bool) -> impl IntoView {
-    let is_hidden = move |own: Topic| move || ![own, Topic::All].contains(&topic.get());
-    let message = |(own, kind, written, word): (Topic, Kind, &str, &str)| {
+pub(crate) fn Legend(
+    scene: Signal<Scene>,
+    is_replay: Option<Memo<bool>>,
+    has_timers: Memo<bool>,
+) -> impl IntoView {
+    let tick = Trigger::new();
+    let timer = set_interval_with_handle(move || tick.notify(), TICK).ok();
+    on_cleanup(move || timer.iter().for_each(IntervalHandle::clear));
+    let seen = Memo::new(move |before: Option<&Vec<(&'static str, f64)>>| {
+        tick.track();
+        let (now, lingers) = (time::now_ms(), is_replay.is_none_or(|is_replay| !is_replay.get()));
+        let mut seen = before.cloned().unwrap_or_default();
+        seen.retain(|(_, at)| lingers && now < at + LINGER_MS);
+        for sign in signs(&scene.read()) {
+            // A sign is noted only now and then, so that the legend does not change in each frame.
+            if seen.iter().all(|(other, at)| *other != sign || now > at + LINGER_MS / 5.0) {
+                seen.push((sign, now));
+            }
+        }
+        seen
+    });
+    let is_hidden = move |own: &'static str| move || seen.read().iter().all(|sign| sign.0 != own);
+    let message = |(kind, written, word): (Kind, &str, &str)| {
         let (kind, mark) = mark(kind);
         view! {
-            <li hidden=is_hidden(own)>
+            <li hidden=is_hidden(kind)>
                 <svg viewBox="-8 -8 16 16" aria-hidden="true" data-kind=kind><path d=mark/></svg>
                 <Word word=word.into() written=written.into()/>
             </li>
         }
     };
-    let stage = |(own, stage, word): (Topic, &'static str, &str)| {
+    let stage = |(stage, word): (&'static str, &str)| {
         view! {
-            <li hidden=is_hidden(own)>
+            <li hidden=is_hidden(stage)>
                 <i data-stage=stage></i><Word word=word.into() written=stage.into()/>
             </li>
         }
@@ -46,7 +69,7 @@ pub(crate) fn Legend(topic: Signal<Topic>, has_timers: bool) -> impl IntoView {
     view! {
         <ul class="shapes legend" aria-label="Legend">
             {MESSAGES.map(message)} {STAGES.map(stage)}
-            <li hidden=move || !has_timers || topic.get() == Topic::Replication>
+            <li hidden=move || !has_timers.get()>
                 <svg viewBox="-8 -8 16 16" aria-hidden="true" data-kind="timer">
                     <path d="M0-6A6 6 0 1 1-6 0"/>
                 </svg>
@@ -54,6 +77,13 @@ pub(crate) fn Legend(topic: Signal<Topic>, has_timers: bool) -> impl IntoView {
             </li>
         </ul>
     }
+}
+
+/// The kinds of a scene's messages, and the stages of its voters' entries.
+fn signs(scene: &Scene) -> impl Iterator<Item = &'static str> {
+    let logs = scene.members.iter().filter(|member| member.votes()).map(|member| &member.log);
+    let stages = logs.flat_map(|log| scene.window(SHOWN_ENTRIES).filter_map(|at| log.stage(at)));
+    scene.messages.iter().map(|message| mark(message.kind).0).chain(stages.map(stage_label))
 }
 
 /// The `data-kind` of a message, and its SVG path around (0, 0).

@@ -7,28 +7,48 @@ use leptos::prelude::*;
 
 use crate::browser::{storage, time, visit};
 use crate::cluster::rules::flight::{Flights, RecordedMessage};
-use crate::cluster::rules::live;
-use crate::cluster::rules::replay::{Recorder, Replay};
-use crate::cluster::rules::scene::{FaultKind, Member, Message, Role, Scene};
+use crate::cluster::rules::replay::{Recorder, Step};
+use crate::cluster::rules::scene::{Fault, FaultKind, Member, Message, Role, Scene};
+use crate::cluster::rules::sent::{self, Sent};
+use crate::cluster::rules::{live, name};
 use crate::cluster::view::diagram::{Diagram, Part};
-use crate::learn::rules::first_steps::{Step, Topic};
+use crate::cluster::view::hint::NextStep;
+use crate::cluster::view::keys::KeysAtHand;
 use crate::learn::view::course::Lessons;
-use crate::learn::view::first_steps::FirstSteps;
 use crate::learn::view::kubernetes::Kubernetes;
 use crate::page::Page;
 use crate::page::rules::route::Route;
 use crate::page::rules::source::Source;
 use crate::page::view::context::page;
+use crate::reactive::{Show, effect, memo};
 
 /// The delay before an election's replay is offered. Workers report its last messages only after
 /// the new leader is known.
 const REPLAY_DELAY_MS: u32 = 400;
+/// How long a replay shows each step, and how long a message would take for its whole way.
+const STEP_MS: f64 = 2800.0;
+const REPLAYED_FLIGHT_MS: f64 = 1400.0;
+/// The part of its way after which a replayed message stands still, to be looked at.
+const REPLAYED_WAY: f64 = 0.75;
+/// The longest command of a guest that is drawn.
+const COMMAND_CHARS: usize = 18;
 /// The time between two frames during a flood of messages.
 const FLOOD_FRAME: Duration = Duration::from_millis(400);
 /// The time between two readings of the election timers.
 const TIMER_INTERVAL: Duration = Duration::from_millis(100);
 /// The key in local storage of the user's choice to see the counters.
 const DETAILS_STORAGE_KEY: &str = "kvorum/details";
+
+/// An election, and how far it is replayed.
+#[derive(Clone, Default)]
+struct Replay {
+    steps: Vec<Step>,
+    faults: Vec<Fault>,
+    index: usize,
+    /// The time at which the current step has begun.
+    since: f64,
+    is_paused: bool,
+}
 
 /// The state of the diagram, and its recording. Copies share the same state.
 #[derive(Clone, Copy)]
@@ -43,14 +63,14 @@ pub(crate) struct Live {
     recorder: StoredValue<Recorder>,
     /// The last election, for a replay.
     election: RwSignal<Option<Replay>>,
-    /// The current replay, and the time of its start.
-    replay: RwSignal<Option<(Replay, f64)>>,
+    /// The current replay.
+    replay: RwSignal<Option<Replay>>,
     /// The time of the current frame.
     frame: RwSignal<f64>,
     is_frame_requested: StoredValue<bool>,
     /// The percentage that is left of each member's election timer.
     timers: RwSignal<Vec<(String, u8)>>,
-    /// Whether the user wants all counters and legends. Operators of servers do by default.
+    /// Whether the user wants all counters. Operators of servers do by default.
     pub(crate) wants_details: RwSignal<bool>,
 }
 
@@ -72,8 +92,8 @@ impl Live {
             wants_details: RwSignal::new(chosen.unwrap_or(page.source == Source::Server)),
         };
         let members = Memo::new(move |before: Option<&Vec<Member>>| live.members(before));
-        Effect::new(move |_| live.changed(members.get()));
-        Effect::new(move |_| {
+        effect(move || live.changed(members.get()));
+        effect(move || {
             let faults = page.experiments.faults.get();
             live.static_scene.update(|scene| scene.faults = faults);
         });
@@ -102,7 +122,14 @@ impl Live {
         let left = |member: &Member| Some((member.name.clone(), timers.left(&member.name, now)?));
         let mut all = Vec::new();
         if self.replay.read_untracked().is_none() {
-            all.extend(self.static_scene.read_untracked().members.iter().filter_map(left));
+            all.extend(
+                self.static_scene
+                    .read_untracked()
+                    .members
+                    .iter()
+                    .filter(|m| m.votes())
+                    .filter_map(left),
+            );
         }
         if *self.timers.read_untracked() != all {
             self.timers.set(all);
@@ -113,7 +140,8 @@ impl Live {
         let frozen = self.page.experiments.frozen.get();
         let member = |name: String| {
             let before = before.and_then(|all| all.iter().find(|member| member.name == name));
-            let (card, report) = (self.page.roster.card(&name), self.page.roster.report(&name));
+            let (card, report) =
+                (self.page.roster.card(&name), self.page.roster.brief_report(&name));
             let member =
                 live::member(&name, &card, report.as_ref(), frozen.contains(&name), before);
             let role = match (!self.page.roster.is_voter(&name), self.page.roster.is_guest(&name)) {
@@ -143,7 +171,8 @@ impl Live {
         if elected == Some(true) {
             let offer = move || {
                 let election = self.recorder.with_value(Recorder::election);
-                self.election.set(election);
+                let faults = self.page.experiments.faults.get_untracked();
+                self.election.set(election.map(|steps| Replay { steps, faults, ..<_>::default() }));
             };
             set_timeout(offer, Duration::from_millis(REPLAY_DELAY_MS.into()));
         }
@@ -156,6 +185,11 @@ impl Live {
     }
 
     fn record(self, message: RecordedMessage) {
+        let is_guest =
+            |m: &Member| m.role == Role::Guest && [&message.from, &message.to].contains(&&m.name);
+        if self.static_scene.read_untracked().members.iter().any(is_guest) {
+            return;
+        }
         self.recorder.update_value(|recorder| recorder.record_message(&message));
         let drawn = self.flights.try_update_value(|flights| flights.add(time::epoch_ms(), message));
         if drawn == Some(true) {
@@ -195,45 +229,76 @@ impl Live {
         if !in_flight.is_empty() || is_replaying {
             self.animate();
         }
-        let is_over = |(replay, started): &(Replay, f64)| now > started + replay.duration_ms;
-        if self.replay.with_untracked(|replay| replay.as_ref().is_some_and(is_over)) {
-            self.replay.set(None);
+        let is_due = |replay: &Replay| !replay.is_paused && now > replay.since + STEP_MS;
+        if self.replay.with_untracked(|replay| replay.as_ref().is_some_and(is_due)) {
+            self.step(1, false);
         }
         self.frame.set(now);
         self.in_flight.set(in_flight);
     }
 
     fn play(self) {
-        if let Some(election) = self.election.get_untracked() {
+        self.replay.set(self.election.get_untracked());
+        self.step(0, false);
+        self.animate();
+    }
+
+    /// Moves the replay by some steps. After its last one, the drawing shows the present again.
+    fn step(self, by: isize, is_paused: bool) {
+        let Some(replay) = self.replay.get_untracked() else { return };
+        let (index, count) = (replay.index.saturating_add_signed(by), replay.steps.len());
+        if index + 1 == count {
             self.page.lesson_facts.count("replays");
-            self.replay.set(Some((election, time::epoch_ms())));
-            self.animate();
         }
+        let since = time::epoch_ms();
+        self.replay.set((index < count).then_some(Replay { index, since, is_paused, ..replay }));
     }
 
     /// The scene to draw: the current state, or the replay.
     fn shown(self) -> Scene {
-        match &*self.replay.read() {
-            Some((replay, started)) => replay.scene(self.frame.get() - started),
-            None => Scene { messages: self.in_flight.get(), ..self.static_scene.get() },
+        let Some(replay) = &*self.replay.read() else {
+            return Scene { messages: self.in_flight.get(), ..self.static_scene.get() };
+        };
+        let Step { members, mut messages, .. } = replay.steps[replay.index].clone();
+        let start = if visit::prefers_reduced_motion() { REPLAYED_WAY } else { 0.0 };
+        let progress = (self.frame.get() - replay.since) / REPLAYED_FLIGHT_MS;
+        for message in &mut messages {
+            message.progress = progress.max(start).min(REPLAYED_WAY);
         }
+        Scene { members, messages, faults: replay.faults.clone() }
+    }
+
+    /// The log's last entry as a request, if a guest of another page has sent it.
+    fn sent_by_guest(self) -> Option<Sent> {
+        let scene = self.static_scene.read();
+        let leader =
+            scene.members.iter().filter(|m| m.role == Role::Leader).max_by_key(|m| m.term)?;
+        let entry = scene.entry(&leader.log, leader.log.last)?;
+        let (sender, command) = sent::split_sender(&entry.command);
+        let sender = sender.filter(|name| self.page.roster.lifecycle(name).is_none())?;
+        Some(Sent {
+            // The page's own requests count up from 0.
+            number: !(entry.index as u32),
+            sender: name::shortened(&self.page.roster.label(sender), COMMAND_CHARS),
+            command: name::shortened(command, COMMAND_CHARS),
+            member: Some(leader.name.clone()),
+            outcome: (entry.index <= leader.log.committed).then(|| Ok("committed".into())),
+        })
     }
 }
 
 #[component]
 pub(crate) fn LiveDiagram(live: Live, lessons: Lessons) -> impl IntoView {
     let picked = RwSignal::new(None::<Part>);
-    let is_replaying = Memo::new(move |_| live.replay.read().is_some());
+    let is_replaying = memo(move || live.replay.read().is_some());
     let page = page();
-    let is_first = move || page.is_for_visitors();
-    let step = RwSignal::new(Step::default());
-    let topic = Signal::derive(move || match live.has_details(lessons) {
-        true => Topic::All,
-        false if is_replaying.get() => Topic::Election,
-        false if is_first() => step.read().topic(),
-        false => Topic::Replication,
-    });
+    let has_keys = move || page.is_for_visitors() && lessons.open.read().is_none();
+    let is_guest = memo(move || page.roster.is_page_of_guest());
     let controls = move || match picked.get() {
+        _ if is_replaying.get() => view! { <ReplayControls live/> }.into_any(),
+        None if is_guest.get() => {
+            view! { <p class="hint-line">"Pick a guest to see its log."</p> }.into_any()
+        }
         _ if !page.source.runs_members() => view! {
             <p class="hint-line">"This page sees the log and the links of its own server only."</p>
         }
@@ -246,13 +311,23 @@ pub(crate) fn LiveDiagram(live: Live, lessons: Lessons) -> impl IntoView {
         Some(Part::Link(a, b)) => view! { <LinkControls a b/> }.into_any(),
     };
     let sent = page.connection.last_sent;
-    Effect::new(move |_| {
+    effect(move || {
         lessons.open.track();
         sent.set(None);
     });
-    let sent = Signal::derive(move || sent.get().filter(|_| !is_replaying.get()));
+    // The visitor's own request ends a replay, and takes the place of a guest's until the next one.
+    let of_guest = memo(move || live.sent_by_guest());
+    let is_own_newer = RwSignal::new(true);
+    effect(move || {
+        sent.track();
+        is_own_newer.set(true);
+        live.replay.set(None);
+    });
+    effect(move || is_own_newer.set(of_guest.read().is_none()));
+    let newest = move || if is_own_newer.get() { sent.get() } else { of_guest.get() };
+    let sent = Signal::derive(move || newest().filter(|_| !is_replaying.get()));
     // The logs of an unused cluster would explain nothing.
-    let is_unused = Memo::new(move |_| {
+    let is_unused = memo(move || {
         let has_writes = live.static_scene.read().members.iter().any(|member| member.revision > 1);
         !has_writes && !live.has_details(lessons)
     });
@@ -265,17 +340,38 @@ pub(crate) fn LiveDiagram(live: Live, lessons: Lessons) -> impl IntoView {
     view! {
         <div class="panel live" class:unused=is_unused data-serving=serving
             data-replays=move || is_replaying.get().to_string()>
-            <Show when=is_first>
-                <FirstSteps step/>
+            <Show when=has_keys>
+                <NextStep scene=live.static_scene/>
+                <KeysAtHand/>
             </Show>
             <Kubernetes lessons/>
-            <Diagram scene=Memo::new(move |_| live.shown()).into() picked topic
+            <Diagram scene=memo(move || live.shown()).into() picked is_replay=is_replaying
                 timers=live.timers.into() sent/>
             <div class="controls">
                 {controls}
                 <ReplayButton live is_replaying/>
             </div>
         </div>
+    }
+}
+
+#[component]
+fn ReplayControls(live: Live) -> impl IntoView {
+    let caption = move || {
+        let replay = live.replay.read();
+        let Replay { steps, index, .. } = replay.as_ref()?;
+        Some(format!("{}/{} {}", index + 1, steps.len(), steps[*index].caption))
+    };
+    let button = move |(name, sign, by): (&'static str, &'static str, isize)| {
+        view! {
+            <button type="button" aria-label=name title=name on:click=move |_| live.step(by, true)>
+                {sign}
+            </button>
+        }
+    };
+    view! {
+        <p class="replayed" role="status">{caption}</p>
+        <div class="actions">{[("Step back", "←", -1), ("Step forward", "→", 1)].map(button)}</div>
     }
 }
 
@@ -299,7 +395,7 @@ fn ReplayButton(live: Live, is_replaying: Memo<bool>) -> impl IntoView {
 fn MemberControls(name: String) -> impl IntoView {
     let page = page();
     let stored_name = StoredValue::new(name.clone());
-    let card = Memo::new(move |_| page.roster.card(&stored_name.read_value()));
+    let card = memo(move || page.roster.card(&stored_name.read_value()));
     let lifecycle = move || page.roster.lifecycle(&stored_name.read_value());
     let can_crash = move || lifecycle().is_some_and(|lifecycle| lifecycle.can_crash());
     let frozen =
@@ -357,7 +453,7 @@ fn LinkControls(a: String, b: String) -> impl IntoView {
         move || page.experiments.can_inject_fault(&a, &b)
     };
     let ends = StoredValue::new((a.clone(), b.clone()));
-    let fault = Memo::new(move |_| {
+    let fault = memo(move || {
         let ends = ends.read_value();
         page.experiments.faults.with(|faults| {
             faults.iter().find(|fault| fault.between == *ends).map(|fault| fault.kind)

@@ -14,6 +14,7 @@ use crate::page::rules::source::Source;
 use crate::page::view::context::{connection, page};
 use crate::page::view::first_screen::has_first_screen;
 use crate::page::view::sections::sections;
+use crate::reactive::{For, Show, memo};
 use crate::shared::rules::progress::Progress;
 use crate::shared::view::progress::{ProgressButton, ProgressLines};
 
@@ -35,7 +36,7 @@ pub(crate) fn ClusterBar() -> impl IntoView {
             });
         }
     };
-    let can_add = Memo::new(move |_| page.roster.is_in_browser());
+    let can_add = memo(move || page.roster.is_in_browser());
     view! {
         <div
             class="cluster-bar members"
@@ -60,7 +61,7 @@ pub(crate) fn ClusterBar() -> impl IntoView {
                     </button>
                 </Show>
             </header>
-            <Welcome/>
+            {(!has_first_screen(page)).then(|| view! { <Welcome/> })}
             <ProgressLines progress/>
             <Show when=move || is_invite_open.get()>
                 <Invite/>
@@ -73,9 +74,9 @@ pub(crate) fn ClusterBar() -> impl IntoView {
 pub(crate) fn Members(live: Live, lessons: Lessons) -> impl IntoView {
     let page = page();
     let has_lesson = Signal::derive(move || lessons.open.read().is_some());
-    let quorum = Memo::new(move |_| page.roster.quorum());
+    let quorum = memo(move || page.roster.quorum());
     let (wants_details, has_details) =
-        (live.wants_details, Memo::new(move |_| live.has_details(lessons)));
+        (live.wants_details, memo(move || live.has_details(lessons)));
     let term =
         |word: &str, written: &str| view! { <Word word=word.into() written=written.into()/> };
     view! {

@@ -5,6 +5,7 @@ use leptos::prelude::*;
 use crate::cluster::rules::scene::Scene;
 use crate::cluster::rules::sent::Sent;
 use crate::cluster::view::diagram::position;
+use crate::reactive::memo;
 
 /// The middle of the request's label, in the corner of the drawing.
 const HOME: (f64, f64) = (72.0, 34.0);
@@ -13,7 +14,7 @@ const LETTER_WIDTH: f64 = 6.7;
 
 #[component]
 pub(crate) fn Request(sent: Signal<Option<Sent>>, scene: Memo<Scene>) -> impl IntoView {
-    let number = Memo::new(move |_| sent.read().as_ref().map(|sent| sent.number));
+    let number = memo(move || sent.read().as_ref().map(|sent| sent.number));
     let outcome = move || match sent.get().and_then(|sent| sent.outcome) {
         None => ("waits", "waits…".into()),
         Some(Ok(text)) => ("ok", text),

@@ -4,34 +4,33 @@ use std::ops::RangeInclusive;
 
 use leptos::prelude::*;
 
-use crate::cluster::rules::name;
-use crate::cluster::rules::scene::{Log, Member, ProcessState, Role, Scene, Stage};
+use crate::cluster::rules::scene::{Log, Member, ProcessState, Scene, Stage};
+use crate::cluster::rules::{name, sent};
+use crate::cluster::view::diagram::Part;
 use crate::learn::view::word::Word;
 
 /// The number of entries in a strip. A narrow strip hides the first of them.
-const SHOWN_ENTRIES: u64 = 6;
+pub(super) const SHOWN_ENTRIES: u64 = 6;
 
 /// The number of colours that terms take in turn.
 const TERM_COLOURS: u64 = 5;
 
-/// Draws the logs of all members, over the same indexes.
+/// Draws the logs of the voters and of the picked member, over the same indexes.
 #[component]
-pub(crate) fn Strips(scene: Memo<Scene>, names: Memo<Vec<String>>) -> impl IntoView {
+pub(crate) fn Strips(scene: Memo<Scene>, picked: RwSignal<Option<Part>>) -> impl IntoView {
     let rows = move || {
-        let (scene, names) = (scene.read(), names.read());
+        let (scene, picked) = (scene.read(), picked.get());
+        let names = Vec::from_iter(scene.members.iter().map(|member| member.name.clone()));
         let window = scene.window(SHOWN_ENTRIES);
-        let has_left = |member: &&Member| {
-            let is_gone =
-                matches!(member.process_state, ProcessState::Down | ProcessState::Unreachable);
-            member.role == Role::Guest && is_gone
-        };
+        let is_shown =
+            |member: &&Member| member.votes() || picked == Some(Part::Member(member.name.clone()));
         let row = |member: &Member| row(&scene, member, name::label(&member.name, &names), &window);
-        scene.members.iter().filter(|member| !has_left(member)).map(row).collect_view()
+        scene.members.iter().filter(is_shown).map(row).collect_view()
     };
     view! {
         <table class="strips">
             <caption>
-                "The end of each member’s " <Word word="log".into() written="log".into()/>
+                "The end of each voter’s " <Word word="log".into() written="log".into()/>
                 ". Each " <Word word="term".into() written="term".into()/> " has a colour."
             </caption>
             <tbody>{rows}</tbody>
@@ -73,23 +72,26 @@ fn cell(scene: &Scene, log: &Log, index: u64) -> AnyView {
     let (term, is_superseded) =
         (entry.map(|e| e.term), entry.is_some_and(|e| scene.is_superseded(e)));
     let command = entry.map(|entry| entry.command.clone()).unwrap_or_default();
+    let (sender, written) = sent::split_sender(&command);
+    let sender = sender.map(|sender| name::label(sender, &[]));
     let title = format!(
         "Entry {index}{}{}{command}: {}",
         term.map(|term| format!(" of term {term}")).unwrap_or_default(),
         if command.is_empty() { "" } else { ", " },
         if is_superseded { "never committed, and to be replaced" } else { stage },
     );
+    let origin = sender.or(term.map(|term| format!("term {term}")));
     view! {
         <i role="img" aria-label=title.clone() title=title.clone() data-stage=stage data-index=index
             data-colour=term.map(|term| term % TERM_COLOURS) class:superseded=is_superseded>
-            <span><b>"#" {index}</b> <small>{term.map(|term| format!("term {term}"))}</small></span>
-            <span class="command">{command}</span>
+            <span><b>"#" {index}</b> <small>{origin}</small></span>
+            <span class="command">{written.to_owned()}</span>
         </i>
     }
     .into_any()
 }
 
-fn stage_label(stage: Stage) -> &'static str {
+pub(super) fn stage_label(stage: Stage) -> &'static str {
     match stage {
         Stage::Written => "written",
         Stage::Synced => "synced",

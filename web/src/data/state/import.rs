@@ -18,6 +18,7 @@ use crate::data::rules::import::{self, Batcher, Overwritten, Pair};
 use crate::keys::rules::kube;
 use crate::keys::state::bulk_undo::BulkUndo;
 use crate::page::state::connection::Connection;
+use crate::reactive::effect;
 use crate::shared::rules::progress::Progress;
 use crate::shared::rules::text;
 use crate::shared::state::progress;
@@ -87,7 +88,7 @@ impl Import {
             previews: StoredValue::default(),
             is_outdated: RwSignal::default(),
         };
-        Effect::new(move |_| {
+        effect(move || {
             import.prefix.track();
             if let Some(preview) = import.previewed.get_untracked() {
                 import.preview(preview.source);

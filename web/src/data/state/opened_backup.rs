@@ -15,6 +15,7 @@ use crate::browser::script::{self, CONSOLE};
 use crate::data::rules::overview::Column;
 use crate::page::rules::route::Route;
 use crate::page::state::connection::{Carrier, Connection, now};
+use crate::reactive::memo;
 use crate::shared::rules::progress::Progress;
 use crate::shared::rules::text;
 
@@ -36,9 +37,9 @@ pub(crate) struct OpenedBackup {
 impl OpenedBackup {
     pub(crate) fn new() -> Self {
         let progress = RwSignal::new(Progress::Idle);
-        let is_read = Memo::new(move |_| progress.with(|state| matches!(state, Progress::Done(_))));
+        let is_read = memo(move || progress.with(|state| matches!(state, Progress::Done(_))));
         // Each file counts as another cluster.
-        let cluster = Memo::new(move |_| is_read.get().then(|| ClusterId(now())));
+        let cluster = memo(move || is_read.get().then(|| ClusterId(now())));
         let (connection, file) = (Connection::new(cluster, is_read), RwSignal::new_local(None));
         let (overview, send) = <_>::default();
         let backup = Self { connection, file, progress, overview, send };

@@ -9,6 +9,7 @@ use crate::data::rules::archive;
 use crate::data::view::field::Field;
 use crate::page::view::context::page;
 use crate::page::view::dialog::RebindPrompt;
+use crate::reactive::Show;
 use crate::shared::rules::progress::Progress;
 use crate::shared::view::progress::{ProgressButton, ProgressLines};
 

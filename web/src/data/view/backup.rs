@@ -7,6 +7,7 @@ use crate::browser::storage;
 use crate::data::rules::{archive, quota};
 use crate::page::Page;
 use crate::page::view::terminal::TerminalInput;
+use crate::reactive::Show;
 
 /// Saves backups, and records when one was last offered. Clones share their state.
 #[derive(Clone, Copy)]

@@ -10,6 +10,7 @@ use crate::keys::view::deleted::UndoMany;
 use crate::page::rules::address::Address;
 use crate::page::rules::source::Source;
 use crate::page::view::context::page;
+use crate::reactive::{Show, memo};
 use crate::shared::rules::progress::Progress;
 use crate::shared::rules::text;
 use crate::shared::view::progress::ProgressLines;
@@ -17,7 +18,7 @@ use crate::shared::view::progress::ProgressLines;
 #[component]
 pub(crate) fn ImportRow() -> impl IntoView {
     let (page, import) = (page(), expect_context::<Import>());
-    let is_new = Memo::new(move |_| page.roster.revision().is_none_or(|revision| revision == 1));
+    let is_new = memo(move || page.roster.revision().is_none_or(|revision| revision == 1));
     let has_started = move || import.progress.with(|progress| *progress != Progress::Idle);
     let imports_here = move || is_new.get() || import.overwrite.get() || has_started();
     view! {

@@ -18,7 +18,7 @@ use crate::page::view::context::{connection, page};
 use crate::page::view::dialog::RebindPrompt;
 use crate::page::view::login::PerLogin;
 use crate::page::view::sections::{go_to, sections};
-use crate::reactive::follow;
+use crate::reactive::{Show, effect, follow, memo};
 use crate::shared::rules::progress::Progress;
 use crate::shared::view::progress::{ProgressButton, ProgressLines};
 
@@ -65,7 +65,7 @@ pub(crate) fn BackupBanner() -> impl IntoView {
         }
     };
     // A backup that was restored has become the cluster.
-    let restores = Memo::new(move |_| prompt.restores.get());
+    let restores = memo(move || prompt.restores.get());
     Effect::new(move |before: Option<()>| {
         follow(restores);
         if before.is_some() {
@@ -121,7 +121,7 @@ pub(crate) fn KeysOfClusterOrBackup() -> impl IntoView {
     on_cleanup(move || drop(mounted.try_update_value(Option::take)));
     let (node, has_backup) =
         (NodeRef::<html::Div>::new(), move || backup.file.with(Option::is_some));
-    Effect::new(move |_| match node.get() {
+    effect(move || match node.get() {
         Some(node) if has_backup() => node.replace_children_with_node_0(),
         Some(node) => node.replace_children_with_node_1(&element),
         None => {}

@@ -18,6 +18,7 @@ use crate::data::view::opened_backup::look_into;
 use crate::page::rules::rebind::Rebind;
 use crate::page::view::context::{connection, page};
 use crate::page::view::dialog::RebindPrompt;
+use crate::reactive::{Show, effect};
 use crate::shared::rules::progress::Progress;
 use crate::shared::view::confirm::ConfirmButton;
 use crate::shared::view::progress::{ProgressButton, ProgressLines};
@@ -143,7 +144,7 @@ pub(crate) fn ExportRow() -> impl IntoView {
     let source = move || opened().map_or(cluster, |backup| backup.connection.of_login());
     // An export of a backup ends without a result if that is closed.
     let is_of_backup = StoredValue::new(false);
-    Effect::new(move |_| {
+    effect(move || {
         if opened().is_none() && is_of_backup.get_value() {
             export.progress.set(Progress::Idle);
         }

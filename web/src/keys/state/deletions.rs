@@ -17,7 +17,7 @@ use crate::keys::rules::scope::Scope;
 use crate::keys::state::list::{DEBOUNCE, Keys, describe_error};
 use crate::page::rules::outcome;
 use crate::page::state::connection::Connection;
-use crate::reactive::follow;
+use crate::reactive::{effect, follow};
 use crate::shared::rules::progress::Progress;
 
 /// How often the member is asked whether the watch has caught up.
@@ -38,7 +38,7 @@ impl DeletedKeys {
     pub(crate) fn new(keys: Keys, deletions: RwSignal<u32>) -> Self {
         let (is_shown, found, progress) = <_>::default();
         let (deleted, searches) = (Self { is_shown, found, progress }, StoredValue::new(0_u64));
-        Effect::new(move |_| {
+        effect(move || {
             deletions.track();
             follow(keys.connection.cluster);
             keys.connection.login.user.track();

@@ -25,6 +25,7 @@ use crate::keys::state::rows::DRAW_INTERVAL_MS;
 use crate::page::rules::outcome::{Answered, PendingRequest};
 use crate::page::state::connection::{Connection, TIMEOUTS};
 use crate::page::state::pager::RangePager;
+use crate::reactive::effect;
 use crate::shared::rules::command;
 use crate::shared::rules::throttle::Throttle;
 
@@ -130,7 +131,7 @@ impl Keys {
                 self.search_values();
             }
         });
-        Effect::new(move |_| {
+        effect(move || {
             self.table.track();
             self.viewport.track();
             self.schedule_value_reads();
@@ -144,7 +145,7 @@ impl Keys {
             user
         });
         self.connection.on_replaced(move || self.reset());
-        Effect::new(move |_| {
+        effect(move || {
             self.connection.reroutes.track();
             self.connection.has_leader.track();
             let is_reading = self.tasks.with_value(|tasks| tasks.call.is_some());

@@ -7,6 +7,7 @@ use self::FieldKind::{Choice, Text};
 use crate::keys::rules::builder::{self, Fields, RESULTS, TARGETS, VERBS};
 use crate::page::state::connection::TIMEOUTS;
 use crate::page::view::context::connection;
+use crate::reactive::For;
 use crate::shared::rules::command;
 
 /// The kind of a field: free text with a placeholder, or a drop-down list with a label.

@@ -9,6 +9,7 @@ use crate::keys::state::bulk_undo::{BulkChange, BulkUndo};
 use crate::keys::state::list::Keys;
 use crate::keys::view::deleted::UndoMany;
 use crate::page::view::context::connection;
+use crate::reactive::Show;
 use crate::shared::rules::{bytes, command, text};
 
 /// The prefix, and the keys that were found.

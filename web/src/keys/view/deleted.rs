@@ -8,7 +8,7 @@ use crate::keys::state::deleted::Deleted;
 use crate::keys::view::raw_key::RawKeyQuestion;
 use crate::page::rules::outcome::Outcome;
 use crate::page::view::waiting::Waiting;
-use crate::reactive::follow;
+use crate::reactive::{Show, effect, follow, memo};
 use crate::shared::rules::{bytes, text};
 use crate::shared::view::focus;
 use crate::shared::view::progress::ProgressLines;
@@ -21,9 +21,9 @@ pub(crate) fn Undo() -> impl IntoView {
         Signal::derive(move || outcome.with(|outcome| outcome.as_ref()?.pending().cloned()));
     let done = move || outcome.with(|outcome| outcome.as_ref().and_then(Outcome::done));
     let error = move || outcome.with(|outcome| outcome.as_ref()?.failed().map(ToOwned::to_owned));
-    let last = Memo::new(move |_| deleted.last());
+    let last = memo(move || deleted.last());
     // Move the focus after a deletion, because the focused Delete button disappears.
-    Effect::new(move |_| {
+    effect(move || {
         if deleted.count.get() > 0 && focus::is_within_or_lost(".editor") {
             focus::move_after_render(&["#undo", "#rows"]);
         }
@@ -38,7 +38,7 @@ pub(crate) fn Undo() -> impl IntoView {
     });
     let is_asked = RwSignal::new(false);
     // The question is about one key, and ends when another takes its place.
-    Effect::new(move |_| {
+    effect(move || {
         follow(last);
         is_asked.set(false);
     });
@@ -81,7 +81,7 @@ pub(crate) fn Undo() -> impl IntoView {
 /// `next`.
 #[component]
 pub(crate) fn UndoMany(undo: BulkUndo, next: &'static [&'static str]) -> impl IntoView {
-    let has_change = Memo::new(move |_| undo.change.with(Option::is_some));
+    let has_change = memo(move || undo.change.with(Option::is_some));
     Effect::new(move |before: Option<bool>| {
         let now = has_change.get();
         if before == Some(true) && !now && focus::is_within_or_lost(".many") {

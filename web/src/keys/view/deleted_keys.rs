@@ -6,6 +6,7 @@ use leptos::prelude::*;
 use crate::keys::state::deletions::DeletedKeys;
 use crate::keys::state::editor::Editor;
 use crate::keys::state::list::Keys;
+use crate::reactive::{For, memo};
 use crate::shared::rules::progress::Progress;
 use crate::shared::rules::{bytes, text};
 use crate::shared::view::progress::ProgressLines;
@@ -16,7 +17,7 @@ const LISTED_MAX: usize = 200;
 #[component]
 pub(crate) fn DeletedList(deleted_keys: DeletedKeys) -> impl IntoView {
     let (keys, DeletedKeys { found, progress, .. }) = (expect_context::<Keys>(), deleted_keys);
-    let matching = Memo::new(move |_| found.read().matching(&keys.search.read()));
+    let matching = memo(move || found.read().matching(&keys.search.read()));
     let summary = move || {
         let (count, revision) = (matching.read().len(), found.read().revision);
         let listed = match count {
@@ -43,7 +44,7 @@ pub(crate) fn DeletedList(deleted_keys: DeletedKeys) -> impl IntoView {
 fn deleted_key((key, revision): (Bytes, i64)) -> impl IntoView {
     let (keys, editor) = (expect_context::<Keys>(), expect_context::<Editor>());
     let (name, key) = (bytes::readable_key(&key).text, StoredValue::new(key));
-    let exists_again = Memo::new(move |_| keys.table.read().meta(&key.read_value()).is_some());
+    let exists_again = memo(move || keys.table.read().meta(&key.read_value()).is_some());
     let is_open = move || {
         let past = editor.past.read();
         past.as_ref()

@@ -7,6 +7,7 @@ use leptos::task::spawn_local;
 use crate::browser::objects;
 use crate::keys::rules::diff::{Line, diff};
 use crate::keys::rules::kube;
+use crate::reactive::effect;
 
 /// A line diff of two values. `old` and `new` label removed and added lines for screen readers.
 #[component]
@@ -16,7 +17,7 @@ pub(crate) fn Difference(
     new: &'static str,
 ) -> impl IntoView {
     let shown = RwSignal::new(None);
-    Effect::new(move |_| {
+    effect(move || {
         let stored = values.get();
         let is_objects =
             |(old, new): &(Bytes, Bytes)| kube::is_protobuf(old) && kube::is_protobuf(new);

@@ -16,6 +16,7 @@ use crate::keys::view::value::{Decoded, TakeAlong, Value};
 use crate::page::rules::outcome::{Outcome, PendingRequest};
 use crate::page::state::connection::Connection;
 use crate::page::view::waiting::Waiting;
+use crate::reactive::{Show, effect, memo};
 use crate::shared::view::focus;
 use crate::shared::view::fold::Fold;
 
@@ -25,7 +26,7 @@ const ROWS_MAX: usize = 24;
 
 /// Clears a failure that was caused by unavailability, once the cluster has a leader again.
 fn clear_transient_failure(connection: Connection, outcome: RwSignal<Option<Outcome>>) {
-    Effect::new(move |_| {
+    effect(move || {
         let is_transient =
             outcome.with_untracked(|o| o.as_ref().is_some_and(Outcome::is_transient));
         if connection.has_leader.get() && is_transient {
@@ -148,8 +149,8 @@ fn Fields(value: Value, read_only: Signal<bool>) -> impl IntoView {
 #[component]
 fn Json() -> impl IntoView {
     let editor = expect_context::<Editor>();
-    let error = Memo::new(move |_| editor.value.with(|value| json::syntax_error(value)));
-    let pretty = Memo::new(move |_| {
+    let error = memo(move || editor.value.with(|value| json::syntax_error(value)));
+    let pretty = memo(move || {
         editor.value.with(|value| json::pretty(value).filter(|pretty| pretty != value))
     });
     view! {
@@ -174,7 +175,7 @@ fn Yaml() -> impl IntoView {
     let editor = expect_context::<Editor>();
     // The last checked value, and the result.
     let checked = RwSignal::new((String::new(), String::new()));
-    let is_yaml = Memo::new(move |_| editor.value.with(|value| yaml::is_likely(value)));
+    let is_yaml = memo(move || editor.value.with(|value| yaml::is_likely(value)));
     let is_checked = move || checked.with(|(last, _)| editor.value.with(|value| last == value));
     let check = move |_| {
         editor.connection.spawn(async move {
@@ -210,7 +211,7 @@ fn Yaml() -> impl IntoView {
 fn Delete() -> impl IntoView {
     let editor = expect_context::<Editor>();
     let deleted = expect_context::<Deleted>();
-    let key = Memo::new(move |_| {
+    let key = memo(move || {
         let basis = editor.basis.get()?;
         let is_shown = editor.key.with(|key| *key == Draft::of(&basis.seen).key);
         (is_shown && !basis.is_gone()).then_some(basis.seen.key)
@@ -255,7 +256,7 @@ fn Feedback(pending: Signal<Option<PendingRequest>>) -> impl IntoView {
 #[component]
 fn Conflict() -> impl IntoView {
     let editor = expect_context::<Editor>();
-    let theirs = Memo::new(move |_| {
+    let theirs = memo(move || {
         let draft = Draft {
             key: editor.key.get(),
             value: editor.value.get(),

@@ -11,6 +11,7 @@ use crate::keys::state::editor::Editor;
 use crate::keys::state::list::Keys;
 use crate::page::rules::outcome::cancel_error;
 use crate::page::view::context::connection;
+use crate::reactive::{For, Show};
 use crate::shared::rules::bytes;
 
 const EVENTS_MAX: usize = 300;

@@ -8,6 +8,7 @@ use crate::keys::rules::kube;
 use crate::keys::state::editor::Editor;
 use crate::keys::state::history::History;
 use crate::keys::view::difference::Difference;
+use crate::reactive::{For, Show, effect, memo};
 use crate::shared::rules::bytes;
 
 #[component]
@@ -16,11 +17,11 @@ pub(crate) fn KeyHistory(read_only: bool) -> impl IntoView {
     let history = History::new(editor.connection);
     let chosen = RwSignal::new(None::<KeyValue>);
     // A key that does not exist has the revision of the read, which is no reason to read again.
-    let latest = Memo::new(move |_| {
+    let latest = memo(move || {
         let latest = editor.basis.get()?.latest;
         Some(if latest.version == 0 { KeyValue { mod_revision: 0, ..latest } } else { latest })
     });
-    Effect::new(move |_| {
+    effect(move || {
         chosen.set(None);
         if let Some(latest) = latest.get() {
             history.reset(latest);

@@ -5,6 +5,7 @@ use leptos::prelude::*;
 use crate::keys::state::editor::Editor;
 use crate::keys::state::leases::{Lease, Leases};
 use crate::page::view::context::connection;
+use crate::reactive::{For, memo};
 use crate::shared::rules::{bytes, text};
 use crate::shared::view::confirm::ConfirmButton;
 
@@ -64,7 +65,7 @@ fn LeaseItem(lease: Lease, leases: Leases) -> impl IntoView {
         0 => "Revoke it for good?".into(),
         count => format!("Revoke it, and delete {}?", text::keys(count as u64)),
     });
-    let left = Memo::new(move |_| {
+    let left = memo(move || {
         leases.all.with(|all| all.iter().find(|lease| lease.id == id).map_or(0, |l| l.left))
     });
     let key = |key: api::Bytes| {

@@ -12,6 +12,7 @@ use crate::keys::rules::key_table::{KeyTable, Line};
 use crate::keys::rules::tree::RowKind;
 use crate::keys::state::editor::Editor;
 use crate::keys::state::list::Keys;
+use crate::reactive::memo;
 use crate::shared::rules::{bytes, text};
 use crate::shared::view::sorted::sorted;
 
@@ -48,7 +49,7 @@ pub(crate) fn KeyList() -> impl IntoView {
     let editor = expect_context::<Editor>();
     let table = keys.table;
     keys.viewport.set((0, DRAWN_ROWS));
-    let lines = Memo::new(move |_| {
+    let lines = memo(move || {
         let (from, count) = keys.viewport.get();
         table.with(|table| table.lines(from, count))
     });
@@ -57,19 +58,19 @@ pub(crate) fn KeyList() -> impl IntoView {
         editor,
         lines,
         cursor: RwSignal::default(),
-        opened: Memo::new(move |_| {
+        opened: memo(move || {
             editor.basis.with(|basis| basis.as_ref().map(|basis| basis.seen.key.clone()))
         }),
         row_px: if visit::is_touch_device() { TOUCH_ROW_PX } else { ROW_PX },
         node: NodeRef::new(),
     };
-    let ids = Memo::new(move |_| lines.with(|lines| lines.keys().cloned().collect::<Vec<_>>()));
+    let ids = memo(move || lines.with(|lines| lines.keys().cloned().collect::<Vec<_>>()));
     let window = NodeRef::<html::Div>::new();
     let parent = move || window.get().map(|window| (*window).clone().into());
     sorted(parent, ids, move |id| view! { <Row id list/> }.into_any());
-    let is_outdated = Memo::new(move |_| table.with(KeyTable::is_outdated));
-    let rows = Memo::new(move |_| table.with(KeyTable::rows));
-    let first = Memo::new(move |_| keys.viewport.get().0);
+    let is_outdated = memo(move || table.with(KeyTable::is_outdated));
+    let rows = memo(move || table.with(KeyTable::rows));
+    let first = memo(move || keys.viewport.get().0);
     let cursor = move || {
         let cursor = list.cursor.get()?;
         lines.with(|lines| lines.contains_key(&cursor)).then_some("cursor")
@@ -184,11 +185,11 @@ impl List {
 #[component]
 fn Row(id: Bytes, list: List) -> impl IntoView {
     let lookup = id.clone();
-    let line = Memo::new(move |_| list.lines.with(|lines| lines.get(&lookup).cloned()));
+    let line = memo(move || list.lines.with(|lines| lines.get(&lookup).cloned()));
     let Some(first) = line.get_untracked() else { return ().into_any() };
     let on_cursor = {
         let id = id.clone();
-        Memo::new(move |_| list.cursor.with(|cursor| cursor.as_ref() == Some(&id)))
+        memo(move || list.cursor.with(|cursor| cursor.as_ref() == Some(&id)))
     };
     let choose = move |_| line.get_untracked().iter().for_each(|line| list.choose(line));
     let row = first.row;
@@ -217,7 +218,7 @@ fn Row(id: Bytes, list: List) -> impl IntoView {
         .into_any();
     }
     let key = row.key.clone();
-    let opened = Memo::new(move |_| list.opened.with(|opened| opened.as_ref() == Some(&key)));
+    let opened = memo(move || list.opened.with(|opened| opened.as_ref() == Some(&key)));
     let value =
         move || line.with(|line| line.as_ref()?.value.as_ref().map(|v| v.head.text.clone()));
     let empty = move || value().is_some_and(|value| value.is_empty());

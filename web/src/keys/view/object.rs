@@ -11,6 +11,7 @@ use crate::keys::state::editor::Editor;
 use crate::keys::view::value::Value;
 use crate::page::state::ports::Ports;
 use crate::page::view::context::page;
+use crate::reactive::Show;
 use crate::shared::view::focus;
 
 /// The button that downloads what `kubectl recover` prints. `said` gets its warnings.

@@ -29,6 +29,7 @@ use crate::page::state::connection::Connection;
 use crate::page::view::context::connection;
 use crate::page::view::sections::{Sections, go_to};
 use crate::page::view::waiting::Waiting;
+use crate::reactive::{Show, memo};
 use crate::shared::view::command::Command;
 
 /// The time that the page takes to show another section.
@@ -77,7 +78,7 @@ pub(crate) fn KeysPanel(
     });
     on_cleanup(move || on_slash.remove());
     connection.on_replaced(move || deleted.dismiss());
-    let count = Memo::new(move |_| keys.table.with(KeyTable::count));
+    let count = memo(move || keys.table.with(KeyTable::count));
     view! {
         <section class="panel keys" class:read-only=read_only>
             <h2 class="unseen" tabindex="-1">"Keys"</h2>
@@ -194,8 +195,8 @@ fn Filters() -> impl IntoView {
 #[component]
 fn ListHeader() -> impl IntoView {
     let keys = expect_context::<Keys>();
-    let caption = Memo::new(move |_| keys.table.with(|table| table.caption(keys.connectivity())));
-    let error = Memo::new(move |_| keys.table.with(|table| table.error().map(ToOwned::to_owned)));
+    let caption = memo(move || keys.table.with(|table| table.caption(keys.connectivity())));
+    let error = memo(move || keys.table.with(|table| table.error().map(ToOwned::to_owned)));
     view! {
         <div class="above">
             {move || caption.get().map(|caption| view! { <CaptionLine caption/> })}

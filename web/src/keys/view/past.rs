@@ -9,18 +9,18 @@ use crate::keys::view::difference::Difference;
 use crate::keys::view::object::YamlToApply;
 use crate::keys::view::raw_key::RawKeyQuestion;
 use crate::keys::view::value::Value;
-use crate::reactive::follow;
+use crate::reactive::{Show, effect, follow, memo};
 use crate::shared::view::progress::ProgressLines;
 
 #[component]
 pub(crate) fn PastVersion(value: Value, is_backup: bool) -> impl IntoView {
     let (editor, put_back) = (expect_context::<Editor>(), expect_context::<PutBack>());
-    let old = Memo::new(move |_| {
+    let old = memo(move || {
         let is_old = is_backup || editor.past.read().is_some();
         editor.shown().filter(|kv| kv.version > 0 && is_old)
     });
     let (said, is_asked) = (RwSignal::new(String::new()), RwSignal::new(false));
-    Effect::new(move |_| {
+    effect(move || {
         follow(old);
         put_back.dismiss();
         said.set(String::new());

@@ -3,6 +3,7 @@
 use leptos::prelude::*;
 
 use crate::keys::rules::kube;
+use crate::reactive::Show;
 use crate::shared::view::focus;
 
 /// Explains what writing an object's key does, and asks whether to do it.

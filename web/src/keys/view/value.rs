@@ -10,7 +10,7 @@ use crate::keys::rules::draft::Draft;
 use crate::keys::rules::{decoded, highlight, kube};
 use crate::keys::state::editor::Editor;
 use crate::keys::view::object::{KeyFile, YamlToApply};
-use crate::reactive::follow;
+use crate::reactive::{Show, effect, follow, memo};
 use crate::shared::rules::bytes;
 
 /// The key and the value in the editor's fields, and the value's readable form.
@@ -29,8 +29,8 @@ pub(crate) struct Value {
 impl Value {
     pub(crate) fn of(editor: Editor) -> Self {
         // Only a stored value is decoded, so that the fields do not move while the user types.
-        let stored = Memo::new(move |_| editor.shown().filter(|kv| kv.version > 0));
-        let open = Memo::new(move |_| {
+        let stored = memo(move || editor.shown().filter(|kv| kv.version > 0));
+        let open = memo(move || {
             stored.get().filter(|kv| editor.key.with(|key| *key == Draft::of(kv).key))
         });
         let (decoded, is_object) = (RwSignal::new(None), RwSignal::new(false));
@@ -90,7 +90,7 @@ pub(crate) fn Decoded(value: Value) -> impl IntoView {
 #[component]
 pub(crate) fn TakeAlong(value: Value, is_past: Signal<bool>) -> impl IntoView {
     let (editor, said) = (expect_context::<Editor>(), RwSignal::new(String::new()));
-    Effect::new(move |_| {
+    effect(move || {
         follow(value.stored);
         said.set(String::new());
     });

@@ -4,9 +4,9 @@
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
-use crate::browser::{time, visit};
+use crate::browser::time;
 use crate::learn::rules::lesson::{
-    Facts, IN_OTHER_TABS, Lesson, LessonProgress, Mark, Preparation, TO_RENEW,
+    Facts, IN_OTHER_TABS, Lesson, LessonProgress, Mark, Preparation,
 };
 use crate::learn::state::orders::{Order, wait_until};
 use crate::learn::view::course::Lessons;
@@ -53,38 +53,34 @@ impl Attempt {
         }
         self.status.set(Status::Preparing);
         self.progress.update(|progress| progress.start_again(&self.lesson.read_value()));
-        // The button's question has named these members, and no others.
-        let agreed = self.facts().get(TO_RENEW).to_owned();
         spawn_local(async move {
-            let mut result = self.prepare(&agreed).await;
+            let mut result = self.prepare().await;
             for _ in 1..PREPARATIONS_MAX {
                 if result.is_err() {
                     time::sleep(RETRY_DELAY_MS).await;
-                    result = self.prepare(&agreed).await;
+                    result = self.prepare().await;
                 }
             }
             self.status.try_set(result.map_or_else(|why| self.failure(&why), |()| Status::Ready));
         });
     }
 
-    /// Adds advice to a reason. A wipe is advised only where it takes nobody's data or work.
+    /// Adds advice to a reason.
     fn failure(self, why: &str) -> Status {
         let facts = self.lessons.facts.try_get_untracked().unwrap_or_default();
         let advice = if facts.get(IN_OTHER_TABS).parse().unwrap_or(0) > 0 {
             "Go on in the tab that runs the members, or close it and reload this one."
-        } else if visit::is_practice() {
-            "Start again, or wipe the cluster under Data."
         } else {
-            "Start again."
+            "Start again, or wipe the cluster under Data."
         };
         Status::Failed(format!("{}. {advice}", why.trim_end_matches(['.', '\n'])))
     }
 
-    async fn prepare(self, agreed: &str) -> Result<(), String> {
+    async fn prepare(self) -> Result<(), String> {
         let index = self.progress.try_with_untracked(|progress| progress.current_step);
         let step = index.and_then(|index| self.lesson.read_value().steps.get(index).cloned());
         let Some(step) = step else { return Ok(()) };
-        self.order(Order::Heal(agreed.into())).await?;
+        self.order(Order::Heal).await?;
         if !step.preparations.is_empty() {
             self.order(Order::ResetFiles).await?;
         }

@@ -10,12 +10,12 @@ use crate::cluster::rules::card::{Location, State};
 use crate::cluster::rules::live;
 use crate::cluster::rules::scene::{FaultKind, Scene};
 use crate::cluster::state::membership::Membership;
-use crate::learn::rules::lesson::{Facts, IN_OTHER_TABS, Stage, TO_RENEW};
+use crate::learn::rules::lesson::{Facts, IN_OTHER_TABS, Stage};
 use crate::learn::state::orders::{Order, wait_until};
 use crate::learn::view::course::Lessons;
 use crate::page::Page;
 use crate::page::state::ports::Ports;
-use crate::reactive::follow;
+use crate::reactive::{effect, follow, memo};
 
 const SCRIPT: &str = "assets/lesson-commands.js";
 
@@ -27,7 +27,7 @@ const REMOVAL_DELAY_MS: u32 = 500;
 const IN_OTHER_TAB: &str = "its members run in another tab";
 
 /// Creates the lessons about this page's cluster, which is drawn as `scene`.
-pub(crate) fn open(page: Page, scene: RwSignal<Scene>, is_in_browser: Memo<bool>) -> Lessons {
+pub(crate) fn open(page: Page, scene: RwSignal<Scene>) -> Lessons {
     let facts = Signal::derive(move || facts(page, scene));
     let is_settled = Signal::derive(move || {
         let is_starting = |name: &String| page.roster.card(name).state == State::Waiting;
@@ -39,13 +39,13 @@ pub(crate) fn open(page: Page, scene: RwSignal<Scene>, is_in_browser: Memo<bool>
     });
     let mut lessons = Lessons::new(Stage::Live, facts, is_settled);
     let open = lessons;
-    let needed = Memo::new(move |_| {
-        let lesson = open.lesson().filter(|_| is_in_browser.get());
+    let needed = memo(move || {
+        let lesson = open.lesson().filter(|_| visit::is_practice());
         lesson.map(|lesson| lesson.keys()).unwrap_or_default()
     });
     lessons.knows_keys = Signal::derive(move || page.lesson_facts.has_read(&needed.read()));
-    let cluster = Memo::new(move |_| page.cluster_id());
-    Effect::new(move |_| {
+    let cluster = memo(move || page.cluster_id());
+    effect(move || {
         // Restart the watches when the cluster changes, because its revisions start at 1 again.
         follow(cluster);
         page.connection.login.number.track();
@@ -54,14 +54,14 @@ pub(crate) fn open(page: Page, scene: RwSignal<Scene>, is_in_browser: Memo<bool>
     let executor = Executor { page, lessons, keys: needed };
     lessons.set_executor(move |order| Box::pin(executor.carry_out(order)));
     // Remove all faults when a lesson is opened, because lessons assume a healthy cluster.
-    Effect::new(move |_| {
+    effect(move || {
         lessons.begun.track();
-        if lessons.open.get().is_some() && is_in_browser.get_untracked() {
+        if lessons.open.get().is_some() && visit::is_practice() {
             untrack(|| executor.revive());
         }
     });
     // Bring back the members that a task has crashed, when it is closed.
-    let is_task = Memo::new(move |_| executor.is_task());
+    let is_task = memo(move || executor.is_task());
     Effect::new(move |was_task: Option<bool>| {
         if !is_task.get() && was_task == Some(true) {
             untrack(|| executor.revive());
@@ -87,10 +87,8 @@ fn facts(page: Page, scene: RwSignal<Scene>) -> Facts {
         let id = page.roster.raft_id_of(name).map(|id| format!("{id:x}"));
         facts.set_if(format!("id of {name}"), id);
     }
-    let mut initial = page.address().initial;
+    let initial = page.address().initial;
     facts.set(IN_OTHER_TABS, initial.iter().filter(|name| runs_in_other_tab(page, name)).count());
-    initial.retain(|name| is_lost(page, name) || roster.contains(&(name.clone(), false)));
-    facts.set_if(TO_RENEW, (!initial.is_empty()).then(|| initial.join(", ")));
     facts
 }
 
@@ -117,9 +115,9 @@ struct Executor {
 
 impl Executor {
     async fn carry_out(self, order: Order) -> Result<String, String> {
-        wait_until("members of this browser", || self.page.roster.is_proven_own()).await?;
+        assert!(visit::is_practice(), "only the practice cluster shows lessons");
         match order {
-            Order::Heal(agreed) => self.heal(&agreed).await?,
+            Order::Heal => self.heal().await?,
             Order::ResetFiles => drop(script::call(SCRIPT, "resetNode", JsValue::NULL).await?),
             Order::Run(line) => return self.run(line).await,
             Order::ReadKeys => {
@@ -158,9 +156,8 @@ impl Executor {
     }
 
     /// Brings back all initial members, with new data if they were removed, and gives the model of
-    /// Kubernetes a new cache. On the practice cluster, also removes the members that were added.
-    /// On any other, replaces and promotes only the `agreed` members.
-    async fn heal(self, agreed: &str) -> Result<(), String> {
+    /// Kubernetes a new cache. Removes the members that were added.
+    async fn heal(self) -> Result<(), String> {
         let page = self.page;
         let is_member = |name: &String| page.roster.votes().iter().any(|(other, _)| other == name);
         let runs = |name: &String| page.roster.card(name).state.runs() && is_member(name);
@@ -181,19 +178,15 @@ impl Executor {
         let is_whole = |name: &String| runs(name) && page.roster.is_voter(name);
         let membership = Membership::new(page, page.connection.of_login());
         for name in &initial {
-            let may_renew = visit::is_practice() || agreed.split(", ").any(|one| one == name);
             match untrack(|| (is_lost(page, name), page.roster.is_voter(name))) {
                 (false, true) => {}
-                _ if !may_renew => {
-                    return Err(format!("member {name} is replaced or promoted only if you agree"));
-                }
                 (true, _) => membership.replace(name.clone()).await?,
                 (false, false) => membership.promote(name).await?,
             }
             wait_until("a member to vote", || is_whole(name)).await?;
         }
         for name in untrack(|| page.roster.names()) {
-            if visit::is_practice() && !initial.contains(&name) {
+            if !initial.contains(&name) {
                 self.remove(membership, &name).await?;
             }
         }

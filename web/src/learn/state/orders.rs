@@ -13,9 +13,8 @@ const POLLS_MAX: u32 = 1200;
 
 /// An order of a lesson.
 pub enum Order {
-    /// Bring back all members and links. The learner has agreed that the members in this value of
-    /// the fact `members to renew` are replaced or promoted.
-    Heal(String),
+    /// Bring back all members and links.
+    Heal,
     /// Give the terminal the first files of the control plane node again.
     ResetFiles,
     /// Run a command of the terminal, unseen.

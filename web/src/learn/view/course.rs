@@ -161,14 +161,6 @@ impl Lessons {
         self.all.with(|all| all.iter().find_map(found))
     }
 
-    /// Whether a file of the catalogue is a task, and this is not the page on which tasks run.
-    pub(crate) fn is_task_elsewhere(self, file: &str) -> bool {
-        let is_it = |(name, lesson): &(String, Result<Lesson, String>)| {
-            name == file && lesson.as_ref().is_ok_and(|lesson| lesson.is_task)
-        };
-        !visit::is_practice() && self.all.read().iter().any(is_it)
-    }
-
     /// Records that a lesson was finished, also for later visits.
     pub(crate) fn finish(self, file: String) {
         self.finished.update(|finished| {
@@ -215,13 +207,6 @@ impl Lessons {
             });
         }
     }
-}
-
-/// Whether a lesson's name is that of a task, and this is not the page on which tasks run.
-pub(crate) async fn names_task_elsewhere(name: &str) -> bool {
-    !name.is_empty()
-        && !visit::is_practice()
-        && read_lesson(&format!("{name}.md")).await.is_ok_and(|lesson| lesson.is_task)
 }
 
 async fn read_lesson(file: &str) -> Result<Lesson, String> {

@@ -5,6 +5,7 @@ use leptos::prelude::*;
 use crate::page::rules::address::DEFAULT_CLUSTER;
 use crate::page::rules::source::Source;
 use crate::page::view::context::page;
+use crate::reactive::Show;
 use crate::shared::view::command::{Command, is_reached_by_shells};
 
 #[component]

@@ -1,5 +1,5 @@
 //! The place of the model of Kubernetes, above the members in the drawing. The model is loaded when
-//! a lesson needs it, and runs only while all members are in this browser.
+//! a lesson needs it, and runs only on the practice cluster.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -8,10 +8,10 @@ use wasm_bindgen_futures::spawn_local;
 use web_sys::MessagePort;
 
 use crate::browser::{js, script, visit};
-use crate::learn::rules::lesson::Lesson;
 use crate::learn::view::course::Lessons;
 use crate::page::state::ports::Ports;
 use crate::page::view::context::{connection, page};
+use crate::reactive::{effect, memo};
 
 const SCRIPT: &str = "assets/kubernetes.js";
 
@@ -24,11 +24,8 @@ pub(crate) fn Kubernetes(lessons: Lessons) -> impl IntoView {
         page.lesson_facts.set_of_model(&facts);
     });
     let tell = tell.into_js_value();
-    let is_practice = visit::is_practice();
-    let is_needed = Memo::new(move |_| {
-        // Outside the practice cluster, a task is only a link.
-        let runs = |lesson: Lesson| lesson.needs_kubernetes && (is_practice || !lesson.is_task);
-        lessons.lesson().is_some_and(runs) && page.roster.is_proven_own()
+    let is_needed = memo(move || {
+        visit::is_practice() && lessons.lesson().is_some_and(|lesson| lesson.needs_kubernetes)
     });
     let was_started = StoredValue::new(false);
     let stop = move || {
@@ -37,16 +34,12 @@ pub(crate) fn Kubernetes(lessons: Lessons) -> impl IntoView {
         }
     };
     on_cleanup(stop);
-    Effect::new(move |_| {
+    effect(move || {
         lessons.begun.track();
         let Some(element) = node.get().filter(|_| is_needed.get()) else { return stop() };
         was_started.set_value(true);
-        let parts = [
-            ("element", element.clone().into()),
-            ("serve", serve.clone()),
-            ("tell", tell.clone()),
-            ("isPractice", is_practice.into()),
-        ];
+        let parts =
+            [("element", element.clone().into()), ("serve", serve.clone()), ("tell", tell.clone())];
         spawn_local(async move {
             if script::call(SCRIPT, "start", js::object(&parts)).await.is_err() {
                 element.set_inner_text("The model could not be loaded. Reload the page.");

@@ -2,44 +2,37 @@
 
 use leptos::prelude::*;
 
+use crate::browser::visit;
 use crate::learn::rules::lesson::{Lesson, Stage};
 use crate::learn::view::course::Lessons;
 use crate::learn::view::lessons::{PracticeLink, prose};
-use crate::page::rules::address::PRACTICE;
 use crate::page::rules::section::Section;
 use crate::page::view::sections::sections;
+use crate::reactive::effect;
 
 #[component]
-pub(crate) fn Learn(lessons: Lessons, is_in_browser: Memo<bool>) -> impl IntoView {
+pub(crate) fn Learn(lessons: Lessons) -> impl IntoView {
     let sections = sections();
-    Effect::new(move |_| {
+    effect(move || {
         if sections.shows(Section::Learn) {
             lessons.load();
         }
     });
-    let course = move || match is_in_browser.get() {
-        true => view! { <LessonList lessons/> }.into_any(),
-        false => {
-            view! { <PracticeLink lessons/><LessonList lessons is_elsewhere=true/> }.into_any()
-        }
-    };
     view! {
         <section class="panel learn">
             <h2 tabindex="-1">"Learn"</h2>
-            {course}
-            <p class="soft"><a href="docs/index.html">"The manual"</a> " has all the rest."</p>
+            {(!visit::is_practice()).then(|| view! { <PracticeLink lessons/> })}
+            <LessonList lessons/>
+            <p class="soft">
+                <a href="docs/index.html" target="_blank">"The manual"</a> " has all the rest."
+            </p>
         </section>
     }
 }
 
 /// All lessons, those of the Lab too, and how far the learner is.
 #[component]
-pub(crate) fn LessonList(
-    lessons: Lessons,
-    /// Whether they open in a new tab, on a cluster of their own.
-    #[prop(optional)]
-    is_elsewhere: bool,
-) -> impl IntoView {
+pub(crate) fn LessonList(lessons: Lessons) -> impl IntoView {
     let entry = move |(file, lesson): (String, Result<Lesson, String>)| match lesson {
         Ok(Lesson { title, stage, about, minutes, is_task, .. }) => {
             let is_done = lessons.finished.read().contains(&file);
@@ -52,7 +45,7 @@ pub(crate) fn LessonList(
             let notes = notes.into_iter().flatten().collect::<Vec<_>>().join(" · ");
             view! {
                 <li data-done=is_done.to_string()>
-                    <Opener lessons file stage is_elsewhere class="plain">{title}</Opener>
+                    <Opener lessons file stage class="plain">{title}</Opener>
                     <p>{prose(&about)}</p>
                     <small>{notes}</small>
                 </li>
@@ -88,7 +81,7 @@ pub(crate) fn LessonList(
         } else {
             format!("Go on with lesson {number}")
         };
-        Some(view! { <Opener lessons file stage is_elsewhere class="primary">{text}</Opener> })
+        Some(view! { <Opener lessons file stage class="primary">{text}</Opener> })
     };
     view! {
         <div class="course">
@@ -108,23 +101,18 @@ pub(crate) fn Opener(
     lessons: Lessons,
     file: String,
     stage: Stage,
-    #[prop(optional)] is_elsewhere: bool,
     class: &'static str,
     children: Children,
 ) -> impl IntoView {
-    // Leaving this page would end its members, so a task gets a new tab.
-    let is_elsewhere = is_elsewhere || untrack(|| lessons.is_task_elsewhere(&file));
-    if stage == lessons.stage && !is_elsewhere {
+    if stage == lessons.stage && (stage == Stage::Lab || visit::is_practice()) {
         let begin = move |_| lessons.begin(file.clone());
         return view! { <button type="button" class=class on:click=begin>{children()}</button> }
             .into_any();
     }
-    let page = match stage {
-        Stage::Lab => "lab&".into(),
-        Stage::Live if is_elsewhere => format!("{PRACTICE}&"),
-        Stage::Live => String::new(),
+    let (name, target) = (file.trim_end_matches(".md"), visit::PRACTICE_TAB);
+    let href = match stage {
+        Stage::Lab => format!("?lab&lesson={name}"),
+        Stage::Live => visit::practice_url(name),
     };
-    let href = format!("?{page}lesson={}", file.trim_end_matches(".md"));
-    let target = is_elsewhere.then_some("_blank");
     view! { <a class=format!("button {class}") href=href target=target>{children()}</a> }.into_any()
 }

@@ -3,21 +3,20 @@
 use leptos::prelude::*;
 
 use crate::browser::visit;
-use crate::learn::rules::lesson::{Lesson, Run, runs};
+use crate::learn::rules::lesson::{Lesson, Run, Stage, runs};
 use crate::learn::state::attempt::{Attempt, Status};
 use crate::learn::view::course::Lessons;
 use crate::learn::view::learn::{LessonList, Opener};
 use crate::learn::view::steps::LessonView;
 use crate::learn::view::task::TaskView;
 use crate::learn::view::word::Word;
+use crate::reactive::{Show, memo};
 use crate::shared::view::focus;
-
-const STARTING: &str = "The cluster is starting…";
 
 /// The panel of lessons, if it is visible.
 #[component]
 pub fn LessonPanel(lessons: Lessons) -> impl IntoView {
-    let open = Memo::new(move |_| lessons.lesson());
+    let open = memo(move || lessons.lesson());
     let lesson = move || {
         lessons.begun.track();
         open.get()
@@ -34,8 +33,7 @@ pub fn LessonPanel(lessons: Lessons) -> impl IntoView {
         <Show when=move || lessons.shown.get()>
             <aside class="panel lessons" aria-labelledby="lesson-title" data-needs=needs>
                 {move || match lesson() {
-                    // A task prepares its cluster unasked.
-                    Some(lesson) if lesson.is_task && !visit::is_practice() => {
+                    _ if lessons.stage == Stage::Live && !visit::is_practice() => {
                         view! { <ListHeader lessons/><PracticeLink lessons/> }.into_any()
                     }
                     Some(lesson) if lesson.is_task => {
@@ -49,21 +47,6 @@ pub fn LessonPanel(lessons: Lessons) -> impl IntoView {
     }
 }
 
-/// Replaces the panel of lessons on the page of a cluster that they must not change. While
-/// `may_be_own`, the page does not know yet whose cluster it is.
-#[component]
-pub(crate) fn PracticeOffer(lessons: Lessons, may_be_own: Memo<bool>) -> impl IntoView {
-    view! {
-        <Show when=move || lessons.shown.get()>
-            <aside class="panel lessons" aria-labelledby="lesson-title">
-                <ListHeader lessons/>
-                <p class="waiting" hidden=move || !may_be_own.get()>{STARTING}</p>
-                <div class="intro" hidden=move || may_be_own.get()><PracticeLink lessons/></div>
-            </aside>
-        </Show>
-    }
-}
-
 #[component]
 pub(crate) fn PracticeLink(lessons: Lessons) -> impl IntoView {
     let url = move || {
@@ -72,10 +55,9 @@ pub(crate) fn PracticeLink(lessons: Lessons) -> impl IntoView {
     };
     view! {
         <p>
-            "Lessons change keys and erase history. This cluster may hold data that matters, so \
-            they get a cluster of their own."
+            "Lessons change keys and erase history, so they get a cluster of their own. "
+            <a href=url target=visit::PRACTICE_TAB>"Open the lessons in a new tab"</a>
         </p>
-        <p><a href=url target="_blank">"Open the lessons in a new tab"</a></p>
     }
 }
 
@@ -111,7 +93,7 @@ pub(crate) fn next_button(lessons: Lessons) -> Option<impl IntoView> {
 /// Says why the learner has to wait, or why the page could not prepare a step.
 pub(crate) fn status_line(attempt: Attempt) -> impl IntoView {
     let text = move || match attempt.status.get() {
-        Status::Starting => STARTING.into(),
+        Status::Starting => "The cluster is starting…".into(),
         Status::Preparing => "The page is preparing the cluster…".into(),
         Status::Failed(why) => format!("The cluster could not be prepared: {why}"),
         Status::Ready => String::new(),

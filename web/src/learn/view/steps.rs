@@ -5,14 +5,14 @@ use leptos::prelude::*;
 use wasm_bindgen::JsValue;
 use wasm_bindgen_futures::spawn_local;
 
-use crate::browser::{script, visit};
-use crate::learn::rules::lesson::{Guess, Lesson, LessonProgress, Stage, Step};
+use crate::browser::script;
+use crate::learn::rules::lesson::{Guess, Lesson, LessonProgress, Step};
 use crate::learn::state::attempt::{Attempt, Status};
 use crate::learn::view::course::Lessons;
 use crate::learn::view::highlight;
 use crate::learn::view::lessons::{CloseButton, mark, next_button, paragraphs, prose, status_line};
+use crate::reactive::{Show, effect, memo};
 use crate::shared::view::command::Command;
-use crate::shared::view::confirm::ConfirmButton;
 
 /// `step_index` is set to that of the current step.
 #[component]
@@ -27,9 +27,9 @@ pub(crate) fn LessonView(
     let attempt = Attempt::new(lessons, lesson, resumed.unwrap_or_default());
     follow_facts(attempt);
     let count = steps.len();
-    let current = Memo::new(move |_| attempt.progress.read().current_step);
+    let current = memo(move || attempt.progress.read().current_step);
     let is_complete = move || current.get() == count;
-    Effect::new(move |_| {
+    effect(move || {
         step_index.set(current.get());
         if let (true, Some(open)) = (is_complete(), lessons.open.get_untracked()) {
             lessons.finish(open);
@@ -43,12 +43,6 @@ pub(crate) fn LessonView(
             None => "Start this step again".into(),
         }
     };
-    let asks = lessons.stage == Stage::Live && !visit::is_practice();
-    let question = Signal::derive(move || {
-        let (lesson, facts) = (attempt.lesson.read_value(), lessons.facts.read());
-        lesson.question_before_again(current.get(), &facts).filter(|_| asks)
-    });
-    let name = Signal::<String>::derive(again);
     let step = |(step_index, step)| view! { <StepItem step_index step attempt/> };
     view! {
         <header>
@@ -69,7 +63,7 @@ pub(crate) fn LessonView(
             </Show>
             <Show when=move || !is_complete()>
                 <span class="again">
-                    <ConfirmButton name question confirmed=move || attempt.start_again()/>
+                    <button type="button" on:click=move |_| attempt.start_again()>{again}</button>
                 </span>
             </Show>
             <button type="button" class="quiet" aria-pressed=move || shows_all.get().to_string()
@@ -86,8 +80,8 @@ pub(crate) fn LessonView(
 /// Completes steps as the facts change, and saves the progress for a reload.
 fn follow_facts(attempt: Attempt) {
     let Attempt { lessons, lesson, progress, status } = attempt;
-    Effect::new(move |_| lessons.save(&progress.read()));
-    Effect::new(move |_| {
+    effect(move || lessons.save(&progress.read()));
+    effect(move || {
         let (facts, knows_keys) = (lessons.facts.get(), lessons.knows_keys.get());
         // While the members start, the facts would complete steps such as "crash two members".
         let has_model = !lesson.read_value().needs_kubernetes
@@ -120,7 +114,7 @@ enum StepState {
 #[component]
 fn StepItem(step_index: usize, step: Step, attempt: Attempt) -> impl IntoView {
     let progress = attempt.progress;
-    let step_state = Memo::new(move |_| {
+    let step_state = memo(move || {
         progress.with(|progress| match step_index.cmp(&progress.current_step) {
             std::cmp::Ordering::Less => StepState::Done,
             std::cmp::Ordering::Greater => StepState::Later,
@@ -137,7 +131,7 @@ fn StepItem(step_index: usize, step: Step, attempt: Attempt) -> impl IntoView {
     let step = StoredValue::new(step);
     // The texts are memoized, so they are redrawn only when a fact in them changes.
     let with_facts = move |select: fn(&Step) -> &Vec<String>| {
-        Memo::new(move |_| {
+        memo(move || {
             let fill = |text: &String| attempt.with(|p, _, facts| p.fill(step_index, text, facts));
             select(&step.read_value()).iter().map(fill).collect::<Vec<_>>()
         })
@@ -171,9 +165,9 @@ fn StepItem(step_index: usize, step: Step, attempt: Attempt) -> impl IntoView {
         .into_any(),
     };
     let title = step.read_value().title.clone();
-    let first_unread = Memo::new(move |_| progress.read().first_unread);
+    let first_unread = memo(move || progress.read().first_unread);
     let node = NodeRef::<html::Li>::new();
-    Effect::new(move |_| {
+    effect(move || {
         // Scroll to the first text that the learner has not read, and never past it.
         if let Some(node) = node.get().filter(|_| first_unread.get() == step_index) {
             step_state.track();
@@ -196,8 +190,8 @@ fn StepItem(step_index: usize, step: Step, attempt: Attempt) -> impl IntoView {
 /// What the current step waits for, and the explanation of a near miss.
 #[component]
 fn Checklist(attempt: Attempt) -> impl IntoView {
-    let marks = Memo::new(move |_| attempt.with(LessonProgress::marks));
-    let hint = Memo::new(move |_| attempt.with(LessonProgress::hint));
+    let marks = memo(move || attempt.with(LessonProgress::marks));
+    let hint = memo(move || attempt.with(LessonProgress::hint));
     let items =
         move || marks.read().iter().map(|one| mark(one.is_reached, &one.label, "")).collect_view();
     view! {

@@ -11,6 +11,7 @@ use crate::learn::state::attempt::{Attempt, Status};
 use crate::learn::view::course::Lessons;
 use crate::learn::view::lessons::{CloseButton, mark, next_button, paragraphs, status_line};
 use crate::page::view::terminal::TerminalInput;
+use crate::reactive::{Show, effect};
 use crate::shared::view::focus;
 
 /// The parameter of the address with the number of the task's variant.
@@ -23,7 +24,7 @@ pub(crate) fn TaskView(lessons: Lessons, lesson: Lesson) -> impl IntoView {
     let random = || (js_sys::Math::random() * SEEDS) as u32;
     let named = visit::parameter(SEED).and_then(|seed| seed.parse().ok());
     let seed = RwSignal::new(named.unwrap_or_else(random));
-    Effect::new(move |_| visit::set_parameter(SEED, Some(&seed.get().to_string())));
+    effect(move || visit::set_parameter(SEED, Some(&seed.get().to_string())));
     on_cleanup(|| visit::set_parameter(SEED, None));
     if let Some(terminal) = use_context::<TerminalInput>() {
         terminal.open();

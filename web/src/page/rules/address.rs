@@ -21,8 +21,7 @@ pub const MEMBERS: [&str; 3] = ["1", "2", "3"];
 /// The default cluster.
 pub const DEFAULT_CLUSTER: &str = "default";
 
-/// The query of the cluster on which tasks always run, and lessons if the page's own cluster has
-/// members outside this browser.
+/// The query of the cluster on which lessons and tasks run.
 pub const PRACTICE: &str = "cluster=~practice&hub=none";
 
 /// The name of that cluster. No other cluster can have it, or the data that is stored under it,

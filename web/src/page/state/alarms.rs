@@ -10,6 +10,7 @@ use wasm_bindgen_futures::spawn_local;
 use crate::browser::time;
 use crate::page::rules::{alarm, outcome};
 use crate::page::state::connection::Connection;
+use crate::reactive::effect;
 use crate::shared::rules::progress::Progress;
 use crate::shared::state::progress;
 
@@ -37,12 +38,12 @@ impl Alarms {
 
     /// Reads the alarms regularly, as long as the page is open.
     pub(crate) fn watch(self) {
-        Effect::new(move |_| {
+        effect(move || {
             self.connection.login.number.track();
             self.raised.set(Vec::new());
             self.lines.set(Vec::new());
         });
-        Effect::new(move |_| {
+        effect(move || {
             self.connection.reroutes.track();
             self.connection.has_leader.track();
             spawn_local(self.refresh());

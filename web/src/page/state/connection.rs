@@ -247,7 +247,7 @@ impl Connection {
         on_answer: impl FnOnce(Answer) + 'static,
     ) -> Option<CallId> {
         let (kind, is_of_login) = (request_kind::name(request), self.tied_to.is_some());
-        let on_answer = self.drawn(request, Box::new(on_answer));
+        let on_answer = self.drawn(request, self.route(), Box::new(on_answer));
         self.start(|r, now| {
             // A member of this page times its requests out itself, and the page sees it end. So a
             // late answer only means that the device is slow.
@@ -266,18 +266,29 @@ impl Connection {
     }
 
     /// Shows a request in the drawing if this handle has a sender, and later its answer.
-    fn drawn(self, request: &Request, on_answer: OnAnswer) -> OnAnswer {
+    pub(crate) fn drawn(
+        self,
+        request: &Request,
+        route: Option<Route>,
+        on_answer: OnAnswer,
+    ) -> OnAnswer {
         let sender = self.sender.filter(|_| !self.has_ended());
         let Some((sender, command)) = sender.and_then(|name| Some((name, sent::command(request)?)))
         else {
             return on_answer;
         };
         let number = self.last_sent.get_untracked().map_or(0, |last| last.number.wrapping_add(1));
-        let member = match self.route() {
+        let member = match route {
             Some(Route::Local(name)) => Some(name),
             _ => None,
         };
-        self.last_sent.set(Some(Sent { number, sender, command, member, outcome: None }));
+        self.last_sent.set(Some(Sent {
+            number,
+            sender: sender.into(),
+            command,
+            member,
+            outcome: None,
+        }));
         Box::new(move |answer| {
             let answered = answer.result.as_ref().ok().map(|response| self.answered(response, 0.0));
             self.last_sent.update(|last| {

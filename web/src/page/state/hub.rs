@@ -23,6 +23,11 @@ use crate::page::{Link, Page};
 /// hub causes no notice.
 const FAILURES_BEFORE_NOTICE: u32 = 3;
 
+/// With more members than this, their reports are collected for some time before they are shown:
+/// each write and each new member brings several from every member.
+const PROMPT_REPORTS_MAX: usize = 7;
+const COLLECT_REPORTS_MS: u32 = 500;
+
 /// The link to the relay, and what the relay has told. Copies share the same state.
 #[derive(Clone, Copy)]
 pub(crate) struct Relay {
@@ -62,6 +67,8 @@ struct Hub {
     failures: u32,
     /// Incremented for each link, so that a retry for an older link is dropped.
     link_number: u32,
+    /// Whether reports are stored, but not shown yet.
+    has_unshown_reports: bool,
 }
 
 enum Transport {
@@ -238,7 +245,17 @@ impl Page {
 
     fn handle_remote_report(self, report: MemberReport) {
         self.bind_if_free(report.cluster);
-        self.relay.reports.update(|reports| drop(reports.insert(report.name.clone(), report)));
+        let Relay { reports, hub, .. } = self.relay;
+        reports.write_untracked().insert(report.name.clone(), report);
+        if reports.read_untracked().len() <= PROMPT_REPORTS_MAX {
+            reports.notify();
+        } else if !std::mem::replace(&mut hub.write_value().has_unshown_reports, true) {
+            spawn_local(async move {
+                time::sleep(COLLECT_REPORTS_MS).await;
+                hub.write_value().has_unshown_reports = false;
+                reports.notify();
+            });
+        }
         if self.source.runs_members() {
             self.start_absent_member();
             self.acquire_unreachable_members();

@@ -10,6 +10,7 @@ use crate::page::Page;
 use crate::page::rules::lifecycle::Lifecycle;
 use crate::page::rules::plan::Binding;
 use crate::page::rules::rebind::Rebind;
+use crate::reactive::effect;
 
 /// The number of attempts to rebind, and their interval. The hub may not have noticed yet that the
 /// members of the previous page are gone.
@@ -23,7 +24,7 @@ impl Page {
         let name = format!("kvorum/{}/in-memory", self.address().cluster);
         let lost = storage::get_session(&name).and_then(|id| id.parse().ok());
         self.lost_cluster.set_value(lost.map(ClusterId));
-        Effect::new(move |_| {
+        effect(move || {
             let is_in_memory = |name: &String| {
                 self.roster
                     .lifecycle(name)

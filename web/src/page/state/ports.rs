@@ -2,25 +2,33 @@
 //! They speak the client protocol over a message port, and the page's own client forwards their
 //! requests. A client may also have a session with one particular member of this page.
 
-use api::session::{Answer, Call, ClientMessage, ServerMessage};
+use std::cell::Cell;
+use std::rc::Rc;
+
+use api::session::{Answer, Call, ClientMessage, Request, Response, ServerMessage};
 use api::{Error, Message};
 use client::Timeouts;
 use leptos::prelude::*;
 use litemap::LiteMap;
-use web_sys::MessagePort;
+use web_sys::{MessageChannel, MessagePort};
 
 use crate::branch::rules::branch;
 use crate::browser::port::Port;
+use crate::browser::time;
 use crate::browser::worker::ToWorker;
 use crate::page::Page;
+use crate::page::rules::route::Route;
 use crate::page::rules::source::Source;
-use crate::page::state::connection::{Connection, TIMEOUTS};
+use crate::page::state::connection::{self, Connection, TIMEOUTS};
 
 /// The first number of a session with a particular member. The page's own client counts from 1.
 const FIRST_MEMBER_SESSION: u64 = 1 << 48;
 
 /// The timeouts of requests that work through the whole store.
 const LONG_TIMEOUTS: Timeouts = Timeouts { total: 60 * 60 * 1000, ..TIMEOUTS };
+
+/// How often the answer of a particular member is looked for.
+const POLL_MS: u32 = 20;
 
 /// The sessions that clients have with a particular member. Copies share the same state.
 #[derive(Clone, Copy, Default)]
@@ -67,6 +75,11 @@ impl Ports {
                     let result = Err(Error::Unavailable(format!("member {name} does not run")));
                     port.send(&ServerMessage::Response(Answer { id, result }).encode_to_vec());
                 }
+                ClientMessage::Request(Call { request: Request::Range(ref range), .. })
+                    if range.serializable =>
+                {
+                    self.page.lesson_facts.count("serializable gets");
+                }
                 ClientMessage::End(_) => {
                     ports.update_value(|ports| drop(ports.remove(&session)));
                     port.close();
@@ -78,6 +91,33 @@ impl Ports {
                 self.page.hosting.send_to_worker(&name, &ToWorker::Client { session, body });
             }
         });
+    }
+
+    /// Sends one request to one member of this page.
+    pub(crate) async fn ask(self, name: &str, request: Request) -> Result<Response, Error> {
+        let draw = self.connection.drawn(&request, Some(Route::Local(name.into())), Box::new(drop));
+        let channel = MessageChannel::new().expect("every browser has message channels");
+        self.serve_by(name.into(), channel.port2());
+        let answer = Rc::new(Cell::new(None));
+        let slot = answer.clone();
+        let port = Port::open(channel.port1(), move |_, body| {
+            if let Ok(ServerMessage::Response(answer)) = ServerMessage::decode(&*body) {
+                slot.set(Some(answer.result));
+            }
+        });
+        port.send(&ClientMessage::Request(Call::new(1, request)).encode_to_vec());
+        let mut result = Err(Error::Unavailable(format!("member {name} does not answer")));
+        for _ in 0..TIMEOUTS.total / u64::from(POLL_MS) {
+            time::sleep(POLL_MS).await;
+            if let Some(answer) = answer.take() {
+                result = answer;
+                break;
+            }
+        }
+        port.send(&ClientMessage::End(<_>::default()).encode_to_vec());
+        port.close();
+        draw(connection::Answer { result: result.clone(), millis: 0.0 });
+        result
     }
 
     /// Decodes a client's message. One without a login of its own gets the page's. After a logout,

@@ -14,6 +14,7 @@ use crate::page::rules::section::Section;
 use crate::page::state::ports::Ports;
 use crate::page::view::context::{connection, page};
 use crate::page::view::sections::sections;
+use crate::reactive::{effect, memo};
 
 #[component]
 pub(crate) fn AdminSection(section: Section) -> impl IntoView {
@@ -22,14 +23,14 @@ pub(crate) fn AdminSection(section: Section) -> impl IntoView {
     let (of_login, ports) = (connection(), Ports::new(page, connection()));
     let serve = Closure::<dyn Fn(MessagePort)>::new(move |port| ports.serve(port)).into_js_value();
     let (is_guest, is_drawn) =
-        (Memo::new(move |_| page.roster.is_page_of_guest()), StoredValue::new(false));
+        (memo(move || page.roster.is_page_of_guest()), StoredValue::new(false));
     on_cleanup(move || {
         if is_drawn.get_value() {
             spawn_local(async { drop(script::call(CONSOLE, "closeRemoved", JsValue::NULL).await) });
         }
     });
-    let is_shown = Memo::new(move |_| sections.shows(section));
-    Effect::new(move |_| {
+    let is_shown = memo(move || sections.shows(section));
+    effect(move || {
         let Some(element) = node.get().filter(|_| is_shown.get()) else { return };
         let is_backup = section == Section::Space && backup.file.with(Option::is_some);
         let connection = if is_backup { backup.connection } else { page.connection };

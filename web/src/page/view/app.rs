@@ -18,7 +18,7 @@ use crate::learn::state::live_lessons;
 use crate::learn::view::course::Lessons;
 use crate::learn::view::first_commands::FirstCommands;
 use crate::learn::view::learn::Learn;
-use crate::learn::view::lessons::{LessonPanel, PracticeOffer};
+use crate::learn::view::lessons::LessonPanel;
 use crate::page::Page;
 use crate::page::rules::address::Address;
 use crate::page::rules::section::Section;
@@ -34,6 +34,7 @@ use crate::page::view::login::{LoginForm, PerLogin};
 use crate::page::view::notices::Notices;
 use crate::page::view::sections::{Sections, Shown};
 use crate::page::view::terminal::{self, Terminal};
+use crate::reactive::{effect, memo};
 use crate::shared::rules::progress::Progress;
 use crate::shared::view::confirm;
 use crate::shared::view::progress::ProgressLines;
@@ -65,13 +66,12 @@ pub(crate) fn App(address: Result<Address, String>, source: Source) -> impl Into
 fn Cluster(address: Address, source: Source) -> impl IntoView {
     let cluster = address.cluster.clone();
     let page = Page::open(address, source);
-    let title = Memo::new(move |_| title::title(&cluster, &page.roster.local_members()));
-    Effect::new(move |_| title.with(|title| document().set_title(title)));
+    let title = memo(move || title::title(&cluster, &page.roster.local_members()));
+    effect(move || title.with(|title| document().set_title(title)));
     provide_context(page);
     provide_context(terminal::TerminalInput::default());
     let live = Live::open(page);
-    let is_in_browser = Memo::new(move |_| page.roster.is_in_browser());
-    let lessons = live_lessons::open(page, live.static_scene, is_in_browser);
+    let lessons = live_lessons::open(page, live.static_scene);
     provide_context(Backups::new(page));
     let connection = page.connection;
     if terminal::is_standalone() {
@@ -84,10 +84,6 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
         .into_any();
     }
     keep_lesson_in_address(lessons);
-    // The proof lapses for a moment when the hub connects, and that must not end the lesson.
-    let is_own = Memo::new(move |was_own: Option<&bool>| {
-        is_in_browser.get() && (was_own == Some(&true) || page.roster.is_proven_own())
-    });
     let cluster_view = if source == Source::Server { Section::Health } else { Section::Cluster };
     let lists_lessons = visit::parameter("lesson").is_some_and(|name| name.is_empty());
     let first = if lists_lessons { Section::Learn } else { cluster_view };
@@ -108,14 +104,9 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
                 <LoginForm/>
                 <Notices/>
                 <BackupOffer/>
-                <PerLogin connection><AllSections live lessons is_in_browser/></PerLogin>
+                <PerLogin connection><AllSections live lessons/></PerLogin>
             </main>
-            <Show
-                when=move || is_own.get()
-                fallback=move || view! { <PracticeOffer lessons may_be_own=is_in_browser/> }
-            >
-                <LessonPanel lessons/>
-            </Show>
+            <LessonPanel lessons/>
         </div>
         <PerLogin connection>
             {source.runs_members().then(|| view! { <RebindDialog/> })}
@@ -127,7 +118,7 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
 
 /// The sections, for one login.
 #[component]
-fn AllSections(live: Live, lessons: Lessons, is_in_browser: Memo<bool>) -> impl IntoView {
+fn AllSections(live: Live, lessons: Lessons) -> impl IntoView {
     let import = Import::new(connection());
     provide_context(import);
     accept_drops(expect_context(), import);
@@ -136,7 +127,7 @@ fn AllSections(live: Live, lessons: Lessons, is_in_browser: Memo<bool>) -> impl 
         <BackupBanner/>
         <div class="restoring"><ProgressLines progress/></div>
         {has_first_screen(page()).then(|| view! {
-            <Shown section=Section::Cluster><FirstScreen live lessons is_in_browser/></Shown>
+            <Shown section=Section::Cluster><FirstScreen live lessons/></Shown>
         })}
         <ClusterBar/>
         <Shown section=Section::Cluster><Members live lessons/><FirstCommands/></Shown>
@@ -145,7 +136,7 @@ fn AllSections(live: Live, lessons: Lessons, is_in_browser: Memo<bool>) -> impl 
         <Shown section=Section::Space><AdminSection section=Section::Space/></Shown>
         <Shown section=Section::Access><AdminSection section=Section::Access/></Shown>
         <Shown section=Section::Data><Data/></Shown>
-        <Shown section=Section::Learn><Learn lessons is_in_browser/></Shown>
+        <Shown section=Section::Learn><Learn lessons/></Shown>
     }
 }
 
@@ -154,7 +145,12 @@ fn AllSections(live: Live, lessons: Lessons, is_in_browser: Memo<bool>) -> impl 
 fn restore_from_manifest(page: Page) -> RwSignal<Progress> {
     let (prompt, progress) = (expect_context::<RebindPrompt>(), RwSignal::default());
     let listener = window_event_listener_untyped("restore", move |event| {
-        prompt.restore(page, event.unchecked_into::<CustomEvent>().detail(), progress);
+        if !progress.with_untracked(Progress::is_busy) {
+            // This tells `manifest.js` that the event `restore-ended` will follow.
+            event.prevent_default();
+            let source = event.unchecked_into::<CustomEvent>().detail();
+            prompt.restore_for_kubelet(page, source, progress);
+        }
     });
     on_cleanup(move || listener.remove());
     progress

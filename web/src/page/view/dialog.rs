@@ -7,10 +7,12 @@ use leptos::prelude::*;
 use wasm_bindgen::JsValue;
 use wasm_bindgen_futures::spawn_local;
 
+use crate::browser::visit;
 use crate::page::Page;
 use crate::page::rules::rebind::{self, Rebind};
 use crate::page::state::connection::{Connection, TIMEOUTS};
 use crate::page::view::context::{connection, page};
+use crate::reactive::effect;
 use crate::shared::rules::progress::Progress;
 use crate::shared::rules::text;
 use crate::shared::view::focus;
@@ -35,29 +37,76 @@ impl RebindPrompt {
         if progress.with_untracked(Progress::is_busy) {
             return;
         }
-        progress.set(Progress::Busy("Reading…".into()));
+        spawn_local(self.run_restore(page, source, progress, true));
+    }
+
+    /// Restores for a changed manifest. The practice cluster needs no confirmation.
+    pub(crate) fn restore_for_kubelet(
+        self,
+        page: Page,
+        source: JsValue,
+        progress: RwSignal<Progress>,
+    ) {
         spawn_local(async move {
-            let prepared = page.prepare_restore(source, progress).await;
-            progress.try_set(match prepared {
-                Ok(None) => Progress::Idle,
-                // The user has logged out meanwhile.
-                Ok(_) if progress.is_disposed() => return page.cancel_restore().await,
-                Ok(summary) => {
-                    self.prepared.set(summary);
-                    self.ask(Rebind::Restore);
-                    Progress::Idle
-                }
-                Err(why) => Progress::Failed(text::sentence(&why)),
-            });
+            self.run_restore(page, source, progress, !visit::is_practice()).await;
+            announce("restore-ended");
         });
     }
+
+    async fn run_restore(
+        self,
+        page: Page,
+        source: JsValue,
+        progress: RwSignal<Progress>,
+        asks: bool,
+    ) {
+        progress.set(Progress::Busy("Reading…".into()));
+        // An unanswered question beside the terminal gives way to the newer restore.
+        if self.prepared.try_update(Option::take).flatten().is_some() {
+            self.asked.set(None);
+            page.cancel_restore().await;
+        }
+        let result = match page.prepare_restore(source, progress).await {
+            Ok(None) => Ok(()),
+            // The user has logged out meanwhile.
+            Ok(_) if progress.is_disposed() => return page.cancel_restore().await,
+            Ok(summary) if asks => {
+                self.prepared.set(summary);
+                self.ask(Rebind::Restore);
+                Ok(())
+            }
+            Ok(_) => {
+                progress.set(Progress::Busy("etcd is starting from the restored data…".into()));
+                let result = page.rebind(Rebind::Restore).await;
+                match result {
+                    Ok(()) => self.count_restore(),
+                    Err(_) => page.cancel_restore().await,
+                }
+                result
+            }
+            Err(why) => Err(why),
+        };
+        progress.try_set(
+            result.err().map_or(Progress::Idle, |why| Progress::Failed(text::sentence(&why))),
+        );
+    }
+
+    fn count_restore(self) {
+        self.restores.update(|count| *count += 1);
+        announce("restored");
+    }
+}
+
+/// Sends an event to `manifest.js` and the lessons, which cannot fail.
+fn announce(name: &str) {
+    let _ = web_sys::Event::new(name).map(|event| window().dispatch_event(&event));
 }
 
 #[component]
 pub(crate) fn RebindDialog() -> impl IntoView {
     let (page, connection) = (page(), connection());
     let cluster = StoredValue::new(page.address().cluster);
-    let RebindPrompt { asked, prepared, restores } = expect_context();
+    let prompt @ RebindPrompt { asked, prepared, .. } = expect_context();
     let action = Memo::new(move |before: Option<&Rebind>| {
         asked.get().or(before.copied()).unwrap_or_default()
     });
@@ -65,10 +114,19 @@ pub(crate) fn RebindDialog() -> impl IntoView {
     let (busy, set_busy) = signal(false);
     let (error, set_error) = signal(None::<String>);
     let key_count = RwSignal::new(None::<i64>);
-    Effect::new(move |_| {
-        if let (true, Some(dialog)) = (asked.get().is_some(), dialog.get_untracked()) {
-            set_error.set(None);
-            count_keys(connection, key_count);
+    effect(move || {
+        let (is_asked, Some(dialog)) = (asked.get().is_some(), dialog.get_untracked()) else {
+            return;
+        };
+        if !is_asked {
+            return dialog.close();
+        }
+        set_error.set(None);
+        count_keys(connection, key_count);
+        if matches!(document().query_selector("kvorum-terminal:focus-within"), Ok(Some(_))) {
+            // A modal dialog would take the keystrokes of the next command.
+            dialog.set_open(true);
+        } else {
             // This fails only if the dialog is already open.
             let _ = dialog.show_modal();
         }
@@ -87,15 +145,18 @@ pub(crate) fn RebindDialog() -> impl IntoView {
         set_busy.set(true);
         set_error.set(None);
         let action = action.get_untracked();
+        // No command may start another restore while this one runs.
+        if let Some(dialog) = dialog.get_untracked().filter(|it| it.matches(":modal") == Ok(false))
+        {
+            dialog.set_open(false);
+            let _ = dialog.show_modal();
+        }
         spawn_local(async move {
             match page.rebind(action).await {
                 _ if connection.has_ended() => return,
                 Ok(()) => {
-                    restores.update(|count| *count += u32::from(action == Rebind::Restore));
-                    if let (Rebind::Restore, Ok(event)) = (action, web_sys::Event::new("restored"))
-                    {
-                        // This is for the editor of etcd's manifest, and cannot fail.
-                        let _ = window().dispatch_event(&event);
+                    if action == Rebind::Restore {
+                        prompt.count_restore();
                     }
                     close();
                     // Restore the focus, because the button that opened the dialog may be gone now.

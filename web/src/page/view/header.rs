@@ -24,8 +24,10 @@ pub(crate) fn Header(#[prop(optional)] has_sections: bool) -> impl IntoView {
             </h1>
             {has_sections.then(|| view! { <Navigation/> })}
             <p class="elsewhere">
-                {page.source.runs_members().then(|| view! { <a href="?lab">"Lab"</a> })}
-                <a href="docs/index.html">"Manual"</a>
+                {page.source.runs_members().then(|| view! {
+                    <a href="?lab" target="_blank">"Lab"</a>
+                })}
+                <a href="docs/index.html" target="_blank">"Manual"</a>
             </p>
             <dl class="facts">
                 <div>
@@ -69,7 +71,7 @@ pub fn NavLinks() -> impl IntoView {
         <nav class="sections" aria-label="Sections">{Section::LISTED.map(link)}</nav>
         <p class="elsewhere">
             <a href="?lab" aria-current="page">"Lab"</a>
-            <a href="docs/index.html">"Manual"</a>
+            <a href="docs/index.html" target="_blank">"Manual"</a>
         </p>
     }
 }

@@ -6,12 +6,13 @@ use leptos::prelude::*;
 
 use crate::browser::visit;
 use crate::learn::view::course::Lessons;
+use crate::reactive::effect;
 
 /// Names the open lesson in the address, and follows the browser's Back and Forward.
 pub fn keep_lesson_in_address(lessons: Lessons) {
     let named = || visit::parameter("lesson").filter(|name| !name.is_empty());
     let open = move || lessons.open.get().map(|file| file.trim_end_matches(".md").to_owned());
-    Effect::new(move |_| {
+    effect(move || {
         if open() != named() {
             visit::set_parameter("lesson", open().as_deref());
         }

@@ -5,6 +5,7 @@ use wasm_bindgen_futures::spawn_local;
 
 use crate::page::state::connection::Connection;
 use crate::page::view::context::page;
+use crate::reactive::{For, Show};
 use crate::shared::view::confirm::ConfirmButton;
 
 /// Draws its children anew for each login, so that nothing of one is left for the next. They get a

@@ -7,19 +7,20 @@ use crate::page::rules::rebind::Rebind;
 use crate::page::view::context::page;
 use crate::page::view::dialog::RebindPrompt;
 use crate::page::view::no_space::{NoSpaceActions, NoSpaceButtons};
+use crate::reactive::{For, effect, memo};
 
 #[component]
 pub(crate) fn Notices() -> impl IntoView {
     let page = page();
-    let notices = Memo::new(move |_| page.notices());
+    let notices = memo(move || page.notices());
     // Create the actions here so that they outlive the NOSPACE notice, which is recreated when
     // another member runs out of space.
     let actions = NoSpaceActions::new(page);
     provide_context(actions);
     let has_no_space =
         move |all: &Vec<Notice>| all.iter().any(|notice| matches!(notice, Notice::NoSpace(_)));
-    let is_full = Memo::new(move |_| notices.with(has_no_space));
-    Effect::new(move |_| {
+    let is_full = memo(move || notices.with(has_no_space));
+    effect(move || {
         if is_full.get() {
             actions.clear_results();
         }

@@ -5,6 +5,7 @@ use leptos::prelude::*;
 
 use crate::browser::visit;
 use crate::page::rules::section::Section;
+use crate::reactive::memo;
 
 /// The section that the page's address names. Copies share the same state.
 #[derive(Clone, Copy)]
@@ -21,7 +22,7 @@ impl Sections {
         let hash = RwSignal::new(visit::hash());
         let listener = window_event_listener(ev::hashchange, move |_| hash.set(visit::hash()));
         on_cleanup(move || listener.remove());
-        let current = Memo::new(move |_| Section::of(&hash.read()).unwrap_or(first));
+        let current = memo(move || Section::of(&hash.read()).unwrap_or(first));
         let cluster_view = Memo::new(move |before| match current.get() {
             view @ (Section::Cluster | Section::Health) => view,
             _ => before.copied().unwrap_or(cluster_view),

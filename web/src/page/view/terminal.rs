@@ -12,6 +12,7 @@ use crate::page::rules::address::DEFAULT_CLUSTER;
 use crate::page::rules::source::Source;
 use crate::page::state::ports::Ports;
 use crate::page::view::context::{connection, page};
+use crate::reactive::{Show, effect};
 use crate::shared::view::command::server_url;
 use crate::shared::view::focus;
 
@@ -101,7 +102,7 @@ pub(crate) fn Terminal(alone: bool) -> impl IntoView {
             focus::move_to(".dock .opener");
         }
     };
-    Effect::new(move |_| {
+    effect(move || {
         let Some(command) = input.get() else { return };
         if !open.get_untracked() {
             toggle();

@@ -8,6 +8,7 @@ use leptos::prelude::*;
 use crate::browser::time;
 use crate::page::rules::outcome::{self, PendingRequest};
 use crate::page::view::context::connection;
+use crate::reactive::{effect, memo};
 
 const TICK_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -21,7 +22,7 @@ pub(crate) fn Waiting(#[prop(into)] pending: Signal<Option<PendingRequest>>) -> 
             clock.clear();
         }
     };
-    Effect::new(move |_| {
+    effect(move || {
         stop();
         if pending.with(Option::is_some) {
             now.set(time::now_ms());
@@ -30,7 +31,7 @@ pub(crate) fn Waiting(#[prop(into)] pending: Signal<Option<PendingRequest>>) -> 
         }
     });
     on_cleanup(stop);
-    let text = Memo::new(move |_| {
+    let text = memo(move || {
         let awaited = || {
             outcome::awaited(
                 &connection.problems(),

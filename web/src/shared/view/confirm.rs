@@ -8,7 +8,7 @@ use crate::browser::js;
 
 /// The buttons that can appear under the pointer, or get the focus, because of a click; and the one
 /// that makes an invitation each time.
-const ANSWERS: &str = ":is(dialog, .question, .conflict, .guess, .first-steps, .deleted, .past, \
+const ANSWERS: &str = ":is(dialog, .question, .conflict, .guess, .next-step, .deleted, .past, \
                        .invite form) button, button.danger";
 
 /// Keeps a double click, or a held key, from answering the question that it has raised.

@@ -15,9 +15,6 @@ pub use facts::{Condition, Facts};
 pub use progress::{Guessed, LessonProgress, Mark};
 pub use text::{Run, runs};
 
-/// The fact that names the initial members which a new start of a step would replace or promote.
-pub const TO_RENEW: &str = "members to renew";
-
 /// The fact that counts the members which run in other tabs.
 pub const IN_OTHER_TABS: &str = "members in other tabs";
 
@@ -126,32 +123,6 @@ pub struct Guess {
 }
 
 impl Lesson {
-    /// The question before a step is started again on a cluster that may hold the learner's own
-    /// data. `None` if that only restarts members and mends links.
-    pub fn question_before_again(&self, index: usize, facts: &Facts) -> Option<String> {
-        let about_step = self.question_about_step(index);
-        match facts.get(TO_RENEW) {
-            facts::NONE => about_step.map(String::from),
-            names => Some(format!(
-                "Replace or promote members ({names})? A replaced one loses its data. {}",
-                about_step.unwrap_or_default()
-            )),
-        }
-    }
-
-    fn question_about_step(&self, index: usize) -> Option<&'static str> {
-        let step = self.steps.get(self.steps.get(index)?.again_from.unwrap_or(index))?;
-        let compacts =
-            |one: &Preparation| matches!(one, Preparation::Run(line) if line.contains("compact"));
-        if step.preparations.iter().any(compacts) {
-            Some("Erase the history of all keys, and reset the lesson’s keys and files?")
-        } else if !step.preparations.is_empty() {
-            Some("Overwrite the lesson’s keys and files, /etc/kubernetes and /var/lib?")
-        } else {
-            (!step.cluster.is_empty()).then_some("Crash members or disturb links for this step?")
-        }
-    }
-
     /// The keys that the lesson uses in its conditions and texts.
     pub fn keys(&self) -> Vec<String> {
         let names = self.steps.iter().flat_map(|step| {

@@ -1,0 +1,202 @@
+//! The keys beside the drawing: a form for put, get and delete, and the newest keys.
+
+use api::kv::{DeleteRangeRequest, PutRequest, RangeRequest, RangeResponse, SortOrder, SortTarget};
+use api::session::{Request, Response};
+use api::{Code, Error};
+use leptos::prelude::*;
+
+use crate::browser::time;
+use crate::page::Page;
+use crate::page::rules::section::Section;
+use crate::page::state::connection::{Connection, unexpected_response};
+use crate::page::state::ports::Ports;
+use crate::page::view::context::{connection, page};
+use crate::page::view::sections::sections;
+use crate::reactive::{For, effect, memo};
+use crate::shared::rules::{bytes, text};
+
+const SHOWN_KEYS: i64 = 6;
+/// The most keys that are sorted for the list. A member reads all of them for that.
+const SORTED_KEYS_MAX: i64 = 2000;
+const POLL_MS: u32 = 200;
+/// The pause after a reading of the list, as a multiple of the time that it took, and its bound.
+const PAUSE_FACTOR: f64 = 5.0;
+const PAUSE_MAX_MS: f64 = 5000.0;
+
+#[component]
+pub(crate) fn KeysAtHand() -> impl IntoView {
+    let (page, connection) = (page(), connection().drawn_as("you"));
+    // The guests of a class would otherwise all write the same key.
+    let first_key =
+        page.address().member.map_or("key1".into(), |name| untrack(|| page.roster.label(&name)));
+    let [key, value, member, consistency, outcome] =
+        [&*first_key, "value1", "", "linearizable", ""].map(|text| RwSignal::new(text.to_owned()));
+    let (has_failed, last_number) = (RwSignal::new(false), StoredValue::new(0_u64));
+    let send = move |request: Request| {
+        let (number, member) = (last_number.get_value() + 1, member.get_untracked());
+        last_number.set_value(number);
+        has_failed.set(false);
+        outcome.set("Waiting for the answer…".into());
+        connection.spawn(async move {
+            let is_write = request.is_change();
+            let result = match &*member {
+                "" => ask_any(page, connection, &request).await,
+                name => Ports::new(page, connection).ask(name, request).await,
+            };
+            if last_number.try_get_value() == Some(number) {
+                has_failed.set(result.is_err());
+                outcome.set(untrack(|| describe(page, result, is_write)));
+            }
+        });
+    };
+    let put = move |event: web_sys::SubmitEvent| {
+        event.prevent_default();
+        let (key, value) = (key.get_untracked().into(), value.get_untracked().into());
+        send(PutRequest { key, value, ..<_>::default() }.into());
+    };
+    let get = move |_| {
+        let serializable = consistency.get_untracked() == "serializable";
+        send(
+            RangeRequest { key: key.get_untracked().into(), serializable, ..<_>::default() }.into(),
+        );
+    };
+    let delete = move |_| {
+        send(DeleteRangeRequest { key: key.get_untracked().into(), ..<_>::default() }.into())
+    };
+    let hosted = memo(move || Vec::from_iter(page.hosting.lifecycles.read().keys().cloned()));
+    effect(move || {
+        if !hosted.read().contains(&member.get_untracked()) {
+            member.set(String::new());
+        }
+    });
+    let option = move |name: String| {
+        let text = format!("ask member {}", untrack(|| page.roster.label(&name)));
+        view! { <option value=name>{text}</option> }
+    };
+    let field = |label: &'static str, text: RwSignal<String>| {
+        view! {
+            <input type="text" class="mono" aria-label=label placeholder=label autocapitalize="off"
+                bind:value=text/>
+        }
+    };
+    view! {
+        <form class="at-hand" on:submit=put>
+            {field("Your key", key)} {field("Its value", value)}
+            <div>
+                <button type="submit" class="primary">"Put it"</button>
+                <button type="button" on:click=get>"Get it"</button>
+                <button type="button" on:click=delete>"Delete it"</button>
+            </div>
+            <select aria-label="Whom to ask" bind:value=member>
+                <option value="">"ask any member"</option>
+                <For each=move || hosted.get() key=Clone::clone children=option/>
+            </select>
+            <select aria-label="Consistency" bind:value=consistency>
+                <option value="linearizable">"linearizable read"</option>
+                <option value="serializable">"serializable read"</option>
+            </select>
+            <p role="status" class:failed=has_failed>{outcome}</p>
+        </form>
+        <NewestKeys chosen=key/>
+    }
+}
+
+/// Sends a request by the page's route. It first waits for members that are about to have a leader,
+/// however slow the device is.
+async fn ask_any(page: Page, connection: Connection, request: &Request) -> Result<Response, Error> {
+    let is_undisturbed =
+        || page.experiments.faults.read().is_empty() && page.experiments.frozen.read().is_empty();
+    while untrack(|| {
+        !connection.has_leader.get() && page.roster.quorum().holds() && is_undisturbed()
+    }) {
+        time::sleep(POLL_MS).await;
+    }
+    connection.request(request).await.result
+}
+
+fn describe(page: Page, result: Result<Response, Error>, is_write: bool) -> String {
+    let response = match result {
+        Ok(response) => response,
+        Err(error) if is_write && error.code() == Code::Unavailable => {
+            return format!("Not confirmed: {}. It may still take effect.", error.text());
+        }
+        Err(error) => return format!("Failed: {}.", error.text()),
+    };
+    let what = match &response {
+        Response::Put(_) if page.roster.in_memory().is_some() => "Stored in memory".into(),
+        Response::Put(_) => "Stored".into(),
+        Response::DeleteRange(delete) if delete.deleted > 0 => "Deleted".into(),
+        Response::Range(range) if let Some(pair) = range.kvs.first() => {
+            format!("“{}”", text::short(&bytes::head(&pair.value).text))
+        }
+        _ => "No such key".into(),
+    };
+    let answered = page.connection.answered(&response, 0.0);
+    format!(
+        "{what}, says member {} at revision {}.",
+        page.roster.label(&answered.by),
+        answered.revision
+    )
+}
+
+/// The keys that were written last. A click on one sets `chosen`.
+#[component]
+fn NewestKeys(chosen: RwSignal<String>) -> impl IntoView {
+    let (page, connection, sections) = (page(), connection(), sections());
+    let newest = RwSignal::new(None::<RangeResponse>);
+    connection.spawn(async move {
+        let mut shown = None;
+        while !newest.is_disposed() {
+            let source = (connection.cluster.get_untracked(), connection.reroutes.get_untracked());
+            let wanted = untrack(|| page.roster.revision()).map(|revision| (source, revision));
+            let begun = time::now_ms();
+            if wanted != shown
+                && !document().hidden()
+                && untrack(|| sections.shows(Section::Cluster))
+            {
+                let range = read_newest(connection).await.ok();
+                shown = range.as_ref().map(|range| (source, range.header.revision)).or(wanted);
+                newest.try_set(range);
+            }
+            let pause = (PAUSE_FACTOR * (time::now_ms() - begun)).min(PAUSE_MAX_MS);
+            time::sleep(POLL_MS + pause as u32).await;
+        }
+    });
+    let rows = move || {
+        let rows = newest.get()?.kvs.into_iter().map(|pair| {
+            let (name, value) = (bytes::head(&pair.key).text, bytes::head(&pair.value).text);
+            // The form takes only text, and the escaped form of a key would name another one.
+            let choose = move |_| chosen.set(bytes::key_text(&pair.key).unwrap_or_default().into());
+            view! {
+                <li>
+                    <button type="button" class="plain" on:click=choose>{name}</button>
+                    <span>{value}</span>
+                </li>
+            }
+        });
+        Some(rows.collect_view())
+    };
+    let count = move || Some(text::keys(newest.read().as_ref()?.count.unsigned_abs()));
+    view! {
+        <div class="newest">
+            <p>"Newest " <a href="#/keys">{move || count().unwrap_or("unknown".into())}</a></p>
+            <ul class="mono">{rows}</ul>
+        </div>
+    }
+}
+
+/// Reads the newest keys; of very many, only their number.
+async fn read_newest(connection: Connection) -> Result<RangeResponse, Error> {
+    let read = async |range: RangeRequest| match connection.request(&range.into()).await.result? {
+        Response::Range(range) => Ok(range),
+        _ => Err(unexpected_response()),
+    };
+    let (key, range_end) = ("\0".into(), "\0".into());
+    let all = RangeRequest { key, range_end, serializable: true, ..<_>::default() };
+    let counted = read(RangeRequest { count_only: true, ..all.clone() }).await?;
+    if counted.count > SORTED_KEYS_MAX {
+        return Ok(counted);
+    }
+    let (sort_order, sort_target) = (SortOrder::Descend as i32, SortTarget::Mod as i32);
+    read(RangeRequest { limit: SHOWN_KEYS, sort_order, sort_target, ..all }).await
+}
