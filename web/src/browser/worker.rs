@@ -137,6 +137,14 @@ impl Worker {
         other.send_port("peer", name, &channel.port2());
     }
 
+    /// Ends the Worker's link to a peer, by replacing it with one that ends at once.
+    pub(crate) fn unlink(&self, peer: &str) {
+        let Ok(channel) = MessageChannel::new() else { return };
+        // Posting `null`, which is the end of a link, cannot fail.
+        let _ = channel.port2().post_message(&JsValue::NULL);
+        self.send_port("peer", peer, &channel.port1());
+    }
+
     /// Gives the Worker a port to the relay, instead of the relay's address.
     pub(crate) fn give_relay(&self, (port, lock): (MessagePort, PortLock)) {
         self.send_port("relay", "", &port);

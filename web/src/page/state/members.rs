@@ -426,6 +426,19 @@ impl Page {
             self.hosting.send_to_worker(name, &ToWorker::Crash);
         } else {
             self.apply_event(name, MemberEvent::Killed);
+            spawn_local(self.unlink_killed(name.into()));
+        }
+    }
+
+    /// Ends the links to a killed member, whose ports stay open in some browsers. Its peers would
+    /// otherwise tell other pages that they reach it. Their election timers run out first.
+    async fn unlink_killed(self, name: String) {
+        const DELAY_MS: u32 = 3000;
+        time::sleep(DELAY_MS).await;
+        if self.hosting.phase(&name) == Some(Phase::Killed) {
+            for host in self.hosting.hosts.read_value().values().filter(|host| host.is_started) {
+                host.worker.iter().for_each(|worker| worker.unlink(&name));
+            }
         }
     }
 
