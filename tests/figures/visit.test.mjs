@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { pipeline } from 'node:stream';
 
+import { freePorts } from '../lib/ports.mjs';
 import { scene } from '../lib/scene.mjs';
 import { sleep, until } from '../lib/until.mjs';
 
@@ -54,7 +55,9 @@ function visit() {
 }
 
 scene('a first visit', async (stage) => {
-  const line = stage.ends(await slowLine((await stage.hub()).port));
+  const [port] = await freePorts(1);
+  const line = stage.ends(await slowLine(port));
+  await stage.hub({ port, flags: ['--advertise-client-urls', line.url] });
   const { page } = await (await stage.browser(line)).open('about:blank');
   const devTools = await page.context().newCDPSession(page);
   await devTools.send('Emulation.setCPUThrottlingRate', { rate: 4 });
