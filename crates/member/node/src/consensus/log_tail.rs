@@ -1,5 +1,6 @@
 //! Describes the last entries of the log, for the page that draws them.
 
+use api::identity::RaftId;
 use api::kv::RequestOp;
 use api::report::EntryReport;
 use api::session::Request;
@@ -15,28 +16,36 @@ const REPORTED_ENTRIES: u64 = 8;
 /// The number of bytes of a key that a description shows.
 const KEY_BYTES: usize = 40;
 
-/// The entries up to the index `last`. Their commands name keys only with `names_keys`.
-pub(crate) fn describe(log: &RaftLog, last: u64, names_keys: bool) -> Vec<EntryReport> {
+/// The entries up to the index `last`. Their commands name keys only with `names_keys`. A write
+/// that one of `guests` has proposed then begins with its name, as in `Ada: put key1`.
+pub(crate) fn describe(
+    log: &RaftLog,
+    last: u64,
+    names_keys: bool,
+    guests: &[(RaftId, &str)],
+) -> Vec<EntryReport> {
     let indexes = (last + 1).saturating_sub(REPORTED_ENTRIES)..=last;
     let report = |entry: &Entry| EntryReport {
         index: entry.index,
         term: entry.term,
-        command: describe_entry(entry, names_keys),
+        command: describe_entry(entry, names_keys, guests),
     };
     indexes.filter_map(|index| log.entry(index)).map(report).collect()
 }
 
-fn describe_entry(entry: &Entry, names_keys: bool) -> String {
+fn describe_entry(entry: &Entry, names_keys: bool, guests: &[(RaftId, &str)]) -> String {
     if entry.entry_type() != EntryType::EntryNormal {
         return "members".into();
     } else if entry.data.is_empty() {
         return "new leader".into();
     }
     // Decoding from `Bytes` would save a copy, but compile the decoders of all requests twice.
-    let request = Command::decode(&*entry.data).unwrap_or_default().request;
+    let Command { id, request, .. } = Command::decode(&*entry.data).unwrap_or_default();
     match operation(&request) {
         (name, Some(key)) if names_keys => {
-            format!("{name} {}", String::from_utf8_lossy(&key[..key.len().min(KEY_BYTES)]))
+            let guest = guests.iter().find(|(raft, _)| *raft == id.raft);
+            let sender = guest.map(|(_, guest)| format!("{guest}: ")).unwrap_or_default();
+            format!("{sender}{name} {}", String::from_utf8_lossy(&key[..key.len().min(KEY_BYTES)]))
         }
         (name, _) => name.into(),
     }
@@ -83,9 +92,9 @@ mod tests {
         };
         let put = PutRequest { key: "key1".into(), value: "secret".into(), ..<_>::default() };
         let user = AuthUserAddRequest { name: "ada".into(), ..<_>::default() };
-        assert_eq!(describe_entry(&entry(put.clone().into()), true), "put key1");
-        assert_eq!(describe_entry(&entry(put.into()), false), "put");
-        assert_eq!(describe_entry(&entry(user.into()), true), "auth");
-        assert_eq!(describe_entry(&Entry::default(), true), "new leader");
+        assert_eq!(describe_entry(&entry(put.clone().into()), true, &[]), "put key1");
+        assert_eq!(describe_entry(&entry(put.into()), false, &[]), "put");
+        assert_eq!(describe_entry(&entry(user.into()), true, &[]), "auth");
+        assert_eq!(describe_entry(&Entry::default(), true, &[]), "new leader");
     }
 }

@@ -81,11 +81,12 @@ impl Node {
     fn add_details(&self, report: &mut MemberReport) {
         let rules = self.state.rules(&self.local.identity);
         let guests = self.state.members.iter().filter(|member| rules.is_guest(member));
-        report.guests = guests.map(|member| member.name.clone()).collect();
+        let guests = Vec::from_iter(guests.map(|member| (member.id, &*member.name)));
+        report.guests = guests.iter().map(|(_, name)| (*name).into()).collect();
         if let Some(raft) = self.stage.raft() {
             // The host's page shows the log to whoever has opened it, logged in or not.
             let names_keys = !self.state.users.is_enabled();
-            report.entries = log_tail::describe(raft.log(), report.last, names_keys);
+            report.entries = log_tail::describe(raft.log(), report.last, names_keys, &guests);
         }
     }
 
