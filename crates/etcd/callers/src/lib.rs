@@ -31,8 +31,9 @@ const NO_CALL: u64 = 0;
 /// The path of a watch in gRPC.
 const WATCH_METHOD: &str = "/etcdserverpb.Watch/Watch";
 
-/// The path by which a backup reads history. etcd has no such method.
-const HISTORY_METHOD: &str = "/kvorumpb.History/HistoryPart";
+/// The paths of the methods that etcd does not have.
+const OWN_METHODS: [&str; 3] =
+    ["/kvorumpb.History/HistoryPart", "/kvorumpb.Follow/Finish", "/kvorumpb.Follow/Verify"];
 
 /// The prefix of paths in etcd's gateway. All other paths are health checks, such as `/health`.
 const GATEWAY_PREFIX: &str = "/v3";
@@ -304,7 +305,7 @@ impl Callers {
 /// request of the node without any path.
 fn is_known(method: &str) -> bool {
     !method.contains('/')
-        || method == HISTORY_METHOD
+        || OWN_METHODS.contains(&method)
         || gateway::calls().any(|call| call.method == method)
 }
 
