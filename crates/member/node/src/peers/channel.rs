@@ -24,6 +24,11 @@ use crate::local::clock::Time;
 /// The minimum time between two handshakes of a channel.
 const RETRY_MS: u64 = 300;
 
+/// That time once this many handshakes have no response. Each costs the peer key agreements, so
+/// quick retries would keep an overloaded one from ever answering in time.
+const BACKOFF_MS: u64 = 1200;
+const QUICK_HANDSHAKES: usize = 3;
+
 /// The number of handshakes that may wait for their response, and of sessions for receiving. More
 /// than one are needed if a round trip takes longer than [`RETRY_MS`].
 const MAX_HANDSHAKES: usize = 8;
@@ -73,8 +78,9 @@ pub(crate) struct Channel {
 impl Channel {
     /// Whether to begin a handshake with the next frame.
     pub(crate) fn needs_handshake(&self, now: Time) -> bool {
+        let pause = if self.initiated.len() < QUICK_HANDSHAKES { RETRY_MS } else { BACKOFF_MS };
         (self.sending.is_none() || self.needs_renewal)
-            && self.initiated_at.is_none_or(|at| at + RETRY_MS <= now)
+            && self.initiated_at.is_none_or(|at| at + pause <= now)
     }
 
     pub(crate) fn add_initiated(&mut self, id: u64, handshake: Initiator, now: Time) {
