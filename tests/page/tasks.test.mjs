@@ -279,3 +279,12 @@ scene('an API server that points to the wrong etcd is repaired in its manifest',
   await run(...(await page.locator('.solution pre').textContent()).split('\n'));
   await expect('✓✓✓');
 });
+
+scene('an API server that points to the wrong etcd works again in a lesson', async (stage) => {
+  const { page, tab, run } = await openTask(stage, 'endpoint');
+  assert.match(await run('kubectl get ns'), /6443 was refused/);
+  await tab.section('Learn');
+  await press(tab, 'Get a Deployment back');
+  await page.locator('[data-step=now]').waitFor();
+  await until('kubectl to work', async () => /default/.test(await run('kubectl get ns')));
+});

@@ -8,6 +8,7 @@ use wasm_bindgen_futures::spawn_local;
 use crate::browser::script;
 use crate::learn::rules::lesson::{Guess, Lesson, LessonProgress, Step};
 use crate::learn::state::attempt::{Attempt, Status};
+use crate::learn::state::orders::Order;
 use crate::learn::view::course::Lessons;
 use crate::learn::view::highlight;
 use crate::learn::view::lessons::{CloseButton, mark, next_button, paragraphs, prose, status_line};
@@ -24,6 +25,11 @@ pub(crate) fn LessonView(
     let resumed = lessons.resumed.try_update_value(Option::take).flatten();
     let resumed = resumed.filter(|saved| saved.current_step <= lesson.steps.len());
     let Lesson { title, intro, steps, .. } = lesson.clone();
+    let uses_files = lesson.needs_kubernetes || steps.iter().any(|step| step.shows_manifest);
+    if uses_files && resumed.is_none() {
+        // An unfinished task leaves a broken manifest. The terminal reports a missing module.
+        spawn_local(async move { drop(lessons.order(Order::ResetFiles).await) });
+    }
     let attempt = Attempt::new(lessons, lesson, resumed.unwrap_or_default());
     follow_facts(attempt);
     let count = steps.len();
