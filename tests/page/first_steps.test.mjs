@@ -31,6 +31,7 @@ scene('a visitor puts a key, crashes the leader, and finds the key again', async
     steps,
     /begins term \d+, and asks for votes\. vote\n[^]*says yes to member .\. granted\n/,
   );
+  assert.match(steps, /asks if it could win[^]*says yes[^]*begins term/);
   assert.match(steps, /The election is over.*$/);
   await press(tab, 'Delete it');
   await tab.says('.newest li', /^laterby a shell$/);

@@ -65,11 +65,13 @@ export class Stage {
 
   #see(glance) {
     if (this.#seen.size === 0) setTimeout(() => this.#tellSeen(), TELL_EVERY_MS);
-    if (!this.#seen.has(glance)) this.#seen.set(glance, performance.timeOrigin + performance.now());
+    // A pre-vote looks like the vote that follows it at once, and a replay needs both.
+    const key = / Vote\w*$/.test(glance) ? `${glance} ${this.#seen.size}` : glance;
+    if (!this.#seen.has(key)) this.#seen.set(key, performance.timeOrigin + performance.now());
   }
 
   #tellSeen() {
-    const messages = [...this.#seen].map(([glance, at]) => [...glance.split(' '), at]);
+    const messages = [...this.#seen].map(([glance, at]) => [...glance.split(' ', 3), at]);
     this.#seen.clear();
     this.#tell({ type: 'seen', messages });
   }
