@@ -67,6 +67,22 @@ scene('the first screen has a headline, a large drawing and three ways in', asyn
   }
 });
 
+scene('a frame of the members shows their drawing, and lists no keys', async (stage) => {
+  const tab = await open(stage, '/?show=members');
+  await tab.page.setViewportSize({ width: 800, height: 560 });
+  await inSight(tab, '.node .body, .at-hand button', 6);
+  assert.equal(await tab.page.locator('.newest').isVisible(), false);
+});
+
+scene('a replay fits a phone', async (stage) => {
+  const tab = await open(stage, '/');
+  await tab.page.setViewportSize(PHONE);
+  for (const name of ['Put it', 'Crash the leader']) await press(tab, name);
+  await tab.leader({ running: 2 });
+  for (const name of ['Replay the election slowly', 'Step back']) await press(tab, name);
+  await inSight(tab, '.node .body, .legend, .replayed', 5);
+});
+
 scene('the address follows the lesson, also after Back and a reload', async (stage) => {
   const tab = await open(stage, PRACTICE);
   const { page } = tab;
