@@ -86,3 +86,25 @@ scene(
     );
   },
 );
+
+scene(
+  'a lesson opens at the section of its link, and is ticked off in other tabs',
+  async (stage) => {
+    const browser = await stage.browser(await stage.hub());
+    const list = await browser.open('/#/learn');
+    await list.says('.lesson-list [data-done=false]', /Compaction/);
+    const tab = await browser.open('/?lesson=compaction#/keys');
+    await ready(tab);
+    assert.match(tab.page.url(), /~practice.*#\/keys$/);
+    await press(tab, 'Run put diary monday');
+    await tab.row('diary', 'monday');
+    const rest = [
+      /^Run put diary tuesday/,
+      /^It keeps its newest/,
+      /^Run compaction/,
+      /^Run get diary/,
+    ];
+    for (const name of rest) await press(tab, name);
+    await list.says('.lesson-list [data-done=true]', /^Compaction/);
+  },
+);

@@ -41,6 +41,7 @@ use crate::cluster::rules::name;
 use crate::cluster::view::guest::with_member;
 use crate::page::rules::address::Address;
 use crate::page::rules::plan;
+use crate::page::rules::section::Section;
 use crate::page::rules::source::Source;
 use crate::page::view::app::App;
 
@@ -67,8 +68,11 @@ pub fn start() {
             && !is_practice
             && address.as_ref().is_ok_and(|address| address.join.is_none())
         {
+            // Only the section is kept, because the rest of a fragment can name a cluster.
+            let section = Section::of(&browser::visit::hash()).map(Section::address);
+            let url = browser::visit::practice_url(&lesson) + &section.unwrap_or_default();
             // Navigating fails only if the page is being closed.
-            let _ = location.replace(&browser::visit::practice_url(&lesson));
+            let _ = location.replace(&url);
             return;
         }
         let address = match address {

@@ -52,14 +52,21 @@ impl Lessons {
     /// Creates the lessons about this cluster, which use these facts. No lesson begins
     /// before `is_settled`.
     pub fn new(stage: Stage, facts: Signal<Facts>, is_settled: Signal<bool>) -> Self {
-        let finished = storage::get_local(FINISHED_STORAGE_KEY).unwrap_or_default();
+        let finished = RwSignal::new(read_finished());
+        // The tab that lists the lessons is often not the one that runs them.
+        let listener = window_event_listener_untyped("storage", move |_| {
+            if *finished.read_untracked() != read_finished() {
+                finished.set(read_finished());
+            }
+        });
+        on_cleanup(move || listener.remove());
         Self {
             stage,
             shown: RwSignal::default(),
             open: RwSignal::default(),
             all: RwSignal::default(),
             chapters: RwSignal::default(),
-            finished: RwSignal::new(finished.lines().map(String::from).collect()),
+            finished,
             begun: Trigger::new(),
             facts,
             resumed: StoredValue::default(),
@@ -207,6 +214,10 @@ impl Lessons {
             });
         }
     }
+}
+
+fn read_finished() -> Vec<String> {
+    storage::get_local(FINISHED_STORAGE_KEY).unwrap_or_default().lines().map(String::from).collect()
 }
 
 async fn read_lesson(file: &str) -> Result<Lesson, String> {
