@@ -18,7 +18,7 @@ const SECTIONS = {
   space: '.tile',
   access: '[data-user]',
   data: '.deed',
-  learn: '.lesson-list button',
+  learn: '.lesson-list a',
 };
 const LOOKS = [
   ['wide', 1440, 900, 'light'],
