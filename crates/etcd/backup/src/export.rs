@@ -196,8 +196,9 @@ const LEASE_BYTES: usize = 50;
 const REST_BYTES: usize = 64 * 1024;
 
 impl File {
+    /// With the root page 0, the file only finds out its size.
     fn new(root_page: u64, keys: Tree) -> Self {
-        let mut pages = Pages { next: 0, out: Vec::new() };
+        let mut pages = Pages { only_counts: root_page == 0, ..Pages::default() };
         pages.write_meta(root_page);
         pages.write_meta(root_page);
         Self { pages, keys }
@@ -212,8 +213,10 @@ impl File {
     ) -> Tree {
         let pages = &mut self.pages;
         let keys = std::mem::take(&mut self.keys).finish(pages);
-        // A buffer that doubles would take up to three times the memory.
-        pages.out.reserve_exact(leases.len() * LEASE_BYTES + REST_BYTES);
+        if !pages.only_counts {
+            // A buffer that doubles would take up to three times the memory.
+            pages.out.reserve_exact(leases.len() * LEASE_BYTES + REST_BYTES);
+        }
         let lease = write_bucket(pages, leases, |lease| lease.id.to_be_bytes());
         let mut meta = Tree::default();
         // Write 0: etcd replaces this value and the term when it restores a backup.

@@ -434,7 +434,7 @@ mod tests {
     /// Each page is given as its flags, and the two halves of the element that it has 200 times.
     fn database(tree: &[(u16, [u64; 2])], others: usize) -> Result<Import> {
         let with_root = |root| {
-            let mut pages = Pages { next: 0, out: Vec::new() };
+            let mut pages = Pages::default();
             pages.write_meta(root);
             pages.write_meta(root);
             for (flags, element) in tree {

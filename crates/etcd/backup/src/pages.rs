@@ -82,11 +82,14 @@ impl Page {
 }
 
 /// Writes consecutive pages to a buffer.
+#[derive(Default)]
 pub(crate) struct Pages {
     /// The id of the next page.
     pub(crate) next: u64,
     /// The bytes of pages that the caller has not taken yet.
     pub(crate) out: Vec<u8>,
+    /// Whether the pages of trees are only counted, and not kept.
+    pub(crate) only_counts: bool,
 }
 
 impl Pages {
@@ -112,7 +115,7 @@ impl Pages {
             }
         }
         self.out.extend(&page.data);
-        self.out.resize(begin + pages * PAGE, 0);
+        self.out.resize(if self.only_counts { begin } else { begin + pages * PAGE }, 0);
         self.next += pages as u64;
         id
     }
@@ -314,7 +317,7 @@ mod tests {
         let lengths = [0, 1, 1000, PAGE, edge - 1, edge, edge + 1, 70_000];
         for (length, rows) in lengths.into_iter().flat_map(|n| [0, 1, 2, 203].map(|rows| (n, rows)))
         {
-            let (mut pages, mut tree) = (Pages { next: 0, out: Vec::new() }, Tree::wide());
+            let (mut pages, mut tree) = (Pages::default(), Tree::wide());
             let (rows, value) = (if length < PAGE { rows * 40 } else { rows }, vec![0; length]);
             (0..rows).for_each(|_| tree.add(&mut pages, &[0; 18], &value));
             tree.finish(&mut pages);
@@ -328,7 +331,7 @@ mod tests {
     #[test]
     fn each_branch_has_two_children_or_more() {
         for leaves in (FANOUT - 1..FANOUT + 4).chain(FANOUT * FANOUT..FANOUT * FANOUT + 3) {
-            let (mut pages, mut tree) = (Pages { next: 0, out: Vec::new() }, Tree::default());
+            let (mut pages, mut tree) = (Pages::default(), Tree::default());
             for key in 0..leaves {
                 tree.add(&mut pages, &key.to_be_bytes(), &[0; PAGE / 2]);
             }

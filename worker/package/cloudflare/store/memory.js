@@ -83,7 +83,9 @@ export class Resident {
   /** @param {string} id */
   constructor(id) {
     this.#id = id;
-    // An earlier object with this id has ended.
+    // An earlier object with this id has ended. Its member goes before the new one takes memory.
+    const earlier = residents.get(id);
+    if (earlier) earlier.#evict();
     for (const other of transfers) if (other.resident.#id === id) transfers.delete(other);
   }
 

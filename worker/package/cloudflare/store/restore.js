@@ -18,7 +18,7 @@ const BACKUP = 'incoming-backup';
 const STORE = 'incoming-store';
 /** The most that one step writes, unless a single row is larger. */
 const STEP_BYTES = 256 * 1024;
-const STEP_ROWS = 500;
+const STEP_ROWS = 250;
 /** The cache of the new file, which also bounds the pages of one commit. */
 const CACHE_BYTES = 1024 * 1024;
 /** A restore fails once its stream is silent for this long. Other restores and `destroy` wait for it. */
