@@ -22,6 +22,8 @@ const POLL_MS: u32 = 200;
 /// The pause after a reading of the list, as a multiple of the time that it took, and its bound.
 const PAUSE_FACTOR: f64 = 5.0;
 const PAUSE_MAX_MS: f64 = 5000.0;
+/// The time after which a failed reading of the list is repeated.
+const RETRY_MS: f64 = 3000.0;
 
 #[component]
 pub(crate) fn KeysAtHand() -> impl IntoView {
@@ -32,6 +34,7 @@ pub(crate) fn KeysAtHand() -> impl IntoView {
     let [key, value, member, consistency, outcome] =
         [&*first_key, "value1", "", "linearizable", ""].map(|text| RwSignal::new(text.to_owned()));
     let (has_failed, last_number) = (RwSignal::new(false), StoredValue::new(0_u64));
+    let queue = StoredValue::new(Vec::new());
     let send = move |request: Request| {
         let (number, member) = (last_number.get_value() + 1, member.get_untracked());
         last_number.set_value(number);
@@ -40,7 +43,10 @@ pub(crate) fn KeysAtHand() -> impl IntoView {
         connection.spawn(async move {
             let is_write = request.is_change();
             let result = match &*member {
-                "" => ask_any(page, connection, &request).await,
+                "" => {
+                    wait_for_turn(page, queue, number).await;
+                    connection.request(&request).await.result
+                }
                 name => Ports::new(page, connection).ask(name, request).await,
             };
             if last_number.try_get_value() == Some(number) {
@@ -101,17 +107,19 @@ pub(crate) fn KeysAtHand() -> impl IntoView {
     }
 }
 
-/// Sends a request by the page's route. It first waits for members that are about to have a leader,
-/// however slow the device is.
-async fn ask_any(page: Page, connection: Connection, request: &Request) -> Result<Response, Error> {
+/// Holds a request back while the members are about to have a leader, however slow the device is.
+/// `queue` has the numbers of the waiting requests, so that none overtakes an earlier one.
+async fn wait_for_turn(page: Page, queue: StoredValue<Vec<u64>>, number: u64) {
     let is_undisturbed =
         || page.experiments.faults.read().is_empty() && page.experiments.frozen.read().is_empty();
-    while untrack(|| {
-        !connection.has_leader.get() && page.roster.quorum().holds() && is_undisturbed()
-    }) {
+    let is_electing =
+        || !page.connection.has_leader.get() && page.roster.quorum().holds() && is_undisturbed();
+    let is_behind = || queue.try_with_value(|queue| queue.first() != Some(&number)) == Some(true);
+    queue.try_update_value(|queue| queue.push(number));
+    while untrack(is_electing) || is_behind() {
         time::sleep(POLL_MS).await;
     }
-    connection.request(request).await.result
+    queue.try_update_value(|queue| queue.retain(|waiting| *waiting != number));
 }
 
 fn describe(page: Page, result: Result<Response, Error>, is_write: bool) -> String {
@@ -145,17 +153,18 @@ fn NewestKeys(chosen: RwSignal<String>) -> impl IntoView {
     let (page, connection, sections) = (page(), connection(), sections());
     let newest = RwSignal::new(None::<RangeResponse>);
     connection.spawn(async move {
-        let mut shown = None;
+        let (mut shown, mut retry_at) = (None, None);
         while !newest.is_disposed() {
             let source = (connection.cluster.get_untracked(), connection.reroutes.get_untracked());
             let wanted = untrack(|| page.roster.revision()).map(|revision| (source, revision));
             let begun = time::now_ms();
-            if wanted != shown
+            if (wanted != shown || retry_at.is_some_and(|at| begun >= at))
                 && !document().hidden()
                 && untrack(|| sections.shows(Section::Cluster))
             {
                 let range = read_newest(connection).await.ok();
                 shown = range.as_ref().map(|range| (source, range.header.revision)).or(wanted);
+                retry_at = range.is_none().then(|| time::now_ms() + RETRY_MS);
                 newest.try_set(range);
             }
             let pause = (PAUSE_FACTOR * (time::now_ms() - begun)).min(PAUSE_MAX_MS);
