@@ -91,3 +91,30 @@ scene('a command in the terminal uses the cluster of its page', async (stage) =>
   await page.getByRole('button', { name: 'Run put key1 value1' }).click();
   await tab.row('key1', 'value1');
 });
+
+scene('puts that wait for a leader keep their order', async (stage) => {
+  const tab = await (await stage.browser(await stage.hub())).open('/');
+  await tab.page.getByLabel('Its value').evaluate(async (field) => {
+    for (let number = 1; number <= 8; number++) {
+      await new Promise((resolve) => setTimeout(resolve, 20));
+      field.value = `v${number}`;
+      field.dispatchEvent(new Event('input', { bubbles: true }));
+      field.form.requestSubmit();
+    }
+  });
+  await tab.says(ANSWER, /^Stored.* at revision 9\.$/);
+  await tab.says('.newest li', /^key1v8$/);
+});
+
+scene('the newest keys are read again after a refusal', async (stage) => {
+  const hub = await stage.hub();
+  const tab = await (await stage.browser(hub)).open('/');
+  await tab.leader();
+  await hub.etcdctl.run('user', 'add', 'root:pw');
+  await hub.etcdctl.run('user', 'grant-role', 'root', 'root');
+  await hub.etcdctl.run('auth', 'enable');
+  await hub.etcdctl.run('--user', 'root:pw', 'put', 'a', '1');
+  await tab.says('.newest p', /unknown/);
+  await hub.etcdctl.run('--user', 'root:pw', 'auth', 'disable');
+  await tab.says('.newest li', /^a1$/);
+});
