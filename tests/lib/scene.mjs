@@ -33,7 +33,8 @@ class Scene {
     this.members = [];
     this.browsers = [];
     this.others = [];
-    this.expected = [];
+    // Chromium's notice when a script reloads a tab whose members others need.
+    this.expected = [/^Blocked attempt to show a 'beforeunload'/];
   }
 
   /** Starts a hub: `{ host, site }`. */
