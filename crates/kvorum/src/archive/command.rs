@@ -18,7 +18,7 @@ use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields as _};
 use super::restore::Destination;
 use super::{KeyArgs, inspect};
 use crate::long_work;
-use crate::server::flags::parse_members;
+use crate::transport::initial_cluster::parse_members;
 
 /// List, verify and restore what `kvorum server --archive` has written
 #[derive(Debug, Parser)]

@@ -27,13 +27,12 @@ use super::{CLUSTER, disk, member_dir};
 use crate::archive::ArchiveArgs;
 use crate::log::LogArgs;
 use crate::services::site::Site;
+use crate::transport::initial_cluster::parse_members;
 use crate::transport::settings::TransportArgs;
 use crate::transport::url::ListenUrl;
 
 /// The value of `--auth-token` for tokens that members keep in memory.
 const SIMPLE: &str = "simple";
-/// Replaces the peer URL in `--initial-cluster` for a member behind a relay.
-const BEHIND_RELAY: &str = "relay";
 pub(super) const DEFAULT_NAME: &str = "default";
 /// etcd's longest election timeout.
 const ELECTION_MAX_MS: u64 = 50_000;
@@ -624,36 +623,6 @@ fn parse_invitation(link: &str) -> Result<InvitationLink, String> {
         key,
         cluster_key,
     })
-}
-
-/// Parses the value of `--initial-cluster`.
-pub(crate) fn parse_members(text: &str) -> Result<BTreeMap<String, Vec<ListenUrl>>> {
-    let mut members: BTreeMap<String, Vec<ListenUrl>> = BTreeMap::new();
-    for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
-        let Some((name, url)) = part.split_once('=').filter(|(name, _)| !name.is_empty()) else {
-            bail!(
-                "--initial-cluster: {part:?} must look like NAME=http://HOST:PORT, or \
-                 NAME={BEHIND_RELAY} for a member behind a relay"
-            );
-        };
-        if url == BEHIND_RELAY {
-            if members.insert(name.to_owned(), Vec::new()).is_some() {
-                bail!("--initial-cluster: {name:?} is behind a relay, so it must be listed once");
-            }
-            continue;
-        }
-        if members.get(name).is_some_and(Vec::is_empty) {
-            bail!("--initial-cluster: {name:?} is behind a relay, so it must be listed once");
-        }
-        let url: ListenUrl = url
-            .parse()
-            .map_err(|error| anyhow::anyhow!("--initial-cluster: the URL {url:?}: {error}"))?;
-        if let Some((other, _)) = members.iter().find(|(_, urls)| urls.contains(&url)) {
-            bail!("--initial-cluster: {url} belongs to {other:?} already; URLs must be unique");
-        }
-        members.entry(name.to_owned()).or_default().push(url);
-    }
-    Ok(members)
 }
 
 /// Formats a member's URLs as `NAME=URL,NAME=URL`.

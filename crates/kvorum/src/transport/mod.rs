@@ -9,6 +9,7 @@ pub(crate) mod bind;
 mod bundle;
 pub(crate) mod descriptors;
 pub(crate) mod executor;
+pub(crate) mod initial_cluster;
 pub(crate) mod link;
 pub(crate) mod meter;
 pub(crate) mod origin;

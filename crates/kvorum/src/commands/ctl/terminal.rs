@@ -22,8 +22,8 @@ use crate::grpc_client::members::Members;
 use crate::long_work;
 use crate::member_database::{self, Converted};
 use crate::restored::{self, Restoring};
-use crate::server::flags::parse_members;
 use crate::server::offline;
+use crate::transport::initial_cluster::parse_members;
 use crate::transport::stop;
 
 pub(crate) struct Terminal {

@@ -8,9 +8,10 @@ use anyhow::{Context, Result, ensure};
 
 use super::DATABASE;
 use crate::restored;
-use crate::server::flags::{DEFAULT_NAME, Settings, parse_members};
+use crate::server::flags::{DEFAULT_NAME, Settings};
 use crate::server::old_format::PeerUrls;
 use crate::server::{from_etcd, member_dir};
+use crate::transport::initial_cluster::parse_members;
 
 /// What a restore records if it has no `--initial-cluster`.
 const DEFAULT_CLUSTER: &str = "default=http://localhost:2380";
