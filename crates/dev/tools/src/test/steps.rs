@@ -215,7 +215,7 @@ pub(super) fn step_tests(name: &str, long: bool, prepared: &Prepared) -> Outcome
 /// The test files of a step. Firefox also runs the files of `tests/page`.
 fn step_files(name: &str, long: bool) -> Result<Vec<PathBuf>> {
     let dir = match name {
-        "browser" => "page".into(),
+        "browser" | "lessons" => "page".into(),
         "firefox" | "unit" | "webkit" => format!("page/{name}"),
         "edge" => "stores".into(),
         "node" => "package/node".into(),
@@ -223,7 +223,12 @@ fn step_files(name: &str, long: bool) -> Result<Vec<PathBuf>> {
         _ => name.to_owned(),
     };
     let mut files = test_files(&root::path("tests").join(dir))?;
-    if name == "firefox" {
+    if long && matches!(name, "browser" | "lessons") {
+        let is_lesson = |file: &Path| {
+            ["tasks.test.mjs", "wander.test.mjs"].map(|it| file.ends_with(it)).contains(&true)
+        };
+        files.retain(|file| is_lesson(file) == (name == "lessons"));
+    } else if name == "firefox" {
         files.extend(test_files(&root::path("tests/page"))?);
     }
     if !long {

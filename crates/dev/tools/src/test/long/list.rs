@@ -22,7 +22,7 @@ pub(crate) struct LongTest {
 /// The products, with the names of their long tests. All other tests belong to `core`.
 const PRODUCTS: [(&str, &str); 7] = [
     ("server", "fixtures library native-kill next-build upgrade"),
-    ("page", "browser browser-kill firefox wasm-pack webkit"),
+    ("page", "browser browser-kill firefox lessons wasm-pack webkit"),
     ("package", "node package"),
     ("stores", "edge"),
     ("mixed", "mixed"),
@@ -135,10 +135,17 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
     },
     LongTest {
         name: "browser",
-        about: "all browser tests: frozen and hidden tabs, the largest answers, all lessons",
+        about: "the browser tests: frozen and hidden tabs, the largest answers, a class of thirty",
         unit: "tests",
         covers: &["crates", "tests/page", "web", "worker"],
         round: Round::Once(IN_BROWSERS, |it| step_tests("browser", true, it)),
+    },
+    LongTest {
+        name: "lessons",
+        about: "all lessons, with detours, and all tasks are finished in Chromium",
+        unit: "tests",
+        covers: &["crates", "tests/page", "web", "worker"],
+        round: Round::Once(IN_BROWSERS, |it| step_tests("lessons", true, it)),
     },
     LongTest {
         name: "firefox",
