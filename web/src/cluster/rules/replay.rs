@@ -125,14 +125,14 @@ fn broadcasts<'a>(sent: &[&'a RecordedMessage], winner: &Member) -> Vec<Vec<&'a 
             (Kind::Vote | Kind::Append, Some(event))
                 if event.iter().all(|m| m.to != message.to) =>
             {
-                event.push(message)
+                event.push(message);
             }
             (Kind::Vote | Kind::VoteGranted | Kind::VoteRefused, _) if !has_entry => {
-                events.push(vec![message])
+                events.push(vec![message]);
             }
             (Kind::Append, None) if message.from == winner.name => events.push(vec![message]),
             (Kind::AppendAnswer, None) if has_entry && message.to == winner.name => {
-                events.push(vec![message])
+                events.push(vec![message]);
             }
             _ => {}
         }

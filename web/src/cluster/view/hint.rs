@@ -45,7 +45,7 @@ fn act(page: Page, scene: &Scene, action: Option<Action>) {
         None | Some(Action::Wait) => {}
         Some(Action::Crash(name)) => page.crash(&name),
         Some(Action::BringBack(name)) if experiments.is_frozen(&name) => {
-            experiments.freeze(&name, false)
+            experiments.freeze(&name, false);
         }
         Some(Action::BringBack(name)) => page.restart(&name),
         Some(Action::CutOff(name)) => {

@@ -67,7 +67,7 @@ pub(crate) fn KeysAtHand() -> impl IntoView {
         );
     };
     let delete = move |_| {
-        send(DeleteRangeRequest { key: key.get_untracked().into(), ..<_>::default() }.into())
+        send(DeleteRangeRequest { key: key.get_untracked().into(), ..<_>::default() }.into());
     };
     let hosted = memo(move || Vec::from_iter(page.hosting.lifecycles.read().keys().cloned()));
     effect(move || {

@@ -40,7 +40,7 @@ export class Flushes {
     const isPaced = planned === this.#withEvents;
     const ms = isPaced ? Math.min(this.#eventsDueAt - Date.now(), PAUSE_MAX_MS) : 0;
     this.#resident.hold(async () => {
-      await new Promise((resolve) => REAL_TIME.setTimeout(resolve, Math.max(0, ms)));
+      await new Promise((resolve) => REAL_TIME.setTimeout(() => resolve(0), Math.max(0, ms)));
       const channels = [...planned];
       planned.clear();
       if (isPaced) this.#eventsDueAt = Date.now() + Math.floor(channels.length / MESSAGES_PER_MS);
