@@ -118,3 +118,14 @@ scene('the newest keys are read again after a refusal', async (stage) => {
   await hub.etcdctl.run('--user', 'root:pw', 'auth', 'disable');
   await tab.says('.newest li', /^a1$/);
 });
+
+scene('keys that are read without a leader are not called the newest', async (stage) => {
+  const tab = await (await stage.browser(await stage.hub())).open('/');
+  await press(tab, 'Put it');
+  await tab.says('.newest p', /^Newest\s+1 key/);
+  for (const member of ['1', '2']) {
+    await tab.page.locator(`[data-node="${member}"]`).click();
+    await press(tab, 'Crash');
+  }
+  await tab.says('.newest p', /^May be stale/);
+});

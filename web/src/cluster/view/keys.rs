@@ -186,9 +186,12 @@ fn NewestKeys(chosen: RwSignal<String>) -> impl IntoView {
         Some(rows.collect_view())
     };
     let count = move || Some(text::keys(newest.read().as_ref()?.count.unsigned_abs()));
+    // The list is a serializable read, and a member without a leader may have missed writes.
+    let may_be_stale = move || !connection.has_leader.get() && newest.read().is_some();
+    let title = move || if may_be_stale() { "May be stale " } else { "Newest " };
     view! {
         <div class="newest">
-            <p>"Newest " <a href="#/keys">{move || count().unwrap_or("unknown".into())}</a></p>
+            <p>{title} <a href="#/keys">{move || count().unwrap_or("unknown".into())}</a></p>
             <ul class="mono">{rows}</ul>
         </div>
     }
