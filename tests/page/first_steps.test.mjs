@@ -129,3 +129,16 @@ scene('keys that are read without a leader are not called the newest', async (st
   }
   await tab.says('.newest p', /^May be stale/);
 });
+
+scene('a write that fails after a later one is still reported', async (stage) => {
+  const tab = await (await stage.browser(await stage.hub())).open('/');
+  const leader = await tab.leader();
+  const frozen = leader === '3' ? '2' : '3';
+  await tab.page.getByLabel('Whom to ask').selectOption(frozen);
+  await tab.page.locator(`[data-node="${frozen}"]`).click();
+  await press(tab, 'Freeze');
+  await press(tab, 'Put it');
+  await tab.page.getByLabel('Whom to ask').selectOption(leader);
+  await press(tab, 'Put it');
+  await tab.says(ANSWER, /^Stored.* An earlier write: Not confirmed/);
+});

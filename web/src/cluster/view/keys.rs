@@ -31,27 +31,30 @@ pub(crate) fn KeysAtHand() -> impl IntoView {
     // The guests of a class would otherwise all write the same key.
     let first_key =
         page.address().member.map_or("key1".into(), |name| untrack(|| page.roster.label(&name)));
-    let [key, value, member, consistency, outcome] =
-        [&*first_key, "value1", "", "linearizable", ""].map(|text| RwSignal::new(text.to_owned()));
+    let [key, value, member, consistency, outcome, earlier] =
+        [&*first_key, "value1", "", "linearizable", "", ""]
+            .map(|text| RwSignal::new(text.to_owned()));
     let (has_failed, last_number) = (RwSignal::new(false), StoredValue::new(0_u64));
     let queue = StoredValue::new(Vec::new());
     let send = move |request: Request| {
         let (number, member) = (last_number.get_value() + 1, member.get_untracked());
         last_number.set_value(number);
         has_failed.set(false);
+        earlier.set(String::new());
         outcome.set("Waiting for the answer…".into());
         connection.spawn(async move {
             let is_write = request.is_change();
+            wait_for_turn(page, queue, number).await;
             let result = match &*member {
-                "" => {
-                    wait_for_turn(page, queue, number).await;
-                    connection.request(&request).await.result
-                }
+                "" => connection.request(&request).await.result,
                 name => Ports::new(page, connection).ask(name, request).await,
             };
             if last_number.try_get_value() == Some(number) {
                 has_failed.set(result.is_err());
                 outcome.set(untrack(|| describe(page, result, is_write)));
+            } else if is_write && result.is_err() {
+                let text = untrack(|| describe(page, result, is_write));
+                earlier.try_set(format!(" An earlier write: {text}"));
             }
         });
     };
@@ -101,7 +104,7 @@ pub(crate) fn KeysAtHand() -> impl IntoView {
                 <option value="linearizable">"linearizable read"</option>
                 <option value="serializable">"serializable read"</option>
             </select>
-            <p role="status" class:failed=has_failed>{outcome}</p>
+            <p role="status" class:failed=has_failed>{outcome}<span class="failed">{earlier}</span></p>
         </form>
         <NewestKeys chosen=key/>
     }
@@ -187,7 +190,12 @@ fn NewestKeys(chosen: RwSignal<String>) -> impl IntoView {
     };
     let count = move || Some(text::keys(newest.read().as_ref()?.count.unsigned_abs()));
     // The list is a serializable read, and a member without a leader may have missed writes.
-    let may_be_stale = move || !connection.has_leader.get() && newest.read().is_some();
+    let leader_of =
+        move |id| page.roster.brief_report(&page.roster.name_of(id)?).map(|it| it.leader);
+    let may_be_stale = move || {
+        let member = newest.read().as_ref().map(|range| range.header.member_id);
+        member.is_some_and(|id| !connection.has_leader.get() || leader_of(id) == Some(None))
+    };
     let title = move || if may_be_stale() { "May be stale " } else { "Newest " };
     view! {
         <div class="newest">
