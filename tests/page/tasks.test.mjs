@@ -165,10 +165,19 @@ scene('a refused removal has a hint, and a new start has three voters', async (s
   const refusal = await run(`etcdctl member remove ${await idOf(running)}`);
   assert.match(refusal, /unhealthy cluster\nHint: .* five seconds/);
 
+  // A new member waits until the lost one is removed.
+  const [lost] = Object.entries(await tab.cards()).find(([, card]) => card.role === 'stopped');
   await press(tab, 'Add a member');
-  await until('the promotion', async () =>
-    /promoted/.test(await run(`etcdctl member promote ${await idOf('4')}`)),
+  await until('the removal', async () =>
+    /removed/.test(await run(`etcdctl member remove ${await idOf(lost)}`)),
   );
+  for (const count of [3, 4]) {
+    if (count === 4) await press(tab, 'Add a member');
+    await until(`the promotion of voter ${count}`, async () => {
+      const [id] = (await members()).find((line) => /, started, .*true$/.test(line)).split(',');
+      return /promoted/.test(await run(`etcdctl member promote ${id}`));
+    });
+  }
   await press(tab, 'Start again');
   await ready(tab);
   assert.equal((await members()).length, 3);
