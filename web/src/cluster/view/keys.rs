@@ -104,7 +104,9 @@ pub(crate) fn KeysAtHand() -> impl IntoView {
                 <option value="linearizable">"linearizable read"</option>
                 <option value="serializable">"serializable read"</option>
             </select>
-            <p role="status" class:failed=has_failed>{outcome}<span class="failed">{earlier}</span></p>
+            <p role="status" class:failed=has_failed>
+                {outcome}<span class="failed">{earlier}</span>
+            </p>
         </form>
         <NewestKeys chosen=key/>
     }
