@@ -9,6 +9,8 @@ use wasm_bindgen::prelude::*;
 
 /// The size of the file's piece in one answer, as in etcd.
 const BLOB_BYTES: usize = 32 * 1024;
+/// The number of the field `HistoryPartResponse.leases`.
+const LEASES: u64 = 5;
 /// How often a backup starts over before it fails.
 const RESTARTS: u32 = 5;
 
@@ -45,8 +47,12 @@ impl Snapshot {
     }
 
     /// Takes the member's `HistoryPartResponse`. All answers for the previous one must be taken.
-    pub fn take(&mut self, part: Vec<u8>) -> Result<(), JsError> {
-        let part = HistoryPartResponse::decode(Bytes::from(part))
+    pub fn take(&mut self, encoded: Vec<u8>) -> Result<(), JsError> {
+        // A list that doubles would take twice the memory, which wasm never gives back.
+        let (mut part, mut rest) = (HistoryPartResponse::default(), &*encoded);
+        let fields = std::iter::from_fn(|| api::wire::take_field(&mut rest));
+        part.leases.reserve_exact(fields.filter(|(number, _)| *number == LEASES).count());
+        part.merge(Bytes::from(encoded))
             .map_err(|_| JsError::new("kvorum: a part of the history cannot be read"))?;
         self.unsent = self.export.take(part).map_err(|error| JsError::new(error.text()))?.into();
         Ok(())
