@@ -52,8 +52,22 @@ export const fromBackup = (ctx, stream) => async (store, files) => {
     const bytes = new Uint8Array(count);
     return bytes.subarray(0, file.read(bytes, { at }));
   };
+  const last = await addAllButLast(ctx, store, { size, read });
+  if (last) await addInSteps(store, last);
+  await ctx.storage.sync();
+};
+
+/**
+ * Returns the last part of a backup, so that the reader's instance is garbage by the time that the
+ * store takes the leases in that part.
+ *
+ * @param {ObjectState} ctx
+ * @param {Restore} store
+ * @param {{ size: number, read(at: number, count: number): Uint8Array }} file
+ */
+async function addAllButLast(ctx, store, file) {
   const { BackupReader } = await loadSidecar();
-  const reader = refusing(() => new BackupReader({ size, read }, true));
+  const reader = refusing(() => new BackupReader(file, true));
   if (!reader.hasChecksum) {
     throw new EtcdError(
       Code.InvalidArgument,
@@ -61,7 +75,8 @@ export const fromBackup = (ctx, stream) => async (store, files) => {
     );
   }
   const next = () => refusing(() => reader.nextPart());
-  for (let part = next(); part; part = next()) {
+  let part = next();
+  for (let following; part && (following = next()); part = following) {
     try {
       await addInSteps(store, part);
     } catch (error) {
@@ -71,7 +86,8 @@ export const fromBackup = (ctx, stream) => async (store, files) => {
     }
     await ctx.storage.sync();
   }
-};
+  return part;
+}
 
 /** Yields the pieces of a stream, and fails if it stalls. @param {ReadableStream<Uint8Array>} stream */
 async function* piecesOf(stream) {
