@@ -276,7 +276,7 @@ export class Channel {
       answered,
       isCreated: !answered,
       hear: (/** @type {string} */ text) => {
-        this.#push(`${start}${text}}`);
+        this.#push(`${start}${text}}`, watcher.isCreated);
         if (watcher.isCreated) return;
         watcher.isCreated = true;
         if (this.#connection.isHeld) sockets.feeds.remove(watcher);
@@ -340,7 +340,7 @@ export class Channel {
   #change(item) {
     this.#hasChanged = true;
     if (item) this.#push(item);
-    else this.#running.sockets.flushSoon(this);
+    else this.#running.sockets.flushes.soon(this);
   }
 
   /** @param {string} item */
@@ -349,9 +349,10 @@ export class Channel {
   }
 
   /** @param {string} item */
-  #push(item) {
+  #push(item, isEvent = false) {
     this.#append(item);
     if (this.#outbox.length > MESSAGE_BYTES) this.#send();
-    else this.#running.sockets.flushSoon(this);
+    else if (isEvent) this.#running.sockets.flushes.paced(this);
+    else this.#running.sockets.flushes.soon(this);
   }
 }

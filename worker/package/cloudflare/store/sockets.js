@@ -16,7 +16,6 @@ import { ALIVE, HEARTBEAT, PING } from '../../client/pulse.js';
 import { REAL_TIME } from '../../client/time.js';
 import { line, values } from '../../http/json.js';
 import { REQUEST_BYTES } from '../../http/routes.js';
-import { nextEvent } from '../object/events.js';
 import {
   KEEP_ALIVE,
   MARKER,
@@ -30,6 +29,7 @@ import {
 } from './calls.js';
 import { Channel } from './channel.js';
 import { Feeds } from './feeds.js';
+import { Flushes } from './flushes.js';
 import { Observer } from './observer.js';
 import { Presence } from './presence.js';
 import { Waiter } from './waiter.js';
@@ -145,9 +145,6 @@ export class Sockets {
   /** @type {Map<string | undefined, Connection>} The socket of each session of channel.js. */
   sessions = new Map();
   #running;
-  #resident;
-  /** @type {Set<Channel>} */
-  #unflushed = new Set();
   /** @type {Map<WebSocket, Connection>} */
   #connections = new Map();
   /** @type {any} */
@@ -163,7 +160,7 @@ export class Sockets {
   /** @param {Running} running @param {import('./memory.js').Resident} resident */
   constructor(running, resident) {
     this.#running = running;
-    this.#resident = resident;
+    this.flushes = new Flushes(resident);
     this.feeds = new Feeds(running);
   }
 
@@ -202,19 +199,6 @@ export class Sockets {
       step,
       Math.min(Math.max(PROGRESS_AFTER_MS, rest), PROGRESS_EVERY_MS),
     );
-  }
-
-  /** Flushes a channel behind the events that wait, so that a busy store sends fewer messages. @param {Channel} channel */
-  flushSoon(channel) {
-    const isPlanned = this.#unflushed.size > 0;
-    this.#unflushed.add(channel);
-    if (isPlanned) return;
-    this.#resident.hold(async () => {
-      await nextEvent();
-      const channels = this.#unflushed;
-      this.#unflushed = new Set();
-      for (const one of channels) one.flush();
-    });
   }
 
   /** Throws if the store has no room for another watch. */

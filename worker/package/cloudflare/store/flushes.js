@@ -1,0 +1,50 @@
+// Decides when the sockets of channel.js send what they have gathered. A message costs far more than
+// an event in it, so a busy room gets its events in fewer messages.
+
+import { REAL_TIME } from '../../client/time.js';
+
+/** @typedef {{ flush(): void }} Channel */
+
+/** The rate of messages with events, to all sockets together, above which events wait for each other. */
+const MESSAGES_PER_MS = 5;
+const PAUSE_MAX_MS = 50;
+
+export class Flushes {
+  #resident;
+  /** @type {Set<Channel>} */
+  #withAnswers = new Set();
+  /** @type {Set<Channel>} */
+  #withEvents = new Set();
+  #eventsDueAt = 0;
+
+  /** @param {Pick<import('./memory.js').Resident, 'hold'>} resident */
+  constructor(resident) {
+    this.#resident = resident;
+  }
+
+  /** Flushes a channel behind the requests that wait. @param {Channel} channel */
+  soon(channel) {
+    this.#plan(this.#withAnswers, channel);
+  }
+
+  /** Flushes a channel with the next broadcast. @param {Channel} channel */
+  paced(channel) {
+    this.#plan(this.#withEvents, channel);
+  }
+
+  /** @param {Set<Channel>} planned @param {Channel} channel */
+  #plan(planned, channel) {
+    const isPlanned = planned.size > 0;
+    planned.add(channel);
+    if (isPlanned) return;
+    const isPaced = planned === this.#withEvents;
+    const ms = isPaced ? Math.min(this.#eventsDueAt - Date.now(), PAUSE_MAX_MS) : 0;
+    this.#resident.hold(async () => {
+      await new Promise((resolve) => REAL_TIME.setTimeout(() => resolve(0), Math.max(0, ms)));
+      const channels = [...planned];
+      planned.clear();
+      if (isPaced) this.#eventsDueAt = Date.now() + Math.floor(channels.length / MESSAGES_PER_MS);
+      for (const one of channels) one.flush();
+    });
+  }
+}
