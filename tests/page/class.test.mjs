@@ -144,17 +144,21 @@ scene(
   { timeout: 900_000 },
 );
 
-scene('a double click makes one invitation', async (stage) => {
-  const hub = await stage.hub();
-  const tab = await (await stage.browser(hub)).open('/');
-  await tab.leader();
-  await press(tab, 'Invite');
-  await button(tab, 'Make a link').dblclick();
-  await tab.page.getByLabel('How many').selectOption('5');
-  await press(tab, 'Make a link');
-  await tab.says('[data-invitation]', /5 more people/);
-  assert.equal(await tab.page.locator('[data-invitation]').count(), 2);
-});
+scene(
+  'a double click makes one invitation',
+  async (stage) => {
+    const hub = await stage.hub();
+    const tab = await (await stage.browser(hub)).open('/');
+    await tab.leader();
+    await press(tab, 'Invite');
+    await button(tab, 'Make a link').dblclick();
+    await tab.page.getByLabel('How many').selectOption('5');
+    await press(tab, 'Make a link');
+    await tab.says('[data-invitation]', /5 more people/);
+    assert.equal(await tab.page.locator('[data-invitation]').count(), 2);
+  },
+  { chromium: 'the driver of Firefox sends a double click as two single ones' },
+);
 
 scene('a removed member of the tab has no card, and does not count', async (stage) => {
   const hub = await stage.hub();

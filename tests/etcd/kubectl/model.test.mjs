@@ -5,6 +5,7 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
+import { PRACTICE, ready } from '../../page/lib/learner.mjs';
 import { openTerminal } from '../../page/lib/terminal.mjs';
 import { need } from '../../lib/env.mjs';
 import { ctl } from '../../lib/etcdctl.mjs';
@@ -18,9 +19,10 @@ scene(
   'a backup from the tab lists the same objects under the real API server',
   async (stage) => {
     const browser = await stage.browser(await stage.hub());
-    const tab = await browser.open('/?lesson=kubernetes');
+    const tab = await browser.open(`${PRACTICE}&lesson=kubernetes`);
     await browser.saves(stage.dir);
     await tab.leader();
+    await ready(tab);
     const run = await openTerminal(tab);
     await run(
       'kubectl create deployment hello --image=nginx --replicas=3',

@@ -109,7 +109,7 @@ async fn double(server: &Server, key: &str) -> api::Result<Response> {
     let url = format!("ws://{}/relay", server.address());
     let (mut socket, _): (Socket, _) = tokio_tungstenite::connect_async(url).await.expect("dial");
     let (cluster, who) = ("default".into(), ClientKind::Console);
-    let register = Register { cluster, build: String::new(), who };
+    let register = Register { cluster, build: String::new(), who, key: None };
     send(&mut socket, Frame::Register(register).encode()).await;
     let request = Request::Double(DoubleRequest { key: key.to_owned().into() });
     let body = ClientMessage::Request(Call { id: 1, request, ..<_>::default() }).encode_to_vec();
