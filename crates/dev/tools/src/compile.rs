@@ -84,7 +84,7 @@ pub(crate) enum Kind {
     Release,
     /// `up` and the tests: the same modules, with quick compression.
     Local,
-    /// The node's module in releases outside of the page, optimised for speed.
+    /// The node's module in releases outside of the page, which is larger and faster.
     Fast,
     /// Editing the page: cargo's development profile, which is incremental, and names of functions.
     Debug,

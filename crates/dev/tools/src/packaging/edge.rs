@@ -7,7 +7,7 @@ use crate::compile::{self, Kind};
 use crate::{root, run};
 use anyhow::{Context, Result};
 
-use super::site::Files;
+use super::site::{Files, collect};
 use super::{bindgen, generated, link};
 
 /// The directory of the cluster's Worker. Its imports determine the other scripts of the project.
@@ -25,16 +25,20 @@ pub(crate) fn build(kind: Kind) -> Result<PathBuf> {
     let modules = generated::modules(compile::OBJECT_MODULES, kind)?;
     generated::save(&modules)?;
     let sources = generated::package_with(&generated::with_fast_node(modules, kind)?)?;
-    let files = link::link(&sources, |path| path.starts_with(CLUSTER), link::file_name)?;
+    let mut files = link::link(&sources, |path| path.starts_with(CLUSTER), link::file_name)?;
     let (project, dir) = (root::path(PROJECT), root::target().join(kind.dir("edge")));
-    bindgen::remove_dir(&dir)?;
-    fs::create_dir_all(&dir)?;
-    for (name, bytes) in &files {
-        fs::write(dir.join(name), bytes).with_context(|| format!("cannot write {name}"))?;
-    }
     let config = fs::read_to_string(project.join(CONFIG)).context(CONFIG)?;
-    fs::write(dir.join(CONFIG), config.replace("{{modules}}", &module_list(&files)))?;
-    fs::copy(project.join(SITE_WORKER), dir.join(SITE_WORKER)).context(SITE_WORKER)?;
+    files.insert(CONFIG.into(), config.replace("{{modules}}", &module_list(&files)).into());
+    files.insert(SITE_WORKER.into(), fs::read(project.join(SITE_WORKER)).context(SITE_WORKER)?);
+    // An unchanged project stays, because another test may be using it.
+    let mut existing = Files::new();
+    if collect(&dir, "", &mut existing).is_err() || existing != files {
+        bindgen::remove_dir(&dir)?;
+        fs::create_dir_all(&dir)?;
+        for (name, bytes) in &files {
+            fs::write(dir.join(name), bytes).with_context(|| format!("cannot write {name}"))?;
+        }
+    }
     run::step("Built", &root::relative(&dir));
     Ok(dir)
 }

@@ -39,7 +39,7 @@ pub(crate) fn modules(modules: &'static [Module], kind: Kind) -> Result<Files> {
     Ok(files)
 }
 
-/// For a release, replaces the node's module by the one that is compiled for speed.
+/// For a release, replaces the node's module by the faster one.
 pub(crate) fn with_fast_node(mut files: Files, kind: Kind) -> Result<Files> {
     if kind == Kind::Release {
         files.extend(modules(&[compile::NODE_MODULE], Kind::Fast)?);

@@ -7,7 +7,7 @@
 //! and the modules of `go`.
 
 mod archive;
-mod bindgen;
+pub(crate) mod bindgen;
 pub(crate) mod constants;
 mod deb;
 pub(crate) mod dist;

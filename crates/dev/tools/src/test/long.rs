@@ -13,9 +13,10 @@ use self::list::{LONG_TESTS, LongTest};
 use self::results::{Row, is_fresh, read, record, sum};
 pub(super) use self::round::FAULT_CALLS;
 use self::round::Round;
-use super::{Need, prepare, reconcile};
+use super::{Need, checkpoint, prepare, reconcile};
 use crate::compile::Kind;
 use crate::digest::Digest;
+use crate::packaging::bindgen::remove_dir;
 use crate::{root, run};
 
 const RESULTS: &str = "tests/long-runs.tsv";
@@ -67,6 +68,7 @@ fn run_one(long: &LongTest, minutes: u64) -> Result<Row> {
         let previous = row.clone();
         row.result = "skipped".into();
         if prepared.missing.is_empty() {
+            let is_resumed = checkpoint::dir(name).exists();
             let (counts, result) = long.round.run(name, &prepared, minutes);
             let result = reconcile(counts, result).1;
             let result = result.inspect_err(|error| println!("\nFAILED {name}: {error:#}"));
@@ -74,6 +76,10 @@ fn run_one(long: &LongTest, minutes: u64) -> Result<Row> {
             row.result = if result.is_ok() { "passed" } else { "failed" }.into();
             row.result
                 .extend((counts.skipped > 0).then(|| format!(", {} skipped", counts.skipped)));
+            row.result.extend(is_resumed.then_some(", resumed"));
+            if row.has_passed() {
+                remove_dir(&checkpoint::dir(name))?;
+            }
         }
         row.seconds = start.elapsed().as_secs();
         // The file is written after every round, so that an interrupted run still counts.

@@ -7,6 +7,7 @@
 //! summary    N passed, N failed, N skipped
 //! ```
 
+mod checkpoint;
 mod count;
 mod etcd_suite;
 mod etcd_versions;

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 
 use super::count::{Counts, SKIPPED, after_marker};
 use super::quote::{failed, quote};
-use super::{Outcome, Prepared, attempt, tools, watchdog};
+use super::{Outcome, Prepared, attempt, checkpoint, tools, watchdog};
 use crate::compile::{self, Kind};
 use crate::packaging::{hooks, imports, site};
 use crate::{root, run, vopr};
@@ -73,6 +73,9 @@ pub(super) const PACKAGED: &[Need] =
 
 /// The tests that only long forms run. Lines that name single tests are for `tests/lib/slow.mjs`.
 const SLOW: &str = "tests/slow.txt";
+
+/// The files of the long test `lessons`, which the other long tests leave out.
+const LESSONS: [&str; 2] = ["page/tasks.test.mjs", "page/wander.test.mjs"];
 
 /// All steps. They begin in this order, the longest first, so that all jobs end together.
 pub(crate) const STEPS: &[Step] = &[
@@ -199,11 +202,22 @@ pub(super) fn step_tests(name: &str, long: bool, prepared: &Prepared) -> Outcome
         let (mut total, mut errors) = (Counts::default(), Vec::new());
         for file in step_files(name, long)? {
             let log = format!("{name}/{}", file.file_prefix().unwrap_or_default().display());
+            let saved = long.then(|| checkpoint::log(name, &file)).transpose()?;
+            if let Some(Ok(text)) = saved.as_ref().map(fs::read_to_string) {
+                run::step("Resuming", &format!("after {log}, which has passed on this code"));
+                total += Counts::of_node(&text);
+                continue;
+            }
             let (start, mut node) = (Instant::now(), node_tests(prepared, &[file]));
             node.env("KVORUM_BROWSER", name).env("KVORUM_LONG", if long { "1" } else { "0" });
             node.envs(long.then(|| ("KVORUM_TEST_SEED", (vopr::random_seed() >> 20).to_string())));
             let max_silence = if long { Duration::MAX } else { MAX_SILENCE };
-            let (counts, result) = logged_within(max_silence, &log, &mut node, Counts::of_node);
+            let (text, result) = logged_within(max_silence, &log, &mut node, str::to_owned);
+            let counts = Counts::of_node(&text);
+            if let (Some(saved), Ok(())) = (saved, &result) {
+                fs::create_dir_all(checkpoint::dir(name))?;
+                fs::write(saved, text)?;
+            }
             run::step(&format!("{} s", start.elapsed().as_secs()), &format!("{log}: {counts}"));
             total += counts;
             errors.extend(result.err().map(|error| format!("{error:#}")));
@@ -223,15 +237,13 @@ fn step_files(name: &str, long: bool) -> Result<Vec<PathBuf>> {
         _ => name.to_owned(),
     };
     let mut files = test_files(&root::path("tests").join(dir))?;
-    if long && matches!(name, "browser" | "lessons") {
-        let is_lesson = |file: &Path| {
-            ["tasks.test.mjs", "wander.test.mjs"].map(|it| file.ends_with(it)).contains(&true)
-        };
-        files.retain(|file| is_lesson(file) == (name == "lessons"));
-    } else if name == "firefox" {
+    if name == "firefox" {
         files.extend(test_files(&root::path("tests/page"))?);
     }
-    if !long {
+    if long {
+        let is_lesson = |file: &Path| LESSONS.iter().any(|it| file.ends_with(it));
+        files.retain(|file| is_lesson(file) == (name == "lessons"));
+    } else {
         let slow = slow_files(&fs::read_to_string(root::path(SLOW)).context(SLOW)?)?;
         files.retain(|file| !slow.contains(file));
     }

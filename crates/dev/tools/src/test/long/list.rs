@@ -149,7 +149,7 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
     },
     LongTest {
         name: "firefox",
-        about: "all browser tests in Firefox",
+        about: "the tests of `browser`, in Firefox",
         unit: "tests",
         covers: &["crates", "tests/page", "web", "worker"],
         round: Round::Once(
