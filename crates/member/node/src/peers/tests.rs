@@ -1,8 +1,8 @@
 //! Tests which handshakes and links a stranger can affect.
 
 use api::identity::Incarnation;
-use api::member_keys::PublicKey;
-use api::noise::Entropy;
+use api::member_keys::{KeyPair, PublicKey};
+use api::noise::{Entropy, StaticKeys};
 
 use super::*;
 
@@ -87,4 +87,19 @@ fn unknown_peers_cannot_refuse_a_member() {
     assert!(formed.refuser("2", 2, None, ours).is_none(), "the same name on another link");
     assert!(formed.refuser("2", 1, Some(Boot::default()), ours).is_none(), "another boot");
     assert!(peers_with_handshake(None).refuser("2", 1, None, None).is_none(), "it is unformed");
+}
+
+#[test]
+fn handshakes_without_a_response_are_repeated_less_often() {
+    let [own, remote] = [b"1", b"2"].map(|name| KeyPair::derive(1, name));
+    let keys = StaticKeys::new(&own, remote.public()).expect("a valid key");
+    let (mut channel, mut begun) = (channel::Channel::default(), Vec::new());
+    for ms in (0..=3000).step_by(100) {
+        if channel.needs_handshake(Time::at(ms)) {
+            let (handshake, _) = keys.initiate(&Entropy::seeded(ms), &[], &[]).expect("it fits");
+            channel.add_initiated(ms, handshake, Time::at(ms));
+            begun.push(ms);
+        }
+    }
+    assert_eq!(begun, [0, 300, 600, 1800, 3000]);
 }
