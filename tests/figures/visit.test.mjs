@@ -43,7 +43,8 @@ function visit() {
     if (answer === '') {
       seen.form = performance.now();
       find('.at-hand button').click();
-    } else if (answer?.startsWith('Stored')) {
+    } else if (answer && !answer.startsWith('Waiting')) {
+      seen.answer = answer;
       seen.headline = performance.getEntriesByName('first-contentful-paint')[0].startTime;
       seen.put = performance.now();
       clearInterval(timer);
@@ -64,7 +65,8 @@ scene('a first visit', async (stage) => {
   await page.addInitScript(visit);
   await page.goto(line.url);
   await until('the put', () => page.evaluate(() => self.seen.put), 120_000);
-  const { headline, form, put, silences } = await page.evaluate(() => self.seen);
+  const { answer, headline, form, put, silences } = await page.evaluate(() => self.seen);
+  assert.match(answer, /^Stored/);
   console.log('| a first visit | headline ms | form ms | first put ms |');
   console.log('| --- | ---: | ---: | ---: |');
   console.log(`| 10 Mbit/s, CPU / 4 | ${[headline, form, put].map(Math.round).join(' | ')} |`);
