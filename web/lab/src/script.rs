@@ -197,6 +197,16 @@ impl Script {
         Ok(())
     }
 
+    /// The name of the rule that is broken at the moment to show.
+    #[must_use]
+    pub fn broken_rule(&self) -> Option<&'static str> {
+        let last = self.inputs.iter().rev().find_map(|input| match input.action {
+            Action::Break(rule) if input.at <= self.at => Some(rule),
+            _ => None,
+        });
+        last.flatten().map(|rule| name_of(&RULES, rule))
+    }
+
     fn check(&self, action: &Action) -> Result<()> {
         let numbers = match action {
             Action::Freeze(m) | Action::Thaw(m) => vec![*m],
@@ -450,6 +460,13 @@ mod tests {
         }
         let long = format!("10 put 1 a={}", "x".repeat(WORD_MAX));
         assert!(Script::parse(&long).is_ok() && Script::parse(&(long + "x")).is_err());
+    }
+
+    #[test]
+    fn a_rule_is_broken_only_between_its_actions() {
+        let script = Script::parse("80 break sync; 90 break nothing").unwrap();
+        let rules = [79, 80, 90].map(|at| Script { at, ..script.clone() }.broken_rule());
+        assert_eq!(rules, [None, Some("sync"), None]);
     }
 
     #[test]

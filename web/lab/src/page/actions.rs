@@ -92,7 +92,7 @@ fn MemberActions(name: String) -> impl IntoView {
 fn summary(detail: &Detail) -> String {
     let mut text = match (&detail.reason, &detail.leader) {
         (Some(reason), _) => return reason.clone(),
-        (None, Some(leader)) => format!("Its leader is member {leader}"),
+        (None, Some(leader)) => format!("It takes member {leader} for the leader"),
         (None, None) => "It has no leader".into(),
     };
     if let Some(vote) = &detail.vote {
@@ -137,8 +137,9 @@ fn LinkActions(a: String, b: String) -> impl IntoView {
 fn ClusterActions() -> impl IntoView {
     let player = player();
     let has_faults = Memo::new(move |_| player.view.with(|view| !view.scene.faults.is_empty()));
+    let broken = Memo::new(move |_| player.broken_rule());
     let rule = move |(name, label): (&'static str, &'static str)| {
-        view! { <option value=name>{label}</option> }
+        view! { <option value=name prop:selected=move || broken.get() == name>{label}</option> }
     };
     let set_rule = move |event| player.act(&format!("break {}", event_target_value(&event)));
     let count = Memo::new(move |_| player.view.with(|view| view.scene.members.len()));

@@ -194,6 +194,12 @@ impl Player {
         })
     }
 
+    /// The name of the rule that is broken at the moment that is shown. Tracks that moment.
+    pub(super) fn broken_rule(self) -> &'static str {
+        let at = self.at.get() as u64;
+        self.with_lab(|lab| lab.script(at).broken_rule()).flatten().unwrap_or("nothing")
+    }
+
     /// The title for links.
     pub(super) fn title(self) -> String {
         self.with_lab(|lab| lab.title().to_owned()).unwrap_or_default()
