@@ -27,6 +27,6 @@ const start = ({ default: init }) => init({ module_or_path: module });
 import(`${path}.js?{{build}}`).then(start).catch((error) => {
   const box = document.getElementById("loading");
   if (box) {
-    box.textContent = `The page could not be started: ${error?.message ?? error}`;
+    box.textContent = `The web UI could not be started: ${error?.message ?? error}`;
   }
 });

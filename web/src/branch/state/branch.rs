@@ -233,7 +233,7 @@ impl Branch {
             self.is_saved.set(true);
             self.save_record();
             visit::replace(&format!("?branch={}", self.record.get_untracked().name));
-            Ok("The page of the cluster lists this branch from now on, under Data.".into())
+            Ok("The web UI of the cluster lists this branch from now on, under Data.".into())
         });
     }
 

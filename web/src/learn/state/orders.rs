@@ -36,5 +36,5 @@ pub async fn wait_until(what: &str, is_there: impl Fn() -> bool) -> Result<(), S
         }
         time::sleep(POLL_MS).await;
     }
-    Err(format!("the page has waited in vain for {what}"))
+    Err(format!("the web UI has waited in vain for {what}"))
 }

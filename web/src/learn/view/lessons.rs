@@ -94,7 +94,7 @@ pub(crate) fn next_button(lessons: Lessons) -> Option<impl IntoView> {
 pub(crate) fn status_line(attempt: Attempt) -> impl IntoView {
     let text = move || match attempt.status.get() {
         Status::Starting => "The cluster is starting…".into(),
-        Status::Preparing => "The page is preparing the cluster…".into(),
+        Status::Preparing => "The web UI is preparing the cluster…".into(),
         Status::Failed(why) => format!("The cluster could not be prepared: {why}"),
         Status::Ready => String::new(),
     };

@@ -201,7 +201,7 @@ impl Notice {
                 )
             }
             Self::AsksForHub => "Your browser may ask whether this site may reach apps on this \
-                 device: allow it, or the page cannot reach the hub or other members."
+                 device: allow it, or the web UI cannot reach the hub or other members."
                 .into(),
             Self::Forming { .. } => {
                 "A new cluster serves once a majority of its initial members runs.".into()
