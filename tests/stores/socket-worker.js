@@ -6,6 +6,11 @@ import { Running } from '../../worker/package/cloudflare/store/running.js';
 import { ahead, jump } from './ahead.js';
 import worker, { Store as Base, actions } from './store-worker.js';
 
+// workerd does not log these by itself.
+globalThis.addEventListener('unhandledrejection', ({ reason }) =>
+  console.error('Unhandled rejection:', reason?.stack ?? reason),
+);
+
 const awake = new Map();
 const { start } = Running;
 Running.start = async (parts, name, settings) => {
