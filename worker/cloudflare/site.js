@@ -1,4 +1,4 @@
-// The page's files for `cargo xtask edge`. On Cloudflare the platform serves them, as assets.
+// The web UI's files for `cargo xtask edge`. On Cloudflare the platform serves them, as assets.
 
 const TYPES = {
   css: 'text/css',

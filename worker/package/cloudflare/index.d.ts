@@ -133,7 +133,7 @@ export interface StoreClient extends Client {
   backup(): Promise<ReadableStream<Uint8Array>>;
   /** Replaces all data by that of a backup file. If the file is refused, nothing changes. */
   restore(file: ReadableStream | Blob | ArrayBuffer | ArrayBufferView): Promise<Restored>;
-  /** Reads the keys of the current revision as lines of JSON, which the page imports. */
+  /** Reads the keys of the current revision as lines of JSON, which the web UI imports. */
   export(): Promise<ReadableStream<Uint8Array>>;
   /** Uploads all changes to the archive now. */
   archive(): Promise<{ revision: number }>;
@@ -227,13 +227,13 @@ export interface ApiOptions extends Placement {
 export function serveApi(request: Request, stores: Stores, options: (ByToken | Checked) & ApiOptions): Promise<Response>;
 
 export interface PageOptions {
-  /** The path below which this Worker serves the page, such as `/admin/room-1/`. */
+  /** The path below which this Worker serves the web UI, such as `/admin/room-1/`. */
   base: string;
   /** The binding of the static assets, which have a copy of `node_modules/kvorum/page` in `kvorum/`. */
   assets: { fetch(request: Request): Promise<Response> };
 }
 
-/** Serves Kvorum's page for a store. Its user needs the access `admin`. */
+/** Serves the web UI for a store. Its user needs the access `admin`. */
 export function servePage(
   request: Request, stores: Stores, options: (ByToken | { store: string; access: 'admin' }) & PageOptions & Placement,
 ): Promise<Response>;

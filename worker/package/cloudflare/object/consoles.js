@@ -70,7 +70,7 @@ export class Consoles {
   }
 
   // The relay is busy while it sends.
-  #drop(conn, socket, code = CloseCode.Slow, reason = 'the page reads too slowly') {
+  #drop(conn, socket, code = CloseCode.Slow, reason = 'the web UI reads too slowly') {
     socket.close(code, reason);
     this.#sockets.delete(conn);
     queueMicrotask(() => this.#relay.closed(conn));

@@ -1,4 +1,4 @@
-// Kvorum's page for one store: its files from the Worker's assets, and its socket to the object.
+// The web UI for one store: its files from the Worker's assets, and its socket to the object.
 
 import { Code, EtcdError } from '../../client/error.js';
 import { checkOptions, shown } from '../../client/options.js';
@@ -8,7 +8,7 @@ import { refuse } from './serve.js';
 import { admission, checkOrigin } from './tokens.js';
 
 const COOKIE = 'kvorum-page';
-/** The directory of the page's files among the assets. */
+/** The directory of the web UI's files among the assets. */
 const FILES = '/kvorum/';
 const NO_FILES = `the assets have no ${FILES}: copy node_modules/kvorum/page there`;
 
@@ -42,7 +42,7 @@ export async function servePage(request, stores, options) {
     if (caller.access !== 'admin') {
       throw new EtcdError(
         Code.PermissionDenied,
-        "etcdserver: permission denied: the page needs the access 'admin'",
+        "etcdserver: permission denied: the web UI needs the access 'admin'",
       );
     }
     if (given !== null && 'secret' in options) {
@@ -79,7 +79,7 @@ async function file(assets, url, base) {
   if (url.pathname !== FILES) return response;
   const html = await response.text();
   if (!html.includes('kvorum-build')) throw new EtcdError(Code.NotFound, NO_FILES);
-  // The page adds `/relay` to this path.
+  // The web UI adds `/relay` to this path.
   const based = html.replace(
     '</head>',
     () => `<meta name="kvorum-base" content="${base.slice(0, -1)}"></head>`,

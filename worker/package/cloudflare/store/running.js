@@ -342,7 +342,7 @@ export class Running {
     this.host.forgetModule(this.wasm);
   }
 
-  /** Accepts the socket of Kvorum's page, until the caller's token ends. @param {Request} request @param {Caller} caller */
+  /** Accepts the socket of the web UI, until the caller's token ends. @param {Request} request @param {Caller} caller */
   async acceptConsole(request, { expires }) {
     this.#consoles ??= Consoles.open(this.host, new URL('/', request.url).href, () => {
       this.#consoles = undefined;
@@ -350,7 +350,7 @@ export class Running {
     return (await this.#consoles).accept(request, expires);
   }
 
-  /** Closes the sockets of Kvorum's page, whose writes cannot be held back. */
+  /** Closes the sockets of the web UI, whose writes cannot be held back. */
   dismissConsoles() {
     this.#consoles?.then((consoles) => consoles.dismiss());
   }
@@ -389,7 +389,7 @@ export class Running {
         this.setAlarm();
         break;
       case 'report':
-        // The page writes past `ask`.
+        // The web UI writes past `ask`.
         if (this.#consoles) this.#noteChange();
         break;
       case 'halted':
