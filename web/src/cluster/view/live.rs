@@ -379,8 +379,14 @@ fn ReplayControls(live: Live) -> impl IntoView {
 fn ReplayButton(live: Live, is_replaying: Memo<bool>) -> impl IntoView {
     let label =
         move || if is_replaying.get() { "Back to now" } else { "Replay the election slowly" };
-    let press = move |_| {
-        if is_replaying.get_untracked() { live.replay.set(None) } else { live.play() }
+    let press = move |event: leptos::ev::MouseEvent| {
+        if is_replaying.get_untracked() {
+            return live.replay.set(None);
+        }
+        live.play();
+        // The drawing is above the button, and may be out of sight on a phone.
+        let button = event_target::<web_sys::Element>(&event);
+        request_animation_frame(move || button.scroll_into_view_with_bool(false));
     };
     view! {
         <Show when=move || live.election.read().is_some()>
