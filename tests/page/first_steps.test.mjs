@@ -142,3 +142,18 @@ scene('a write that fails after a later one is still reported', async (stage) =>
   await press(tab, 'Put it');
   await tab.says(ANSWER, /^Stored.* An earlier write: Not confirmed/);
 });
+
+scene('a put waits for members whose locks are granted late', async (stage) => {
+  const hub = await stage.hub();
+  const tab = await (await stage.browser(hub)).open('about:blank');
+  await tab.page.addInitScript(() => {
+    const request = navigator.locks.request.bind(navigator.locks);
+    const late = new Promise((resolve) => addEventListener('submit', resolve, true)).then(
+      () => new Promise((resolve) => setTimeout(resolve, 1000)),
+    );
+    navigator.locks.request = (...args) => late.then(() => request(...args));
+  });
+  await tab.page.goto(hub.url);
+  await press(tab, 'Put it');
+  await tab.says(ANSWER, /^Stored/);
+});

@@ -6,7 +6,7 @@ import { need } from '../lib/env.mjs';
 import { FileServer } from '../lib/files.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
-import { PRACTICE, ready } from './lib/learner.mjs';
+import { PRACTICE, PREPARED_MS, ready } from './lib/learner.mjs';
 import { press } from './lib/page.mjs';
 import { openTerminal } from './lib/terminal.mjs';
 
@@ -30,7 +30,7 @@ async function openLesson(stage, name, { isStatic = false } = {}) {
   if (name) await ready(tab);
   const run = await openTerminal(tab);
   const { page } = tab;
-  const at = (title) => tab.says('[data-step=now] h3', new RegExp(`^${title}`));
+  const at = (title) => tab.says('[data-step=now] h3', new RegExp(`^${title}`), PREPARED_MS);
   /** Runs the commands of the current step, and returns all that they print. */
   const tryAll = async (only = /./) => {
     const buttons = page.locator('[data-step=now] .commands .unseen');

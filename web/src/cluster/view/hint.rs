@@ -15,7 +15,9 @@ pub(crate) fn NextStep(scene: RwSignal<Scene>) -> impl IntoView {
     let hint = memo(move || {
         let (scene, hosted) = (scene.read(), page.hosting.lifecycles.read());
         first_term.update_value(|term| *term = term.or(hint::leader(&scene).map(|m| m.term)));
-        if first_term.get_value().is_none() && page.relay.link.get() == Link::Opening {
+        let is_opening =
+            page.relay.link.get() == Link::Opening || page.hosting.pending_locks.get() > 0;
+        if first_term.get_value().is_none() && is_opening {
             return ("Connecting…".into(), Some(Action::Wait));
         }
         let own = hosted.iter().filter(|(_, state)| state.can_crash() || state.can_restart());

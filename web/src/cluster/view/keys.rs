@@ -117,8 +117,9 @@ pub(crate) fn KeysAtHand() -> impl IntoView {
 async fn wait_for_turn(page: Page, queue: StoredValue<Vec<u64>>, number: u64) {
     let is_undisturbed =
         || page.experiments.faults.read().is_empty() && page.experiments.frozen.read().is_empty();
-    let is_electing =
-        || !page.connection.has_leader.get() && page.roster.quorum().holds() && is_undisturbed();
+    // Members count as stopped until the page has their locks.
+    let may_elect = || page.roster.quorum().holds() || page.hosting.pending_locks.get() > 0;
+    let is_electing = || !page.connection.has_leader.get() && may_elect() && is_undisturbed();
     let is_behind = || queue.try_with_value(|queue| queue.first() != Some(&number)) == Some(true);
     queue.try_update_value(|queue| queue.push(number));
     while untrack(is_electing) || is_behind() {

@@ -23,7 +23,7 @@ pub(crate) struct Hosting {
     pub(crate) hosts: StoredValue<LiteMap<String, Host>, LocalStorage>,
     pub(crate) lifecycles: RwSignal<LiteMap<String, Lifecycle>>,
     pub(crate) reports: RwSignal<LiteMap<String, MemberReport>>,
-    pub(crate) pending_locks: StoredValue<u32>,
+    pub(crate) pending_locks: RwSignal<u32>,
     /// Members whose lock any page of this browser holds.
     pub(crate) locked: RwSignal<BTreeSet<String>>,
     /// Members that this page has seen running in this browser.

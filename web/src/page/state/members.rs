@@ -52,10 +52,10 @@ impl Page {
         // Navigating back to this page must not reclaim a member that has moved to another tab.
         let request_handover = address.member.is_some() && !visit::is_history_navigation();
         for name in address.members() {
-            self.hosting.pending_locks.update_value(|pending_locks| *pending_locks += 1);
+            self.hosting.pending_locks.update(|pending_locks| *pending_locks += 1);
             spawn_local(async move {
                 self.acquire_member(name, request_handover).await;
-                self.hosting.pending_locks.update_value(|pending_locks| *pending_locks -= 1);
+                self.hosting.pending_locks.update(|pending_locks| *pending_locks -= 1);
                 self.reroute();
                 // Check again, because reports that arrived while the page waited for the lock
                 // could not start the member.
@@ -167,14 +167,14 @@ impl Page {
     pub(crate) fn start_absent_member(self) {
         let Some(name) = self.address().member else { return };
         let is_busy =
-            self.hosting.pending_locks.get_value() > 0 || self.hosting.phase(&name).is_some();
+            self.hosting.pending_locks.get_untracked() > 0 || self.hosting.phase(&name).is_some();
         if is_busy || self.membership_of(&name) != Membership::Free {
             return;
         }
-        self.hosting.pending_locks.update_value(|pending_locks| *pending_locks += 1);
+        self.hosting.pending_locks.update(|pending_locks| *pending_locks += 1);
         spawn_local(async move {
             self.acquire_member(name, false).await;
-            self.hosting.pending_locks.update_value(|pending_locks| *pending_locks -= 1);
+            self.hosting.pending_locks.update(|pending_locks| *pending_locks -= 1);
         });
     }
 

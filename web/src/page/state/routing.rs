@@ -37,7 +37,7 @@ impl Page {
             .hosting
             .lifecycles
             .with_untracked(|lifecycles| lifecycles.values().any(Lifecycle::is_starting))
-            || self.hosting.pending_locks.get_value() > 0
+            || self.hosting.pending_locks.get_untracked() > 0
                 && self.relay.present.with_untracked(LiteMap::is_empty);
         let is_opening = is_starting && self.connection.route().is_none();
         let hub_up = self.relay.link.get_untracked() == Link::Up && !is_hub_unusable && !is_opening;
