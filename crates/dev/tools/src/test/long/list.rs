@@ -24,7 +24,7 @@ const PRODUCTS: [(&str, &str); 7] = [
     ("server", "fixtures library native-kill next-build upgrade"),
     ("page", "browser browser-kill firefox lessons wasm-pack webkit"),
     ("package", "node package"),
-    ("stores", "edge"),
+    ("stores", "edge fuzz-socket"),
     ("mixed", "mixed"),
     ("etcd", "clients etcd-suite etcd-versions fault-calls renewals robustness soak"),
     ("etcd", "kubectl kubernetes kubernetes-load"),
@@ -333,6 +333,10 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
     fuzz("fuzz-gateway", "fuzzing: requests in JSON", &["crates/etcd/gateway", FUZZER]),
     fuzz("fuzz-k8s", "fuzzing: the objects of Kubernetes", &["crates/cli/k8s", FUZZER]),
     LongTest {
+        round: Round::Many(PACKAGED, round::fuzz_socket),
+        ..fuzz("fuzz-socket", "fuzzing: the messages of a store's socket", SOCKETS)
+    },
+    LongTest {
         round: Round::FuzzProgram,
         ..fuzz("fuzz-certificate", "fuzzing: chains of certificates", CERTIFICATES)
     },
@@ -353,6 +357,7 @@ const FUZZER: &str = "crates/dev/sim/tests/fuzz";
 const CERTIFICATES: &[&str] = &["crates/kvorum/src/transport/tls", FUZZER];
 const TOKENS: &[&str] =
     &["crates/kvorum/src/server/jwt", "crates/kvorum/src/server/jwt.rs", FUZZER];
+const SOCKETS: &[&str] = &["crates/etcd", "crates/member", "tests/stores", "worker"];
 const FRAMES: &[&str] = &["crates/member/api", "crates/dev/sim/tests/fuzz"];
 const COMMANDS: &[&str] = &[
     "crates/member/api",

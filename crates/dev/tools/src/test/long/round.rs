@@ -103,6 +103,13 @@ pub(super) fn browser_kill(prepared: &Prepared) -> Outcome {
     logged("long-browser-kill", node.env("KVORUM_ROUNDS", "10"), rounds)
 }
 
+pub(super) fn fuzz_socket(prepared: &Prepared) -> Outcome {
+    let mut node = node_tests(prepared, &[root::path("tests/stores/socket-fuzz.test.mjs")]);
+    node.env("KVORUM_TEST_SEED", (vopr::random_seed() >> 20).to_string());
+    let inputs = |log: &str| Counts::new(count::fuzzed(&log.replace("# ", "")), 0);
+    logged("long-fuzz-socket", node.env("KVORUM_FUZZ_SECONDS", "60"), inputs)
+}
+
 /// Counts lines such as `# round 3: …`, which a test prints after each round.
 fn rounds(log: &str) -> Counts {
     let is_round = |line: &&str| line.trim_start_matches(['#', '\\', ' ']).starts_with("round ");
