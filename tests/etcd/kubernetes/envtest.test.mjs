@@ -18,7 +18,7 @@ scene(
     await symlink(need('KUBE_APISERVER'), join(stage.dir, 'kube-apiserver'));
     const env = { KVORUM: need('KVORUM_BIN'), KUBEBUILDER_ASSETS: stage.dir };
     const { text } = await run(dir, [...goTest, '-v'], env);
-    assert.match(text, /applied, but reported as failed.*^--- PASS/ms);
+    assert.match(text, /timed out, but was applied.*^--- PASS/ms);
   },
   { timeout: 1_800_000 },
 );
