@@ -124,7 +124,7 @@ scene(
   'a store survives random and damaged messages, and keeps each token to its rights',
   async (stage) => {
     const rooms = await startRooms(stage);
-    const [first, end] = [seeds(1)[0] % 2 ** 32, performance.now() + FUZZ_MS];
+    const [first, end] = [seeds(1)[0], performance.now() + FUZZ_MS];
     let [rounds, answers] = [0, 0];
     do answers += await fuzz(rooms, first + rounds++);
     while (performance.now() < end);

@@ -1,5 +1,7 @@
 // Seeded messages for a store's socket: valid ones, ones with wrong fields, and damaged text.
 
+import { seededRandom } from '../../worker/package/client/time.js';
+
 /** The keys that exist beforehand. Most of them are at the edges of the prefixes `a/` and `r/`. */
 export const KEYS = ['\0', 'a', 'a.', 'a/', 'a/1', 'a/2', 'a0', 'b/1', 'r', 'r/1', 'r0', 'z'];
 
@@ -16,22 +18,18 @@ const FIELDS = [
 ];
 
 export class Messages {
-  #state;
+  #random;
   #leases;
   #id = 0;
 
   /** `leases` has the IDs that requests name. */
   constructor(seed, leases) {
-    this.#state = seed >>> 0;
+    this.#random = seededRandom(`${seed}`);
     this.#leases = leases;
   }
 
-  /** A random whole number from 0, by a Weyl sequence and the finalizer of MurmurHash3. */
   below(limit) {
-    let bits = (this.#state = (this.#state + 0x9e3779b9) >>> 0);
-    bits = Math.imul(bits ^ (bits >>> 16), 0x85ebca6b);
-    bits = Math.imul(bits ^ (bits >>> 13), 0xc2b2ae35);
-    return ((bits ^ (bits >>> 16)) >>> 0) % limit;
+    return Math.floor(this.#random() * limit);
   }
 
   pick(list) {
