@@ -13,7 +13,7 @@ import { PATIENCE_MS } from '../lib/until.mjs';
 import { KEYS, Messages } from './socket-messages.mjs';
 
 const FUZZ_MS = 1000 * Number(process.env.KVORUM_FUZZ_SECONDS ?? 0);
-/** The messages for one store, and those between two checks of the other socket. */
+/** The bursts of messages for one store, and those between two checks of the other socket. */
 const [INPUTS, CHECK_EVERY] = [400, 50];
 const ROUND_MS = 150_000;
 /** The value of the keys that no token may read. It is a number, which an increment needs. */
@@ -30,7 +30,7 @@ const SCOPES = [
 ];
 const isReadable = (key) => /^[ar]\//.test(key);
 
-/** Opens a socket. Its `exchange` sends a message, and waits until the store has handled it. */
+/** Opens a socket. Its `exchange` sends messages, and waits until the store has handled them. */
 async function open(stores, token, heard) {
   const url = `${stores.url.replace('http', 'ws')}/one/v3/kvorum/socket`;
   const socket = new WebSocket(url, ['Bearer', token]);
@@ -44,8 +44,8 @@ async function open(stores, token, heard) {
     socket.isRefused ||= text.startsWith('{"error":');
     if (socket.isRefused || text.includes(`{"id":${BARRIER.id},`)) socket.emit('handled');
   });
-  socket.exchange = async (message) => {
-    socket.send(message);
+  socket.exchange = async (burst) => {
+    for (const message of burst) socket.send(message);
     socket.send(JSON.stringify([BARRIER]));
     const [problem] = await once(socket, 'handled', { signal: AbortSignal.timeout(PATIENCE_MS) });
     assert.ifError(problem);
@@ -93,11 +93,13 @@ async function fuzz({ stores, sockets: others }, seed) {
   for (let input = 1; input <= INPUTS; input += 1) {
     const user = messages.pick([0, 0, 0, 1]);
     const isNew = !sockets[user] || sockets[user].isRefused;
-    const message = isNew ? messages.greeting() : messages.requests();
+    const burst = Array.from({ length: messages.pick([1, 1, 1, 5]) }, () => messages.requests());
+    if (isNew) burst[0] = messages.greeting();
     try {
       if (isNew) sockets[user] = await open(stores, tokens[user], heard);
-      await sockets[user].exchange(message);
+      await sockets[user].exchange(burst);
       if (input % CHECK_EVERY === 0) {
+        if (input <= INPUTS / 2) assert.equal(await stores.act('starts', name), 1, 'a restart');
         if (input === INPUTS / 2) await stores.act('doze', name);
         const value = `${HIDDEN}${input}`;
         await Promise.all([etcd.put('a.', value), etcd.put('a0', value)]);
@@ -107,7 +109,7 @@ async function fuzz({ stores, sockets: others }, seed) {
       for (const text of heard.splice(0)) answers += check(text);
       assert.ifError(LOGGED_ERROR.exec(stores.log)?.[0]);
     } catch (error) {
-      console.log(`KVORUM_SEED=${seed}, input ${input}: ${String(message).slice(0, 2000)}`);
+      console.log(`KVORUM_SEED=${seed}, input ${input}: ${burst.join('\n').slice(0, 2000)}`);
       throw error;
     }
   }

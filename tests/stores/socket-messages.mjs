@@ -75,8 +75,9 @@ export class Messages {
       ['lease/grant', { TTL: 60, kvorum_ends_with_keys: true, kvorum_replaces: true }],
       [`lease/${this.pick(['revoke', 'keepalive', 'timetolive'])}`, { ID, keys: true }],
       [`election/${this.pick(['proclaim', 'resign'])}`, { leader, value }],
+      ['lock/lock', { name: key, lease: ID }],
       ['kvorum/present', presence],
-      [this.pick(['kvorum/leave', 'lock/unlock']), presence],
+      [this.pick(['kvorum/leave', 'kvorum/socket', 'lock/unlock']), presence],
       [this.pick(['kv/compaction', 'auth/enable', 'maintenance/snapshot']), { revision: 5 }],
     ]);
   }

@@ -1,15 +1,13 @@
-// Seeded tests of the one socket: clients on a bad network, and messages that no client sends. A seed
-// determines the calls and the faults, but not their timing. `KVORUM_SEED` runs one.
+// Seeded tests of the one socket, with clients on a bad network. A seed determines the calls and the
+// faults, but not their timing. `KVORUM_SEED` runs one.
 
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
 
 import { seededRandom } from '../../worker/package/client/time.js';
 import { startRooms, view } from '../lib/rooms.mjs';
 import { LONG, scene } from '../lib/scene.mjs';
 import { seeds } from '../lib/seeds.mjs';
-import { WebSocket } from '../lib/stores.mjs';
 import { sleep, until } from '../lib/until.mjs';
 
 const SEEDS = seeds(4);
@@ -139,118 +137,4 @@ for (const seed of SEEDS) {
     console.log(`${unknown.length} of ${outcomes.flat().length} outcomes are unknown`);
     assert.ok(unknown.length <= plan.length / 2, `${unknown[0]?.error}`);
   });
-
-  scene(
-    `no message gets past its token or disturbs another client, seed ${seed}`,
-    async (stage) => {
-      const { stores, page, sockets } = await startRooms(stage);
-      const [pick, { etcd }] = [chooser(seed), await page('a')];
-      await etcd.put('secret', 'hidden');
-      const bystander = view(etcd, 'a/k');
-      const token = await stores.token('a', 'write', { prefix: 'a/' });
-      const odd = () =>
-        pick(
-          undefined,
-          null,
-          -1,
-          0,
-          1.5,
-          1e99,
-          '',
-          '1,"x":',
-          'AA==',
-          btoa('secret'),
-          [],
-          [[]],
-          { toString: 1 },
-          true,
-          'é'.repeat(9000),
-        );
-      const spoil = (part) => {
-        if (pick(true, ...Array(24))) return odd();
-        if (Array.isArray(part)) return part.map(spoil);
-        return typeof part === 'object'
-          ? Object.fromEntries(Object.entries(part).map(([name, field]) => [name, spoil(field)]))
-          : part;
-      };
-      let [lastId, answers] = [0, 0];
-      const request = () => {
-        const pair = {
-          key: btoa(pick('a/k', 'a/k', 'a/j', 'secret')),
-          range_end: '',
-          value: 'eA==',
-          prev_kv: true,
-        };
-        const [path, body] = pick(
-          [
-            pick(
-              'kv/put',
-              'kv/range',
-              'kv/deleterange',
-              'lock/lock',
-              'auth/enable',
-              'kvorum/socket',
-            ),
-            pair,
-          ],
-          ['kv/txn', pick({ success: [{ request_put: pair }] }, { kvorum_increment: pair })],
-          ['lease/grant', { TTL: 600, kvorum_write: { ...pair, ttl: 600 } }],
-          [
-            'watch',
-            { create_request: { ...pair, start_revision: pick(0, 1, 1e9), filters: ['NODELETE'] } },
-          ],
-          [pick('kvorum/present', 'kvorum/leave'), { ...pair, id: 'x', resumes: false }],
-        );
-        const id = (lastId += pick(0, 1, 1, 1));
-        const call = {
-          id,
-          path: `/v3/${path}`,
-          body: JSON.stringify(spoil(body)),
-          until: Date.now() + 30_000,
-          acked: id,
-          paced: true,
-        };
-        return pick(call, call, call, call, spoil(call), { cancel: id - 1 });
-      };
-      for (let round = 0; round < (LONG ? 300 : 60); round += 1) {
-        const socket = new WebSocket(`${stores.url.replace('http', 'ws')}/one/v3/kvorum/socket`, [
-          'Bearer',
-          token,
-        ]);
-        const heard = [];
-        const ended = new Promise((resolve) => {
-          socket.on('close', resolve).on('message', (data) => {
-            heard.push(`${data}`);
-            if (/^\{"error"|"id":999999,/.test(data)) resolve();
-          });
-        });
-        await once(socket, 'open');
-        const messages = [
-          spoil({ session: pick('a', 'b') }),
-          ...Array.from({ length: 6 }, () => [request(), request()]),
-        ];
-        for (const text of messages.map((message) => `${JSON.stringify(message)}`))
-          socket.send(
-            pick(...Array(40).fill(text), Buffer.from(text), text.slice(0, -2), '['.repeat(99_999)),
-          );
-        socket.send('[{"id":999999,"path":"","body":""}]');
-        await ended;
-        socket.terminate();
-        for (const text of heard) {
-          assert.ok(!text.includes(btoa('hidden')), text);
-          answers += JSON.parse(text).result?.filter?.(({ answer }) => answer).length ?? 0;
-        }
-      }
-      assert.ok(answers > 60, `${answers}`);
-      await etcd.put('a/k', 'end');
-      await bystander.shows('end');
-      const outside = (await etcd.get('', ALL)).kvs.filter(({ key }) => !key.startsWith('a/'));
-      assert.deepEqual(
-        outside.map(({ key, modRevision }) => [key, modRevision]),
-        [['secret', 2]],
-      );
-      assert.deepEqual([sockets.length, await stores.act('starts', 'a')], [1, 1]);
-      assert.doesNotMatch(stores.log, /Uncaught.*(Type|Range|Syntax|Etcd)Error/);
-    },
-  );
 }
