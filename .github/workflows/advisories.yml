@@ -17,4 +17,5 @@ jobs:
       - uses: taiki-e/install-action@v2
         with:
           tool: cargo-audit
-      - run: cargo-audit audit
+      # That advisory is about protobuf's parser. crates/patches/protobuf shares only its name and version.
+      - run: cargo-audit audit --ignore RUSTSEC-2024-0437

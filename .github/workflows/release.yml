@@ -5,6 +5,10 @@ on:
     tags: ["v*"]
 permissions:
   contents: read
+env:
+  GH_REPO: ${{ github.repository }}
+  PRERELEASE: ${{ contains(github.ref_name, '-') }}
+  NPM_TAG: ${{ contains(github.ref_name, '-') && 'next' || 'latest' }}
 jobs:
   version:
     runs-on: ubuntu-24.04
@@ -52,10 +56,6 @@ jobs:
     runs-on: ubuntu-24.04
     permissions:
       contents: write
-    env:
-      GH_REPO: ${{ github.repository }}
-      PRERELEASE: ${{ contains(github.ref_name, '-') }}
-      NPM_TAG: ${{ contains(github.ref_name, '-') && 'next' || 'latest' }}
     steps:
       - uses: actions/download-artifact@v4
         with:
@@ -73,28 +73,54 @@ jobs:
       - name: Check the npm package
         run: npm publish --dry-run --tag "$NPM_TAG" ./release/*.tgz
       - run: pipx run twine check --strict release/*.whl
-      # The release exists already if this job is repeated after a later step has failed.
+      # A repeated run keeps the release. A draft may lack files, and a moved tag has other files.
       - name: Create the release
         env:
           GH_TOKEN: ${{ github.token }}
         run: |
-          gh release view "$GITHUB_REF_NAME" && exit 0
+          if notes=$(gh release view "$GITHUB_REF_NAME" --json isDraft,body --jq 'select(.isDraft | not).body'); then
+            [[ $notes == *"$GITHUB_SHA"* ]] && exit 0
+            echo "::error::The release is a draft, or not from this commit. Delete it, and repeat this job."
+            exit 1
+          fi
           gh release create "$GITHUB_REF_NAME" --verify-tag --prerelease="$PRERELEASE" release/* \
-            --notes "[Changelog]($GITHUB_SERVER_URL/$GH_REPO/blob/$GITHUB_REF_NAME/CHANGELOG.md)"
+            --notes "[Changelog]($GITHUB_SERVER_URL/$GH_REPO/blob/$GITHUB_REF_NAME/CHANGELOG.md), commit $GITHUB_SHA."
+  # Each destination has its own job, so that one refusal does not stop the others.
+  pypi:
+    needs: release
+    runs-on: ubuntu-24.04
+    steps:
       - name: Publish to PyPI, if the secret is set
         env:
+          GH_TOKEN: ${{ github.token }}
           TWINE_USERNAME: __token__
           TWINE_PASSWORD: ${{ secrets.PYPI_TOKEN }}
         run: |
           [ -n "$TWINE_PASSWORD" ] || exit 0
-          pipx run twine upload --non-interactive --skip-existing release/*.whl
-      - name: Publish to npm, if the secret is set
+          gh release download "$GITHUB_REF_NAME" --pattern '*.whl'
+          pipx run twine upload --non-interactive --skip-existing ./*.whl
+  npm:
+    needs: release
+    if: vars.NPM_PUBLISH == 'true'
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: read
+      id-token: write
+    steps:
+      # Trusted publishing needs npm 11.5.1.
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+      - name: Publish to npm
         env:
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+          GH_TOKEN: ${{ github.token }}
         run: |
-          [ -n "$NPM_TOKEN" ] || exit 0
-          registry=$(npm config get registry)
-          npm publish "--${registry#https:}:_authToken=$NPM_TOKEN" --tag "$NPM_TAG" ./release/*.tgz
+          gh release download "$GITHUB_REF_NAME" --pattern '*.tgz'
+          tar -xzf ./*.tgz
+          cd package
+          # npm refuses a package that does not name the repository that publishes it.
+          npm pkg set repository.type=git "repository.url=git+$GITHUB_SERVER_URL/$GH_REPO.git"
+          npm publish --tag "$NPM_TAG"
   pages:
     needs: release
     if: ${{ !contains(github.ref_name, '-') }}
@@ -118,6 +144,10 @@ jobs:
           KVORUM_SITE_URL: ${{ steps.pages.outputs.base_url }}/
       - uses: actions/upload-pages-artifact@v3
         with:
+          # The artifact of an earlier attempt stays, and two of one name cannot be deployed.
+          name: site-${{ github.run_attempt }}
           path: target/site
       - id: deploy
         uses: actions/deploy-pages@v4
+        with:
+          artifact_name: site-${{ github.run_attempt }}
