@@ -1,9 +1,10 @@
-//! A backup in progress delays purges, and nothing else.
+//! What delays purges: a backup in progress, which delays nothing else, and flushes.
 
 use std::sync::Arc;
 
 use api::history::{HistoryPartRequest, HistoryPartResponse};
 use api::kv::{CompactionRequest, DeleteRangeRequest, PutRequest, RangeRequest};
+use api::maintenance::DefragmentRequest;
 use api::session::{Call, ClientMessage, Request, Response, ServerMessage};
 use api::{Bytes, Error};
 use backup::{Export, Import};
@@ -184,4 +185,26 @@ fn a_purge_within_the_last_part_of_the_history_fails_its_read() {
     };
     assert_eq!(read.id, 2, "the purge has to end first");
     assert!(read.result.map(drop).unwrap_err().to_string().contains("start over"));
+}
+
+#[test]
+fn flushes_without_a_pause_do_not_hold_back_purges_until_the_quota_is_exceeded() {
+    for defragments in [false, true] {
+        let quota_bytes = 20 * PUTS as u64 * VALUE_BYTES as u64;
+        let limits = StorageLimits { quota_bytes, flush_rows: 1, ..StorageLimits::NATIVE };
+        let mut member = Member::start(limits);
+        member.put(PUTS);
+        member.cluster.run_until(member.cluster.now() + 1000);
+        member.cluster.slow_jobs("1", 100);
+        if defragments {
+            // No purge begins before the copy has ended.
+            let call = Call::new(2, DefragmentRequest::default().into());
+            member.cluster.send_message("1", &ClientMessage::Request(call));
+        }
+        for revision in PUTS..25 * PUTS {
+            member.cluster.run_until(member.cluster.now() + 50);
+            member.put(1);
+            member.call(CompactionRequest { revision, physical: false }).unwrap();
+        }
+    }
 }

@@ -87,18 +87,29 @@ impl Jobs<'_> {
             }
             Next::Filling(_) | Next::None => {}
         }
-        self.snapshot_job().or_else(|| self.flush_job()).or_else(|| self.purge_job()).or_else(
-            || {
-                let (base, min_size) =
-                    (self.state.store.base()?, self.local.config.limits.rewrite_bytes);
-                self.scheduler.copy_job(
-                    base,
-                    min_size,
-                    self.local.sleeps.is_some(),
-                    self.local.now(),
-                )
-            },
-        )
+        self.snapshot_job()
+            .or_else(|| self.overdue_job())
+            .or_else(|| self.flush_job())
+            .or_else(|| self.purge_job())
+            .or_else(|| self.copy_job())
+    }
+
+    /// On a slow disk, the next flush may be due whenever one ends. Once space is tight, flushes
+    /// therefore take turns with a purge, or with the copy for which the purge waits.
+    fn overdue_job(&mut self) -> Option<(JobKind, Job)> {
+        let has_turn = std::mem::take(&mut self.scheduler.has_just_flushed);
+        if !has_turn || !is_tight(self.local, self.state, self.space) {
+            return None;
+        }
+        match self.scheduler.next {
+            Next::Filling(Source::Local) => self.copy_job(),
+            _ => self.purge_job(),
+        }
+    }
+
+    fn copy_job(&self) -> Option<(JobKind, Job)> {
+        let (base, min_size) = (self.state.store.base()?, self.local.config.limits.rewrite_bytes);
+        self.scheduler.copy_job(base, min_size, self.local.sleeps.is_some(), self.local.now())
     }
 
     /// The next disk job for the incoming snapshot. Also requests more pieces if there is space.
@@ -302,6 +313,7 @@ impl Jobs<'_> {
         };
         self.use_base(base);
         self.scheduler.flushed = applied_state.applied;
+        self.scheduler.has_just_flushed = true;
         self.scheduler.flushed_conf = self.local.members_in(applied_state).conf();
         self.cut_log();
     }
