@@ -5,6 +5,7 @@ import assert from 'node:assert/strict';
 import { operate } from './lib/health.mjs';
 import { openLessonTab } from './lib/learner.mjs';
 import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 import { openTerminal } from './lib/terminal.mjs';
 
 const PKI = '/etc/kubernetes/pki/etcd';
@@ -111,4 +112,25 @@ scene('four members of the Lab survive no more failures than three, and five do'
     await crash('follower');
     await done(second);
   }
+});
+
+scene("the Lab's menus follow an undo, and a new start within the same frame", async (stage) => {
+  const { tab, press } = await openLesson(stage, 'lab&lesson=minority');
+  const shows = (menu, value) => until(value, async () => (await menu.inputValue()) === value);
+  const size = tab.page.locator('#size');
+  await size.evaluate((menu) => {
+    menu.value = '2';
+    menu.dispatchEvent(new Event('change', { bubbles: true }));
+    [...document.querySelectorAll('button')]
+      .find((it) => /step again/.test(it.textContent))
+      .click();
+  });
+  await shows(size, '3');
+  await tab.page.locator('[data-node="1"]').click();
+  const clock = tab.page.getByLabel('Clock');
+  const [changed] = await clock.selectOption({ index: 2 });
+  await press('Slower');
+  await clock.selectOption('100');
+  await press('Undo');
+  await shows(clock, changed);
 });

@@ -57,7 +57,7 @@ fn MemberActions(name: String) -> impl IntoView {
     };
     let clock = move |(percent, label): (u64, &'static str)| {
         let chosen = move || detail.with(|d| d.as_ref().is_some_and(|d| d.clock == percent));
-        view! { <option value=percent.to_string() selected=chosen>{label}</option> }
+        view! { <option value=percent.to_string() prop:selected=selected(chosen)>{label}</option> }
     };
     view! {
         <div class="actions" role="group" aria-label=format!("Member {name}")>
@@ -139,12 +139,14 @@ fn ClusterActions() -> impl IntoView {
     let has_faults = Memo::new(move |_| player.view.with(|view| !view.scene.faults.is_empty()));
     let broken = Memo::new(move |_| player.broken_rule());
     let rule = move |(name, label): (&'static str, &'static str)| {
-        view! { <option value=name prop:selected=move || broken.get() == name>{label}</option> }
+        let chosen = move || broken.get() == name;
+        view! { <option value=name prop:selected=selected(chosen)>{label}</option> }
     };
     let set_rule = move |event| player.act(&format!("break {}", event_target_value(&event)));
     let count = Memo::new(move |_| player.view.with(|view| view.scene.members.len()));
     let size = move |size: usize| {
-        view! { <option value=size prop:selected=move || count.get() == size>{size}</option> }
+        let chosen = move || count.get() == size;
+        view! { <option value=size prop:selected=selected(chosen)>{size}</option> }
     };
     let resize = move |event| player.start_anew(&format!("members {}", event_target_value(&event)));
     view! {
@@ -166,5 +168,15 @@ fn ClusterActions() -> impl IntoView {
                 <select id="rules" on:change=set_rule>{RULES.map(rule).collect_view()}</select>
             </label>
         </div>
+    }
+}
+
+/// Whether a menu's option is selected. It is set again after each action and each new script,
+/// because the user's choice may have been refused, or undone before it was drawn.
+fn selected(is_chosen: impl Fn() -> bool + Send + Sync + 'static) -> impl Fn() -> bool + Copy {
+    let (player, is_chosen) = (player(), Memo::new(move |_| is_chosen()));
+    move || {
+        player.action_error.track();
+        is_chosen.get()
     }
 }

@@ -56,7 +56,8 @@ pub(super) fn Client(picked: RwSignal<Option<Part>>) -> impl IntoView {
             let name = name.clone();
             move || member.get() == name
         };
-        view! { <option value=name.clone() selected=selected>{format!("member {name}")}</option> }
+        let label = format!("member {name}");
+        view! { <option value=name prop:selected=selected>{label}</option> }
     };
     view! {
         <form class="client" aria-label="A client" on:submit=put>
