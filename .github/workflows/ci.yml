@@ -38,8 +38,6 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       # The home belongs to the runner's user, and Firefox may then refuse to run as root.
       - run: chown root "$HOME"
-      # The image has Python, but cannot make virtual environments.
-      - run: apt-get update && apt-get install -y --no-install-recommends python3-venv
       - run: rustup component add clippy rustfmt
       # With this directory, .ci/run builds where the cache is restored.
       - run: mkdir -p target

@@ -120,6 +120,8 @@ jobs:
           cd package
           # npm refuses a package that does not name the repository that publishes it.
           npm pkg set repository.type=git "repository.url=git+$GITHUB_SERVER_URL/$GH_REPO.git"
+          # npm's site cannot follow links to the manual inside the package.
+          sed -i "s|](page/docs/|](https://${GH_REPO%/*}.github.io/${GH_REPO#*/}/docs/|g" README.md
           npm publish --tag "$NPM_TAG"
   pages:
     needs: release

@@ -133,7 +133,7 @@ fn debian(installed: &Files) -> Result<(String, Vec<u8>)> {
          Maintainer: The Kvorum developers <kvorum@localhost>\nInstalled-Size: {kilobytes}\n\
          Section: database\nPriority: optional\n\
          Description: etcd that runs wherever WebAssembly does\n \
-         A member of an etcd cluster, its command line, and a page that runs a whole\n \
+         A member of an etcd cluster, its command line, and a web UI that runs a whole\n \
          cluster in a browser.\n"
     );
     let sums: String =

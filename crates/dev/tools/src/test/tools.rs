@@ -176,7 +176,11 @@ pub(super) fn when_changed(
 
 /// Go, Python, and a wheel with the debug build of the program.
 pub(super) fn fixtures() -> Result<Env> {
-    let python = find_or_install("PYTHON", &["python3"], "Python", &["python3", "python3-venv"])?;
+    let python = find_or_install("PYTHON", &["python3"], "Python", &["python3"])?;
+    // Debian's Python makes no virtual environments without a further package.
+    if run::output(run::command(&python).args(["-c", "import ensurepip"])).is_err() {
+        install_packages("PYTHON", "Python with venv", &["python3-venv"])?;
+    }
     let (program, dir) = (compile::program("kvorum")?, root::target().join("wheel"));
     // The program of a debug build is too large to be compressed in good time.
     let (name, bytes) = wheel::wheel(fs::read(&program)?, flate2::Compression::none())?;
@@ -213,6 +217,11 @@ fn find_or_install(
     if let Some(found) = run::find(names) {
         return Ok(found);
     }
+    install_packages(variable, what, packages)?;
+    run::find(names).ok_or_else(|| anyhow!("{what} is not on the PATH: put it in {variable}"))
+}
+
+fn install_packages(variable: &str, what: &str, packages: &[&str]) -> Result<()> {
     let packages = packages.join(" ");
     let hint = format!("{what} is needed: sudo apt-get install -y {packages}");
     if !can_install() {
@@ -224,8 +233,7 @@ fn find_or_install(
     };
     let mut install = vec!["install", "-y", "-qq", "--no-install-recommends"];
     install.extend(packages.split(' '));
-    apt(&["update", "-qq"]).and_then(|()| apt(&install)).with_context(|| hint.clone())?;
-    run::find(names).ok_or_else(|| anyhow!(hint))
+    apt(&["update", "-qq"]).and_then(|()| apt(&install)).context(hint)
 }
 
 /// Whether this program can install packages: it needs root and `apt-get`.
