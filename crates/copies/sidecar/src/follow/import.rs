@@ -61,7 +61,7 @@ impl Importer<'_> {
                  cluster at {newest}"
             )));
         }
-        let mut tombstones = match compact_revision > revision && revision > 1 {
+        let mut tombstones = match revision > 1 {
             true => self.missing_tombstones(&loaded, revision, compact_revision).await?,
             false => Vec::new(),
         };
@@ -139,28 +139,34 @@ impl Importer<'_> {
     }
 
     /// Synthesizes tombstones for local keys whose deletion the followed cluster has compacted.
-    /// Fails if a key that has not changed there since the local `revision` is different here.
+    /// Fails if a key that has not changed there since the local `revision` is different here:
+    /// that cluster may have been restored since the feed has last checked it.
     async fn missing_tombstones(
         &self,
         loaded: &Loaded,
         revision: i64,
         compact_revision: i64,
     ) -> Result<Vec<(Revision, HistoryRow)>> {
-        let is_compacted =
-            |row: &HistoryRow| decode_row_key(&row.key).is_ok_and(|at| at.main <= compact_revision);
+        // The backup has the keys at the local revision, unless that one is compacted.
+        let nearest = revision.max(compact_revision);
+        let is_needed =
+            |row: &HistoryRow| decode_row_key(&row.key).is_ok_and(|at| at.main <= nearest);
         let mut theirs = BTreeMap::new();
         let mut pass = loaded.pass(self.status, "looking for deletions");
         while let Some(rows) = pass.next().await? {
-            let rows = rows.into_iter().take_while(is_compacted);
+            let rows = rows.into_iter().take_while(is_needed);
             theirs.extend(rows.filter_map(|row| self.followed(row)).map(|row| Version::of(&row)));
         }
         let mut ours = local::keys(self.member).await?;
-        for (key, theirs) in theirs {
-            let ours = ours.remove(&key);
-            if theirs.is_some_and(|theirs| theirs.revision <= revision) && ours != theirs {
-                return Err(self.comparer.stop_serving(revision, &key_differs(&key)).await);
-            }
+        let has_gap = nearest > revision;
+        let different = theirs.iter().find_map(|(key, theirs)| {
+            let is_unchanged = !has_gap || theirs.is_some_and(|it| it.revision <= revision);
+            (ours.remove(key) != *theirs && is_unchanged).then_some(key)
+        });
+        if let Some(key) = different.or(ours.keys().next().filter(|_| !has_gap)) {
+            return Err(self.comparer.stop_serving(revision, &key_differs(key)).await);
         }
+        drop(theirs);
         let main = revision + 1;
         let deletion = |(sub, key)| {
             let row = KeyValue { key, mod_revision: main, ..KeyValue::default() };

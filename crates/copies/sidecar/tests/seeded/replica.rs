@@ -161,6 +161,11 @@ fn a_replica_that_serves_equals_its_source() {
 }
 
 #[test]
+fn a_restore_that_undoes_the_compaction_behind_a_gap_mixes_no_histories() {
+    assert_eq!(run(play(1_886_188_919_062_567, false)), Ok(()));
+}
+
+#[test]
 fn a_replica_that_trusts_the_watches_of_old_versions_is_noticed() {
     let is_noticed = |seed| run(play(seed, true)).is_err_and(|why| why.contains("never had"));
     assert!((0..20).any(is_noticed));
