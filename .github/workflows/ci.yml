@@ -20,19 +20,19 @@ jobs:
     timeout-minutes: ${{ inputs.command && 360 || 120 }}
     steps:
       # Some tests build earlier releases.
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v6
         with:
           go-version-file: tests/go.mod
           cache-dependency-path: tests/go.sum
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v6
         with:
           node-version: 20
       # Long tests install Kubernetes and wasm-pack from conda-forge.
       - if: inputs.command
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
