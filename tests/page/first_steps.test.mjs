@@ -75,7 +75,8 @@ scene("the question before a restore leaves the terminal's keystrokes alone", as
     "sed -i 's#/var/lib/etcd#/var/lib/new#' /etc/kubernetes/manifests/etcd.yaml",
   );
   await button(tab, 'Restore it').waitFor();
-  await tab.page.keyboard.type('put a new\n');
+  await tab.page.keyboard.type('put a new');
+  await tab.page.keyboard.press('Enter');
   await tab.says('.newest li', /^anew$/);
   await press(tab, 'Restore it');
   await tab.says('.newest li', /^aold$/);
@@ -147,6 +148,8 @@ scene('a put waits for members whose locks are granted late', async (stage) => {
   const hub = await stage.hub();
   const tab = await (await stage.browser(hub)).open('about:blank');
   await tab.page.addInitScript(() => {
+    // Firefox also runs this script in the blank page, which has no locks.
+    if (!navigator.locks) return;
     const request = navigator.locks.request.bind(navigator.locks);
     const late = new Promise((resolve) => addEventListener('submit', resolve, true)).then(
       () => new Promise((resolve) => setTimeout(resolve, 1000)),

@@ -18,7 +18,8 @@ scene('a full quota raises NOSPACE, and writes succeed again after a compaction'
   let refusal = '';
   for (let n = 0; !refusal && n < 1024; n += 1) {
     const { code, err } = await etcdctl.try(['put', `large/${n}`], VALUE);
-    if (code !== 0) refusal = err;
+    // One member's disk may fill before the others', which raises no alarm yet.
+    if (code !== 0 && !err.includes("this member's disk is full")) refusal = err;
   }
   assert.match(refusal, /etcdserver: mvcc: database space exceeded/);
   await tab.noticeSays(/NOSPACE/);
