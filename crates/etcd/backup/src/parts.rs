@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hasher as _};
 use std::sync::Arc;
 
-use api::Message as _;
 use api::history::HistoryRow;
 use api::kv::KeyValue;
+use api::{Bytes, Message as _};
 
 use crate::KEY;
 use crate::export::HASH_BYTES;
@@ -29,7 +29,7 @@ pub struct Parts {
     damage: Option<Invalid>,
     size: u64,
     read: u64,
-    has_bump: bool,
+    bump: Option<Bytes>,
 }
 
 /// The SHA-256 of the beginning of a file.
@@ -66,7 +66,7 @@ impl Import {
             damage: None,
             size: self.source.size(),
             read: 0,
-            has_bump: false,
+            bump: None,
         }
     }
 }
@@ -82,7 +82,13 @@ impl Parts {
     /// is no change of a key, but etcd keeps it for ever, and includes it in HashKV.
     #[must_use]
     pub fn has_bump(&self) -> bool {
-        self.has_bump
+        self.bump.is_some()
+    }
+
+    /// The key of the last such row, which encodes the raised revision.
+    #[must_use]
+    pub fn bump_key(&self) -> Option<&Bytes> {
+        self.bump.as_ref()
     }
 
     fn read_rows(&mut self) -> Result<Vec<HistoryRow>> {
@@ -94,7 +100,7 @@ impl Parts {
             bytes += key.len() + value.len() + size_of::<HistoryRow>();
             self.read = self.size - pairs.unread();
             match value.is_empty() {
-                true => self.has_bump = true,
+                true => self.bump = Some(key),
                 false => rows.push(HistoryRow { key, value }),
             }
         }

@@ -179,7 +179,7 @@ impl Comparer {
                 return Ok(Comparison::Equal { revision, method: Method::Hash });
             }
             // Only a backup shows whether a bumped revision is the cause.
-            let has_bump = load_backup(&self.source, &self.status).await?.has_bump;
+            let has_bump = load_backup(&self.source, &self.status).await?.bumped_to > 0;
             self.has_bump.store(has_bump, Ordering::Relaxed);
             if has_hash() {
                 return different(format!("HashKV is {ours} here, and {theirs} there"));

@@ -75,7 +75,7 @@ impl Importer<'_> {
             incomplete: true,
             ..<_>::default()
         };
-        self.comparer.begin_import(loaded.has_bump);
+        self.comparer.begin_import(loaded.bumped_to > 0);
         // End the watches even if no row follows: they may miss changes that were compacted.
         let empty = ChangeBatch { rows: Vec::new(), more: false, before: 0 };
         local::propose(self.member, request(empty)).await?;
@@ -149,24 +149,31 @@ impl Importer<'_> {
     ) -> Result<Vec<(Revision, HistoryRow)>> {
         // The backup has the keys at the local revision, unless that one is compacted.
         let nearest = revision.max(compact_revision);
-        let is_needed =
-            |row: &HistoryRow| decode_row_key(&row.key).is_ok_and(|at| at.main <= nearest);
         let mut theirs = BTreeMap::new();
         let mut pass = loaded.pass(self.status, "looking for deletions");
         while let Some(rows) = pass.next().await? {
-            let rows = rows.into_iter().take_while(is_needed);
-            theirs.extend(rows.filter_map(|row| self.followed(row)).map(|row| Version::of(&row)));
+            theirs.extend(rows.into_iter().filter_map(|row| {
+                let at = decode_row_key(&row.key).ok().filter(|at| at.main <= nearest)?;
+                let (key, version) = Version::of(&self.followed(row)?);
+                Some((key, (at.main, version)))
+            }));
         }
         let mut ours = local::keys(self.member).await?;
+        for (key, (changed_at, theirs)) in theirs {
+            if ours.remove(&key) != theirs && changed_at <= revision {
+                return Err(self.comparer.stop_serving(revision, &key_differs(&key)).await);
+            }
+        }
+        // The remaining keys were deleted in a compacted gap, unless a restore has lost them.
         let has_gap = nearest > revision;
-        let different = theirs.iter().find_map(|(key, theirs)| {
-            let is_unchanged = !has_gap || theirs.is_some_and(|it| it.revision <= revision);
-            (ours.remove(key) != *theirs && is_unchanged).then_some(key)
-        });
-        if let Some(key) = different.or(ours.keys().next().filter(|_| !has_gap)) {
+        let was_restored = loaded.bumped_to > revision && self.member.reached() > 0;
+        let missing = ours.keys().find(|key| key.starts_with(&self.source.settings.prefix));
+        if let Some(key) = missing.filter(|_| was_restored || !has_gap) {
             return Err(self.comparer.stop_serving(revision, &key_differs(key)).await);
         }
-        drop(theirs);
+        if !has_gap {
+            return Ok(Vec::new());
+        }
         let main = revision + 1;
         let deletion = |(sub, key)| {
             let row = KeyValue { key, mod_revision: main, ..KeyValue::default() };

@@ -33,8 +33,8 @@ pub(super) struct Loaded {
     /// The newest revision that the rows or the compaction show.
     pub(super) revision: i64,
     pub(super) metadata: Metadata,
-    /// Whether etcd's HashKV includes a row that is not among the rows: see [`Parts::has_bump`].
-    pub(super) has_bump: bool,
+    /// The revision to which a restore has last raised the cluster, or 0: see [`Parts::has_bump`].
+    pub(super) bumped_to: i64,
 }
 
 enum History {
@@ -145,10 +145,11 @@ pub(super) async fn load_backup(source: &Source, status: &Status) -> Result<Load
     }
     let mut metadata = backup.metadata().map_err(broken)?;
     metadata.compact_revision = metadata.compact_revision.max(0);
+    let bump = pass.parts.and_then(|parts| decode_row_key(parts.bump_key()?).ok());
     Ok(Loaded {
         revision: revision.max(metadata.compact_revision),
         metadata,
-        has_bump: pass.parts.is_some_and(|parts| parts.has_bump()),
+        bumped_to: bump.map_or(0, |at| at.main),
         history: History::Backup(backup),
     })
 }
@@ -216,6 +217,6 @@ impl Source {
         let auth = with_auth_enabled(StoredAuth::default(), self.fetch_auth_enabled().await?);
         // Leave the leases empty: the replica polls for them periodically.
         let metadata = Metadata { compact_revision: revision, leases: Vec::new(), auth };
-        Ok(Some(Loaded { history: History::Keys(rows), revision, metadata, has_bump: false }))
+        Ok(Some(Loaded { history: History::Keys(rows), revision, metadata, bumped_to: 0 }))
     }
 }

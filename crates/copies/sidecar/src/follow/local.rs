@@ -23,7 +23,6 @@ pub(super) struct Local {
 /// A version of a key, without its value.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Version {
-    pub(super) revision: i64,
     pub(super) lease: i64,
     /// A hash of the whole key-value pair.
     hash: u64,
@@ -35,8 +34,7 @@ impl Version {
         let pair = KeyValue::decode(row.value.clone()).unwrap_or_default();
         let mut hasher = DefaultHasher::new();
         hasher.write(&pair.encode_to_vec());
-        let version =
-            Self { revision: pair.mod_revision, lease: pair.lease, hash: hasher.finish() };
+        let version = Self { lease: pair.lease, hash: hasher.finish() };
         // Copy the key, so that it does not keep the value in memory.
         (Bytes::copy_from_slice(&pair.key), (pair.version > 0).then_some(version))
     }

@@ -6,10 +6,12 @@ use api::auth::{ROOT, User};
 use api::follow::{FinishRequest, FinishResponse, VerifyRequest, VerifyResponse};
 use api::history::{HistoryPartRequest, HistoryPartResponse, StoredAuth};
 use api::kv::{
-    DeleteRangeRequest, PutRequest, PutResponse, RangeRequest, RangeResponse, RequestOp,
+    DeleteRangeRequest, KeyValue, PutRequest, PutResponse, RangeRequest, RangeResponse, RequestOp,
 };
 use api::lease::{LeaseGrantRequest, LeaseLeasesRequest, LeaseLeasesResponse};
 use api::{Error, Result};
+use mvcc::Revision;
+use mvcc::history::history_row;
 use storage::MemDirectory;
 use tokio::time::{sleep, timeout};
 
@@ -246,6 +248,51 @@ fn a_replica_that_differs_keeps_its_data_and_serves_nobody() {
         rewrite("first");
         assert_eq!(pair.verify().await.is_equal, Some(true));
         assert_eq!(pair.read(false).await.expect("it serves again").kvs.len(), KEYS.len());
+    });
+}
+
+#[test]
+fn a_restore_behind_a_compaction_is_noticed_by_its_bump_or_by_a_tombstone() {
+    for (bump, main) in [(1000, 1007), (0, 8)] {
+        run(async {
+            let cluster = with_keys();
+            cluster.state().write(vec![put("p/lost", 1).into()]);
+            let pair = loaded(&cluster, 1).await;
+            {
+                let (mut state, key) = (cluster.state(), KEYS[0].into());
+                let deleted = KeyValue { key, mod_revision: main, ..<_>::default() };
+                let mut row = history_row(Revision::first(main), &deleted);
+                state.restore(1, bump);
+                if bump > 0 {
+                    row.value.clear();
+                } else {
+                    let delete = DeleteRangeRequest { key: deleted.key, ..<_>::default() };
+                    state.write(vec![delete.into()]);
+                    (0..2).for_each(|n| state.write(vec![put("q/a", n).into()]));
+                    state.change(|store| drop(store.compact(10)));
+                }
+                state.hidden_row = Some(row);
+            }
+            sleep(Duration::from_secs(20)).await;
+            let status = pair.member.status().await;
+            assert!(status.contains("differs at revision 8"), "{status}");
+        });
+    }
+}
+
+#[test]
+fn an_interrupted_import_goes_on_with_a_longer_prefix() {
+    run(async {
+        let mut pair = Pair::start(&with_keys(), "", Rng(1));
+        let part = HistoryPartRequest { incomplete: true, ..<_>::default() };
+        let has_rows = |part: HistoryPartResponse| !part.rows.is_empty();
+        while !pair.member.call(part).await.is_ok_and(has_rows) {
+            sleep(Duration::from_millis(1)).await;
+        }
+        pair.prefix = "p/";
+        let pair = pair.restart().await;
+        sleep(Duration::from_secs(20)).await;
+        assert_eq!((pair.check().await, pair.cluster.state().backups), (Ok(Some(7)), 2));
     });
 }
 

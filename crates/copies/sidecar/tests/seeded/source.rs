@@ -48,6 +48,8 @@ pub(crate) struct State {
     pub(crate) alarms: BTreeSet<u64>,
     /// Counts the backups that were taken.
     pub(crate) backups: u32,
+    /// A row that only backups have: the mark of a bump, or one that is not purged yet.
+    pub(crate) hidden_row: Option<HistoryRow>,
 }
 
 impl State {
@@ -206,6 +208,7 @@ impl Cluster {
             connection: 0,
             alarms: BTreeSet::new(),
             backups: 0,
+            hidden_row: None,
         })))
     }
 
@@ -267,8 +270,10 @@ impl Upstream for Cluster {
         let leases = store.leases().map(|(id, ttl)| GrantedLease::new(id, ttl)).collect();
         let compact_revision = store.compact_revision().max(0);
         let metadata = backup::Metadata { compact_revision, leases, auth };
-        let (rows, mut file) = (rows(store, is_old), Vec::new());
-        let rows = || rows.iter().map(|(row, _)| Ok(row.clone()));
+        let mut rows: Vec<_> = rows(store, is_old).into_iter().map(|(row, _)| row).collect();
+        rows.extend(state.hidden_row.clone());
+        rows.sort_by(|a, b| a.key.cmp(&b.key));
+        let (rows, mut file) = (|| rows.iter().cloned().map(Ok), Vec::new());
         let append = |bytes: &[u8]| {
             file.extend_from_slice(bytes);
             Ok(())
