@@ -138,6 +138,10 @@ impl Net {
         };
     }
 
+    pub(crate) fn is_throttled(&self, machine: &str) -> bool {
+        self.throttles.contains_key(machine)
+    }
+
     /// Adds a rule. If several rules match a frame, the newest one applies.
     pub fn rule(&mut self, filter: Filter, fault: FrameFault) {
         self.rules.push((filter, fault));
