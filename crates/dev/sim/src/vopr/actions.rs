@@ -401,8 +401,8 @@ impl Simulation {
             return Ok(());
         }
         // Skip the wipe before the first leader: until the cluster has formed, peers rightly accept
-        // a member with an empty directory.
-        if self.highest_leader_term == 0 {
+        // a member with an empty directory. So they do if that member has not taken part yet.
+        if self.highest_leader_term == 0 || self.cluster.durable_index(machine) == 0 {
             return Ok(());
         }
         // A member that has joined would join again, as another member.
