@@ -176,10 +176,12 @@ async fn an_etcd_with_a_bumped_revision_is_followed_and_restored() {
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn the_status_names_what_keeps_a_replica_from_following() {
     let (etcdctl, etcd) = (find_binary("ETCDCTL", "etcdctl"), etcd().await);
+    // The interrupted import leaves this key, which is outside the later prefix.
+    etcd.kv().put(put("pa", "1")).await.expect("put");
     for n in 0..6 {
         etcd.kv().put(put(&format!("p/{n}"), &"x".repeat(900_000))).await.expect("put");
     }
-    let mut full = replica(&etcd, &["--follow-prefix=p/", "--quota-backend-bytes=2000000"]);
+    let mut full = replica(&etcd, &["--follow-prefix=p", "--quota-backend-bytes=2000000"]);
     full.start();
     until_it_says(&full, "endpoint status", "raise --quota-backend-bytes");
     full.kill();
@@ -187,7 +189,7 @@ async fn the_status_names_what_keeps_a_replica_from_following() {
     roomy.start();
     until_it_says(&roomy, "endpoint status", "raise --quota-backend-bytes");
     until_it_says(&roomy, "alarm disarm", "NOSPACE");
-    until_it_says(&roomy, "endpoint status", "equal at revision 7");
+    until_it_says(&roomy, "endpoint status", "equal at revision 8");
     roomy.kill();
 
     let mut wider = replica(&etcd, &[]).in_directory(&full);

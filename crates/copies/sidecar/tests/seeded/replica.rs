@@ -281,22 +281,6 @@ fn a_restore_behind_a_compaction_is_noticed_by_its_bump_or_by_a_tombstone() {
 }
 
 #[test]
-fn an_interrupted_import_goes_on_with_a_longer_prefix() {
-    run(async {
-        let mut pair = Pair::start(&with_keys(), "", Rng(1));
-        let part = HistoryPartRequest { incomplete: true, ..<_>::default() };
-        let has_rows = |part: HistoryPartResponse| !part.rows.is_empty();
-        while !pair.member.call(part).await.is_ok_and(has_rows) {
-            sleep(Duration::from_millis(1)).await;
-        }
-        pair.prefix = "p/";
-        let pair = pair.restart().await;
-        sleep(Duration::from_secs(20)).await;
-        assert_eq!((pair.check().await, pair.cluster.state().backups), (Ok(Some(7)), 2));
-    });
-}
-
-#[test]
 fn an_interrupted_cutover_shows_until_it_is_undone_or_completed() {
     run(async {
         let cluster = with_keys();
