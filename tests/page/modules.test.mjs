@@ -11,7 +11,7 @@ import { archived } from '../lib/archive.mjs';
 import { EARLY, earlyKeys, keysAt, unpack } from '../lib/early.mjs';
 import { need } from '../lib/env.mjs';
 import { FileServer } from '../lib/files.mjs';
-import { scene } from '../lib/scene.mjs';
+import { IN_FIREFOX, scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 
 const LEADER = '[data-node][data-role=leader]';
@@ -56,6 +56,8 @@ uses(
     await tab.section('Space');
     await tab.says('[data-field=usage]', /^Revision 4 has .* in 1 key/);
 
+    // Firefox has no picker of folders. archive.test.mjs uses a bucket there.
+    if (IN_FIREFOX) return;
     // Playwright cannot operate the picker of folders.
     await tab.page.evaluate(() => {
       self.showDirectoryPicker = async () =>
