@@ -56,7 +56,7 @@ uses(
     await tab.section('Space');
     await tab.says('[data-field=usage]', /^Revision 4 has .* in 1 key/);
 
-    // Firefox has no picker of folders. archive.test.mjs uses a bucket there.
+    // Firefox has no picker of folders.
     if (IN_FIREFOX) return;
     // Playwright cannot operate the picker of folders.
     await tab.page.evaluate(() => {
