@@ -29,7 +29,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 /// The number of runs from which on each rare state must be reached.
 const LONG_RUNS: u64 = 2000;
 
-/// The number of lines that are printed from the end of a failed run's trace.
+/// The default number of lines that are printed from the end of a failed run's trace.
 const TAIL_LINES: usize = 150;
 
 const KINDS: [Kind; 8] = [
@@ -128,9 +128,11 @@ fn run_one(seed: u64, simulator: Simulator) -> ExitCode {
         Simulator::Operator => (simulator.simulate(seed, &[Kind::Role]), " --operator"),
         Simulator::Impostors => (simulator.simulate(seed, &KINDS), " --impostors"),
     };
-    let skip = outcome.trace.len().saturating_sub(TAIL_LINES);
+    let lines = std::env::var("KVORUM_TRACE_LINES").ok().and_then(|lines| lines.parse().ok());
+    let lines = lines.unwrap_or(TAIL_LINES).min(outcome.trace.len());
+    let skip = outcome.trace.len() - lines;
     if outcome.result.is_err() {
-        println!("the last {TAIL_LINES} lines of {}:", outcome.trace.len());
+        println!("the last {lines} lines of {}:", outcome.trace.len());
         outcome.trace.iter().skip(skip).for_each(|line| println!("{line}"));
     }
     print_stats(&outcome.stats);
