@@ -79,6 +79,12 @@ fn a_conflict_in_the_compacted_log_is_reported() {
     assert_eq!(simulate(344).result.err().map(|failure| failure.to_string()), None);
 }
 
+/// In this run, a hello from before the cluster has formed arrives after the handshake.
+#[test]
+fn a_late_hello_leaves_its_link_in_use() {
+    assert_eq!(simulate(1_886_193_422_696_638).result.err().map(|it| it.to_string()), None);
+}
+
 /// Recording a trace must not change a run.
 #[test]
 fn a_run_depends_only_on_its_seed() {

@@ -245,6 +245,13 @@ impl Handshaker<'_> {
         let path = (hello.me.boot, link);
         let active = peer.active.as_ref().filter(|active| active.boot == hello.me.boot);
         let (is_active, active_key) = (active.is_some(), active.and_then(|active| active.key));
+        // A boot stays formed, so such a hello is late. It would end the handshake on this link,
+        // on which the peer would go on sending.
+        if hello.me.formed.is_none()
+            && (is_active || peer.handshakes.get(&path).is_some_and(|h| h.is_verified))
+        {
+            return Vec::new();
+        }
         if let Some(reason) = other_history {
             if !is_active || is_keyed && active_key == key {
                 self.peers.forget(name, path);
