@@ -409,6 +409,12 @@ impl Simulation {
         if self.cluster.machines[machine].membership.joins {
             return Ok(());
         }
+        // With initial members that have never taken part, it could form a second cluster.
+        let initial = self.cluster.machines.iter().filter(|(_, it)| !it.membership.joins);
+        let empty = 1 + initial.filter(|(name, _)| self.cluster.durable_index(name) == 0).count();
+        if 2 * empty as u64 > self.plan.members - self.plan.learners {
+            return Ok(());
+        }
         self.record_fault("wiped directory", machine);
         self.cluster.crash(machine, Crash::Lose);
         let image = self.cluster.image(machine);
