@@ -63,7 +63,9 @@ scene('a member that is cut off refuses one read, and answers the other', async 
 });
 
 scene("the question before a restore leaves the terminal's keystrokes alone", async (stage) => {
-  const browser = await stage.browser(await stage.hub());
+  // Firefox's list of downloads would take the focus from the page.
+  const noPanel = '--pref=browser.download.alwaysOpenPanel=false';
+  const browser = await stage.browser(await stage.hub(), [noPanel]);
   const tab = await browser.open('/');
   await browser.saves(stage.dir);
   await tab.leader();
