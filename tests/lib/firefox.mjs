@@ -57,7 +57,7 @@ async function evaluate({ page }, site, name, work, arg) {
 }
 
 export class Firefox extends Browser {
-  /** Starts Firefox. A switch `--pref=NAME=NUMBER` sets one of its preferences. */
+  /** Starts Firefox. A switch `--pref=NAME=JSON` sets one of its preferences. */
   async start() {
     const prefs = this.switches
       .filter((text) => text.startsWith('--pref='))
@@ -73,7 +73,7 @@ export class Firefox extends Browser {
         'dom.min_background_timeout_value': 1000,
         'dom.min_background_timeout_value_without_budget_throttling': 1000,
         'dom.timeout.enable_budget_timer_throttling': true,
-        ...Object.fromEntries(prefs.map(([, name, value]) => [name, Number(value)])),
+        ...Object.fromEntries(prefs.map(([, name, value]) => [name, JSON.parse(value)])),
       },
       ignoreHTTPSErrors: this.switches.includes('--ignore-certificate-errors'),
     });
