@@ -189,12 +189,18 @@ async fn a_copy_of_member_that_is_put_back_never_gives_later_data() {
         sh(&server, "rm owns-member member/snap/db");
         assert_eq!(keys_after_start(&mut server).await, "a b");
     }
-    let mut server = start_one().await;
-    sh(&server, "cp -a member ../old");
-    ctl(&server, &["put", "b", "1"]);
-    server.kill();
-    sh(&server, "rm -r member && mv ../old member");
-    assert!(refusal(&mut server).contains("has no data"));
+    // A copy from before the first flush has a placeholder, and an even earlier one has nothing.
+    for copy in ["cp -a member ../old", "cp -a member ../old && rm ../old/snap/db"] {
+        let mut server = start_one().await;
+        assert_eq!(keys(&server), "");
+        sh(&server, copy);
+        ctl(&server, &["put", "b", "1"]);
+        server.kill();
+        sh(&server, "rm -r member && mv ../old member");
+        assert!(refusal(&mut server).contains("has no data"));
+        sh(&server, "rm -f owns-member member/snap/db");
+        assert_eq!(keys_after_start(&mut server).await, "b");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -79,12 +79,20 @@ pub(super) fn is_own(dir: &Path) -> bool {
 
 /// Fails if the log would add later writes to a copy of `member` that was put back.
 pub(super) fn check_put_back(dir: &Path, directory: &StdDirectory) -> Result<()> {
+    let (log, _) = storage::read_log(directory)?;
     if !dir.join(DATABASE).exists() {
+        // A copy from before the member's first entry has no database.
+        ensure!(
+            log.entries.is_empty() && node::generation(&log)?.is_none(),
+            "`member` seems to be a copy that was put back. It has no data, but the files log-* \
+             beside it do. To go on with those, remove the file {CLAIM}. To go back to earlier \
+             data, restore a backup"
+        );
         return Ok(());
     }
     let sealed = directory.open(DATABASE)?.and_then(|file| storage::sealed_batch(&file));
     ensure!(
-        sealed == Some(storage::read_log(directory)?.0.next - 1),
+        sealed == Some(log.next - 1),
         "`member` seems to be a copy that was put back, and the files log-* beside it may have \
          later writes. To go on with those, remove the file {CLAIM}, and move {DATABASE} away. {}",
         way_back(dir)
