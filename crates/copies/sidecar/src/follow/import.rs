@@ -62,7 +62,7 @@ impl Importer<'_> {
             )));
         }
         let mut tombstones = match revision > 1 {
-            true => self.missing_tombstones(&loaded, revision, compact_revision).await?,
+            true => self.reconcile_keys(&loaded, revision, compact_revision).await?,
             false => Vec::new(),
         };
         tracing::info!(target: USER_LOG, "importing the data of cluster {cluster:x}");
@@ -141,7 +141,7 @@ impl Importer<'_> {
     /// Synthesizes tombstones for local keys whose deletion the followed cluster has compacted.
     /// Fails if a key that has not changed there since the local `revision` is different here:
     /// that cluster may have been restored since the feed has last checked it.
-    async fn missing_tombstones(
+    async fn reconcile_keys(
         &self,
         loaded: &Loaded,
         revision: i64,
