@@ -25,11 +25,15 @@ function tab(stage, { name, proxy, members, link }) {
   return {
     async start() {
       browser = await (browser?.start() ?? stage.browser(proxy, [KEEP_PRIORITY]));
-      const { workers } = await browser.open(page);
-      await until(`the Worker of ${name}`, () => workers.has(name), LOAD_MS);
-      // A hidden page draws nothing, and Playwright would get a copy of each frame of its sockets.
-      await browser.open('about:blank');
+      // Playwright would get a copy of each frame of the page's sockets, and fall behind under load.
       await browser.playwright.close();
+      const devTools = async (path) =>
+        (await fetch(`${browser.at}/json/${path}`, { method: 'PUT' })).json();
+      await devTools(`new?${encodeURIComponent(new URL(page, browser.url))}`);
+      const hasWorker = async () => (await devTools('list')).some(({ type }) => type === 'worker');
+      await until(`the Worker of ${name}`, hasWorker, LOAD_MS);
+      // A hidden page draws nothing.
+      await devTools('new?about:blank');
     },
     kill: () => browser.kill(),
   };
