@@ -226,7 +226,7 @@ async fn a_replaced_database_is_neither_ignored_nor_lost() {
     assert!(server.terminate().success());
     sh(&server, "rm -r member && cp -a ../old member");
     assert!(refusal(&mut server).contains("a copy that was put back"));
-    sh(&server, "cmp member/snap/db ../old/snap/db && rm member/snap/db");
+    sh(&server, "cmp member/snap/db ../old/snap/db && rm owns-member member/snap/db");
     assert_eq!(keys_after_start(&mut server).await, "a b");
 
     sh(&server, "rm store-00000001");
