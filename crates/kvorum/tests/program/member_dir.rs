@@ -198,7 +198,15 @@ async fn a_copy_of_member_that_is_put_back_never_gives_later_data() {
         server.kill();
         sh(&server, "rm -r member && mv ../old member");
         assert!(refusal(&mut server).contains("has no data"));
+        let chown = "chown -R $(id -u) .";
+        if server.data().metadata().and_then(|dir| dir.created()).is_ok() {
+            sh(&server, chown);
+            assert!(refusal(&mut server).contains("has no data"));
+        }
         sh(&server, "rm -f owns-member member/snap/db");
+        server.start_and_wait().await;
+        server.kill();
+        sh(&server, chown);
         assert_eq!(keys_after_start(&mut server).await, "b");
     }
 }

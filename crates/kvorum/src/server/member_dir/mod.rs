@@ -21,6 +21,7 @@ use std::fs::{self, DirBuilder};
 use std::io::ErrorKind;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
 
 use anyhow::{Context, Result};
 use api::identity::Incarnation;
@@ -66,8 +67,11 @@ impl Claim {
     /// Whether `member` was replaced by a copy since the last start, and the files beside it were
     /// not.
     fn is_member_put_back(&self, dir: &Path) -> bool {
-        let times = self.change_times.zip(change_times(dir));
-        times.is_some_and(|(then, now)| then[0] != now[0] && then[1] == now[1])
+        let Some((then, now)) = self.change_times.zip(change_times(dir)) else { return false };
+        // `chown -R` changes both times. Only the birth times show a copy after that.
+        let is_new = |name, then| birth_time(&dir.join(name)).map(|birth| birth > then);
+        then[0] != now[0] && then[1] == now[1]
+            || (is_new(OWNER, then[0]), is_new("lock", then[1])) == (Some(true), Some(false))
     }
 
     fn read(dir: &Path) -> Result<Option<Self>> {
@@ -96,6 +100,12 @@ impl Claim {
 fn change_times(dir: &Path) -> Option<[(i64, i64); 2]> {
     let time = |name| dir.join(name).metadata().ok().map(|file| (file.ctime(), file.ctime_nsec()));
     Some([time(OWNER)?, time("lock")?])
+}
+
+/// The time at which a file was created, if its file system records that.
+fn birth_time(path: &Path) -> Option<(i64, i64)> {
+    let time = path.metadata().ok()?.created().ok()?.duration_since(UNIX_EPOCH).ok()?;
+    Some((time.as_secs().try_into().ok()?, time.subsec_nanos().into()))
 }
 
 /// The id in `member`, if a member of Kvorum has made it its own.
