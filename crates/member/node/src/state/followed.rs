@@ -134,7 +134,8 @@ impl Followed {
             return Err(refused(format!(
                 "kvorum: this cluster follows cluster {:x}, and the one at the given address is \
                  {:x}. Check each address of --follow. To follow that cluster instead, start \
-                 with an empty data directory",
+                 with an empty data directory. If that cluster was restored, keep this directory: \
+                 it may have the only copy of the later writes",
                 self.cluster, part.cluster
             )));
         }
