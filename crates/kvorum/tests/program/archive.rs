@@ -336,7 +336,7 @@ async fn a_revision_keeps_authentication_on_and_a_time_warns() {
     server.start_and_wait().await;
     ctl(&server, &["put", "secret", "1"]);
     wait_until_archived(&[&server]).await;
-    let time = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
+    let time = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
     wait_until_archived(&[&server]).await;
     ctl(&server, &["user", "add", "root:secret"]);
     ctl(&server, &["auth", "enable"]);
