@@ -26,7 +26,8 @@ scene('a cluster is exported at one revision and imported as a new one', async (
   await page.says('[data-deed=export] [role=status]', new RegExp(`${count + 1} keys at revision`));
   const file = await until('the file to be saved', async () => {
     const name = (await readdir(stage.dir)).find((name) => /^kvorum-default-\d+\.jsonl$/.test(name));
-    return name && join(stage.dir, name);
+    // Firefox reserves the name with an empty file.
+    return name && (await readFile(join(stage.dir, name))).length > 0 && join(stage.dir, name);
   });
   const lines = (await readFile(file, 'utf8')).trimEnd().split('\n').map((line) => JSON.parse(line));
   assert.equal(lines.length, count + 3);
