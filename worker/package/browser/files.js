@@ -3,6 +3,7 @@
 /// <reference lib="dom" />
 
 import { OpfsFiles, TAKEN, patiently } from './opfs.js';
+import { ReopeningFiles } from './quota.js';
 import { partsOf } from './sharing/protocol.js';
 
 /** The directory with this path, which by default is made if it is missing. @param {string} path */
@@ -25,14 +26,15 @@ export async function namesIn(directory) {
  * site data is cleared, Chromium gives older and newer pages separate locks for the same files.
  *
  * @param {string} path
+ * @param {{ whilePaused?: (work: () => Promise<void>) => Promise<void> }} [member]
  */
-export async function openFiles(path) {
+export async function openFiles(path, { whilePaused } = {}) {
   const lock = await lockFile(path);
   try {
     const files = await OpfsFiles.open(await directoryOf(path));
     const close = files.close.bind(files);
     files.close = () => close().then(() => lock?.close());
-    return files;
+    return lock && whilePaused ? new ReopeningFiles(files, whilePaused) : files;
   } catch (error) {
     lock?.close();
     throw error;

@@ -21,10 +21,10 @@ const platform = {
     await (await directoryOf(dir)).getFileHandle(name, { create: true });
   },
 
-  openFiles(dir) {
+  openFiles(dir, member) {
     // Only a Worker gets synchronous access to files.
     if (globalThis.document) throw new Error('a page has files only on threads of their own');
-    return openFiles(dir);
+    return openFiles(dir, member);
   },
 
   share,

@@ -89,6 +89,21 @@ export class OpfsFiles {
     });
   }
 
+  // Closes a file, and resolves with its new handle. Fails if the file is not as it was left.
+  reopen(name) {
+    const old = this.#handles.get(name);
+    const size = old.getSize();
+    old.flush();
+    old.close();
+    return this.#queue(name, async () => {
+      const file = await this.#directory.getFileHandle(name);
+      const handle = await patiently(() => file.createSyncAccessHandle());
+      this.#handles.set(name, handle);
+      if (handle.getSize() !== size) throw new Error(`${name} has changed while it was closed`);
+      return handle;
+    });
+  }
+
   // Resolves when the files that were still being opened are closed, too.
   async close() {
     this.#closeHandles();

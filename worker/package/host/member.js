@@ -35,6 +35,18 @@ export function member(openFiles, tell, openSidecar) {
     tell(message);
   }
 
+  async function whilePaused(work) {
+    const paused = host;
+    paused.freeze();
+    try {
+      await work();
+      paused.thaw();
+    } catch (error) {
+      const reason = `cannot reopen the member's files: ${error.message}`;
+      if (host === paused) end({ type: 'failed', reason, restart: true });
+    }
+  }
+
   async function start({ module, options, dir, ports }) {
     try {
       const wasm = await instantiate(module);
@@ -46,7 +58,7 @@ export function member(openFiles, tell, openSidecar) {
       });
       if (options.sleeps) upkeep = new Upkeep(host, options, (message) => passOn(host, message));
       ports.forEach((port) => host.addPeer(port));
-      files = dir && await openFiles(dir);
+      files = dir && await openFiles(dir, { whilePaused });
       await startHost(host, wasm, files, await openSidecar?.(options));
     } catch (error) {
       end({ type: 'failed', reason: `${error?.message ?? error}` });
