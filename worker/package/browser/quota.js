@@ -103,6 +103,8 @@ class Handle {
 
   /** @param {number} size */
   truncate(size) {
+    // Chromium would charge for the rounded size again.
+    if (size === this.getSize()) return;
     this.#largestBytes = Math.max(this.#largestBytes, this.getSize());
     this.#notingRefusal(() => this.#file.truncate(size));
   }
