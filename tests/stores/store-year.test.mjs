@@ -253,6 +253,13 @@ scene(
       aheadMs += ms;
       await stores.act('jump', names, ms);
       await sleep(100);
+      // A period of history begins when an alarm runs, so a late one would delay the room by a jump.
+      for (const { name } of tenants.filter(({ fullIn }) => fullIn !== undefined)) {
+        await until(`the alarm of ${name}`, async () => {
+          const at = await stores.act('object', name, 'alarmAt');
+          return at === null || at > Date.now() + aheadMs;
+        });
+      }
     };
 
     for (let week = 0; week < WEEKS; week += 1) {
