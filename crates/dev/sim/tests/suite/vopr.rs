@@ -85,6 +85,12 @@ fn a_late_hello_leaves_its_link_in_use() {
     assert_eq!(simulate(1_886_193_422_696_638).result.err().map(|it| it.to_string()), None);
 }
 
+/// In this run, the next leader pauses while it hashes, and a voter never answers that checkpoint.
+#[test]
+fn a_pause_during_a_hash_does_not_delay_the_next_comparison() {
+    assert_eq!(simulate(1_886_214_958_351_803).result.err().map(|it| it.to_string()), None);
+}
+
 /// Recording a trace must not change a run.
 #[test]
 fn a_run_depends_only_on_its_seed() {

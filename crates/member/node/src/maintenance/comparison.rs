@@ -85,6 +85,11 @@ pub(crate) struct Round {
     pub(crate) cursor: Option<HashCursor>,
     pub(crate) others: LiteMap<RaftId, Fingerprint>,
     pub(crate) began_at: Time,
+    /// The time of the hash's last step.
+    pub(crate) stepped_at: Time,
+    /// The longest time between two steps, if that exceeds a heartbeat. A frozen member does not
+    /// hash, so this time says nothing about how long the others need.
+    pub(crate) pause_ms: u64,
     /// The time after which voters that have not answered count as not compared.
     pub(crate) deadline: Time,
     /// The time at which this member last sent its fingerprint to those voters.

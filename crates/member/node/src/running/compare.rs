@@ -30,7 +30,7 @@ const PAST_EVERY_LOG: u64 = u64::MAX;
 const HASH_BUDGET_DIVISOR: usize = 8;
 
 /// A member waits for the other voters for this many election timeouts, and this many times as long
-/// as its own hash has taken.
+/// as its own hash has taken, without its longest pause.
 const PATIENCE: u64 = 3;
 
 /// The parts that a comparison may touch.
@@ -75,6 +75,8 @@ impl Comparer<'_> {
             cursor: Some(HashCursor::new(store, 0).expect("the newest revision can be hashed")),
             others: <_>::default(),
             began_at: self.local.now(),
+            stepped_at: self.local.now(),
+            pause_ms: 0,
             deadline: Time::NEVER,
             sent_at: Time::default(),
             alarms: Vec::new(),
@@ -136,13 +138,18 @@ impl Comparer<'_> {
             }
             return self.comparison.back_off(now);
         }
+        let timing = self.local.config.timing;
+        let gap_ms = now.since(std::mem::replace(&mut round.stepped_at, now));
+        if gap_ms > timing.heartbeat_ms {
+            round.pause_ms = round.pause_ms.max(gap_ms);
+        }
         let keys = self.local.config.limits.read_keys.div_ceil(HASH_BUDGET_DIVISOR);
         match cursor.step(store, &mut Budget::new(keys.max(2))) {
             Ok(None) => return,
             Ok(Some(hash)) => (round.own.hash, round.cursor) = (hash.hash, None),
             Err(error) => return self.local.halt(error.to_string()),
         }
-        let wait = self.local.config.timing.election_ms + now.since(round.began_at);
+        let wait = timing.election_ms + now.since(round.began_at).saturating_sub(round.pause_ms);
         round.deadline = now + PATIENCE * wait;
         let (index, own) = (round.index, round.own);
         self.comparison.keep(index, own);
