@@ -12,6 +12,8 @@ import { shoot } from './lib/page.mjs';
 import { waysOf } from './lib/ways.mjs';
 
 const SEEDS = seeds(3);
+/** In `reads`, this seed moves the terminal to the first follower before a step cuts one off. */
+const FIXED_SEEDS = { reads: [1798833718] };
 const DETOURS_PER_STEP = 3;
 /** A learner presses Ctrl-C after this time. The test holds whether or not the command has ended. */
 const IMPATIENCE_MS = 700;
@@ -109,7 +111,7 @@ async function play(stage, name, text, seed) {
 for (const file of read('list.txt').match(/^\S+\.md$/gm)) {
   const [name, text] = [file.replace('.md', ''), read(file)];
   if (/^task: yes$/m.test(text)) continue;
-  for (const seed of SEEDS) {
+  for (const seed of new Set([...SEEDS, ...(FIXED_SEEDS[name] ?? [])])) {
     scene(
       `${name} can be finished after the detours of seed ${seed}`,
       (stage) => play(stage, name, text, seed),

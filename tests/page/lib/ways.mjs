@@ -83,7 +83,8 @@ async function revokeLeases(learner) {
 const inHealth = (verb) => async (learner) => {
   await learner.tab.section('Health');
   const rows = learner.page.locator('[data-health]');
-  const row = rows.filter({ hasText: verb === 'Remove' ? /No answer|not connected/i : /learner/ });
+  const dead = /No answer|not connected|unreachable/i;
+  const row = rows.filter({ hasText: verb === 'Remove' ? dead : /learner/ });
   const name = await row.first().getAttribute('data-health');
   await operate(learner.tab, `${verb} ${name}`, /Then/);
 };

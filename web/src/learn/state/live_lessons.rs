@@ -14,6 +14,7 @@ use crate::learn::rules::lesson::{Facts, IN_OTHER_TABS, Stage};
 use crate::learn::state::orders::{Order, wait_until};
 use crate::learn::view::course::Lessons;
 use crate::page::Page;
+use crate::page::rules::route::Route;
 use crate::page::state::ports::Ports;
 use crate::reactive::{effect, follow, memo};
 
@@ -239,6 +240,11 @@ impl Executor {
         let leader = self.fact("leader");
         let mut others = untrack(|| page.roster.names());
         others.retain(|name| untrack(|| page.roster.card(name).state.runs()) && *name != leader);
+        // The learner's next command would time out if it went to the member that is cut off.
+        let is_route = |name: &String| page.connection.route() == Some(Route::Local(name.clone()));
+        if fault == "follower cut off" && others.first().is_some_and(is_route) {
+            others.reverse();
+        }
         let follower = others.first().cloned().unwrap_or_default();
         let set_link = |to: &String, kind| {
             let (a, b) = (to.min(&follower), to.max(&follower));
