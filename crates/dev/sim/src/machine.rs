@@ -511,7 +511,8 @@ impl Cluster {
             return false;
         };
         self.touched.insert(name.into());
-        if matches!(input, Input::Tick | Input::Done(_)) {
+        // Heartbeats that arrive just when ticks are due take the place of all ticks.
+        if matches!(input, Input::Tick | Input::Done(_)) || running.node.wake_at() <= now {
             running.node.set_disk_free(machine.disk.free_bytes());
         }
         running.node.handle(now, input);

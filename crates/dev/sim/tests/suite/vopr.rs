@@ -91,6 +91,12 @@ fn a_pause_during_a_hash_does_not_delay_the_next_comparison() {
     assert_eq!(simulate(1_886_214_958_351_803).result.err().map(|it| it.to_string()), None);
 }
 
+/// In this run, a follower gets no tick after its full disk is repaired.
+#[test]
+fn a_machine_measures_its_disk_without_ticks() {
+    assert_eq!(simulate(1_886_216_738_833_389).result.err().map(|it| it.to_string()), None);
+}
+
 /// Recording a trace must not change a run.
 #[test]
 fn a_run_depends_only_on_its_seed() {
