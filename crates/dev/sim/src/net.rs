@@ -101,6 +101,8 @@ pub struct Net {
     throttles: BTreeMap<String, u64>,
     /// For each throttled machine, the time at which all earlier frames will have arrived.
     busy_until: BTreeMap<String, u64>,
+    /// The time until which frames arrive that a former throttle has held up.
+    pub(crate) backlog_until: u64,
     /// The number of frames that were lost, duplicated or delayed at random.
     pub injected: u64,
 }
@@ -124,6 +126,7 @@ impl Net {
             held: Vec::new(),
             random,
             throttles: BTreeMap::new(),
+            backlog_until: 0,
             busy_until: BTreeMap::new(),
             injected: 0,
         }
@@ -131,7 +134,7 @@ impl Net {
 
     /// Limits the bytes that reach a machine in a millisecond. `None` removes the limit.
     pub fn throttle(&mut self, machine: &str, bytes_per_ms: Option<u64>) {
-        self.busy_until.remove(machine);
+        self.backlog_until = self.backlog_until.max(self.busy_until.remove(machine).unwrap_or(0));
         match bytes_per_ms {
             Some(rate) => self.throttles.insert(machine.into(), rate.max(1)),
             None => self.throttles.remove(machine),

@@ -240,6 +240,8 @@ impl Simulation {
         let ms = if self.plan.has_lasting_faults { LONG_FLUSH_MS } else { LEADER_TIMEOUT_MS };
         self.wait_for(ms, "common leader", Cluster::has_leader)?;
         if self.plan.has_lasting_faults {
+            // A throttle lasts until its backlog has arrived: each late append restarts a snapshot.
+            self.run(self.cluster.net.backlog_until.saturating_sub(self.cluster.now()))?;
             self.wait_for_snapshots(LONG_SNAPSHOT_PERIODS)?;
         }
         self.wait_for(INITIAL_CHECK_TIMEOUT_MS, "end of the initial checks", |cluster| {

@@ -97,6 +97,12 @@ fn a_machine_measures_its_disk_without_ticks() {
     assert_eq!(simulate(1_886_216_738_833_389).result.err().map(|it| it.to_string()), None);
 }
 
+/// In this run, old appends still trickle in ten seconds after their link is repaired.
+#[test]
+fn a_follower_recovers_after_the_backlog_of_its_link() {
+    assert_eq!(simulate(1_886_217_435_090_749).result.err().map(|it| it.to_string()), None);
+}
+
 /// Recording a trace must not change a run.
 #[test]
 fn a_run_depends_only_on_its_seed() {
