@@ -93,10 +93,18 @@ impl Simulation {
         already_done: &Error,
     ) -> Result<(), Failure> {
         let mut reason = String::new();
-        for _ in 0..MAX_ATTEMPTS {
+        for attempt in 0..MAX_ATTEMPTS {
+            // A voter that an earlier attempt has added counts as not started, and that check comes
+            // before the one of its URL. Its start shows whether it was really added.
+            let may_be_added = attempt > 0 && matches!(request, Request::MemberAdd(_));
             match self.request_and_wait(machine, request.clone())? {
                 Ok(()) => return Ok(()),
                 Err(error) if error == already_done.to_string() => return Ok(()),
+                Err(error)
+                    if may_be_added && error == Error::MemberNotEnoughStarted.to_string() =>
+                {
+                    return Ok(());
+                }
                 Err(error) => reason = error,
             }
             self.run(self.scaled_timeout(1000))?;
