@@ -15,7 +15,7 @@ import { until } from '../../lib/until.mjs';
 const MIB = 1024 * 1024;
 
 scene('a file grows with room behind it, or as far as there is room', async (stage) => {
-  const files = new NodeFiles(join(stage.dir, 'member'));
+  const files = await NodeFiles.open(join(stage.dir, 'member'));
   const used = (name) => statSync(join(stage.dir, 'member', name)).blocks * 512;
 
   const small = files.open('store-00000001');
@@ -59,36 +59,36 @@ scene('an owner of a directory counts as gone only if there is no such process',
 
   // As Deno says it without --allow-run.
   answers(new Error('Requires run access'));
-  assert.throws(() => new NodeFiles(dir), /in use by process 4000000/);
+  await assert.rejects(NodeFiles.open(dir), /in use by process 4000000/);
   answers(Object.assign(new Error('not yours'), { code: 'EPERM' }));
-  assert.throws(() => new NodeFiles(dir), /in use by process 4000000/);
+  await assert.rejects(NodeFiles.open(dir), /in use by process 4000000/);
   assert.ok(existsSync(lock), 'it is still its owner\'s');
 
   answers(Object.assign(new Error('none'), { code: 'ESRCH' }));
-  new NodeFiles(dir).close();
+  (await NodeFiles.open(dir)).close();
   assert.ok(!existsSync(lock));
 });
 
 scene('a directory stays locked while a laptop sleeps', async (stage) => {
   const dir = join(stage.dir, 'member');
-  const files = new NodeFiles(dir);
+  const files = await NodeFiles.open(dir);
   const { uptime } = process;
   stage.ends({ end: () => { process.uptime = uptime; } });
   // As if the process had slept for nearly all of its time, and the lock were older than that.
   process.uptime = () => 0;
   const { mtimeMs } = statSync(join(dir, `lock-${process.pid}`));
   await until('the clock to go on', () => Date.now() > mtimeMs + 1);
-  assert.throws(() => new NodeFiles(dir), /is in use here already/);
+  await assert.rejects(NodeFiles.open(dir), /is in use here already/);
   files.close();
-  new NodeFiles(dir).close();
+  (await NodeFiles.open(dir)).close();
 });
 
 scene('members in one process keep their files apart', async (stage) => {
   const site = need('KVORUM_SITE');
   const wasm = await import(pathToFileURL(join(site, 'kvorum_worker.js')));
   await wasm.default({ module_or_path: readFileSync(join(site, 'kvorum_worker_bg.wasm')) });
-  const start = (name) => {
-    const files = new NodeFiles(join(stage.dir, name));
+  const start = async (name) => {
+    const files = await NodeFiles.open(join(stage.dir, name));
     const options = { cluster: name, member: '1', members: ['1'] };
     const host = new Proxy({}, { get: () => () => false });
     const member = new wasm.Member(options, wasm.Disk.onFiles(files), host, 0);
@@ -98,13 +98,13 @@ scene('members in one process keep their files apart', async (stage) => {
   const logs = (name) => readdirSync(join(stage.dir, name)).filter((file) => /^log-/.test(file));
 
   // As after a crash that brought a log's first file back: it is removed at the start.
-  start('other').end();
+  (await start('other')).end();
   const log = (number) => join(stage.dir, 'other', `log-0000000${number}`);
   renameSync(log(1), log(3));
   writeFileSync(log(1), 'old');
 
-  const one = start('one');
-  const other = start('other');
+  const one = await start('one');
+  const other = await start('other');
   one.end();
   other.end();
   assert.deepEqual([logs('one'), logs('other')], [['log-00000001'], ['log-00000003']]);
@@ -118,7 +118,7 @@ scene('only their owner can read the files, new or copied', async (stage) => {
     writeFileSync(join(dir, name), '');
     chmodSync(join(dir, name), 0o664);
   }
-  const files = new NodeFiles(dir);
+  const files = await NodeFiles.open(dir);
   files.open('log-00000002').close();
   files.close();
   const modes = [...old, 'log-00000002'].map((name) => statSync(join(dir, name)).mode & 0o777);
@@ -130,13 +130,13 @@ scene('a restored backup that was not imported is not ignored', async (stage) =>
     mkdirSync(join(stage.dir, name, '..'), { recursive: true });
     writeFileSync(join(stage.dir, name), '');
   };
-  const open = (name) => new NodeFiles(join(stage.dir, name)).close();
+  const open = async (name) => (await NodeFiles.open(join(stage.dir, name))).close();
   for (const name of ['own/member/digest', 'etcd/member/snap/db']) put(name);
-  for (const name of ['own', 'etcd']) assert.throws(() => open(name), /only `kvorum server` imports/);
+  for (const name of ['own', 'etcd']) await assert.rejects(open(name), /only `kvorum server` imports/);
   put('etcd/log-00000001');
-  open('etcd');
+  await open('etcd');
   put('etcd/imports-marked');
-  assert.throws(() => open('etcd'), /only `kvorum server` imports/);
+  await assert.rejects(open('etcd'), /only `kvorum server` imports/);
   put('etcd/member/imported');
-  open('etcd');
+  await open('etcd');
 });

@@ -109,7 +109,7 @@ for (const { host, deno, rounds } of HOSTS) {
     assert.ok(first.last('left'), 'it has left in order');
     const names = await readdir(first.dir);
     assert.ok(names.includes('log-00000001'), `${names}`);
-    assert.deepEqual(names.filter((name) => name.startsWith('lock')), [], 'nobody has it');
+    assert.deepEqual(names.filter((name) => name.startsWith('lock-')), [], 'nobody has it');
     first.start();
     await first.serves();
     assert.equal(await hub.etcdctl.value('k'), 'v');

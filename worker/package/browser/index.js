@@ -29,7 +29,7 @@ const platform = {
 
   share,
 
-  listen() {
+  async listen() {
     throw new Error('a browser has no port for others');
   },
 

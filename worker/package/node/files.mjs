@@ -2,15 +2,13 @@
 
 import {
   chmodSync, closeSync, constants, existsSync, fdatasyncSync, fstatSync, fsyncSync, ftruncateSync, mkdirSync,
-  openSync, readSync, readdirSync, realpathSync, rmSync, statSync, statfsSync, unlinkSync, writeSync,
+  openSync, readSync, readdirSync, realpathSync, statSync, statfsSync, unlinkSync, writeSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { getEnvironmentData, isMainThread, setEnvironmentData } from 'node:worker_threads';
 
 import { replaceDatabaseLink } from './database-link.js';
+import { isLockFile, own } from './owner.js';
 
-// A process that has a directory has a file of this name with its number in there.
-const LOCK = /^lock-(\d+)$/;
 // The files with a member's data. The directory may have others, too.
 const DATA = /^(log-|store-|reserve$)/;
 const ZEROS = Buffer.alloc(1024 * 1024);
@@ -39,6 +37,7 @@ function attempt(work) {
 }
 
 function syncDirectory(path) {
+  if (process.platform === 'win32') return;
   const fd = openSync(path, constants.O_RDONLY);
   fsyncSync(fd);
   closeSync(fd);
@@ -170,20 +169,28 @@ class Handle {
 export class NodeFiles {
   areOnFileSystem = true;
   #path;
+  #disown;
 
   // Opens a directory, and makes it if it is missing. Nobody else may have it open.
-  constructor(path) {
+  static async open(path) {
     mkdirSync(path, { recursive: true, mode: 0o700 });
     syncDirectory(dirname(path));
-    this.#path = realpathSync(path);
-    refuseRestored(this.#path);
-    this.#lock();
-    replaceDatabaseLink(this.#path);
-    for (const name of this.names()) if (DATA.test(name)) restrict(join(this.#path, name));
+    const files = new NodeFiles();
+    files.#path = realpathSync(path);
+    refuseRestored(files.#path);
+    files.#disown = await own(files.#path);
+    try {
+      replaceDatabaseLink(files.#path);
+      for (const name of files.names()) if (DATA.test(name)) restrict(join(files.#path, name));
+    } catch (error) {
+      files.close();
+      throw error;
+    }
+    return files;
   }
 
   names() {
-    return readdirSync(this.#path).filter((name) => !LOCK.test(name));
+    return readdirSync(this.#path).filter((name) => !isLockFile(name));
   }
 
   open(name) {
@@ -200,51 +207,7 @@ export class NodeFiles {
   }
 
   close() {
-    unlinkSync(this.#own());
-  }
-
-  #own() {
-    return join(this.#path, `lock-${process.pid}`);
-  }
-
-  // Node cannot lock files. So whoever comes first says that it is there, and then looks whether
-  // somebody else is: of two at a time both may be turned away, and never both let in.
-  #lock() {
-    if (isOfThisProcess(this.#own())) throw new Error(`${this.#path} is in use here already`);
-    closeSync(openSync(this.#own(), 'w', 0o600));
-    for (const name of readdirSync(this.#path)) {
-      const owner = Number(LOCK.exec(name)?.[1] ?? process.pid);
-      if (owner === process.pid) continue;
-      if (isAlive(owner)) {
-        unlinkSync(this.#own());
-        throw new Error(`${this.#path} is in use by process ${owner}; if that is no member, `
-          + `remove ${name} there`);
-      }
-      // Left by one that was killed. Another one may have removed it just now.
-      rmSync(join(this.#path, name), { force: true });
-    }
-  }
-}
-
-// When this process began, for all of its threads: each has a clock of its own, and
-// `process.uptime()` stands still while a laptop sleeps.
-const BEGUN = 'kvorum-begun';
-if (isMainThread) setEnvironmentData(BEGUN, performance.timeOrigin);
-const begun = () => getEnvironmentData(BEGUN) ?? Date.now() - 1000 * process.uptime();
-
-// Whether another member in this process, perhaps on another thread, has this file. One that is older
-// than the process was left by another process of the same number.
-function isOfThisProcess(path) {
-  const file = statSync(path, { throwIfNoEntry: false });
-  return file !== undefined && file.mtimeMs >= begun();
-}
-
-// Only ESRCH says that there is no such process. Deno refuses to look without --allow-run.
-function isAlive(pid) {
-  try {
-    process.kill(pid, 0);
-    return true;
-  } catch (error) {
-    return error.code !== 'ESRCH';
+    this.#disown?.();
+    this.#disown = undefined;
   }
 }

@@ -42,7 +42,7 @@ const platform = {
     return one;
   },
 
-  openFiles: (dir) => new NodeFiles(dir),
+  openFiles: NodeFiles.open,
 
   async names(dir) {
     await mkdir(dir, { recursive: true, mode: 0o700 });

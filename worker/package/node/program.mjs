@@ -77,7 +77,7 @@ const bigIntToString = (_, value) => (typeof value === 'bigint' ? value.toString
 export async function runMember(parts, args) {
   const { wasm, Host, sidecar, converted } = parts;
   const options = optionsOf(parts, args);
-  const files = open(args.dir);
+  const files = await open(args.dir);
 
   /** @param {number} code */
   function end(code) {
@@ -106,9 +106,9 @@ export async function runMember(parts, args) {
 }
 
 /** @param {string} dir */
-function open(dir) {
+async function open(dir) {
   try {
-    return new NodeFiles(resolve(dir));
+    return await NodeFiles.open(resolve(dir));
   } catch (error) {
     return fail(`cannot use the data directory: ${reason(error)}`);
   }

@@ -8,5 +8,5 @@ import { member } from '../host/member.js';
 import { openSidecar } from './sidecar.js';
 
 const tell = batched((messages) => parentPort.postMessage(messages));
-const take = member((dir) => new NodeFiles(dir), tell, openSidecar);
+const take = member(NodeFiles.open, tell, openSidecar);
 parentPort.on('message', (messages) => messages.forEach(take));
