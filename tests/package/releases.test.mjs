@@ -23,7 +23,7 @@ import { promisify } from 'node:util';
 import { project } from './installed.mjs';
 
 /** The commits of the releases, the oldest first. */
-const RELEASES = ['e0f094e', '2da540c0', '3a1c10af', 'fec41e93', 'fc59a8ba'];
+const RELEASES = ['e0f094e', '2da540c0', '3a1c10af', 'fec41e93', 'fc59a8ba', '493af0a9'];
 /** The directory of the package's sources in these commits. */
 const SOURCES = 'worker/package';
 
@@ -148,7 +148,7 @@ for (const release of RELEASES) {
     for (const { entry, module, file } of await checkOut(release, kvorum)) {
       const program = programOf(release, entry) ?? assert.fail(`${module} has no program`);
       const declarations = await readFile(join(kvorum, file), 'utf8');
-      checks.push(`whole-${entry}.mts`);
+      checks.push(`whole-${module.replaceAll('/', '-')}.mts`);
       await writeFile(join(dir, checks.at(-1)), wholeness(declarations, module, program));
     }
     await addPrograms(dir);
