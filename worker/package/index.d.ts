@@ -1,3 +1,14 @@
+/**
+ * {@link open}, {@link openStore} and {@link connect} return a client, which the examples call `etcd`. It
+ * has the methods of {@link Client} and {@link ExtendedClient}.
+ *
+ * Answers have keys (`T`) and values (`V`) as strings. With `bytes: true` both are `Uint8Array`, and with `as`
+ * the values have that type. An option is off or unset by default, unless its description says otherwise.
+ *
+ * `kvorum/client` has only `connect`, `json`, `number`, `EtcdError`, `Code` and the types, and needs no wasm.
+ * @module kvorum
+ */
+
 /// <reference lib="esnext.disposable" />
 
 /** A key or a value: text, which is stored as UTF-8, or bytes. */
@@ -27,6 +38,7 @@ export interface KeysOptions {
 
 /** Converts values of a type to text or bytes, and back. */
 export interface ValueType<V> {
+  /** Returns what is stored for a value. */
   encode(value: V): Data;
   /** In a call with `bytes: true`, this gets a `Uint8Array`. `json` and `number` take both. */
   decode(text: string): V;
@@ -54,11 +66,12 @@ export interface KeyValue<T = string, V = T> {
   pending?: true;
 }
 
+/** The options of `get`. */
 export interface GetOptions<Bytes extends boolean = false, V = Shown<Bytes>>
   extends AnswerOptions<Bytes>, KeysOptions {
   /** The type of the values. */
   as?: ValueType<V>;
-  /** The most keys to return. */
+  /** The most keys to return. By default there is no limit. */
   limit?: number;
   /** The revision at which to read; by default the newest. */
   revision?: number;
@@ -68,14 +81,21 @@ export interface GetOptions<Bytes extends boolean = false, V = Shown<Bytes>>
   keysOnly?: boolean;
   /** Return only the number of keys. */
   countOnly?: boolean;
+  /** What to sort by; by default `'key'`. */
   sortBy?: 'key' | 'version' | 'create' | 'modify' | 'value';
+  /** The direction; by default `'ascend'`. */
   order?: 'ascend' | 'descend';
+  /** Omit keys that were last written before this revision. */
   minModRevision?: number;
+  /** Omit keys that were last written after this revision. */
   maxModRevision?: number;
+  /** Omit keys that were created before this revision. */
   minCreateRevision?: number;
+  /** Omit keys that were created after this revision. */
   maxCreateRevision?: number;
 }
 
+/** The options of `list`. */
 export interface ListOptions<Bytes extends boolean = false, V = Shown<Bytes>>
   extends AnswerOptions<Bytes>, KeysOptions {
   /** The type of the values. */
@@ -99,6 +119,7 @@ export interface Listing<T = string, V = T> extends AsyncIterable<KeyValue<T, V>
   readonly revision: number | undefined;
 }
 
+/** The options of `invite`. */
 export interface InviteOptions extends CallOptions {
   /** The number of members that can join by the link; by default 1. */
   uses?: number;
@@ -123,12 +144,14 @@ export interface GetResponse<T = string, V = T> {
   more: boolean;
 }
 
+/** The options of `put`. */
 export interface PutOptions<Bytes extends boolean = false> extends AnswerOptions<Bytes> {
   /** The lease with which the key is deleted. */
   lease?: Lease | string;
   /**
-   * The whole seconds after which the key is deleted, unless it is written again. The key gets a
-   * new lease that is not renewed, so this excludes `lease` and `ignoreLease`.
+   * The whole seconds after which the key is deleted, unless it is written again. The key gets a new lease
+   * that is not renewed, so this excludes `lease` and `ignoreLease`. A put with none of the three makes
+   * the key permanent.
    */
   ttl?: number;
   /** Return the previous pair. */
@@ -147,9 +170,11 @@ export interface PutOptions<Bytes extends boolean = false> extends AnswerOptions
 export interface PutResponse<T = string, V = T> {
   /** The revision of this write. */
   revision: number;
+  /** With the option `prevKv`: the pair before this write, if there was one. */
   prevKv?: KeyValue<T, V>;
 }
 
+/** The options of `delete`. */
 export interface DeleteOptions<Bytes extends boolean = false, V = Shown<Bytes>>
   extends AnswerOptions<Bytes>, KeysOptions {
   /** The type of the values. */
@@ -162,6 +187,7 @@ export interface DeleteResponse<T = string, V = T> {
   revision: number;
   /** The number of deleted keys. */
   deleted: number;
+  /** With the option `prevKv`: the deleted pairs. */
   prevKvs: KeyValue<T, V>[];
 }
 
@@ -183,6 +209,7 @@ export interface Condition extends KeysOptions {
 /** The options of a put with a value of a type. */
 type PutAs = Omit<PutOptions, 'signal' | 'bytes'> & { as: ValueType<any> };
 
+/** A step of a transaction, with the arguments of the method of that name. */
 export type Operation =
   | { put: [key: Data, value: Data, options?: Omit<PutOptions, 'signal' | 'bytes'>] }
   // Not `unknown`: programs that never use `as` read the value of a put as `Data`.
@@ -230,6 +257,7 @@ export interface RetryOptions {
   onRecover?: () => void;
 }
 
+/** The options of `watch`. */
 export interface WatchOptions<Bytes extends boolean = false>
   extends AnswerOptions<Bytes>, KeysOptions, RetryOptions {
   /** The first revision to watch; by default the next one. */
@@ -256,9 +284,11 @@ export interface WatchEvent<T = string, V = T> extends KeyValue<T, V> {
 export interface Watch<T = string, V = T> extends AsyncIterable<WatchEvent<T, V>> {
   /** Resolves when the watch is created, with the revision after which it returns all events. */
   readonly ready: Promise<number>;
+  /** Ends the watch, and the loop over it. */
   close(): void;
 }
 
+/** The options of `live`. */
 export interface LiveOptions<Bytes extends boolean = false, V = Shown<Bytes>>
   extends AnswerOptions<Bytes>, KeysOptions, RetryOptions {
   /** The type of the values. A pair with a value of another type is left out. */
@@ -311,8 +341,10 @@ export interface StmPutOptions<V = Data> {
 export interface Stm {
   /** Returns the value of a key, or `undefined` if it does not exist. */
   get<V = string>(key: string, options?: { as?: ValueType<V> }): Promise<V | undefined>;
+  /** Writes a key at the commit. */
   put(key: string, value: Data, options?: StmPutOptions): void;
   put<V>(key: string, value: V, options: StmPutOptions<V> & { as: ValueType<V> }): void;
+  /** Deletes a key at the commit. */
   delete(key: string): void;
 }
 
@@ -332,6 +364,7 @@ export interface Lease {
   revoke(): Promise<void>;
 }
 
+/** The options of `lease`. */
 export interface LeaseOptions extends CallOptions {
   /** Renew the lease until `revoke()` or the end of this process; by default true. */
   keepAlive?: boolean;
@@ -339,6 +372,7 @@ export interface LeaseOptions extends CallOptions {
   id?: string;
 }
 
+/** The options of `lock`, `acquire` and `campaign`. */
 export interface QueueOptions extends CallOptions {
   /** The seconds after which another client can take over if this process dies; by default 10. */
   ttl?: number;
@@ -355,6 +389,7 @@ export interface Held {
 export interface Leadership extends Held {
   /** Changes the value that observers of the election see. */
   proclaim(value: Data, options?: CallOptions): Promise<void>;
+  /** Lets the next candidate lead. */
   resign(): Promise<void>;
 }
 
@@ -416,54 +451,95 @@ type Value<V, M extends 'open'> = Given<V> | IfOpen<M, any>;
 /**
  * The arguments of a put that are passed on, from an `Operation` or by a wrapper. The second form
  * takes only a value of the type `any`. The third takes nothing, and gives that type to wrappers.
+ * @hidden
  */
 type PassedOn<B extends boolean> =
   | [key: Data, value: Data, options?: PutOptions<B>]
   | [key: Data, value: { onlyAny: never }, options?: PutOptions<B> | PutAs, ...more: unknown[]]
   | [key: never, value: any];
 
-/** A client. It can run any number of calls at the same time. */
+/**
+ * A client. It can run any number of calls at the same time.
+ * @group Clients
+ */
 export interface Client extends AsyncDisposable {
   /** The URL at which other clients reach the members, if they listen. */
   readonly url?: string;
-  /** Writes a key. */
+  /**
+   * Writes a key.
+   * ```js
+   * await etcd.put('color', 'red');
+   * await etcd.put('point', { x: 1 }, { as: json, ttl: 60 });
+   * ```
+   */
   put<V, M extends 'open' = never>(
     key: Data, value: V, options: PutOptions & { as: ValueType<V> },
   ): Promise<PutResponse<Key<string, M>, V>>;
-  /** Writes a key. This form also takes `put(...operation.put)`. */
+  /**
+   * Writes a key. This form also takes `put(...operation.put)`.
+   * @hidden
+   */
   put<B = false, M extends 'open' = never>(
     ...put: PassedOn<B & boolean>
   ): Promise<PutResponse<Shown<B & boolean>>>;
   put<B = false, M extends 'open' = never>(
     key: Data, value: Data, options?: PutOptions<B & boolean>,
   ): Promise<PutResponse<Shown<B & boolean>>>;
-  /** Reads one or more keys. */
+  /**
+   * Reads one or more keys. `kvs` is empty if there is none.
+   * ```js
+   * const color = (await etcd.get('color')).kvs[0]?.value;
+   * const { kvs, more } = await etcd.get('users/', { prefix: true, limit: 10 });
+   * ```
+   */
   get<B extends boolean = false, V = Shown<B>, M extends 'open' = never>(
     key: Data, options?: GetOptions<B, V | IfOpen<M, any>>,
   ): Promise<GetResponse<Key<Shown<B>, M>, Value<V, M>>>;
   /**
    * Reads any number of keys in pages, all at one revision. `key` is a prefix, unless `fromKey` or
    * `rangeEnd` is set; by default all keys are read.
+   * ```js
+   * for await (const { key, value } of etcd.list('users/')) console.log(key, value);
+   * ```
    */
   list<B extends boolean = false, V = Shown<B>>(
     key?: Data, options?: ListOptions<B, V>,
   ): Listing<Shown<B>, Given<V>>;
-  /** Deletes one or more keys. */
+  /**
+   * Deletes one or more keys.
+   * ```js
+   * const { deleted } = await etcd.delete('users/', { prefix: true });
+   * ```
+   */
   delete<B extends boolean = false, V = Shown<B>, M extends 'open' = never>(
     key: Data, options?: DeleteOptions<B, V | IfOpen<M, any>>,
   ): Promise<DeleteResponse<Key<Shown<B>, M>, Value<V, M>>>;
-  /** Runs a transaction with a single revision. */
+  /**
+   * Runs a transaction with a single revision.
+   * ```js
+   * const { succeeded } = await etcd.txn({
+   *   if: [{ key: 'owner', version: 0 }],
+   *   then: [{ put: ['owner', 'ann'] }],
+   * });
+   * ```
+   */
   txn<B extends boolean = false>(
     txn: Txn, options?: AnswerOptions<B>,
   ): Promise<TxnResponse<Shown<B>>>;
   /**
    * Calls `work`, and then writes its changes. If another client has changed a key that `work` has
    * read, `work` is called again, so it must have no other effects. Resolves with its result.
+   * ```js
+   * await etcd.stm(async (tx) => tx.put('copy', await tx.get('color') ?? 'none'));
+   * ```
    */
   stm<T>(work: (tx: Stm) => T | Promise<T>, options?: CallOptions): Promise<T>;
   /**
    * Watches one or more keys. The watch starts at once, even before a loop over it. With a type,
    * the value after a deletion is `undefined`.
+   * ```js
+   * for await (const event of etcd.watch('users/', { prefix: true })) console.log(event.type, event.key);
+   * ```
    */
   watch<V, M extends 'open' = never>(
     key: Data, options: WatchOptions & { as: ValueType<V> },
@@ -471,26 +547,56 @@ export interface Client extends AsyncDisposable {
   watch<B = false, M extends 'open' = never>(
     key: Data, options?: WatchOptions<B & boolean> | IfOpen<M, WatchOptions>,
   ): Watch<Shown<B & boolean>>;
-  /** The current value of one or more keys, which is updated with each change. */
+  /**
+   * The current value of one or more keys, which is updated with each change.
+   * ```js
+   * const stop = etcd.live('users/', { prefix: true }).subscribe((kvs) => console.log(kvs.length));
+   * ```
+   */
   live<B extends boolean = false, V = Shown<B>>(
     key: Data, options?: LiveOptions<B, V>,
   ): Live<Shown<B>, V>;
   /**
    * A client for the keys with a prefix, which it adds and removes automatically, also for locks
    * and elections. It ends with this client.
+   * ```js
+   * await etcd.namespace('app/').put('color', 'red');   // app/color
+   * ```
    */
   namespace(prefix: Data): Client;
-  /** Removes the history before a revision. */
+  /**
+   * Removes the history before a revision. With `physical`, it waits until the old versions are deleted.
+   * ```js
+   * await etcd.compact((await etcd.status()).revision);
+   * ```
+   */
   compact(
     revision: number, options?: CallOptions & { physical?: boolean },
   ): Promise<{ revision: number }>;
-  /** Grants a lease with this TTL. */
+  /**
+   * Grants a lease with this TTL.
+   * ```js
+   * const lease = await etcd.lease(10);
+   * await etcd.put('workers/1', 'here', { lease });
+   * ```
+   */
   lease(seconds: number, options?: LeaseOptions): Promise<Lease>;
-  /** Waits for a lock, runs the work, and releases the lock. */
+  /**
+   * Waits for a lock, runs the work, and releases the lock.
+   * ```js
+   * await etcd.lock('nightly', ({ signal }) => etcd.put('report', 'done', { signal }));
+   * ```
+   */
   lock<T>(
     name: string, work: (held: Held) => T | Promise<T>, options?: QueueOptions,
   ): Promise<T>;
-  /** Takes part in an election, and waits until this client is the leader. */
+  /**
+   * Takes part in an election, and waits until this client is the leader.
+   * ```js
+   * const leadership = await etcd.campaign('boss', 'worker 1');
+   * await leadership.resign();
+   * ```
+   */
   campaign(name: string, value: Data, options?: QueueOptions): Promise<Leadership>;
   /** The value of an election's current leader; `null` if there is none. */
   leader(name: string, options?: CallOptions): Promise<KeyValue | null>;
@@ -498,6 +604,7 @@ export interface Client extends AsyncDisposable {
   observe(name: string, options?: CallOptions): AsyncGenerator<KeyValue, void>;
   /** The status of the member that answers. */
   status(options?: CallOptions): Promise<Status>;
+  /** Lists the members of the cluster. */
   members(options?: CallOptions): Promise<Member[]>;
   /**
    * Creates a link by which others can join the cluster as members: in a browser, or with `--join`.
@@ -515,6 +622,7 @@ export interface Client extends AsyncDisposable {
   close(): Promise<void>;
 }
 
+/** The options of `increment`. */
 export interface IncrementOptions extends CallOptions {
   /** The whole number to add, which may be negative; by default 1. */
   by?: number;
@@ -522,12 +630,14 @@ export interface IncrementOptions extends CallOptions {
   ttl?: number;
 }
 
+/** The options of `take`. */
 export interface TakeOptions<Bytes extends boolean = false, V = Shown<Bytes>>
   extends AnswerOptions<Bytes> {
   /** The type of the value. A value that is of another type is deleted all the same. */
   as?: ValueType<V>;
 }
 
+/** The options of `present`. */
 export interface PresenceOptions<V = Data> extends RetryOptions {
   /** Cancels the wait for the key. Later it has no effect: call `leave`. */
   signal?: AbortSignal;
@@ -545,6 +655,7 @@ export interface Presence {
   leave(): Promise<void>;
 }
 
+/** The options of `resumeLease`. */
 export interface ResumeOptions extends CallOptions {
   /** Go on renewing the lease until `revoke()` or the end of this process; by default true. */
   keepAlive?: boolean;
@@ -552,41 +663,68 @@ export interface ResumeOptions extends CallOptions {
 
 /** A lock that nobody renews. It is held for `ttl` seconds from `acquire` or the last `resumeLock`. */
 export interface Lock {
-  /** The ID of its lease, which `resumeLock` takes. */
+  /**
+   * The ID of its lease, which `resumeLock` takes. It is no secret: all who can read the lock's key see
+   * it.
+   */
   readonly id: string;
   readonly ttl: number;
   /** Is true as long as the lock is held: `txn({ if: [lock.held], then: … })`. */
   readonly held: Condition;
+  /** Lets the next waiter have the lock. */
   release(): Promise<void>;
 }
 
-/** What `open` and `connect` return: a `Client` with counters, presence, and locks that outlive it. */
+/**
+ * What `open` and `connect` return: a `Client` with counters, presence, and locks that outlive it.
+ * @group Clients
+ */
 export interface ExtendedClient extends Client {
   /**
    * Adds to a counter in decimal text, which begins at 0, and returns the sum. It is applied at most
    * once. A value that is no whole number fails with the code 9, and a sum beyond
    * `Number.MAX_SAFE_INTEGER` with 11.
+   * ```js
+   * const hits = await etcd.increment('hits', { ttl: 60 });
+   * ```
    */
   increment(key: Data, options?: IncrementOptions): Promise<number>;
-  /** Deletes a key, and returns its value to at most one caller; `undefined` if there is none. */
+  /**
+   * Deletes a key, and returns its value to at most one caller; `undefined` if there is none.
+   * ```js
+   * const user = await etcd.take('login/7f3a');
+   * ```
+   */
   take<B extends boolean = false, V = Shown<B>>(
     key: Data, options?: TakeOptions<B, V>,
   ): Promise<Given<V> | undefined>;
   /**
    * Puts a key that lasts as long as this client, and puts it again whenever it is lost. It keeps the
    * process alive. Resolves when the key is there.
+   * ```js
+   * const presence = await etcd.present('online/ann', 'here');
+   * await presence.leave();
+   * ```
    */
   present<V>(key: Data, value: V, options: PresenceOptions<V> & { as: ValueType<V> }): Promise<Presence>;
   present(key: Data, value: Data, options?: PresenceOptions): Promise<Presence>;
   /** Takes up a lease by its ID, and renews it. One that has ended fails with the code 5. */
   resumeLease(id: string, options?: ResumeOptions): Promise<Lease>;
-  /** Waits for a lock, in one queue with `lock`, and leaves it to the caller to release it. */
+  /**
+   * Waits for a lock, in one queue with `lock`, and leaves it to the caller to release it.
+   * ```js
+   * const lock = await etcd.acquire('edit', { ttl: 300 });
+   * await etcd.txn({ if: [lock.held], then: [{ put: ['page', 'text'] }] });
+   * await lock.release();
+   * ```
+   */
   acquire(name: string, options?: QueueOptions): Promise<Lock>;
   /** Takes up a lock by its ID, and renews it once. One that is not held fails with the code 5. */
   resumeLock(name: string, id: string, options?: CallOptions): Promise<Lock>;
   namespace(prefix: Data): ExtendedClient;
 }
 
+/** The options of `open`. */
 export interface OpenOptions {
   /** The number of members, from 1 to 9; by default 1. */
   members?: number;
@@ -602,7 +740,10 @@ export interface OpenOptions {
   join?: string;
   /** The name of this member that others see; by default a random one. */
   name?: string;
-  /** Whether each member has its own thread. */
+  /**
+   * Whether each member has its own thread. By default it has, except for a single member in memory, or
+   * with `seed` or `clock`. Without threads calls are cheaper, but each sync blocks the caller.
+   */
   threads?: boolean;
   /**
    * The file `kvorum_worker_bg.wasm` of this package, or its contents, if a bundler does not
@@ -615,8 +756,9 @@ export interface OpenOptions {
    */
   thread?: string | URL;
   /**
-   * The quota: the size of all versions of all keys in bytes, above which writes are refused. In
-   * memory, keep it below 500 MB: a member whose memory is full first cannot be compacted.
+   * The quota: the size of all versions of all keys in bytes, above which writes are refused. In memory,
+   * keep it below 500 MB: a member whose memory is full first cannot be compacted. The default is 2 GiB,
+   * and in a Worker on Cloudflare 8 MiB.
    */
   quotaBytes?: number;
   /**
@@ -634,6 +776,7 @@ export interface OpenOptions {
   clock?: Clock;
   /** The user, if the cluster has or will have users. */
   user?: string;
+  /** The password of `user`. */
   password?: string;
   /** A token from `auth/authenticate`, instead of a password. */
   token?: string;
@@ -663,6 +806,7 @@ export interface ArchiveOptions {
 export interface ConnectOptions {
   /** The user, if the cluster has users. `http://USER:PASSWORD@HOST` does the same. */
   user?: string;
+  /** The password of `user`. */
   password?: string;
   /**
    * A token that is sent as `Authorization: Bearer TOKEN`, for a proxy, or for etcd instead of a
@@ -684,6 +828,7 @@ export interface ConnectOptions {
 /** Returns a token. It is called before the first request, and again whenever a token is refused. */
 export type TokenSource = () => string | PromiseLike<string>;
 
+/** The options of `connect`. */
 export interface ExtendedConnectOptions<Source = TokenSource> extends Omit<ConnectOptions, 'token'> {
   /** A token that is sent as `Authorization: Bearer TOKEN`, or a function that returns one. */
   token?: string | Source;
@@ -696,11 +841,18 @@ export interface ExtendedConnectOptions<Source = TokenSource> extends Omit<Conne
 
 // With `M`, a replacement of these functions may still return a plain `Client`.
 
-/** Starts a cluster in this process. Resolves when it accepts writes. */
+/**
+ * Starts a cluster in this process. Resolves when it accepts writes. It keeps all history until you call
+ * `compact`.
+ * ```js
+ * const etcd = await open({ members: 3 });
+ * ```
+ */
 export function open<M extends 'open' = never>(
   options?: OpenOptions,
 ): Promise<ExtendedClient | IfOpen<M, Client>>;
 
+/** The options of `openStore`. */
 export interface OpenStoreOptions
   extends Pick<OpenOptions, 'quotaBytes' | 'user' | 'password' | 'token' | 'wasm' | 'thread'> {
   /** The directory, as for `open`. */
@@ -717,6 +869,9 @@ export interface OpenStoreOptions
 /**
  * Starts a single member that compacts its own history, and whose leases also expire while it is
  * closed. In a browser, all tabs share it.
+ * ```js
+ * const etcd = await openStore({ dir: 'data', history: '7d' });
+ * ```
  */
 export function openStore(options: OpenStoreOptions): Promise<ExtendedClient>;
 
@@ -751,7 +906,15 @@ export class Clock {
   advanceUntil<T>(promise: PromiseLike<T>, ms?: number): Promise<T>;
 }
 
-/** An error of etcd, with its text. */
+/**
+ * An error of etcd, with its text. Wrong arguments throw a `TypeError` or a `RangeError` instead.
+ * ```js
+ * await etcd.get('color', { revision: 1000 }).catch((error) => {
+ *   if (error.code !== Code.OutOfRange) throw error;
+ * });
+ * ```
+ * @group Errors
+ */
 export class EtcdError extends Error {
   /** The gRPC code, which is one of {@link Code}. */
   code: number;
@@ -763,22 +926,41 @@ export class EtcdError extends Error {
   reason?: string;
 }
 
-/** The gRPC codes, which distinguish kinds of errors. */
+/**
+ * The gRPC codes, which distinguish kinds of errors.
+ * @group Errors
+ */
 export const Code: {
+  /** The call was canceled, or its watch or client was closed. */
   readonly Canceled: 1;
+  /** An error without a code, such as a lost leadership or a proxy's page. */
   readonly Unknown: 2;
+  /** The request is wrong or too large, or a login has failed. */
   readonly InvalidArgument: 3;
+  /** No answer came in time. A write may have been applied. */
   readonly DeadlineExceeded: 4;
+  /** The lease, lock, member or store does not exist. */
   readonly NotFound: 5;
+  /** Unused: etcd answers `FailedPrecondition` for what exists already. */
   readonly AlreadyExists: 6;
+  /** The user's roles, the token or a store's rule forbid the call. */
   readonly PermissionDenied: 7;
+  /** The quota or another limit is reached, or too many requests wait. */
   readonly ResourceExhausted: 8;
+  /** The state does not allow the call, as with an increment of a value that is no number. */
   readonly FailedPrecondition: 9;
+  /** The client is closed, or its members have ended. */
   readonly Aborted: 10;
+  /** The revision is compacted or in the future, or a TTL or a counter is too large. */
   readonly OutOfRange: 11;
+  /** This server does not have the call. */
   readonly Unimplemented: 12;
+  /** The server has failed. */
   readonly Internal: 13;
+  /** There is no connection or no leader, or the request timed out. A write may have been applied. */
   readonly Unavailable: 14;
+  /** The data is damaged, or a browser's directory was deleted. */
   readonly DataLoss: 15;
+  /** The token is wrong or has expired. */
   readonly Unauthenticated: 16;
 };

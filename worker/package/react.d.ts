@@ -1,3 +1,11 @@
+/**
+ * Live keys in React 18 or later.
+ * ```js
+ * const users = useLive(etcd, 'users/', { prefix: true, initial: [] });
+ * ```
+ * @module kvorum/react
+ */
+
 import type { Client, Data, KeyValue, LiveOptions, Shown } from './index.js';
 
 /**

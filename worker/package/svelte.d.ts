@@ -1,3 +1,11 @@
+/**
+ * Live keys in Svelte.
+ * ```js
+ * const users = live(etcd, 'users/', { prefix: true, initial: [] });
+ * ```
+ * @module kvorum/svelte
+ */
+
 import type { Client, Data, KeyValue, LiveOptions, Shown } from './index.js';
 
 /** A store of Svelte. */

@@ -1,3 +1,14 @@
+/**
+ * Clusters that fail on command. It also exports {@link kvorum!Clock | Clock}.
+ * ```js
+ * const etcd = await cluster();
+ * await etcd.crash('leader');
+ * await etcd.client.put('color', 'red');
+ * await etcd.close();
+ * ```
+ * @module kvorum/testing
+ */
+
 /// <reference lib="esnext.disposable" />
 
 import type { Client, Clock, Data, ExtendedClient, IfOpen, Lease, OpenOptions } from './index.js';
@@ -25,6 +36,7 @@ export interface ClusterOptions extends Pick<OpenOptions, 'quotaBytes' | 'wasm'>
   failoverTimeoutMs?: number;
   /** The user of all clients, if the cluster has or will have users. Faults need none. */
   user?: string;
+  /** The password of `user`. */
   password?: string;
 }
 
@@ -41,6 +53,7 @@ export interface TestClientOptions {
   member?: string;
   /** The user; by default that of the cluster's options. */
   user?: string;
+  /** The password of `user`. */
   password?: string;
   /** A token from `auth/authenticate`, instead of a password. */
   token?: string;

@@ -1,3 +1,11 @@
+/**
+ * Live keys in Vue 3.3 or later.
+ * ```js
+ * const users = useLive(() => etcd, 'users/', { prefix: true, initial: [] });
+ * ```
+ * @module kvorum/vue
+ */
+
 import type { MaybeRefOrGetter, ShallowRef } from 'vue';
 import type { Client, Data, KeyValue, LiveOptions, Shown } from './index.js';
 

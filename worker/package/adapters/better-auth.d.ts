@@ -1,3 +1,11 @@
+/**
+ * Sessions of Better Auth.
+ * ```js
+ * const auth = betterAuth({ ...options, secondaryStorage: secondaryStorage(etcd) });
+ * ```
+ * @module kvorum/better-auth
+ */
+
 import type { ExtendedClient } from '../index.js';
 
 /** What Better Auth takes as its option `secondaryStorage`. Times are in seconds. */
@@ -13,7 +21,7 @@ export interface SecondaryStorage {
 export function secondaryStorage(
   storeAt: (index: number) => ExtendedClient, options: { stores: number; prefix?: string },
 ): SecondaryStorage;
-/** This overload takes no call. It lets a wrapper of this function pass its arguments on. */
+/** This overload takes no call. It lets a wrapper of this function pass its arguments on. @hidden */
 export function secondaryStorage(etcd: any, options: never): SecondaryStorage;
 /** Keeps Better Auth's sessions, codes and rate limits below `prefix`; by default `auth/`. */
 export function secondaryStorage(etcd: ExtendedClient, options?: { prefix?: string }): SecondaryStorage;

@@ -1,3 +1,11 @@
+/**
+ * Counters for rate limiters.
+ * ```js
+ * app.use(rateLimit({ windowMs: 60_000, limit: 100, store: rateLimitStore(etcd) }));
+ * ```
+ * @module kvorum/rate-limit
+ */
+
 import type { ExtendedClient } from '../index.js';
 
 export interface Hits {
@@ -22,7 +30,7 @@ export interface RateLimitStore {
 export function rateLimitStore(
   storeAt: (index: number) => ExtendedClient, options: { stores: number; prefix?: string },
 ): RateLimitStore;
-/** This overload takes no call. It lets a wrapper of this function pass its arguments on. */
+/** This overload takes no call. It lets a wrapper of this function pass its arguments on. @hidden */
 export function rateLimitStore(etcd: any, options: never): RateLimitStore;
 /**
  * Counts hits below `prefix`; by default `rate/`. Rate limiters with the same prefix and the same

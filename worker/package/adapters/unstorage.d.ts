@@ -1,3 +1,11 @@
+/**
+ * A driver for unstorage.
+ * ```js
+ * const storage = createStorage({ driver: driver(etcd) });
+ * ```
+ * @module kvorum/unstorage
+ */
+
 import type { Data, ExtendedClient } from '../index.js';
 
 export interface DriverOptions {
@@ -35,7 +43,7 @@ export interface Driver {
 export function driver(
   storeAt: (index: number) => ExtendedClient, options: DriverOptions & { stores: number },
 ): Driver;
-/** This overload takes no call. It lets a wrapper of this function pass its arguments on. */
+/** This overload takes no call. It lets a wrapper of this function pass its arguments on. @hidden */
 export function driver(etcd: any, options: never): Driver;
 /** A driver for `createStorage({ driver })` or `mount`. */
 export function driver(etcd: ExtendedClient, options?: DriverOptions): Driver;

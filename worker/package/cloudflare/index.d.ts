@@ -1,4 +1,17 @@
-// A store for each name on Cloudflare. These types need those of Workers, which `wrangler types` writes.
+/**
+ * A store for each name on Cloudflare. These types need those of Workers, which `wrangler types` writes.
+ * ```js
+ * import { store } from 'kvorum/cloudflare';
+ * export { Store } from 'kvorum/cloudflare';
+ *
+ * export default {
+ *   fetch: async (request, env) => Response.json(await store(env.STORES, 'site').increment('visits')),
+ * };
+ * ```
+ * It also exports `json`, `number`, `EtcdError` and `Code` of {@link kvorum!}. `kvorum/cloudflare/client` lacks
+ * `Store`, `ownStore` and `readKey`, and needs no wasm.
+ * @module kvorum/cloudflare
+ */
 
 import { DurableObject } from 'cloudflare:workers';
 
@@ -38,7 +51,10 @@ export interface StoreOptions {
   onFailure?: (failure: ReactionFailure) => unknown;
 }
 
-/** A key with its new and its old value, as text and as bytes. */
+/**
+ * A key with its new and its old value, as text and as bytes.
+ * @inline
+ */
 interface KeyChange<Type, Value, Bytes> {
   type: Type;
   key: string;
@@ -48,6 +64,7 @@ interface KeyChange<Type, Value, Bytes> {
   bytes: { key: Uint8Array; value: Bytes; previous: Uint8Array | undefined };
 }
 
+/** @inline */
 type PutOrDelete = KeyChange<'put', string, Uint8Array> | KeyChange<'delete', undefined, undefined>;
 
 /** What a rule checks: the change of one key, and who asks for it. */
@@ -76,6 +93,7 @@ export interface Gap {
   revision: number;
 }
 
+/** What a reaction is called with. */
 export type Change = (PutOrDelete & {
   revision: number;
   /** In a deletion: whether the key's `ttl` or lease has run out. */
@@ -127,7 +145,10 @@ export interface Placement {
   locationHint?: string;
 }
 
-/** The client of one store. It need not be closed. */
+/**
+ * The client of one store. It need not be closed.
+ * @group Clients
+ */
 export interface StoreClient extends Client {
   /** Reads etcd's backup file: all keys with their history, leases and users. */
   backup(): Promise<ReadableStream<Uint8Array>>;
@@ -149,7 +170,10 @@ export interface StoreClient extends Client {
   destroy(): Promise<any>;
 }
 
-/** What `store` returns: a `StoreClient` with counters, presence, and locks that outlive a request. */
+/**
+ * What `store` returns: a `StoreClient` with counters, presence, and locks that outlive a request.
+ * @group Clients
+ */
 export interface ExtendedStoreClient extends ExtendedClient, Omit<StoreClient, keyof Client> {}
 
 /** The client of the store with this name, which its first write or watch creates. */
@@ -181,7 +205,12 @@ export interface TokenLimits {
   holder?: string;
 }
 
-/** Signs a token with which its holder reaches the keys below `prefix` in one store, for `ttl` seconds. */
+/**
+ * Signs a token with which its holder reaches the keys below `prefix` in one store, for `ttl` seconds.
+ * ```js
+ * const token = await signToken(env.SECRET, { store: 'room-1', access: 'write', ttl: 3600 });
+ * ```
+ */
 export function signToken(
   secret: Secret,
   scope: {
@@ -223,7 +252,12 @@ export interface ApiOptions extends Placement {
   socket?: boolean | { ttl?: number };
 }
 
-/** Answers a request for etcd's JSON API: any path that ends in `/v3/…`, `/health` or `/version`. */
+/**
+ * Answers a request for etcd's JSON API: any path that ends in `/v3/…`, `/health` or `/version`.
+ * ```js
+ * const response = await serveApi(request, env.STORES, { secret: env.SECRET, socket: true });
+ * ```
+ */
 export function serveApi(request: Request, stores: Stores, options: (ByToken | Checked) & ApiOptions): Promise<Response>;
 
 export interface PageOptions {

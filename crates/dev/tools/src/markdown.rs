@@ -48,12 +48,15 @@ pub(crate) fn urls(text: &str) -> Vec<String> {
     parse(text).filter_map(url).collect()
 }
 
-/// The ids of all headings.
+/// The ids of all headings, and of anchors in HTML.
 pub(crate) fn anchors(text: &str) -> Vec<String> {
     let (mut parser, mut anchors) = (parse(text), Vec::new());
     while let Some(event) = parser.next() {
         if let Event::Start(Tag::Heading { level, .. }) = event {
             anchors.push(anchor(&plain(&until(&mut parser, TagEnd::Heading(level)))));
+        } else if let Event::InlineHtml(tag) = event {
+            let id = tag.strip_prefix("<a id=\"").and_then(|rest| rest.strip_suffix("\">"));
+            anchors.extend(id.map(str::to_owned));
         }
     }
     anchors

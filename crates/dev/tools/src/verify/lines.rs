@@ -98,7 +98,7 @@ pub(super) fn files() -> Result<Vec<String>> {
 fn findings_in(path: &str, text: &str) -> Vec<String> {
     let mut findings = Vec::new();
     let count = text.lines().count();
-    if count > LINES_MAX {
+    if count > LINES_MAX && !path.starts_with(super::reference::DIR) {
         findings.push(format!("{path}: {count} lines, more than {LINES_MAX}"));
     }
     if !path.ends_with(".rs") {

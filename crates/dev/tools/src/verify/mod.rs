@@ -10,6 +10,7 @@ mod layers;
 mod licences;
 mod lines;
 mod links;
+mod reference;
 mod scripts;
 mod sources;
 
@@ -37,6 +38,7 @@ const CHECKS: &[Check] = &[
     ("licences", || licences::check(&metadata()?)),
     ("map", || docs::check(&metadata()?)),
     ("scripts", scripts::check),
+    ("reference", reference::check),
     ("mutants", mutants::check),
     ("clippy", clippy),
     ("clippy wasm", clippy_wasm),
@@ -64,10 +66,11 @@ pub(crate) fn verify() -> Result<ExitCode> {
     Ok(ExitCode::FAILURE)
 }
 
-/// `cargo xtask fix`: writes the constants for JavaScript, formats the code, and applies clippy's
-/// suggestions.
+/// `cargo xtask fix`: writes the constants for JavaScript and the package's reference, formats the
+/// code, and applies clippy's suggestions.
 pub(crate) fn fix() -> Result<ExitCode> {
     constants::write()?;
+    reference::write()?;
     run::run(run::cargo().args(["fmt", "--all"]))?;
     let clippy = ["clippy", "--fix", "--allow-dirty", "--allow-staged", "--all-targets"];
     run::run(run::cargo().args(clippy))?;

@@ -1,0 +1,61 @@
+// Shows the package's types as an ordinary call sees them. The declarations have type parameters for
+// `bytes: true`, and others that only keep old wrappers and fakes compiling.
+
+import { IntrinsicType, ReflectionKind, Type } from 'typedoc';
+
+const HIDDEN_PARAMETERS = ['B', 'Bytes', 'M', 'Source'];
+
+/** What each helper type stands for. */
+const HELPERS = {
+  Given: ([type]) => type,
+  Key: ([type]) => type,
+  Value: ([type]) => type,
+  IfCalled: ([, type]) => type,
+  IfOpen: () => new IntrinsicType('never'),
+  Shown: () => new IntrinsicType('string'),
+};
+
+export function makePlain(project) {
+  const all = Object.values(project.reflections);
+  for (const reflection of all) simplifyFields(reflection);
+  for (const reflection of all) {
+    const isHelper = reflection.kindOf(ReflectionKind.TypeAlias) && reflection.name in HELPERS;
+    const isParameter = reflection.kindOf(ReflectionKind.TypeParameter) && isHidden(reflection);
+    // Options are listed wherever they apply, but methods only once.
+    const isRepeated = reflection.inheritedFrom && reflection.kindOf(ReflectionKind.Method);
+    // No class declares a constructor, and the introductions name what is exported again.
+    const isEmpty = reflection.kindOf([ReflectionKind.Constructor, ReflectionKind.Reference]);
+    if (isHelper || isParameter || isRepeated || isEmpty) project.removeReflection(reflection);
+    // The introduction explains `T` and `V` for all types.
+    if (reflection.kindOf(ReflectionKind.Interface)) delete reflection.typeParameters;
+  }
+}
+
+const isHidden = (parameter) => HIDDEN_PARAMETERS.includes(parameter?.name);
+
+function simplifyFields(object) {
+  for (const [name, value] of Object.entries(object)) {
+    if (value instanceof Type) object[name] = simplified(value);
+    else if (Array.isArray(value) && value[0] instanceof Type) object[name] = value.map(simplified);
+  }
+}
+
+function simplified(type) {
+  simplifyFields(type);
+  if (type.type === 'union') {
+    type.types = [...new Map(type.types.map((each) => [`${each}`, each])).values()].filter(
+      ({ name }) => name !== 'never',
+    );
+    return type.types.length === 1 ? type.types[0] : type;
+  }
+  if (type.type !== 'reference') return type;
+  if (type.refersToTypeParameter) {
+    if (type.name === 'Source') return type.reflection.default;
+    return isHidden(type) ? new IntrinsicType('boolean') : type;
+  }
+  if (type.name in HELPERS) return HELPERS[type.name](type.typeArguments);
+  const parameters = type.reflection?.typeParameters ?? [];
+  type.typeArguments = type.typeArguments?.filter((_, place) => !isHidden(parameters[place]));
+  if (type.typeArguments?.length === 0) delete type.typeArguments;
+  return type;
+}
