@@ -12,8 +12,8 @@ use std::fs;
 use anyhow::{Context, Result, bail};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 
+use super::archive::gzip;
 use super::bindgen;
-use super::package::gzip;
 use super::site::{Files, collect};
 use crate::compile::{self, Kind, Module};
 use crate::{root, run};
@@ -53,7 +53,7 @@ pub(super) fn with_faults(mut files: Files, kind: Kind) -> Result<Files> {
     for (module, wasm) in compile::modules(&[compile::FAULTS], kind)? {
         let (name, built) = (module.name, bindgen::generate(module.name, &wasm, kind)?);
         let glue = wrap_glue(&fs::read_to_string(built.join(format!("{name}.js")))?)?;
-        let wasm = gzip(&fs::read(built.join(format!("{name}_bg.wasm")))?, kind)?;
+        let wasm = gzip(&fs::read(built.join(format!("{name}_bg.wasm")))?)?;
         let wasm = BASE64_STANDARD.encode(wasm);
         let script = format!("{glue}export const WASM = '{wasm}';\n");
         files.insert(format!("{DIR}{name}.js"), script.into_bytes());

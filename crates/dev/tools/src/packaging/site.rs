@@ -23,7 +23,6 @@ use crate::{root, run};
 use anyhow::{Context, Result, bail};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use brotli::enc::BrotliEncoderParams;
 use sha2::{Digest as _, Sha256};
 
 use super::size::{self, Sizes};
@@ -53,6 +52,7 @@ const BROTLI_SUFFIX: &str = ".br";
 /// The brotli quality (0 to 11) of development builds. Speed matters more than size, because only a
 /// local browser loads the files.
 const QUICK_QUALITY: i32 = 2;
+const BEST_QUALITY: i32 = 11;
 
 /// The variable with the address at which the site will be published.
 const URL_VARIABLE: &str = "KVORUM_SITE_URL";
@@ -202,21 +202,16 @@ pub(crate) fn fill_placeholders(
 /// `previous_dir`.
 fn pack(files: Files, previous_dir: &Path, kind: Kind) -> Result<BTreeMap<String, File>> {
     let existing = read(previous_dir).unwrap_or_default();
-    let mut params = BrotliEncoderParams::default();
-    if kind != Kind::Release {
-        params.quality = QUICK_QUALITY;
-    }
+    let quality = if kind == Kind::Release { BEST_QUALITY } else { QUICK_QUALITY };
     let pack_one = |(name, bytes): &(String, Vec<u8>)| {
         let same = existing.get(name).filter(|file| file.bytes == *bytes).cloned();
-        Ok((name.clone(), same.map_or_else(|| packed(bytes.clone(), &params), Ok)?))
+        Ok((name.clone(), same.map_or_else(|| packed(bytes.clone(), quality), Ok)?))
     };
     run::in_parallel(&Vec::from_iter(files), 8, pack_one).into_iter().collect()
 }
 
-fn packed(bytes: Vec<u8>, params: &BrotliEncoderParams) -> Result<File> {
-    let params = BrotliEncoderParams { size_hint: bytes.len(), ..params.clone() };
-    let mut packed = Vec::new();
-    brotli::BrotliCompress(&mut bytes.as_slice(), &mut packed, &params)?;
+fn packed(bytes: Vec<u8>, quality: i32) -> Result<File> {
+    let packed = compress::brotli(&bytes, quality)?;
     let smaller = packed.len() < bytes.len();
     Ok(File { bytes, packed: smaller.then_some(packed) })
 }

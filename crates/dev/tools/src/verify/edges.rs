@@ -74,7 +74,8 @@ const EDGES: &[(&str, &[&str])] = &[
     ("terminal", &["api", "backup", "ctl", "k8s", "port", "units"]),
     ("protobuf", &[]),
     ("raft-proto", &[]),
-    ("tools", &[]),
+    ("compress", &[]),
+    ("tools", &["compress"]),
     ("xtask", &[]),
 ];
 

@@ -12,7 +12,6 @@ mod commonjs;
 
 use std::fs;
 use std::io::{self, Read as _};
-use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
@@ -45,9 +44,9 @@ pub(crate) fn package(kind: Kind) -> Result<PathBuf> {
         // Files that npm links as commands must be executable.
         is_executable: name.starts_with("bin/"),
     }))?;
-    // The compression takes a minute.
+    // The compression takes some seconds.
     if gunzip(&file).ok().as_ref() != Some(&tar) {
-        fs::write(&file, run::timed("Packing", "the npm package", || gzip(&tar, kind))?)
+        fs::write(&file, run::timed("Packing", "the npm package", || archive::gzip(&tar))?)
             .with_context(|| format!("cannot write {}", file.display()))?;
     }
     let size = fs::metadata(&file)?.len();
@@ -59,19 +58,6 @@ fn gunzip(file: &Path) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     GzDecoder::new(fs::File::open(file)?).read_to_end(&mut bytes)?;
     Ok(bytes)
-}
-
-/// Compresses a release with zopfli, whose gzip output is smaller.
-pub(super) fn gzip(bytes: &[u8], kind: Kind) -> Result<Vec<u8>> {
-    if kind != Kind::Release {
-        return archive::gzip(bytes);
-    }
-    // More iterations take longer, and save hardly anything.
-    let iteration_count = const { NonZeroU64::new(4).unwrap() };
-    let options = zopfli::Options { iteration_count, ..zopfli::Options::default() };
-    let mut packed = Vec::new();
-    zopfli::compress(options, zopfli::Format::Gzip, bytes, &mut packed)?;
-    Ok(packed)
 }
 
 fn files(kind: Kind) -> Result<Files> {
