@@ -54,7 +54,7 @@ export function actAsPage(stage) {
  */
 export async function manualBeats({ project }) {
   const load = (name) =>
-    import(pathToFileURL(join(project.dir, 'node_modules/kvorum/client', name)));
+    import(pathToFileURL(join(project.dir, 'node_modules/kvorum/joined/client', name)));
   const [{ useTimers }, { BEAT_MS }] = await Promise.all([load('time.js'), load('pulse.js')]);
   const beats = new Set();
   let lateMs = 0;

@@ -41,7 +41,7 @@ export class Stores {
     await mkdir(join(dir, 'objects'));
     await cp(join(dir, PACKAGE, 'page'), join(dir, 'public/kvorum'), { recursive: true });
     await cp(new URL('../../worker/cloudflare/site.js', import.meta.url), join(dir, 'site.js'));
-    stores.kvorum = await import(pathToFileURL(join(dir, PACKAGE, 'node/index.js')));
+    stores.kvorum = await import(pathToFileURL(join(dir, PACKAGE, 'joined/node/index.js')));
     stores.stage = stage;
     stores.#options = options;
     await stores.deploy();

@@ -82,7 +82,7 @@ test('the deletion of a range keeps its place, and a put without a value replace
 /** A client's own writes, on a transport that answers when the test says so, with the test's timers. */
 async function ownWrites(t, way) {
   const load = (name) =>
-    import(pathToFileURL(join(project.dir, 'node_modules/kvorum/client', name)));
+    import(pathToFileURL(join(project.dir, 'node_modules/kvorum/joined/client', name)));
   const [{ OwnWrites }, { useTimers }] = await Promise.all(['own-writes.js', 'time.js'].map(load));
   const timers = { now: () => performance.now(), setTimeout, clearTimeout, setImmediate };
   t.mock.timers.enable({ apis: ['setTimeout'] });
@@ -176,7 +176,7 @@ test('a put with a lease keeps its place before one that counts on that lease', 
 test('a stalled write lets the next one of its key go', async (t) => {
   const { etcd, sent } = await holding(t);
   const { useTimers } = await import(
-    pathToFileURL(join(project.dir, 'node_modules/kvorum/client/time.js'))
+    pathToFileURL(join(project.dir, 'node_modules/kvorum/joined/client/time.js'))
   );
   const timers = { now: () => performance.now(), setTimeout, clearTimeout, setImmediate };
   useTimers({ ...timers, setTimeout: (then, ms) => setTimeout(then, ms / 100) });
@@ -261,7 +261,7 @@ test('live() ends with the last keys of the server, after any mix of writes', as
 test('live() reports a read without an answer, and reads again', async (t) => {
   const cluster = await start(t, { members: 1 });
   const { useTimers } = await import(
-    pathToFileURL(join(project.dir, 'node_modules/kvorum/client/time.js'))
+    pathToFileURL(join(project.dir, 'node_modules/kvorum/joined/client/time.js'))
   );
   const timers = { now: () => performance.now(), setTimeout, clearTimeout, setImmediate };
   useTimers({ ...timers, setTimeout: (then, ms) => setTimeout(then, ms === 30_000 ? 50 : ms) });

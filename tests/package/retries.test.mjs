@@ -7,7 +7,8 @@ import { pathToFileURL } from 'node:url';
 
 import { kvorum, project } from './installed.mjs';
 
-const load = (name) => import(pathToFileURL(join(project.dir, 'node_modules/kvorum/client', name)));
+const load = (name) =>
+  import(pathToFileURL(join(project.dir, 'node_modules/kvorum/joined/client', name)));
 const [{ Client }, { Gateway }, { clientTime }] = await Promise.all(
   ['client.js', 'gateway.js', 'time.js'].map(load),
 );

@@ -18,7 +18,9 @@ const CENTURY_MS = 100 * 365 * 86_400_000;
 async function start(stage) {
   const stores = await Stores.start(stage);
   const load = (name) =>
-    import(pathToFileURL(join(stores.project.dir, `node_modules/kvorum/adapters/${name}.js`)));
+    import(
+      pathToFileURL(join(stores.project.dir, `node_modules/kvorum/joined/adapters/${name}.js`))
+    );
   const adapters = await Promise.all(['better-auth', 'rate-limit', 'unstorage'].map(load));
   return Object.assign({ stores }, ...adapters);
 }

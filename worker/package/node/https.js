@@ -2,8 +2,7 @@
 
 /// <reference types="node" />
 
-import { Agent, request } from 'node:https';
-import { Readable } from 'node:stream';
+import { builtin } from './builtin.js';
 
 // The idle time after which a connection is closed, as in Node's own `fetch`.
 const IDLE_MS = 4000;
@@ -13,6 +12,8 @@ const IDLE_MS = 4000;
  * @returns {typeof fetch}
  */
 export function secured(certificates) {
+  const { Agent, request } = builtin('node:https');
+  const { Readable } = builtin('node:stream');
   const agent = new Agent({ ...certificates, keepAlive: true, timeout: IDLE_MS });
   return (url, { method, headers, body, signal } = {}) =>
     new Promise((resolve, reject) => {

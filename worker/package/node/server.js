@@ -2,15 +2,13 @@
 // Requests go on to the members as they are; what they mean is the members'.
 
 import { once } from 'node:events';
-import { createServer as createHttp } from 'node:http';
-import { createServer as createHttp2 } from 'node:http2';
-import { createServer } from 'node:net';
 
 import { Code, EtcdError } from '../client/error.js';
 import { BATCHED_RENEWALS, WATCH_QUEUE_BYTES, httpStatus } from '../generated/constants.js';
 import { JSON_TYPE, errorLine, resultLine } from '../http/json.js';
 import { MEMBER_LIST, PROBES, REQUEST_BYTES, SNAPSHOT, bearerToken } from '../http/routes.js';
 import { admit, isAddress } from './authority.js';
+import { builtin } from './builtin.js';
 import { HTTP1, HTTP2, TCP, eventWriter, maxConnections } from './connections.js';
 import { withClientUrl } from '../http/members.js';
 import { sendSnapshot } from './snapshot.js';
@@ -53,8 +51,8 @@ export async function listen(cluster, address, { unref = false } = {}) {
       return answered.then((list) => withClientUrl(list, clientUrl));
     },
   });
-  const http = createHttp(HTTP1, (request, response) => answer(seenAt(request.headers.host), request, response));
-  const http2 = createHttp2(HTTP2);
+  const http = builtin('node:http').createServer(HTTP1, (request, response) => answer(seenAt(request.headers.host), request, response));
+  const http2 = builtin('node:http2').createServer(HTTP2);
   http2.on('stream', (stream, headers) => {
     stream.on('error', () => {});
     // A client may have reset the stream already. CONNECT has no path, and HEAD no trailers.
@@ -64,7 +62,7 @@ export async function listen(cluster, address, { unref = false } = {}) {
   });
   http2.on('sessionError', () => {});
   const sockets = new Set();
-  const server = createServer(TCP, (socket) => {
+  const server = builtin('node:net').createServer(TCP, (socket) => {
     sockets.add(socket);
     if (unref) socket.unref();
     socket.on('close', () => sockets.delete(socket));

@@ -112,12 +112,16 @@ fn wrap_glue(glue: &str) -> Result<String> {
         names.push(&named[..end]);
         body += &format!("{rest}\n");
     }
-    if names.is_empty() || !glue.contains("async function __wbg_init(") {
+    // The glue's own `__wbg_init` looks at `Request` and `Response`, and Node then loads its whole
+    // HTTP client.
+    let needed = ["function __wbg_get_imports()", "function __wbg_finalize_init(instance, module)"];
+    if names.is_empty() || !needed.iter().all(|function| glue.contains(function)) {
         bail!("generated.rs does not support this form of wasm-bindgen's glue code");
     }
     Ok(format!(
         "export async function instantiate(module) {{\n{body}\
-         await __wbg_init({{ module_or_path: module }});\nreturn {{ {} }};\n}}\n",
+         const instance = await WebAssembly.instantiate(module, __wbg_get_imports());\n\
+         __wbg_finalize_init(instance, module);\nreturn {{ {} }};\n}}\n",
         names.join(", ")
     ))
 }
@@ -129,7 +133,8 @@ mod tests {
     #[test]
     fn the_glue_code_becomes_a_function() {
         let glue = "export class Member {\n}\nexport function lastPanic() {}\n\
-            async function __wbg_init(a) {}\nexport { initSync, __wbg_init as default };\n";
+            function __wbg_get_imports() {}\nfunction __wbg_finalize_init(instance, module) {}\n\
+            export { initSync, __wbg_init as default };\n";
         let text = wrap_glue(glue).unwrap();
         assert!(text.starts_with("export async function instantiate(module) {\nclass Member {\n"));
         assert!(text.ends_with("return { Member, lastPanic };\n}\n"), "{text}");

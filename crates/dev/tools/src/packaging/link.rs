@@ -102,7 +102,7 @@ pub(crate) fn resolve(path: &str, import: &str) -> String {
 }
 
 /// The import by which the script at `from` names the file at `to`.
-fn relative(from: &str, to: &str) -> String {
+pub(super) fn relative(from: &str, to: &str) -> String {
     let mut dirs: Vec<&str> = from.split('/').collect();
     dirs.pop();
     let parts: Vec<&str> = to.split('/').collect();

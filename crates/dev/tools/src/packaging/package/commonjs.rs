@@ -77,11 +77,36 @@ fn convert(module: &str) -> Result<(String, Vec<String>)> {
             text += &format!("const {{ {name} }} = {source};\n");
         }
     }
-    let mut exports = String::new();
-    let mut imports = Vec::new();
+    let mut module = rewrite(module, |from| match from.starts_with('.') {
+        true => format!("require('{}')", cjs_name(from)),
+        false => format!("require('{from}')"),
+    })?;
+    text += &module.text;
+    for (name, _) in BUILT_IN {
+        text = text.replace(&format!("globalThis.{name}"), name);
+    }
+    module.imports.retain(|from| from.starts_with('.'));
+    Ok((text.replace("import.meta.url", URL), module.imports))
+}
+
+/// A module as statements that fill an object `exports`.
+pub(super) struct Rewritten {
+    pub(super) text: String,
+    pub(super) imports: Vec<String>,
+    /// The names that it exports one by one.
+    pub(super) names: Vec<String>,
+    /// The modules after `export * from`.
+    pub(super) stars: Vec<String>,
+}
+
+/// `source` returns the expression for the exports of an imported module.
+pub(super) fn rewrite(module: &str, source: impl Fn(&str) -> String) -> Result<Rewritten> {
+    let (mut text, mut exports) = (String::new(), String::new());
+    let (mut imports, mut exported, mut stars) = (Vec::new(), Vec::new(), Vec::new());
     let mut lines = module.lines();
     while let Some(line) = lines.next() {
         if let Some(name) = declared(line) {
+            exported.push(name.to_owned());
             exports += &format!("exports.{name} = {name};\n");
             text += &format!("{}\n", &line["export ".len()..]);
         } else if line.starts_with("import ") || line.starts_with("export ") {
@@ -94,14 +119,14 @@ fn convert(module: &str) -> Result<(String, Vec<String>)> {
             if !is_import && names.contains(" as ") {
                 bail!("commonjs.rs does not support renamed exports: {statement}");
             }
-            let source = from.map(|from| {
-                if !from.starts_with('.') {
-                    return format!("require('{from}')");
-                }
-                imports.push(from.to_owned());
-                format!("require('{}')", cjs_name(from))
-            });
-            text += &match (is_import, names, source) {
+            imports.extend(from.map(str::to_owned));
+            if names == "*" {
+                stars.extend(from.map(str::to_owned));
+            } else if !is_import {
+                let listed = names.split(['{', '}', ',', ' ']).filter(|name| !name.is_empty());
+                exported.extend(listed.map(str::to_owned));
+            }
+            text += &match (is_import, names, from.map(&source)) {
                 (true, names, Some(source)) => {
                     format!("const {} = {source};\n", names.replace(" as ", ": "))
                 }
@@ -116,10 +141,7 @@ fn convert(module: &str) -> Result<(String, Vec<String>)> {
             text += &format!("{line}\n");
         }
     }
-    for (name, _) in BUILT_IN {
-        text = text.replace(&format!("globalThis.{name}"), name);
-    }
-    Ok((text.replace("import.meta.url", URL) + &exports, imports))
+    Ok(Rewritten { text: text + &exports, imports, names: exported, stars })
 }
 
 /// The name that a line declares and exports.

@@ -6,9 +6,11 @@
 //! kvorum_*_bg.wasm                          the modules, where users' builds copy them from
 //! page                                      the part of the site that is the console of a store
 //! *.cjs, *.d.cts                            the files for Node, converted for `require`
+//! joined, node/joined.js                    the files for Node, joined for a quick `import`
 //! ```
 
 mod commonjs;
+mod joined;
 
 use std::fs;
 use std::io::{self, Read as _};
@@ -77,6 +79,7 @@ fn files(kind: Kind) -> Result<Files> {
         }
     }
     commonjs::add_package(&mut files)?;
+    joined::add(&mut files)?;
     files.extend(page.into_iter().map(|(name, bytes)| (format!("page/{name}"), bytes)));
     super::manual::link_package_readme(&mut files)?;
     Ok(files)
