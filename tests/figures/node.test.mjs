@@ -1,7 +1,7 @@
-// `open()` in Node, beside SQLite in memory, and beside the real etcd through the npm client etcd3.
+// `open()` in Node, beside SQLite in memory (native and in wasm), and etcd through the client etcd3.
 // `cargo xtask figures node` runs this; it asserts nothing about times.
 
-import { execFile } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -12,6 +12,8 @@ import { scene } from '../lib/scene.mjs';
 
 // Version 13 of better-sqlite3 does not run on Node 20.
 const OTHERS = ['better-sqlite3@12', 'etcd3@1.1.2'];
+const SQLITE_WASM = '@sqlite.org/sqlite-wasm@3.55.0-build1';
+const STARTS = 15;
 const SECONDS = process.env.BENCH_SECONDS ?? '3';
 /** The rows that are given as the time of one call. */
 const TIMED = { range: 'range of 5,000 keys', txn: 'transaction of 100 puts' };
@@ -38,3 +40,22 @@ scene(
   },
   { timeout: 900_000 },
 );
+
+scene('CPU time beside SQLite in wasm', async (stage) => {
+  const project = await Project.create(stage.dir);
+  await project.install([SQLITE_WASM]);
+  await cp(new URL('stores/node.js', import.meta.url), join(project.dir, 'node.js'));
+  const run = (...args) =>
+    JSON.parse(execFileSync(process.execPath, ['node.js', ...args], { cwd: project.dir }));
+  const row = (name, [ours, theirs]) =>
+    line(name, ours.toPrecision(3), theirs.toPrecision(3), (ours / theirs).toFixed(1));
+  const names = ['kvorum', 'sqliteWasm'];
+  const starts = Array.from({ length: STARTS }, () => names.map((name) => run('start', name)));
+  const median = (place) => starts.map((pair) => pair[place]).sort((a, b) => a - b)[STARTS >> 1];
+  line('CPU ms', '`open()`', 'sqlite-wasm', 'ratio');
+  line('---', '---:', '---:', '---:');
+  row('from the import to the first put', [median(0), median(1)]);
+  for (const { name, callers, cpuMs } of run(SECONDS, ...names)) {
+    if (callers === 1) row(TIMED[name] ?? name, cpuMs);
+  }
+});
