@@ -27,6 +27,10 @@ export class CompactTheme extends MarkdownTheme {
       ].join('\n\n');
     };
 
+    // TypeDoc marks an `@example` as `ts`, which `withFormattedTypes` takes for a declaration.
+    const { comment } = partials;
+    partials.comment = (...args) => comment(...args).replaceAll('```ts\n', '```js\n');
+
     partials.hierarchy = ({ types, isTarget }) =>
       isTarget ? '' : `Extends ${types.map((type) => partials.someType(type)).join(' and ')}.`;
 
