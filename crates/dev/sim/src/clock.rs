@@ -67,6 +67,8 @@ pub(crate) enum Event {
     WireDown { machine: String, wire: u64 },
     /// A frame reaches a member over a direct link.
     WireFrame { machine: String, wire: u64, bytes: Vec<u8> },
+    /// The frame in this event has crossed a slow line.
+    Crossed(Box<Self>),
     /// A frame reaches a console.
     ToConsole { console: String, bytes: Vec<u8> },
     /// The disk has synced all earlier writes.
@@ -95,6 +97,7 @@ impl Event {
             | Self::Synced { machine, .. }
             | Self::CheckFreeSpace { machine, .. }
             | Self::Job { machine, .. } => Some(machine),
+            Self::Crossed(event) => event.machine(),
             // `Dial` involves two machines, and its handler checks the state of both.
             Self::Dial { .. }
             | Self::ToHub { .. }

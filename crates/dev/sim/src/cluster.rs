@@ -17,6 +17,7 @@ use crate::hub::{End, Hub};
 use crate::machine::Machine;
 use crate::net::{Flight, Net};
 use crate::random::Random;
+use crate::slow_lines::Line;
 use crate::trace::Trace;
 
 /// How members reach each other.
@@ -107,6 +108,7 @@ pub struct Cluster {
     pub(crate) machines: BTreeMap<String, Machine>,
     pub(crate) hub: Hub,
     pub(crate) wires: Wires,
+    pub(crate) line: Option<Line>,
     pub(crate) last_process_id: u64,
     /// The network between members.
     pub net: Net,
@@ -141,6 +143,7 @@ impl Cluster {
             machines: BTreeMap::new(),
             hub: Hub::new(),
             wires: Wires::default(),
+            line: None,
             last_process_id: 0,
             net,
             trace,
@@ -305,7 +308,7 @@ impl Cluster {
         }
         self.trace.step(next.min(wake).max(self.agenda.now), MAX_STEPS_PER_MS);
         if next <= wake {
-            if let Some(event) = self.agenda.pop() {
+            if let Some(event) = self.agenda.pop().and_then(|event| self.cross_line(event)) {
                 self.handle_event(event);
             }
         } else if let Some(name) = next_to_tick {
@@ -347,6 +350,7 @@ impl Cluster {
             Event::WireUp { machine, wire } => self.wire_up(&machine, wire),
             Event::WireDown { machine, wire } => self.wire_down(&machine, wire),
             Event::WireFrame { machine, wire, bytes } => self.wire_frame(&machine, wire, &bytes),
+            Event::Crossed(event) => self.handle_event(*event),
             Event::ToConsole { console, bytes } => self.receive_at_console(&console, &bytes),
             Event::Synced { machine, process_id } => self.synced(&machine, process_id),
             Event::CheckFreeSpace { machine, process_id } => {

@@ -51,7 +51,7 @@ impl Wires {
         self.ends.iter().filter(|(_, ends)| involves(ends)).map(|(wire, _)| *wire).collect()
     }
 
-    fn other_end(&self, wire: u64, machine: &str) -> Option<String> {
+    pub(crate) fn other_end(&self, wire: u64, machine: &str) -> Option<String> {
         let [one, other] = self.ends.get(&wire)?;
         match (one.machine == machine, other.machine == machine) {
             (true, _) => Some(other.machine.clone()),

@@ -32,6 +32,7 @@ pub mod operator;
 pub mod random;
 mod request;
 pub mod script;
+pub mod slow_lines;
 pub mod trace;
 pub mod truth;
 mod users;

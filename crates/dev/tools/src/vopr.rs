@@ -23,6 +23,9 @@ pub(crate) struct Options {
     /// Simulate a relay that replays and forges handshakes.
     #[arg(long, conflicts_with = "operator")]
     impostors: bool,
+    /// Simulate a member that catches up behind a slow line.
+    #[arg(long, conflicts_with_all = ["operator", "impostors"])]
+    slow_lines: bool,
     /// Inject known bugs (mutants), and check that the simulator detects each. With a word, inject
     /// only those whose name contains it.
     #[arg(long, value_name = "WORD", num_args = 0..=1, default_missing_value = "")]
@@ -51,6 +54,9 @@ pub(crate) fn vopr(options: &Options) -> Result<ExitCode> {
     }
     if options.impostors {
         args.insert(0, "impostors".into());
+    }
+    if options.slow_lines {
+        args.insert(0, "slow-lines".into());
     }
     let mut vopr = run::command(compile::program("vopr")?);
     let status = vopr.args(args).status().context("cannot start the simulator")?;

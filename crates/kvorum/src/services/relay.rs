@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use api::identity::ClusterId;
-use api::limits::LINK_QUEUE_BYTES;
+use api::limits::{LINK_QUEUE_BYTES, RELAY_CHECK_MS};
 use axum::Extension;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
@@ -39,10 +39,7 @@ const INBOX_EVENTS: usize = 64;
 /// member at once, and less than the size at which a slow link is closed.
 const FULL_BYTES: usize = LINK_QUEUE_BYTES / 4 * 3;
 
-/// The interval at which the relay checks for unresponsive members. Members answer their peers
-/// within a heartbeat, and a silent leader is replaced within an election timeout. The interval is
-/// long enough for members on a busy machine.
-const CHECK_INTERVAL: Duration = Duration::from_millis(1500);
+const CHECK_INTERVAL: Duration = Duration::from_millis(RELAY_CHECK_MS);
 
 /// The limit on open sockets for each IP address. Enough for a school class behind one NAT router.
 const SOCKETS_PER_ADDRESS: usize = 256;

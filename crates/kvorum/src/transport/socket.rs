@@ -30,7 +30,7 @@ use super::stop::Stop;
 const PING_INTERVAL: Duration = Duration::from_secs(2);
 /// The silence after which the other end counts as disconnected. Browsers answer pings at once,
 /// even in a hidden tab.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(8);
+const IDLE_TIMEOUT: Duration = Duration::from_millis(limits::LINK_IDLE_MS);
 const WRITE_TIMEOUT: Duration = Duration::from_secs(8);
 /// The time limit for the other end to answer a close.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);

@@ -114,6 +114,14 @@ pub const PIECE_BYTES: usize = 1024 * 1024;
 /// the receiver counts as too slow, and the link is closed.
 pub const LINK_QUEUE_BYTES: usize = 128 * 1024 * 1024;
 
+/// The silence after which the other end of a link counts as disconnected, in milliseconds.
+pub const LINK_IDLE_MS: u64 = 8000;
+
+/// The interval at which a relay checks for unresponsive members. Members answer their peers within
+/// a heartbeat, and a silent leader is replaced within an election timeout. The interval is long
+/// enough for members on a busy machine.
+pub const RELAY_CHECK_MS: u64 = 1500;
+
 /// The number of connections to one relay.
 pub const RELAY_CONNECTIONS: usize = 4096;
 

@@ -7,6 +7,7 @@
 //!  vopr runs N from SEED          N runs
 //!  vopr operator …                one of the three above, with an operator: see `sim::operator`
 //!  vopr impostors …               likewise, with a hostile relay: see `sim::impostors`
+//!  vopr slow-lines …              likewise, with a slow line: see `sim::slow_lines`
 //!  vopr mutants [WORD]            checks that each mutant with WORD in its name is detected
 //!  vopr notice NAME within N      in a build with the mutant NAME: checks that N runs detect it
 //!              [by WORDS]         … by a failure that has these words, and not by any violation
@@ -49,6 +50,9 @@ const OPERATOR_MUTANT: &str = "operator:";
 /// The beginning of the names of the mutants that only a hostile relay brings to light.
 const IMPOSTORS_MUTANT: &str = "impostors:";
 
+/// The beginning of the names of the mutants that only a slow line brings to light.
+const SLOW_LINES_MUTANT: &str = "slow-lines:";
+
 /// The kind of simulation.
 #[derive(Clone, Copy)]
 enum Simulator {
@@ -56,6 +60,7 @@ enum Simulator {
     Faults(Option<HostFault>),
     Operator,
     Impostors,
+    SlowLines,
 }
 
 impl Simulator {
@@ -63,6 +68,7 @@ impl Simulator {
         match self {
             Self::Faults(fault) => simulate_with(seed, fault, show),
             Self::Operator => sim::operator::simulate(seed, show),
+            Self::SlowLines => sim::slow_lines::simulate(seed, show),
             Self::Impostors => sim::impostors::simulate(seed, show),
         }
     }
@@ -75,6 +81,7 @@ fn main() -> ExitCode {
     let (simulator, arg_strs) = match arg_strs.as_slice() {
         ["operator", rest @ ..] => (Simulator::Operator, rest),
         ["impostors", rest @ ..] => (Simulator::Impostors, rest),
+        ["slow-lines", rest @ ..] => (Simulator::SlowLines, rest),
         all => (Simulator::Faults(None), all),
     };
     let (arg_strs, first) = match arg_strs {
@@ -100,6 +107,7 @@ fn main() -> ExitCode {
             let simulator = match name {
                 name if name.starts_with(OPERATOR_MUTANT) => Simulator::Operator,
                 name if name.starts_with(IMPOSTORS_MUTANT) => Simulator::Impostors,
+                name if name.starts_with(SLOW_LINES_MUTANT) => Simulator::SlowLines,
                 _ => simulator,
             };
             let by = by.last().copied();
@@ -111,8 +119,8 @@ fn main() -> ExitCode {
     }
     .unwrap_or_else(|| {
         eprintln!(
-            "vopr [operator|impostors] one SEED [of NAME] | minutes N from SEED | runs N from SEED \
-             | mutants [WORD] | notice NAME within N [by WORDS] [first SEED]"
+            "vopr [operator|impostors|slow-lines] one SEED [of NAME] | minutes N from SEED \
+             | runs N from SEED | mutants [WORD] | notice NAME within N [by WORDS] [first SEED]"
         );
         ExitCode::FAILURE
     })
@@ -127,6 +135,7 @@ fn run_one(seed: u64, simulator: Simulator) -> ExitCode {
         }
         Simulator::Operator => (simulator.simulate(seed, &[Kind::Role]), " --operator"),
         Simulator::Impostors => (simulator.simulate(seed, &KINDS), " --impostors"),
+        Simulator::SlowLines => (simulator.simulate(seed, &KINDS), " --slow-lines"),
     };
     let lines = std::env::var("KVORUM_TRACE_LINES").ok().and_then(|lines| lines.parse().ok());
     let lines = lines.unwrap_or(TAIL_LINES).min(outcome.trace.len());

@@ -73,6 +73,13 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         round: Round::Simulator(&["operator"]),
     },
     LongTest {
+        name: "slow-lines",
+        about: "simulated members that catch up behind a slow line",
+        unit: "runs",
+        covers: SIMULATED,
+        round: Round::Simulator(&["slow-lines"]),
+    },
+    LongTest {
         name: "upgrade",
         about: "clusters of the last two releases are upgraded one member at a time",
         unit: "tests",

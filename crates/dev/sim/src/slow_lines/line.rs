@@ -1,0 +1,63 @@
+//! A slow line, which all links of one machine share. Like TCP, it keeps frames in order.
+
+use crate::clock::Event;
+use crate::cluster::Cluster;
+use crate::hub::End;
+
+/// Half of a round trip.
+const DELAY_MS: u64 = 150;
+
+/// The header of a WebSocket message.
+const HEADER_BYTES: u64 = 8;
+
+#[derive(Debug, Default)]
+pub(crate) struct Line {
+    pub(super) machine: String,
+    /// The bytes per millisecond in each direction.
+    pub(super) rate: u64,
+    /// The microsecond until which the line is busy: from the machine, and to it.
+    pub(super) busy_until: [u64; 2],
+    /// The bytes that were sent to the machine.
+    pub(super) bytes: u64,
+    /// The longest time that one frame has taken. A browser sees nothing meanwhile.
+    pub(super) silence_ms: u64,
+}
+
+impl Line {
+    /// The bytes that wait to be carried to the machine.
+    pub(super) fn queued_bytes(&self, now: u64) -> u64 {
+        (self.busy_until[1] / 1000).saturating_sub(now) * self.rate
+    }
+}
+
+impl Cluster {
+    /// Puts a frame on the slow line, if it has yet to cross that. Returns any other event.
+    pub(crate) fn cross_line(&mut self, event: Event) -> Option<Event> {
+        let Some(line) = &mut self.line else { return Some(event) };
+        let (is_down, bytes) = match &event {
+            Event::ToMember { machine, bytes, .. } | Event::WireFrame { machine, bytes, .. }
+                if *machine == line.machine =>
+            {
+                (true, bytes)
+            }
+            Event::WireFrame { wire, bytes, .. }
+                if self.wires.other_end(*wire, &line.machine).is_some() =>
+            {
+                (false, bytes)
+            }
+            Event::ToHub { conn, bytes }
+                if self.hub.ends.get(conn) == Some(&End::Member(line.machine.clone())) =>
+            {
+                (false, bytes)
+            }
+            _ => return Some(event),
+        };
+        let (now, bytes) = (self.agenda.now, bytes.len() as u64 + HEADER_BYTES);
+        line.bytes += if is_down { bytes } else { 0 };
+        line.silence_ms = line.silence_ms.max(bytes / line.rate);
+        let busy_until = &mut line.busy_until[usize::from(is_down)];
+        *busy_until = (now * 1000).max(*busy_until) + bytes * 1000 / line.rate;
+        self.agenda.after(*busy_until / 1000 - now + DELAY_MS, Event::Crossed(Box::new(event)));
+        None
+    }
+}
