@@ -88,7 +88,7 @@ impl Member {
         node.resume_upkeep(store_worker.copied().is_some(), requested);
         let tasks = SidecarTasks { follows: false, archives: options.archives() == Some(true) };
         node.handle(millis(now), Input::Sidecar(tasks.into()));
-        node.name_kinds_of_messages();
+        node.link_by_ports();
         if options.is_branch() == Some(true) {
             node.freeze_leases();
         }

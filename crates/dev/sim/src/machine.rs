@@ -222,6 +222,10 @@ impl Cluster {
         {
             config.handshake = 0;
         }
+        if config.handshake == 0 {
+            // That release neither joins fragments nor sends them.
+            config.limits.fragment_bytes = usize::MAX;
+        }
         let opened = machine.disk.open(log_id, self.settings.sleeps.is_some())?;
         let Opened { journal, store_worker, mut recovered, base } = opened;
         if let Some(fault) = self.settings.host_fault {

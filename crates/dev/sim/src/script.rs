@@ -417,6 +417,8 @@ impl Runner {
             log_bytes: log.unwrap_or(defaults.limits.log_bytes),
             piece_bytes: piece.unwrap_or(defaults.limits.piece_bytes),
             whole_piece_bytes: whole.unwrap_or(defaults.limits.whole_piece_bytes),
+            // Scripts select and show frames by the messages in them.
+            fragment_bytes: usize::MAX,
             waiting_bytes: waiting.unwrap_or(defaults.limits.waiting_bytes),
             deleted_keys: number(args, "deletes")?.map(u64::cast_signed),
             requests: RequestLimits {

@@ -330,6 +330,12 @@ impl Trace {
                     format!("-> {to} has revision {} at checkpoint {index}", fingerprint.revision)
                 });
             }
+            PeerBody::Fragment { offset, length, .. } => {
+                self.line(now, machine, Kind::Raft, |_| {
+                    format!("-> {to} fragment {offset}/{length}")
+                });
+            }
+            PeerBody::Receipt { .. } | PeerBody::Lag { .. } => {}
             PeerBody::Deletable { keys } => {
                 self.line(now, machine, Kind::Raft, |_| format!("-> {to} can delete {keys} keys"));
             }
@@ -406,6 +412,8 @@ impl Trace {
             Ok(PeerBody::Response { .. }) => vec!["response".into()],
             Ok(PeerBody::Compare { .. }) => vec!["compare".into()],
             Ok(PeerBody::Compared { .. }) => vec!["compared".into()],
+            Ok(PeerBody::Fragment { .. }) => vec!["fragment".into()],
+            Ok(PeerBody::Receipt { .. } | PeerBody::Lag { .. }) => vec!["progress".into()],
             Ok(PeerBody::Offer { .. }) => vec!["offer".into()],
             Ok(PeerBody::Ask { .. }) => vec!["ask".into()],
             Ok(PeerBody::Piece { .. } | PeerBody::Slice { .. }) => vec!["piece".into()],

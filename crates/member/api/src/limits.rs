@@ -52,6 +52,10 @@ pub const FRAME_CONTROL_BYTES: usize = 256 * 1024;
 /// The bytes of log entries in one raft append message. A single larger entry is not split.
 pub const RAFT_BATCH_BYTES: usize = 1024 * 1024;
 
+/// The size of the fragments of a large message between members. At 400 kbit/s, one arrives within
+/// an election timeout.
+pub const FRAGMENT_BYTES: usize = 32 * 1024;
+
 /// The number of append messages in flight to one peer.
 pub const PEER_INFLIGHT_MESSAGES: usize = 64;
 
@@ -107,7 +111,7 @@ pub const BATCHED_RENEWALS: usize = 2048;
 /// The size of an answer to a console. A larger result must be read with several requests.
 pub const ANSWER_BYTES: usize = 32 * 1024 * 1024;
 
-/// The size of the chunks into which a large answer is split.
+/// The size of the parts in which a large result is read.
 pub const PIECE_BYTES: usize = 1024 * 1024;
 
 /// The bytes queued for sending on a link: room for a few of the largest answers. Above this limit

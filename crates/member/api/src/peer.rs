@@ -257,6 +257,31 @@ borrowed_one_of! {
                 /// Whether the sender lacks the receiver's fingerprint.
                 wants_answer: bool = 3,
             } = 20,
+            /// A part of a large body, for a member that [joins](Hello::joins_fragments) them.
+            Fragment {
+                /// A random id of the body.
+                id: u64 = 1,
+                /// The offset of this part in the encoded body.
+                offset: u64 = 2,
+                /// The length of the encoded body; 0 only asks for a `Receipt`.
+                length: u64 = 3,
+                /// The bytes of this part.
+                bytes: &'a [u8] = 4,
+            } = 34,
+            /// Names the last `Fragment` that has arrived.
+            Receipt {
+                /// The id of its body.
+                id: u64 = 1,
+                /// The bytes of the body that follow it.
+                missing: u64 = 2,
+            } = 35,
+            /// Tells a follower how much of the leader's log it lacks, to show its progress.
+            Lag {
+                /// The leader's commit index.
+                index: u64 = 1,
+                /// The bytes of the missing entries.
+                bytes: u64 = 2,
+            } = 36,
         }
     }
 }
@@ -382,6 +407,9 @@ pub struct Hello {
     /// for releases without Noise.
     #[prost(uint32, tag = "21")]
     pub handshake: u32,
+    /// Whether the sender knows [`PeerBody::Fragment`]. Releases before 0.4.0 do not.
+    #[prost(bool, tag = "22")]
+    pub joins_fragments: bool,
 }
 
 /// The response to a challenge. It proves that the hello is not a replay, and that the sender's

@@ -96,6 +96,17 @@ pub struct MemberReport {
     pub guests: Vec<String>,
     /// The last entries of the member's log, as far as it has them in memory.
     pub entries: Vec<EntryReport>,
+    /// How far the member is, while it catches up. Only its own host gets this.
+    pub download: Option<Download>,
+}
+
+/// The progress of a member that catches up, in bytes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Download {
+    /// What has arrived.
+    pub received: u64,
+    /// What the member needs in all, estimated. `received <= total`.
+    pub total: u64,
 }
 
 /// The kinds of messages between members, for the page that shows them.
@@ -275,6 +286,7 @@ impl From<Wire> for MemberReport {
             observers: wire.observers,
             guests: wire.guests,
             entries: wire.entries.into_iter().map(entry).collect(),
+            download: None,
         }
     }
 }

@@ -194,6 +194,8 @@ pub struct StorageLimits {
     pub piece_bytes: usize,
     /// The size above which a piece, such as one with a large row, is sent in slices.
     pub whole_piece_bytes: usize,
+    /// The size of the fragments of a large message to a peer.
+    pub fragment_bytes: usize,
     /// The bytes of unanswered requests at which further ones are refused, for a host with little
     /// memory. Reads and writes also have limits of their own.
     pub waiting_bytes: usize,
@@ -224,6 +226,7 @@ impl StorageLimits {
         log_bytes: LOG_BYTES,
         piece_bytes: api::limits::SNAPSHOT_PIECE_BYTES,
         whole_piece_bytes: api::limits::WHOLE_PIECE_BYTES,
+        fragment_bytes: api::limits::FRAGMENT_BYTES,
         waiting_bytes: usize::MAX,
         paged_reads: 8,
         deleted_keys: None,
@@ -246,6 +249,7 @@ impl StorageLimits {
         // Use smaller pieces, because reading or writing them blocks the Worker's only thread.
         piece_bytes: api::limits::SNAPSHOT_PIECE_BYTES / 4,
         whole_piece_bytes: api::limits::WHOLE_PIECE_BYTES,
+        fragment_bytes: api::limits::FRAGMENT_BYTES,
         waiting_bytes: usize::MAX,
         paged_reads: 8,
         deleted_keys: None,

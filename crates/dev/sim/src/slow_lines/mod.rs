@@ -16,6 +16,7 @@ use storage::Crash;
 
 pub(crate) use self::line::Line;
 use crate::cluster::{Cluster, Links, Settings};
+use crate::net::{Filter, FrameFault};
 use crate::random::Random;
 use crate::trace::Kind;
 use crate::vopr::{Failure, Outcome, Stats, catch_crash};
@@ -27,7 +28,10 @@ const INVITATION_KEY: u128 = 7;
 const WRITE_INTERVAL_MS: u64 = 500;
 const WRITE_BYTES: u64 = 100;
 
-/// The most bytes that the others may queue for the line.
+/// The time for which fragments are lost at first, on a line that also breaks.
+const LOSS_MS: u64 = 4000;
+
+/// The most bytes of the log that may be queued for the line, and half of those of a snapshot.
 const QUEUE_BYTES: u64 = 16 * 1024 * 1024;
 
 /// The member behind the line.
@@ -146,6 +150,10 @@ impl Run {
         let needed = value_bytes * values + breaks_after.map_or(0, |_| WHOLE_PIECE_BYTES as u64);
         self.cluster.line = Some(Line { machine: SLOW.into(), rate, ..Line::default() });
         self.cluster.start(SLOW)?;
+        if breaks_after.is_some() {
+            let fragments = Filter { kinds: vec!["fragment".into()], ..Filter::default() };
+            self.cluster.net.rule(fragments, FrameFault::Drop);
+        }
         let (began, mut target) = (self.cluster.now(), self.applied(&self.leader));
         let term = self.cluster.report(&self.leader).map(|report| report.term);
         let (mut elapsed, mut bytes) = (0, 0);
@@ -160,6 +168,9 @@ impl Run {
             }
             elapsed += WRITE_INTERVAL_MS;
             self.cluster.run_until(began + elapsed);
+            if elapsed == LOSS_MS {
+                self.cluster.net.clear();
+            }
             if breaks_after.take_if(|after| *after < elapsed).is_some() {
                 self.break_links();
             }
@@ -187,7 +198,8 @@ impl Run {
         demand(self.cluster.hub.ends.len() == connections, "the relay has closed a busy link")?;
         let line = self.cluster.line.as_ref().ok_or("no line")?;
         demand(line.silence_ms < LINK_IDLE_MS, "a frame outlasts the idle timeout")?;
-        demand(line.queued_bytes(self.cluster.now()) <= QUEUE_BYTES, "too much is queued")?;
+        let limit = QUEUE_BYTES << u8::from(self.plan.by_snapshot);
+        demand(line.queued_bytes(self.cluster.now()) <= limit, "too much is queued")?;
         Ok(line.bytes)
     }
 

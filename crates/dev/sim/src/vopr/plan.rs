@@ -213,6 +213,7 @@ fn limits(random: &mut Random) -> StorageLimits {
         log_bytes: if random.in_1000(500) { 300 } else { 20_000 },
         piece_bytes: size as usize * 100,
         whole_piece_bytes: size as usize * 150,
+        fragment_bytes: if size.is_multiple_of(3) { 400 } else { api::limits::FRAGMENT_BYTES },
         ..StorageLimits::NATIVE
     }
 }

@@ -11,5 +11,6 @@ mod mutants;
 mod operator;
 mod scripts;
 mod sleep;
+mod slow_lines;
 mod users;
 mod vopr;

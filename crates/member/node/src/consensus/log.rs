@@ -40,8 +40,8 @@ pub(crate) struct RaftLog {
     anchor: LogPosition,
     /// Invariant: `entries[i].index == anchor.index + 1 + i`.
     entries: VecDeque<Entry>,
-    /// Invariant: the bytes of the data of all `entries`.
-    bytes: usize,
+    /// A running total of the bytes of data, before each of the `entries` and after the last.
+    offsets: VecDeque<u64>,
     /// The position of the base that is offered as a snapshot, and the members at that position.
     base: Option<(LogPosition, ConfState)>,
     /// The lowest index that changed since the last [`Self::take_changed`].
@@ -57,15 +57,17 @@ impl RaftLog {
         anchor: LogPosition,
         entries: Vec<Entry>,
     ) -> Self {
-        Self {
+        let mut log = Self {
             state: RaftState { hard_state, conf_state },
             anchor,
-            bytes: entries.iter().map(|entry| entry.data.len()).sum(),
-            entries: entries.into(),
+            offsets: [0].into(),
+            entries: VecDeque::with_capacity(entries.len()),
             base: None,
             #[cfg(feature = "testing")]
             changed: std::cell::Cell::new(1),
-        }
+        };
+        entries.into_iter().for_each(|entry| log.push(entry));
+        log
     }
 
     pub(crate) fn last(&self) -> u64 {
@@ -78,7 +80,18 @@ impl RaftLog {
 
     /// The number of entries, and the bytes of their data.
     pub(crate) fn size(&self) -> (u64, usize) {
-        (self.entries.len() as u64, self.bytes)
+        (self.entries.len() as u64, self.bytes_after(0))
+    }
+
+    /// The bytes of the data of the entries after this index.
+    pub(crate) fn bytes_after(&self, index: u64) -> usize {
+        let skipped = index.min(self.last()).saturating_sub(self.anchor.index) as usize;
+        (self.offsets[self.entries.len()] - self.offsets[skipped]) as usize
+    }
+
+    fn push(&mut self, entry: Entry) {
+        self.offsets.push_back(self.offsets[self.entries.len()] + entry.data.len() as u64);
+        self.entries.push_back(entry);
     }
 
     /// Appends entries. Existing entries from the first new index on are overwritten.
@@ -87,18 +100,17 @@ impl RaftLog {
         #[cfg(feature = "testing")]
         self.changed.set(self.changed.get().min(first.index));
         let kept = first.index.saturating_sub(self.anchor.index + 1) as usize;
-        self.bytes -= self.entries.iter().skip(kept).map(|entry| entry.data.len()).sum::<usize>();
         self.entries.truncate(kept);
-        self.bytes += entries.iter().map(|entry| entry.data.len()).sum::<usize>();
-        self.entries.extend(entries.iter().cloned());
+        self.offsets.truncate(kept + 1);
+        entries.iter().for_each(|entry| self.push(entry.clone()));
     }
 
     /// Truncates the log through `index`, if that entry is in the log. Returns its position.
     pub(crate) fn cut(&mut self, index: u64) -> Option<LogPosition> {
         let position = LogPosition::of(self.entry(index)?);
-        for entry in self.entries.drain(..(index - self.anchor.index) as usize) {
-            self.bytes -= entry.data.len();
-        }
+        let count = (index - self.anchor.index) as usize;
+        self.entries.drain(..count);
+        self.offsets.drain(..count);
         self.anchor = position;
         Some(position)
     }
@@ -110,7 +122,7 @@ impl RaftLog {
         (self.anchor, self.base) = (anchor, Some((anchor, conf.clone())));
         self.set_conf(conf);
         self.entries.clear();
-        self.bytes = 0;
+        self.offsets.truncate(1);
     }
 
     /// Sets the base that is offered as a snapshot to followers that are too far behind.

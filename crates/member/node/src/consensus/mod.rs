@@ -11,6 +11,7 @@
 //! the member that has proposed it finds the caller.
 
 pub(crate) mod admission;
+pub(crate) mod catch_up;
 pub(crate) mod command;
 pub(crate) mod committed;
 pub(crate) mod elections;

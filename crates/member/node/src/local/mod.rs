@@ -113,10 +113,9 @@ impl Local {
 
     /// Sends a frame to a peer, if it is reachable.
     pub(crate) fn send_to(&mut self, to: RaftId, body: &PeerBody<'_>) {
-        if let Some((link, frames)) = self.peers.frames(&self.identity, to, body, self.clock.now())
-        {
-            frames.into_iter().flatten().for_each(|frame| self.outbox.send(link, frame));
-        }
+        let (body, now) = ((body, self.config.limits.fragment_bytes), self.now());
+        self.peers
+            .send((&self.identity, to), body, now, |link, frame| self.outbox.send(link, frame));
     }
 
     /// Sends a frame of the handshake to a peer, once this member's identity is durable.

@@ -42,6 +42,8 @@ impl Reporter {
         self.counters_changed |=
             counters != (last.commit, last.applied, last.last, last.synced, last.revision);
         (last.commit, last.applied, last.last, last.synced, last.revision) = counters;
+        self.counters_changed |=
+            std::mem::replace(&mut last.download, report.download) != report.download;
         last != report || (self.counters_changed && now >= self.sent_at + MIN_INTERVAL_MS)
     }
 }

@@ -212,6 +212,9 @@ impl Node {
             (Route::Members { from, from_boot, counter, .. }, body) => {
                 let is_for_me = self.local.identity.is_receiver_of(route);
                 if is_for_me && self.local.peers.receive(link, (*from, *from_boot), *counter) {
+                    if let Some(running) = self.stage.running() {
+                        running.note_progress(&mut self.local, *from, &body);
+                    }
                     self.handle_member_body(link, *from, body);
                 }
             }
@@ -222,11 +225,33 @@ impl Node {
         match (body, self.stage.running()) {
             (PeerBody::AskRoster { index }, _) => self.share_roster(from, index),
             (PeerBody::Roster(roster), _) => self.handle_roster(from, roster),
+            (PeerBody::Fragment { id, offset, length, bytes }, _) => {
+                let handled = self.handle_fragment(link, from, (id, offset, length), bytes);
+                self.local.close_if_invalid(link, from, handled);
+            }
             (body, Some(running)) => {
                 running.handle_member_frame(&mut self.local, &mut self.state, link, from, body);
             }
             (_, None) => {}
         }
+    }
+
+    /// Handles a body once its last fragment has arrived.
+    fn handle_fragment(
+        &mut self,
+        link: LinkId,
+        from: RaftId,
+        position: (u64, u64, u64),
+        bytes: &[u8],
+    ) -> Result<(), String> {
+        let now = self.local.now();
+        let Some(fragments) = self.local.peers.fragments(from) else { return Ok(()) };
+        let Some(body) = fragments.join(position, bytes, now)? else { return Ok(()) };
+        match PeerBody::decode(&body).map_err(|error| error.to_string())? {
+            PeerBody::Fragment { .. } => return Err("fragments make a fragment".into()),
+            body => self.handle_member_body(link, from, body),
+        }
+        Ok(())
     }
 
     /// Resets the handshake with the sender of an invalid frame. Other members are not affected.

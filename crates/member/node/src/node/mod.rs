@@ -205,10 +205,10 @@ impl Node {
         }
     }
 
-    /// Lets [`summarize`](crate::summarize) tell the kinds of this member's messages on direct
-    /// links, too, although they are encrypted. A page draws them.
-    pub fn name_kinds_of_messages(&mut self) {
-        self.local.peers.names_kinds = true;
+    /// Tells the node that its direct links are message ports, or as fast. Messages on them are not
+    /// cut into fragments, and [`summarize`](crate::summarize) tells their kinds for a page.
+    pub fn link_by_ports(&mut self) {
+        self.local.peers.has_ports = true;
     }
 
     /// The id of this member's directory.

@@ -113,6 +113,7 @@ impl Node {
             };
             (report.term, report.commit) = (raft.term(), raft.commit());
             (report.last, report.synced) = (raft.last_index(), raft.synced());
+            report.download = running.catch_up.download(report.applied);
         }
         report
     }

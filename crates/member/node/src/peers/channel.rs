@@ -34,8 +34,8 @@ const QUICK_HANDSHAKES: usize = 3;
 const MAX_HANDSHAKES: usize = 8;
 
 /// The number and the bytes of the frames that may wait for a session. Further ones are lost.
-const MAX_WAITING_FRAMES: usize = 256;
-const MAX_WAITING_BYTES: usize = 4 * 1024 * 1024;
+const MAX_WAITING_FRAMES: usize = 256 + MAX_WAITING_BYTES / api::limits::FRAGMENT_BYTES;
+const MAX_WAITING_BYTES: usize = api::limits::FRAME_BYTES;
 
 /// A frame that is not encrypted yet.
 pub(crate) struct PlainFrame {

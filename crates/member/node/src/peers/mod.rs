@@ -17,6 +17,7 @@
 
 pub(crate) mod channel;
 pub(crate) mod cipher;
+mod fragments;
 pub(crate) mod handshake;
 pub(crate) mod identity;
 pub(crate) mod legacy;
@@ -40,6 +41,7 @@ use litemap::LiteMap;
 use crate::config::{LinkId, LinkKind};
 use crate::local::clock::Time;
 use crate::peers::cipher::Cipher;
+use crate::peers::fragments::Fragments;
 use crate::peers::identity::Identity;
 use crate::peers::noise::Noise;
 use crate::peers::private_key::{Keys, PeerKey};
@@ -86,6 +88,8 @@ pub(crate) struct Handshake {
     pub(crate) accepts_us: bool,
     /// The feature level of the peer's build, once the peer has sent a hello.
     pub(crate) level: u32,
+    /// Whether that build knows [`fragments`].
+    pub(crate) joins_fragments: bool,
     /// The time at which the last hello was sent to the peer.
     pub(crate) hello_sent_at: Time,
     /// The number of retries since the peer's last hello.
@@ -111,6 +115,8 @@ pub(crate) struct ActivePeer {
     /// Whether the peer has accepted this boot of this member, too.
     pub(crate) accepts_us: bool,
     level: u32,
+    /// `None` for an earlier release.
+    fragments: Option<Fragments>,
     /// The time of the first tick at which the peer was connected.
     pub(crate) up_since: Option<Time>,
     /// The time of the last turn before which a frame of the peer arrived.
@@ -233,8 +239,8 @@ pub(crate) struct Peers {
     /// other, so a peer's silence counts only from then on.
     followed_at: Time,
     pub(crate) noise: Noise,
-    /// Whether frames name the kind of their body on direct links, as they do through a relay.
-    pub(crate) names_kinds: bool,
+    /// Whether direct links are [ports](crate::Node::link_by_ports).
+    pub(crate) has_ports: bool,
 }
 
 impl Peers {
@@ -259,7 +265,7 @@ impl Peers {
             decrypt_failures,
             followed_at,
             noise,
-            names_kinds: false,
+            has_ports: false,
         }
     }
 
@@ -511,6 +517,7 @@ impl Peers {
             unformed: false,
             accepts_us: false,
             level: 0,
+            joins_fragments: false,
             hello_sent_at: Time::default(),
             retries: 0,
         };
@@ -577,6 +584,7 @@ impl Peers {
         let handshakes = || peer.handshakes.iter().filter(|((boot, _), h)| is_proof(*boot, h));
         let accepts_us = handshakes().any(|(_, handshake)| handshake.accepts_us);
         let level = handshakes().map(|(_, handshake)| handshake.level).max().unwrap_or_default();
+        let fragments = handshakes().any(|(_, h)| h.joins_fragments).then(Fragments::default);
         if let Some((_, id)) = handshakes().find_map(|(_, handshake)| handshake.identity.formed) {
             // Take the raft id from the handshake: the name may belong to a new member that is not
             // in this member's log yet.
@@ -589,6 +597,7 @@ impl Peers {
             key,
             accepts_us,
             level,
+            fragments,
             up_since: None,
             heard_at: Time::default(),
             is_heard: false,
@@ -600,24 +609,47 @@ impl Peers {
         Some(link)
     }
 
-    /// The frames for a peer and the link by which to send them, if the peer is connected.
-    pub(crate) fn frames(
+    /// Passes the frames with a body to `send`. Returns `None` if the peer is not connected.
+    pub(crate) fn send(
         &mut self,
-        me: &Identity,
-        to: RaftId,
-        body: &PeerBody<'_>,
+        (me, to): (&Identity, RaftId),
+        (body, fragment_bytes): (&PeerBody<'_>, usize),
         now: Time,
-    ) -> Option<(LinkId, [Option<Vec<u8>>; 2])> {
-        let peer = self.by_name.get_mut(self.names.get(&to)?)?;
-        if peer.raft != Some(to) {
-            return None;
+        mut send: impl FnMut(LinkId, Vec<u8>),
+    ) -> Option<()> {
+        let peer = self.by_name.get_mut(self.names.get(&to)?).filter(|it| it.raft == Some(to))?;
+        let active = peer.active.as_mut().filter(|active| active.accepts_us)?;
+        let (link, key, boot, encoded) = (active.link, active.key, active.boot, body.encode());
+        let is_direct = self.links.get(&link).is_some_and(|link| link.kind == LinkKind::Peer);
+        let kind = (!is_direct || self.has_ports).then(|| summary::kind_of(body) as u64);
+        let is_cut = encoded.len() > fragment_bytes && !(is_direct && self.has_ports);
+        let bodies = match active.fragments.as_mut().filter(|_| is_cut) {
+            Some(fragments) => fragments.cut(self.noise.entropy.number(), &encoded, fragment_bytes),
+            None => vec![encoded],
+        };
+        let counters = peer.counters.entry(boot).or_default();
+        let first = counters.sent + 1;
+        counters.sent += bodies.len() as u64;
+        for (counter, body) in (first..).zip(bodies) {
+            let route = me.route_to(to, boot, counter)?;
+            let frames =
+                self.seal_for_member((link, key), (me.name(), to), route, (body, kind), now);
+            frames.into_iter().flatten().for_each(|frame| send(link, frame));
         }
-        let active = peer.active.as_ref().filter(|active| active.accepts_us)?;
-        let counters = peer.counters.entry(active.boot).or_default();
-        counters.sent += 1;
-        let route = me.route_to(to, active.boot, counters.sent)?;
-        let (link, key) = (active.link, active.key);
-        Some((link, self.seal_for_member((link, key), (me.name(), to), route, body, now)))
+        Some(())
+    }
+
+    /// The fragments to and from a connected peer.
+    pub(crate) fn fragments(&mut self, id: RaftId) -> Option<&mut Fragments> {
+        self.by_name.get_mut(self.names.get(&id)?)?.active.as_mut()?.fragments.as_mut()
+    }
+
+    /// The receipts for this tick, each with its receiver.
+    pub(crate) fn receipts(&mut self, now: Time) -> Vec<(RaftId, PeerBody<'static>)> {
+        let receipt = |peer: &mut Peer| {
+            Some((peer.raft?, peer.active.as_mut()?.fragments.as_mut()?.receipt(now)?))
+        };
+        self.by_name.iter_mut().filter_map(|(_, peer)| receipt(peer)).collect()
     }
 
     /// Whether to accept a frame: its sender's boot is active, and its counter is new. The frame

@@ -2,11 +2,11 @@
 //! [older envelope](crate::peers::legacy), and then with the
 //! [key of a private cluster](crate::peers::cipher).
 
-use api::frame::{Frame, PeerBody, Route};
+use api::frame::{Frame, Route};
 use api::identity::{ClusterId, RaftId};
 use api::member_keys::{PublicKey, Trust};
 
-use super::{Path, Peers, legacy, summary};
+use super::{Path, Peers, legacy};
 use crate::config::{LinkId, LinkKind};
 use crate::local::clock::Time;
 use crate::peers::channel::PlainFrame;
@@ -62,12 +62,11 @@ impl Peers {
         (link, key): (LinkId, Option<PeerKey>),
         (own_name, peer_id): (&str, RaftId),
         route: Route,
-        body: &PeerBody<'_>,
+        (body, kind): (Vec<u8>, Option<u64>),
         now: Time,
     ) -> [Option<Vec<u8>>; 2] {
         let is_relayed = !self.is_direct(link);
-        let kind = (is_relayed || self.names_kinds).then(|| summary::kind_of(body) as u64);
-        let (body, Route::Members { to_boot, .. }) = (body.encode(), &route) else {
+        let Route::Members { to_boot, .. } = &route else {
             return [None, None];
         };
         let Some((keys, peer)) = self.keys.as_mut().zip(key) else {

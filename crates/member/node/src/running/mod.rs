@@ -41,6 +41,7 @@ use crate::clients::waiting::Waiting;
 use crate::clients::watches::Watches;
 use crate::config::Config;
 use crate::consensus::admission::Admission;
+use crate::consensus::catch_up::CatchUp;
 use crate::consensus::committed::Committed;
 use crate::consensus::elections::Elections;
 use crate::consensus::log::LogPosition;
@@ -76,6 +77,7 @@ pub(crate) struct Running {
     pub(crate) waiting: Waiting,
     pub(crate) watches: Watches,
     pub(crate) comparison: Comparison,
+    pub(crate) catch_up: CatchUp,
     committed: Committed,
     leases: Leases,
     /// Not replicated: each member derives the tokens from the logins that it applies.
@@ -131,6 +133,7 @@ impl Running {
             space,
             waiting: Waiting::default(),
             watches: Watches::new(watchers, at),
+            catch_up: CatchUp::default(),
             leases: Leases::default(),
             tokens,
             scheduler,
@@ -252,6 +255,10 @@ impl Running {
             self.answer(local, state, caller, Err(Error::Timeout));
         }
         self.waiting.leader_requests.retry(self.raft.term(), now, timing.read_retry_ms());
+        // A member whose disk is stuck falls silent, or it could keep a leader that cannot commit.
+        if !self.raft.is_disk_stuck() {
+            local.peers.receipts(now).iter().for_each(|(to, receipt)| local.send_to(*to, receipt));
+        }
         self.transfers(local, state).tick();
         self.disk(local, state).tick();
         members::remember_acknowledged(local, &self.raft);

@@ -90,10 +90,13 @@ impl Running {
             }
             PeerBody::Offer { id, message, row_bytes, file_bytes } => {
                 let size = Size { rows: row_bytes.unwrap_or(0), file: file_bytes.unwrap_or(0) };
+                let is_new = !self.snapshots.is_receiving();
                 if let Err(rejection) =
                     self.transfers(local, state).handle_offer(from, id, message, size)
                 {
                     self.reject(local, state, link, from, rejection);
+                } else if is_new && self.snapshots.is_receiving() {
+                    self.catch_up.expect(self.raft.commit() + 1, size.rows, state.applied);
                 }
             }
             PeerBody::Piece { id, from: revision, next, rows, summary } => {
@@ -106,7 +109,10 @@ impl Running {
                 );
                 local.close_if_invalid(link, from, taken);
             }
+            PeerBody::Lag { index, bytes } => self.catch_up.expect(index, bytes, state.applied),
             PeerBody::Hello(_)
+            | PeerBody::Fragment { .. }
+            | PeerBody::Receipt { .. }
             | PeerBody::Formation(_)
             | PeerBody::Proposal(_)
             | PeerBody::Vote(_)
@@ -120,6 +126,26 @@ impl Running {
             | PeerBody::AskRoster { .. }
             | PeerBody::Roster(_)
             | PeerBody::Unknown => {}
+        }
+    }
+
+    /// Notes what a frame says about the progress of large messages.
+    pub(crate) fn note_progress(&mut self, local: &mut Local, from: RaftId, body: &PeerBody<'_>) {
+        match *body {
+            _ if self.comparison.conflicts.contains_key(&from) => {}
+            PeerBody::Fragment { bytes, .. } => {
+                self.raft.hear(from.0, false);
+                self.catch_up.receive(bytes.len());
+            }
+            PeerBody::Piece { rows: bytes, .. } | PeerBody::Slice { bytes, .. } => {
+                self.catch_up.receive(bytes.len());
+            }
+            PeerBody::Receipt { id, missing }
+                if local.peers.fragments(from).is_some_and(|it| it.handle_receipt(id, missing)) =>
+            {
+                self.raft.hear(from.0, true);
+            }
+            _ => {}
         }
     }
 

@@ -22,6 +22,10 @@ use crate::peers::identity::Stored;
 use crate::state::applied_state::AppliedState;
 use crate::state::replicated::Replicated;
 
+/// A probe is repeated several times in a round trip, so it has entries only up to this fraction of
+/// a fragment. Larger ones follow once the follower has accepted it.
+const PROBES_PER_FRAGMENT: usize = 8;
+
 impl Running {
     /// Handles raft's `Ready`s until there are no more, or the budget of this turn is spent.
     pub(super) fn run_raft(&mut self, local: &mut Local, state: &mut Replicated) {
@@ -84,11 +88,17 @@ impl Running {
     /// Sends raft's messages, one frame to each peer. Messages to an unreachable peer are dropped,
     /// because raft retries.
     pub(super) fn send_raft(&mut self, local: &mut Local, state: &Replicated) {
-        let (snapshots, messages): (Vec<Message>, Vec<Message>) = self
+        let (snapshots, mut messages): (Vec<Message>, Vec<Message>) = self
             .raft
             .take_messages()
             .into_iter()
             .partition(|message| message.msg_type() == MessageType::MsgSnapshot);
+        let probe_bytes = local.config.limits.fragment_bytes / PROBES_PER_FRAGMENT;
+        for probe in messages.iter_mut().filter(|it| self.raft.is_large_probe(it, probe_bytes)) {
+            probe.entries.clear();
+            let bytes = self.raft.log().bytes_after(probe.index) as u64;
+            local.send_to(RaftId(probe.to), &PeerBody::Lag { index: self.raft.commit(), bytes });
+        }
         for group in messages.chunk_by(|a, b| a.to == b.to) {
             let encoded: Vec<Vec<u8>> = group.iter().map(prost::Message::encode_to_vec).collect();
             for bodies in split_into_frames(&encoded) {

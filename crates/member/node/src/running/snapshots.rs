@@ -77,7 +77,13 @@ impl Transfers<'_> {
         resend: bool,
     ) {
         let position = (Revision { main, sub }, offset.unwrap_or(0));
-        if self.snapshots.handle_request(from, id, (position, resend), self.local.now()) {
+        // The follower's timeout cannot tell a slow piece from a lost one. It asks again.
+        let marker = self.local.peers.fragments(from).and_then(|it| it.marker()).filter(|_| resend);
+        let request = (position, resend && marker.is_none());
+        let is_offered = self.snapshots.handle_request(from, id, request, self.local.now());
+        if let Some(marker) = marker {
+            self.local.send_to(from, &marker);
+        } else if is_offered {
             for _ in 0..PIECES_PER_REQUEST {
                 self.send_piece(from, offset.is_some());
                 self.send_slice(from);

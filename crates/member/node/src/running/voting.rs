@@ -33,7 +33,8 @@ impl Reconfigurer<'_> {
         let state_of = |member: &ClusterMember| PeerState {
             is_connected: member.id == me || self.local.peers.up_since(member.id).is_some(),
             is_caught_up: self.raft.matched(member.id.0) + MAX_PROMOTION_LAG
-                > self.raft.commit().max(MAX_PROMOTION_LAG),
+                > self.raft.commit().max(MAX_PROMOTION_LAG)
+                && self.raft.keeps_up(member.id.0),
         };
         let is_safe = |change| self.keeps_quorum(change) != Some(false);
         if let Some(change) = next_change(&self.state.members, rules, state_of, is_safe) {

@@ -90,8 +90,8 @@ pub(crate) struct RaftNode {
     unsynced: Unsynced,
     pace: Pace,
     admission: Admission,
-    /// Bytes of the largest entry that was in the log at startup or was appended since.
-    largest_entry: usize,
+    /// The commit index at a leader's last check of its quorum, up to an election timeout ago.
+    recent_commit: u64,
     /// The pending `Ready`s, as pairs of batch number and `Ready` number. Invariant: both increase.
     readies: VecDeque<(u64, u64)>,
     /// Messages that wait for a batch to be durable. Not sorted by batch: a leader's messages wait
@@ -128,7 +128,6 @@ impl RaftNode {
         let corrupt = |text: String| StartError::Corrupt(text);
         let last = start.last_index();
         let RaftStart { mut hard_state, anchor, entries, applied } = start;
-        let largest_entry = entries.iter().map(|entry| entry.data.len()).max().unwrap_or(0);
         // The commit index is written late, so the base may include later entries.
         hard_state.commit = hard_state.commit.max(applied);
         if hard_state.commit > last {
@@ -174,7 +173,7 @@ impl RaftNode {
             unsynced: Unsynced::default(),
             pace: Pace::new(timing.election_ticks()),
             admission,
-            largest_entry,
+            recent_commit: last,
             readies: VecDeque::new(),
             held: VecDeque::new(),
             outbox: Vec::new(),
@@ -251,6 +250,23 @@ impl RaftNode {
         self.raw.raft.prs().get(member).map_or(0, |progress| progress.matched)
     }
 
+    /// Whether a member has what this leader had committed a moment ago.
+    pub(crate) fn keeps_up(&self, member: u64) -> bool {
+        self.matched(member) >= self.recent_commit
+    }
+
+    /// Records that a large message to or from a peer makes progress. That stands in for the
+    /// heartbeats or responses behind it. No read depends on this: reads use no lease.
+    pub(crate) fn hear(&mut self, peer: u64, is_receipt: bool) {
+        if self.leader() == peer && !is_receipt {
+            self.raw.raft.election_elapsed = 0;
+        } else if self.is_leader()
+            && let Some(progress) = self.raw.raft.mut_prs().get_mut(peer)
+        {
+            progress.recent_active = true;
+        }
+    }
+
     /// Tells raft that a heartbeat interval has passed.
     pub(crate) fn tick(&mut self) {
         // Stop the election timer while the log is unsynced: this member would be a slow leader,
@@ -261,6 +277,9 @@ impl RaftNode {
         self.pace.extend(&mut self.raw.raft.election_elapsed);
         if self.raw.tick() && !self.is_leader() {
             self.campaigns += 1;
+        }
+        if !self.is_leader() || self.raw.raft.election_elapsed == 0 {
+            self.recent_commit = self.commit();
         }
         self.reseed_timeout();
     }
@@ -370,8 +389,7 @@ impl RaftNode {
             self.step_transfer(message);
             return Ok(());
         }
-        // Ignore the result: raft also returns errors for harmless messages that it drops.
-        let _ = self.raw.step(message);
+        self.step_within_limits(message);
         self.reseed_timeout();
         self.step_early_reads();
         Ok(())
@@ -485,7 +503,7 @@ impl RaftNode {
             self.hard_state_dirty = true;
         }
         self.raw.mut_store().append(ready.entries());
-        self.limit_inflight(ready.entries());
+        self.limit_inflight();
         if !vote_changed && ready.entries().is_empty() && snapshot.is_none() {
             return Vec::new();
         }

@@ -192,6 +192,7 @@ impl Handshaker<'_> {
             backup: self.identity.backup(),
             key: own_key,
             handshake: self.version,
+            joins_fragments: self.version > 0,
         };
         let (route, hello) = (route_by_name(self.identity, name), PeerBody::Hello(hello).encode());
         let session = session.map(|route| (route, self.now));
@@ -441,6 +442,7 @@ impl Handshaker<'_> {
         handshake.is_verified |= answered;
         handshake.accepts_us |= accepts_us && answered;
         handshake.level = hello.level;
+        handshake.joins_fragments = hello.joins_fragments;
         if let Some(active) = peer.active.as_mut().filter(|_| accepted) {
             active.accepts_us |= handshake.accepts_us;
             // The peer may have moved to another link: use the one on which its hello arrived.
