@@ -88,6 +88,7 @@ mod overlap;
 pub mod piece;
 mod range;
 mod ranking;
+mod reclaimable;
 mod store;
 #[cfg(feature = "testing")]
 pub mod testing;
@@ -104,6 +105,7 @@ pub use key_version::{KeyVersion, Revision};
 pub use lease::LeaseKeysCursor;
 pub use lease_list::LeaseList;
 pub use range::RangeCursor;
+pub use reclaimable::Reclaimable;
 pub use store::{ChangeCounts, LayerSize, Store};
 pub use txn::TxnCursor;
 pub use watch::{Step, Watchers};

@@ -137,6 +137,29 @@ fn a_backup_fails_before_the_quota_is_reached() {
 }
 
 #[test]
+fn near_the_quota_a_backup_gives_way_only_to_a_purge_that_helps() {
+    // The store is at 80% of its quota, or at all of it.
+    for (quota_bytes, deletes) in [(3_750_000, false), (3_002_000, false), (3_750_000, true)] {
+        let mut member = Member::start(StorageLimits { quota_bytes, ..StorageLimits::NATIVE });
+        let put = |key: i64, bytes| PutRequest {
+            key: key.to_string().into(),
+            value: vec![7; bytes].into(),
+            ..<_>::default()
+        };
+        member.call(put(0, 1)).unwrap();
+        (0..PUTS).for_each(|key| drop(member.call(put(key, VALUE_BYTES)).unwrap()));
+        member.read_part().unwrap();
+        if deletes {
+            let (key, range_end) = ("1".into(), "2".into());
+            member.call(DeleteRangeRequest { key, range_end, ..<_>::default() }).unwrap();
+        }
+        let revision = PUTS + 2 + i64::from(deletes);
+        member.call(CompactionRequest { revision, physical: false }).unwrap();
+        assert_eq!((member.is_purged_after(1000), member.read_part().is_err()), (deletes, deletes));
+    }
+}
+
+#[test]
 fn a_backup_right_after_a_compaction_near_the_quota_waits_for_the_purge() {
     let mut member = Member::backing_up(4_000_000);
     member.call(member.export.notice(true).unwrap()).unwrap();

@@ -78,9 +78,9 @@ impl Backups {
         }
     }
 
-    /// Whether a backup needs the history as it is.
+    /// Whether a backup that has begun needs the history as it is.
     pub(crate) fn hold_purges(&self, now: Time) -> bool {
         let holds = |backup: &Backup| backup.interruption.is_none() && now < backup.expires_at;
-        !self.starting.is_empty() || self.list.iter().any(holds)
+        self.list.iter().any(holds)
     }
 }

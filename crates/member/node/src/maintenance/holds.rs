@@ -1,5 +1,5 @@
 //! The rule by which readers hold back *purges*, the deletion of compacted revisions. All readers
-//! give way once space [is tight](is_tight), early enough for a purge to run beside the writes.
+//! give way once a purge [is urgent](is_urgent): space is tight, and their history takes it.
 //!
 //! | reader | holds | after it has given way |
 //! |---|---|---|
@@ -20,6 +20,10 @@ use crate::state::replicated::Replicated;
 /// The part of the quota that readers cannot take is a quarter, but at most this.
 const QUOTA_MARGIN_BYTES: u64 = 256 * 1024 * 1024;
 
+/// No reader gives way for less than this part of the quota or of a flush, whichever is smaller.
+const QUOTA_DIVISOR: u64 = 256;
+const FLUSH_DIVISOR: u64 = 16;
+
 /// A reader that needs compacted revisions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Holder {
@@ -34,15 +38,39 @@ pub enum Holder {
 }
 
 impl Holder {
-    pub(crate) fn gives_way(self, is_tight: bool, is_awaited: bool) -> bool {
-        is_tight || is_awaited && matches!(self, Self::Snapshot | Self::History)
+    pub(crate) fn gives_way(self, is_urgent: bool, is_awaited: bool) -> bool {
+        is_urgent || is_awaited && matches!(self, Self::Snapshot | Self::History)
     }
 }
 
-/// Whether the quota or the disk may run out if a purge waits.
+/// Whether writes may soon be refused, and the next purge is known to help.
+pub(crate) fn is_urgent(local: &Local, state: &Replicated, space: &Space) -> bool {
+    let limits = local.config.limits;
+    let free = limits.quota_bytes.saturating_sub(state.store.bytes());
+    let least = (limits.quota_bytes / QUOTA_DIVISOR).min(limits.flush_bytes as u64 / FLUSH_DIVISOR);
+    // A sleeping member makes room by many small compactions, each of which waits for its purge.
+    let makes_room = local.sleeps.is_some() && free < limits.requests.bytes as u64;
+    let helpful = match () {
+        () if space.is_disk_low() || makes_room => 0,
+        () if is_disk_tight(local, state, space) => least,
+        () => least.max(free / 2),
+    };
+    is_tight(local, state, space) && space.reclaimable.bytes() >= helpful
+}
+
+/// Whether the quota or the disk may soon run out. That is early enough for a purge to run beside
+/// the writes.
 pub(crate) fn is_tight(local: &Local, state: &Replicated, space: &Space) -> bool {
     let limits = local.config.limits;
     let margin = (limits.quota_bytes / 4).min(QUOTA_MARGIN_BYTES);
+    state.store.bytes() > limits.quota_bytes - margin
+        || state.alarms.has(AlarmType::NoSpace)
+        || space.is_short()
+        || is_disk_tight(local, state, space)
+}
+
+fn is_disk_tight(local: &Local, state: &Replicated, space: &Space) -> bool {
+    let limits = local.config.limits;
     // The file grows once it has no pages that purges have freed. The log and the next flushes take
     // space, too, before a purge can free any.
     let in_flight = (limits.max_unflushed_bytes() + limits.keep_bytes) as u64;
@@ -50,10 +78,7 @@ pub(crate) fn is_tight(local: &Local, state: &Replicated, space: &Space) -> bool
         let cannot_grow = space.disk_free.is_some_and(|free| free < base.growth() + in_flight);
         base.room().is_some() || cannot_grow && base.size_in_use() + in_flight >= base.size()
     };
-    state.store.bytes() > limits.quota_bytes - margin
-        || state.alarms.has(AlarmType::NoSpace)
-        || space.is_short()
-        || state.store.base().is_some_and(runs_out)
+    state.store.base().is_some_and(runs_out)
 }
 
 /// Whether the next purge would delete history that is not archived yet.
@@ -65,5 +90,5 @@ pub(crate) fn is_unarchived(local: &Local, state: &Replicated) -> bool {
 
 /// Whether the archive holds back the next purge.
 pub(crate) fn awaits_archive(local: &Local, state: &Replicated, space: &Space) -> bool {
-    is_unarchived(local, state) && !is_tight(local, state, space)
+    is_unarchived(local, state) && !is_urgent(local, state, space)
 }

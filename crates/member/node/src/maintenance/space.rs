@@ -62,6 +62,10 @@ pub(crate) struct Space {
     pub(crate) alarm_proposed_at: Option<Time>,
     /// The time at which leadership was last transferred because this disk is nearly full or stuck.
     pub(crate) transferred_at: Option<Time>,
+    /// What the next purge would free. It is counted only while readers hold it in tight space.
+    pub(crate) reclaimable: mvcc::Reclaimable,
+    /// Whether that count goes on in the next turn.
+    pub(crate) is_counting: bool,
     pub(crate) tombstones: Tombstones,
     /// The keys that peers with a full disk can delete, with the time of their last report.
     pub(crate) deletable_at_peers: LiteMap<RaftId, (u64, Time)>,
@@ -92,6 +96,7 @@ impl Space {
 
     /// Records that a snapshot has replaced the store.
     pub(crate) fn install_snapshot(&mut self) {
+        self.reclaimable = <_>::default();
         (self.store_full, self.snapshot_full_until) = (false, None);
         self.snapshot_room = Room::default();
     }

@@ -14,6 +14,7 @@
 //! ```
 
 use api::Bytes;
+use mvcc::Budget;
 use mvcc::base::SharedBase;
 use mvcc::job::{Done, Job, Source};
 use prost::Message;
@@ -26,7 +27,7 @@ use crate::consensus::raft_node::RaftNode;
 use crate::io::Output;
 use crate::local::Local;
 use crate::local::notice::Notice;
-use crate::maintenance::holds::{Holder, is_tight, is_unarchived};
+use crate::maintenance::holds::{Holder, is_tight, is_unarchived, is_urgent};
 use crate::maintenance::jobs::{JobKind, Next, RETRY_MS, StoreScheduler};
 use crate::maintenance::snapshots::Snapshots;
 use crate::maintenance::space::Space;
@@ -50,6 +51,7 @@ impl Jobs<'_> {
     /// Gives the host a job, if there is one and none is in progress.
     pub(super) fn start_job(&mut self) {
         self.space.store_low = self.state.store.room() == Some(0);
+        self.space.is_counting = self.count_reclaimable();
         if self.scheduler.in_progress.is_some() {
             return;
         }
@@ -179,25 +181,46 @@ impl Jobs<'_> {
             || self.raft.base_lacks_member()
     }
 
+    /// The readers that need compacted revisions.
+    fn readers(&self) -> [Option<Holder>; 4] {
+        let (now, backups) = (self.local.now(), &self.scheduler.backups);
+        // In tight space, a new backup waits for the purge, to which it might have to give way.
+        let begins = !backups.starting.is_empty() && !is_tight(self.local, self.state, self.space);
+        [
+            is_unarchived(self.local, self.state).then_some(Holder::Archive),
+            (begins || backups.hold_purges(now)).then_some(Holder::Backup),
+            self.snapshots.is_sending(now).then_some(Holder::Snapshot),
+            (now < self.scheduler.history_until).then_some(Holder::History),
+        ]
+    }
+
+    /// Counts more of the history that readers hold, if that decides whether they give way. Returns
+    /// whether some is left to count.
+    fn count_reclaimable(&mut self) -> bool {
+        let decides = |base: &&SharedBase| {
+            base.summary().needs_purge()
+                && is_tight(self.local, self.state, self.space)
+                && !is_urgent(self.local, self.state, self.space)
+                && self.readers().iter().any(Option::is_some)
+        };
+        let Some(base) = self.state.store.base().filter(decides) else { return false };
+        let mut budget = Budget::new(self.local.config.limits.read_keys);
+        let is_complete = self.space.reclaimable.step(&**base, &mut budget);
+        is_complete.map_err(|damage| self.local.halt(damage.0)) == Ok(false)
+    }
+
     fn purge_job(&mut self) -> Option<(JobKind, Job)> {
         let idle =
             self.scheduler.next == Next::None && self.local.now() >= self.scheduler.space_retry_at;
         self.state.store.base().filter(|base| idle && base.summary().needs_purge())?;
-        let now = self.local.now();
-        let readers = [
-            is_unarchived(self.local, self.state).then_some(Holder::Archive),
-            self.scheduler.backups.hold_purges(now).then_some(Holder::Backup),
-            self.snapshots.is_sending(now).then_some(Holder::Snapshot),
-            (now < self.scheduler.history_until).then_some(Holder::History),
-        ];
-        let is_tight = is_tight(self.local, self.state, self.space);
+        let (readers, is_urgent) = (self.readers(), is_urgent(self.local, self.state, self.space));
         let mut waits = self.waiting.waits.iter().map(|wait| &wait.until);
         let is_awaited =
             waits.any(|it| matches!(it, Until::Purged { .. } | Until::Defragmented { .. }));
-        if !readers.iter().flatten().all(|reader| reader.gives_way(is_tight, is_awaited)) {
+        if !readers.iter().flatten().all(|reader| reader.gives_way(is_urgent, is_awaited)) {
             return None;
         }
-        for reader in readers.into_iter().flatten().filter(|_| is_tight) {
+        for reader in readers.into_iter().flatten().filter(|_| is_urgent) {
             self.local.notify(Notice::GaveWay(reader));
         }
         self.scheduler.backups.interrupt(
@@ -217,6 +240,9 @@ impl Jobs<'_> {
             (JobKind::Flush, Done::Base(base)) => self.handle_flushed(base),
             (JobKind::Purge, Done::Base(base)) => {
                 self.scheduler.purges += 1;
+                if base.summary().purge.next.is_none() {
+                    self.space.reclaimable = <_>::default();
+                }
                 let is_short = base.room().is_some() || self.space.log_low;
                 self.scheduler.has_freed = is_short && !base.summary().needs_purge();
                 self.use_base(base);

@@ -233,6 +233,7 @@ impl Running {
             |caller: &Caller| !local.sessions.origin(caller.session).is_some_and(is_full);
         self.watches.is_due
             || self.comparison.is_hashing()
+            || self.space.is_counting
             || self.has_more_entries
             || self.has_more_proposals
             || leader_requests.has_unsent() && leader::reachable_leader(local, &self.raft).is_some()

@@ -40,6 +40,7 @@ impl Running {
             Until::Purged { revision, applied_at } => {
                 // Other readers end by themselves, but an archive may be away for days.
                 if !state.is_purged(revision)
+                    && !self.space.is_counting
                     && awaits_archive(local, state, &self.space)
                     && (local.sidecar.archived.is_failing
                         || local.now() >= applied_at + ARCHIVE_WAIT_MS)
