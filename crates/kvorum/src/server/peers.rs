@@ -40,6 +40,7 @@ use super::host::{NodeHandle, Peers};
 use super::peer_http;
 use crate::services::relay;
 use crate::transport::RemoteAddr;
+use crate::transport::meter::Metered;
 use crate::transport::socket::{Ended, config, serve};
 use crate::transport::stop::Stop;
 use crate::transport::tls::{self, Stream, Tls};
@@ -375,12 +376,13 @@ async fn connect(
     url: &ListenUrl,
     to: &DialTarget,
     tls: Option<&Tls>,
-) -> Result<WebSocketStream<Box<dyn Stream>>> {
+) -> Result<WebSocketStream<Metered<Box<dyn Stream>>>> {
     let stream = tls::connect(url, tls, !matches!(to, DialTarget::Relay)).await?;
     // A Unix socket has no host name for the request.
     let address = if url.is_unix { "ws://localhost".into() } else { url.to_string() };
     let address = address.replacen("http", "ws", 1) + to.path();
-    let (socket, _) = client_async_with_config(address, stream, Some(config())).await?;
+    let (socket, _) =
+        client_async_with_config(address, Metered::socket(stream), Some(config())).await?;
     Ok(socket)
 }
 

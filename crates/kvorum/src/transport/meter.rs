@@ -14,14 +14,26 @@ use crate::metrics::Metrics;
 pub(crate) struct Metered<S> {
     stream: S,
     /// The permit for the descriptor. It stays with the stream when that becomes a WebSocket.
-    _permit: OwnedSemaphorePermit,
+    _permit: Option<OwnedSemaphorePermit>,
     counters: Option<(IntCounter, IntCounter)>,
 }
 
 impl<S> Metered<S> {
     /// Counts the bytes of `stream` in these metrics, if there are any.
     pub(crate) fn new(stream: S, permit: OwnedSemaphorePermit, metrics: Option<&Metrics>) -> Self {
-        Self { stream, _permit: permit, counters: metrics.map(Metrics::client_counters) }
+        Self { stream, _permit: Some(permit), counters: metrics.map(Metrics::client_counters) }
+    }
+
+    /// Counts the bytes of a WebSocket, in no metric.
+    pub(crate) fn socket(stream: S) -> Self {
+        let counter = || IntCounter::new("bytes", "bytes").expect("a valid name");
+        Self { stream, _permit: None, counters: Some((counter(), counter())) }
+    }
+
+    /// A function that returns the bytes that were read so far.
+    pub(super) fn read_bytes(&self) -> impl Fn() -> u64 + use<S> {
+        let received = self.counters.as_ref().map(|(received, _)| received.clone());
+        move || received.as_ref().map_or(0, IntCounter::get)
     }
 
     fn sent(&self, polled: &Poll<Result<usize>>) {

@@ -9,6 +9,7 @@ pub(crate) mod bind;
 mod bundle;
 pub(crate) mod descriptors;
 pub(crate) mod executor;
+mod idle;
 pub(crate) mod initial_cluster;
 pub(crate) mod link;
 pub(crate) mod meter;

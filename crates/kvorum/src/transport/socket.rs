@@ -5,8 +5,8 @@
 //!  another process ◄──WebSocket──► serve ◄──Link──► the task of the relay or the node
 //! ```
 //!
-//! TCP may take minutes to notice a dead peer. So each end sends pings, and closes the socket after
-//! [`IDLE_TIMEOUT`] without a message.
+//! TCP may take minutes to notice a dead peer. So each end sends pings, and closes the socket once
+//! it is [idle](super::idle).
 
 use std::time::Duration;
 
@@ -21,17 +21,25 @@ use tokio_tungstenite::tungstenite::protocol::{CloseFrame, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
 
 use super::bundle;
+use super::idle::Idle;
 use super::link::{Event, Link, LinkSender};
+use super::meter::Metered;
 use super::ping::Pings;
 use super::queue::Outgoing;
 use super::rate_limit::RateLimit;
 use super::stop::Stop;
 
 const PING_INTERVAL: Duration = Duration::from_secs(2);
-/// The silence after which the other end counts as disconnected. Browsers answer pings at once,
-/// even in a hidden tab.
-const IDLE_TIMEOUT: Duration = Duration::from_millis(limits::LINK_IDLE_MS);
+/// A ping also follows this many bytes. Pings queue behind data, so only this lets a slow reader
+/// answer one within each timeout.
+const PING_BYTES: usize = 128 * 1024;
+/// The interval at which the progress of an unfinished message is checked.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// The time for which a write may wait without a pong.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(8);
+/// The number of these timeouts that a write may take with pongs, which can be forged. The system
+/// resumes a write only after a part of its buffer has drained, which may be a megabyte.
+const WRITE_TIMEOUTS: usize = 16;
 /// The time limit for the other end to answer a close.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The largest message that is read completely, so that it can be refused with a reason. For a
@@ -99,17 +107,18 @@ pub(crate) struct Options<'a> {
 
 /// Serves a socket until it ends.
 pub(crate) async fn serve<S: AsyncRead + AsyncWrite + Unpin, E: Event>(
-    socket: WebSocketStream<S>,
+    socket: WebSocketStream<Metered<S>>,
     mut link: Link<E>,
     options: Options<'_>,
     mut stop: Stop,
 ) -> Ended {
+    let read_bytes = socket.get_ref().read_bytes();
     let (mut sink, mut stream) = socket.split();
-    let pings = Pings::new();
+    let pings = &Pings::new();
     // Reading and writing happen at the same time. Otherwise two ends that both write would wait
     // for each other.
     let end = tokio::select! {
-        end = read(&mut stream, link.sender(), options, pings) => end,
+        end = read(&mut stream, link.sender(), options, pings, read_bytes) => end,
         end = write(&mut sink, &mut link, pings, options) => end,
         () = stop.signaled() => EndCause::Stopped,
     };
@@ -147,19 +156,28 @@ async fn read<E: Event>(
     stream: &mut (impl Stream<Item = Result<Message, Error>> + Unpin),
     sender: LinkSender<E>,
     Options { limit, bundles, .. }: Options<'_>,
-    pings: Pings,
+    pings: &Pings,
+    read_bytes: impl Fn() -> u64,
 ) -> EndCause {
-    let (opened, mut has_sent_frame) = (Instant::now(), false);
+    let mut idle = Idle::new(Instant::now());
     loop {
-        let Ok(message) = timeout(IDLE_TIMEOUT, stream.next()).await else {
-            return EndCause::Disconnected("idle timeout".into());
+        let message = timeout(CHECK_INTERVAL, stream.next()).await;
+        let has_expired = match &message {
+            Ok(Some(Ok(control @ (Message::Ping(_) | Message::Pong(_))))) => {
+                idle.has_expired(Instant::now(), read_bytes(), Some(control))
+            }
+            Ok(_) => false,
+            Err(_) => idle.has_expired(Instant::now(), read_bytes(), None),
         };
+        if has_expired {
+            return EndCause::Disconnected("idle timeout".into());
+        }
+        let Ok(message) = message else { continue };
         if let Some(round_trip) = pings.round_trip(message.as_ref()) {
             sender.record_round_trip(round_trip);
         }
         match parse_frame(message) {
             Ok(Some(message)) => {
-                has_sent_frame = true;
                 let bytes = message.len();
                 if let Err(end) = forward(&sender, message, bundles).await {
                     return end;
@@ -167,11 +185,7 @@ async fn read<E: Event>(
                 if let Some(limit) = limit {
                     limit.charge(bytes).await;
                 }
-            }
-            // Drop a socket that has sent only pongs: browsers send those automatically, even for a
-            // page that never registers at the relay.
-            Ok(None) if !has_sent_frame && opened.elapsed() > IDLE_TIMEOUT => {
-                return EndCause::Disconnected("no first frame within the timeout".into());
+                idle.frame(Instant::now(), read_bytes());
             }
             Ok(None) => {}
             Err(end) => return end,
@@ -203,21 +217,21 @@ async fn forward<E: Event>(
 async fn write<E: Event>(
     sink: &mut (impl Sink<Message, Error = Error> + Unpin),
     link: &mut Link<E>,
-    pings: Pings,
+    pings: &Pings,
     Options { keepalive, bundles, .. }: Options<'_>,
 ) -> EndCause {
-    if bundles && let Err(end) = with_write_timeout(sink.send(bundle::EMPTY.into())).await {
+    if bundles && let Err(end) = with_write_timeout(pings, sink.send(bundle::EMPTY.into())).await {
         return end;
     }
-    let mut ping = interval(PING_INTERVAL);
+    let (mut ping, mut unpinged) = (interval(PING_INTERVAL), 0);
     ping.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         let written = tokio::select! {
             next = link.next() => match next {
                 None => return EndCause::Stopped,
-                Some(next) => write_all(sink, link, next, bundles).await,
+                Some(next) => write_all(sink, link, next, bundles, (pings, &mut unpinged)).await,
             },
-            _ = ping.tick() => with_write_timeout(async {
+            _ = ping.tick() => with_write_timeout(pings, async {
                 if keepalive {
                     sink.feed(Message::text("")).await?;
                 }
@@ -231,12 +245,13 @@ async fn write<E: Event>(
 }
 
 /// Writes all frames that are queued, up to [`WRITE_BATCH`] and [`WRITE_BATCH_BYTES`], and flushes
-/// once.
+/// once. `unpinged` counts the bytes towards [`PING_BYTES`].
 async fn write_all<E: Event>(
     sink: &mut (impl Sink<Message, Error = Error> + Unpin),
     link: &mut Link<E>,
     first: Outgoing,
     bundles: bool,
+    (pings, unpinged): (&Pings, &mut usize),
 ) -> Result<(), EndCause> {
     let (mut next, mut frames, mut bytes) = (Some(first), Vec::new(), 0);
     while let Some(Outgoing::Frame(frame)) = &mut next {
@@ -246,14 +261,19 @@ async fn write_all<E: Event>(
         next = if has_space { link.try_next() } else { None };
     }
     for message in if bundles { bundle::pack(&frames) } else { frames } {
-        with_write_timeout(sink.feed(Message::Binary(message))).await?;
+        *unpinged += message.len();
+        with_write_timeout(pings, sink.feed(Message::Binary(message))).await?;
+        if *unpinged >= PING_BYTES {
+            *unpinged = 0;
+            with_write_timeout(pings, sink.feed(pings.next())).await?;
+        }
     }
     if let Some(Outgoing::Close { code, reason }) = next {
         // Earlier frames should be sent first, if the other end reads them in time.
         let _ = timeout(CLOSE_TIMEOUT, sink.flush()).await;
         return Err(EndCause::Closed { code, reason });
     }
-    with_write_timeout(sink.flush()).await
+    with_write_timeout(pings, sink.flush()).await
 }
 
 /// The frame in a message; `None` for WebSocket's own messages, such as pings.
@@ -291,12 +311,20 @@ fn parse_frame(message: Option<Result<Message, Error>>) -> Result<Option<Bytes>,
     }
 }
 
-async fn with_write_timeout(work: impl Future<Output = Result<(), Error>>) -> Result<(), EndCause> {
-    match timeout(WRITE_TIMEOUT, work).await {
-        Ok(Ok(())) => Ok(()),
-        Ok(Err(error)) => Err(EndCause::Disconnected(error.to_string())),
-        Err(_) => Err(EndCause::Disconnected("write timeout".into())),
+async fn with_write_timeout(
+    pings: &Pings,
+    work: impl Future<Output = Result<(), Error>>,
+) -> Result<(), EndCause> {
+    let mut work = std::pin::pin!(work);
+    for _ in 0..WRITE_TIMEOUTS {
+        let answered = pings.answered();
+        match timeout(WRITE_TIMEOUT, &mut work).await {
+            Ok(result) => return result.map_err(|error| EndCause::Disconnected(error.to_string())),
+            Err(_) if pings.answered() == answered => break,
+            Err(_) => {}
+        }
     }
+    Err(EndCause::Disconnected("write timeout".into()))
 }
 
 /// Sends the reason in a `Refused` frame, because it may not fit into the close frame.

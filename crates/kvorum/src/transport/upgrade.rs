@@ -10,10 +10,11 @@ use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::handshake::server::create_response_with_body;
 use tokio_tungstenite::tungstenite::protocol::Role;
 
+use super::meter::Metered;
 use super::socket;
 
 /// A WebSocket that was opened by an HTTP request.
-pub(crate) type Accepted = WebSocketStream<TokioIo<Upgraded>>;
+pub(crate) type Accepted = WebSocketStream<Metered<TokioIo<Upgraded>>>;
 
 /// Answers a request for a WebSocket. `serve` gets the socket once the answer has been sent.
 pub(crate) fn upgrade<F>(
@@ -34,7 +35,8 @@ where
     tokio::spawn(async move {
         // This fails if the client has disconnected before the answer.
         if let Ok(upgraded) = upgraded.await {
-            let (stream, config) = (TokioIo::new(upgraded), Some(socket::config()));
+            let (stream, config) =
+                (Metered::socket(TokioIo::new(upgraded)), Some(socket::config()));
             serve(WebSocketStream::from_raw_socket(stream, Role::Server, config).await).await;
         }
     });

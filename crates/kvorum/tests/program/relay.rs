@@ -6,6 +6,7 @@ use api::frame::{Attached, ClientKind, CloseCode, Frame, MemberIdentity, Registe
 use api::identity::{Boot, ClusterId, Incarnation, RaftId};
 use api::limits::{FRAME_BYTES, LINK_QUEUE_BYTES};
 use futures_util::{SinkExt, StreamExt};
+use tokio::io::AsyncWriteExt as _;
 use tokio_tungstenite::tungstenite::Message;
 
 use crate::common::{Hub, Socket, closed, receive, send};
@@ -179,6 +180,31 @@ async fn a_dead_socket_is_detected() {
     wait_until_gone(&mut one, "2").await;
     let elapsed = started.elapsed();
     assert!(elapsed > Duration::from_secs(5), "{elapsed:?}");
+}
+
+#[tokio::test]
+async fn sockets_that_read_or_write_at_400_kbit_are_kept() {
+    let hub = Hub::start().await;
+    let (mut writer, _) = attached(&hub, ClientKind::Member(member("1", 1, None))).await;
+    let (mut reader, _) = attached(&hub, ClientKind::Member(member("2", 2, None))).await;
+    let frame = |bytes| {
+        let route = api::frame::Route::Names { from: "1".into(), to: "2".into() };
+        Frame::Peer { route, body: &vec![7; bytes] }.encode()
+    };
+    // More than the system's buffers hold.
+    for _ in 0..800 {
+        send(&mut writer, frame(25_000)).await;
+    }
+    let large = frame(600_000);
+    // A binary message with a length of 64 bits, and a mask of zeros.
+    let message =
+        [&[0x82, 0xff][..], &(large.len() as u64).to_be_bytes(), &[0; 4], &large].concat();
+    for part in message.chunks(25_000) {
+        writer.get_mut().write_all(part).await.expect("the writer stays connected");
+        receive(&mut reader).await;
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+    while receive(&mut reader).await != large {}
 }
 
 #[tokio::test]
