@@ -39,6 +39,7 @@ use tokio::time::{sleep, timeout};
 
 use super::disk::{Disk, DiskEvent};
 use super::faults::{Filter, MemberFaults};
+use super::first_flush::FirstFlush;
 use super::operator_log::OperatorLog;
 use super::peer_links::PeerLinks;
 use crate::calls::callers::{Callers, ToMember};
@@ -157,6 +158,7 @@ impl NodeHandle {
         let (to_sidecar, sidecar_receiver) = mpsc::unbounded_channel();
         let processors = available_parallelism().map_or(1, NonZero::get);
         let host = Host {
+            first_flush: disk.dir().map_or(FirstFlush::Done, |_| FirstFlush::Due),
             log: OperatorLog::new(disk.dir().cloned()),
             node,
             task: task.clone(),
@@ -275,6 +277,7 @@ struct Host {
     /// The last [warning](Node::data_warning) that was logged.
     data_warning: Option<String>,
     log: OperatorLog,
+    first_flush: FirstFlush,
 }
 
 impl Host {
@@ -579,7 +582,13 @@ impl Host {
 
     /// Carries out the node's outputs. Returns whether the node has shut down gracefully.
     fn drain(&mut self) -> Result<bool> {
-        while let Some(output) = self.node.poll() {
+        loop {
+            let output = self.node.poll();
+            let has_left = matches!(output, Some(Output::Left));
+            for (session, message) in self.first_flush.advance(&mut self.node, has_left) {
+                self.answer(session, message);
+            }
+            let Some(output) = output else { return Ok(false) };
             match output {
                 Output::Send { link, frame } => self.send(link, frame),
                 Output::Close { link, code, reason } => self.close(link, code, reason),
@@ -589,7 +598,10 @@ impl Host {
                 }
                 Output::Job(job) => self.disk.start_job(job),
                 Output::Hash(hashing) => self.hash(hashing),
-                Output::Reply { session, message } => self.answer(session, message),
+                Output::Reply { session, message } => match &mut self.first_flush {
+                    FirstFlush::Running(_, held) => held.push((session, message)),
+                    _ => self.answer(session, message),
+                },
                 // This fails only when the server ends.
                 Output::Sidecar(message) => drop(self.to_sidecar.send(message)),
                 Output::Report(report) => self.report(report),
@@ -609,7 +621,6 @@ impl Host {
                 Output::Halt(reason) => return Err(anyhow!("the member stopped: {reason}")),
             }
         }
-        Ok(false)
     }
 
     /// Hashes a password on a blocking thread, once a permit is available.

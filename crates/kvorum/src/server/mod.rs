@@ -18,6 +18,7 @@ mod compactor;
 mod discovery;
 mod disk;
 pub(crate) mod faults;
+mod first_flush;
 pub(crate) mod flags;
 pub(crate) mod follow;
 mod from_etcd;

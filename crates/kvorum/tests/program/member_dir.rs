@@ -190,10 +190,12 @@ async fn a_copy_of_member_that_is_put_back_never_gives_later_data() {
         assert_eq!(keys_after_start(&mut server).await, "a b");
     }
     // A copy from before the first flush has a placeholder, and an even earlier one has nothing.
-    for copy in ["cp -a member ../old", "cp -a member ../old && rm ../old/snap/db"] {
+    let placeholder = "echo 'This member of Kvorum has not written its database yet. Its data is \
+                       in the files log-*.' >../old/snap/db";
+    for database in [placeholder, "true"] {
         let mut server = start_one().await;
         assert_eq!(keys(&server), "");
-        sh(&server, copy);
+        sh(&server, &format!("cp -a member ../old && rm ../old/snap/db && {database}"));
         ctl(&server, &["put", "b", "1"]);
         server.kill();
         sh(&server, "rm -r member && mv ../old member");
@@ -389,4 +391,15 @@ async fn writes_count_even_if_they_have_left_the_files_of_etcd_in_place() {
     etcd.start_and_wait().await;
     etcd.terminate();
     assert!(refusal(&mut ours).contains("each lacks writes of the other"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_that_stops_creates_no_files() {
+    let mut server = start_one().await;
+    ctl(&server, &["put", "a", "1"]);
+    // On a busy machine, the answer may not wait for the database.
+    sh(&server, "for _ in 1 2 3 4 5 6 7 8 9; do [ member/snap/db -ef store-* ] || sleep 1; done");
+    sh(&server, "rm -r ./*");
+    assert!(server.terminate().success());
+    sh(&server, "! ls | grep .");
 }

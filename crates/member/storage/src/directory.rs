@@ -23,6 +23,14 @@ pub trait Directory {
     /// Fails if the file cannot be opened or created.
     fn open(&self, name: &str) -> Result<Option<Self::File>, FileError>;
 
+    /// Like [`open`](Self::open), but `None` for a file that another process has removed.
+    ///
+    /// # Errors
+    /// Fails if the file cannot be opened.
+    fn reopen(&self, name: &str) -> Result<Option<Self::File>, FileError> {
+        self.open(name)
+    }
+
     /// Removes a file. The removal is not durable: after a crash the file may exist again.
     ///
     /// # Errors
@@ -39,6 +47,10 @@ impl<D: Directory + ?Sized> Directory for std::sync::Arc<D> {
 
     fn open(&self, name: &str) -> Result<Option<Self::File>, FileError> {
         (**self).open(name)
+    }
+
+    fn reopen(&self, name: &str) -> Result<Option<Self::File>, FileError> {
+        (**self).reopen(name)
     }
 
     fn remove(&self, name: &str) -> Result<(), FileError> {

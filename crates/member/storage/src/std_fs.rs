@@ -68,6 +68,17 @@ impl Directory for StdDirectory {
         Ok(Some(Paced::new(StdFile::open(self.path.join(name))?, is_store)))
     }
 
+    fn reopen(&self, name: &str) -> Result<Option<Self::File>, FileError> {
+        let path = self.path.join(name);
+        match fs::OpenOptions::new().read(true).write(true).open(&path) {
+            Ok(file) => {
+                Ok(Some(Paced::new(StdFile { file, path }, name.starts_with(store_worker::KIND))))
+            }
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(to_file_error(&path, "cannot be opened", &error)),
+        }
+    }
+
     fn remove(&self, name: &str) -> Result<(), FileError> {
         let path = self.path.join(name);
         // The system frees a file when its last handle closes, which takes as long as many syncs.

@@ -256,7 +256,7 @@ where
         (self.work, self.next) = (None, None);
         let Some((store, log)) = self.current.take().zip(self.log.take()) else { return Ok(()) };
         store.generation.close()?;
-        let file = self.directory.open(&name_of(KIND, store.number))?;
+        let file = self.directory.reopen(&name_of(KIND, store.number))?;
         file.map_or(Ok(()), |file| stamp::seal(file, &log))
     }
 

@@ -31,6 +31,11 @@ impl Node {
         }
     }
 
+    /// Whether the store has a file yet.
+    pub fn has_database(&self) -> bool {
+        self.state.store.base().is_some()
+    }
+
     /// Reports the free bytes of the store's disk. Readers then give way before the history that
     /// they hold fills the disk, and a snapshot that cannot fit is not requested.
     pub fn set_disk_free(&mut self, bytes: Option<u64>) {
