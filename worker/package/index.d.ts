@@ -738,6 +738,8 @@ export interface OpenOptions {
    * the inviting cluster. With a directory, the link is needed at every start.
    */
   join?: string;
+  /** Follows or cancels a `join`, which has no time limit while data arrives. */
+  joining?: JoinOptions;
   /** The name of this member that others see; by default a random one. */
   name?: string;
   /**
@@ -964,3 +966,17 @@ export const Code: {
   /** The token is wrong or has expired. */
   readonly Unauthenticated: 16;
 };
+
+/** These options apply until `open` has returned. */
+export interface JoinOptions {
+  /** Stops the member, and rejects `open` with the signal's reason. */
+  signal?: AbortSignal;
+  /** Is called while the member downloads data, in the tab that runs it. An error cancels. */
+  onProgress?: (progress: JoinProgress) => void;
+}
+
+export interface JoinProgress {
+  receivedBytes: number;
+  /** An estimate, which may grow. */
+  totalBytes: number;
+}

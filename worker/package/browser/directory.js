@@ -68,7 +68,7 @@ function thisBrowser() {
  * @param {(names: string[], platform: object) => Promise<any>} start
  */
 export async function share(
-  { dir, wasm, thread: script, threads: hasThreads },
+  { dir, wasm, thread: script, threads: hasThreads, join, joining },
   chooseMembers,
   start,
 ) {
@@ -95,6 +95,7 @@ export async function share(
   return SharedDirectory.open(thisBrowser(), {
     path: dir,
     exists,
+    joining: join ? (joining ?? {}) : undefined,
     async start() {
       await vacate();
       let index = 0;

@@ -13,6 +13,7 @@ const LOST = 'etcdserver: request timed out, possibly due to connection lost';
 export class Cluster {
   takesProtobuf = true;
   onended; // is called when the last member has failed
+  onprogress;
   #members; // those that run, the leader first
   #calls = new Map(); // without an answer, by number
   #streams = new Map(); // by session
@@ -106,6 +107,9 @@ export class Cluster {
     switch (message.type) {
       case 'answer':
         this.#answer(message);
+        break;
+      case 'progress':
+        this.onprogress?.(message);
         break;
       case 'leads':
         this.#leads(member);

@@ -5,6 +5,7 @@
 
 import { Host } from './host.js';
 import { instantiate } from '../generated/kvorum_worker.js';
+import { progressTeller } from './joining.js';
 import { endHost, startHost } from './lifecycle.js';
 import { Upkeep } from './upkeep.js';
 
@@ -50,8 +51,10 @@ export function member(openFiles, tell, openSidecar) {
   async function start({ module, options, dir, ports }) {
     try {
       const wasm = await instantiate(module);
+      const tellProgress = progressTeller(tell);
       host = new Host(wasm, options, (message) => {
         if (upkeep?.takes(message)) return;
+        if (message.type === 'report' && options.invitation) tellProgress(message.report);
         if (message.type === 'answer') tell(message);
         else if (message.type === 'report') tellIfElected(message.report);
         else if (message.reason) end({ ...message, type: 'failed' });

@@ -9,6 +9,7 @@ import { SteadyClock } from './clock.js';
 import { Cluster } from './cluster.js';
 import { Code } from '../client/error.js';
 import { invited } from './host.js';
+import { joinOptions, untilServed } from './joining.js';
 import { loggedIn } from '../client/login.js';
 import { member } from './member.js';
 import { shown, warnOfOptions } from '../client/options.js';
@@ -17,15 +18,13 @@ import { REAL_TIME, clientTime } from '../client/time.js';
 import { withPromptSyncs } from './prompt-syncs.js';
 import { checkUnused } from './unused-directory.js';
 
-// A cluster that has not begun to serve by then will not. On a busy machine it takes seconds.
-const START_MS = 60_000;
 const ASK_AGAIN_MS = 10;
 // Clusters in files are told from all others by their members' directories; their name is the same.
 const NAME = 'default';
 const NO_USER = 'etcdserver: user name is empty';
 const OPTIONS = [
   'members', 'dir', 'join', 'name', 'threads', 'quotaBytes', 'listen', 'seed', 'clock', 'user',
-  'password', 'token', 'wasm', 'thread', 'follow', 'archive',
+  'password', 'token', 'wasm', 'thread', 'follow', 'archive', 'joining',
 ];
 
 /**
@@ -49,12 +48,14 @@ export const opener = (platform) => async function open(options = {}) {
     throw new TypeError('follow and archive are for Node and Deno, and not for browsers');
   }
   const login = checkLogin(options);
+  let joining = joinOptions(options);
   const release = platform.hold();
   try {
     const choose = () => members(platform, options);
-    const run = (names, parts) => start({ ...platform, ...parts }, options, names);
+    const run = (names, parts) => start({ ...platform, ...parts }, options, names, joining);
     const isShared = dir !== undefined && platform.share;
     const way = await (isShared ? platform.share(options, choose, run) : run(await choose()));
+    joining = {};
     // Others say by themselves who they are.
     const server = listen && await platform.listen(way, listen);
     return new Client(loggedIn(way, login, token), server, clientTime(clock, seed));
@@ -64,7 +65,7 @@ export const opener = (platform) => async function open(options = {}) {
 };
 
 /** Starts these members, and gives the way to them once they serve. */
-async function start(platform, options, names) {
+async function start(platform, options, names, joining) {
   const { dir, join, seed, clock, quotaBytes, threads, wasm, thread, follow, archive } = options;
   // What one caller alone uses in memory need not wait for a thread.
   const isSmall = names.length === 1 && dir === undefined && !join && !follow && !archive;
@@ -95,7 +96,7 @@ async function start(platform, options, names) {
       ports: ports[place],
     }));
     const cluster = new Cluster(platform, members);
-    await served(cluster, follow, clock);
+    await untilServed(cluster, joining, (...more) => served(cluster, follow, clock, ...more));
     return cluster;
   } catch (error) {
     for (const one of members) one.end();
@@ -119,23 +120,21 @@ function check(options) {
 }
 
 /**
- * Waits for an answer that the whole cluster vouches for: from then on it takes writes. This one is for
+ * Asks for an answer that the whole cluster vouches for: from then on it takes writes. This one is for
  * everybody, also in a cluster that has users.
  */
-async function served(cluster, follow, clock) {
-  const until = REAL_TIME.now() + START_MS;
-  for (;;) {
-    try {
-      // A replica serves once it has its data, also while the followed cluster is away.
-      if (follow) await cluster.call('/v3/kv/range', replicaProbe(follow));
-      else await cluster.call('/v3/auth/status', {});
-      return;
-    } catch (error) {
-      if (follow && (error.message === NO_USER || error.message.includes('replica differs'))) return;
-      if (error.code !== Code.Unavailable || REAL_TIME.now() > until) throw error;
-    }
-    await (clock ? clock.settled() : sleep(ASK_AGAIN_MS, REAL_TIME));
+async function served(cluster, follow, clock, signal, hasStalled) {
+  try {
+    // A replica serves once it has its data, also while the followed cluster is away.
+    if (follow) await cluster.call('/v3/kv/range', replicaProbe(follow), signal);
+    else await cluster.call('/v3/auth/status', {}, signal);
+    return true;
+  } catch (error) {
+    if (follow && (error.message === NO_USER || error.message.includes('replica differs'))) return true;
+    if (error.code !== Code.Unavailable || hasStalled()) throw error;
   }
+  await (clock ? clock.settled() : sleep(ASK_AGAIN_MS, REAL_TIME));
+  return false;
 }
 
 const replicaProbe = ({ prefix }) => ({ key: toBase64(prefix || '\0'), serializable: true });

@@ -1,7 +1,7 @@
 //! Derives a member's card: the box on the page with the member's state and buttons.
 
 use api::identity::ClusterId;
-use api::report::{MemberReport, Role};
+use api::report::{Download, MemberReport, Role};
 
 use crate::page::rules::lifecycle::{Lifecycle, Phase, Storage};
 use crate::page::rules::plan::Binding;
@@ -236,10 +236,13 @@ const LOST: &str = "Its data is lost: it was in memory, as this browser cannot s
 
 /// The state of a member according to its report.
 pub(crate) fn reported(report: &MemberReport) -> StateText {
+    let download = report.download.map(|Download { received, total }| {
+        format!("Catching up: {} of {}.", text::size(received), text::size(total))
+    });
     match &report.role {
         Role::Leader => state_text(State::Leader, "leader", None),
-        Role::Follower => state_text(State::Follower, "follower", None),
-        Role::Candidate => state_text(State::Candidate, "candidate", None),
+        Role::Follower => state_text(State::Follower, "follower", download),
+        Role::Candidate => state_text(State::Candidate, "candidate", download),
         Role::Waiting { awaited } if awaited.is_empty() => {
             state_text(State::Waiting, "waiting", Some("The cluster is forming.".into()))
         }

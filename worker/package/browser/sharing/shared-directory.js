@@ -34,13 +34,15 @@ import { Term } from './term.js';
  * @property {string} path
  * @property {() => Promise<boolean>} exists false for good once it is deleted, even if it is made again
  * @property {() => Promise<import('./term.js').Members>} start leaves no member running if it fails
+ * @property {{ signal?: AbortSignal }} [joining] set if the member joins, which may take any time
  * @property {() => void} close ends the threads at once, and with them any members
  */
 
 /** An owner counts as frozen after so many ticks without an answer to a knock. */
 export const SILENT_TICKS = 10;
-/** The longest wait for members that are starting. host/open.js gives up a start sooner. */
+/** The longest wait for members that are starting. Only a start that joins takes longer. */
 const QUEUED_TICKS = 70;
+const STARTING = 'are still starting: try again later';
 /** After a failed start, other clients get this long to take the lock, … */
 const PAUSE_TICKS = 2;
 /** … and this client leaves the members to an owner that answers for this long. */
@@ -78,14 +80,18 @@ export class SharedDirectory {
   /** Resolves when the members serve, in any tab. @param {Browser} browser @param {Directory} directory */
   static async open(browser, directory) {
     const shared = new SharedDirectory(browser, directory);
+    const signal = directory.joining?.signal;
     while (!shared.#isOpen) {
       try {
-        await shared.call('/v3/auth/status', {});
+        signal?.throwIfAborted();
+        await shared.call('/v3/auth/status', {}, signal);
         shared.#isOpen = true;
       } catch (/** @type {any} */ error) {
         if (error.code === Code.Unavailable && !error.unsent && shared.#ticks < QUEUED_TICKS)
           continue;
+        if (directory.joining && error.message?.endsWith(STARTING)) continue;
         await shared.close();
+        signal?.throwIfAborted();
         throw error.cause ?? error;
       }
     }
@@ -313,7 +319,7 @@ export class SharedDirectory {
     this.#requests.fail(({ ticks, owner }) => {
       if (Math.min(ticks, this.#silentTicks) >= SILENT_TICKS) return frozenError(path, !owner);
       if (owner || ticks < QUEUED_TICKS) return false;
-      const text = `kvorum: the members of ${path} are still starting: try again later`;
+      const text = `kvorum: the members of ${path} ${STARTING}`;
       return new EtcdError(Code.Unavailable, text, { unsent: true });
     });
     this.#seekLock();

@@ -1,0 +1,69 @@
+// A member that joins takes as long as its data needs, and its program can watch and cancel that.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+
+import { SharedDirectory } from '../../worker/package/browser/sharing/shared-directory.js';
+import { untilServed } from '../../worker/package/host/joining.js';
+import { ctl } from '../lib/etcdctl.mjs';
+import { Project } from '../lib/package.mjs';
+import { scene } from '../lib/scene.mjs';
+import { fill, startSlowLine } from '../lib/slow_line.mjs';
+
+test('a start stalls only a minute after its last progress', async () => {
+  const cluster = {};
+  let seconds = 0;
+  const attempt = async (_, hasStalled) => {
+    seconds += 1;
+    if (seconds <= 500 && seconds % 50 === 0) cluster.onprogress({});
+    return hasStalled();
+  };
+  await untilServed(cluster, {}, attempt, () => 1000 * seconds);
+  assert.equal(seconds, 561);
+});
+
+scene('a program sees how far a join is, cancels it, and tries again', async (stage) => {
+  const [server] = await stage.servers(['a']);
+  await fill(server.url, 1_000_000);
+  const line = await startSlowLine(stage, 400_000, new URL(server.url).port);
+  const link = (await ctl(server, 'member', 'invite')).trim().replace(server.url, line.url);
+  const project = await Project.unpack(stage.dir);
+  const said = await project.run(`
+    import { open } from 'kvorum';
+    const options = { join: ${JSON.stringify(link)}, dir: 'guest' };
+    const cancel = new AbortController();
+    const joining = { signal: cancel.signal, onProgress: () => cancel.abort('enough') };
+    const reason = await open({ ...options, joining }).catch((reason) => reason);
+    const steps = [];
+    const etcd = await open({ ...options, joining: { onProgress: (step) => steps.push(step) } });
+    await etcd.close();
+    console.log(JSON.stringify({ reason, steps }));
+  `);
+  const { reason, steps } = JSON.parse(said);
+  assert.equal(reason, 'enough');
+  assert.equal(Math.round(steps.at(-1).totalBytes / 100_000), 10, said);
+  assert.ok(steps.at(-1).receivedBytes > steps[0].receivedBytes, said);
+});
+
+test('a tab waits for the join of its directory until it is cancelled', async () => {
+  const cancel = new AbortController();
+  let tick;
+  let knocks = 0;
+  const browser = {
+    locks: { request: async (_name, _options, hold) => hold({}) },
+    channel: () => ({ postMessage: () => (knocks += 1), close() {} }),
+    newId: () => 'id',
+    now: () => 0,
+    isVisible: () => true,
+    isFrozen: () => false,
+    subscribe: (onTick) => (tick = onTick) && (() => {}),
+  };
+  const start = () => new Promise((_, reject) => (cancel.signal.onabort = reject));
+  const directory = { path: 'd', exists: async () => true, start, close() {}, joining: cancel };
+  const opened = SharedDirectory.open(browser, directory);
+  for (let second = 0; second < 200; second += 1) await setImmediate(tick());
+  assert.ok(knocks >= 200, 'a client that has given up stops knocking');
+  cancel.abort(new Error('enough'));
+  await assert.rejects(opened, /enough/);
+});

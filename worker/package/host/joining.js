@@ -1,0 +1,73 @@
+// Waits for members to serve. One that joins may take any time, as long as data arrives.
+
+import { checkOptions } from '../client/options.js';
+import { REAL_TIME } from '../client/time.js';
+
+/**
+ * @typedef {import('../index.js').JoinProgress} JoinProgress
+ * @typedef {{ type: 'progress', download?: JoinProgress }} ProgressMessage
+ * @typedef {{ last: bigint, download?: { received: bigint, total: bigint } }} Report
+ */
+
+/** Members that neither serve nor make progress for this long will not. */
+const STALL_MS = 60_000;
+
+/**
+ * Returns a listener for a member's reports, which tells when it has received data.
+ *
+ * @param {(message: ProgressMessage) => void} tell
+ */
+export function progressTeller(tell) {
+  let known = '';
+  return (/** @type {Report} */ { last, download }) => {
+    const state = `${last} ${download?.received}`;
+    if (state === known) return;
+    known = state;
+    const [receivedBytes, totalBytes] = [Number(download?.received), Number(download?.total)];
+    tell({ type: 'progress', download: download && { receivedBytes, totalBytes } });
+  };
+}
+
+/**
+ * @param {import('../index.js').OpenOptions} options
+ * @returns {import('../index.js').JoinOptions} the option `joining`, if the member joins
+ */
+export function joinOptions({ join, joining }) {
+  if (!join || !joining) return {};
+  checkOptions('joining', joining, ['signal', 'onProgress']);
+  joining.signal?.throwIfAborted();
+  return joining;
+}
+
+/**
+ * Repeats an attempt until it succeeds. It ends the members if the caller cancels.
+ *
+ * @param {{ onprogress?: (message: ProgressMessage) => void, close(): Promise<void> }} cluster
+ * @param {import('../index.js').JoinOptions} options
+ * @param {(signal: AbortSignal, hasStalled: () => boolean) => Promise<boolean>} attempt
+ */
+export async function untilServed(cluster, { signal, onProgress }, attempt, now = REAL_TIME.now) {
+  const cancelled = new AbortController();
+  const cancel = () => cancelled.abort(signal?.reason);
+  let progressAt = now();
+  cluster.onprogress = ({ download }) => {
+    progressAt = now();
+    try {
+      if (download) onProgress?.(download);
+    } catch (error) {
+      cancelled.abort(error);
+    }
+  };
+  if (signal?.aborted) cancel();
+  signal?.addEventListener('abort', cancel);
+  try {
+    do cancelled.signal.throwIfAborted();
+    while (!(await attempt(cancelled.signal, () => now() - progressAt > STALL_MS)));
+  } catch (error) {
+    if (cancelled.signal.aborted) await cluster.close();
+    throw error;
+  } finally {
+    cluster.onprogress = undefined;
+    signal?.removeEventListener('abort', cancel);
+  }
+}
