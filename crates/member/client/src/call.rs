@@ -18,6 +18,8 @@ pub(crate) struct Calls {
     /// Invariant: the sum of [`Call::bytes`].
     bytes: usize,
     last_id: u64,
+    /// No call times out before this time.
+    pub(crate) busy_until: u64,
 }
 
 struct Call {
@@ -95,6 +97,7 @@ impl Calls {
     /// have taken effect. Writes that were sent always fail. Other calls are queued again, unless
     /// `retry_now` is false and their connect timeout has expired.
     pub(crate) fn session_lost(&mut self, now: u64, retry_now: bool) -> Vec<(CallId, bool)> {
+        self.busy_until = 0;
         let mut ended = Vec::new();
         for id in self.calls.keys().copied().collect::<Vec<_>>() {
             let is_read = self.calls.get(&id).is_some_and(|call| call.is_read);
@@ -133,12 +136,12 @@ impl Calls {
     /// A call whose deadline has passed, with its error: `cause` if the call still waits for a
     /// session, and otherwise a timeout.
     pub(crate) fn first_expired(&self, now: u64, cause: Option<&Error>) -> Option<(CallId, Error)> {
-        let &(_, id) = self.timers.first().filter(|(at, _)| *at <= now)?;
+        let &(_, id) = self.timers.first().filter(|(at, _)| self.busy_until.max(*at) <= now)?;
         let is_waiting = self.calls.get(&id).is_some_and(|call| call.connect_deadline.is_some());
         Some((id, cause.filter(|_| is_waiting).cloned().unwrap_or(Error::Timeout)))
     }
 
     pub(crate) fn wake_at(&self) -> Option<u64> {
-        self.timers.first().map(|(at, _)| *at)
+        self.timers.first().map(|(at, _)| self.busy_until.max(*at))
     }
 }

@@ -215,6 +215,11 @@ impl Client {
         self.out.retain(|out| !matches!(out, Output::Stream { stream: s, .. } if *s == stream));
     }
 
+    /// Keeps calls from timing out before this time, because the link carries a large message.
+    pub fn set_busy_until(&mut self, until: u64) {
+        self.calls.busy_until = self.calls.busy_until.max(until);
+    }
+
     /// Returns the next output, if any.
     #[must_use]
     pub fn poll(&mut self) -> Option<Output> {

@@ -33,6 +33,9 @@ pub(crate) const TIMEOUTS: Timeouts = Timeouts { total: 10_000, connect: 1500 };
 /// How long an answer may take that does not come through a relay.
 const LOCAL_TIMEOUT_MS: u64 = 120_000;
 
+/// The slowest upload for which a request waits.
+const UPLOAD_BYTES_PER_MS: u64 = 16;
+
 pub(crate) struct Answer {
     pub(crate) result: Result<Response, Error>,
     /// The time from the request to the answer.
@@ -72,7 +75,18 @@ impl Requests {
 
     fn handle(&mut self, input: Input<'_>) {
         let now = self.now();
+        if matches!(input, Input::Piece { .. }) {
+            self.client.set_busy_until(now + TIMEOUTS.total);
+        }
         self.client.handle(now, input);
+    }
+
+    /// Allows time for a large request to reach the hub. A browser does not tell how far it is.
+    fn allow_upload(&mut self, bytes: usize) {
+        if bytes > api::limits::FRAGMENT_BYTES && self.route == Some(Route::Hub) {
+            let sent_at = self.now() + bytes as u64 / UPLOAD_BYTES_PER_MS;
+            self.client.set_busy_until(sent_at + TIMEOUTS.total);
+        }
     }
 }
 
@@ -477,6 +491,7 @@ impl Connection {
     fn handle_output(self, output: Output) {
         match output {
             Output::Send { session, body } => {
+                self.requests.update_value(|r| r.allow_upload(body.len()));
                 if let Some(route) = self.route() {
                     self.carrier().send(&route, session, body);
                 }

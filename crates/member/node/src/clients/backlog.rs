@@ -1,10 +1,10 @@
 //! Queues the answers for clients behind a link. A large answer is split into pieces, and each turn
-//! (one round of the node's work) sends one piece unless the link's send queue is full. So raft's
+//! (one round of the node's work) sends a megabyte unless the link's send queue is full. So raft's
 //! messages never wait long behind an answer. Besides the watch events of one turn, each link
 //! buffers at most one large answer.
 //!
 //! ```text
-//!  large answer ──► pieces ──► one per turn, while the link is not full ──► host
+//!  large answer ──► pieces ──► some per turn, while the link is not full ──► host
 //!  small answer to another session ───────────────────────────────────────►
 //! ```
 
@@ -12,7 +12,6 @@ use std::collections::VecDeque;
 
 use api::Message;
 use api::frame::Frame;
-use api::limits::PIECE_BYTES;
 use api::session::ServerMessage;
 use litemap::LiteMap;
 
@@ -21,7 +20,10 @@ use crate::config::LinkId;
 use crate::io::Output;
 
 /// The bytes that one turn may send to each [`Origin`]: a link, or the clients in this process.
-const TURN_BYTES: usize = PIECE_BYTES;
+const TURN_BYTES: usize = api::limits::PIECE_BYTES;
+
+/// The size of a piece. On a slow line, one must arrive before the link counts as idle.
+const PIECE_BYTES: usize = 2 * api::limits::FRAGMENT_BYTES;
 
 /// The frames that wait to be sent to clients.
 #[derive(Default)]
@@ -73,9 +75,9 @@ impl Backlog {
         let queue = self.waiting.get(&link);
         let session_has_queue =
             queue.is_some_and(|queue| queue.iter().any(|(other, _)| *other == session));
-        if body.len() <= PIECE_BYTES && !session_has_queue {
+        if body.len() <= TURN_BYTES && !session_has_queue {
             self.count(Origin::Link(link), body.len());
-            return vec![Output::Send { link, frame: server_frame(session, &body) }];
+            return frames(session, &body).map(|frame| Output::Send { link, frame }).collect();
         }
         let frames = frames(session, &body).map(|frame| (session, frame));
         self.waiting.entry(link).or_default().extend(frames);
@@ -152,6 +154,7 @@ mod tests {
     use super::*;
 
     const LINK: Origin = Origin::Link(7);
+    const TURN: [(u64, usize, bool); 16] = [(1, PIECE_BYTES, false); 16];
 
     /// Summarizes outputs: session, bytes of the message, and whether it is complete.
     fn show(outputs: &[Output]) -> Vec<(u64, usize, bool)> {
@@ -169,14 +172,14 @@ mod tests {
     #[test]
     fn a_large_answer_is_sent_piece_by_piece() {
         let mut backlog = Backlog::default();
-        let out = backlog.send(7, 1, vec![0; 2 * PIECE_BYTES + 5]);
-        assert_eq!(show(&out), [(1, PIECE_BYTES, false)]);
+        let out = backlog.send(7, 1, vec![0; 2 * TURN_BYTES + 5]);
+        assert_eq!(show(&out), TURN);
         assert!(!backlog.accepts(LINK) && backlog.accepts(Origin::Link(8)));
         // A message of another session overtakes the large answer; one of the same session does
         // not.
         assert_eq!(show(&backlog.send(7, 2, vec![0; 3])), [(2, 3, true)]);
         assert_eq!(show(&backlog.send(7, 1, vec![0; 4])), []);
-        assert_eq!(show(&backlog.release()), [(1, PIECE_BYTES, false)]);
+        assert_eq!(show(&backlog.release()), TURN);
         assert_eq!(show(&backlog.release()), [(1, 5, true), (1, 4, true)]);
         assert!(backlog.release().is_empty() && backlog.accepts(LINK));
     }
@@ -185,11 +188,11 @@ mod tests {
     fn a_full_link_gets_nothing() {
         let mut backlog = Backlog::default();
         backlog.set_link_full(7, true);
-        assert_eq!(show(&backlog.send(7, 1, vec![0; PIECE_BYTES + 1])), []);
+        assert_eq!(show(&backlog.send(7, 1, vec![0; TURN_BYTES + 1])), []);
         assert_eq!(show(&backlog.send(7, 2, vec![0; PIECE_BYTES])), [(2, PIECE_BYTES, true)]);
         assert!(backlog.release().is_empty() && !backlog.accepts(LINK));
         backlog.set_link_full(7, false);
-        assert_eq!(show(&backlog.release()), [(1, PIECE_BYTES, false)]);
+        assert_eq!(show(&backlog.release()), TURN);
         backlog.end(LINK, 1);
         assert!(backlog.release().is_empty() && backlog.accepts(LINK));
     }
