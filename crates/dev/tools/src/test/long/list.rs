@@ -81,7 +81,7 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
     },
     LongTest {
         name: "upgrade",
-        about: "clusters of the last two releases are upgraded one member at a time",
+        about: "clusters of the last three releases are upgraded one member at a time",
         unit: "tests",
         covers: &["crates", "tests/directories"],
         round: Round::Once(&[], |_| upgrade::run()),
