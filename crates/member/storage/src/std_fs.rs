@@ -37,6 +37,14 @@ impl StdDirectory {
     pub fn open(path: impl AsRef<Path>) -> Result<Self, FileError> {
         let path = path.as_ref().to_path_buf();
         let lock = path.join(LOCK);
+        // The npm package makes it a folder where it cannot lock files.
+        if lock.is_dir() {
+            return Err(FileError::other(format!(
+                "{} cannot be opened: it is the claim of a member in Node, Deno or Bun; stop that \
+                 process, and remove this folder if it remains",
+                lock.display()
+            )));
+        }
         let failed = |error: io::Error| to_file_error(&lock, "cannot be opened", &error);
         let file = open_file(&lock).map_err(failed)?;
         file.try_lock().map_err(|error| match error {

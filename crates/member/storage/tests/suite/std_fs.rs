@@ -64,6 +64,14 @@ fn a_log_is_recovered() {
 }
 
 #[test]
+fn a_claim_of_the_npm_package_is_explained() {
+    let directory = Temporary::new("claim");
+    fs::create_dir(directory.0.join("lock")).expect("create the folder");
+    let error = StdDirectory::open(&directory.0).expect_err("the directory is claimed");
+    assert!(error.text.contains("stop that process"), "{error}");
+}
+
+#[test]
 fn a_directory_has_one_owner() {
     let directory = Temporary::new("owner");
     let first = StdDirectory::open(&directory.0).expect("a directory");
