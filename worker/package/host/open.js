@@ -16,6 +16,7 @@ import { shown, warnOfOptions } from '../client/options.js';
 import { sleep } from '../client/pauses.js';
 import { REAL_TIME, clientTime } from '../client/time.js';
 import { withPromptSyncs } from './prompt-syncs.js';
+import { beginInDirectory } from './starts.js';
 import { checkUnused } from './unused-directory.js';
 
 const ASK_AGAIN_MS = 10;
@@ -57,7 +58,10 @@ export const opener = (platform) => async function open(options = {}) {
     const way = await (isShared ? platform.share(options, choose, run) : run(await choose()));
     joining = {};
     // Others say by themselves who they are.
-    const server = listen && await platform.listen(way, listen);
+    const server = listen && await platform.listen(way, listen).catch(async (error) => {
+      await way.close();
+      throw error;
+    });
     return new Client(loggedIn(way, login, token), server, clientTime(clock, seed));
   } finally {
     release();
@@ -76,6 +80,7 @@ async function start(platform, options, names, joining) {
   const isPrompt = isSmall && !apart && !clock && seed === undefined;
   const module = await platform.module(wasm);
   const members = names.map(() => (apart ? platform.thread(thread) : here(platform)));
+  let cluster;
   try {
     await beginAll(members, clock, (place) => ({
       module,
@@ -94,11 +99,12 @@ async function start(platform, options, names, joining) {
       },
       dir: dir === undefined ? undefined : `${dir}/${names[place]}`,
       ports: ports[place],
-    }));
-    const cluster = new Cluster(platform, members);
+    }), dir !== undefined && !platform.share);
+    cluster = new Cluster(platform, members);
     await untilServed(cluster, joining, (...more) => served(cluster, follow, clock, ...more));
     return cluster;
   } catch (error) {
+    if (dir !== undefined) await cluster?.close();
     for (const one of members) one.end();
     throw error;
   }
@@ -206,7 +212,11 @@ function here(platform) {
 }
 
 /** With a clock the members start one after the other, so that each run has the same order. */
-async function beginAll(members, clock, messageAt) {
+async function beginAll(members, clock, messageAt, mayBeContended) {
+  if (mayBeContended) {
+    await beginInDirectory(members, (one, place) => begin(one, messageAt(place)));
+    return;
+  }
   if (!clock) {
     await Promise.all(members.map((one, place) => begin(one, messageAt(place))));
     return;

@@ -1,0 +1,37 @@
+// Starts the members of a directory so that a failure leaves none of their folders locked.
+
+/**
+ * @typedef {object} Member
+ * @property {(message: object) => void} post
+ * @property {((message: { type: string, reason?: string }) => void) | null} onmessage
+ */
+
+/**
+ * The first member starts alone. So of several processes one gets all folders, and not each some.
+ * @param {Member[]} members
+ * @param {(member: Member, place: number) => Promise<void>} begin
+ */
+export async function beginInDirectory(members, begin) {
+  const first = begin(members[0], 0);
+  /** @type {(member: Member, place: number) => Promise<void>} */
+  const afterFirst = (member, place) =>
+    new Promise((resolve, reject) => {
+      // Its thread may fail meanwhile.
+      member.onmessage = ({ reason }) => reject(new Error(reason));
+      first.then(() => begin(member, place)).then(resolve, reject);
+    });
+  const results = await Promise.allSettled(
+    members.map((member, place) => (place === 0 ? first : afterFirst(member, place))),
+  );
+  const failure = results.find((result) => result.status === 'rejected');
+  if (!failure) return;
+  await Promise.all(members.filter((_, place) => results[place].status === 'fulfilled').map(stop));
+  throw failure.reason;
+}
+
+/** @param {Member} member */
+const stop = (member) =>
+  new Promise((resolve) => {
+    member.onmessage = ({ type }) => ['stopped', 'failed'].includes(type) && resolve(type);
+    member.post({ type: 'stop' });
+  });
