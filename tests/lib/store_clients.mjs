@@ -73,6 +73,22 @@ export async function manualBeats({ project }) {
   };
 }
 
+/**
+ * Returns a function that advances the clock of `stores.kvorum`, and returns its argument. The pauses
+ * of a long outage, which have random lengths, are cut to a second.
+ */
+export async function clientClock({ project }) {
+  const time = pathToFileURL(join(project.dir, 'node_modules/kvorum/client/time.js'));
+  let aheadMs = 0;
+  (await import(time)).useTimers({
+    now: () => performance.now() + aheadMs,
+    setTimeout: (then, ms) => setTimeout(then, Number.isInteger(ms) ? ms : Math.min(ms, 1000)),
+    clearTimeout,
+    setImmediate,
+  });
+  return (ms) => ((aheadMs += ms), ms);
+}
+
 /** A proxy for a local server. `silence` makes its present connections drop all that they get. */
 export async function silencingProxy(stage, url) {
   const ends = [];

@@ -30,11 +30,15 @@ Running.prototype.call = async function (...args) {
   return answer;
 };
 
+/** A value that begins with `@` names its author. */
+function allow({ value = '', claims }) {
+  if (value.startsWith('@') && value.split(' ')[0] !== claims.user) return 'sent as another user';
+  return !value.includes('!') || 'no shouting';
+}
+
 export class Store extends ahead(Base) {
   options(name) {
-    return name.startsWith('ruled')
-      ? { allow: ({ value }) => !value?.includes('!') || 'no shouting' }
-      : {};
+    return name.startsWith('ruled') ? { allow } : {};
   }
 
   receipts() {
