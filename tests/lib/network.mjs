@@ -6,9 +6,13 @@ import { connect, createServer } from 'node:net';
 
 import { sleep } from './until.mjs';
 
+const PACKET_BYTES = 4096;
+
 export class Network {
   /** While set, new connections are reset. */
   isDown = false;
+  /** The rate of each connection, in each direction. */
+  bytesPerMs = Infinity;
   #links = new Set();
 
   /** `delay` returns the milliseconds for a piece of data, in one direction. */
@@ -37,6 +41,16 @@ export class Network {
     return release;
   }
 
+  async #write(to, data) {
+    let at = 0;
+    for (; at < data.length && this.bytesPerMs < Infinity && !to.destroyed; at += PACKET_BYTES) {
+      const packet = data.subarray(at, at + PACKET_BYTES);
+      await sleep(packet.length / this.bytesPerMs);
+      to.write(packet);
+    }
+    to.write(data.subarray(at));
+  }
+
   #join(near, url) {
     if (this.isDown) return void near.destroy();
     const far = connect({ port: new URL(url).port, host: '127.0.0.1', noDelay: true });
@@ -50,7 +64,7 @@ export class Network {
         link[direction] = Promise.all([link[direction], sleep(this.delay())]).then(step);
       };
       from.on('error', () => {});
-      from.on('data', (data) => later(() => to.write(data)));
+      from.on('data', (data) => later(() => this.#write(to, data)));
       from.on('close', () => {
         later(() => to.end());
         if (to.destroyed) this.#links.delete(link);

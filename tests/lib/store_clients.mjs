@@ -78,7 +78,7 @@ export async function manualBeats({ project }) {
  * of a long outage, which have random lengths, are cut to a second.
  */
 export async function clientClock({ project }) {
-  const time = pathToFileURL(join(project.dir, 'node_modules/kvorum/client/time.js'));
+  const time = pathToFileURL(join(project.dir, 'node_modules/kvorum/joined/client/time.js'));
   let aheadMs = 0;
   (await import(time)).useTimers({
     now: () => performance.now() + aheadMs,

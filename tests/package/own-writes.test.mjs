@@ -79,64 +79,6 @@ test('the deletion of a range keeps its place, and a put without a value replace
   assert.deepEqual([value, version], ['3', 2]);
 });
 
-/** A client's own writes, on a transport that answers when the test says so, with the test's timers. */
-async function ownWrites(t, way) {
-  const load = (name) =>
-    import(pathToFileURL(join(project.dir, 'node_modules/kvorum/joined/client', name)));
-  const [{ OwnWrites }, { useTimers }] = await Promise.all(['own-writes.js', 'time.js'].map(load));
-  const timers = { now: () => performance.now(), setTimeout, clearTimeout, setImmediate };
-  t.mock.timers.enable({ apis: ['setTimeout'] });
-  useTimers({ ...timers, setTimeout, clearTimeout });
-  t.after(() => useTimers(timers));
-  const [writes, sent] = [new OwnWrites(way), []];
-  const run = (name, request, options = {}) =>
-    writes.run(request, () => new Promise((answer) => sent.push({ name, answer })), options);
-  return {
-    put: (value, more, options) => run(value, { key: btoa('k'), value, ...more }, options),
-    clear: () => run('clear', { key: btoa('a'), range_end: btoa('z') }),
-    async sendsInTurn(names, ms = 0) {
-      for (const expected of names) {
-        await new Promise(setImmediate);
-        t.mock.timers.tick(ms);
-        await new Promise(setImmediate);
-        assert.equal(sent.map(({ name }) => name).join(), expected);
-        sent.pop().answer({});
-      }
-    },
-  };
-}
-
-test('the deletion of a range keeps its place in a long queue', async (t) => {
-  const { put, clear, sendsInTurn } = await ownWrites(t, { reorders: true });
-  const names = ['1', '2', '3', '4', 'clear', '5', '6'];
-  for (const name of names) (name === 'clear' ? clear : put)(name);
-  await sendsInTurn(names, 6000);
-});
-
-for (const reorders of [true, false]) {
-  test(`the deletion of a range keeps its place when a socket ${reorders ? 'comes' : 'goes'}`, async (t) => {
-    const way = { reorders };
-    const { put, clear, sendsInTurn } = await ownWrites(t, way);
-    const names = reorders ? ['1', 'clear'] : ['clear', '1'];
-    for (const name of names) {
-      (name === 'clear' ? clear : put)(name);
-      way.reorders = !reorders;
-    }
-    await sendsInTurn(names);
-  });
-}
-
-test('an aborted put lets no later one overtake those before it when a socket goes', async (t) => {
-  const [way, abort] = [{ reorders: false }, new AbortController()];
-  const { put, sendsInTurn } = await ownWrites(t, way);
-  put('1');
-  put('2', {}, { signal: abort.signal }).catch(() => {});
-  abort.abort();
-  way.reorders = true;
-  put('3');
-  await sendsInTurn(['1,2', '1', '3']);
-});
-
 test('writes with a ttl keep their place if the server has no socket', async (t) => {
   const cluster = await start(t, { members: 1 });
   const sockets = actAsPage({ ends: ({ end }) => t.after(end) });
@@ -163,26 +105,6 @@ test('writes with a ttl keep their place if the server has no socket', async (t)
   );
   const { kvs } = await client.get('a/', { prefix: true });
   assert.equal(`${kvs.map(({ value, lease }) => lease && value)}`, '4,5');
-});
-
-test('a put with a lease keeps its place before one that counts on that lease', async (t) => {
-  const { put, sendsInTurn } = await ownWrites(t, { reorders: true });
-  put('1');
-  put('2', { lease: '7' }, { coalesce: true });
-  put('3', { ignore_lease: true }, { coalesce: true });
-  await sendsInTurn(['1', '2', '3']);
-});
-
-test('a stalled write lets the next one of its key go', async (t) => {
-  const { etcd, sent } = await holding(t);
-  const { useTimers } = await import(
-    pathToFileURL(join(project.dir, 'node_modules/kvorum/joined/client/time.js'))
-  );
-  const timers = { now: () => performance.now(), setTimeout, clearTimeout, setImmediate };
-  useTimers({ ...timers, setTimeout: (then, ms) => setTimeout(then, ms / 100) });
-  etcd.put('k', '1');
-  etcd.put('k', '2');
-  await sent('1,2').finally(() => useTimers(timers));
 });
 
 test('live() shows own writes at once, without flicker, and takes refused ones back', async (t) => {

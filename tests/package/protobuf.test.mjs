@@ -7,9 +7,10 @@ import { pathToFileURL } from 'node:url';
 
 import { enableUsers, kvorum, project } from './installed.mjs';
 
-const inPackage = (path) => import(pathToFileURL(join(project.dir, 'node_modules/kvorum', path)));
+const inPackage = (path) => import(pathToFileURL(join(project.dir, 'node_modules/kvorum/joined', path)));
 const { seededRandom } = await inPackage('client/time.js');
-const { encode } = await inPackage('client/encode.js');
+const { Client } = await inPackage('client/client.js');
+const { Cluster } = await inPackage('host/cluster.js');
 
 const CALLS = 4000;
 const LEASES = ['7', '9223372036854775807'];
@@ -93,20 +94,25 @@ function randomCalls(seed) {
 const outcome = (answer) => answer.catch(({ name, code, message }) => ({ name, code, message }));
 
 test('random calls have the same answers and errors as in JSON', async (t) => {
-  const direct = await open(t);
-  // A namespace rewrites JSON, so its calls are never encoded as protobuf.
-  const inJson = (await open(t)).namespace('');
+  const [direct, other] = [await open(t), await open(t)];
+  const inJson = new Client({ call: (path, request) => other.call(path.slice(4), request) });
+  const sent = t.mock.method(Cluster.prototype, 'call').mock;
   for (const etcd of [direct, inJson])
     for (const ID of LEASES) await etcd.call('lease/grant', { ID, TTL: 3600 });
   const next = randomCalls('protobuf');
-  let [encoded, answered] = [0, 0];
+  const pairs = [
+    [direct, inJson],
+    [direct.namespace('é/'), inJson.namespace('é/')],
+  ];
+  let answered = 0;
   for (let count = 0; count < CALLS; count += 1) {
     const [name, args] = next();
-    const answer = await outcome(direct[name](...args));
-    assert.deepEqual(answer, await outcome(inJson[name](...args)), `call ${count}: ${name}`);
-    if (encode(name, args)) encoded += 1;
+    const [one, another] = pairs[count % 2];
+    const answer = await outcome(one[name](...args));
+    assert.deepEqual(answer, await outcome(another[name](...args)), `call ${count}: ${name}`);
     if ('revision' in answer) answered += 1;
   }
+  const encoded = sent.calls.filter((call) => call.arguments[1] instanceof Uint8Array).length;
   assert.ok(encoded > CALLS / 2 && encoded < CALLS, `${encoded} calls were encoded`);
   assert.ok(answered > CALLS / 2, `${answered} calls were answered`);
 });
@@ -121,6 +127,7 @@ for (const threads of [false, true]) {
     const { responses } = await etcd.txn({ then: [{ put: ['b', '2'] }, { get: 'a' }] });
     assert.equal(responses[1].kvs[0].value, '1');
     assert.equal((await etcd.get('b')).kvs[0].value, '2');
+    assert.equal((await etcd.namespace('b').get('', { prefix: true })).count, 0);
     assert.equal((await etcd.delete('', { prefix: true })).deleted, 2);
     assert.deepEqual([parse.callCount(), stringify.callCount()], [0, 0]);
   });

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 
-import { pageOf } from '../lib/manual.mjs';
+import { bundle, pageOf } from '../lib/manual.mjs';
 import { scene } from '../lib/scene.mjs';
 import { Stores } from '../lib/stores.mjs';
 import { until } from '../lib/until.mjs';
@@ -18,6 +18,43 @@ scene('the Worker of "Clients of a store" signs tokens for its prefix', async (s
 
   assert.equal((await put('board/title')).status, 200);
   assert.equal((await put('elsewhere')).status, 403);
+});
+
+scene('the page of "Typing and dragging" types, and shows the end of its session', async (stage) => {
+  const main = `
+    import guide from './guide.js';
+    export { Store } from './guide.js';
+    let isLoggedIn = true;
+    export default {
+      async fetch(request, env) {
+        if (request.url.endsWith('/logout')) return Response.json((isLoggedIn = false));
+        if (request.url.endsWith('/token') && !isLoggedIn) return new Response('', { status: 401 });
+        const asset = await env.ASSETS.fetch(request.url);
+        return asset.ok ? asset : guide.fetch(request, env);
+      },
+    };`;
+  const files = { 'guide.js': await firstBlock('edge-access.md') };
+  const stores = await Stores.start(stage, { main, files });
+  const { project } = stores;
+  await project.write('title.jsx', /```jsx\n(.*?)```/s.exec(await pageOf('edge-live.md'))[1]);
+  const start = `
+    import { createElement } from 'react';
+    import { createRoot } from 'react-dom/client';
+    import { Title } from './title.jsx';
+    createRoot(document.querySelector('div')).render(createElement(Title));`;
+  await project.write('public/page.js', await bundle(project, start, { jsx: 'automatic' }));
+  await project.write('public/index.html', '<div></div><script type="module" src="page.js"></script>');
+  stage.expects(/401/);
+  const tab = await (await stage.browser(stores)).open('/');
+  const token = await (await fetch(`${stores.url}/token`)).text();
+  const etcd = stores.kvorum.connect(stores.url, { token });
+
+  await tab.page.locator('input').pressSequentially('Hello');
+  await until('the title', async () => (await etcd.get('board/title')).kvs[0].value === 'Hello');
+  await Promise.all([tab.page.waitForResponse(/logout/), tab.page.click('button')]);
+  await tab.says('[role=alert]', /logged out/);
+  await tab.page.reload();
+  await tab.says('[role=alert]', /logged out/);
 });
 
 scene('the lines of "Operate a store" copy, upload and download a backup', async (stage) => {

@@ -72,7 +72,8 @@ function checkOrder({ name, options }, outcomes) {
   const applied = outcomes.filter(({ answer }) => answer?.revision);
   for (const [index, later] of applied.entries()) {
     for (const earlier of applied.slice(0, index)) {
-      if (options.socket === false && !affects(earlier, later) && !affects(later, earlier)) continue;
+      if (options.socket === false && !affects(earlier, later) && !affects(later, earlier))
+        continue;
       const isInOrder = earlier.answer.revision <= later.answer.revision;
       assert.ok(isInOrder, `${name}: ${later.kind} has overtaken ${earlier.kind}`);
     }

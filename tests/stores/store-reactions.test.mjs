@@ -149,12 +149,13 @@ scene('a revision that is too large for a watch is a gap', async (stage) => {
 
 scene('live() reads again after a revision that is too large for its watch', async () => {
   const reason = 'kvorum: this member has no memory for the events of revision 3; watch from…';
-  const [reads, closed] = [[[{ key: Uint8Array.of(1) }], []], new AbortController()];
+  const [reads, closed] = [[[{ key: Uint8Array.of(1), value: '' }], []], new AbortController()];
   const source = {
     read: async () => ({ revision: 2, kvs: reads.shift() ?? [] }),
     watch() {
       throw new EtcdError(Code.InvalidArgument, reason);
     },
+    calls: { namespace: '', session: { way: {} } },
     closed: closed.signal,
     time: REAL_TIME,
   };

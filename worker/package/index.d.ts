@@ -295,18 +295,26 @@ export interface LiveOptions<Bytes extends boolean = false, V = Shown<Bytes>>
   as?: ValueType<V>;
   /** The value until the keys are read, for example the one that a server has read for its page. */
   initial?: readonly KeyValue<Shown<Bytes>, V>[];
-  /** Shows this client's own puts and deletions at once, and takes them back if they fail. */
+  /**
+   * Shows this client's own puts and deletions at once, and takes them back if they fail. It is the
+   * default of an `interactive` client, which also shows transactions without conditions.
+   */
   optimistic?: boolean;
   /** Keeps only so many keys, the last ones of the range. */
   last?: number;
   /** Is called when the connection, or the number of pending writes, has changed. */
   onStatus?: (status: LiveStatus) => void;
+  /**
+   * Gets the error that ends the updates, such as a logout or a deleted directory, which is then not
+   * thrown. The list becomes empty, and subscribers get the keys again after `setUser`.
+   */
+  onEnd?: (error: Error & { code?: number }) => void;
 }
 
 export interface LiveStatus {
   /** Whether the keys are read, and their changes arrive. */
   connected: boolean;
-  /** The puts and deletions of this client in the range that have no answer yet. */
+  /** The puts and deletions of this client in the range that have no answer yet; with `interactive`, all its writes there. */
   pending: number;
 }
 
@@ -827,8 +835,24 @@ export interface ConnectOptions {
   key?: string | Uint8Array;
 }
 
-/** Returns a token. It is called before the first request, and again whenever a token is refused. */
+/** Returns a token. It is called before the first request, for each socket to a store, and whenever a token is refused. */
 export type TokenSource = () => string | PromiseLike<string>;
+
+/** A `TokenSource` that returns `null` when nobody is logged in. It throws if it cannot tell, as when it is offline. */
+export type SessionTokenSource = () => string | null | PromiseLike<string | null>;
+
+/** The credentials of a user, as `connect` takes them. They are empty if the server goes by a cookie. */
+export type User = Pick<ExtendedConnectOptions<SessionTokenSource>, 'token' | 'user' | 'password' | 'headers'>;
+
+/**
+ * Changes the user of a client that `connect` has returned, or logs out with `null`. Unanswered
+ * writes fail, presences and the renewals of leases end, and live views drop their keys.
+ *
+ * @example
+ * setUser(etcd, null);        // all calls now fail with Code.Unauthenticated
+ * setUser(etcd, { token });   // live views read their keys again
+ */
+export function setUser(etcd: Client, user: User | null): void;
 
 /** The options of `connect`. */
 export interface ExtendedConnectOptions<Source = TokenSource> extends Omit<ConnectOptions, 'token'> {
@@ -839,6 +863,11 @@ export interface ExtendedConnectOptions<Source = TokenSource> extends Omit<Conne
    * first call tries it. By default a page uses it once a response has offered it.
    */
   socket?: boolean;
+  /**
+   * For a page that writes as its user types: uses the socket, shows own writes at once in `live`,
+   * keeps writes while it is offline, and paces them at a token's rate. By default false.
+   */
+  interactive?: boolean;
 }
 
 // With `M`, a replacement of these functions may still return a plain `Client`.
@@ -892,7 +921,7 @@ export function connect<M extends 'open' = never>(
   urls: string | string[],
 ): ExtendedClient | IfOpen<M, Client>;
 export function connect<M extends 'open' = never>(
-  urls: string | string[], options?: ExtendedConnectOptions<IfCalled<M, TokenSource>>,
+  urls: string | string[], options?: ExtendedConnectOptions<IfCalled<M, SessionTokenSource>>,
 ): ExtendedClient | IfOpen<M, Client>;
 
 /** A clock that advances only on request. */
@@ -926,6 +955,8 @@ export class EtcdError extends Error {
   retryAfter?: number;
   /** Why a store has denied a request, such as the text that its rule has returned. */
   reason?: string;
+  /** In the error of a write: true if it certainly had no effect, and false if it may have. */
+  notApplied?: boolean;
 }
 
 /**

@@ -10,8 +10,8 @@ import type { Client, Data, KeyValue, LiveOptions, Shown } from './index.js';
 
 /**
  * Returns the current pairs, as in `etcd.live(key, options)`, and `undefined` before they are read.
- * On a server and during hydration it returns `initial`. An error that ends the updates goes to the
- * nearest error boundary, and any other to `onError`.
+ * On a server and during hydration it returns `initial`. An error that ends the updates goes to
+ * `onEnd`, or else to the nearest error boundary. Any other goes to `onError`.
  */
 export function useLive<B extends boolean = false, V = Shown<B>>(
   etcd: Client | null | undefined, key: Data,

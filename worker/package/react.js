@@ -41,7 +41,7 @@ function useType(as) {
  */
 export function useLive(etcd, key, options = {}) {
   const { prefix, fromKey, rangeEnd, bytes, as, initial, optimistic, last } = options;
-  const { onError, onRecover, onStatus } = options;
+  const { onError, onRecover, onStatus, onEnd } = options;
   const [failure, setFailure] = useState();
   // Options that are written inline are new in each rendering, which must not start a new watch.
   const latest = useRef(options);
@@ -64,8 +64,9 @@ export function useLive(etcd, key, options = {}) {
         ...(onError && { onError: (error) => latest.current.onError?.(error) }),
         ...(onRecover && { onRecover: () => latest.current.onRecover?.() }),
         ...(onStatus && { onStatus: (status) => latest.current.onStatus?.(status) }),
+        ...(onEnd && { onEnd: (error) => latest.current.onEnd?.(error) }),
       }),
-    [etcd, ...range, bytes, type, optimistic, !onError, !onRecover, !onStatus],
+    [etcd, ...range, bytes, type, optimistic, !onError, !onRecover, !onStatus, !onEnd],
   );
   const subscribe = useCallback(
     (/** @type {() => void} */ changed) =>

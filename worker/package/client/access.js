@@ -7,7 +7,18 @@ import { checkOptions } from './options.js';
 /** @typedef {{ ca?: any, cert?: any, key?: any }} Certificates */
 /** @typedef {(certificates: Certificates) => typeof fetch} Secured */
 
-const OPTIONS = ['user', 'password', 'token', 'headers', 'fetch', 'ca', 'cert', 'key', 'socket'];
+const OPTIONS = [
+  'user',
+  'password',
+  'token',
+  'headers',
+  'fetch',
+  'ca',
+  'cert',
+  'key',
+  'socket',
+  'interactive',
+];
 
 /**
  * @param {string | string[]} urls
@@ -27,6 +38,8 @@ export function accessTo(urls, optionsOrIndex, secured) {
     servers: addresses.map(withoutLogin),
     login: loginOf(addresses, options),
     maySocket: maySocket(addresses, options),
+    wantsSocket: Boolean(options.socket ?? options.interactive),
+    isInteractive: options.interactive === true,
     tokenSource: typeof token === 'function' ? token : undefined,
     means: {
       token: typeof token === 'function' ? undefined : token,
@@ -38,13 +51,15 @@ export function accessTo(urls, optionsOrIndex, secured) {
 
 /** Whether the client may use one socket to a store. @param {URL[]} addresses @param {ConnectOptions} options */
 function maySocket(addresses, options) {
-  const { socket, headers, fetch, ca, cert } = options;
-  if (![undefined, true, false].includes(socket)) throw new TypeError('socket is true or false');
+  const { interactive, socket = interactive || undefined, headers, fetch, ca, cert } = options;
+  for (const [name, flag] of Object.entries({ interactive, socket }))
+    if (![undefined, true, false].includes(flag)) throw new TypeError(`${name} is true or false`);
   const needsHttp =
     addresses.length > 1 || headers || fetch || ca || cert || loginOf(addresses, options);
   if (socket && needsHttp)
     throw new TypeError(
-      'socket needs one address, and excludes user, headers, fetch and certificates',
+      'socket needs one address, and excludes user, headers, fetch and certificates' +
+        (interactive ? ': to use HTTP, add socket: false' : ''),
     );
   return Boolean(!needsHttp && (socket ?? globalThis.document) && globalThis.WebSocket);
 }

@@ -1,24 +1,15 @@
 // The one WebSocket of a client to a store, for its calls, watches and presences. It wraps the
 // transport by HTTP, which opens the socket, and takes over where there is none.
-//
-//   client                                        store (cloudflare/store/channel.js)
-//   { session: ID }                          ──►
-//                                            ◄──  { session, now, endsAt }
-//   [{ id, path, body, until, acked, paced } ──►
-//    | { cancel: id }, …]                    ◄──  [{ id, answer | error } | { progress, clusterId }
-//                                                  | { rewatch } | { session }, …]
-//
-// The store runs requests in order, and keeps a receipt for each write. So after a break, all calls
-// without an answer are sent again. `until` is a write's deadline by the store's clock, and the client
-// needs no answers below the id `acked`.
+// protocol.js has the messages.
 
 import { REQUEST_BYTES } from '../http/routes.js';
-import { abortable } from './abortable.js';
 import { Code, EtcdError } from './error.js';
+import { unknownOutcome, withOutcome } from './outcome.js';
+import { Assembly, RECEIVING, piecesOf } from './pieces.js';
 import { PRESENT } from './presence.js';
+import { CARRIED, CHANNEL, DEADLINE_MS, EXPIRED, IDEMPOTENT, WINDOW } from './protocol.js';
 import { Retries, isRoutine, routine } from './retries.js';
 import { REAL_TIME } from './time.js';
-import { WRITE, withLeases } from './ttl.js';
 
 /**
  * @typedef {import('./way.js').Way} Way
@@ -28,37 +19,26 @@ import { WRITE, withLeases } from './ttl.js';
  * @property {number} id
  * @property {string} path
  * @property {string} body
- * @property {AbortSignal | undefined} signal
- * @property {Instant} madeAt
+ * @property {Instant} from the time of the call; if it `persists`, that of its first sending
+ * @property {number} patienceMs the time from then on after which it fails
+ * @property {boolean} persists whether it is a write that outlasts any outage until it is sent
  * @property {number} [until] is set once the call has been sent
  * @property {boolean} [paced] whether it is part of a backlog, which waits for its token's rate
  * @property {(outcome: unknown) => void} resolve
  *
  * @typedef {import('./way.js').Heard & { path: string, body: string, isCreated?: boolean }} Stream
+ * @typedef {{ session: string, now: number, endsAt: number, pieces?: boolean, receiptMs?: number, rate?: number }} Greeting
  */
 
-export const CHANNEL = '/v3/kvorum/socket';
-/** The header by which `serveApi` says `on` or `off` for the socket. */
-export const OFFER = 'Kvorum-Socket';
-/** The calls that the socket carries. None of them waits for another client. */
-export const CARRIED =
-  /^\/v3\/(kv\/(range|put|deleterange|txn)|lease\/(grant|revoke|keepalive|timetolive)|lock\/unlock|election\/(proclaim|resign)|kvorum\/leave)$/;
-/** Those of them that need no receipt. */
-export const IDEMPOTENT = /\/(range|keepalive|timetolive)$/;
-/** The time from a call until it fails, and after which the store does not apply it. */
-export const DEADLINE_MS = 30_000;
-/** The requests in one message, and the calls that are sent without an answer. */
-export const WINDOW = 200;
-/** The reason with which a store ends a socket at its age, or at that of its token. */
-export const EXPIRED = 'it has expired';
-
-const WATCH = '/v3/watch';
+const [WATCH, KEEP_ALIVE] = ['/v3/watch', '/v3/lease/keepalive'];
 const MESSAGE_BYTES = 64 * 1024;
 /** What a request takes in a message beside its body. */
 const ENVELOPE_BYTES = 256;
 const CHECK_MS = 1000;
 /** The checks without a message after which a socket with calls is replaced. Each time they double. */
 const SILENT_CHECKS = 5;
+/** The time after a piece for which the line counts as busy, and that between two `RECEIVING`. */
+const BUSY_MS = 2000;
 /** A call that has waited so long begins a backlog. */
 const BACKLOG_MS = 500;
 /** The difference between the two clocks which shows that the device has slept. */
@@ -72,13 +52,16 @@ const instant = () => ({ wall: Date.now(), steady: REAL_TIME.now() });
 /** The steady clock stops while a device sleeps. @param {Instant} then */
 const since = ({ wall, steady }) => Math.max(Date.now() - wall, REAL_TIME.now() - steady);
 /** @param {string} text */
-const unavailable = (text) => new EtcdError(Code.Unavailable, `kvorum: ${text}`);
+const unavailable = (text, unsent = false) =>
+  new EtcdError(Code.Unavailable, `kvorum: ${text}`, { unsent });
 
 /** @implements {Way} */
 export class Channel {
   #http;
   #gateway;
   #isOn;
+  #isInteractive;
+  #onOtherUser;
   #fellBackAt = -Infinity;
   #blocked = 0;
   #id = '';
@@ -87,7 +70,7 @@ export class Channel {
   #session;
   /** @type {ReturnType<Way['stream']> | undefined} */
   #socket;
-  /** @type {{ at: Instant, lead: number, endsAt: number } | undefined} Set while the socket is ready. `lead` is that of the store's clock. */
+  /** @type {Greeting & { at: Instant, lead: number, assembly: Assembly } | undefined} Set while the socket is ready. `lead` is that of the store's clock. */
   #greeting;
   /** @type {Map<number, Call>} */
   #calls = new Map();
@@ -95,6 +78,8 @@ export class Channel {
   #streams = new Map();
   /** @type {Set<number>} The calls and streams that this socket has not carried yet. */
   #unsent = new Set();
+  /** @type {Set<number>} Those of them that go ahead when the window is full. */
+  #urgent = new Set();
   /** @type {Set<Call>} */
   #inFlight = new Set();
   /** @type {number[]} */
@@ -106,13 +91,22 @@ export class Channel {
   /** @type {any} */
   #timer;
   #silence = { checks: 0, limit: SILENT_CHECKS };
+  /** The time of the last answer or piece. */
+  #progressAt = instant();
+  #pieceAt = -Infinity;
+  #saidAt = -Infinity;
 
   /**
    * @param {Way} http
    * @param {{ offersSocket?: boolean }} gateway what the last response by HTTP has said
-   * @param {boolean} isOn whether to try the socket before a response has offered it
+   * @param {object} settings
+   * @param {boolean} settings.isOn whether to try the socket before a response has offered it
+   * @param {boolean} settings.isInteractive
+   * @param {(token: undefined) => void} settings.onOtherUser closes this channel
    */
-  constructor(http, gateway, isOn) {
+  constructor(http, gateway, { isOn, isInteractive, onOtherUser }) {
+    this.#isInteractive = isInteractive;
+    this.#onOtherUser = onOtherUser;
     this.#http = http;
     this.#gateway = gateway;
     this.#isOn = isOn;
@@ -126,46 +120,48 @@ export class Channel {
     return this.#session !== undefined || this.#http.isStore;
   }
 
-  get reorders() {
-    if (this.#gateway.offersSocket && REAL_TIME.now() - this.#fellBackAt > FALLBACK_MS)
-      this.#isOn = true;
-    return !this.#isOn;
+  get ordersAll() {
+    const byHttpMs = REAL_TIME.now() - this.#fellBackAt;
+    if (this.#gateway.offersSocket && byHttpMs > FALLBACK_MS) this.#isOn = true;
+    // A browser may call itself offline, and yet reach a local server.
+    if (globalThis.navigator?.onLine === false && byHttpMs > BUSY_MS) this.#noteOffline();
+    return this.#isOn;
   }
 
   /** @type {Way['call']} */
-  async call(path, request, signal) {
-    if (this.reorders || !CARRIED.test(path)) return this.#http.call(path, request, signal);
+  async call(path, request, signal, _, write) {
+    // A lease could end while its renewal waits behind a large message.
+    const bypasses = path === KEEP_ALIVE && REAL_TIME.now() - this.#pieceAt < BUSY_MS;
+    if (!this.ordersAll || !CARRIED.test(path) || bypasses) {
+      return this.#http.call(path, request, signal).catch((error) => {
+        if (error?.cause) this.#noteOffline();
+        throw error;
+      });
+    }
     const id = ++this.#lastId;
     const body = quoted(request);
+    const persists = this.#isInteractive && Boolean(write);
+    const patienceMs = persists ? Infinity : DEADLINE_MS;
     const abort = () => this.#calls.has(id) && this.#settle(id, Promise.reject(signal?.reason));
     signal?.addEventListener('abort', abort);
+    if (write) write.withdraw = () => this.#withdraw(id);
     return new Promise((resolve) => {
-      this.#calls.set(id, { id, path, body, signal, madeAt: instant(), resolve });
-      this.#unsent.add(id);
-      this.#flushSoon();
+      this.#calls.set(id, { id, path, body, from: instant(), patienceMs, persists, resolve });
+      this.#queue(id, path);
     }).finally(() => signal?.removeEventListener('abort', abort));
-  }
-
-  /** @type {NonNullable<Way['withdraw']>} */
-  withdraw(signal) {
-    const call = [...this.#calls.values()].findLast((one) => one.signal === signal);
-    if (!call || call.until !== undefined) return false;
-    this.#fail(call, new EtcdError(Code.Canceled, 'kvorum: a newer put has replaced this one'));
-    return true;
   }
 
   /** @type {Way['stream']} */
   stream(path, request, heard) {
     const body = JSON.stringify(request);
-    if (this.reorders || (path !== WATCH && path !== PRESENT) || body.length > REQUEST_BYTES / 2)
+    if (!this.ordersAll || (path !== WATCH && path !== PRESENT) || body.length > REQUEST_BYTES / 2)
       return this.#http.stream(path, request, heard);
     const id = ++this.#lastId;
     this.#streams.set(id, { ...heard, path, body: JSON.stringify(body) });
-    this.#unsent.add(id);
-    this.#flushSoon();
+    this.#queue(id, path);
     return {
       end: () => {
-        if (this.#streams.delete(id) && !this.#unsent.delete(id)) this.#canceled.push(id);
+        if (this.#streams.delete(id) && !this.#dequeue(id)) this.#canceled.push(id);
         this.#flushSoon();
       },
     };
@@ -181,9 +177,37 @@ export class Channel {
     [this.#isOn, this.#fellBackAt] = [false, Infinity];
     this.#pause?.cancel();
     REAL_TIME.clearTimeout(this.#timer);
-    for (const id of this.#calls.keys()) this.#settle(id, Promise.reject(closed));
+    for (const call of this.#calls.values())
+      this.#settle(call.id, Promise.reject(withOutcome(closed, !mayBeApplied(call))));
     this.#disconnect(closed);
     return this.#http.close();
+  }
+
+  /** A request that fails by HTTP has an unknown outcome, so the next writes wait here for the network. */
+  #noteOffline() {
+    if (this.#isInteractive && this.#fellBackAt !== Infinity) this.#isOn = true;
+  }
+
+  /** @param {number} id */
+  #withdraw(id) {
+    const call = this.#calls.get(id);
+    if (!call || call.until !== undefined) return false;
+    this.#fail(call, new EtcdError(Code.Canceled, 'kvorum: a newer put has replaced this one'));
+    return true;
+  }
+
+  /** @param {number} id @param {string} path */
+  #queue(id, path) {
+    const onlyReads = path === WATCH || IDEMPOTENT.test(path);
+    if (path === KEEP_ALIVE || (this.#isInteractive && onlyReads)) this.#urgent.add(id);
+    this.#unsent.add(id);
+    this.#flushSoon();
+  }
+
+  /** @param {number} id */
+  #dequeue(id) {
+    this.#urgent.delete(id);
+    return this.#unsent.delete(id);
   }
 
   #flushSoon() {
@@ -202,13 +226,22 @@ export class Channel {
     if (!this.#socket && !this.#pause && this.#unsent.size > 0) this.#connect();
     if (!this.#greeting) return;
     const cancels = this.#canceled.splice(0).map((id) => `{"cancel":${id}}`);
-    const requests = [...cancels, ...this.#takeRequests(this.#greeting.lead)];
+    const requests = [...cancels, ...this.#takeRequests(this.#greeting)];
     while (requests.length > 0) {
       let bytes = 0;
       const fitting = requests
         .slice(0, WINDOW)
         .filter(({ length }) => (bytes += length) < MESSAGE_BYTES);
-      this.#socket?.say?.(`[${requests.splice(0, fitting.length || 1)}]`);
+      this.#say(`[${requests.splice(0, fitting.length || 1)}]`);
+    }
+  }
+
+  /** @param {string} message */
+  #say(message) {
+    this.#saidAt = REAL_TIME.now();
+    for (const text of this.#greeting?.pieces ? piecesOf(message) : [message]) {
+      if (text !== message) this.#pieceAt = this.#saidAt;
+      this.#socket?.say?.(text);
     }
   }
 
@@ -219,33 +252,49 @@ export class Channel {
     return now + lead >= endsAt || since(at) - (now - at.steady) > SLEPT_MS;
   }
 
-  /** Yields the unsent requests for which the window has room. @param {number} lead */
-  *#takeRequests(lead) {
-    let bytes = [...this.#inFlight].reduce((sum, { body }) => sum + body.length, 0);
+  /** Yields the unsent requests for which the window has room. @param {Greeting & { lead: number }} greeting */
+  *#takeRequests({ lead, rate = Infinity, receiptMs = DEADLINE_MS }) {
+    let [bytes, writes] = [0, 0];
+    const count = (/** @type {Call} */ { body, persists }) => {
+      bytes += body.length;
+      writes += Number(persists);
+    };
+    this.#inFlight.forEach(count);
     const [oldest] = this.#calls.values();
-    const isBacklog = oldest && (oldest.paced || since(oldest.madeAt) > BACKLOG_MS);
-    for (const id of this.#unsent) {
-      const call = this.#calls.get(id);
-      const { path, body } = call ?? /** @type {Stream} */ (this.#streams.get(id));
-      let fields = '';
-      if (call) {
-        bytes += body.length;
-        if (this.#inFlight.size >= WINDOW || bytes > REQUEST_BYTES) return;
-        this.#inFlight.add(call);
-        call.until ??= Math.floor(REAL_TIME.now() + lead + DEADLINE_MS - since(call.madeAt));
-        call.paced ||= isBacklog;
-        fields = `"until":${call.until},"acked":${oldest.id},"paced":${call.paced},`;
+    const isBacklog = oldest && (oldest.paced || since(oldest.from) > BACKLOG_MS);
+    for (const ids of [this.#unsent, this.#urgent]) {
+      const window = ids === this.#urgent ? 2 * WINDOW : WINDOW;
+      for (const id of ids) {
+        const call = this.#calls.get(id);
+        const { path, body } = call ?? /** @type {Stream} */ (this.#streams.get(id));
+        let fields = `"paced":${this.#isInteractive},`;
+        if (call) {
+          if (this.#inFlight.size >= window || bytes + body.length > REQUEST_BYTES) break;
+          // The store gets the writes of half a second. Those that stay here can still be coalesced.
+          if (call.persists && writes >= rate / 2) break;
+          count(call);
+          this.#inFlight.add(call);
+          if (call.patienceMs === Infinity) [call.from, call.patienceMs] = [instant(), receiptMs];
+          call.until ??= Math.floor(REAL_TIME.now() + lead + this.#leftMs(call));
+          call.paced ||= this.#isInteractive || isBacklog;
+          fields = `"until":${call.until},"acked":${oldest.id},"paced":${call.paced},`;
+        }
+        this.#dequeue(id);
+        yield `{"id":${id},"path":"${path}",${fields}"body":${body}}`;
       }
-      this.#unsent.delete(id);
-      yield `{"id":${id},"path":"${path}",${fields}"body":${body}}`;
     }
+  }
+
+  /** The time until a call fails. @param {Call} call */
+  #leftMs({ from, patienceMs }) {
+    return Math.max(patienceMs - since(from), DEADLINE_MS - since(this.#progressAt));
   }
 
   #connect() {
     this.#id ||= crypto.getRandomValues(new Uint32Array(4)).join();
     const socket = this.#http.stream(
       CHANNEL,
-      { session: this.#id },
+      { session: this.#id, pieces: true },
       {
         hear: (message) => socket === this.#socket && this.#hear(message),
         lost: (error) => socket === this.#socket && this.#lost(error),
@@ -254,11 +303,20 @@ export class Channel {
     this.#socket = socket;
   }
 
-  /** @param {any} message */
+  /** @param {any} message a text if it is a piece @returns {void} */
   #hear(message) {
     const greeting = this.#greeting;
     this.#silence.checks = 0;
     if (!greeting) return this.#greet(message);
+    const isPiece = typeof message === 'string';
+    if (isPiece || message.length === 0)
+      [this.#progressAt, this.#pieceAt] = [instant(), REAL_TIME.now()];
+    const isAwaited = greeting.pieces !== undefined && (isPiece || this.#calls.size > 0);
+    if (isAwaited && REAL_TIME.now() - this.#saidAt > BUSY_MS) this.#say(RECEIVING);
+    if (isPiece) {
+      const whole = greeting.assembly.add(message);
+      return whole ? this.#hear(JSON.parse(whole).result) : undefined;
+    }
     for (const { id, answer, error, now, progress, clusterId, rewatch, session } of message) {
       const failure = error && new EtcdError(error.code, error.message);
       const stream = this.#streams.get(id);
@@ -266,6 +324,7 @@ export class Channel {
       if (now) greeting.lead = Math.max(greeting.lead, now - REAL_TIME.now());
       if (this.#calls.has(id)) {
         this.#silence.limit = SILENT_CHECKS;
+        this.#progressAt = instant();
         this.#settle(id, failure ? Promise.reject(failure) : answer);
       } else if (stream && failure) {
         this.#streams.delete(id);
@@ -284,14 +343,22 @@ export class Channel {
     return undefined;
   }
 
-  /** @param {{ session: string, now: number, endsAt: number }} greeting */
-  #greet({ session, now, endsAt }) {
-    for (const call of this.#calls.values()) {
-      if (session !== this.#session && mayBeApplied(call))
-        this.#fail(call, unavailable("the store's history or the caller's rights have changed"));
+  /** @param {Greeting} greeting */
+  #greet(greeting) {
+    const { session, now, receiptMs = DEADLINE_MS } = greeting;
+    // The name of a session has a hash of the caller's scope and claims, and then the store's history.
+    if (this.#session && session.split(' ')[0] !== this.#session.split(' ')[0])
+      return this.#onOtherUser(undefined);
+    this.#expire();
+    for (const call of [...this.#calls.values()].filter(mayBeApplied)) {
+      if (session !== this.#session) this.#fail(call, unavailable('the store was restored'));
+      // A store that is back at an earlier release keeps its receipts for a shorter time.
+      else if (now >= Number(call.until) || receiptMs < call.patienceMs)
+        this.#fail(call, unavailable('the store may no longer have a receipt'));
     }
     this.#session = session;
-    this.#greeting = { at: instant(), lead: now - REAL_TIME.now(), endsAt };
+    const lead = now - REAL_TIME.now();
+    this.#greeting = { ...greeting, at: instant(), lead, assembly: new Assembly() };
     this.#blocked = 0;
     this.#retries.succeeded();
     this.#flushSoon();
@@ -308,7 +375,7 @@ export class Channel {
     } else if (TEMPORARY.includes(code)) {
       // The callers of reads repeat them by themselves, for a shorter time.
       for (const call of this.#calls.values()) {
-        const isRefused = status === 429 && call.until === undefined;
+        const isRefused = status === 429 && call.until === undefined && !call.persists;
         if (!wasReady && !isRoutine(error) && (IDEMPOTENT.test(call.path) || isRefused))
           this.#fail(call, error);
         else call.paced = true;
@@ -339,23 +406,15 @@ export class Channel {
     });
   }
 
-  /** Hands the calls to HTTP. Their callers count on their order, so each write waits for the last. */
+  /** Fails the calls as unsent, so that their session makes them again, by HTTP and in their order. */
   #fallBack() {
     [this.#isOn, this.#fellBackAt] = [false, REAL_TIME.now()];
-    const error = unavailable('the server has no socket for this client');
-    /** @type {Promise<unknown>} */
-    let last = Promise.resolve();
-    for (const call of this.#calls.values()) if (mayBeApplied(call)) this.#fail(call, error);
-    for (const { id, path, body, signal, madeAt } of this.#calls.values()) {
-      const answer = last.then(() => {
-        if (since(madeAt) > DEADLINE_MS) throw unavailable('the store has not answered in time');
-        return callByHttp(this.#http, path, JSON.parse(JSON.parse(body)), signal);
-      });
-      if (!IDEMPOTENT.test(path))
-        last = abortable(answer, AbortSignal.timeout(DEADLINE_MS)).catch(() => {});
-      this.#settle(id, abortable(answer, signal));
+    const error = routine(unavailable('the server has no socket for this client', true));
+    for (const call of this.#calls.values()) {
+      if (mayBeApplied(call)) this.#fail(call, error);
+      else this.#settle(call.id, Promise.reject(error));
     }
-    this.#disconnect(routine(error));
+    this.#disconnect(error);
   }
 
   /** Ends the socket. The owners of its streams open them again. @param {Error} error */
@@ -366,7 +425,9 @@ export class Channel {
     this.#streams.clear();
     this.#inFlight.clear();
     this.#canceled = [];
-    this.#unsent = new Set(this.#calls.keys());
+    this.#unsent.clear();
+    this.#urgent.clear();
+    for (const { id, path } of this.#calls.values()) this.#queue(id, path);
     socket?.end();
     for (const { lost } of streams) lost(error);
   }
@@ -374,10 +435,7 @@ export class Channel {
   /** Runs while calls wait, and once after the last request. */
   #check() {
     this.#timer = undefined;
-    for (const call of this.#calls.values()) {
-      if (since(call.madeAt) < DEADLINE_MS) break;
-      this.#fail(call, unavailable(`the store has not answered within ${DEADLINE_MS / 1000} s`));
-    }
+    this.#expire();
     if (this.#calls.size > 0) {
       if (this.#socket && ++this.#silence.checks > this.#silence.limit) {
         this.#silence.limit = Math.min(2 * this.#silence.limit, DEADLINE_MS / CHECK_MS);
@@ -390,10 +448,20 @@ export class Channel {
     }
   }
 
+  #expire() {
+    for (const call of this.#calls.values()) {
+      if (call.patienceMs === Infinity || this.#leftMs(call) > 0) continue;
+      this.#fail(
+        call,
+        unavailable(`the store has not answered within ${call.patienceMs / 1000} s`),
+      );
+    }
+  }
+
   /** @param {Call} call @param {Error} error */
   #fail(call, error) {
-    const text = `${error.message}; the write may have been applied`;
-    const failure = mayBeApplied(call) ? new EtcdError(Code.Unavailable, text) : error;
+    const unsent = IDEMPOTENT.test(call.path) ? error : withOutcome(error, true);
+    const failure = mayBeApplied(call) ? unknownOutcome(error.message) : unsent;
     this.#settle(call.id, Promise.reject(failure));
   }
 
@@ -402,7 +470,7 @@ export class Channel {
     const call = this.#calls.get(id);
     if (!call) return;
     this.#calls.delete(id);
-    this.#unsent.delete(id);
+    this.#dequeue(id);
     this.#inFlight.delete(call);
     call.resolve(outcome);
     this.#flushSoon();
@@ -411,23 +479,6 @@ export class Channel {
 
 /** @param {Call} call */
 const mayBeApplied = ({ until, path }) => until !== undefined && !IDEMPOTENT.test(path);
-
-/**
- * Makes a call that was meant for the socket. A write with a `ttl` takes all its steps here, as it would
- * in a store, so that the next call cannot come between its grant and its put.
- *
- * @param {Way} http
- * @param {string} path
- * @param {any} request
- * @param {AbortSignal | undefined} signal
- */
-async function callByHttp(http, path, request, signal) {
-  const write = request?.[WRITE];
-  if (!write) return http.call(path, request, signal);
-  const call = (/** @type {string} */ name, body = {}) => http.call(`/v3/${name}`, body, signal);
-  const send = () => call(write.key === undefined ? 'kv/txn' : 'kv/put', write);
-  return { [WRITE]: await withLeases({ call }, write, send, { signal }, {}) };
-}
 
 /** A request as a string in JSON. A message that is too large would end the socket. @param {object} request */
 function quoted(request) {

@@ -7,40 +7,30 @@
 //   hold(n)                                   so many more wait for something: the process lives on
 //   close()
 
-import { increment } from './counter.js';
-import { decode } from './decode.js';
-import { encode } from './encode.js';
+import { Calls } from './calls.js';
 import { Code, EtcdError } from './error.js';
+import { keyOf, rangeOf } from './keys.js';
 import { Lease } from './lease.js';
 import { Listing, readLast, readWhole } from './list.js';
 import { Live } from './live.js';
-import {
-  deleteRequest, deleteResponse, getRequest, getResponse, keys, putRequest, putResponse, revisionOf,
-  txnRequest, txnResponse,
-} from './messages.js';
-import { Namespace } from './namespace.js';
+import { revisionOf } from './messages.js';
 import { checkOptions } from './options.js';
-import { OwnWrites, PATIENCE_MS } from './own-writes.js';
-import { pauses, sleep } from './pauses.js';
 import { present } from './presence.js';
 import { campaign, leader, lock, observe } from './recipes.js';
+import { deleteRequest, getRequest, putRequest, txnRequest } from './request.js';
 import { acquire, resumeLease, resumeLock } from './resume.js';
-import { RETRY_OPTIONS, Retries, demandedMs } from './retries.js';
+import { RETRY_OPTIONS, Retries } from './retries.js';
 import { stm } from './stm.js';
 import { take } from './take.js';
 import { REAL_TIME } from './time.js';
-import { hasTtl, withLeases } from './ttl.js';
-import { Turns } from './turns.js';
-import { typedAnswer, typedWatch } from './values.js';
+import { USERS } from './users.js';
+import { typedWatch } from './values.js';
 import { Watch } from './watch.js';
 
 const LIVE_OPTIONS = [
   'prefix', 'fromKey', 'rangeEnd', 'bytes', 'as', 'initial', 'optimistic', 'last', 'onStatus', 'signal',
-  ...RETRY_OPTIONS,
+  'onEnd', ...RETRY_OPTIONS,
 ];
-
-const onlyReads = (txn) => [...(txn.then ?? []), ...(txn.else ?? [])]
-  .every((op) => op.get !== undefined || (op.txn !== undefined && onlyReads(op.txn)));
 
 export class Client {
   #way;
@@ -48,10 +38,8 @@ export class Client {
   #time;
   #ownsTime;
   #closed;
-  #counters = new Turns();
-  #host = {};
-  #writes; // shared with the namespaces of this client
-  #clusterId; // in the last answer of a store
+  #calls;
+  #pinned;
   #over = new AbortController();
   #ended; // aborted when this client is closed, or the one that it was made of
 
@@ -59,8 +47,8 @@ export class Client {
    * `server` is for others, if there is one, and ends with this client. `outer` is aborted when all
    * clients of this way end. `time` runs all timers of this client.
    */
-  constructor(way, server, time = REAL_TIME, outer = undefined, writes = new OwnWrites(way)) {
-    this.#writes = writes;
+  constructor(way, server, time = REAL_TIME, outer = undefined, calls = Calls.on(way, time)) {
+    this.#calls = calls;
     this.#way = way;
     this.#time = time;
     this.#ownsTime = !outer;
@@ -72,28 +60,16 @@ export class Client {
     return this.#server?.url;
   }
 
+  get [USERS]() {
+    return this.#calls.users;
+  }
+
   async put(key, value, options = {}) {
-    const encoded = this.#way.takesProtobuf && !this.#writes.hasViews && encode('put', [key, value, options]);
-    if (encoded) {
-      const answer = await this.#ask(encoded.path, encoded.message, options.signal, false);
-      return typedAnswer(decode('put', answer, options.bytes), options.as);
-    }
-    const request = putRequest(key, value, options);
-    const write = (signal) => {
-      const send = () => this.call('kv/put', request, { signal });
-      return hasTtl(request) ? withLeases(this, request, send, { signal }, this.#host) : send();
-    };
-    const response = await this.#writes.run(this.#withFullKeys(request), write, options);
-    return typedAnswer(putResponse(response, options.bytes), options.as);
+    return this.#calls.send('put', putRequest(this.#calls.namespace, key, value, options), options);
   }
 
   async get(key, options = {}) {
-    const encoded = this.#way.takesProtobuf && encode('get', [key, options]);
-    const answer = encoded
-      ? decode('get', await this.#ask(encoded.path, encoded.message, options.signal, true), options.bytes)
-      : getResponse(await this.#read('kv/range', getRequest(key, options), options), options.bytes);
-    // Where there are only keys there is nothing to be read.
-    return typedAnswer(answer, options.keysOnly ? null : options.as);
+    return this.#calls.send('get', getRequest(this.#calls.namespace, key, options), options);
   }
 
   list(key = '', options = {}) {
@@ -101,33 +77,16 @@ export class Client {
   }
 
   async delete(key, options = {}) {
-    const encoded = this.#way.takesProtobuf && !this.#writes.hasViews && encode('delete', [key, options]);
-    if (encoded) {
-      const answer = await this.#ask(encoded.path, encoded.message, options.signal, false);
-      return typedAnswer(decode('delete', answer, options.bytes), options.as);
-    }
-    const request = deleteRequest(key, options);
-    const write = (signal) => this.call('kv/deleterange', request, { signal });
-    const response = await this.#writes.run(this.#withFullKeys(request), write, options);
-    return typedAnswer(deleteResponse(response, options.bytes), options.as);
+    return this.#calls.send('delete', deleteRequest(this.#calls.namespace, key, options), options);
   }
 
   async txn(txn, options = {}) {
-    const encoded = this.#way.takesProtobuf && encode('txn', [txn]);
-    if (encoded) {
-      const answer = await this.#ask(encoded.path, encoded.message, options.signal, onlyReads(txn));
-      return decode('txn', answer, options.bytes);
-    }
-    const request = txnRequest(txn);
-    const ask = onlyReads(txn) ? this.#read : this.call;
-    const send = () => ask.call(this, 'kv/txn', request, options);
-    const response = await (hasTtl(request) ? withLeases(this, request, send, options, this.#host) : send());
-    return txnResponse(response, options.bytes);
+    return this.#calls.send('txn', txnRequest(this.#calls.namespace, txn), options);
   }
 
   watch(key, options = {}) {
     const retries = new Retries(this.#time, options);
-    return typedWatch(new Watch(this.#way, retries, key, options, false, this.#ended), options.as);
+    return typedWatch(new Watch(this.#calls, retries, key, options, false, this.#ended), options.as);
   }
 
   live(key, options = {}) {
@@ -138,28 +97,24 @@ export class Client {
     return new Live({
       read: async (signal, last) => {
         const answer = await (last ? readLast : readWhole)(this, key, { ...range, signal }, last);
-        clusterId = this.#clusterId;
+        ({ clusterId } = this.#calls.session);
         return answer;
       },
-      watch: (revision, signal, retries) => (
-        new Watch(this.#way, retries, key, { ...range, revision, signal }, true, undefined, clusterId)),
-      scope: () => ({
-        writes: this.#writes,
-        range: this.#withFullKeys(keys(key, range)),
-        prefix: this.#way.fullPrefix ?? new Uint8Array(),
-      }),
-      isRemote: this.#way.url !== undefined,
+      watch: (revision, signal, retries, missedMax) => (
+        new Watch(this.#calls, retries, key, { ...range, revision, signal }, missedMax, undefined, clusterId)),
+      range: () => rangeOf(this.#calls.namespace, key, range),
+      calls: this.#calls,
       closed: this.#ended,
       time: this.#time,
     }, options);
   }
 
   stm(work, options = {}) {
-    return stm(this, work, options, this.#time);
+    return stm(this.#ofThisUser(), work, options, this.#time);
   }
 
   increment(key, options = {}) {
-    return increment(this, key, options, this.#time, this.#counters);
+    return this.#calls.increment(key, options);
   }
 
   take(key, options = {}) {
@@ -167,12 +122,14 @@ export class Client {
   }
 
   present(key, value, options = {}) {
-    const parts = { etcd: this, way: this.#way, time: this.#time, closed: this.#ended };
+    const etcd = this.#ofThisUser();
+    const { way, namespace } = etcd.#calls;
+    const parts = { etcd, way, namespace, time: this.#time, closed: etcd.#ended };
     return present(parts, key, value, options);
   }
 
   namespace(prefix) {
-    return new Client(new Namespace(this.#way, prefix), undefined, this.#time, this.#ended, this.#writes);
+    return new Client(this.#way, undefined, this.#time, this.#ended, this.#calls.within(keyOf(prefix)));
   }
 
   async compact(revision, options = {}) {
@@ -181,27 +138,27 @@ export class Client {
   }
 
   async lease(seconds, options = {}) {
-    return Lease.grant(this, this.#time, seconds, options);
+    return Lease.grant(this.#ofThisUser(), this.#time, seconds, options);
   }
 
   resumeLease(id, options = {}) {
-    return resumeLease(this, id, options, this.#time);
+    return resumeLease(this.#ofThisUser(), id, options, this.#time);
   }
 
   acquire(name, options = {}) {
-    return acquire(this, name, options, this.#time);
+    return acquire(this.#ofThisUser(), name, options, this.#time);
   }
 
   resumeLock(name, id, options = {}) {
-    return resumeLock(this, name, id, options, this.#time);
+    return resumeLock(this.#ofThisUser(), name, id, options, this.#time);
   }
 
   lock(name, work, options = {}) {
-    return lock(this, name, work, options, this.#time);
+    return lock(this.#ofThisUser(), name, work, options, this.#time);
   }
 
   campaign(name, value, options = {}) {
-    return campaign(this, name, value, options, this.#time);
+    return campaign(this.#ofThisUser(), name, value, options, this.#time);
   }
 
   leader(name, options = {}) {
@@ -257,13 +214,15 @@ export class Client {
 
   /** Any call of etcd's gateway: `path` is what follows `/v3/`, both messages are in its JSON. */
   async call(path, request = {}, { signal } = {}) {
-    return this.#ask(`/v3/${path}`, request, signal, false);
+    return this.#calls.json(`/v3/${path}`, request, signal, false);
   }
 
   async close() {
     this.#over.abort();
+    this.#calls.close(this.#ownsTime);
+    if (!this.#ownsTime) return;
     this.#closed ??= Promise.all([this.#server?.close(), this.#way.close()]);
-    if (this.#ownsTime) this.#time.end();
+    this.#time.end();
     await this.#closed;
   }
 
@@ -271,31 +230,19 @@ export class Client {
     await this.close();
   }
 
-  #withFullKeys(request) {
-    return this.#way.withFullKeys?.(request) ?? request;
+  // A client for work that outlasts its call, and must not go on as another user.
+  #ofThisUser() {
+    const { users, session } = this.#calls;
+    if (!users) return this;
+    if (this.#pinned?.#calls.session !== session) {
+      const ended = AbortSignal.any([this.#ended, session.ended]);
+      this.#pinned = new Client(this.#way, undefined, this.#time, ended, this.#calls.pinned());
+    }
+    return this.#pinned;
   }
 
   // What changes nothing may be asked twice.
   #read(path, request, { signal } = {}) {
-    return this.#ask(`/v3/${path}`, request, signal, true);
-  }
-
-  async #ask(path, request, signal, again) {
-    const time = this.#time;
-    const until = time.now() + PATIENCE_MS;
-    const pause = pauses(time);
-    for (;;) {
-      signal?.throwIfAborted();
-      if (this.#closed) throw new EtcdError(Code.Canceled, 'this client is closed');
-      try {
-        const answer = await this.#way.call(path, request, signal);
-        if (this.#way.isStore && path === '/v3/kv/range') this.#clusterId = answer.header?.cluster_id;
-        return answer;
-      } catch (error) {
-        const may = error.unsent || (again && error.code === Code.Unavailable);
-        if (!may || time.now() + demandedMs(error) >= until) throw error;
-        await sleep(Math.max(pause.next(), demandedMs(error)), time, signal);
-      }
-    }
+    return this.#calls.json(`/v3/${path}`, request, signal, true);
   }
 }

@@ -5,7 +5,7 @@
 
 import { textFromBase64, toBase64 } from './bytes.js';
 import { Code, EtcdError } from './error.js';
-import { checkOptions, shown } from './options.js';
+import { shown } from './options.js';
 import { pauses, sleep } from './pauses.js';
 import { ttlField, withLeases } from './ttl.js';
 
@@ -36,21 +36,19 @@ export function checkIncrement(key, { by = 1, ttl }) {
 
 /**
  * @param {Caller} etcd
- * @param {import('../index.js').Data} key
- * @param {import('../index.js').IncrementOptions} options
+ * @param {Increment} wanted
  * @param {Time} time
- * @param {import('./turns.js').Turns} turns keeps the increments of one client from conflicting
+ * @param {AbortSignal | undefined} signal
+ * @param {{ counts?: boolean }} host learns whether the server takes increments
  */
-export async function increment(etcd, key, options, time, turns) {
-  checkOptions('increment', options, ['by', 'ttl', 'signal']);
-  const { signal } = options;
-  const wanted = checkIncrement(toBase64(key), options);
-  const request = { ...readOf(wanted.key), [INCREMENT]: wanted };
-  const answer = await etcd.call('kv/txn', request, { signal });
-  if (INCREMENT in answer) return Number(answer[INCREMENT]);
-  const job = (/** @type {boolean} */ hasWaited) =>
-    add(etcd, wanted, time, { signal, read: hasWaited ? undefined : answer });
-  return turns.run(wanted.key, job, signal);
+export async function increment(etcd, wanted, time, signal, host) {
+  const read = await etcd.call(
+    'kv/txn',
+    { ...readOf(wanted.key), [INCREMENT]: wanted },
+    { signal },
+  );
+  host.counts = INCREMENT in read;
+  return host.counts ? Number(read[INCREMENT]) : add(etcd, wanted, time, { signal, read });
 }
 
 /**

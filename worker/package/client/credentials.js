@@ -2,6 +2,7 @@
 
 import { abortable } from './abortable.js';
 import { Code, EtcdError } from './error.js';
+import { keyFromBase64 } from './keys.js';
 import { REAL_TIME } from './time.js';
 
 /**
@@ -14,6 +15,15 @@ import { REAL_TIME } from './time.js';
 /** The time after which a function that has not returned a token is called again. */
 const PATIENCE_MS = 10_000;
 const TOKEN = /^[!-~]+$/;
+/** The time for which the token that has shown a new user serves that user's first request. */
+const FRESH_MS = 1000;
+/** The claims of a JSON Web Token that say who its holder is, for a store, etcd or a proxy. */
+const IDENTITY = ['sub', 'username', 'access', 'prefix', 'kvorum_read_prefix', 'kvorum_claims'];
+const LOGGED_OUT = 'kvorum: the user has logged out';
+
+export const loggedOut = () => new EtcdError(Code.Unauthenticated, LOGGED_OUT);
+/** @param {any} error */
+export const isLogout = (error) => error?.message === LOGGED_OUT;
 
 /**
  * @param {import('./way.js').Way} transport
@@ -34,13 +44,13 @@ export const passwordOf = (transport, { user: name, password }) => ({
 
 /**
  * @param {{ useToken(token: string): void }} gateway
- * @param {import('../index.js').TokenSource} source
+ * @param {() => Promise<unknown>} source
  * @returns {Credentials}
  */
 export const bearerOf = (gateway, source) => ({
   isBearer: true,
   async obtain() {
-    const token = await ask(source);
+    const token = await source();
     if (typeof token !== 'string') {
       const words = `the function token must return a text, and has returned the type ${typeof token}`;
       throw new EtcdError(Code.InvalidArgument, words);
@@ -55,7 +65,42 @@ export const bearerOf = (gateway, source) => ({
   },
 });
 
-/** @param {import('../index.js').TokenSource} source */
+/**
+ * Wraps the application's function, so that it gives tokens of only one user.
+ *
+ * @param {import('../index.js').SessionTokenSource} source
+ * @param {string | undefined} first a token that it has just returned
+ * @param {AbortSignal} ended
+ * @param {(token: string | null) => void} onOtherUser aborts `ended`
+ */
+export function sameUser(source, first, ended, onOtherUser) {
+  let [identity, hadToken] = [identityOf(first), Boolean(first)];
+  let freshUntil = first ? REAL_TIME.now() + FRESH_MS : -Infinity;
+  return async () => {
+    ended.throwIfAborted();
+    const token = REAL_TIME.now() < freshUntil ? first : await abortable(ask(source), ended);
+    const found = identityOf(token);
+    freshUntil = -Infinity;
+    identity ??= found;
+    if (token === null ? hadToken : found && found !== identity) onOtherUser(token ?? null);
+    ended.throwIfAborted();
+    if (token === null) throw loggedOut();
+    hadToken = true;
+    return token;
+  };
+}
+
+/** Who holds a token, if it says so. @param {any} token */
+function identityOf(token) {
+  try {
+    const claims = JSON.parse(keyFromBase64(token.split('.')[1]));
+    return JSON.stringify([claims.kvorum_limits?.holder, ...IDENTITY.map((name) => claims[name])]);
+  } catch {
+    return undefined;
+  }
+}
+
+/** @param {import('../index.js').SessionTokenSource} source */
 async function ask(source) {
   const late = new AbortController();
   const timeout = () => late.abort(new Error(`no result within ${PATIENCE_MS / 1000} s`));

@@ -1,26 +1,27 @@
-// Decodes the answers of etcd's KV service from protobuf, into the objects that messages.js makes of
-// their JSON.
+// Decodes the answers of etcd's KV service: from protobuf here, and from JSON in messages.js.
 
+import { deleteResponse, getResponse, putResponse, txnResponse } from './messages.js';
 import { Reader } from './wire.js';
 
-/** @typedef {(reader: Reader, end: number, asBytes: boolean) => any} Decoder */
-
 /**
- * Decodes the answer for the client's method with this name.
- *
- * @param {keyof typeof DECODERS} name
- * @param {Uint8Array} message
- * @param {unknown} asBytes the option `bytes`
+ * @typedef {{ asBytes?: boolean, prefixBytes?: number }} Form the option `bytes`, and the length of the namespace
+ * @typedef {(reader: Reader, end: number, form: Form) => any} Decoder
  */
-export const decode = (name, message, asBytes) =>
-  DECODERS[name](new Reader(message), message.length, Boolean(asBytes));
+
+const FROM_JSON = { get: getResponse, put: putResponse, delete: deleteResponse, txn: txnResponse };
+
+/** @param {import('./request.js').Method} method @param {any} message @param {Form} form */
+export const decode = (method, message, form) =>
+  message.byteLength === undefined
+    ? FROM_JSON[method](message, form)
+    : DECODERS[method](new Reader(message), message.length, form);
 
 /** @type {Decoder} */
-function get(reader, end, asBytes) {
+function get(reader, end, form) {
   const answer = { revision: 0, kvs: /** @type {object[]} */ ([]), count: 0, more: false };
   for (let field; (field = reader.next(end));) {
     if (field === 1) answer.revision = revision(reader);
-    else if (field === 2) answer.kvs.push(pair(reader, asBytes));
+    else if (field === 2) answer.kvs.push(pair(reader, form));
     else if (field === 3) answer.more = reader.integer() !== 0;
     else if (field === 4) answer.count = reader.integer();
     else reader.skip();
@@ -29,36 +30,36 @@ function get(reader, end, asBytes) {
 }
 
 /** @type {Decoder} */
-function put(reader, end, asBytes) {
+function put(reader, end, form) {
   /** @type {{ revision: number, prevKv?: object }} */
   const answer = { revision: 0 };
   for (let field; (field = reader.next(end));) {
     if (field === 1) answer.revision = revision(reader);
-    else if (field === 2) answer.prevKv = pair(reader, asBytes);
+    else if (field === 2) answer.prevKv = pair(reader, form);
     else reader.skip();
   }
   return answer;
 }
 
 /** @type {Decoder} */
-function deleteRange(reader, end, asBytes) {
+function deleteRange(reader, end, form) {
   const answer = { revision: 0, deleted: 0, prevKvs: /** @type {object[]} */ ([]) };
   for (let field; (field = reader.next(end));) {
     if (field === 1) answer.revision = revision(reader);
     else if (field === 2) answer.deleted = reader.integer();
-    else if (field === 3) answer.prevKvs.push(pair(reader, asBytes));
+    else if (field === 3) answer.prevKvs.push(pair(reader, form));
     else reader.skip();
   }
   return answer;
 }
 
 /** @type {Decoder} */
-function txn(reader, end, asBytes) {
+function txn(reader, end, form) {
   const answer = { revision: 0, succeeded: false, responses: /** @type {object[]} */ ([]) };
   for (let field; (field = reader.next(end));) {
     if (field === 1) answer.revision = revision(reader);
     else if (field === 2) answer.succeeded = reader.integer() !== 0;
-    else if (field === 3) answer.responses.push(operation(reader, asBytes));
+    else if (field === 3) answer.responses.push(operation(reader, form));
     else reader.skip();
   }
   return answer;
@@ -68,10 +69,10 @@ const DECODERS = { get, put, delete: deleteRange, txn };
 /** The decoders of the fields of `ResponseOp`, from field 1. */
 const OPERATIONS = [get, put, deleteRange, txn];
 
-/** Reads a `ResponseOp`, which has exactly one field. @param {Reader} reader @param {boolean} asBytes */
-function operation(reader, asBytes) {
+/** Reads a `ResponseOp`, which has exactly one field. @param {Reader} reader @param {Form} form */
+function operation(reader, form) {
   const decoder = OPERATIONS[reader.next(reader.enter()) - 1];
-  return decoder(reader, reader.enter(), asBytes);
+  return decoder(reader, reader.enter(), form);
 }
 
 /** Reads a header, and returns its revision. @param {Reader} reader */
@@ -84,12 +85,12 @@ function revision(reader) {
   return found;
 }
 
-/** @param {Reader} reader @param {boolean} asBytes */
-function pair(reader, asBytes) {
+/** @param {Reader} reader @param {Form} form */
+function pair(reader, { asBytes, prefixBytes }) {
   /** @type {import('../index.js').KeyValue<any, any>} */
   const kv = { key: '', value: '', createRevision: 0, modRevision: 0, version: 0 };
   for (let field, end = reader.enter(); (field = reader.next(end));) {
-    if (field === 1) kv.key = asBytes ? reader.bytes() : reader.text();
+    if (field === 1) kv.key = asBytes ? reader.bytes(prefixBytes) : reader.text(prefixBytes);
     else if (field === 2) kv.createRevision = reader.integer();
     else if (field === 3) kv.modRevision = reader.integer();
     else if (field === 4) kv.version = reader.integer();

@@ -1,212 +1,178 @@
-// Encodes the calls of etcd's KV service as protobuf, for members in this process.
+// Encodes the requests of request.js for a transport: as protobuf if it takes that, or as etcd's JSON.
 //
-// Only arguments of the usual types are encoded. For all others each function returns undefined, and
-// the call goes as JSON (messages.js). So there is one place that converts or refuses odd arguments.
+// A request with a field of an unusual type always goes as JSON, so that only the member's gateway
+// converts or refuses such fields.
 
-import { endOfPrefix, toBytes } from './bytes.js';
+import { toBase64 } from './bytes.js';
 import { Writer } from './wire.js';
 
-/** @typedef {import('./way.js').Encoded} Encoded */
+/** @typedef {import('./request.js').Request} Request */
 
-/** The byte 0: the first of all keys, or the end of a range that has none. */
-const ALL = new Uint8Array(1);
 const INT64_MAX = 2n ** 63n - 1n;
-/** The deepest nesting of transactions that is encoded here. */
+/** The deepest nesting of transactions that is encoded as protobuf. */
 const DEPTH_MAX = 8;
+/** The fields of a transaction and of its operations that have further messages. */
+const NESTED = /^(compare|success|failure|request_)/;
 
-// The values of etcd's enumerations, and the fields of its oneofs, in the order of their numbers.
-const ORDERS = [undefined, 'ascend', 'descend'];
-const SORT_TARGETS = ['key', 'version', 'create', 'modify', 'value'];
-const RESULTS = ['=', '>', '<', '!='];
-const COMPARE_TARGETS = ['version', 'createRevision', 'modRevision', 'value', 'lease'];
-const OPERATIONS = [undefined, 'get', 'put', 'delete', 'txn'];
-const TXN_PARTS = ['if', 'then', 'else'];
+// The values of etcd's enumerations, in the order of their numbers.
+const ORDERS = ['NONE', 'ASCEND', 'DESCEND'];
+const SORT_TARGETS = ['KEY', 'VERSION', 'CREATE', 'MOD', 'VALUE'];
+const RESULTS = ['EQUAL', 'GREATER', 'LESS', 'NOT_EQUAL'];
+const COMPARE_TARGETS = ['VERSION', 'CREATE', 'MOD', 'VALUE', 'LEASE'];
 
-const PATHS = {
-  get: '/etcdserverpb.KV/Range',
-  put: '/etcdserverpb.KV/Put',
-  delete: '/etcdserverpb.KV/DeleteRange',
-  txn: '/etcdserverpb.KV/Txn',
+export const METHODS = {
+  get: { path: '/v3/kv/range', grpc: '/etcdserverpb.KV/Range', write: get },
+  put: { path: '/v3/kv/put', grpc: '/etcdserverpb.KV/Put', write: put },
+  delete: { path: '/v3/kv/deleterange', grpc: '/etcdserverpb.KV/DeleteRange', write: deleteRange },
+  txn: { path: '/v3/kv/txn', grpc: '/etcdserverpb.KV/Txn', write: txn },
 };
 
 /**
- * Encodes a call from the arguments of the client's method with this name.
- *
- * @param {keyof typeof PATHS} name
- * @param {unknown[]} args
- * @returns {Encoded | undefined}
+ * @param {import('./request.js').Method} method
+ * @param {Request} request
+ * @param {boolean} [takesProtobuf]
+ * @returns {import('./way.js').Encoded}
  */
-export function encode(name, args) {
-  // A caller's encoder must run only once. So in a transaction, encoders wait for a second pass, when
-  // all arguments are known to be usual.
-  for (let runsEncoders = name !== 'txn'; ; runsEncoders = true) {
-    const writer = new RequestWriter(runsEncoders);
-    const isUsual = name === 'txn' ? txn(writer, args[0], 1) : simple(writer, name, args);
+export function encode(method, request, takesProtobuf) {
+  const { path, grpc, write } = METHODS[method];
+  if (takesProtobuf) {
+    const writer = new Writer();
+    const isUsual = write(writer, request, 1);
     const message = writer.finish();
-    if (!isUsual) return undefined;
-    if (!writer.lacksValues) return { path: PATHS[name], message };
+    if (isUsual) return { path: grpc, message };
   }
+  return { path, message: toJson(request) };
 }
 
-class RequestWriter extends Writer {
-  #runsEncoders;
-  lacksValues = false;
-
-  /** @param {boolean} runsEncoders */
-  constructor(runsEncoders) {
-    super();
-    this.#runsEncoders = runsEncoders;
+/** @param {Request} request or a part of one @returns {any} */
+export function toJson(request) {
+  if (Array.isArray(request)) return request.map(toJson);
+  /** @type {Request} */
+  const json = {};
+  for (const name in request) {
+    const field = request[name];
+    if (field === undefined) continue;
+    if (name === 'key' || name === 'range_end') json[name] = btoa(field);
+    else if (name === 'value') json[name] = toBase64(field);
+    else json[name] = NESTED.test(name) ? toJson(field) : field;
   }
-
-  /** @param {number} field @param {import('../index.js').ValueType<unknown>} type @param {unknown} value */
-  typed(field, type, value) {
-    if (this.#runsEncoders) {
-      const encoded = type.encode(value);
-      this.bytes(field, typeof encoded === 'string' ? encoded : toBytes(encoded));
-    } else {
-      this.lacksValues = true;
-    }
-  }
+  return json;
 }
 
-// Each of the following functions writes fields, and returns whether its arguments were usual.
+// Each of the following functions writes fields, and returns whether their types were usual.
 
-/** @param {RequestWriter} writer @param {string} name @param {any[]} args */
-function simple(writer, name, args) {
-  const given = args[name === 'put' ? 2 : 1];
-  const options = given === undefined ? {} : given;
-  if (!isObject(options)) return false;
-  if (name === 'put') return put(writer, args[0], args[1], options);
-  if (name === 'get') return get(writer, args[0], options);
-  return range(writer, 1, 2, args[0], options) && flag(writer, 3, options.prevKv);
+/** @param {Writer} writer @param {Request} request */
+function put(writer, request) {
+  writer.key(1, request.key);
+  if (request.value !== undefined) writer.bytes(2, request.value);
+  return (
+    lease(writer, 3, request.lease) &&
+    flag(writer, 4, request.prev_kv) &&
+    flag(writer, 5, request.ignore_value) &&
+    flag(writer, 6, request.ignore_lease)
+  );
 }
 
-/** @param {RequestWriter} writer @param {unknown} key @param {unknown} value @param {any} options */
-function put(writer, key, value, options) {
-  const isUsual =
-    options.ttl === undefined &&
-    data(writer, 1, key) &&
-    lease(writer, 3, options.lease) &&
-    flag(writer, 4, options.prevKv) &&
-    flag(writer, 5, options.ignoreValue) &&
-    flag(writer, 6, options.ignoreLease);
-  if (!isUsual || (value === undefined && options.ignoreValue)) return isUsual;
-  if (!options.as) return data(writer, 2, value);
-  writer.typed(2, options.as, value);
-  return true;
+/** @param {Writer} writer @param {Request} request */
+function get(writer, request) {
+  return (
+    range(writer, 1, 2, request) &&
+    integer(writer, 3, request.limit) &&
+    integer(writer, 4, request.revision) &&
+    choice(writer, 5, ORDERS, request.sort_order) &&
+    choice(writer, 6, SORT_TARGETS, request.sort_target) &&
+    flag(writer, 7, request.serializable) &&
+    flag(writer, 8, request.keys_only) &&
+    flag(writer, 9, request.count_only) &&
+    integer(writer, 10, request.min_mod_revision) &&
+    integer(writer, 11, request.max_mod_revision) &&
+    integer(writer, 12, request.min_create_revision) &&
+    integer(writer, 13, request.max_create_revision)
+  );
 }
 
-/** @param {RequestWriter} writer @param {unknown} key @param {any} options */
-const get = (writer, key, options) =>
-  range(writer, 1, 2, key, options) &&
-  integer(writer, 3, options.limit) &&
-  integer(writer, 4, options.revision) &&
-  choice(writer, 5, ORDERS, options.order) &&
-  choice(writer, 6, SORT_TARGETS, options.sortBy) &&
-  flag(writer, 7, options.serializable) &&
-  flag(writer, 8, options.keysOnly) &&
-  flag(writer, 9, options.countOnly) &&
-  integer(writer, 10, options.minModRevision) &&
-  integer(writer, 11, options.maxModRevision) &&
-  integer(writer, 12, options.minCreateRevision) &&
-  integer(writer, 13, options.maxCreateRevision);
+/** @param {Writer} writer @param {Request} request */
+function deleteRange(writer, request) {
+  return range(writer, 1, 2, request) && flag(writer, 3, request.prev_kv);
+}
 
-/** @param {RequestWriter} writer @param {any} parts @param {number} depth @returns {boolean} */
-function txn(writer, parts, depth) {
-  if (!isObject(parts) || depth > DEPTH_MAX) return false;
-  if (!Object.keys(parts).every((name) => TXN_PARTS.includes(name))) return false;
-  return TXN_PARTS.every((name, index) => {
-    const items = parts[name] ?? [];
-    if (!Array.isArray(items)) return false;
-    for (const item of items) {
-      if (!isObject(item)) return false;
-      const start = writer.open(index + 1);
-      if (!(name === 'if' ? compare(writer, item) : operation(writer, item, depth))) return false;
-      writer.close(start);
-    }
+/** @param {Writer} writer @param {Request} request @param {number} depth @returns {boolean} */
+function txn(writer, request, depth) {
+  if (depth > DEPTH_MAX) return false;
+  return [request.compare, request.success, request.failure].every((items = [], index) => {
+    for (const item of items)
+      if (!nested(writer, index + 1, index === 0 ? compare : operation, item, depth)) return false;
     return true;
   });
 }
 
-/** @param {RequestWriter} writer @param {any} condition */
+/** @param {Writer} writer @param {Request} condition */
 function compare(writer, condition) {
-  const [target, other] = COMPARE_TARGETS.filter((name) => condition[name] !== undefined);
-  if (target === undefined || other !== undefined) return false;
-  const write = target === 'value' ? data : target === 'lease' ? lease : integer;
+  if (condition.value !== undefined) writer.bytes(7, condition.value);
   return (
-    choice(writer, 1, RESULTS, condition.is) &&
-    choice(writer, 2, COMPARE_TARGETS, target) &&
-    range(writer, 3, 64, condition.key, condition) &&
-    write(writer, 4 + COMPARE_TARGETS.indexOf(target), condition[target])
+    choice(writer, 1, RESULTS, condition.result) &&
+    choice(writer, 2, COMPARE_TARGETS, condition.target) &&
+    range(writer, 3, 64, condition) &&
+    integer(writer, 4, condition.version) &&
+    integer(writer, 5, condition.create_revision) &&
+    integer(writer, 6, condition.mod_revision) &&
+    lease(writer, 8, condition.lease)
   );
 }
 
-/** @param {RequestWriter} writer @param {any} item @param {number} depth */
-function operation(writer, item, depth) {
-  const names = Object.keys(item);
-  const name = names[0];
-  const field = OPERATIONS.indexOf(name);
-  if (names.length !== 1 || field < 1) return false;
-  const args = item[name];
+/** @param {Writer} writer @param {Request} op @param {number} depth */
+function operation(writer, op, depth) {
+  return (
+    nested(writer, 1, get, op.request_range, depth) ||
+    nested(writer, 2, put, op.request_put, depth) ||
+    nested(writer, 3, deleteRange, op.request_delete_range, depth) ||
+    nested(writer, 4, txn, op.request_txn, depth + 1)
+  );
+}
+
+/**
+ * @param {Writer} writer
+ * @param {number} field
+ * @param {typeof txn} write
+ * @param {Request | undefined} message
+ * @param {number} depth
+ */
+function nested(writer, field, write, message, depth) {
+  if (!message) return false;
   const start = writer.open(field);
-  const isUsual =
-    name === 'txn'
-      ? txn(writer, args, depth + 1)
-      : Array.isArray(args)
-        ? simple(writer, name, args)
-        : name !== 'put' && simple(writer, name, [args]);
+  const isUsual = write(writer, message, depth);
   writer.close(start);
   return isUsual;
 }
 
-/**
- * @param {RequestWriter} writer
- * @param {number} keyField
- * @param {number} endField
- * @param {any} key
- * @param {any} options
- */
-function range(writer, keyField, endField, key, { prefix, fromKey, rangeEnd }) {
-  const isAll = key === '' && (prefix || fromKey);
-  if (!data(writer, keyField, isAll ? ALL : key)) return false;
-  if (prefix) return data(writer, endField, isAll ? ALL : endOfPrefix(key));
-  if (fromKey) return data(writer, endField, ALL);
-  return rangeEnd === undefined || data(writer, endField, rangeEnd);
-}
-
-/** @param {RequestWriter} writer @param {number} field @param {unknown} value */
-function data(writer, field, value) {
-  if (typeof value !== 'string' && !(value instanceof Uint8Array)) return false;
-  writer.bytes(field, value);
+/** @param {Writer} writer @param {number} keyField @param {number} endField @param {Request} request */
+function range(writer, keyField, endField, { key, range_end: end }) {
+  writer.key(keyField, key);
+  if (end) writer.key(endField, end);
   return true;
 }
 
-/** @param {RequestWriter} writer @param {number} field @param {any} value */
+/** @param {Writer} writer @param {number} field @param {any} value */
 function integer(writer, field, value) {
   if (!Number.isSafeInteger(value) || value < 0) return value === undefined;
   writer.integer(field, value);
   return true;
 }
 
-/** @param {RequestWriter} writer @param {number} field @param {unknown} value */
+/** @param {Writer} writer @param {number} field @param {unknown} value */
 function flag(writer, field, value) {
   if (value === true) writer.integer(field, 1);
   return value === undefined || typeof value === 'boolean';
 }
 
-/** @param {RequestWriter} writer @param {number} field @param {unknown[]} names @param {unknown} name */
+/** @param {Writer} writer @param {number} field @param {unknown[]} names @param {unknown} name */
 const choice = (writer, field, names, name) =>
   name === undefined || integer(writer, field, names.indexOf(name));
 
-/** @param {RequestWriter} writer @param {number} field @param {any} value a lease, or its ID */
-function lease(writer, field, value) {
-  if (value === undefined) return true;
-  const id = isObject(value) ? value.id : value;
-  if (typeof id !== 'string') return id !== undefined && integer(writer, field, id);
+/** @param {Writer} writer @param {number} field @param {unknown} id */
+function lease(writer, field, id) {
+  if (typeof id !== 'string') return integer(writer, field, id);
   if (!/^\d{1,19}$/.test(id) || BigInt(id) > INT64_MAX) return false;
   writer.bigint(field, BigInt(id));
   return true;
 }
-
-/** @param {unknown} value @returns {value is Record<string, any>} */
-const isObject = (value) => typeof value === 'object' && value !== null;

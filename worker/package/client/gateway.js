@@ -1,8 +1,9 @@
 // The way to a server: etcd's JSON gateway, by HTTP. Of several servers one is asked, and the next
 // when that one cannot be reached, or has stalled.
 
-import { CHANNEL, OFFER } from './channel.js';
+import { CHANNEL, OFFER } from './protocol.js';
 import { Code, EtcdError } from './error.js';
+import { isPiece } from './pieces.js';
 import { PRESENT } from './presence.js';
 import { ALIVE, HEARTBEAT, PING, Pulse } from './pulse.js';
 import { bodyOf } from './request-id.js';
@@ -24,7 +25,6 @@ const ANY_KEY = 'AA==';
 const REASON_MS = 2000;
 
 export class Gateway {
-  reorders = true;
   isStore = false;
   offersSocket = false;
   #health = new Health(async (server, waiter, signal) => (
@@ -270,7 +270,7 @@ export class Gateway {
       socket.onmessage = ({ data }) => {
         hasOpened = true;
         this.isStore ||= data === ALIVE;
-        if (path === CHANNEL && data[0] !== '{') say({});
+        if (path === CHANNEL && data[0] !== '{') say(isPiece(data) ? { result: data } : {});
         else if (data === ALIVE) pulse.expect(() => socket.send(PING));
         else if (data.startsWith('{"acknowledge"')) socket.send(data);
         else say(JSON.parse(data));

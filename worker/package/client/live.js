@@ -8,10 +8,12 @@
 // transaction. A pair whose value cannot be decoded is reported, and left out. overlay.js has the
 // client's own writes.
 
-import { compare, toBytes, toText } from './bytes.js';
+import { toText } from './bytes.js';
+import { merged } from './entries.js';
 import { Code, EtcdError } from './error.js';
+import { keyOf } from './keys.js';
 import { shown } from './options.js';
-import { Overlay, setEntry } from './overlay.js';
+import { Overlay } from './overlay.js';
 import { oversizedRevision } from './oversized.js';
 import { Retries, checkHandlers } from './retries.js';
 import { REAL_TIME } from './time.js';
@@ -20,14 +22,14 @@ import { typed } from './values.js';
 /** @typedef {import('../index.js').KeyValue<any, any>} Pair */
 /** @typedef {import('../index.js').KeyValue<Uint8Array>} Raw */
 /** @typedef {import('../index.js').WatchEvent<Uint8Array>} RawEvent */
-/** @typedef {import('./overlay.js').Entry} Entry */
+/** @typedef {import('./entries.js').Entry} Entry */
 
 /**
  * @typedef {object} Source
  * @property {(signal: AbortSignal, last?: number) => Promise<{ revision: number, kvs: Raw[] }>} read
- * @property {(revision: number, signal: AbortSignal, retries: Retries) => AsyncIterable<RawEvent[]>} watch
- * @property {() => import('./overlay.js').Scope} scope
- * @property {boolean} isRemote
+ * @property {(revision: number, signal: AbortSignal, retries: Retries, missedMax: () => number) => AsyncIterable<RawEvent[]>} watch
+ * @property {() => import('./keys.js').Range} range
+ * @property {import('./calls.js').Calls} calls
  * @property {AbortSignal} closed is aborted when the client is closed
  * @property {import('./time.js').Time} time
  */
@@ -54,6 +56,8 @@ const RETRYABLE = new Set([
 const SPARE_KEYS = 8;
 /** The time after which a read from a server counts as stalled. It doubles with each such read. */
 const READ_MS = 30_000;
+/** After a break, the keys are read again if so many revisions are missing, and one for so many keys. */
+const [MISSED_REVISIONS, KEYS_PER_REVISION] = [32, 100];
 
 export class Live {
   #source;
@@ -69,13 +73,17 @@ export class Live {
   #value;
   /** The revision of the entries; -1 before the first read. */
   #revision = -1;
-  /** @type {Uint8Array | undefined} With `last`, the key below which the entries are incomplete. */
+  /** @type {string | undefined} With `last`, the key below which the entries are incomplete. */
   #floor;
   #capacity;
   #readMs = READ_MS;
   /** @type {Overlay | undefined} */
   #overlay;
   #status = { connected: false, pending: 0 };
+  /** The session of the user who has read the entries. */
+  #session;
+  /** @type {(() => void) | undefined} Set while it hears of changes of the user. */
+  #ignoreUsers;
 
   /**
    * @param {Source} source
@@ -84,16 +92,18 @@ export class Live {
   constructor(source, options) {
     checkHandlers(options);
     this.#source = source;
-    this.#options = options;
-    const { last, initial, optimistic } = options;
+    this.#session = source.calls.session;
+    const { last, initial, optimistic = this.#session.isInteractive } = options;
+    this.#options = { ...options, optimistic };
     if (last !== undefined && !(Number.isSafeInteger(last) && last >= 1))
       throw new RangeError(`last is a whole number of keys, at least 1, and not ${shown(last)}`);
     this.#capacity = last && last + SPARE_KEYS;
     this.#value = initial;
-    if (optimistic && initial) this.#entries = initial.map((kv) => ({ key: toBytes(kv.key), kv }));
+    if (optimistic && initial) this.#entries = initial.map((kv) => ({ key: this.#keyOf(kv), kv }));
   }
 
   get value() {
+    this.#dropIfOtherUser();
     return this.#value;
   }
 
@@ -167,13 +177,38 @@ export class Live {
   #startOrStop() {
     queueMicrotask(() => {
       if (this.#listeners.size === 0) {
+        this.#ignoreUsers?.();
+        this.#ignoreUsers = undefined;
         this.#following?.abort();
         this.#stop();
       } else if (!this.#following) {
+        this.#ignoreUsers ??= this.#source.calls.users?.onChange(() => this.#dropIfOtherUser());
+        this.#dropIfOtherUser();
         this.#following = new AbortController();
         this.#follow(this.#following);
       }
     });
+  }
+
+  #dropIfOtherUser() {
+    const { session } = this.#source.calls;
+    if (session === this.#session) return;
+    this.#session = session;
+    this.#following?.abort();
+    this.#stop();
+    this.#clear();
+    this.#report(false);
+    this.#startOrStop();
+  }
+
+  #clear() {
+    [this.#entries, this.#revision] = [[], -1];
+    if (this.#value) this.#publish();
+  }
+
+  /** @param {Pair} kv */
+  #keyOf({ key }) {
+    return this.#source.calls.namespace + keyOf(key);
   }
 
   #stop() {
@@ -185,7 +220,8 @@ export class Live {
 
   /** @param {AbortController} controller */
   async #follow(controller) {
-    const { closed, time } = this.#source;
+    const { calls, range, watch, closed, time } = this.#source;
+    const missedMax = () => MISSED_REVISIONS + this.#entries.length / KEYS_PER_REVISION;
     const { signal: userSignal } = this.#options;
     const signal = AbortSignal.any([
       controller.signal,
@@ -202,7 +238,7 @@ export class Live {
       try {
         signal.throwIfAborted();
         if (!this.#overlay && (this.#options.optimistic || this.#options.onStatus)) {
-          this.#overlay = new Overlay(this.#source.scope(), (isCall) => this.#showWrites(isCall));
+          this.#overlay = new Overlay(calls, range(), (isCall) => this.#showWrites(isCall));
           this.#showWrites(false);
         }
         const dropAnswered = this.#overlay?.beforeRead();
@@ -211,8 +247,8 @@ export class Live {
         retries.succeeded();
         dropAnswered?.();
         this.#replace(kvs, revision);
-        for await (const events of this.#source.watch(revision + 1, signal, retries))
-          if (!this.#apply(events)) break;
+        for await (const events of watch(revision + 1, signal, retries, missedMax))
+          if (signal.aborted || !this.#apply(events)) break;
       } catch (error) {
         const { code, message } = Object(error);
         // After a compaction, a restore or a revision that is too large, the next read mends everything.
@@ -237,24 +273,33 @@ export class Live {
     this.#stop();
     this.#report(false);
     const listeners = [...this.#listeners];
+    const { onEnd, signal } = this.#options;
     const isClosed = this.#source.closed.aborted;
+    if (onEnd && !isClosed && !signal?.aborted) {
+      this.#clear();
+      queueMicrotask(() => onEnd(/** @type {Error} */ (error)));
+      // The subscribers stay, for the next user.
+      for (const { end } of listeners) queueMicrotask(end);
+      return;
+    }
     this.#listeners.clear();
+    this.#startOrStop();
     for (const { fail, end } of listeners) queueMicrotask(() => (isClosed ? end() : fail(error)));
   }
 
   /** @param {AbortSignal} signal */
   async #read(signal) {
-    if (!this.#source.isRemote) return this.#source.read(signal, this.#capacity);
+    const { way } = this.#session;
+    if (way.url === undefined) return this.#source.read(signal, this.#capacity);
     const late = new AbortController();
-    const timer = REAL_TIME.setTimeout(() => {
-      late.abort(
-        new EtcdError(
-          Code.Unavailable,
-          `kvorum: a read has had no answer for ${this.#readMs / 1000} s`,
-        ),
-      );
+    const check = () => {
+      // A socket sees whether an answer makes progress.
+      if (way.ordersAll) return void (timer = REAL_TIME.setTimeout(check, this.#readMs));
+      const text = `kvorum: a read has had no answer for ${this.#readMs / 1000} s`;
       this.#readMs *= 2;
-    }, this.#readMs);
+      return late.abort(new EtcdError(Code.Unavailable, text));
+    };
+    let timer = REAL_TIME.setTimeout(check, this.#readMs);
     const answer = this.#source.read(AbortSignal.any([signal, late.signal]), this.#capacity);
     return answer.finally(() => REAL_TIME.clearTimeout(timer));
   }
@@ -267,9 +312,12 @@ export class Live {
     const known = new Map(confirmed.map((kv) => [fingerprint(kv, as), kv]));
     this.#entries = kvs.map((raw) => {
       const kv = this.#decode(raw);
-      return { key: raw.key, kv: kv && (known.get(fingerprint(kv, as)) ?? kv) };
+      return {
+        key: this.#keyOf(raw),
+        kv: (kv && known.size > 0 && known.get(fingerprint(kv, as))) || kv,
+      };
     });
-    this.#floor = kvs.length === this.#capacity ? kvs[0].key : undefined;
+    this.#floor = kvs.length === this.#capacity ? this.#entries[0].key : undefined;
     this.#revision = revision;
     this.#isCurrent = true;
     this.#publish();
@@ -278,13 +326,12 @@ export class Live {
   /** Returns false if too few of the last keys would be left. @param {RawEvent[]} events */
   #apply(events) {
     const capacity = this.#capacity ?? Infinity;
-    const entries = this.#floor ? [...this.#entries] : this.#entries;
-    for (const { type, ...kv } of events) {
-      if (this.#floor && compare(kv.key, this.#floor) < 0) continue;
-      setEntry(entries, kv.key, () =>
-        type === 'put' ? { key: kv.key, kv: this.#decode(kv) } : undefined,
-      );
-    }
+    const changes = events
+      .map((event) => ({ key: this.#keyOf(event), event }))
+      .filter(({ key }) => key >= (this.#floor ?? ''));
+    const entries = merged(this.#entries, changes, ({ key, event: { type, ...kv } }) =>
+      type === 'put' ? { key, kv: this.#decode(kv) } : undefined,
+    );
     if (this.#floor && entries.length < capacity - SPARE_KEYS) return false;
     if (entries.splice(0, entries.length - capacity).length > 0) this.#floor = entries[0].key;
     this.#entries = entries;
@@ -347,8 +394,7 @@ export class Live {
   }
 
   /**
-   * Decodes a pair for the caller. An `Entry` also keeps the raw key, because two keys that are not
-   * valid UTF-8 may decode to the same string. Returns nothing for a value of another type.
+   * Decodes a pair for the caller. Returns nothing for a value of another type.
    *
    * @param {Raw} kv
    */

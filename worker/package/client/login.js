@@ -6,7 +6,8 @@
 // A refused call had no effect, so any call can be repeated.
 
 import { abortable } from './abortable.js';
-import { bearerOf, passwordOf } from './credentials.js';
+import { CHANNEL } from './protocol.js';
+import { bearerOf, isLogout, passwordOf } from './credentials.js';
 import { Code, EtcdError } from './error.js';
 import { routine } from './retries.js';
 import { REAL_TIME } from './time.js';
@@ -43,7 +44,7 @@ export const loggedIn = (transport, user, token) =>
  * Lets a gateway get its bearer tokens from a function, if there is one.
  *
  * @param {Way & { useToken(token: string): void }} gateway
- * @param {import('../index.js').TokenSource | undefined} source
+ * @param {(() => Promise<unknown>) | undefined} source
  * @returns {Way}
  */
 export const renewing = (gateway, source) =>
@@ -60,6 +61,8 @@ class Login {
   /** The renewals since a token was last accepted, and the time of the first of them. */
   #unaccepted = { count: 0, since: 0 };
   #wasAccepted = false;
+  /** The calls that were refused, and have not ended. A new call could overtake them. */
+  #repeated = 0;
 
   /**
    * @param {Way} transport
@@ -80,8 +83,8 @@ class Login {
     return this.#transport.isStore;
   }
 
-  get reorders() {
-    return this.#transport.reorders;
+  get keepsOrder() {
+    return this.#transport.keepsOrder && this.#repeated === 0 && !this.#pending;
   }
 
   get takesProtobuf() {
@@ -97,8 +100,10 @@ class Login {
       answer = await this.#transport.call(path, request, signal, this.#userToken(user));
     } catch (error) {
       if (!this.#isRefusal(error)) throw this.#notRefused(error);
-      await abortable(this.#renew(used), signal);
-      answer = await this.#transport.call(path, request, signal, this.#userToken(user));
+      this.#repeated += 1;
+      answer = await abortable(this.#renew(used), signal)
+        .then(() => this.#transport.call(path, request, signal, this.#userToken(user)))
+        .finally(() => (this.#repeated -= 1));
     }
     this.#noteAccepted();
     return answer;
@@ -106,16 +111,21 @@ class Login {
 
   /** @type {Way['stream']} */
   stream(path, request, { hear, lost }, user) {
+    // The application checks its user again for each socket of a store.
+    const asksFirst = path === CHANNEL && this.#credentials?.isBearer;
+    if (asksFirst && !this.#lacksToken) this.#current = {};
     const used = this.#current;
     // Reporting the stream as lost makes its owner reopen it, with the new token.
     const again = () =>
       lost(routine(new EtcdError(Code.Unavailable, 'the client needed a new token')));
     const failed = (/** @type {any} */ error) =>
-      error.code === Code.Unauthenticated && !this.#givesUp ? again() : lost(error);
+      error.code === Code.Unauthenticated && !this.#givesUp && !isLogout(error)
+        ? again()
+        : lost(error);
     let isRefused = false;
     const refused = (/** @type {Error} */ error) => {
       isRefused = true;
-      if (!this.#givesUp) return void this.#renew(used).then(again, failed);
+      if (!this.#givesUp) return asksFirst ? again() : void this.#renew(used).then(again, failed);
       // A later call or stream asks the function again.
       if (this.#current === used) this.#current = {};
       return lost(new EtcdError(Code.Unauthenticated, error.message));
@@ -199,7 +209,7 @@ class Login {
    * @param {{ token?: string }} stale
    */
   async #renew(stale) {
-    if (this.#current !== stale) return;
+    if (this.#current !== stale && !this.#lacksToken) return;
     this.#pending ??= this.#obtain().finally(() => {
       this.#pending = undefined;
     });

@@ -1,108 +1,30 @@
-// Wraps a transport (the type `Way`) and confines it to a key prefix. As in etcd's own client, the
-// prefix is added to the keys in requests, and removed from the keys in answers.
+// A namespace for the messages of `call`, which are in etcd's JSON. As in etcd's own client, the prefix
+// is added to the keys in requests, and removed from the keys in answers.
 //
 //   put color ──► put app/color          color = red ◄── app/color = red
 
-import { endOfPrefix, fromBase64, toBase64, toBytes } from './bytes.js';
-import { concat } from './protobuf.js';
+import { fromBase64 } from './bytes.js';
+import { keyOf, prefixed, prefixedEnd } from './keys.js';
 
-/** @typedef {import('./way.js').Way} Way */
+/** @typedef {import('./keys.js').Key} Key */
 
-// The calls whose keys get the prefix. A grant may carry a write: see ttl.js.
-const HAS_KEYS =
-  /^\/v3\/(kv\/(range|put|deleterange|txn)|lease\/grant|watch|kvorum\/(present|leave))$/;
-// The byte 0 in base64. As the end of a range, it means that the range has no end.
-const NO_END = 'AA==';
+const HAS_KEYS = /^\/v3\/(kv\/(range|put|deleterange|txn)|watch|kvorum\/(present|leave))$/;
 
-/** @implements {Way} */
-export class Namespace {
-  #transport;
-  #prefix;
+/** @param {Key} namespace @param {string} path @param {object} request */
+export function addPrefixes(namespace, path, request) {
+  if (!namespace || !HAS_KEYS.test(path)) return request;
+  return mapStrings(request, (name, text) => {
+    if (!['key', 'range_end', 'rangeEnd'].includes(name)) return text;
+    return btoa((name === 'key' ? prefixed : prefixedEnd)(namespace, keyOf(fromBase64(text))));
+  });
+}
 
-  /**
-   * @param {Way} transport
-   * @param {import('../index.js').Data} prefix
-   */
-  constructor(transport, prefix) {
-    this.#transport = transport;
-    this.#prefix = toBytes(prefix);
-  }
-
-  get url() {
-    return this.#transport.url;
-  }
-
-  get isStore() {
-    return this.#transport.isStore;
-  }
-
-  /** The prefix with those of the namespaces around this one. @returns {Uint8Array} */
-  get fullPrefix() {
-    const outer = this.#transport;
-    return outer instanceof Namespace ? concat([outer.fullPrefix, this.#prefix]) : this.#prefix;
-  }
-
-  /** A request with its keys as the server gets them. @param {object} request @returns {any} */
-  withFullKeys(request) {
-    const [outer, prefixed] = [this.#transport, this.#addPrefixes(request)];
-    return outer instanceof Namespace ? outer.withFullKeys(prefixed) : prefixed;
-  }
-
-  /** @type {Way['call']} */
-  async call(path, request, ...args) {
-    if (!HAS_KEYS.test(path)) return this.#transport.call(path, request, ...args);
-    const answer = await this.#transport.call(path, this.#addPrefixes(request), ...args);
-    return this.#stripPrefixes(answer);
-  }
-
-  /** @type {Way['stream']} */
-  stream(path, request, { hear, lost }, ...args) {
-    if (!HAS_KEYS.test(path)) return this.#transport.stream(path, request, { hear, lost }, ...args);
-    const onAnswer = (/** @type {object} */ answer) => hear(this.#stripPrefixes(answer));
-    const prefixed = this.#addPrefixes(request);
-    return this.#transport.stream(path, prefixed, { hear: onAnswer, lost }, ...args);
-  }
-
-  /** @param {number} delta */
-  hold(delta) {
-    this.#transport.hold(delta);
-  }
-
-  // The underlying transport stays open, because other clients may share it.
-  async close() {}
-
-  /**
-   * Adds the prefix to the keys in a request or a part of it.
-   *
-   * @param {any} part
-   * @returns {any}
-   */
-  #addPrefixes(part) {
-    return mapStrings(part, (name, text) => {
-      if (name === 'key') return this.#prefixed(text);
-      if (name !== 'range_end' && name !== 'rangeEnd') return text;
-      return text === NO_END ? toBase64(endOfPrefix(this.#prefix)) : this.#prefixed(text);
-    });
-  }
-
-  /**
-   * Removes the prefix from the keys in an answer or a part of it.
-   *
-   * @param {any} part
-   * @returns {any}
-   */
-  #stripPrefixes(part) {
-    return mapStrings(part, (name, text) =>
-      name === 'key' ? toBase64(fromBase64(text).subarray(this.#prefix.length)) : text,
-    );
-  }
-
-  /** @param {string} key */
-  #prefixed(key) {
-    // An empty key is not changed, so that etcd refuses it.
-    if (key === '') return key;
-    return toBase64(concat([this.#prefix, fromBase64(key)]));
-  }
+/** @param {Key} namespace @param {string} path @param {object} answer */
+export function stripPrefixes(namespace, path, answer) {
+  if (!namespace || !HAS_KEYS.test(path)) return answer;
+  return mapStrings(answer, (name, text) =>
+    name === 'key' ? btoa(atob(text).slice(namespace.length)) : text,
+  );
 }
 
 /**

@@ -5,70 +5,44 @@
 //
 // The answer and the event may come in either order. A write stays until both have, so nothing flickers.
 
-import { compare, fromBase64 } from './bytes.js';
-import { concat } from './protobuf.js';
+import { toBytes } from './bytes.js';
+import { decode } from './decode.js';
+import { merged } from './entries.js';
+import { bytesOfKey, contains, overlap } from './keys.js';
 
 /**
- * @typedef {{ key: Uint8Array, kv: import('../index.js').KeyValue<any, any> | undefined }} Entry `kv` is missing if it cannot be decoded
- * @typedef {{ key: Uint8Array, end?: Uint8Array }} Range with full keys
- * @typedef {Range & { value?: Uint8Array, entry?: Entry, revision?: number, mayLackEvent?: boolean }} Change
- * @typedef {import('./own-writes.js').Write} Write
- *
- * @typedef {object} Scope
- * @property {import('./own-writes.js').OwnWrites} writes
- * @property {Write['request']} range that of the view, with full keys
- * @property {Uint8Array} prefix that of the view's namespace
+ * @typedef {import('./entries.js').Entry} Entry
+ * @typedef {import('./keys.js').Range} Range
+ * @typedef {import('./write.js').Write} Write
+ * @typedef {Range & { number: number, value?: string | Uint8Array, entry?: Entry, revision?: number, mayLackEvent?: boolean }} Change
  */
 
-/** @param {Write['request']} request @returns {Range} */
-export const rangeOf = ({ key, range_end: end }) => ({
-  key: fromBase64(key),
-  end: end ? fromBase64(end) : undefined,
-});
-
-/** @param {Range} range @param {Uint8Array} other */
-function contains({ key, end }, other) {
-  if (!end) return compare(key, other) === 0;
-  return (
-    compare(key, other) <= 0 && (compare(other, end) < 0 || (end.length === 1 && end[0] === 0))
-  );
-}
-
-/** @param {Range} one @param {Range} other */
-export const overlap = (one, other) => contains(one, other.key) || contains(other, one.key);
-
 export class Overlay {
-  #prefix;
-  /** @type {Change[]} In the order of their calls. */
-  #changes = [];
+  #prefixBytes;
+  /** @type {Map<Write, Change[]>} The writes without an answer. */
+  #pending = new Map();
+  /** @type {Map<string, Change[]>} The changes of single keys, in the order of their calls. */
+  #byKey = new Map();
+  /** @type {Set<Change>} The deletions of ranges. */
+  #ranges = new Set();
+  /** @type {Set<Change>} */
+  #answered = new Set();
 
-  /** @param {Scope} scope @param {(isCall: boolean) => void} changed */
-  constructor({ writes, range, prefix }, changed) {
-    const view = rangeOf(range);
-    this.#prefix = prefix;
-    this.stop = writes.observe(({ request, outcome }) => {
-      /** @type {Change} */
-      const change = rangeOf(request);
-      if (request.ignore_value) return;
-      if (!overlap(view, change)) return;
-      if (request.value !== undefined) change.value = fromBase64(request.value);
-      this.#changes.push(change);
-      const confirm = (/** @type {any} */ { header, deleted }) => {
-        change.revision = Number(header?.revision ?? 0);
-        change.mayLackEvent = !change.value && (!Number(deleted) || Boolean(change.end));
-        changed(false);
-      };
-      outcome.then(confirm, () => {
-        this.#changes = this.#changes.filter((other) => other !== change);
-        changed(false);
-      });
-      changed(true);
+  /** @param {import('./calls.js').Calls} calls @param {Range} view @param {(isCall: boolean) => void} changed */
+  constructor({ session, namespace }, view, changed) {
+    this.#prefixBytes = namespace.length;
+    let isReady = false;
+    this.stop = session.observe((write, answer) => {
+      const isCall = !write.hasLeft;
+      const matters = isCall ? this.#add(write, view, session) : this.#settle(write, answer);
+      if (matters && isReady) changed(isCall);
     });
+    isReady = true;
   }
 
   /** The writes without an answer. */
   get pending() {
-    return this.#changes.filter(({ revision }) => revision === undefined).length;
+    return this.#pending.size;
   }
 
   /**
@@ -76,70 +50,98 @@ export class Overlay {
    * unless a restore has undone them, and then their revisions mean nothing.
    */
   beforeRead() {
-    const answered = this.#changes.filter(({ revision }) => revision !== undefined);
+    const answered = [...this.#answered];
     return () => answered.forEach((change) => (change.revision = 0));
   }
 
   /** Drops the writes that the view has. @param {Entry[]} entries @param {number} revision that of the view */
   prune(entries, revision) {
-    /** @type {Change[]} */
-    let kept = [];
-    for (const change of this.#changes) {
+    for (const change of this.#answered) {
+      const isCovered = (/** @type {Range} */ { key }) => contains(change, key);
       // A deletion that has found nothing in the view brings no event.
-      const hidesNothing =
-        change.mayLackEvent &&
-        !kept.some(({ key, value }) => value && contains(change, key)) &&
-        !entries.some((entry) => this.#covers(change, entry));
-      if ((change.revision ?? Infinity) > revision && !hidesNothing) kept.push(change);
-      else kept = kept.filter(({ key, end }) => end || !contains(change, key));
+      const hidesNothing = () =>
+        !entries.some(isCovered) &&
+        ![...this.#answered].some((put) => put.value !== undefined && isCovered(put));
+      if (Number(change.revision) <= revision || (change.mayLackEvent && hidesNothing()))
+        this.#drop(change, true);
     }
-    this.#changes = kept;
   }
 
   /**
    * The entries with the writes applied.
    *
    * @param {Entry[]} entries
-   * @param {(kv: import('../index.js').KeyValue<Uint8Array>) => Entry['kv']} decode
+   * @param {(kv: import('../index.js').KeyValue<Uint8Array>) => Entry['kv']} decodePair
    */
-  over(entries, decode) {
-    let shown = [...entries];
-    for (const change of this.#changes) {
-      if (change.end) {
-        shown = shown.filter((entry) => !this.#covers(change, entry));
+  over(entries, decodePair) {
+    const ranges = [...this.#ranges];
+    const isKept = (/** @type {Range & { number?: number }} */ { key, number = 0 }) =>
+      !ranges.some((range) => range.number > number && contains(range, key));
+    const newest = [...this.#byKey.values()].map((changes) => changes[changes.length - 1]);
+    const kept = ranges.length > 0 ? entries.filter(isKept) : entries;
+    return merged(kept, newest.filter(isKept), (change, before) => {
+      if (change.value === undefined || change.entry) return change.entry;
+      const { createRevision = 0, modRevision = 0, version = 0 } = before?.kv ?? {};
+      const key = bytesOfKey(change.key.slice(this.#prefixBytes));
+      const value = toBytes(change.value).slice();
+      const kv = decodePair({ key, value, createRevision, modRevision, version, pending: true });
+      return (change.entry = { key: change.key, kv });
+    });
+  }
+
+  /** @param {Write} write @param {Range} view @param {{ isInteractive: boolean }} session */
+  #add(write, view, { isInteractive }) {
+    const { method, request } = write.call;
+    const isPlain = (method === 'put' && !request.ignore_value) || method === 'delete';
+    if (!isPlain && !isInteractive) return false;
+    if (!write.accesses.some((one) => one.changes && overlap(view, one))) return false;
+    /** @type {Change[]} */
+    const changes = (isPlain ? [request] : method === 'txn' ? certainChanges(request) : [])
+      .filter((part) => overlap(view, part))
+      .map(({ key, range_end, value }) => ({ key, range_end, value, number: write.number }));
+    for (const change of changes) {
+      const others = this.#byKey.get(change.key) ?? [];
+      if (change.range_end) {
+        this.#ranges.add(change);
         continue;
       }
-      const [key, { value }] = [change.key.subarray(this.#prefix.length), change];
-      setEntry(shown, key, (before) => {
-        const { createRevision = 0, modRevision = 0, version = 0 } = before?.kv ?? {};
-        const pair = value && { key, value, createRevision, modRevision, version };
-        return pair && (change.entry ??= { key, kv: decode({ ...pair, pending: true }) });
-      });
+      // The listener of another view may have made a later write meanwhile.
+      others.splice(others.findLastIndex(({ number }) => number <= write.number) + 1, 0, change);
+      this.#byKey.set(change.key, others);
     }
-    return shown;
+    this.#pending.set(write, changes);
+    return true;
   }
 
-  /** @param {Change} change @param {Entry} entry */
-  #covers(change, { key }) {
-    return contains(change, concat([this.#prefix, key]));
+  /** @param {Write} write @param {unknown} answer none if the write has failed, or is replaced */
+  #settle(write, answer) {
+    const [changes = [], { method }] = [this.#pending.get(write), write.call];
+    const outcome = changes.length > 0 && answer && method && decode(method, answer, {});
+    for (const change of changes) {
+      if (!outcome) {
+        this.#drop(change, false);
+        continue;
+      }
+      change.revision = outcome.revision;
+      change.mayLackEvent = change.value === undefined && (!outcome.deleted || !!change.range_end);
+      this.#answered.add(change);
+    }
+    return this.#pending.delete(write);
+  }
+
+  /** @param {Change} change @param {boolean} withEarlier whether the earlier changes of its key go too */
+  #drop(change, withEarlier) {
+    this.#answered.delete(change);
+    if (this.#ranges.delete(change)) return;
+    const changes = this.#byKey.get(change.key) ?? [];
+    const index = changes.indexOf(change);
+    if (index >= 0) changes.splice(withEarlier ? 0 : index, withEarlier ? index + 1 : 1);
+    if (changes.length === 0) this.#byKey.delete(change.key);
   }
 }
 
-/**
- * Inserts, replaces or removes the entry of a key in a sorted list.
- *
- * @param {Entry[]} entries
- * @param {Uint8Array} key
- * @param {(before: Entry | undefined) => Entry | undefined} replace
- */
-export function setEntry(entries, key, replace) {
-  let [from, to] = [0, entries.length];
-  while (from < to) {
-    const middle = (from + to) >> 1;
-    if (compare(entries[middle].key, key) < 0) from = middle + 1;
-    else to = middle;
-  }
-  const exists = from < entries.length && compare(entries[from].key, key) === 0;
-  const entry = replace(exists ? entries[from] : undefined);
-  entries.splice(from, exists ? 1 : 0, ...(entry ? [entry] : []));
-}
+/** The puts and deletions of a transaction without conditions. @param {any} txn @returns {any[]} */
+const certainChanges = ({ compare, success = [] }) =>
+  (compare?.length ? [] : success)
+    .map((/** @type {any} */ op) => op.request_put ?? op.request_delete_range)
+    .filter((/** @type {any} */ part) => part && !part.ignore_value);

@@ -6,6 +6,7 @@
 import { abortable } from './abortable.js';
 import { toBase64 } from './bytes.js';
 import { Code, EtcdError } from './error.js';
+import { addPrefixes } from './namespace.js';
 import { checkOptions } from './options.js';
 import { sleep } from './pauses.js';
 import { deleted, release } from './recipes.js';
@@ -19,6 +20,7 @@ import { ttlField } from './ttl.js';
  * @typedef {object} Parts what presence needs of a client
  * @property {import('../index.js').Client} etcd
  * @property {import('./way.js').Way} way
+ * @property {import('./keys.js').Key} namespace
  * @property {import('./time.js').Time} time
  * @property {AbortSignal} closed
  */
@@ -141,7 +143,8 @@ class Keeper {
 
   /** Rejects when the socket is lost. */
   async #bySocket() {
-    const request = { ...this.#request, resumes: this.#hasArrived };
+    const resumes = this.#hasArrived;
+    const request = addPrefixes(this.#parts.namespace, PRESENT, { ...this.#request, resumes });
     /** @type {{ end(): unknown } | undefined} */
     let stream;
     const ended = new AbortController();

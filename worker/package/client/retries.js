@@ -72,9 +72,9 @@ export function demandedMs(error) {
   return seconds > 0 ? 1000 * Math.min(seconds, RETRY_AFTER_MAX_SECONDS) : 0;
 }
 
-/** @param {RetryOptions & { onStatus?: unknown }} options */
-export function checkHandlers({ onError, onRecover, onStatus }) {
-  for (const [name, handler] of Object.entries({ onError, onRecover, onStatus })) {
+/** @param {RetryOptions & { onStatus?: unknown, onEnd?: unknown }} options */
+export function checkHandlers({ onError, onRecover, onStatus, onEnd }) {
+  for (const [name, handler] of Object.entries({ onError, onRecover, onStatus, onEnd })) {
     if (handler !== undefined && typeof handler !== 'function')
       throw new TypeError(`${name} is a function, and not ${shown(handler)}`);
   }

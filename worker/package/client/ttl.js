@@ -8,8 +8,8 @@
 // A store at its cap refuses the grant. It is repeated as a replacement if the keys have leases already.
 
 import { AT_CAP } from '../generated/constants.js';
-import { Code, EtcdError } from './error.js';
 import { shown } from './options.js';
+import { hadNoEffect } from './outcome.js';
 
 /**
  * A put or a transaction in etcd's JSON. A put has the field `ttl` until it gets its lease.
@@ -24,19 +24,6 @@ export const ENDS_WITH_KEYS = 'kvorum_ends_with_keys';
 export const REPLACES = 'kvorum_replaces';
 /** The field of a grant that has the write, and that of a store's answer which has its response. */
 export const WRITE = 'kvorum_write';
-
-/** @type {number[]} The codes of requests that had no effect. */
-const REFUSALS = [
-  Code.InvalidArgument,
-  Code.NotFound,
-  Code.PermissionDenied,
-  Code.ResourceExhausted,
-  Code.FailedPrecondition,
-  Code.OutOfRange,
-  Code.Unauthenticated,
-];
-// A member says this, with one of these codes, if only its answer was too large.
-const APPLIED = 'the write was applied';
 
 /**
  * Checks the option, and returns it as a field of the request.
@@ -56,19 +43,16 @@ export function ttlField({ ttl, lease, ignoreLease }) {
   return { ttl };
 }
 
-/** @param {Request} request */
-export const hasTtl = (request) => putsOf(request).some(({ ttl }) => ttl !== undefined);
-
 /**
  * Grants a lease for each distinct `ttl` in the request, puts it in its place, and calls `send`.
  *
  * @param {Pick<import('../index.js').Client, 'call'>} etcd
  * @param {Request} request
  * @param {() => Promise<any>} send
- * @param {import('../index.js').CallOptions} options
+ * @param {{ signal?: AbortSignal, isPipelined?: () => boolean }} options
  * @param {{ isStore?: boolean }} [host] what a client knows of its host; without it, no write is offered
  */
-export async function withLeases(etcd, request, send, { signal }, host) {
+export async function withLeases(etcd, request, send, { signal, isPipelined }, host) {
   /** @type {Map<number, string>} */
   const leases = new Map();
   // A lease that cannot be revoked has no keys, and expires by itself.
@@ -83,7 +67,7 @@ export async function withLeases(etcd, request, send, { signal }, host) {
         const sharing = putsOf(request).filter((other) => other.ttl === ttl);
         const offers = host && host.isStore !== false && leases.size === 0;
         // A store that takes the write has tried the replacement, and a second try would lose its place.
-        const replaced = offers && host.isStore ? [] : sharing;
+        const replaced = () => (offers && (host.isStore || isPipelined?.()) ? [] : sharing);
         const granted = await grant(etcd, ttl, replaced, signal, offers ? request : undefined);
         if (offers) host.isStore = WRITE in granted;
         if (WRITE in granted) return granted[WRITE];
@@ -99,7 +83,8 @@ export async function withLeases(etcd, request, send, { signal }, host) {
     return response;
   } catch (error) {
     // After a timeout the write may have happened, and a revocation would delete its key.
-    if (!isSent || isRefusal(error)) await revoke([...leases.values()]);
+    if (!isSent || (hadNoEffect(error) && !Object(error).unsent))
+      await revoke([...leases.values()]);
     throw error;
   }
 }
@@ -110,7 +95,7 @@ export const isAtCap = (error) => error instanceof Error && error.message.includ
 /**
  * @param {Pick<import('../index.js').Client, 'call'>} etcd
  * @param {number} ttl
- * @param {Request[]} sharing the puts whose keys may give up other leases for this one
+ * @param {() => Request[]} sharing the puts whose keys may give up other leases for this one
  * @param {AbortSignal} [signal]
  * @param {Request} [write] what a store is to do instead
  */
@@ -119,8 +104,8 @@ async function grant(etcd, ttl, sharing, signal, write) {
   try {
     return await etcd.call('lease/grant', { ...request, [WRITE]: write }, { signal });
   } catch (error) {
-    if (!isAtCap(error) || sharing.length === 0) throw error;
-    const compare = sharing.map(({ key }) => ({
+    if (!isAtCap(error) || sharing().length === 0) throw error;
+    const compare = sharing().map(({ key }) => ({
       key,
       target: 'LEASE',
       result: 'NOT_EQUAL',
@@ -133,10 +118,6 @@ async function grant(etcd, ttl, sharing, signal, write) {
     return etcd.call('lease/grant', { ...request, [REPLACES]: true }, { signal });
   }
 }
-
-/** @param {unknown} error */
-const isRefusal = (error) =>
-  error instanceof EtcdError && REFUSALS.includes(error.code) && !error.message.includes(APPLIED);
 
 /**
  * The puts in a request. With its response, only those that were run.

@@ -1,7 +1,9 @@
 // A watch that outlives its connection: whatever happens to that, each event comes once, in order.
 
+import { toJson } from './encode.js';
 import { Code, EtcdError } from './error.js';
-import { eventOf, keys, revisionOf } from './messages.js';
+import { rangeOf } from './keys.js';
+import { eventOf, revisionOf } from './messages.js';
 
 const PATH = '/v3/watch';
 // A reader that is so far behind is read on for when it has caught up: history keeps the rest.
@@ -21,7 +23,7 @@ const sizeOf = ({ kv, prev_kv: before }) => kv.key.length + (kv.value?.length ??
 export class Watch {
   #way;
   #create;
-  #bytes;
+  #form;
   #whole;
   #signal;
   #stream = null; // while there is one
@@ -36,6 +38,7 @@ export class Watch {
   #clusterId; // of the history that `#next` belongs to
   #retries;
   #pause; // before the next attempt
+  #hasBroken = false;
   #created = {};
   #abort = () => {
     this.#forget();
@@ -48,20 +51,20 @@ export class Watch {
   });
 
   /**
-   * `whole`: not each event, but lists that have all events of each revision in them. `closed` is
-   * aborted with the client.
+   * `whole`: not each event, but lists that have all events of each revision in them. It is a function
+   * that returns how many revisions a break may miss. `closed` is aborted with the client.
    */
-  constructor(way, retries, key, options = {}, whole = false, closed = undefined, clusterId = undefined) {
+  constructor({ way, namespace }, retries, key, options = {}, whole = false, closed = undefined, clusterId = undefined) {
     this.#clusterId = clusterId;
     this.#way = way;
     this.#closed = closed && AbortSignal.any([closed]);
     if (closed) this.#closed.onabort = () => this.#pause && this.#endsQuietly && this.#finish();
     this.#retries = retries;
     this.#whole = whole;
-    this.#bytes = options.bytes;
+    this.#form = { asBytes: options.bytes, prefixBytes: namespace.length };
     this.#next = options.revision ?? 0;
     this.#create = {
-      ...keys(key, options),
+      ...toJson(rangeOf(namespace, key, options)),
       prev_kv: options.prevKv,
       progress_notify: true,
       filters: [...(options.noPut ? ['NOPUT'] : []), ...(options.noDelete ? ['NODELETE'] : [])],
@@ -151,6 +154,10 @@ export class Watch {
       this.#canceled(response);
       return;
     }
+    if (response.created && this.#hasBroken && this.#whole && revision - this.#next > this.#whole()) {
+      this.#finish(new EtcdError(Code.OutOfRange, 'kvorum: a new read is quicker than the missed events'));
+      return;
+    }
     this.#retries.succeeded();
     const { cluster_id: clusterId = this.#clusterId } = response.header ?? {};
     // Until its first write, a store has a new ID each time that it wakes. For `live` that costs only a read.
@@ -170,7 +177,7 @@ export class Watch {
       this.#next ||= revision + 1;
       this.#created.resolve(this.#next - 1);
     }
-    this.#held.push(...(response.events ?? []));
+    for (const event of response.events ?? []) this.#held.push(event);
     if (response.fragment) return;
     const events = this.#held;
     this.#held = [];
@@ -178,7 +185,7 @@ export class Watch {
     const news = events.filter((event) => Number(event.kv.mod_revision) >= this.#next);
     if (news.length > 0) this.#next = Number(news.at(-1).kv.mod_revision) + 1;
     else if (!response.created && events.length === 0) this.#next = Math.max(this.#next, revision + 1);
-    const told = news.map((event) => eventOf(event, this.#bytes));
+    const told = news.map((event) => eventOf(event, this.#form));
     if (!this.#whole) told.forEach((event) => this.#tell(event));
     else if (told.length > 0) this.#tell(told);
     if (this.#events.length > 0) for (const event of news) this.#queuedBytes += sizeOf(event);
@@ -198,6 +205,7 @@ export class Watch {
   }
 
   #lost(error) {
+    this.#hasBroken = true;
     this.#stop();
     if (FOR_GOOD.has(error.code) || isSetUpWrongly(error) || hasLostDirectory(error)) {
       this.#finish(error);

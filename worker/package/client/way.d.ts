@@ -8,20 +8,26 @@ export interface Way {
   readonly takesProtobuf?: boolean;
   /** Whether the server is known to be a store. */
   readonly isStore?: boolean;
-  /** Whether calls may overtake each other now; undefined if they never do. */
-  readonly reorders?: boolean;
-  /** Fails the call with this signal if it was never sent, and returns whether it has. */
-  withdraw?(signal: AbortSignal | undefined): boolean;
-  call(path: string, request: object, signal?: AbortSignal, token?: string): Promise<any>;
+  /** Whether the calls that are made now reach one member in their order. */
+  readonly keepsOrder?: boolean;
+  /** Whether they are also run one after the other, as on a store's socket. */
+  readonly ordersAll?: boolean;
+  call(path: string, request: object, signal?: AbortSignal, token?: string, write?: Withdrawable): Promise<any>;
   stream(path: string, request: object, heard: Heard, token?: string): { end(): unknown; say?(text: string): void };
   hold(more: number): void;
   close(): Promise<void>;
 }
 
-/** A call in protobuf, with its path in gRPC. */
+/** The write that a call belongs to. */
+export interface Withdrawable {
+  /** A transport may set this. It fails the call if it was never sent, and returns whether it has. */
+  withdraw?: () => boolean;
+}
+
+/** A call in protobuf with its path in gRPC, or in JSON with that of the gateway. */
 export interface Encoded {
   path: string;
-  message: Uint8Array;
+  message: object;
 }
 
 export interface Heard {

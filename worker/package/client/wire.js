@@ -17,22 +17,15 @@ const SPARE_BYTES = 256;
 
 const encoder = new TextEncoder();
 
-const NO_POOL = new Uint8Array(0);
 /** The shared buffer, and the offset of its free part. */
-let [pool, poolOffset] = [NO_POOL, 0];
+let [pool, poolOffset] = [new Uint8Array(0), 0];
 
-/** Writes one message. */
+/** Writes one message, which must be finished before the next one begins. */
 export class Writer {
   #buffer = pool;
   /** The offset of the message in the buffer. It changes when the message moves to a larger one. */
   #base = poolOffset;
   #end = poolOffset;
-
-  constructor() {
-    // A caller's own code may begin another message before this one is finished.
-    pool = NO_POOL;
-    poolOffset = 0;
-  }
 
   /** @param {number} field @param {number} value a safe integer, not negative */
   integer(field, value) {
@@ -59,6 +52,14 @@ export class Writer {
       this.#buffer.set(bytes, this.#end);
       this.#end += bytes.length;
     }
+    this.close(start);
+  }
+
+  /** @param {number} field @param {import('./keys.js').Key} key */
+  key(field, key) {
+    const start = this.open(field);
+    this.#reserve(key.length);
+    for (let at = 0; at < key.length; at += 1) this.#buffer[this.#end++] = key.charCodeAt(at);
     this.close(start);
   }
 
@@ -178,16 +179,16 @@ export class Reader {
     return this.#offset + length;
   }
 
-  /** Reads bytes into a buffer of their own. */
-  bytes() {
-    const start = this.#pass();
+  /** Reads bytes into a buffer of their own, without the first `skipped`. */
+  bytes(skipped = 0) {
+    const start = this.#pass() + skipped;
     // In Jest, `slice` would give an array of another realm if the message came from a thread.
     return new Uint8Array(this.#message.subarray(start, this.#offset));
   }
 
   /** Reads bytes as text. What is no UTF-8 becomes U+FFFD. */
-  text() {
-    const start = this.#pass();
+  text(skipped = 0) {
+    const start = this.#pass() + skipped;
     return toText(this.#message.subarray(start, this.#offset));
   }
 

@@ -52,11 +52,14 @@ export const opener = (platform) => async function open(options = {}) {
   let joining = joinOptions(options);
   const release = platform.hold();
   try {
-    const choose = () => members(platform, options);
+    let chosen;
+    const choose = async () => (chosen = await members(platform, options));
     const run = (names, parts) => start({ ...platform, ...parts }, options, names, joining);
     const isShared = dir !== undefined && platform.share;
     const way = await (isShared ? platform.share(options, choose, run) : run(await choose()));
     joining = {};
+    // In a larger cluster, a write that is proposed again after an election may come after a later one.
+    way.keepsOrder = chosen.length === 1 && !options.join && !options.follow;
     // Others say by themselves who they are.
     const server = listen && await platform.listen(way, listen).catch(async (error) => {
       await way.close();

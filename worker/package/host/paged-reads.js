@@ -47,7 +47,7 @@ export class PagedReads {
   noteAnswer({ id, code, text, bytes }) {
     const asked = this.#asked.get(id) ?? 0;
     if (!this.#asked.delete(id) || code) return;
-    const page = bytes ? decode('get', bytes, true) : JSON.parse(text);
+    const page = bytes ? decode('get', bytes, { asBytes: true }) : JSON.parse(text);
     if (!page.more) return;
     const revision = asked > 0 ? asked : Number((page.header ?? page).revision);
     const end = this.#requestBytes + PIN_BYTES + PIN_PAGES * (bytes ?? text).length;

@@ -5,8 +5,6 @@
 
 /** @typedef {(write: Promise<unknown>) => void} Report */
 
-/** The least time between two puts of a drag, which keeps it within the token's limit. */
-const DRAG_MS = 30;
 /** @type {Record<string, number[]>} */
 const ARROWS = { ArrowLeft: [-20, 0], ArrowRight: [20, 0], ArrowUp: [0, -20], ArrowDown: [0, 20] };
 
@@ -37,7 +35,7 @@ export function showNotes(notes, report, fail) {
       if ($('textarea', note).value !== text) $('textarea', note).value = text;
     }
   };
-  notes.live('', { prefix: true, optimistic: true, initial: [], onStatus }).subscribe(show, fail);
+  notes.live('', { prefix: true, initial: [], onStatus }).subscribe(show, fail);
   $('#add-note').onclick = () => {
     const [id, offset] = [crypto.randomUUID().slice(0, 13), 5 + ((15 * elements.size) % 90)];
     report(notes.put(`${id}/place`, `${offset} ${offset}`));
@@ -71,11 +69,8 @@ function element(notes, id, report) {
   };
   grip.onpointerdown = (/** @type {PointerEvent} */ start) => {
     const from = note.getBoundingClientRect();
-    let movedAt = 0;
     grip.setPointerCapture(start.pointerId);
     grip.onpointermove = grip.onpointerup = (/** @type {PointerEvent} */ event) => {
-      if (event.type === 'pointermove' && event.timeStamp - movedAt < DRAG_MS) return;
-      movedAt = event.timeStamp;
       move(from, [event.x - start.x, event.y - start.y]);
     };
   };

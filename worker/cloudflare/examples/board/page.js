@@ -24,7 +24,7 @@ else location.replace(`?room=${crypto.randomUUID().slice(0, 13)}`);
 /** @param {string} room */
 async function enter(room) {
   $('#room').textContent = room;
-  // The client calls this again whenever its token has ended.
+  // The client calls this again for each new socket.
   const token = async () => {
     const response = await fetch(`/token?room=${encodeURIComponent(room)}`);
     if (response.ok) return response.text();
@@ -32,11 +32,12 @@ async function enter(room) {
     fail(error);
     throw error;
   };
-  const etcd = connect(`${location.origin}/kv`, { token, socket: true });
+  const etcd = connect(`${location.origin}/kv`, { token, interactive: true });
   const board = etcd.namespace('board/');
 
   board
-    .live('cards/', { prefix: true })
+    // A move compares the revision of a card, which it gets only from the store.
+    .live('cards/', { prefix: true, optimistic: false })
     .subscribe((/** @type {Card[]} */ cards) => show(board, cards), fail);
   board.live('people/', { prefix: true }).subscribe((/** @type {unknown[]} */ { length }) => {
     $('#people').textContent =

@@ -1,6 +1,6 @@
 // What a Worker and a store's object say to each other: callers, paths, answers and their limits.
 
-import { EXPIRED } from '../../client/channel.js';
+import { EXPIRED } from '../../client/protocol.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { shown } from '../../client/options.js';
 import { REQUEST_BYTES } from '../../http/routes.js';

@@ -1,11 +1,12 @@
 // The task of a socket that carries all calls, watches and presences of one client, and runs them in
-// order. client/channel.js has the protocol.
+// order. client/protocol.js has the protocol.
 //
 // The attachment has the presences, and the watches if they fit. Otherwise the client is asked for its
 // watches after waking. Their revisions are saved only now and then: a client skips events that it has.
 
-import { CARRIED, IDEMPOTENT, WINDOW } from '../../client/channel.js';
+import { CARRIED, DEADLINE_MS, IDEMPOTENT, RECEIPT_MS, WINDOW } from '../../client/protocol.js';
 import { Code, EtcdError } from '../../client/error.js';
+import { isOverRate } from '../../client/outcome.js';
 import { sleep } from '../../client/pauses.js';
 import { PRESENT } from '../../client/presence.js';
 import { REAL_TIME } from '../../client/time.js';
@@ -21,6 +22,7 @@ import { Presence, needsLease } from './presence.js';
  *
  * @typedef {object} State
  * @property {string} session
+ * @property {boolean} [pieces]
  * @property {Array<[id: number, create: string, next: number]>} [watches] none if they do not fit
  * @property {Array<[id: number, PresenceState]>} presences
  */
@@ -33,6 +35,8 @@ const CREATE = ['key', 'range_end', 'filters', 'prev_kv'];
 const MESSAGE_BYTES = 32 * 1024;
 /** The pause of a request that waits for its client to read. */
 const ROOM_MS = 20;
+/** The time that a request still gets if its deadline has passed on a slow line. */
+const GRACE_MS = 5000;
 /** The requests after which other clients get a turn. */
 const TURN_REQUESTS = 50;
 const REPLACED = { code: Code.Unavailable, text: 'kvorum: this client has a newer socket' };
@@ -76,13 +80,14 @@ export class Channel {
     this.#connection = connection;
     this.#running = connection.running;
     this.#saved = state;
+    connection.takesPieces = state?.pieces === true;
   }
 
   /** @param {string} text */
   async say(text) {
     const connection = this.#connection;
     checkExpiry(connection.caller);
-    if (!this.#session) return this.#greet(parseRequest(text).session);
+    if (!this.#session) return this.#greet(parseRequest(text));
     for (const request of requestsOf(text)) {
       while (connection.isHeld && connection.isOpen) {
         await sleep(ROOM_MS, REAL_TIME);
@@ -190,19 +195,28 @@ export class Channel {
     const created = [...this.#watchers].filter(([, { isCreated }]) => isCreated);
     const fits = this.bytes <= this.#room;
     const watches = fits ? created.map(([id, one]) => [id, one.create, nextOf(one)]) : undefined;
-    this.#connection.save({ session: this.#session?.name, watches, presences: this.#present });
+    const [session, pieces] = [this.#session?.name, this.#connection.takesPieces];
+    this.#connection.save({ session, pieces, watches, presences: this.#present });
   }
 
-  /** @param {unknown} id */
-  async #greet(id) {
+  /** @param {Record<string, unknown>} hello */
+  async #greet({ session: id, pieces }) {
     const { caller } = this.#connection;
     if (typeof id !== 'string' || id.length > 64) throw malformed();
     const session = await this.#running.receipts.nameOf(caller, id);
     if (this.#connection.isClosed) return;
+    this.#connection.takesPieces = pieces === true;
     this.#begin(session);
     this.#save();
     this.#connection.sendResult(
-      JSON.stringify({ session, now: Date.now(), endsAt: caller.expires }),
+      JSON.stringify({
+        session,
+        now: Date.now(),
+        endsAt: caller.expires,
+        pieces: caller.access !== 'read',
+        receiptMs: RECEIPT_MS,
+        rate: caller.limits?.writesPerSecond,
+      }),
     );
   }
 
@@ -224,27 +238,40 @@ export class Channel {
     if (Number.isSafeInteger(cancel)) return this.#cancel(Number(cancel));
     this.#cancel(id);
     if (path === WATCH || path === PRESENT) {
-      const admitted = await running.admit(caller, path, body);
+      const admitted = await this.#paced(request, () => running.admit(caller, path, body));
       if (this.#connection.isClosed) return undefined;
       return path === WATCH ? this.#watch(id, admitted) : this.#addPresence(id).say(admitted);
     }
     if (!CARRIED.test(path))
       throw new EtcdError(Code.Unimplemented, 'kvorum: the socket does not carry this call');
     if (![request.until, request.acked].every(Number.isSafeInteger)) throw malformed();
-    const call = () => running.call(caller, path, body, request.until);
-    if (IDEMPOTENT.test(path) || caller.access === 'read') {
-      const answer = await call();
+    // A request is not late because the line is slow.
+    const wasUnderWay = request.until >= this.#connection.progressSince;
+    const until = Math.max(request.until, wasUnderWay ? Date.now() + GRACE_MS : 0);
+    const call = async () => {
+      const answer = await running.call(caller, path, body, until);
       if (answer.code !== 0) throw new EtcdError(answer.code, answer.text);
-      return this.#finish(id, answer);
+      return answer;
+    };
+    if (IDEMPOTENT.test(path) || caller.access === 'read') return this.#finish(id, await call());
+    const once = () => running.receipts.once(session, { ...request, until }, call);
+    return this.#finish(id, await this.#paced(request, once));
+  }
+
+  /** Lets a request wait for the rate of its token, if it has asked for that. @template T @param {Request} request @param {() => Promise<T>} attempt */
+  async #paced({ paced }, attempt) {
+    const connection = this.#connection;
+    for (const deadline = Date.now() + DEADLINE_MS; ;) {
+      try {
+        return await attempt();
+      } catch (error) {
+        if (!paced || !isOverRate(Object(error).message) || Date.now() > deadline) throw error;
+        // The other sockets of the token's holder get their turns, too.
+        const ms = this.#running.rates.waitMs(connection.caller.limits);
+        await sleep(ms + ROOM_MS * Math.random(), REAL_TIME);
+        if (connection.isClosed) throw error;
+      }
     }
-    // The writes of a break arrive together, and must not be refused for that.
-    for (
-      let ms;
-      request.paced && !this.#connection.isClosed && (ms = running.rates.waitMs(caller.limits));
-    )
-      await sleep(ms, REAL_TIME);
-    if (this.#connection.isClosed) return undefined;
-    return this.#finish(id, await running.receipts.once(session, request, call));
   }
 
   /** Resolves when the member has answered. @param {number} id @param {string} body */

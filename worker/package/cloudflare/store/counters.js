@@ -5,7 +5,7 @@ import { toBase64 } from '../../client/bytes.js';
 import { INCREMENT, add, checkIncrement } from '../../client/counter.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { REAL_TIME } from '../../client/time.js';
-import { Turns } from '../../client/turns.js';
+import { Turns } from './turns.js';
 import { bytesOf, resultOf } from './calls.js';
 
 /** The increments that wait in a store. */

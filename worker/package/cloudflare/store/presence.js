@@ -6,7 +6,7 @@
 import { toBase64 } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { PING } from '../../client/pulse.js';
-import { Turns } from '../../client/turns.js';
+import { Turns } from './turns.js';
 import { ErrorText } from '../../generated/constants.js';
 import { WATCH, bytesOf, parseRequest, resultOf } from './calls.js';
 import { deletionOf } from './rule.js';

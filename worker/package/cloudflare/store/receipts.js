@@ -7,15 +7,16 @@
 // not, the receipt is saved without it, and says "unknown" after a crash.
 
 import { toBase64 } from '../../client/bytes.js';
-import { DEADLINE_MS } from '../../client/channel.js';
+import { DEADLINE_MS, RECEIPT_MS } from '../../client/protocol.js';
 import { Code, EtcdError } from '../../client/error.js';
-import { Turns } from '../../client/turns.js';
+import { isOverRate } from '../../client/outcome.js';
+import { Turns } from './turns.js';
 import { refusal } from './calls.js';
 import { RECEIPTS_TABLE, schemaOf } from './record.js';
 
 /**
  * @typedef {import('./calls.js').Answer} Answer
- * @typedef {{ last: number, answers: Array<[number, Answer]> }} Receipt
+ * @typedef {{ last: number, answers: Array<[number, Answer]>, at?: number }} Receipt it is kept as if it were saved `at` that time
  * @typedef {{ name: string, unsaved: Receipt['answers'] }} Session `unsaved` are the answers of writes without effect
  */
 
@@ -40,7 +41,7 @@ const LATE = {
 };
 const FULL = {
   code: Code.ResourceExhausted,
-  text: `kvorum: a store has at most ${SESSIONS_MAX} clients that write within ${KEPT_MS / 1000} s; nothing was written`,
+  text: `kvorum: a store has at most ${SESSIONS_MAX} clients that have written recently; nothing was written`,
 };
 
 /** The newest answers from an id on, as far as they fit. @param {Receipt['answers']} answers @param {number} acked */
@@ -88,10 +89,10 @@ export class Receipts {
    * Runs a write, unless the session has made it or a later one, or its deadline has passed.
    *
    * @param {Session} session
-   * @param {{ id: number, until: number, acked: number }} request
+   * @param {{ id: number, until: number, acked: number, paced?: boolean }} request
    * @param {() => Promise<Answer>} write
    */
-  once(session, { id, until, acked }, write) {
+  once(session, { id, until, acked, paced }, write) {
     const { name } = session;
     return this.#turns.run(name, async () => {
       const saved = this.#read(name);
@@ -100,18 +101,20 @@ export class Receipts {
       if (id <= before.last) return known.find(([other]) => other === id)?.[1] ?? UNKNOWN;
       if (Date.now() > until) return LATE;
       if (!saved && this.#count() >= SESSIONS_MAX) return FULL;
-      const saveEarly = () => this.#save(name, { last: id, answers: trimmed(known, acked) });
+      const deadline = until === Infinity ? 0 : Math.min(until, Date.now() + RECEIPT_MS);
+      const at = Math.max(before.at ?? 0, deadline - DEADLINE_MS);
+      const saveEarly = () => this.#save(name, { at, last: id, answers: trimmed(known, acked) });
       const fileSaves = this.#fileSaves;
       this.#unsaved.add(saveEarly);
       const answer = await write().catch(refusal);
       const isSaved = !this.#unsaved.delete(saveEarly);
-      if (answer.code === Code.Unauthenticated) {
-        // The write comes again with a new token.
+      if (answer.code === Code.Unauthenticated || (paced && isOverRate(answer.text))) {
+        // The write comes again, with a new token or after a pause.
         if (isSaved) this.#save(name, before);
         throw new EtcdError(answer.code, answer.text);
       }
       if (isSaved || fileSaves !== this.#fileSaves || UNDECIDED.includes(answer.code)) {
-        this.#save(name, { last: id, answers: trimmed([...known, [id, answer]], acked) });
+        this.#save(name, { at, last: id, answers: trimmed([...known, [id, answer]], acked) });
         session.unsaved = [];
         if (!saved) this.#rows.count += 1;
       } else {
@@ -146,7 +149,7 @@ export class Receipts {
         ctx.storage.sql.exec(`CREATE TABLE IF NOT EXISTS ${RECEIPTS_TABLE} ${columns}`);
       this.#hasTable = true;
       const insert = `INSERT OR REPLACE INTO ${RECEIPTS_TABLE} VALUES (?, ?, ?)`;
-      this.#run(insert, name, Date.now(), JSON.stringify(receipt));
+      this.#run(insert, name, Math.max(Date.now(), receipt.at ?? 0), JSON.stringify(receipt));
     } catch (error) {
       // The write must not be committed without its receipt.
       ctx.abort(`kvorum: a receipt cannot be saved: ${Object(error).message}`);
@@ -157,7 +160,16 @@ export class Receipts {
   #count() {
     const now = Date.now();
     if (now - this.#rows.sweptAt > SWEEP_MS) {
-      this.#run(`DELETE FROM ${RECEIPTS_TABLE} WHERE saved_at < ?`, now - KEPT_MS);
+      // The copy of a write may still be arriving on a slow line.
+      const busy = [...this.#running.sockets.sessions].flatMap(([name, { progressSince }]) =>
+        now - progressSince > SWEEP_MS ? [name] : [],
+      );
+      const isOld = 'saved_at < ? AND name NOT IN (SELECT value FROM json_each(?))';
+      this.#run(
+        `DELETE FROM ${RECEIPTS_TABLE} WHERE ${isOld}`,
+        now - KEPT_MS,
+        JSON.stringify(busy),
+      );
       const [row] = this.#run(`SELECT count(*) AS count FROM ${RECEIPTS_TABLE}`);
       this.#rows = { count: row?.count ?? 0, sweptAt: now };
     }

@@ -5,7 +5,7 @@
 //   a socket closes ────────────────────────────────► 10 s ─┐
 //   the check finds a key without a living socket ──► 30 s ─┴─► still none: the key is overdue
 
-import { CHANNEL } from '../../client/channel.js';
+import { CHANNEL } from '../../client/protocol.js';
 import { Code } from '../../client/error.js';
 import { PRESENT } from '../../client/presence.js';
 import { checkExpiry, refusal } from './calls.js';

@@ -4,7 +4,7 @@
 /* global IdentityTransformStream, WebSocketPair */
 
 import { toBytes } from '../../client/bytes.js';
-import { CHANNEL, OFFER } from '../../client/channel.js';
+import { CHANNEL, OFFER } from '../../client/protocol.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { checkOptions, shown } from '../../client/options.js';
 import { sleep } from '../../client/pauses.js';

@@ -9,8 +9,9 @@
 
 /* global WebSocketPair, WebSocketRequestResponsePair */
 
-import { CHANNEL } from '../../client/channel.js';
+import { CHANNEL } from '../../client/protocol.js';
 import { Code, EtcdError } from '../../client/error.js';
+import { RECEIVING, isPiece, piecesOf } from '../../client/pieces.js';
 import { PRESENT } from '../../client/presence.js';
 import { ALIVE, HEARTBEAT, PING } from '../../client/pulse.js';
 import { REAL_TIME } from '../../client/time.js';
@@ -32,6 +33,7 @@ import { Feeds } from './feeds.js';
 import { Flushes } from './flushes.js';
 import { Observer } from './observer.js';
 import { Presence } from './presence.js';
+import { Uploads } from './uploads.js';
 import { Waiter } from './waiter.js';
 import { Watches } from './watches.js';
 
@@ -64,6 +66,10 @@ const ALL_WAITING_BYTES = 16 * 1024 * 1024;
 const [SOCKETS_MAX, ALL_WATCHES_BYTES] = [5000, 2 * 1024 * 1024];
 /** After this time a socket that does not read gives way to others. */
 const STALLED_MS = 30_000;
+/** A client that says that it is still receiving gets further time, at this rate. */
+const SLOW_BYTES_PER_MS = 8;
+/** The longest pause within a transfer that makes progress. */
+const PROGRESS_GAP_MS = 10_000;
 const TOO_SLOW = { code: Code.Unavailable, text: 'kvorum: the client reads too slowly' };
 /** The requests of one socket that wait for their turn, and their size. */
 const [QUEUED_REQUESTS, QUEUED_BYTES] = [1000, 2 * REQUEST_BYTES];
@@ -144,6 +150,7 @@ const hasWatches = (task) => task instanceof Watches || task instanceof Channel;
 export class Sockets {
   /** @type {Map<string | undefined, Connection>} The socket of each session of channel.js. */
   sessions = new Map();
+  uploads = new Uploads();
   #running;
   /** @type {Map<WebSocket, Connection>} */
   #connections = new Map();
@@ -262,9 +269,13 @@ export class Sockets {
 
   /** @param {WebSocket} socket */
   #connection(socket) {
+    /** @type {Connection} */
     const connection =
       this.#connections.get(socket) ??
-      new Connection(this.#running, socket, () => this.#connections.delete(socket));
+      new Connection(this.#running, socket, () => {
+        this.#connections.delete(socket);
+        this.uploads.drop(connection);
+      });
     this.#connections.set(socket, connection);
     return connection;
   }
@@ -276,6 +287,10 @@ export class Connection {
   task;
   isHeld = false;
   isClosed = false;
+  /** Whether the client takes pieces, and waits for as long as its socket makes progress. */
+  takesPieces = false;
+  /** The first and the last of the messages that have come without a gap. */
+  #progress = { from: 0, to: 0 };
   #socket;
   #whenClosed;
   /** @type {Attachment} */
@@ -302,6 +317,12 @@ export class Connection {
 
   get isOpen() {
     return !this.isClosed && this.#socket.readyState === WebSocket.OPEN;
+  }
+
+  /** The time since which the socket has made progress; infinite if it makes none. */
+  get progressSince() {
+    const { from, to } = this.#progress;
+    return this.takesPieces && Date.now() - to <= PROGRESS_GAP_MS ? from : Infinity;
   }
 
   /** The characters that may wait in the socket, beyond the few that need no marker. */
@@ -332,6 +353,20 @@ export class Connection {
       return this.#socket.send(ALIVE);
     }
     if (text.startsWith(MARKER)) return this.#acknowledge(text);
+    this.#progress = { from: Math.min(this.progressSince, Date.now()), to: Date.now() };
+    if (!this.takesPieces || !isPiece(text)) return this.#enqueue(text, bytes);
+    // A caller that only reads has no large requests.
+    if (text === RECEIVING || this.caller.access === 'read') return undefined;
+    try {
+      const whole = this.running.sockets.uploads.add(this, text);
+      return whole ? this.#enqueue(whole, whole.length) : this.sendResult('[]');
+    } catch (error) {
+      return this.close(refusal(error));
+    }
+  }
+
+  /** @param {string} text @param {number} bytes */
+  async #enqueue(text, bytes) {
     const queued = this.#queued;
     if (queued.requests >= QUEUED_REQUESTS || queued.bytes + bytes > QUEUED_BYTES) {
       return this.close({ code: Code.ResourceExhausted, text: 'etcdserver: too many requests' });
@@ -373,7 +408,7 @@ export class Connection {
       if (!this.task && this.waiting > WAITING_BYTES)
         throw new EtcdError(TOO_SLOW.code, TOO_SLOW.text);
       if (this.waiting + text.length > MARKER_BYTES) this.running.sockets.reserve(text.length);
-      this.#socket.send(text);
+      for (const piece of this.takesPieces ? piecesOf(text) : [text]) this.#socket.send(piece);
       this.#attachment.unread += text.length;
       // A channel saves its attachment with each report of progress.
       if (this.#mark() || this.path !== CHANNEL || text.length > MARKER_BYTES)
@@ -395,8 +430,9 @@ export class Connection {
   }
 
   closeIfStalled() {
-    if (Date.now() - (this.#attachment.marker?.sentAt ?? Infinity) > STALLED_MS)
-      this.close(TOO_SLOW);
+    const { sentAt = Infinity, unread = 0 } = this.#attachment.marker ?? {};
+    const lineMs = this.progressSince < Infinity ? unread / SLOW_BYTES_PER_MS : 0;
+    if (Date.now() - sentAt > STALLED_MS + lineMs) this.close(TOO_SLOW);
   }
 
   /** Ends all work for the socket, and leaves the socket as it is. */

@@ -11,6 +11,7 @@ import { resultOf, tooLarge, waits } from './calls.js';
 /** @implements {Way} */
 export class StoreWay {
   isStore = true;
+  keepsOrder = true;
   #remote;
   /** @type {Set<(error: Error) => void>} Each of these ends an open stream. */
   #streams = new Set();

@@ -1,7 +1,5 @@
 // Runs the jobs for one name one after the other, and those for different names at the same time.
 
-import { abortable } from './abortable.js';
-
 export class Turns {
   /** The jobs that wait or run. */
   size = 0;
@@ -11,16 +9,11 @@ export class Turns {
   /**
    * @template T
    * @param {string} name
-   * @param {(hasWaited: boolean) => Promise<T>} job
-   * @param {AbortSignal} [signal] ends the wait, and keeps the job from beginning
+   * @param {() => Promise<T>} job
    * @returns {Promise<T>}
    */
-  run(name, job, signal) {
-    const earlier = this.#last.get(name);
-    const result = Promise.resolve(earlier).then(() => {
-      signal?.throwIfAborted();
-      return job(Boolean(earlier));
-    });
+  run(name, job) {
+    const result = Promise.resolve(this.#last.get(name)).then(job);
     const end = () => {
       this.size -= 1;
       if (this.#last.get(name) === ended) this.#last.delete(name);
@@ -28,6 +21,6 @@ export class Turns {
     const ended = result.then(end, end);
     this.size += 1;
     this.#last.set(name, ended);
-    return abortable(result, signal);
+    return result;
   }
 }

@@ -1,0 +1,86 @@
+// What a write changes and compares, which decides on its conflicts with other writes.
+//
+// The client does not know all keys of a lease. So a lease counts as a key of its own, which a
+// revocation changes. It is compared by the writes that name the lease, or the key of its lock.
+
+import { keyFromBase64 } from './keys.js';
+
+/**
+ * @typedef {import('./keys.js').Key} Key
+ * @typedef {import('./keys.js').Range & { changes: boolean }} Access
+ */
+
+/** Begins the key of a lease. No byte has this value. */
+const LEASE = '\u0100';
+/** The key of a lock or a candidate ends with its lease. */
+const LOCK_KEY = /\/([\da-f]{1,16})$/;
+/** What a key takes in a request beside its own bytes and its value. */
+const FIELD_BYTES = 64;
+
+export class Footprint {
+  /** @type {Access[]} */
+  accesses = [];
+  isWrite = false;
+  hasPut = false;
+  hasTtl = false;
+  /** About the size of the request. */
+  bytes = 0;
+  #isJson;
+
+  /** @param {string} path @param {any} request as in request.js, or as a caller has written it in JSON */
+  constructor(path, request, isJson = false) {
+    this.#isJson = isJson;
+    if (path === '/v3/kv/put') this.#put(request);
+    else if (path === '/v3/kv/txn') this.#txn(request);
+    else if (path === '/v3/kv/deleterange' || path === '/v3/lock/unlock') this.#add(request, true);
+    else if (path === '/v3/election/proclaim') this.#put(request?.leader);
+    else if (path === '/v3/election/resign') this.#add(request?.leader, true);
+    else if (path === '/v3/lease/revoke') this.#addLease(request?.ID, true);
+  }
+
+  /** @param {any} txn */
+  #txn(txn) {
+    for (const condition of listOf(txn?.compare)) {
+      const lock = LOCK_KEY.exec(this.#add(condition, false));
+      if (lock) this.#addLease(`0x${lock[1]}`, false);
+    }
+    for (const op of [...listOf(txn?.success), ...listOf(txn?.failure)]) {
+      this.#put(op?.request_put ?? op?.requestPut);
+      this.#add(op?.request_delete_range ?? op?.requestDeleteRange, true);
+      const inner = op?.request_txn ?? op?.requestTxn;
+      if (inner) this.#txn(inner);
+    }
+  }
+
+  /** @param {any} put */
+  #put(put) {
+    if (!put) return;
+    this.hasPut = true;
+    this.hasTtl ||= !this.#isJson && put.ttl !== undefined;
+    this.#add(put, true);
+  }
+
+  /** Returns the key. @param {any} part @param {boolean} changes @returns {Key} */
+  #add(part, changes) {
+    if (!part) return '';
+    const key = this.#isJson ? keyFromBase64(part.key) : part.key;
+    const end = this.#isJson
+      ? keyFromBase64(part.range_end ?? part.rangeEnd ?? '')
+      : part.range_end;
+    this.accesses.push({ key, range_end: end, changes });
+    this.isWrite ||= changes;
+    this.bytes += FIELD_BYTES + key.length + (part.value?.length ?? 0);
+    this.#addLease(part.lease, false);
+    return key;
+  }
+
+  /** @param {any} id @param {boolean} changes */
+  #addLease(id, changes) {
+    if (!id || !/^(-?\d+|0x[\da-f]+)$/.test(id)) return;
+    this.accesses.push({ key: LEASE + BigInt(id), range_end: undefined, changes });
+    this.isWrite ||= changes;
+  }
+}
+
+/** @param {unknown} field @returns {any[]} */
+const listOf = (field) => (Array.isArray(field) ? field : []);

@@ -1,0 +1,51 @@
+// What an error says of its write: that it certainly had no effect, or nothing.
+
+import { ErrorText } from '../generated/constants.js';
+import { Code, EtcdError } from './error.js';
+
+/** How a store ends its errors for a write that it has not begun. */
+const NOTHING_WRITTEN = 'nothing was written';
+/** @type {number[]} The codes of requests that had no effect, … */
+const REFUSALS = [
+  Code.InvalidArgument,
+  Code.NotFound,
+  Code.PermissionDenied,
+  Code.ResourceExhausted,
+  Code.FailedPrecondition,
+  Code.OutOfRange,
+  Code.Unimplemented,
+  Code.Unauthenticated,
+];
+/** … unless a member or gRPC has refused only the answer, for its size. */
+const LARGE_ANSWER = /the write was applied|read it in parts|larger than max/;
+const OVER_RATE = /^kvorum: the token's writesPerSecond /;
+
+/** @param {any} error */
+export const hadNoEffect = (error) =>
+  error instanceof EtcdError &&
+  (Object(error).notApplied ??
+    (Object(error).unsent ||
+      error.message.includes(NOTHING_WRITTEN) ||
+      (REFUSALS.includes(error.code) && !LARGE_ANSWER.test(error.message))));
+
+/** etcd applies the write that exceeds its quota, and then reports this. @param {any} error */
+export const isOverQuota = (error) => error?.message === ErrorText.NoSpace;
+
+/** Whether this is the error text for a token's rate. @param {string} text */
+export const isOverRate = (text) => OVER_RATE.test(text);
+
+/**
+ * An error with the field `notApplied`. It is a copy, because one error may end several writes.
+ *
+ * @param {any} error
+ * @param {boolean} notApplied
+ */
+export function withOutcome(error, notApplied) {
+  if (!(error instanceof EtcdError)) return error;
+  const copy = new EtcdError(error.code, error.message, Object(error));
+  return Object.assign(copy, error, { stack: error.stack, notApplied });
+}
+
+/** The error of a write that has had no answer. @param {string} reason */
+export const unknownOutcome = (reason) =>
+  withOutcome(new EtcdError(Code.Unavailable, `${reason}; the write may have been applied`), false);

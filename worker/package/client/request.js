@@ -1,0 +1,130 @@
+// The one form of a request for keys. It has the fields of etcd's JSON, but full keys as in keys.js,
+// and values as text or bytes. It shares nothing with its caller, so it can wait. encode.js encodes it.
+
+import { toBytes } from './bytes.js';
+import { keyOf, prefixed, rangeOf } from './keys.js';
+import { ttlField } from './ttl.js';
+
+/**
+ * @typedef {import('./keys.js').Key} Key
+ * @typedef {import('../index.js').Data} Data
+ * @typedef {'get' | 'put' | 'delete' | 'txn'} Method
+ * @typedef {Record<string, any>} Request
+ */
+
+const ORDERS = { ascend: 'ASCEND', descend: 'DESCEND' };
+const TARGETS = { key: 'KEY', version: 'VERSION', create: 'CREATE', modify: 'MOD', value: 'VALUE' };
+const RESULTS = { '=': 'EQUAL', '!=': 'NOT_EQUAL', '>': 'GREATER', '<': 'LESS' };
+/** @type {Record<string, [target: string, field: string, convert: (given: any) => unknown]>} */
+const COMPARED = {
+  value: ['VALUE', 'value', valueOf],
+  version: ['VERSION', 'version', Number],
+  createRevision: ['CREATE', 'create_revision', Number],
+  modRevision: ['MOD', 'mod_revision', Number],
+  lease: ['LEASE', 'lease', leaseOf],
+};
+
+/** @param {Key} namespace @param {Data} data @param {import('../index.js').GetOptions} [options] */
+export function getRequest(namespace, data, options = {}) {
+  const { key, range_end } = rangeOf(namespace, data, options);
+  return {
+    key,
+    range_end,
+    limit: options.limit,
+    revision: options.revision,
+    serializable: options.serializable,
+    keys_only: options.keysOnly,
+    count_only: options.countOnly,
+    sort_order: oneOf(ORDERS, options.order, 'order'),
+    sort_target: oneOf(TARGETS, options.sortBy, 'sortBy'),
+    min_mod_revision: options.minModRevision,
+    max_mod_revision: options.maxModRevision,
+    min_create_revision: options.minCreateRevision,
+    max_create_revision: options.maxCreateRevision,
+  };
+}
+
+/**
+ * @param {Key} namespace
+ * @param {Data} data
+ * @param {any} value
+ * @param {import('../index.js').PutOptions & { as?: import('../index.js').ValueType<any> }} [options]
+ */
+export function putRequest(namespace, data, value, options = {}) {
+  const hasValue = value !== undefined || !options.ignoreValue;
+  return {
+    key: prefixed(namespace, keyOf(data)),
+    value: hasValue ? valueOf(options.as ? options.as.encode(value) : value) : undefined,
+    lease: leaseOf(options.lease),
+    prev_kv: options.prevKv,
+    ignore_value: options.ignoreValue,
+    ignore_lease: options.ignoreLease,
+    ttl: ttlField(options).ttl,
+  };
+}
+
+/** @param {Key} namespace @param {Data} data @param {import('../index.js').DeleteOptions} [options] */
+export function deleteRequest(namespace, data, options = {}) {
+  const { key, range_end } = rangeOf(namespace, data, options);
+  return { key, range_end, prev_kv: options.prevKv };
+}
+
+/** @param {Key} namespace @param {import('../index.js').Txn} txn @returns {Request} */
+export function txnRequest(namespace, txn) {
+  const unknown = Object.keys(txn).find((part) => !['if', 'then', 'else'].includes(part));
+  if (unknown) throw new TypeError(`a transaction has if, then and else, and no ${unknown}`);
+  return {
+    compare: txn.if?.map((condition) => compare(namespace, condition)),
+    success: txn.then?.map((op) => operation(namespace, op)),
+    failure: txn.else?.map((op) => operation(namespace, op)),
+  };
+}
+
+/** @param {Key} namespace @param {any} condition */
+function compare(namespace, condition) {
+  const about = Object.keys(COMPARED).filter((name) => condition[name] !== undefined);
+  if (about.length !== 1) {
+    throw new TypeError(
+      `a condition compares one of ${Object.keys(COMPARED).join(', ')}, and ` +
+        `${JSON.stringify(condition)} has ${about.length || 'none'} of them`,
+    );
+  }
+  const [target, field, convert] = COMPARED[about[0]];
+  const { key, range_end } = rangeOf(namespace, condition.key, condition);
+  const result = oneOf(RESULTS, condition.is ?? '=', 'is');
+  return { key, range_end, result, target, [field]: convert(condition[about[0]]) };
+}
+
+/** @param {Key} namespace @param {any} op */
+function operation(namespace, op) {
+  const [name, another] = Object.keys(op);
+  if (another === undefined) {
+    const [first, second, third] = Array.isArray(op[name]) ? op[name] : [op[name]];
+    if (name === 'put') return { request_put: putRequest(namespace, first, second, third) };
+    if (name === 'get') return { request_range: getRequest(namespace, first, second) };
+    if (name === 'delete') return { request_delete_range: deleteRequest(namespace, first, second) };
+    if (name === 'txn') return { request_txn: txnRequest(namespace, op.txn) };
+  }
+  throw new TypeError(
+    'an operation of a transaction is { put: [key, value] }, { get: key }, ' +
+      `{ delete: key } or { txn: … }, and not ${JSON.stringify(op)}`,
+  );
+}
+
+/** @param {Data} data */
+function valueOf(data) {
+  return typeof data === 'string' ? data : toBytes(data).slice();
+}
+
+/** @param {any} lease a lease, or its ID */
+function leaseOf(lease) {
+  return typeof lease === 'object' ? lease?.id : lease;
+}
+
+/** @param {Record<string, string>} names @param {string | undefined} name @param {string} option */
+function oneOf(names, name, option) {
+  if (name === undefined) return undefined;
+  if (Object.hasOwn(names, name)) return names[name];
+  const known = Object.keys(names).join(', ');
+  throw new TypeError(`${option} is one of ${known}, and not ${JSON.stringify(name)}`);
+}

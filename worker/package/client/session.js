@@ -1,0 +1,237 @@
+// The calls of one user of a client, with all its namespaces. Reads go out at once, and writes in the
+// order of write-queue.js:
+//
+//   call ──► place in the queue ──► wait for conflicting writes ──► encode ──► transport ──► outcome
+//                 └──► views             ▲                                         │ not sent
+//                                        └─────────────────────────────────────────┘
+
+import { Backlog } from './backlog.js';
+import { increment } from './counter.js';
+import { METHODS, encode, toJson } from './encode.js';
+import { Code, EtcdError } from './error.js';
+import { Footprint } from './footprint.js';
+import { hadNoEffect, isOverQuota, isOverRate, unknownOutcome, withOutcome } from './outcome.js';
+import { pauses, sleep } from './pauses.js';
+import { demandedMs, isRoutine } from './retries.js';
+import { withLeases } from './ttl.js';
+import { WriteQueue } from './write-queue.js';
+import { SOCKET, Write } from './write.js';
+
+/**
+ * @typedef {object} Call
+ * @property {import('./request.js').Method} [method] is set for a request as in request.js, …
+ * @property {string} [path] … and this for one in etcd's JSON
+ * @property {any} request
+ * @property {AbortSignal} [signal]
+ * @property {boolean} [isRead] whether it may be repeated
+ * @property {boolean} [coalesce]
+ * @property {boolean} [isIncrement] the request is then an `Increment`
+ *
+ * @typedef {(write: Write, answer?: unknown) => void} View hears of a write at its call, and when it has left
+ */
+
+/** How long a call is tried again while nobody takes it. */
+const PATIENCE_MS = 5000;
+
+export class Session {
+  /** @type {EtcdError | undefined} Why it takes no more calls. */
+  endError;
+  /** @type {string | undefined} That of a store, as of the last read. */
+  clusterId;
+  #time;
+  /** @type {WriteQueue<Write>} */
+  #queue = new WriteQueue();
+  /** @type {Set<View>} */
+  #views = new Set();
+  /** @type {{ isStore?: boolean, counts?: boolean }} Whether the server takes a `ttl`, and increments. */
+  #host = {};
+  #backlog;
+
+  /**
+   * @param {import('./way.js').Way} way
+   * @param {import('./time.js').Time} time
+   * @param {AbortSignal} [ended] is aborted when its user is no longer that of the client
+   */
+  constructor(way, time, ended, isInteractive = false) {
+    this.way = way;
+    this.#time = time;
+    this.ended = ended;
+    this.isInteractive = isInteractive;
+    this.#backlog = way.url === undefined ? undefined : new Backlog(isInteractive);
+  }
+
+  /** Resolves with the answer as the transport has given it. @param {Call} call @returns {Promise<any>} */
+  send(call) {
+    const { method, path = '', request, isRead } = call;
+    if (isRead) return this.#ask(call);
+    const footprint = new Footprint(method ? METHODS[method].path : path, request, !method);
+    if (!footprint.isWrite) return this.#ask({ ...call, isRead: method === 'txn' });
+    // The caller of `call` may change its object while the write waits.
+    const own = method ? call : { ...call, request: JSON.parse(JSON.stringify(request)) };
+    return this.#enqueue(own, footprint);
+  }
+
+  /** Tells a view of each pending write, until the returned function is called. @param {View} view */
+  observe(view) {
+    this.#views.add(view);
+    for (const write of [...this.#queue.pending]) view(write);
+    return () => void this.#views.delete(view);
+  }
+
+  /** Fails the writes that are not sent, and all later calls. @param {EtcdError} error */
+  end(error) {
+    this.endError ??= error;
+    for (const write of this.#queue.pending)
+      if (!write.hasBegun) write.fail(withOutcome(error, true));
+  }
+
+  /** @param {Call} call @param {Footprint} footprint */
+  #enqueue(call, footprint) {
+    const { signal } = call;
+    signal?.throwIfAborted();
+    this.#backlog?.checkRoom();
+    const write = new Write(footprint, this.way.ordersAll === true, call, this.#time.now());
+    const abort = () => write.fail(signal?.reason);
+    const outcome = new Promise((resolve, reject) => {
+      write.resolve = resolve;
+      write.fail = (error) => void (this.#leave(write) && reject(error));
+    });
+    this.#backlog?.count(1, footprint.bytes);
+    if (signal || this.#backlog) {
+      const forget = () => {
+        this.#backlog?.count(-1, 0);
+        signal?.removeEventListener('abort', abort);
+      };
+      signal?.addEventListener('abort', abort);
+      outcome.then(forget, forget);
+    }
+    this.#queue.enter(write);
+    const replaced = call.coalesce === true ? this.#takeReplaced(write) : undefined;
+    this.#steps(write).then(
+      (answer) => {
+        this.#backlog?.noteAnswer(write, this.#time.now());
+        if (this.#leave(write, answer)) write.resolve(answer);
+      },
+      (error) => write.hasLeft || write.fail(this.#failure(error)),
+    );
+    this.#tell(write);
+    // Views must have the new value before they lose the old one.
+    if (replaced && this.#leave(replaced)) replaced.resolve(outcome);
+    return outcome;
+  }
+
+  /** The unsent put that this one replaces, if there is one. @param {Write} put */
+  #takeReplaced(put) {
+    const last = this.#queue.predecessorOf(put);
+    if (last?.call.coalesce !== true) return undefined;
+    const [older, newer] = [last.call.request, put.call.request];
+    // A put that keeps the value or the lease needs the put that sets it.
+    if (older.ignore_value || newer.ignore_value || (newer.ignore_lease && !older.ignore_lease))
+      return undefined;
+    return !last.hasBegun || last.withdraw?.() ? last : undefined;
+  }
+
+  /** Returns false if the write had left already. @param {Write} write @param {unknown} [answer] */
+  #leave(write, answer) {
+    if (write.hasLeft) return false;
+    this.#queue.leave(write);
+    this.#backlog?.count(0, -write.footprint.bytes);
+    write.wake?.();
+    this.#tell(write, answer);
+    // A replaced put stays in memory until its successor ends.
+    write.call.request = write.withdraw = undefined;
+    return true;
+  }
+
+  /** @type {View} */
+  #tell(write, answer) {
+    if (this.#views.size > 0) for (const view of [...this.#views]) view(write, answer);
+  }
+
+  /** @param {any} error that of a write's last request; the earlier ones have changed no key */
+  #failure(error) {
+    const mayBeEtcd = this.way.url !== undefined && !this.way.isStore;
+    const notApplied = hadNoEffect(error) && !(mayBeEtcd && isOverQuota(error));
+    if (this.endError?.code !== Code.Unauthenticated || error?.code !== Code.Canceled)
+      return withOutcome(error, notApplied);
+    return notApplied ? withOutcome(this.endError, true) : unknownOutcome(this.endError.message);
+  }
+
+  /** Makes the requests of a write. @param {Write} write */
+  #steps(write) {
+    const { call, footprint } = write;
+    if (!footprint.hasTtl && !call.isIncrement) return this.#ask(call, write);
+    const { method, request, signal } = call;
+    const etcd = {
+      call: (/** @type {string} */ name, inner = {}) =>
+        this.#ask({ path: `/v3/${name}`, request: inner, signal }, write),
+    };
+    if (call.isIncrement) return increment(etcd, request, this.#time, signal, this.#host);
+    const json = toJson(request);
+    const options = { signal, isPipelined: () => write.lane !== undefined };
+    return withLeases(etcd, json, () => etcd.call(`kv/${method}`, json), options, this.#host);
+  }
+
+  /** The lane in which a write would go now. One of several steps has none. @param {Write} write */
+  #laneOf({ call, footprint }) {
+    const { way } = this;
+    if (way.ordersAll) return SOCKET;
+    // Increments give the same sum in any order.
+    if (call.isIncrement) return (this.#host.counts ?? way.isStore) ? 'increments' : undefined;
+    if (!way.keepsOrder || (footprint.hasTtl && !(this.#host.isStore ?? way.isStore)))
+      return undefined;
+    // A member proposes the writes that need no space first.
+    return footprint.hasPut ? 'puts' : 'deletions';
+  }
+
+  /** Sends one request, and repeats it while that is safe. @param {Call} call @param {Write} [write] */
+  async #ask(call, write) {
+    const [time, { way }, { method, signal }] = [this.#time, this, call];
+    let deadline = time.now() + PATIENCE_MS;
+    for (let pause; ;) {
+      for (let earlier; write && (earlier = this.#takeTurn(write));)
+        await write.waitFor(earlier, time);
+      signal?.throwIfAborted();
+      if (this.endError) throw withOutcome(this.endError, true);
+      const { path = '', message } = method
+        ? encode(method, call.request, way.takesProtobuf)
+        : { path: call.path, message: call.request };
+      try {
+        const answer = await way.call(path, message, this.#signalOf(call, write), undefined, write);
+        if (method === 'get' && way.isStore) this.clusterId = answer.header?.cluster_id;
+        return answer;
+      } catch (/** @type {any} */ error) {
+        const persists = write && this.isInteractive;
+        const isUnsent = error?.unsent || (persists && isOverRate(error?.message));
+        if (!isUnsent && !(call.isRead && error?.code === Code.Unavailable)) throw error;
+        // A socket hands its calls to HTTP in this way.
+        if (persists || (isUnsent && isRoutine(error))) deadline = time.now() + PATIENCE_MS;
+        if (!persists && time.now() + demandedMs(error) >= deadline) throw error;
+        const pauseMs = Math.max((pause ??= pauses(time)).next(), demandedMs(error));
+        if (write) Object.assign(write, { lane: undefined, hasBegun: false, pauseMs });
+        await sleep(pauseMs, time, signal);
+      }
+    }
+  }
+
+  /** Notes that a write sends a request now, or returns one for which it has to wait. @param {Write} write */
+  #takeTurn(write) {
+    if (write.hasLeft) throw new EtcdError(Code.Canceled, 'kvorum: this write has ended');
+    const lane = this.#laneOf(write);
+    const earlier = this.#queue.blockerOf(write, lane);
+    if (earlier) return earlier;
+    // A write that has begun outside of a lane may have further steps.
+    if (!write.hasBegun) write.lane = lane;
+    write.hasBegun = true;
+    write.steps += 1;
+    write.wakeWaiters();
+    return undefined;
+  }
+
+  /** @param {Call} call @param {Write} [write] */
+  #signalOf({ signal }, write) {
+    if (!write || !this.#backlog || write.lane === SOCKET) return signal;
+    const stalled = (write.cancel ??= new AbortController()).signal;
+    return signal ? AbortSignal.any([signal, stalled]) : stalled;
+  }
+}

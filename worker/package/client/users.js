@@ -1,0 +1,129 @@
+// The users of a client of a server. Each has a session with a transport of its own, which ends with
+// that user, so nothing that one has begun can be sent as the next.
+
+import { accessTo } from './access.js';
+import { Channel } from './channel.js';
+import { loggedOut, sameUser } from './credentials.js';
+import { Code, EtcdError } from './error.js';
+import { Gateway } from './gateway.js';
+import { loggedIn, renewing } from './login.js';
+import { checkOptions } from './options.js';
+import { routine } from './retries.js';
+import { Session } from './session.js';
+import { REAL_TIME } from './time.js';
+
+/** @typedef {import('./way.js').Way} Way */
+
+/** The property of a client that has its `Users`. It is the same for `import` and `require`. */
+export const USERS = Symbol.for('kvorum.users');
+const NOBODY = { token: undefined, user: undefined, password: undefined, headers: undefined };
+
+/** @type {typeof import('../index.js').setUser} */
+export function setUser(etcd, user) {
+  const users = Object(etcd)[USERS];
+  if (!users) throw new TypeError('setUser takes a client that connect() has returned');
+  users.set(user);
+}
+
+/** @param {string} how */
+const changed = (how) => new EtcdError(Code.Unauthenticated, `kvorum: the user has changed${how}`);
+
+/** The transport for watches, which go on as the next user. */
+export class Users {
+  #access;
+  #accessOf;
+  #over = new AbortController();
+  #holds = 0;
+  /** @type {Set<() => void>} */
+  #listeners = new Set();
+  #isClosed = false;
+
+  /** @param {string | string[]} urls @param {any} options @param {import('./access.js').Secured} [secured] */
+  constructor(urls, options, secured) {
+    this.#access = accessTo(urls, options, secured);
+    const [{ servers }, others] = [this.#access, { ...options, ...NOBODY }];
+    this.#accessOf = (/** @type {object} */ user) =>
+      accessTo(servers, { ...others, ...user }, secured);
+    this.session = this.#begin();
+  }
+
+  get url() {
+    return this.session.way.url;
+  }
+
+  get isStore() {
+    return this.session.way.isStore;
+  }
+
+  /** @param {import('../index.js').User | null} user */
+  set(user) {
+    if (user === null) return this.#change(loggedOut(), undefined, true);
+    checkOptions('setUser', user, Object.keys(NOBODY));
+    this.#access = this.#accessOf(user);
+    return this.#change(changed(''));
+  }
+
+  /** Calls a listener after each change, until the returned function is called. @param {() => void} listener */
+  onChange(listener) {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** @type {Way['stream']} */
+  stream(path, request, { hear, lost }) {
+    const { way, endError } = this.session;
+    if (endError) {
+      lost(endError);
+      return { end() {} };
+    }
+    const forget = this.onChange(() => {
+      end();
+      lost(routine(new EtcdError(Code.Unavailable, changed('').message)));
+    });
+    const stream = way.stream(path, request, { hear, lost });
+    const end = () => forget() && stream.end();
+    return { end };
+  }
+
+  /** @param {number} more */
+  hold(more) {
+    this.#holds += more;
+    this.session.way.hold(more);
+  }
+
+  close() {
+    this.#isClosed = true;
+    return this.session.way.close();
+  }
+
+  /** @param {string} [token] what the token function has just returned @returns {Session} */
+  #begin(token) {
+    const { servers, means, login, tokenSource, maySocket, wantsSocket, isInteractive } =
+      this.#access;
+    const { signal } = this.#over;
+    const onOtherUser = (/** @type {string | null | undefined} */ next) => {
+      const reason = next === null ? loggedOut() : changed(', or has another scope or claims');
+      if (!signal.aborted) this.#change(reason, next ?? undefined);
+    };
+    const gateway = new Gateway(servers, means);
+    const source = tokenSource && sameUser(tokenSource, token, signal, onOtherUser);
+    const http = loggedIn(renewing(gateway, source), login);
+    const settings = { isOn: wantsSocket, isInteractive, onOtherUser };
+    const way = maySocket ? new Channel(http, gateway, settings) : http;
+    way.hold(this.#holds);
+    return new Session(way, REAL_TIME, signal, isInteractive);
+  }
+
+  /** @param {EtcdError} reason @param {string} [token] */
+  #change(reason, token, isLogout = false) {
+    if (this.#isClosed) return;
+    const [last, over] = [this.session, this.#over];
+    this.#over = new AbortController();
+    this.session = this.#begin(token);
+    if (isLogout) this.session.end(reason);
+    for (const listener of [...this.#listeners]) listener();
+    last.end(reason);
+    over.abort(reason);
+    last.way.close();
+  }
+}

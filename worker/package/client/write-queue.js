@@ -1,0 +1,149 @@
+// The order of a client's writes. A write is sent once each earlier one that conflicts with it has
+// ended, or is ahead of it in the same *lane*: a path on which requests do not overtake each other.
+//
+// Each key has a chain of the writes that change it, and the set of those that only compare it. A write
+// looks only at its predecessor in a chain, which has itself waited for all before it.
+
+import { overlap } from './keys.js';
+
+/**
+ * @typedef {import('./footprint.js').Access} Access
+ * @typedef {{ place: Place, previous: Link | undefined }} Link
+ * @typedef {{ key: string, claims: number, last?: Link, comparers?: Set<Place> }} Slot
+ * @typedef {{ slot: Slot, changes: boolean } & Link} Claim
+ */
+
+export class Place {
+  number = 0;
+  /** @type {string | undefined} Set while the write is under way in a lane. */
+  lane;
+  hasLeft = false;
+  /** @type {Claim[]} */
+  claims = [];
+  /** @type {Set<() => void> | undefined} Who waits for this write to be sent, or to end. */
+  waiters;
+
+  /** @param {Access[]} accesses @param {boolean} conflictsWithAll */
+  constructor(accesses, conflictsWithAll) {
+    this.accesses = accesses;
+    this.conflictsWithAll = conflictsWithAll;
+  }
+
+  wakeWaiters() {
+    if (this.waiters) for (const wake of this.waiters) wake();
+  }
+}
+
+/** @template {Place} Write */
+export class WriteQueue {
+  /** @type {Set<Write>} In the order of their calls. */
+  pending = new Set();
+  /** @type {Set<Write>} Those with a range. */
+  #ranged = new Set();
+  /** @type {Map<string, Slot>} */
+  #slots = new Map();
+  /** @type {Slot} Stands for all keys: the writes that do not change it compare it. */
+  #all = { key: '', claims: Infinity };
+  #count = 0;
+
+  /** @param {Write} write */
+  enter(write) {
+    write.number = ++this.#count;
+    this.pending.add(write);
+    claim(write, this.#all, write.conflictsWithAll);
+    for (const { key, range_end: end, changes } of write.accesses) {
+      if (end) {
+        this.#ranged.add(write);
+        continue;
+      }
+      let slot = this.#slots.get(key);
+      if (!slot) this.#slots.set(key, (slot = { key, claims: 0 }));
+      if (slot.last?.place !== write) claim(write, slot, changes);
+    }
+  }
+
+  /** @param {Write} write */
+  leave(write) {
+    write.hasLeft = true;
+    this.pending.delete(write);
+    this.#ranged.delete(write);
+    for (const own of write.claims) {
+      own.previous = pendingFrom(own.previous);
+      own.slot.comparers?.delete(write);
+      if (--own.slot.claims === 0) this.#slots.delete(own.slot.key);
+    }
+    write.wakeWaiters();
+  }
+
+  /**
+   * A write for which this one has to wait, if it is to go in this lane.
+   *
+   * @param {Write} write
+   * @param {string | undefined} lane
+   */
+  blockerOf(write, lane) {
+    if (this.pending.size === 1) return undefined;
+    const blocks = (/** @type {Place} */ other) => !lane || other.lane !== lane;
+    const claims = write.conflictsWithAll ? write.claims.slice(0, 1) : write.claims;
+    for (const own of claims) {
+      const blocker = lastInSlot(own, blocks);
+      if (blocker) return /** @type {Write} */ (blocker);
+    }
+    return write.conflictsWithAll ? undefined : this.#lastByRange(write, blocks);
+  }
+
+  /** The last write before this put that changes or compares its key. @param {Write} put */
+  predecessorOf(put) {
+    const [, { previous, slot }] = put.claims;
+    const candidates = [
+      pendingFrom(previous)?.place,
+      lastBefore(put, slot.comparers, () => true),
+      this.#lastByRange(put, () => true),
+    ];
+    const [last] = candidates.sort((a, b) => Number(b?.number) - Number(a?.number));
+    return /** @type {Write | undefined} */ (last);
+  }
+
+  /** @param {Write} write @param {(other: Place) => boolean} counts */
+  #lastByRange(write, counts) {
+    const others = this.#ranged.has(write) ? this.pending : this.#ranged;
+    return lastBefore(write, others, (other) => counts(other) && conflict(write, other));
+  }
+}
+
+/** @param {Place} place @param {Slot} slot @param {boolean} changes */
+function claim(place, slot, changes) {
+  const own = { place, slot, changes, previous: pendingFrom(slot.last) };
+  place.claims.push(own);
+  slot.claims += 1;
+  slot.last = changes ? own : own.previous;
+  if (!changes) (slot.comparers ??= new Set()).add(place);
+}
+
+/** @param {Claim} own @param {(other: Place) => boolean} counts */
+function lastInSlot(own, counts) {
+  own.previous = pendingFrom(own.previous);
+  if (own.previous && counts(own.previous.place)) return own.previous.place;
+  return own.changes ? lastBefore(own.place, own.slot.comparers, counts) : undefined;
+}
+
+/** The first link from this one back whose write has not left. @param {Link | undefined} link */
+function pendingFrom(link) {
+  let found = link;
+  while (found?.place.hasLeft) found = found.previous;
+  return found;
+}
+
+/** @template {Place} P @param {Place} place @param {Set<P> | undefined} others @param {(other: P) => boolean} counts */
+function lastBefore({ number }, others, counts) {
+  let last;
+  for (const other of others ?? []) {
+    if (other.number >= number) break;
+    if (counts(other)) last = other;
+  }
+  return last;
+}
+
+/** @param {Place} one @param {Place} other */
+const conflict = (one, other) =>
+  one.accesses.some((a) => other.accesses.some((b) => (a.changes || b.changes) && overlap(a, b)));
