@@ -23,5 +23,5 @@ scene('a program that uses the whole first release compiles and runs', async (st
     (error) => assert.fail(error.stdout),
   );
   const { stderr } = await node('program.mjs');
-  assert.match(stderr, /^kvorum: open has no option label; the nearest one is \w+\n$/);
+  assert.match(stderr, /^kvorum: open has no option label; .+\n$/);
 });

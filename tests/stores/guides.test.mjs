@@ -20,8 +20,10 @@ scene('the Worker of "Clients of a store" signs tokens for its prefix', async (s
   assert.equal((await put('elsewhere')).status, 403);
 });
 
-scene('the page of "Typing and dragging" types, and shows the end of its session', async (stage) => {
-  const main = `
+scene(
+  'the page of "Typing and dragging" types, and shows the end of its session',
+  async (stage) => {
+    const main = `
     import guide from './guide.js';
     export { Store } from './guide.js';
     let isLoggedIn = true;
@@ -33,29 +35,34 @@ scene('the page of "Typing and dragging" types, and shows the end of its session
         return asset.ok ? asset : guide.fetch(request, env);
       },
     };`;
-  const files = { 'guide.js': await firstBlock('edge-access.md') };
-  const stores = await Stores.start(stage, { main, files });
-  const { project } = stores;
-  await project.write('title.jsx', /```jsx\n(.*?)```/s.exec(await pageOf('edge-live.md'))[1]);
-  const start = `
+    const files = { 'guide.js': await firstBlock('edge-access.md') };
+    const stores = await Stores.start(stage, { main, files });
+    const { project } = stores;
+    await project.write('title.jsx', /```jsx\n(.*?)```/s.exec(await pageOf('edge-live.md'))[1]);
+    const start = `
     import { createElement } from 'react';
     import { createRoot } from 'react-dom/client';
     import { Title } from './title.jsx';
     createRoot(document.querySelector('div')).render(createElement(Title));`;
-  await project.write('public/page.js', await bundle(project, start, { jsx: 'automatic' }));
-  await project.write('public/index.html', '<div></div><script type="module" src="page.js"></script>');
+    await project.write('public/page.js', await bundle(project, start, { jsx: 'automatic' }));
+    await project.write(
+      'public/index.html',
+      '<div></div><script type="module" src="page.js"></script>',
+    );
+    await project.write('public/favicon.ico', '');
   stage.expects(/401/);
-  const tab = await (await stage.browser(stores)).open('/');
-  const token = await (await fetch(`${stores.url}/token`)).text();
-  const etcd = stores.kvorum.connect(stores.url, { token });
+    const tab = await (await stage.browser(stores)).open('/');
+    const token = await (await fetch(`${stores.url}/token`)).text();
+    const etcd = stores.kvorum.connect(stores.url, { token });
 
-  await tab.page.locator('input').pressSequentially('Hello');
-  await until('the title', async () => (await etcd.get('board/title')).kvs[0].value === 'Hello');
-  await Promise.all([tab.page.waitForResponse(/logout/), tab.page.click('button')]);
-  await tab.says('[role=alert]', /logged out/);
-  await tab.page.reload();
-  await tab.says('[role=alert]', /logged out/);
-});
+    await tab.page.locator('input').pressSequentially('Hello');
+    await until('the title', async () => (await etcd.get('board/title')).kvs[0].value === 'Hello');
+    await Promise.all([tab.page.waitForResponse(/logout/), tab.page.click('button')]);
+    await tab.says('[role=alert]', /logged out/);
+    await tab.page.reload();
+    await tab.says('[role=alert]', /logged out/);
+  },
+);
 
 scene('the lines of "Operate a store" copy, upload and download a backup', async (stage) => {
   // workerd alone has no R2, so the bucket is a Map.

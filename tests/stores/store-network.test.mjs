@@ -136,7 +136,8 @@ for (const seed of SEEDS) {
     const settled = () => Promise.all(clients.map(({ writes }) => Promise.all(writes)));
     const writeSome = async (count) => {
       for (let made = 0; made < count; made += 1) {
-        write(pick(...clients), pick);
+        const client = pick(...clients);
+        for (let burst = pick(1, 1, 1, 5); burst > 0; burst -= 1) write(client, pick);
         await sleep(pick(0, 0, 40));
       }
     };
@@ -173,7 +174,7 @@ for (const seed of SEEDS) {
     ];
     const plan = [...faults, ...Array.from({ length: LONG ? 30 : 1 }, () => pick(...faults))];
     for (const fault of plan) {
-      await writeSome(40);
+      await writeSome(25);
       await fault(pick(...clients));
     }
     const outcomes = await settled();

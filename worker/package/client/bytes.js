@@ -1,5 +1,7 @@
 // Texts and bytes in etcd's JSON, which has both in base64.
 
+import { BLOB_ADVICE, isBlob } from './blobs.js';
+
 const encoder = new TextEncoder();
 // By default a decoder drops U+FEFF at the beginning of a text.
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
@@ -13,6 +15,7 @@ export function toBytes(value) {
   if (ArrayBuffer.isView(value)) {
     return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
   }
+  if (isBlob(value)) throw new TypeError(BLOB_ADVICE);
   throw new TypeError(`a key or a value is a text, or bytes, and this is ${describe(value)}; `
     + 'JSON.stringify makes a text of anything');
 }

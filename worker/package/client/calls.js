@@ -6,7 +6,7 @@ import { decode } from './decode.js';
 import { Code, EtcdError } from './error.js';
 import { keyOf, prefixed } from './keys.js';
 import { addPrefixes, stripPrefixes } from './namespace.js';
-import { checkOptions } from './options.js';
+import { checkOptions, warnOfOptions } from './options.js';
 import { withOutcome } from './outcome.js';
 import { Session } from './session.js';
 import { Users } from './users.js';
@@ -61,7 +61,9 @@ export class Calls {
    * @param {import('./request.js').Request} request
    * @param {import('../index.js').GetOptions<boolean, any> & { coalesce?: boolean }} options
    */
-  send(method, request, { signal, bytes, as, coalesce }) {
+  send(method, request, options) {
+    warnOfOptions(method, options);
+    const { signal, bytes, as, coalesce } = options;
     const form = { asBytes: bytes, prefixBytes: this.namespace.length };
     const type = request.keys_only ? undefined : as;
     const isRead = method === 'get';

@@ -14,7 +14,7 @@ import { Lease } from './lease.js';
 import { Listing, readLast, readWhole } from './list.js';
 import { Live } from './live.js';
 import { revisionOf } from './messages.js';
-import { checkOptions } from './options.js';
+import { checkOptions, warnOfOptions } from './options.js';
 import { present } from './presence.js';
 import { campaign, leader, lock, observe } from './recipes.js';
 import { deleteRequest, getRequest, putRequest, txnRequest } from './request.js';
@@ -85,6 +85,7 @@ export class Client {
   }
 
   watch(key, options = {}) {
+    warnOfOptions('watch', options);
     const retries = new Retries(this.#time, options);
     return typedWatch(new Watch(this.#calls, retries, key, options, false, this.#ended), options.as);
   }
@@ -110,6 +111,7 @@ export class Client {
   }
 
   stm(work, options = {}) {
+    warnOfOptions('stm', options);
     return stm(this.#ofThisUser(), work, options, this.#time);
   }
 
@@ -133,11 +135,13 @@ export class Client {
   }
 
   async compact(revision, options = {}) {
+    warnOfOptions('compact', options);
     const request = { revision, physical: options.physical };
-    return { revision: revisionOf(await this.call('kv/compaction', request, options)) };
+    return { revision: revisionOf(await this.call('kv/compaction', request, { signal: options.signal })) };
   }
 
   async lease(seconds, options = {}) {
+    warnOfOptions('lease', options);
     return Lease.grant(this.#ofThisUser(), this.#time, seconds, options);
   }
 
@@ -154,22 +158,27 @@ export class Client {
   }
 
   lock(name, work, options = {}) {
+    warnOfOptions('lock', options);
     return lock(this.#ofThisUser(), name, work, options, this.#time);
   }
 
   campaign(name, value, options = {}) {
+    warnOfOptions('campaign', options);
     return campaign(this.#ofThisUser(), name, value, options, this.#time);
   }
 
   leader(name, options = {}) {
+    warnOfOptions('leader', options);
     return leader(this, name, options);
   }
 
   observe(name, options = {}) {
+    warnOfOptions('observe', options);
     return observe(this, name, options);
   }
 
   async status(options = {}) {
+    warnOfOptions('status', options);
     const status = await this.#read('maintenance/status', {}, options);
     const id = status.header.member_id;
     return {
@@ -188,6 +197,7 @@ export class Client {
   }
 
   async members(options = {}) {
+    warnOfOptions('members', options);
     const { members = [] } = await this.#read('cluster/member/list', {}, options);
     return members.map((member) => ({
       id: member.ID,
@@ -203,18 +213,21 @@ export class Client {
    * for clients of one.
    */
   async invite({ uses = 1, seconds = 86_400, observes = false, votes = false, ...options } = {}) {
+    warnOfOptions('invite', options);
+    const { signal } = options;
     const hub = this.#way.url;
     if (!hub) throw new EtcdError(Code.FailedPrecondition, 'only the members at a hub can invite');
-    const { ID: lease } = await this.call('lease/grant', { TTL: seconds }, options);
+    const { ID: lease } = await this.call('lease/grant', { TTL: seconds }, { signal });
     const request = { invitation: { uses, lease, isLearner: observes, votes } };
-    const { invitation } = await this.call('cluster/member/add', request, options);
+    const { invitation } = await this.call('cluster/member/add', request, { signal });
     const key = [...atob(invitation.key)].map((char) => char.charCodeAt(0).toString(16));
     return new URL(`#join=${key.map((byte) => byte.padStart(2, '0')).join('')}`, hub).href;
   }
 
   /** Any call of etcd's gateway: `path` is what follows `/v3/`, both messages are in its JSON. */
-  async call(path, request = {}, { signal } = {}) {
-    return this.#calls.json(`/v3/${path}`, request, signal, false);
+  async call(path, request = {}, options = {}) {
+    warnOfOptions('call', options);
+    return this.#calls.json(`/v3/${path}`, request, options.signal, false);
   }
 
   async close() {

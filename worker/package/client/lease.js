@@ -1,6 +1,7 @@
 // Leases: keys that belong to one go with it.
 
 import { Code, EtcdError } from './error.js';
+import { warnOfOptions } from './options.js';
 import { repeat } from './repeat.js';
 import { demandedMs } from './retries.js';
 
@@ -55,7 +56,9 @@ export class Lease {
   }
 
   /** Seconds that it has left, and the keys that belong to it. */
-  async timeToLive({ signal } = {}) {
+  async timeToLive(options = {}) {
+    warnOfOptions('timeToLive', options);
+    const { signal } = options;
     const answer = await this.#etcd.call('lease/timetolive', { ID: this.id }, { signal });
     return Number(answer.TTL ?? 0);
   }

@@ -12,7 +12,7 @@ import { toText } from './bytes.js';
 import { merged } from './entries.js';
 import { Code, EtcdError } from './error.js';
 import { keyOf } from './keys.js';
-import { shown } from './options.js';
+import { shown, warnOnce } from './options.js';
 import { Overlay } from './overlay.js';
 import { oversizedRevision } from './oversized.js';
 import { Retries, checkHandlers } from './retries.js';
@@ -91,6 +91,7 @@ export class Live {
    */
   constructor(source, options) {
     checkHandlers(options);
+    if (options.bytes && options.as) warnOnce('live as', () => 'live ignores as if bytes is set');
     this.#source = source;
     this.#session = source.calls.session;
     const { last, initial, optimistic = this.#session.isInteractive } = options;

@@ -1,5 +1,13 @@
 // Checks the names of options, because a misspelt one would be ignored silently.
 
+import { KNOWN_OPTIONS, SYNONYMS } from './known-options.js';
+
+const ONLY_SIGNAL = ['signal'];
+/** The warnings of a process. A value that is mistaken for options may have any number of names. */
+const WARNINGS_MAX = 100;
+/** @type {Set<string>} */
+const warned = new Set();
+
 /**
  * Throws an error for unknown options.
  *
@@ -8,20 +16,40 @@
  * @param {string[]} known
  */
 export function checkOptions(caller, options, known) {
-  const [problem] = problems(caller, options, known);
-  if (problem) throw new TypeError(problem);
+  if (options === null || typeof options !== 'object')
+    throw new TypeError(
+      `the options of ${caller} must be an object, not ${JSON.stringify(options)}`,
+    );
+  const unknown = Object.keys(options).find((name) => !known.includes(name));
+  if (unknown !== undefined) throw new TypeError(unknownOption(caller, unknown, known));
 }
 
 /**
- * Prints a warning for each unknown option. This is for functions whose first release has ignored
+ * Prints one warning for each unknown option. This is for functions whose first release has ignored
  * them, because programs may rely on that.
  *
  * @param {string} caller
- * @param {object} options
- * @param {string[]} known
+ * @param {any} options
+ * @param {string[]} [known]
  */
-export function warnOfOptions(caller, options, known) {
-  for (const problem of problems(caller, options, known)) console.warn(`kvorum: ${problem}`);
+export function warnOfOptions(caller, options, known = KNOWN_OPTIONS[caller] ?? ONLY_SIGNAL) {
+  if (!options) return;
+  if (typeof options !== 'object')
+    return warnOnce(
+      caller,
+      () => `the options of ${caller} must be an object, not a ${typeof options}`,
+    );
+  for (const name of Object.keys(options)) {
+    if (!known.includes(name) && options[name] !== undefined)
+      warnOnce(`${caller} ${name}`, () => unknownOption(caller, name, known));
+  }
+}
+
+/** @param {string} topic @param {() => string} text */
+export function warnOnce(topic, text) {
+  if (warned.has(topic) || warned.size >= WARNINGS_MAX) return;
+  warned.add(topic);
+  console.warn(`kvorum: ${text()}`);
 }
 
 /**
@@ -36,23 +64,16 @@ export function shown(value) {
   return Array.isArray(value) ? 'an array' : 'an object';
 }
 
-/**
- * @param {string} caller
- * @param {object} options
- * @param {string[]} known
- */
-function problems(caller, options, known) {
-  if (options === null || typeof options !== 'object') {
-    return [`the options of ${caller} must be an object, not ${JSON.stringify(options)}`];
-  }
-  return Object.keys(options)
-    .filter((name) => !known.includes(name))
-    .map((unknown) => {
-      const nearest = known.reduce((best, name) =>
-        distance(unknown, name) < distance(unknown, best) ? name : best,
-      );
-      return `${caller} has no option ${unknown}; the nearest one is ${nearest}`;
-    });
+/** @param {string} caller @param {string} unknown @param {string[]} known */
+function unknownOption(caller, unknown, known) {
+  const problem = `${caller} has no option ${unknown}`;
+  const [meant] =
+    Object.entries(SYNONYMS).find(([name, other]) => known.includes(name) && other.test(unknown)) ??
+    [];
+  const [nearest = ''] = [...known].sort((a, b) => distance(unknown, a) - distance(unknown, b));
+  if (meant || (nearest && distance(unknown, nearest) <= unknown.length / 2))
+    return `${problem}; the nearest one is ${meant ?? nearest}${meant === 'ttl' ? ', in seconds from now' : ''}`;
+  return `${problem}; it has ${[...new Set(known)].join(', ') || 'none'}`;
 }
 
 /**

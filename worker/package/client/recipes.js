@@ -5,6 +5,7 @@
 //   NAME/31   created at revision 6   ◄── waits until the key before its own is gone
 
 import { Code, EtcdError } from './error.js';
+import { warnOfOptions } from './options.js';
 import { sleep } from './pauses.js';
 import { REPEAT_MS, repeat } from './repeat.js';
 
@@ -113,7 +114,9 @@ class Leadership {
     return this.#lease.signal;
   }
 
-  async proclaim(value, { signal } = {}) {
+  async proclaim(value, options = {}) {
+    warnOfOptions('proclaim', options);
+    const { signal } = options;
     const { succeeded } = await this.#etcd.txn({
       if: [{ key: this.key, createRevision: this.#revision }],
       then: [{ put: [this.key, value, { lease: this.#lease }] }],
@@ -131,7 +134,7 @@ export async function campaign(etcd, name, value, options, time) {
 }
 
 const first = (etcd, name, options) => etcd.get(`${name}/`, {
-  ...options, prefix: true, sortBy: 'create', order: 'ascend', limit: 1,
+  ...options, onError: undefined, onRecover: undefined, prefix: true, sortBy: 'create', order: 'ascend', limit: 1,
 });
 
 export async function leader(etcd, name, options) {

@@ -3,6 +3,7 @@
 
 import { toBytes } from './bytes.js';
 import { keyOf, prefixed, rangeOf } from './keys.js';
+import { warnOfOptions } from './options.js';
 import { ttlField } from './ttl.js';
 
 /**
@@ -89,6 +90,7 @@ function compare(namespace, condition) {
         `${JSON.stringify(condition)} has ${about.length || 'none'} of them`,
     );
   }
+  warnOfOptions('a condition', condition);
   const [target, field, convert] = COMPARED[about[0]];
   const { key, range_end } = rangeOf(namespace, condition.key, condition);
   const result = oneOf(RESULTS, condition.is ?? '=', 'is');
@@ -100,6 +102,8 @@ function operation(namespace, op) {
   const [name, another] = Object.keys(op);
   if (another === undefined) {
     const [first, second, third] = Array.isArray(op[name]) ? op[name] : [op[name]];
+    const options = name === 'put' ? third : second;
+    if (options) warnOfOptions(`a ${name} in a transaction`, options);
     if (name === 'put') return { request_put: putRequest(namespace, first, second, third) };
     if (name === 'get') return { request_range: getRequest(namespace, first, second) };
     if (name === 'delete') return { request_delete_range: deleteRequest(namespace, first, second) };

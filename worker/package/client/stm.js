@@ -7,6 +7,7 @@
 
 import { toBytes, toText } from './bytes.js';
 import { Code, EtcdError } from './error.js';
+import { warnOfOptions } from './options.js';
 import { pauses, sleep } from './pauses.js';
 import { typed } from './values.js';
 
@@ -40,7 +41,9 @@ class Attempt {
    * @param {string} key
    * @param {{ as?: import('../index.js').ValueType<any> }} [options]
    */
-  async get(key, { as } = {}) {
+  async get(key, options = {}) {
+    warnOfOptions('a get in stm', options);
+    const { as } = options;
     const written = this.#written.get(key);
     if (written?.value !== undefined) {
       // Return this attempt's own write, decoded as other clients will read it.
@@ -63,8 +66,9 @@ class Attempt {
     this.#written.set(key, { operation: { put: [key, text, options] }, value: text });
   }
 
-  /** @param {string} key */
-  delete(key) {
+  /** @param {string} key @param {object} [options] */
+  delete(key, options) {
+    warnOfOptions('a delete in stm', options);
     this.#written.set(key, { operation: { delete: key } });
   }
 

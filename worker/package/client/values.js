@@ -1,6 +1,8 @@
 // Converts typed values, because etcd stores only bytes.
 
+import { BLOB_ADVICE, isBlob } from './blobs.js';
 import { toText } from './bytes.js';
+import { warnOnce } from './options.js';
 
 /** @typedef {import('../index.js').KeyValue<any, any>} Pair */
 /** @typedef {import('../index.js').ValueType<any>} ValueType */
@@ -17,6 +19,7 @@ export const json = {
   encode(value) {
     const text = JSON.stringify(value);
     if (text === undefined) throw new TypeError(`JSON cannot encode the type ${typeof value}`);
+    if (isBlob(value)) warnOnce('json', () => `JSON has none of the contents. ${BLOB_ADVICE}`);
     return text;
   },
   // Some editors begin a file of JSON with a byte order mark.
