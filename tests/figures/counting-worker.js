@@ -99,6 +99,10 @@ export const Plain = counted(
       return this.#exec(`${add} RETURNING value`, key);
     }
 
+    range(from) {
+      return this.#exec('SELECT key, value FROM kv WHERE key >= ? LIMIT 100', from);
+    }
+
     get(key) {
       return this.#exec('SELECT value FROM kv WHERE key = ?', key);
     }
@@ -125,6 +129,8 @@ function put(env, kind, name, pairs) {
 }
 
 let lastKey = 0;
+const stored = () => `read${1000 + ((lastKey * 37) % 5000)}`;
+const block = () => stored().slice(0, -2);
 
 const ACTIONS = {
   counts: () => ({
@@ -149,6 +155,17 @@ const ACTIONS = {
     );
   },
 
+  /** Puts the 5,000 keys that `repeat` reads. */
+  async fill(env, kind, name) {
+    for (let from = 1000; from < 6000; from += 100)
+      await put(
+        env,
+        kind,
+        name,
+        Array.from({ length: 100 }, (_, key) => [`read${from + key}`, VALUE]),
+      );
+  },
+
   /** Makes this many calls of one kind, one after the other. */
   async repeat(env, kind, call, count) {
     const [etcd, plain] = [clientOf(env, call), () => stubOf(env, kind, call)];
@@ -159,6 +176,8 @@ const ACTIONS = {
         (key) => plain().putWithTtl(key, VALUE, 600),
       ],
       increment: [() => etcd.increment('n'), () => plain().increment('n')],
+      get: [() => etcd.get(stored()), () => plain().get(stored())],
+      'range of 100': [() => etcd.get(block(), { prefix: true }), () => plain().range(block())],
     }[call];
     for (let done = 0; done < count; done += 1)
       await (kind === 'store' ? ours : theirs)(`key${(lastKey += 1)}`);

@@ -175,7 +175,8 @@ scene(
   async (stage) => {
     const bench = await Bench.start(stage);
     head('CPU µs', 'store', 'plain object', 'ratio');
-    for (const call of ['put', 'put with `ttl`', 'increment']) {
+    for (const call of ['put', 'put with `ttl`', 'increment', 'get', 'range of 100']) {
+      if (/get|range/.test(call)) await forBoth((kind) => bench.act('fill', kind, call));
       const turn = (kind) => bench.measure(() => bench.act('repeat', kind, call, CALLS_OF_TURN));
       const turns = [];
       while (turns.length < WAKINGS) turns.push(await forBoth(turn));

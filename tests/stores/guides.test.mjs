@@ -50,7 +50,7 @@ scene(
       '<div></div><script type="module" src="page.js"></script>',
     );
     await project.write('public/favicon.ico', '');
-  stage.expects(/401/);
+    stage.expects(/401/);
     const tab = await (await stage.browser(stores)).open('/');
     const token = await (await fetch(`${stores.url}/token`)).text();
     const etcd = stores.kvorum.connect(stores.url, { token });

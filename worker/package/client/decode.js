@@ -16,6 +16,14 @@ export const decode = (method, message, form) =>
     ? FROM_JSON[method](message, form)
     : DECODERS[method](new Reader(message), message.length, form);
 
+/** The ID in an answer. A member writes the header first, and the ID first in it. @param {any} message */
+export function clusterIdOf(message) {
+  if (message.byteLength === undefined) return message.header?.cluster_id;
+  const reader = new Reader(message);
+  const hasId = reader.next(message.length) === 1 && reader.next(reader.enter()) === 1;
+  return hasId ? `${BigInt.asUintN(64, reader.bigint())}` : undefined;
+}
+
 /** @type {Decoder} */
 function get(reader, end, form) {
   const answer = { revision: 0, kvs: /** @type {object[]} */ ([]), count: 0, more: false };

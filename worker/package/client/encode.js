@@ -20,6 +20,9 @@ const SORT_TARGETS = ['KEY', 'VERSION', 'CREATE', 'MOD', 'VALUE'];
 const RESULTS = ['EQUAL', 'GREATER', 'LESS', 'NOT_EQUAL'];
 const COMPARE_TARGETS = ['VERSION', 'CREATE', 'MOD', 'VALUE', 'LEASE'];
 
+/** The property of a read in JSON that has it in protobuf, too. */
+export const PROTOBUF = Symbol('protobuf');
+
 export const METHODS = {
   get: { path: '/v3/kv/range', grpc: '/etcdserverpb.KV/Range', write: get },
   put: { path: '/v3/kv/put', grpc: '/etcdserverpb.KV/Put', write: put },
@@ -30,15 +33,18 @@ export const METHODS = {
 /**
  * @param {import('./request.js').Method} method
  * @param {Request} request
- * @param {boolean} [takesProtobuf]
+ * @param {import('./way.js').Way['takesProtobuf']} takesProtobuf
  * @returns {import('./way.js').Encoded}
  */
 export function encode(method, request, takesProtobuf) {
   const { path, grpc, write } = METHODS[method];
-  if (takesProtobuf) {
+  const isOffer = takesProtobuf === 'offers';
+  if (isOffer ? method === 'get' && request.range_end : takesProtobuf) {
     const writer = new Writer();
     const isUsual = write(writer, request, 1);
     const message = writer.finish();
+    if (isUsual && isOffer)
+      return { path, message: { ...toJson(request), [PROTOBUF]: message.slice() } };
     if (isUsual) return { path: grpc, message };
   }
   return { path, message: toJson(request) };

@@ -7,6 +7,7 @@
 
 import { Backlog } from './backlog.js';
 import { increment } from './counter.js';
+import { clusterIdOf } from './decode.js';
 import { METHODS, encode, toJson } from './encode.js';
 import { Code, EtcdError } from './error.js';
 import { Footprint } from './footprint.js';
@@ -198,7 +199,7 @@ export class Session {
         : { path: call.path, message: call.request };
       try {
         const answer = await way.call(path, message, this.#signalOf(call, write), undefined, write);
-        if (method === 'get' && way.isStore) this.clusterId = answer.header?.cluster_id;
+        if (method === 'get' && way.isStore) this.clusterId = clusterIdOf(answer);
         return answer;
       } catch (/** @type {any} */ error) {
         const persists = write && this.isInteractive;

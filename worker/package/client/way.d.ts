@@ -4,8 +4,11 @@
  */
 export interface Way {
   readonly url?: string;
-  /** Whether `call` also takes a path of gRPC with a message in protobuf, and answers in kind. */
-  readonly takesProtobuf?: boolean;
+  /**
+   * Whether `call` also takes a path of gRPC with a message in protobuf, and answers in kind. With
+   * `'offers'`, it gets the read of a range in both forms, and answers in either.
+   */
+  readonly takesProtobuf?: boolean | 'offers';
   /** Whether the server is known to be a store. */
   readonly isStore?: boolean;
   /** Whether the calls that are made now reach one member in their order. */

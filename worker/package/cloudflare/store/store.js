@@ -3,6 +3,7 @@
 
 import { DurableObject } from 'cloudflare:workers';
 
+import { METHODS } from '../../client/encode.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { PRESENT } from '../../client/presence.js';
 import { settlesWithin } from '../object/events.js';
@@ -125,8 +126,8 @@ export class Store extends DurableObject {
     return optionsOfVariables(this.env);
   }
 
-  /** @param {Caller} caller @param {string} path @param {string} body */
-  async kvorumCall(caller, path, body) {
+  /** @param {Caller} caller @param {string} path @param {string} body @param {Uint8Array} [range] the same read in protobuf */
+  async kvorumCall(caller, path, body, range) {
     try {
       if (path === WATCH || path === OBSERVE)
         throw new EtcdError(Code.InvalidArgument, `${path} is a stream, not a call`);
@@ -138,9 +139,13 @@ export class Store extends DurableObject {
         if (caller.isOwn && reactionCalls.isRunning) return OUTDATED_CALL;
         await ending.passed();
       }
-      return await this.#event(async () =>
-        (await this.#run(caller.store)).call(caller, path, body),
-      );
+      return await this.#event(async () => {
+        const running = await this.#run(caller.store);
+        // Only the Worker's own clients have no prefix, and so nothing to check.
+        const isDirect = range && caller.prefix === undefined && running.host.runs;
+        if (isDirect) return running.services.ask(METHODS.get.grpc, range, caller.user);
+        return running.call(caller, path, body);
+      });
     } catch (error) {
       return refusal(error);
     }

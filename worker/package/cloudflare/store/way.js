@@ -2,6 +2,7 @@
 // an open call would keep the object awake.
 
 import { abortable } from '../../client/abortable.js';
+import { PROTOBUF } from '../../client/encode.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { REQUEST_BYTES } from '../../http/routes.js';
 import { resultOf, tooLarge, waits } from './calls.js';
@@ -12,6 +13,8 @@ import { resultOf, tooLarge, waits } from './calls.js';
 export class StoreWay {
   isStore = true;
   keepsOrder = true;
+  // An object of an earlier release reads only the JSON.
+  takesProtobuf = /** @type {const} */ ('offers');
   #remote;
   /** @type {Set<(error: Error) => void>} Each of these ends an open stream. */
   #streams = new Set();
@@ -27,7 +30,9 @@ export class StoreWay {
     if (waits(path)) return this.#wait(path, request, signal, user);
     const body = JSON.stringify(request);
     if (body.length > REQUEST_BYTES) throw tooLarge();
-    const answer = this.#remote.call('kvorumCall', [path, body], user).then(resultOf);
+    const answer = this.#remote
+      .call('kvorumCall', [path, body, Object(request)[PROTOBUF]], user)
+      .then((given) => Object(given).bytes ?? resultOf(given));
     return abortable(answer, signal);
   }
 
