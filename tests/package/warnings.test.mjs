@@ -24,6 +24,8 @@ test('an unknown option has no effect, and one warning that names the right one'
     [() => etcd.put('k', '', 60), /must be an object/],
     [() => etcd.get('k', { rev: 99 }), /is revision$/],
     [() => etcd.delete('l', { recursive: true }), /is prefix$/],
+    [() => etcd.get('', { prefix: 'a/' }), /text is ignored/],
+    [() => etcd.list('a', { prefix: true, rangeEnd: 'b' }), /only the first/],
     [() => etcd.watch('k', { startRevision: 2 }).close(), /is revision$/],
     [() => etcd.lock('l', () => {}, { timeout: 1 }), /is signal$/],
     [() => etcd.lease(9, { keepalive: false }), /is keepAlive$/],

@@ -18,7 +18,7 @@ Running.start = async (parts, name, settings) => {
   return awake.get(name);
 };
 let isBanned = false;
-let claims;
+let cookie;
 let upgrades = 0;
 let diesAfterWrite = false;
 
@@ -56,7 +56,7 @@ export class Store extends ahead(Base) {
 
 Object.assign(actions, {
   ban: () => (isBanned = true),
-  logIn: (env, user) => (claims = { user }),
+  logIn: (env, caller) => (cookie = caller),
   dieAfterWrite: () => (diesAfterWrite = true),
   doze: (env, name) => env.STORES.getByName(name).doze(name),
   receipts: (env, name) => env.STORES.getByName(name).receipts(),
@@ -81,6 +81,11 @@ export default {
       return new Response('', { status: 400 });
     if (route !== 'brief' && route !== 'blocked') return worker.fetch(request, env);
     if (isBanned) return new Response('banned', { status: 403 });
-    return serveApi(request, env.STORES, { store, access: 'write', claims, socket: { ttl: 60 } });
+    return serveApi(request, env.STORES, {
+      store,
+      access: 'write',
+      ...cookie,
+      socket: { ttl: 60 },
+    });
   },
 };

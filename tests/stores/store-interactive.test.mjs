@@ -108,29 +108,58 @@ scene(
 
 scene('each socket asks who the user is, by a token or by a cookie', async (stage) => {
   const { stores, page } = await startRooms(stage);
-  let user;
-  const token = () => user && stores.token('ruled', 'write', { claims: { user } });
-  const logIn = (name) => stores.act('logIn', (user = name));
-  for (const options of [{ route: 'brief/ruled', token: undefined }, { token }]) {
-    await logIn('@ann');
-    const { etcd, network } = await page('ruled', { interactive, ...options });
+  let caller;
+  const token = () => caller && stores.token(caller.store, 'write', { claims: caller.claims });
+  const logIn = (store, claims) => stores.act('logIn', (caller = { store, claims }));
+  for (const options of [{ route: 'brief/a', token: undefined }, { token }]) {
+    await logIn('a', { user: 'ann' });
+    const { etcd, network } = await page('a', { interactive, ...options });
     let end;
     const keys = view(etcd, 'k', { onEnd: (error) => (end = error) });
-    await etcd.put('k', '@ann');
-    await keys.shows('@ann');
-    Object.assign(network, { isDown: true }).cut();
-    await keys.is({ connected: false, pending: 0 });
-    const waiting = assert.rejects(etcd.put('k', 'late'), { code: 16, notApplied: true });
-    await logIn('@bob');
-    network.isDown = false;
-    await waiting;
-    await keys.shows('@ann');
-    assert.equal(keys.seen.at(-2), '');
-    await etcd.put('k', '@bob');
+    for (const [store, claims, isOther] of [
+      ['a', { user: 'ann', role: 'new' }, false],
+      ['a', { user: 'bob' }, true],
+      ['b', { user: 'bob' }, true],
+    ]) {
+      await etcd.put('k', 'mine');
+      await keys.shows('mine');
+      Object.assign(network, { isDown: true }).cut();
+      await keys.is({ connected: false, pending: 0 });
+      keys.seen.length = 0;
+      const waiting = etcd.put('k', 'late').then(
+        () => false,
+        ({ notApplied }) => notApplied,
+      );
+      await logIn(store, claims);
+      network.isDown = false;
+      assert.equal(await waiting, isOther);
+      await keys.is({ connected: true, pending: 0 });
+      assert.equal(keys.seen.includes(''), isOther);
+    }
     if (!options.token) continue;
-    user = null;
+    caller = null;
     network.cut();
     await until('the logout', () => /logged out/.test(end));
-    await keys.shows('');
+    await logIn('c');
+    await etcd.put('k', 'back');
+    await keys.shows('back');
   }
+});
+
+scene('by HTTP, writes wait once the client has noticed an outage', async (stage) => {
+  const { page } = await startRooms(stage);
+  const { etcd, network } = await page('a', { interactive, socket: false });
+  network.isDown = true;
+  await assert.rejects(etcd.put('k', ''), { notApplied: false });
+  const puts = Promise.all([etcd.put('k', ''), etcd.put('k', '')]);
+  await assert.rejects(etcd.get('k', { signal: AbortSignal.timeout(500) }));
+  network.isDown = false;
+  assert.deepEqual(await puts, [{ revision: 2 }, { revision: 3 }]);
+});
+
+scene('coalesced puts leave each key a place, and pass no other write', async (stage) => {
+  const { etcd } = await (await startRooms(stage)).page('a', { interactive });
+  const put = (key) => etcd.put(key, '', { coalesce: key !== 'X' });
+  const answers = await Promise.all([...'abababXaa'].map(put));
+  assert.equal(answers.map(({ revision }) => revision).join(''), '234545677');
 });

@@ -84,7 +84,7 @@ scene(
       network.stall('down');
       const refused = assert.rejects(
         etcd.increment('n'),
-        /(claims|restored); the write may have been applied/,
+        /(claims|have changed); the write may have been applied/,
       );
       await holds(admin, 'n', sum);
       await meanwhile();

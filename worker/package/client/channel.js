@@ -23,11 +23,12 @@ import { REAL_TIME } from './time.js';
  * @property {number} patienceMs the time from then on after which it fails
  * @property {boolean} persists whether it is a write that outlasts any outage until it is sent
  * @property {number} [until] is set once the call has been sent
+ * @property {boolean} [isCopy] whether it has been sent more than once
  * @property {boolean} [paced] whether it is part of a backlog, which waits for its token's rate
  * @property {(outcome: unknown) => void} resolve
  *
  * @typedef {import('./way.js').Heard & { path: string, body: string, isCreated?: boolean }} Stream
- * @typedef {{ session: string, now: number, endsAt: number, pieces?: boolean, receiptMs?: number, rate?: number }} Greeting
+ * @typedef {{ session: string, now: number, endsAt: number, user?: string, pieces?: boolean, upload?: { id: number, offset: number }, receiptMs?: number, rate?: number }} Greeting
  */
 
 const [WATCH, KEEP_ALIVE] = ['/v3/watch', '/v3/lease/keepalive'];
@@ -68,6 +69,10 @@ export class Channel {
   #lastId = 0;
   /** @type {string | undefined} Changes with the caller's rights, and with the store's history. */
   #session;
+  /** @type {string | undefined} */
+  #user;
+  /** Why there is no socket. */
+  #cause = '';
   /** @type {ReturnType<Way['stream']> | undefined} */
   #socket;
   /** @type {Greeting & { at: Instant, lead: number, assembly: Assembly } | undefined} Set while the socket is ready. `lead` is that of the store's clock. */
@@ -93,7 +98,8 @@ export class Channel {
   #silence = { checks: 0, limit: SILENT_CHECKS };
   /** The time of the last answer or piece. */
   #progressAt = instant();
-  #pieceAt = -Infinity;
+  /** The time of the last piece, or of a renewal that was given up. */
+  #busyAt = -Infinity;
   #saidAt = -Infinity;
 
   /**
@@ -121,28 +127,24 @@ export class Channel {
   }
 
   get ordersAll() {
-    const byHttpMs = REAL_TIME.now() - this.#fellBackAt;
-    if (this.#gateway.offersSocket && byHttpMs > FALLBACK_MS) this.#isOn = true;
-    // A browser may call itself offline, and yet reach a local server.
-    if (globalThis.navigator?.onLine === false && byHttpMs > BUSY_MS) this.#noteOffline();
+    if (this.#gateway.offersSocket && REAL_TIME.now() - this.#fellBackAt > FALLBACK_MS)
+      this.#isOn = true;
     return this.#isOn;
   }
 
   /** @type {Way['call']} */
   async call(path, request, signal, _, write) {
-    // A lease could end while its renewal waits behind a large message.
-    const bypasses = path === KEEP_ALIVE && REAL_TIME.now() - this.#pieceAt < BUSY_MS;
-    if (!this.ordersAll || !CARRIED.test(path) || bypasses) {
-      return this.#http.call(path, request, signal).catch((error) => {
-        if (error?.cause) this.#noteOffline();
-        throw error;
-      });
-    }
+    // A lease could end while its renewal waits behind a transfer.
+    if (!this.ordersAll || !CARRIED.test(path) || (path === KEEP_ALIVE && this.#isBusy))
+      return this.#http.call(path, request, signal);
     const id = ++this.#lastId;
     const body = quoted(request);
     const persists = this.#isInteractive && Boolean(write);
     const patienceMs = persists ? Infinity : DEADLINE_MS;
-    const abort = () => this.#calls.has(id) && this.#settle(id, Promise.reject(signal?.reason));
+    const abort = () => {
+      if (path === KEEP_ALIVE) this.#busyAt = REAL_TIME.now();
+      if (this.#calls.has(id)) this.#settle(id, Promise.reject(signal?.reason));
+    };
     signal?.addEventListener('abort', abort);
     if (write) write.withdraw = () => this.#withdraw(id);
     return new Promise((resolve) => {
@@ -183,11 +185,6 @@ export class Channel {
     return this.#http.close();
   }
 
-  /** A request that fails by HTTP has an unknown outcome, so the next writes wait here for the network. */
-  #noteOffline() {
-    if (this.#isInteractive && this.#fellBackAt !== Infinity) this.#isOn = true;
-  }
-
   /** @param {number} id */
   #withdraw(id) {
     const call = this.#calls.get(id);
@@ -221,8 +218,11 @@ export class Channel {
 
   #flush() {
     this.#timer ??= REAL_TIME.setTimeout(() => this.#check(), CHECK_MS);
-    if (this.#unsent.size > 0 && this.#isOutdated)
+    if (this.#unsent.size > 0 && this.#isOutdated) {
+      // A large answer may be longer on its way than a socket lives.
+      if (this.#greeting?.assembly.text) return;
       this.#disconnect(routine(unavailable('the socket has reached its age')));
+    }
     if (!this.#socket && !this.#pause && this.#unsent.size > 0) this.#connect();
     if (!this.#greeting) return;
     const cancels = this.#canceled.splice(0).map((id) => `{"cancel":${id}}`);
@@ -239,10 +239,20 @@ export class Channel {
   /** @param {string} message */
   #say(message) {
     this.#saidAt = REAL_TIME.now();
-    for (const text of this.#greeting?.pieces ? piecesOf(message) : [message]) {
-      if (text !== message) this.#pieceAt = this.#saidAt;
+    const greeting = /** @type {Greeting} */ (this.#greeting);
+    const { id = 0, offset = 0 } = greeting.upload ?? {};
+    // A large request is alone in its message, and begins with what is the same in each copy.
+    const isBegun = offset > MESSAGE_BYTES && offset < (this.#calls.get(id)?.body.length ?? 0);
+    const from = isBegun && message.startsWith(`[{"id":${id},`) ? offset : 0;
+    for (const text of greeting.pieces ? piecesOf(message, from) : [message]) {
+      if (text !== message) [this.#busyAt, greeting.upload] = [this.#saidAt, undefined];
       this.#socket?.say?.(text);
     }
+  }
+
+  get #isBusy() {
+    const [oldest] = this.#inFlight;
+    return REAL_TIME.now() - this.#busyAt < BUSY_MS || (oldest && since(oldest.from) > BUSY_MS);
   }
 
   /** Whether the store would end the socket at its next message, or its clock is no longer known. */
@@ -267,7 +277,7 @@ export class Channel {
       for (const id of ids) {
         const call = this.#calls.get(id);
         const { path, body } = call ?? /** @type {Stream} */ (this.#streams.get(id));
-        let fields = `"paced":${this.#isInteractive},`;
+        let fields = `"paced":${this.#isInteractive}`;
         if (call) {
           if (this.#inFlight.size >= window || bytes + body.length > REQUEST_BYTES) break;
           // The store gets the writes of half a second. Those that stay here can still be coalesced.
@@ -275,12 +285,13 @@ export class Channel {
           count(call);
           this.#inFlight.add(call);
           if (call.patienceMs === Infinity) [call.from, call.patienceMs] = [instant(), receiptMs];
+          call.isCopy = call.until !== undefined;
           call.until ??= Math.floor(REAL_TIME.now() + lead + this.#leftMs(call));
           call.paced ||= this.#isInteractive || isBacklog;
-          fields = `"until":${call.until},"acked":${oldest.id},"paced":${call.paced},`;
+          fields = `"until":${call.until},"acked":${oldest.id},"paced":${call.paced}`;
         }
         this.#dequeue(id);
-        yield `{"id":${id},"path":"${path}",${fields}"body":${body}}`;
+        yield `{"id":${id},"path":"${path}","body":${body},${fields}}`;
       }
     }
   }
@@ -310,11 +321,12 @@ export class Channel {
     if (!greeting) return this.#greet(message);
     const isPiece = typeof message === 'string';
     if (isPiece || message.length === 0)
-      [this.#progressAt, this.#pieceAt] = [instant(), REAL_TIME.now()];
+      [this.#progressAt, this.#busyAt] = [instant(), REAL_TIME.now()];
     const isAwaited = greeting.pieces !== undefined && (isPiece || this.#calls.size > 0);
     if (isAwaited && REAL_TIME.now() - this.#saidAt > BUSY_MS) this.#say(RECEIVING);
     if (isPiece) {
       const whole = greeting.assembly.add(message);
+      if (whole) this.#flushSoon();
       return whole ? this.#hear(JSON.parse(whole).result) : undefined;
     }
     for (const { id, answer, error, now, progress, clusterId, rewatch, session } of message) {
@@ -345,13 +357,23 @@ export class Channel {
 
   /** @param {Greeting} greeting */
   #greet(greeting) {
-    const { session, now, receiptMs = DEADLINE_MS } = greeting;
+    const { session, user, upload, now, receiptMs = DEADLINE_MS } = greeting;
     // The name of a session has a hash of the caller's scope and claims, and then the store's history.
-    if (this.#session && session.split(' ')[0] !== this.#session.split(' ')[0])
+    const hasSameRights = session.split(' ')[0] === (this.#session ?? session).split(' ')[0];
+    if (user && this.#user ? user !== this.#user : !hasSameRights)
       return this.#onOtherUser(undefined);
+    this.#user = user;
+    // The store has not got the end of this request, nor anything after it.
+    const isCutOff = upload && session === this.#session && !this.#calls.get(upload.id)?.isCopy;
+    for (const call of this.#calls.values()) {
+      if (!isCutOff || call.id < upload.id || call.isCopy) continue;
+      call.until = undefined;
+      if (call.persists) call.patienceMs = Infinity;
+    }
     this.#expire();
     for (const call of [...this.#calls.values()].filter(mayBeApplied)) {
-      if (session !== this.#session) this.#fail(call, unavailable('the store was restored'));
+      if (session !== this.#session)
+        this.#fail(call, unavailable("the store's history or the caller's rights have changed"));
       // A store that is back at an earlier release keeps its receipts for a shorter time.
       else if (now >= Number(call.until) || receiptMs < call.patienceMs)
         this.#fail(call, unavailable('the store may no longer have a receipt'));
@@ -359,7 +381,7 @@ export class Channel {
     this.#session = session;
     const lead = now - REAL_TIME.now();
     this.#greeting = { ...greeting, at: instant(), lead, assembly: new Assembly() };
-    this.#blocked = 0;
+    [this.#blocked, this.#cause] = [0, ''];
     this.#retries.succeeded();
     this.#flushSoon();
   }
@@ -399,6 +421,7 @@ export class Channel {
 
   /** @param {Error} error */
   #retry(error) {
+    this.#cause = ` (${error.message})`;
     this.#disconnect(error);
     this.#pause = this.#retries.after(error, undefined, () => {
       this.#pause = undefined;
@@ -453,7 +476,7 @@ export class Channel {
       if (call.patienceMs === Infinity || this.#leftMs(call) > 0) continue;
       this.#fail(
         call,
-        unavailable(`the store has not answered within ${call.patienceMs / 1000} s`),
+        unavailable(`the store has not answered within ${call.patienceMs / 1000} s${this.#cause}`),
       );
     }
   }

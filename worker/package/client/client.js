@@ -73,7 +73,8 @@ export class Client {
   }
 
   list(key = '', options = {}) {
-    return new Listing((...args) => this.get(...args), key, options);
+    const etcd = this.#ofThisUser();
+    return new Listing((...args) => etcd.get(...args), key, options);
   }
 
   async delete(key, options = {}) {
@@ -101,8 +102,8 @@ export class Client {
         ({ clusterId } = this.#calls.session);
         return answer;
       },
-      watch: (revision, signal, retries, missedMax) => (
-        new Watch(this.#calls, retries, key, { ...range, revision, signal }, missedMax, undefined, clusterId)),
+      watch: (revision, signal, retries) => (
+        new Watch(this.#calls, retries, key, { ...range, revision, signal }, true, undefined, clusterId)),
       range: () => rangeOf(this.#calls.namespace, key, range),
       calls: this.#calls,
       closed: this.#ended,

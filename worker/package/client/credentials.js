@@ -2,7 +2,7 @@
 
 import { abortable } from './abortable.js';
 import { Code, EtcdError } from './error.js';
-import { keyFromBase64 } from './keys.js';
+import { identityInToken } from './identity.js';
 import { REAL_TIME } from './time.js';
 
 /**
@@ -17,8 +17,6 @@ const PATIENCE_MS = 10_000;
 const TOKEN = /^[!-~]+$/;
 /** The time for which the token that has shown a new user serves that user's first request. */
 const FRESH_MS = 1000;
-/** The claims of a JSON Web Token that say who its holder is, for a store, etcd or a proxy. */
-const IDENTITY = ['sub', 'username', 'access', 'prefix', 'kvorum_read_prefix', 'kvorum_claims'];
 const LOGGED_OUT = 'kvorum: the user has logged out';
 
 export const loggedOut = () => new EtcdError(Code.Unauthenticated, LOGGED_OUT);
@@ -72,32 +70,26 @@ export const bearerOf = (gateway, source) => ({
  * @param {string | undefined} first a token that it has just returned
  * @param {AbortSignal} ended
  * @param {(token: string | null) => void} onOtherUser aborts `ended`
+ * @param {() => void} onLogin is called when a token follows `null`
  */
-export function sameUser(source, first, ended, onOtherUser) {
-  let [identity, hadToken] = [identityOf(first), Boolean(first)];
+export function sameUser(source, first, ended, onOtherUser, onLogin) {
+  let wasNull = false;
+  let [identity, hadToken] = [identityInToken(first), Boolean(first)];
   let freshUntil = first ? REAL_TIME.now() + FRESH_MS : -Infinity;
   return async () => {
     ended.throwIfAborted();
     const token = REAL_TIME.now() < freshUntil ? first : await abortable(ask(source), ended);
-    const found = identityOf(token);
+    const found = identityInToken(token);
     freshUntil = -Infinity;
     identity ??= found;
     if (token === null ? hadToken : found && found !== identity) onOtherUser(token ?? null);
     ended.throwIfAborted();
-    if (token === null) throw loggedOut();
+    if (wasNull && token !== null) onLogin();
+    wasNull = token === null;
+    if (wasNull) throw loggedOut();
     hadToken = true;
     return token;
   };
-}
-
-/** Who holds a token, if it says so. @param {any} token */
-function identityOf(token) {
-  try {
-    const claims = JSON.parse(keyFromBase64(token.split('.')[1]));
-    return JSON.stringify([claims.kvorum_limits?.holder, ...IDENTITY.map((name) => claims[name])]);
-  } catch {
-    return undefined;
-  }
 }
 
 /** @param {import('../index.js').SessionTokenSource} source */

@@ -2,6 +2,7 @@
 // joined, compared and looked up as strings, and an ASCII text needs no conversion.
 
 import { endOfPrefix, toBytes } from './bytes.js';
+import { warnOfRange } from './options.js';
 
 /**
  * @typedef {string} Key
@@ -60,7 +61,9 @@ export const prefixedEnd = (namespace, end) =>
  * @param {import('../index.js').KeysOptions} options
  * @returns {Range}
  */
-export function rangeOf(namespace, data, { prefix, fromKey, rangeEnd }) {
+export function rangeOf(namespace, data, options) {
+  warnOfRange(options);
+  const { prefix, fromKey, rangeEnd } = options;
   const key = keyOf(data);
   let end;
   if (prefix || fromKey) end = prefix ? endOf(key) : ZERO;

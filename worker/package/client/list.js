@@ -2,7 +2,7 @@
 
 import { endOfPrefix, toBytes, toText } from './bytes.js';
 import { Code, EtcdError } from './error.js';
-import { checkOptions, shown } from './options.js';
+import { checkOptions, shown, warnOfRange } from './options.js';
 import { typed } from './values.js';
 
 /** @typedef {import('../index.js').Client} Client */
@@ -55,6 +55,7 @@ export class Listing {
    */
   constructor(get, key, options) {
     checkOptions('list', options, OPTIONS);
+    warnOfRange(options);
     const { fromKey, rangeEnd, prefix = !fromKey && rangeEnd === undefined, pageSize } = options;
     if (pageSize !== undefined && !(Number.isSafeInteger(pageSize) && pageSize >= 1)) {
       throw new RangeError(

@@ -27,7 +27,7 @@ import { typed } from './values.js';
 /**
  * @typedef {object} Source
  * @property {(signal: AbortSignal, last?: number) => Promise<{ revision: number, kvs: Raw[] }>} read
- * @property {(revision: number, signal: AbortSignal, retries: Retries, missedMax: () => number) => AsyncIterable<RawEvent[]>} watch
+ * @property {(revision: number, signal: AbortSignal, retries: Retries) => AsyncIterable<RawEvent[]> & { resumedAt: number }} watch
  * @property {() => import('./keys.js').Range} range
  * @property {import('./calls.js').Calls} calls
  * @property {AbortSignal} closed is aborted when the client is closed
@@ -56,8 +56,16 @@ const RETRYABLE = new Set([
 const SPARE_KEYS = 8;
 /** The time after which a read from a server counts as stalled. It doubles with each such read. */
 const READ_MS = 30_000;
-/** After a break, the keys are read again if so many revisions are missing, and one for so many keys. */
-const [MISSED_REVISIONS, KEYS_PER_REVISION] = [32, 100];
+/** After a break, missed versions are not drawn while further ones come within this time. */
+const REPLAY_GAP_MS = 250;
+/** What a pair takes in a message beside its key and value, and what a new read costs beside its pairs. */
+const [PAIR_BYTES, READ_BYTES] = [100, 32 * 1024];
+/** The own writes of one event that are shown within their calls. Further ones are shown together. */
+const PROMPT_WRITES = 8;
+
+/** @param {Raw[]} kvs */
+const bytesOf = (kvs) =>
+  kvs.reduce((sum, { key, value }) => sum + PAIR_BYTES + key.length + value.length, 0);
 
 export class Live {
   #source;
@@ -79,6 +87,7 @@ export class Live {
   #readMs = READ_MS;
   /** @type {Overlay | undefined} */
   #overlay;
+  #notedWrites = 0;
   #status = { connected: false, pending: 0 };
   /** The session of the user who has read the entries. */
   #session;
@@ -183,7 +192,10 @@ export class Live {
         this.#following?.abort();
         this.#stop();
       } else if (!this.#following) {
-        this.#ignoreUsers ??= this.#source.calls.users?.onChange(() => this.#dropIfOtherUser());
+        this.#ignoreUsers ??= this.#source.calls.users?.onChange(() => {
+          this.#dropIfOtherUser();
+          this.#startOrStop();
+        });
         this.#dropIfOtherUser();
         this.#following = new AbortController();
         this.#follow(this.#following);
@@ -199,7 +211,6 @@ export class Live {
     this.#stop();
     this.#clear();
     this.#report(false);
-    this.#startOrStop();
   }
 
   #clear() {
@@ -222,7 +233,6 @@ export class Live {
   /** @param {AbortController} controller */
   async #follow(controller) {
     const { calls, range, watch, closed, time } = this.#source;
-    const missedMax = () => MISSED_REVISIONS + this.#entries.length / KEYS_PER_REVISION;
     const { signal: userSignal } = this.#options;
     const signal = AbortSignal.any([
       controller.signal,
@@ -239,7 +249,7 @@ export class Live {
       try {
         signal.throwIfAborted();
         if (!this.#overlay && (this.#options.optimistic || this.#options.onStatus)) {
-          this.#overlay = new Overlay(calls, range(), (isCall) => this.#showWrites(isCall));
+          this.#overlay = new Overlay(calls, range(), (isCall) => this.#noteWrite(isCall));
           this.#showWrites(false);
         }
         const dropAnswered = this.#overlay?.beforeRead();
@@ -248,8 +258,7 @@ export class Live {
         retries.succeeded();
         dropAnswered?.();
         this.#replace(kvs, revision);
-        for await (const events of watch(revision + 1, signal, retries, missedMax))
-          if (signal.aborted || !this.#apply(events)) break;
+        await this.#applyEvents(watch(revision + 1, signal, retries), bytesOf(kvs), signal);
       } catch (error) {
         const { code, message } = Object(error);
         // After a compaction, a restore or a revision that is too large, the next read mends everything.
@@ -261,6 +270,27 @@ export class Live {
         if (!hasGap) failure = error;
       }
       await retries.wait(failure, signal);
+    }
+  }
+
+  /**
+   * Returns when a new read is needed, or costs less than the events that a break has missed.
+   *
+   * @param {ReturnType<Source['watch']>} watch
+   * @param {number} readBytes the size of the last read
+   * @param {AbortSignal} signal
+   */
+  async #applyEvents(watch, readBytes, signal) {
+    const { time } = this.#source;
+    let [timer, missedBytes] = [undefined, 0];
+    for await (const events of watch) {
+      time.clearTimeout(timer);
+      if (signal.aborted || !this.#apply(events)) return;
+      const isBehind = this.#revision < watch.resumedAt && !time.isManual;
+      missedBytes = isBehind ? missedBytes + bytesOf(events) : 0;
+      if (missedBytes > readBytes + READ_BYTES) return;
+      if (isBehind) timer = time.setTimeout(() => this.#publish(), REPLAY_GAP_MS);
+      else this.#publish();
     }
   }
 
@@ -337,11 +367,22 @@ export class Live {
     if (entries.splice(0, entries.length - capacity).length > 0) this.#floor = entries[0].key;
     this.#entries = entries;
     this.#revision = events[events.length - 1].modRevision;
-    this.#publish();
     return true;
   }
 
   /** @param {boolean} isCall whether the application is in its call of `put` or `delete` */
+  #noteWrite(isCall) {
+    if (this.#notedWrites++ === 0) {
+      queueMicrotask(() => {
+        const isDue = this.#notedWrites > PROMPT_WRITES;
+        this.#notedWrites = 0;
+        if (isDue) this.#showWrites(false);
+      });
+    }
+    if (this.#notedWrites <= PROMPT_WRITES) this.#showWrites(isCall);
+  }
+
+  /** @param {boolean} isCall */
   #showWrites(isCall) {
     if (this.#options.optimistic && this.#value) this.#publish(isCall);
     if (this.#overlay) this.#report(this.#isCurrent && this.#status.connected);

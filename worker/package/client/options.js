@@ -45,6 +45,18 @@ export function warnOfOptions(caller, options, known = KNOWN_OPTIONS[caller] ?? 
   }
 }
 
+/** Warns of options for a range that are not used as they are given. @param {import('../index.js').KeysOptions} options */
+export function warnOfRange({ prefix, fromKey, rangeEnd }) {
+  if (typeof (prefix || fromKey) === 'string')
+    warnOnce(
+      'range text',
+      () =>
+        "prefix and fromKey are true or false, and their text is ignored: write ('users/', { prefix: true })",
+    );
+  if (prefix ? fromKey || rangeEnd !== undefined : fromKey && rangeEnd !== undefined)
+    warnOnce('range', () => 'of prefix, fromKey and rangeEnd, only the first that is set counts');
+}
+
 /** @param {string} topic @param {() => string} text */
 export function warnOnce(topic, text) {
   if (warned.has(topic) || warned.size >= WARNINGS_MAX) return;

@@ -14,10 +14,10 @@ const HEAD = /^#(\d{1,10})\/(\d{1,10}) /;
 /** @param {string} message */
 export const isPiece = (message) => message[0] === '#';
 
-/** Yields a message whole, or its pieces. @param {string} message */
-export function* piecesOf(message) {
+/** Yields a message whole, or its pieces from an offset on. @param {string} message */
+export function* piecesOf(message, offset = 0) {
   if (message.length <= PIECE_BYTES) return yield message;
-  for (let from = 0, to; from < message.length; from = to) {
+  for (let from = offset, to; from < message.length; from = to) {
     to = from + PIECE_BYTES;
     // A socket cannot carry half of a surrogate pair.
     if (Number(message.codePointAt(to - 1)) > 0xffff) to += 1;
@@ -32,6 +32,7 @@ export class Assembly {
   /** Returns the message if this piece is its last. @param {string} piece */
   add(piece) {
     const [head = '', offset, length] = HEAD.exec(piece) ?? [];
+    if (offset === '0') this.text = '';
     const isNext = Number(offset) === this.text.length;
     this.text += piece.slice(head.length);
     const isLast = this.text.length >= Number(length);

@@ -2,7 +2,8 @@
 //
 //   client                                        store
 //   { session: ID, pieces }                  ──►
-//                                            ◄──  { session, now, endsAt, pieces, receiptMs, rate }
+//                                            ◄──  { session, now, endsAt,
+//                                                   user, pieces, upload, receiptMs, rate }
 //   [{ id, path, body, until, acked, paced } ──►
 //    | { cancel: id }, …]                    ◄──  [{ id, answer | error } | { progress, clusterId }
 //                                                  | { rewatch } | { session }, …]
@@ -12,7 +13,8 @@
 // answers below the id `acked`. A request that is `paced` waits for the token's `rate`.
 //
 // Each side says whether it takes pieces.js, and the store confirms a piece with an empty list.
-// `receiptMs` is how far ahead `until` may be. Release 0.3.0 has none of these fields, nor `rate`.
+// `upload` is the part of a message that it has from the last socket. `receiptMs` is how far ahead
+// `until` may be, and `user` is a hash of identity.js. Release 0.3.0 lacks the greeting's second line.
 
 export const CHANNEL = '/v3/kvorum/socket';
 /** The header by which `serveApi` says `on` or `off` for the socket. */

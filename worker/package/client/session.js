@@ -13,6 +13,7 @@ import { Code, EtcdError } from './error.js';
 import { Footprint } from './footprint.js';
 import { hadNoEffect, isOverQuota, isOverRate, unknownOutcome, withOutcome } from './outcome.js';
 import { pauses, sleep } from './pauses.js';
+import { Reach } from './reach.js';
 import { demandedMs, isRoutine } from './retries.js';
 import { withLeases } from './ttl.js';
 import { WriteQueue } from './write-queue.js';
@@ -47,6 +48,9 @@ export class Session {
   /** @type {{ isStore?: boolean, counts?: boolean }} Whether the server takes a `ttl`, and increments. */
   #host = {};
   #backlog;
+  #reach;
+  /** The number of the last write without `coalesce`. */
+  #lastFixed = 0;
 
   /**
    * @param {import('./way.js').Way} way
@@ -58,6 +62,7 @@ export class Session {
     this.#time = time;
     this.ended = ended;
     this.isInteractive = isInteractive;
+    this.#reach = isInteractive ? new Reach(way) : undefined;
     this.#backlog = way.url === undefined ? undefined : new Backlog(isInteractive);
   }
 
@@ -107,6 +112,7 @@ export class Session {
       outcome.then(forget, forget);
     }
     this.#queue.enter(write);
+    if (call.coalesce !== true) this.#lastFixed = write.number;
     const replaced = call.coalesce === true ? this.#takeReplaced(write) : undefined;
     this.#steps(write).then(
       (answer) => {
@@ -128,6 +134,11 @@ export class Session {
     const [older, newer] = [last.call.request, put.call.request];
     // A put that keeps the value or the lease needs the put that sets it.
     if (older.ignore_value || newer.ignore_value || (newer.ignore_lease && !older.ignore_lease))
+      return undefined;
+    // On a socket, the newer put goes behind the writes of other keys. It must pass none that may count on
+    // it, and each key keeps one place, so that all keys of a drag get their turns.
+    const passesOthers = put.conflictsWithAll && last.number + 1 < put.number;
+    if (passesOthers && (this.#lastFixed > last.number || !this.#queue.predecessorOf(last)))
       return undefined;
     return !last.hasBegun || last.withdraw?.() ? last : undefined;
   }
@@ -198,10 +209,12 @@ export class Session {
         ? encode(method, call.request, way.takesProtobuf)
         : { path: call.path, message: call.request };
       try {
+        if (write && this.#reach?.isInDoubt) await this.#reach.check();
         const answer = await way.call(path, message, this.#signalOf(call, write), undefined, write);
         if (method === 'get' && way.isStore) this.clusterId = clusterIdOf(answer);
         return answer;
       } catch (/** @type {any} */ error) {
+        this.#reach?.noteFailure(error);
         const persists = write && this.isInteractive;
         const isUnsent = error?.unsent || (persists && isOverRate(error?.message));
         if (!isUnsent && !(call.isRead && error?.code === Code.Unavailable)) throw error;

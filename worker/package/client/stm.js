@@ -8,6 +8,7 @@
 import { toBytes, toText } from './bytes.js';
 import { Code, EtcdError } from './error.js';
 import { warnOfOptions } from './options.js';
+import { withOutcome } from './outcome.js';
 import { pauses, sleep } from './pauses.js';
 import { typed } from './values.js';
 
@@ -51,7 +52,8 @@ class Attempt {
       return as ? as.decode(value) : value;
     }
     if (written) return undefined;
-    if (!this.#read.has(key)) this.#read.set(key, this.#fetch(key));
+    const fail = (/** @type {unknown} */ error) => Promise.reject(withOutcome(error, true));
+    if (!this.#read.has(key)) this.#read.set(key, this.#fetch(key).catch(fail));
     const kv = await this.#read.get(key);
     return kv && typed(kv, as).value;
   }

@@ -63,7 +63,7 @@ export class Users {
     return this.#change(changed(''));
   }
 
-  /** Calls a listener after each change, until the returned function is called. @param {() => void} listener */
+  /** Calls a listener after each change or login, until the returned function is called. @param {() => void} listener */
   onChange(listener) {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -77,6 +77,7 @@ export class Users {
       return { end() {} };
     }
     const forget = this.onChange(() => {
+      if (way === this.session.way) return;
       end();
       lost(routine(new EtcdError(Code.Unavailable, changed('').message)));
     });
@@ -106,7 +107,8 @@ export class Users {
       if (!signal.aborted) this.#change(reason, next ?? undefined);
     };
     const gateway = new Gateway(servers, means);
-    const source = tokenSource && sameUser(tokenSource, token, signal, onOtherUser);
+    const source =
+      tokenSource && sameUser(tokenSource, token, signal, onOtherUser, () => this.#notify());
     const http = loggedIn(renewing(gateway, source), login);
     const settings = { isOn: wantsSocket, isInteractive, onOtherUser };
     const way = maySocket ? new Channel(http, gateway, settings) : http;
@@ -121,9 +123,13 @@ export class Users {
     this.#over = new AbortController();
     this.session = this.#begin(token);
     if (isLogout) this.session.end(reason);
-    for (const listener of [...this.#listeners]) listener();
+    this.#notify();
     last.end(reason);
     over.abort(reason);
     last.way.close();
+  }
+
+  #notify() {
+    for (const listener of [...this.#listeners]) listener();
   }
 }

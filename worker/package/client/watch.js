@@ -45,14 +45,17 @@ export class Watch {
     this.#finish(this.#signal.reason);
   };
 
+  /** The server's revision after the last break. Earlier events are those that it has missed. */
+  resumedAt = 0;
+
   /** The revision from which on it sees everything, once it is created. */
   ready = new Promise((resolve, reject) => {
     this.#created = { resolve, reject };
   });
 
   /**
-   * `whole`: not each event, but lists that have all events of each revision in them. It is a function
-   * that returns how many revisions a break may miss. `closed` is aborted with the client.
+   * `whole`: not each event, but lists that have all events of each revision in them. `closed` is
+   * aborted with the client.
    */
   constructor({ way, namespace }, retries, key, options = {}, whole = false, closed = undefined, clusterId = undefined) {
     this.#clusterId = clusterId;
@@ -154,10 +157,6 @@ export class Watch {
       this.#canceled(response);
       return;
     }
-    if (response.created && this.#hasBroken && this.#whole && revision - this.#next > this.#whole()) {
-      this.#finish(new EtcdError(Code.OutOfRange, 'kvorum: a new read is quicker than the missed events'));
-      return;
-    }
     this.#retries.succeeded();
     const { cluster_id: clusterId = this.#clusterId } = response.header ?? {};
     // Until its first write, a store has a new ID each time that it wakes. For `live` that costs only a read.
@@ -174,6 +173,7 @@ export class Watch {
         this.#finish(new EtcdError(Code.OutOfRange, words));
         return;
       }
+      if (this.#hasBroken) this.resumedAt = revision;
       this.#next ||= revision + 1;
       this.#created.resolve(this.#next - 1);
     }

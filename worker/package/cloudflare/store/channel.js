@@ -6,6 +6,7 @@
 
 import { CARRIED, DEADLINE_MS, IDEMPOTENT, RECEIPT_MS, WINDOW } from '../../client/protocol.js';
 import { Code, EtcdError } from '../../client/error.js';
+import { identityOf } from '../../client/identity.js';
 import { isOverRate } from '../../client/outcome.js';
 import { sleep } from '../../client/pauses.js';
 import { PRESENT } from '../../client/presence.js';
@@ -14,6 +15,7 @@ import { nextEvent } from '../object/events.js';
 import { WATCH, checkExpiry, fieldOf, parseRequest, refusal } from './calls.js';
 import { nextOf } from './feeds.js';
 import { Presence, needsLease } from './presence.js';
+import { hashOf } from './receipts.js';
 
 /**
  * @typedef {import('./calls.js').Answer} Answer
@@ -204,6 +206,7 @@ export class Channel {
     const { caller } = this.#connection;
     if (typeof id !== 'string' || id.length > 64) throw malformed();
     const session = await this.#running.receipts.nameOf(caller, id);
+    const user = await hashOf(identityOf(caller));
     if (this.#connection.isClosed) return;
     this.#connection.takesPieces = pieces === true;
     this.#begin(session);
@@ -214,6 +217,8 @@ export class Channel {
         now: Date.now(),
         endsAt: caller.expires,
         pieces: caller.access !== 'read',
+        user,
+        upload: this.#running.sockets.uploads.of(session),
         receiptMs: RECEIPT_MS,
         rate: caller.limits?.writesPerSecond,
       }),

@@ -53,6 +53,10 @@ function trimmed(answers, acked) {
   );
 }
 
+/** @param {string} text */
+export const hashOf = async (text) =>
+  toBase64(await crypto.subtle.digest('SHA-256', new TextEncoder().encode(text)));
+
 export class Receipts {
   #running;
   #turns = new Turns();
@@ -76,8 +80,7 @@ export class Receipts {
   /** The name of a session, which differs for other rights, and after a restore. @param {import('./calls.js').Caller} caller @param {string} id */
   async nameOf({ access, prefix, readPrefix, claims }, id) {
     const text = JSON.stringify([access, prefix, readPrefix, claims, id]);
-    const digest = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(text));
-    return this.inThisHistory(toBase64(digest));
+    return this.inThisHistory(await hashOf(text));
   }
 
   /** A session's name, with the start of the present history's random token at its end. @param {string} name */

@@ -269,13 +269,9 @@ export class Sockets {
 
   /** @param {WebSocket} socket */
   #connection(socket) {
-    /** @type {Connection} */
     const connection =
       this.#connections.get(socket) ??
-      new Connection(this.#running, socket, () => {
-        this.#connections.delete(socket);
-        this.uploads.drop(connection);
-      });
+      new Connection(this.#running, socket, () => this.#connections.delete(socket));
     this.#connections.set(socket, connection);
     return connection;
   }
@@ -358,7 +354,7 @@ export class Connection {
     // A caller that only reads has no large requests.
     if (text === RECEIVING || this.caller.access === 'read') return undefined;
     try {
-      const whole = this.running.sockets.uploads.add(this, text);
+      const whole = this.running.sockets.uploads.add(this.#attachment.state?.session, text);
       return whole ? this.#enqueue(whole, whole.length) : this.sendResult('[]');
     } catch (error) {
       return this.close(refusal(error));
@@ -367,6 +363,7 @@ export class Connection {
 
   /** @param {string} text @param {number} bytes */
   async #enqueue(text, bytes) {
+    this.running.sockets.uploads.noteWhole(this.#attachment.state?.session);
     const queued = this.#queued;
     if (queued.requests >= QUEUED_REQUESTS || queued.bytes + bytes > QUEUED_BYTES) {
       return this.close({ code: Code.ResourceExhausted, text: 'etcdserver: too many requests' });

@@ -1,48 +1,53 @@
-// The messages of which a store has only the first pieces. They share one budget, and the slowest gives
-// way, so a client cannot keep memory from others by trickling bytes.
+// The messages of which a store has only the first pieces. One outlasts its socket for a while, so that
+// its session can send the rest on the next. They share one budget, and the slowest gives way, so a
+// client cannot keep memory from others by trickling bytes.
 
-import { Code } from '../../client/error.js';
 import { Assembly } from '../../client/pieces.js';
 import { DEADLINE_MS } from '../../client/protocol.js';
 import { REQUEST_BYTES } from '../../http/routes.js';
 import { tooLarge } from './calls.js';
 
-/** @typedef {Pick<import('./sockets.js').Connection, 'close'>} Connection */
-
 const ALL_BYTES = 4 * REQUEST_BYTES;
-const TOO_SLOW = { code: Code.Unavailable, text: 'kvorum: a large message arrives too slowly' };
+const FIRST_ID = /^\[\{"id":(\d{1,15}),/;
 
 export class Uploads {
-  /** @type {Map<Connection, { assembly: Assembly, beganAt: number, heardAt: number }>} */
+  /** @type {Map<string, { assembly: Assembly, beganAt: number, heardAt: number, isOvertaken?: boolean }>} By session. */
   #open = new Map();
 
-  /** Returns the message if this piece is its last. @param {Connection} connection @param {string} piece */
-  add(connection, piece) {
+  /** The first request in a session's unfinished message, and how much has arrived. @param {string} session */
+  of(session) {
+    const upload = this.#open.get(session);
+    const text = upload && !upload.isOvertaken ? upload.assembly.text : '';
+    const [, id] = FIRST_ID.exec(text) ?? [];
+    return id ? { id: Number(id), offset: text.length } : undefined;
+  }
+
+  /** Returns the message if this piece is its last. Throws if earlier ones are gone. @param {string} session @param {string} piece */
+  add(session, piece) {
     const now = Date.now();
-    for (const [other, { heardAt }] of this.#open)
-      if (now - heardAt > DEADLINE_MS) other.close(TOO_SLOW);
-    const { assembly = new Assembly(), beganAt = now } = this.#open.get(connection) ?? {};
+    const { assembly = new Assembly(), beganAt = now } = this.#open.get(session) ?? {};
+    this.#open.delete(session);
     const message = assembly.add(piece);
     if ((message ?? assembly.text).length > REQUEST_BYTES) throw tooLarge();
-    if (message === undefined) this.#open.set(connection, { assembly, beganAt, heardAt: now });
-    else this.drop(connection);
+    if (message === undefined) this.#open.set(session, { assembly, beganAt, heardAt: now });
     this.#makeRoom(now);
     return message;
   }
 
-  /** @param {Connection} connection */
-  drop(connection) {
-    this.#open.delete(connection);
+  /** Notes a whole message. Its requests run, so `of` must not say that they have not arrived. @param {string} session */
+  noteWhole(session) {
+    const upload = this.#open.get(session);
+    if (upload) upload.isOvertaken = true;
   }
 
   /** @param {number} now */
   #makeRoom(now) {
-    const uploads = [...this.#open].map(([connection, { assembly, beganAt }]) => {
+    const uploads = [...this.#open].map(([session, { assembly, beganAt, heardAt }]) => {
       const bytes = assembly.text.length;
-      return { connection, bytes, rate: bytes / (now - beganAt + 1) };
+      return { session, bytes, heardAt, rate: bytes / (now - beganAt + 1) };
     });
     let kept = 0;
-    for (const { connection, bytes } of uploads.sort((a, b) => b.rate - a.rate))
-      if ((kept += bytes) > ALL_BYTES) connection.close(TOO_SLOW);
+    for (const { session, bytes, heardAt } of uploads.sort((a, b) => b.rate - a.rate))
+      if (now - heardAt > DEADLINE_MS || (kept += bytes) > ALL_BYTES) this.#open.delete(session);
   }
 }
