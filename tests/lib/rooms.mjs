@@ -45,6 +45,7 @@ export function view(etcd, key, options) {
   result.stop = result.live.subscribe(
     (kvs) => seen.push(kvs.map(({ value, pending }) => value + (pending ? '?' : '')).join()),
     (error) => (result.error = error),
+    () => seen.push('dropped'),
   );
   return result;
 }

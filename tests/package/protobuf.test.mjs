@@ -7,7 +7,8 @@ import { pathToFileURL } from 'node:url';
 
 import { enableUsers, kvorum, project } from './installed.mjs';
 
-const inPackage = (path) => import(pathToFileURL(join(project.dir, 'node_modules/kvorum/joined', path)));
+const inPackage = (path) =>
+  import(pathToFileURL(join(project.dir, 'node_modules/kvorum/joined', path)));
 const { seededRandom } = await inPackage('client/time.js');
 const { Client } = await inPackage('client/client.js');
 const { Cluster } = await inPackage('host/cluster.js');

@@ -55,7 +55,7 @@ scene(
     const token = await (await fetch(`${stores.url}/token`)).text();
     const etcd = stores.kvorum.connect(stores.url, { token });
 
-    await tab.page.locator('input').pressSequentially('Hello');
+    await tab.page.locator('input:enabled').pressSequentially('Hello');
     await until('the title', async () => (await etcd.get('board/title')).kvs[0].value === 'Hello');
     await Promise.all([tab.page.waitForResponse(/logout/), tab.page.click('button')]);
     await tab.says('[role=alert]', /logged out/);

@@ -87,7 +87,7 @@ scene(
 
       setUser(etcd, null);
       assert.deepEqual(
-        [handled, plain, idle].flatMap(({ live }) => live.value),
+        [handled, plain, idle].filter(({ live }) => live.value),
         [],
       );
       await Promise.all([sent, unsent, assert.rejects(etcd.get('k'), /logged out/)]);
@@ -134,7 +134,8 @@ scene('each socket asks who the user is, by a token or by a cookie', async (stag
       network.isDown = false;
       assert.equal(await waiting, isOther);
       await keys.is({ connected: true, pending: 0 });
-      assert.equal(keys.seen.includes(''), isOther);
+      assert.equal(keys.seen.includes('dropped'), isOther);
+      if (store === 'a') assert.ok(!keys.seen.includes(''));
     }
     if (!options.token) continue;
     caller = null;
@@ -155,6 +156,20 @@ scene('by HTTP, writes wait once the client has noticed an outage', async (stage
   await assert.rejects(etcd.get('k', { signal: AbortSignal.timeout(500) }));
   network.isDown = false;
   assert.deepEqual(await puts, [{ revision: 2 }, { revision: 3 }]);
+});
+
+scene("by HTTP, writes outlast a proxy's errors, and a page in place of a token", async (stage) => {
+  const { stores, page } = await startRooms(stage);
+  const [statuses, pages] = [[522, 500, 522, 429, 429], ['<p>Bad Gateway']];
+  const { etcd } = await page('a', {
+    interactive,
+    socket: false,
+    token: () => pages.pop() ?? stores.token('a', 'write'),
+    fetch: (...args) =>
+      statuses[0] ? new Response('', { status: statuses.shift() }) : fetch(...args),
+  });
+  await assert.rejects(etcd.put('k', ''), /HTTP 522/);
+  assert.deepEqual(await etcd.put('k', ''), { revision: 2 });
 });
 
 scene('coalesced puts leave each key a place, and pass no other write', async (stage) => {

@@ -39,7 +39,7 @@ scene('a large put and a large read at 400 kbit/s are sent once', async (stage) 
   assert.deepEqual([kv.value, kv.version, sockets.length], [value, 1, 5]);
 });
 
-scene('a put is sent again if the store has slept between its pieces', async (stage) => {
+scene('a put goes on if its store is evicted between its pieces', async (stage) => {
   const { stores, page, sockets } = await startRooms(stage);
   const { etcd, network } = await page('a');
   network.bytesPerMs = 50;
@@ -47,7 +47,7 @@ scene('a put is sent again if the store has slept between its pieces', async (st
   await until('a piece', () => sockets[0]?.heard.includes('{"result":[]}'));
   await stores.act('doze', 'a');
   network.bytesPerMs = Infinity;
-  assert.deepEqual([await put, sockets.length], [{ revision: 2 }, 2]);
+  assert.deepEqual([await put, sockets.length], [{ revision: 2 }, 1]);
 });
 
 scene('an upload goes on where its last socket has ended', async (stage) => {

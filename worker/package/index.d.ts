@@ -329,10 +329,10 @@ export interface Live<T = string, V = T> extends AsyncIterable<readonly KeyValue
   /**
    * Calls `hear` with the current pairs, and again after each change. Returns a function that ends
    * this. If an error ends the updates, `fail` is called with it; without `fail`, it becomes an
-   * uncaught error.
+   * uncaught error. `drop` is called when the user has changed, and the new one's keys are not read yet.
    */
   subscribe(
-    hear: (kvs: readonly KeyValue<T, V>[]) => void, fail?: (error: unknown) => void,
+    hear: (kvs: readonly KeyValue<T, V>[]) => void, fail?: (error: unknown) => void, drop?: () => void,
   ): () => void;
 }
 

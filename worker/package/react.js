@@ -70,7 +70,7 @@ export function useLive(etcd, key, options = {}) {
   );
   const subscribe = useCallback(
     (/** @type {() => void} */ changed) =>
-      live?.subscribe(changed, (/** @type {unknown} */ error) => setFailure({ error })) ??
+      live?.subscribe(changed, (/** @type {unknown} */ error) => setFailure({ error }), changed) ??
       (() => {}),
     [live],
   );

@@ -13,7 +13,7 @@ export function live(etcd, key, options = {}) {
       // A store must call a new subscriber synchronously. In server-side rendering this is the only
       // call, because rendering ends before the first read.
       run(keys ? keys.value : options.initial);
-      return keys ? keys.subscribe(run) : () => {};
+      return keys ? keys.subscribe(run, undefined, () => run(keys.value)) : () => {};
     },
   };
 }

@@ -17,12 +17,8 @@ export function useLive(etcd, key, options = {}) {
   watchPostEffect((/** @type {(end: () => void) => void} */ onCleanup) => {
     // Unwrap Vue's reactive proxy, through which the client could not access its private fields.
     const live = toRaw(toValue(etcd))?.live(toValue(key), options);
-    if (live)
-      onCleanup(
-        live.subscribe((/** @type {any} */ latest) => {
-          kvs.value = latest;
-        }),
-      );
+    const show = () => void (kvs.value = live.value);
+    if (live) onCleanup(live.subscribe(show, undefined, show));
   });
   return kvs;
 }

@@ -5,6 +5,8 @@ import { withOutcome } from './outcome.js';
 
 /** The memory for the writes of an interactive client, and what each takes beside its request. */
 const [BYTES_MAX, WRITE_BYTES] = [32 * 1024 * 1024, 1024];
+/** Of a replaced put, only its promise is left. */
+const REPLACED_BYTES = 128;
 /** The client warns when writes wait this long, although answers keep coming within half of it. */
 const LAG_MS = 3000;
 
@@ -31,9 +33,9 @@ export class Backlog {
     throw withOutcome(new EtcdError(Code.ResourceExhausted, text), true);
   }
 
-  /** @param {number} writes @param {number} bytes of their requests; both are negative for writes that end */
-  count(writes, bytes) {
-    this.#bytes += writes * WRITE_BYTES + bytes;
+  /** @param {import('./write.js').Write} write @param {1 | -1} sign whether it begins or ends */
+  count({ footprint, replaces }, sign) {
+    this.#bytes += sign * (WRITE_BYTES + footprint.bytes + replaces * REPLACED_BYTES);
     const page = this.#isInteractive ? globalThis.document?.defaultView : undefined;
     if (this.#bytes > 0) page?.addEventListener('beforeunload', this.#onUnload);
     else page?.removeEventListener('beforeunload', this.#onUnload);

@@ -3,6 +3,7 @@
 import { abortable } from './abortable.js';
 import { Code, EtcdError } from './error.js';
 import { identityInToken } from './identity.js';
+import { NO_TOKEN } from './outcome.js';
 import { REAL_TIME } from './time.js';
 
 /**
@@ -54,10 +55,7 @@ export const bearerOf = (gateway, source) => ({
       throw new EtcdError(Code.InvalidArgument, words);
     }
     // The text is not quoted, because it may contain a secret.
-    if (!TOKEN.test(token.trim())) {
-      const words = 'the function token has returned no token, but perhaps the text of an error';
-      throw new EtcdError(Code.Unauthenticated, words);
-    }
+    if (!TOKEN.test(token.trim())) throw new EtcdError(Code.Unauthenticated, NO_TOKEN);
     gateway.useToken(token.trim());
     return token;
   },

@@ -2,6 +2,9 @@
 
 import { keyFromBase64 } from './keys.js';
 
+/** The claims that name a user. */
+const NAMES = ['user', 'userId', 'username', 'uid', 'sub', 'email'];
+
 /**
  * If the claims do not name the user, any other claims or rights may be those of somebody else.
  *
@@ -9,8 +12,9 @@ import { keyFromBase64 } from './keys.js';
  * @param {unknown[]} more further signs of the user
  */
 export function identityOf({ store, prefix = '', access, readPrefix, claims }, ...more) {
-  const user = claims?.userId ?? claims?.sub ?? claims?.user;
-  return JSON.stringify([store, prefix, user ?? [claims, access, readPrefix, more]]);
+  const names = NAMES.map((name) => claims?.[name]);
+  const user = names.some(Boolean) ? names : [claims, access, readPrefix, more];
+  return JSON.stringify([store, prefix, user]);
 }
 
 /** The identity in a JSON Web Token, also in one of etcd or a proxy; none for other tokens. @param {any} token */

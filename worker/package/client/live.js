@@ -39,6 +39,7 @@ import { typed } from './values.js';
  * @property {(kvs: readonly Pair[]) => void} onValue
  * @property {(error: unknown) => void} fail
  * @property {() => void} end
+ * @property {() => void} drop
  * @property {readonly Pair[]} [delivered] the last value delivered to this listener
  */
 
@@ -60,6 +61,8 @@ const READ_MS = 30_000;
 const REPLAY_GAP_MS = 250;
 /** What a pair takes in a message beside its key and value, and what a new read costs beside its pairs. */
 const [PAIR_BYTES, READ_BYTES] = [100, 32 * 1024];
+/** @type {readonly Pair[]} */
+const NO_KEYS = Object.freeze([]);
 /** The own writes of one event that are shown within their calls. Further ones are shown together. */
 const PROMPT_WRITES = 8;
 
@@ -88,6 +91,7 @@ export class Live {
   /** @type {Overlay | undefined} */
   #overlay;
   #notedWrites = 0;
+  #wasDropped = false;
   #status = { connected: false, pending: 0 };
   /** The session of the user who has read the entries. */
   #session;
@@ -114,20 +118,22 @@ export class Live {
 
   get value() {
     this.#dropIfOtherUser();
-    return this.#value;
+    return this.#value ?? (this.#options.initial && NO_KEYS);
   }
 
   /**
    * @param {(kvs: readonly Pair[]) => void} onValue
    * @param {(error: unknown) => void} [fail]
+   * @param {() => void} [drop]
    */
   subscribe(
     onValue,
     fail = (error) => {
       throw error;
     },
+    drop = () => {},
   ) {
-    return this.#listen({ onValue, fail, end() {} });
+    return this.#listen({ onValue, fail, drop, end() {} });
   }
 
   /** Returns each value. If several arrive during one iteration, only the newest is returned. */
@@ -146,6 +152,7 @@ export class Live {
         outcome = { error };
         wake();
       },
+      drop: () => (latest = undefined),
       end: () => {
         outcome = {};
         wake();
@@ -209,13 +216,11 @@ export class Live {
     this.#session = session;
     this.#following?.abort();
     this.#stop();
-    this.#clear();
+    // An empty list would tell the listeners that the new user has no keys.
+    this.#wasDropped ||= Boolean(this.#value);
+    [this.#entries, this.#revision, this.#value] = [[], -1, undefined];
+    for (const { drop } of this.#listeners) queueMicrotask(drop);
     this.#report(false);
-  }
-
-  #clear() {
-    [this.#entries, this.#revision] = [[], -1];
-    if (this.#value) this.#publish();
   }
 
   /** @param {Pair} kv */
@@ -306,8 +311,12 @@ export class Live {
     const listeners = [...this.#listeners];
     const { onEnd, signal } = this.#options;
     const isClosed = this.#source.closed.aborted;
-    if (onEnd && !isClosed && !signal?.aborted) {
-      this.#clear();
+    const hasFailed = !isClosed && !signal?.aborted;
+    if (hasFailed && (this.#value ? onEnd : this.#wasDropped)) {
+      [this.#entries, this.#revision] = [[], -1];
+      this.#publish(true);
+    }
+    if (hasFailed && onEnd) {
       queueMicrotask(() => onEnd(/** @type {Error} */ (error)));
       // The subscribers stay, for the next user.
       for (const { end } of listeners) queueMicrotask(end);

@@ -19,6 +19,10 @@ const REFUSALS = [
 /** … unless a member or gRPC has refused only the answer, for its size. */
 const LARGE_ANSWER = /the write was applied|read it in parts|larger than max/;
 const OVER_RATE = /^kvorum: the token's writesPerSecond /;
+/** The error for a token function that has returned some other text, such as a proxy's page. */
+export const NO_TOKEN =
+  'the function token has returned no token, but perhaps the text of an error';
+const OVERLOADED = /: HTTP 429: |^etcdserver: too many requests/;
 
 /** @param {any} error */
 export const hadNoEffect = (error) =>
@@ -33,6 +37,11 @@ export const isOverQuota = (error) => error?.message === ErrorText.NoSpace;
 
 /** Whether this is the error text for a token's rate. @param {string} text */
 export const isOverRate = (text) => OVER_RATE.test(text);
+
+/** Whether a write was refused for a reason that may pass. @param {any} error */
+export const mayPass = (error) =>
+  error instanceof EtcdError &&
+  (isOverRate(error.message) || OVERLOADED.test(error.message) || error.message === NO_TOKEN);
 
 /**
  * An error with the field `notApplied`. It is a copy, because one error may end several writes.

@@ -36,7 +36,7 @@ export class Assembly {
     const isNext = Number(offset) === this.text.length;
     this.text += piece.slice(head.length);
     const isLast = this.text.length >= Number(length);
-    // A store that hibernates forgets the earlier pieces.
+    // A store may have dropped the earlier pieces.
     if (!isNext || (!isLast && piece.length < PIECE_BYTES))
       throw new EtcdError(Code.Unavailable, 'kvorum: a piece of a message is missing');
     if (!isLast) return undefined;

@@ -5,8 +5,8 @@ import { Code, EtcdError } from './error.js';
 
 const PROBE_MS = 5000;
 
-/** @param {any} error */
-const isOutage = (error) => !(error instanceof EtcdError) || error.code === Code.Unavailable;
+/** A proxy's status 500 or 52x has the code `Unknown`. @param {any} error */
+const isOutage = (error) => error?.code === Code.Unavailable || /: HTTP 5\d\d: /.test(error);
 
 export class Reach {
   #way;
@@ -25,7 +25,7 @@ export class Reach {
 
   /** @param {any} error of any call */
   noteFailure(error) {
-    this.#hasFailed ||= error?.code === Code.Unavailable;
+    this.#hasFailed ||= isOutage(error);
   }
 
   /** Resolves if the server answers a read, be it with a refusal. */
@@ -38,7 +38,8 @@ export class Reach {
       const request = { key: 'AA==', count_only: true };
       await this.#way.call('/v3/kv/range', request, AbortSignal.timeout(PROBE_MS));
     } catch (error) {
-      if (isOutage(error)) throw new EtcdError(Code.Unavailable, `${error}`, { unsent: true });
+      if (isOutage(error) || !(error instanceof EtcdError))
+        throw new EtcdError(Code.Unavailable, `${error}`, { unsent: true });
     }
     this.#hasFailed = false;
   }

@@ -11,7 +11,7 @@ import { clusterIdOf } from './decode.js';
 import { METHODS, encode, toJson } from './encode.js';
 import { Code, EtcdError } from './error.js';
 import { Footprint } from './footprint.js';
-import { hadNoEffect, isOverQuota, isOverRate, unknownOutcome, withOutcome } from './outcome.js';
+import { hadNoEffect, isOverQuota, mayPass, unknownOutcome, withOutcome } from './outcome.js';
 import { pauses, sleep } from './pauses.js';
 import { Reach } from './reach.js';
 import { demandedMs, isRoutine } from './retries.js';
@@ -97,23 +97,16 @@ export class Session {
     signal?.throwIfAborted();
     this.#backlog?.checkRoom();
     const write = new Write(footprint, this.way.ordersAll === true, call, this.#time.now());
-    const abort = () => write.fail(signal?.reason);
     const outcome = new Promise((resolve, reject) => {
       write.resolve = resolve;
       write.fail = (error) => void (this.#leave(write) && reject(error));
     });
-    this.#backlog?.count(1, footprint.bytes);
-    if (signal || this.#backlog) {
-      const forget = () => {
-        this.#backlog?.count(-1, 0);
-        signal?.removeEventListener('abort', abort);
-      };
-      signal?.addEventListener('abort', abort);
-      outcome.then(forget, forget);
-    }
+    signal?.addEventListener('abort', write.abort);
     this.#queue.enter(write);
     if (call.coalesce !== true) this.#lastFixed = write.number;
     const replaced = call.coalesce === true ? this.#takeReplaced(write) : undefined;
+    write.replaces = replaced ? replaced.replaces + 1 : 0;
+    this.#backlog?.count(write, 1);
     this.#steps(write).then(
       (answer) => {
         this.#backlog?.noteAnswer(write, this.#time.now());
@@ -147,10 +140,11 @@ export class Session {
   #leave(write, answer) {
     if (write.hasLeft) return false;
     this.#queue.leave(write);
-    this.#backlog?.count(0, -write.footprint.bytes);
+    this.#backlog?.count(write, -1);
+    write.call.signal?.removeEventListener('abort', write.abort);
     write.wake?.();
     this.#tell(write, answer);
-    // A replaced put stays in memory until its successor ends.
+    // The queue may refer to it for a while.
     write.call.request = write.withdraw = undefined;
     return true;
   }
@@ -216,7 +210,7 @@ export class Session {
       } catch (/** @type {any} */ error) {
         this.#reach?.noteFailure(error);
         const persists = write && this.isInteractive;
-        const isUnsent = error?.unsent || (persists && isOverRate(error?.message));
+        const isUnsent = error?.unsent || (persists && write.lane !== SOCKET && mayPass(error));
         if (!isUnsent && !(call.isRead && error?.code === Code.Unavailable)) throw error;
         // A socket hands its calls to HTTP in this way.
         if (persists || (isUnsent && isRoutine(error))) deadline = time.now() + PATIENCE_MS;

@@ -103,7 +103,10 @@ export class Users {
       this.#access;
     const { signal } = this.#over;
     const onOtherUser = (/** @type {string | null | undefined} */ next) => {
-      const reason = next === null ? loggedOut() : changed(', or has another scope or claims');
+      const reason =
+        next === null
+          ? loggedOut()
+          : changed('. If it is the same one, name it as user in its claims');
       if (!signal.aborted) this.#change(reason, next ?? undefined);
     };
     const gateway = new Gateway(servers, means);

@@ -164,7 +164,7 @@ export class Watch {
     if (response.created) {
       // Outside of stores, a replica with another ID may go on with the same history.
       if (this.#clusterId && clusterId !== this.#clusterId && (this.#whole || this.#way.isStore)) {
-        this.#finish(new EtcdError(Code.OutOfRange, 'kvorum: the store was restored, and has another history now'));
+        this.#finish(new EtcdError(Code.OutOfRange, 'kvorum: the store was restored, or is that of another user, and has another history now'));
         return;
       }
       // The cluster has less history than before: it was begun anew.

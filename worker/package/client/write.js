@@ -19,6 +19,8 @@ export class Write extends Place {
   /** The pause before its next attempt. */
   pauseMs = 0;
   hasWaited = false;
+  /** The coalesced puts that share its outcome. */
+  replaces = 0;
   /** Whether a transport has got any of its requests. */
   hasBegun = false;
   /** @type {(() => boolean) | undefined} Set by a transport that can take an unsent request back. */
@@ -31,6 +33,7 @@ export class Write extends Place {
   resolve = () => {};
   /** @type {(() => void) | undefined} Set while it waits. */
   wake;
+  abort = () => this.fail(this.call.signal?.reason);
 
   /**
    * @param {import('./footprint.js').Footprint} footprint

@@ -16,6 +16,7 @@ import { WATCH, checkExpiry, fieldOf, parseRequest, refusal } from './calls.js';
 import { nextOf } from './feeds.js';
 import { Presence, needsLease } from './presence.js';
 import { hashOf } from './receipts.js';
+import { uploads } from './uploads.js';
 
 /**
  * @typedef {import('./calls.js').Answer} Answer
@@ -218,7 +219,7 @@ export class Channel {
         endsAt: caller.expires,
         pieces: caller.access !== 'read',
         user,
-        upload: this.#running.sockets.uploads.of(session),
+        upload: uploads.of(session),
         receiptMs: RECEIPT_MS,
         rate: caller.limits?.writesPerSecond,
       }),

@@ -33,7 +33,7 @@ import { Feeds } from './feeds.js';
 import { Flushes } from './flushes.js';
 import { Observer } from './observer.js';
 import { Presence } from './presence.js';
-import { Uploads } from './uploads.js';
+import { uploads } from './uploads.js';
 import { Waiter } from './waiter.js';
 import { Watches } from './watches.js';
 
@@ -46,6 +46,7 @@ import { Watches } from './watches.js';
  * @property {string} path
  * @property {number} unread the characters that are sent, and not known to be read
  * @property {{ text: string, unread: number, sentAt: number }} [marker] the one that has not come back yet
+ * @property {number[]} [progress] the times of the first and the last message that have come without a gap
  * @property {any} [state] belongs to the socket's task
  *
  * @typedef {object} Task what a socket waits for
@@ -150,7 +151,6 @@ const hasWatches = (task) => task instanceof Watches || task instanceof Channel;
 export class Sockets {
   /** @type {Map<string | undefined, Connection>} The socket of each session of channel.js. */
   sessions = new Map();
-  uploads = new Uploads();
   #running;
   /** @type {Map<WebSocket, Connection>} */
   #connections = new Map();
@@ -285,8 +285,6 @@ export class Connection {
   isClosed = false;
   /** Whether the client takes pieces, and waits for as long as its socket makes progress. */
   takesPieces = false;
-  /** The first and the last of the messages that have come without a gap. */
-  #progress = { from: 0, to: 0 };
   #socket;
   #whenClosed;
   /** @type {Attachment} */
@@ -317,7 +315,7 @@ export class Connection {
 
   /** The time since which the socket has made progress; infinite if it makes none. */
   get progressSince() {
-    const { from, to } = this.#progress;
+    const [from, to] = this.#attachment.progress ?? [0, 0];
     return this.takesPieces && Date.now() - to <= PROGRESS_GAP_MS ? from : Infinity;
   }
 
@@ -349,12 +347,14 @@ export class Connection {
       return this.#socket.send(ALIVE);
     }
     if (text.startsWith(MARKER)) return this.#acknowledge(text);
-    this.#progress = { from: Math.min(this.progressSince, Date.now()), to: Date.now() };
-    if (!this.takesPieces || !isPiece(text)) return this.#enqueue(text, bytes);
+    if (!this.takesPieces) return this.#enqueue(text, bytes);
+    this.#attachment.progress = [Math.min(this.progressSince, Date.now()), Date.now()];
+    if (!isPiece(text)) return this.#enqueue(text, bytes);
+    this.save(this.#attachment.state);
     // A caller that only reads has no large requests.
     if (text === RECEIVING || this.caller.access === 'read') return undefined;
     try {
-      const whole = this.running.sockets.uploads.add(this.#attachment.state?.session, text);
+      const whole = uploads.add(this.#attachment.state?.session, text);
       return whole ? this.#enqueue(whole, whole.length) : this.sendResult('[]');
     } catch (error) {
       return this.close(refusal(error));
@@ -363,7 +363,7 @@ export class Connection {
 
   /** @param {string} text @param {number} bytes */
   async #enqueue(text, bytes) {
-    this.running.sockets.uploads.noteWhole(this.#attachment.state?.session);
+    uploads.noteWhole(this.#attachment.state?.session);
     const queued = this.#queued;
     if (queued.requests >= QUEUED_REQUESTS || queued.bytes + bytes > QUEUED_BYTES) {
       return this.close({ code: Code.ResourceExhausted, text: 'etcdserver: too many requests' });

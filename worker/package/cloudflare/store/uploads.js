@@ -17,7 +17,10 @@ export class Uploads {
   /** The first request in a session's unfinished message, and how much has arrived. @param {string} session */
   of(session) {
     const upload = this.#open.get(session);
-    const text = upload && !upload.isOvertaken ? upload.assembly.text : '';
+    const text =
+      upload && !upload.isOvertaken && Date.now() - upload.heardAt < DEADLINE_MS
+        ? upload.assembly.text
+        : '';
     const [, id] = FIRST_ID.exec(text) ?? [];
     return id ? { id: Number(id), offset: text.length } : undefined;
   }
@@ -51,3 +54,6 @@ export class Uploads {
       if (now - heardAt > DEADLINE_MS || (kept += bytes) > ALL_BYTES) this.#open.delete(session);
   }
 }
+
+/** Those of all stores in this isolate, which share its memory. They outlast the eviction of a member. */
+export const uploads = new Uploads();
