@@ -33,7 +33,8 @@ Running.prototype.call = async function (...args) {
 
 /** A value that begins with `@` names its author. */
 function allow({ value = '', claims }) {
-  if (value.startsWith('@') && value.split(' ')[0] !== claims.user) return 'sent as another user';
+  if (value.startsWith('@') && value.split(' ')[0] !== claims.user)
+    return `${value} was sent as another user, ${claims.user}`;
   return !value.includes('!') || 'no shouting';
 }
 

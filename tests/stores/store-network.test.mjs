@@ -17,6 +17,7 @@ const KEYS = [...'abcdefgh'].map((letter) => `k/${letter}`);
 const CLIENTS = { ann: { interactive: true }, bob: {}, eve: {}, hal: { socket: false } };
 /** A counter is set to multiples of this, so a sum shows which put it has followed. */
 const BASE = 10_000;
+const OUTAGE_MS = 180_000;
 
 function chooser(seed) {
   const random = seededRandom(`${seed}`);
@@ -119,7 +120,7 @@ for (const seed of SEEDS) {
     const { stores, page } = await startRooms(stage);
     const jump = await clientClock(stores);
     const [pick, jitter, room] = [chooser(seed), chooser(-seed), seed % 3 ? 'ruled' : 'plain'];
-    const clients = [];
+    const [clients, vars] = [[], { AHEAD_MS: 0 }];
     for (const [name, options] of Object.entries(CLIENTS)) {
       const client = { name, options, user: `@${name}`, writes: [] };
       const ttl = name === 'eve' ? 3 : 100;
@@ -147,7 +148,8 @@ for (const seed of SEEDS) {
       await writeSome(10);
       for (const { network } of clients) Object.assign(network, { isDown: true }).cut();
       await writeSome(20);
-      await stores.act('jump', room, jump(180_000));
+      await stores.act('jump', room, jump(OUTAGE_MS));
+      vars.AHEAD_MS += OUTAGE_MS;
       await sleep(1500);
       await meanwhile();
       for (const { network } of clients) network.isDown = false;
@@ -170,7 +172,7 @@ for (const seed of SEEDS) {
         stores.kvorum.setUser(client.etcd, { token: client.token });
       },
       ({ network }) => network.cut('client'),
-      () => stores.deploy(),
+      () => stores.deploy({ vars }),
     ];
     const plan = [...faults, ...Array.from({ length: LONG ? 30 : 1 }, () => pick(...faults))];
     for (const fault of plan) {
