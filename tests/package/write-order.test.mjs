@@ -144,6 +144,33 @@ test('a stalled write fails before the next one goes, and a large one gets more 
   }
 });
 
+test('a waiter that gives up has counted towards a stall', async (t) => {
+  const { etcd, clock, sent } = scripted(t);
+  const abort = new AbortController();
+  for (const signal of [undefined, abort.signal]) etcd.put('k', '', { signal }).catch(() => {});
+  await clock.advance(9000);
+  abort.abort();
+  etcd.put('k', '');
+  await clock.advance(1000);
+  assert.equal(sent.length, 2);
+});
+
+test('the next user gets neither the initial keys nor those of a failed view', async (t) => {
+  const etcd = kvorum.connect('http://127.0.0.1', {
+    fetch: () => new Response('', { status: 403 }),
+  });
+  t.after(() => etcd.close());
+  const initial = [{ key: 'k', value: 'secret' }];
+  const [live, drop] = [etcd.live('k', { initial }), t.mock.fn()];
+  await new Promise((fail) => live.subscribe(() => {}, fail, drop));
+  assert.throws(() => kvorum.setUser(etcd, { user: 'bob' }), /password/);
+  await assert.rejects(etcd.get('k'), /logged out/);
+  assert.deepEqual(
+    [drop.mock.callCount(), live.value, etcd.live('k', { initial }).value],
+    [1, [], []],
+  );
+});
+
 test('a long queue fails nothing, and warns once', async (t) => {
   const { etcd, clock, sent } = scripted(t, { url: '' });
   const warn = t.mock.method(console, 'warn', () => {}).mock;

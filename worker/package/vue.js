@@ -17,7 +17,8 @@ export function useLive(etcd, key, options = {}) {
   watchPostEffect((/** @type {(end: () => void) => void} */ onCleanup) => {
     // Unwrap Vue's reactive proxy, through which the client could not access its private fields.
     const live = toRaw(toValue(etcd))?.live(toValue(key), options);
-    const show = () => void (kvs.value = live.value);
+    const show = () => void (kvs.value = live ? live.value : options.initial);
+    show();
     if (live) onCleanup(live.subscribe(show, undefined, show));
   });
   return kvs;

@@ -63,6 +63,8 @@ const REPLAY_GAP_MS = 250;
 const [PAIR_BYTES, READ_BYTES] = [100, 32 * 1024];
 /** @type {readonly Pair[]} */
 const NO_KEYS = Object.freeze([]);
+/** @type {WeakMap<object, AbortSignal | undefined>} For each `initial`, the end of the user who got it. */
+const readBy = new WeakMap();
 /** The own writes of one event that are shown within their calls. Further ones are shown together. */
 const PROMPT_WRITES = 8;
 
@@ -95,8 +97,6 @@ export class Live {
   #status = { connected: false, pending: 0 };
   /** The session of the user who has read the entries. */
   #session;
-  /** @type {(() => void) | undefined} Set while it hears of changes of the user. */
-  #ignoreUsers;
 
   /**
    * @param {Source} source
@@ -112,6 +112,8 @@ export class Live {
     if (last !== undefined && !(Number.isSafeInteger(last) && last >= 1))
       throw new RangeError(`last is a whole number of keys, at least 1, and not ${shown(last)}`);
     this.#capacity = last && last + SPARE_KEYS;
+    if (initial?.length && readBy.get(initial)?.aborted) return;
+    if (initial?.length) readBy.set(initial, this.#session.ended);
     this.#value = initial;
     if (optimistic && initial) this.#entries = initial.map((kv) => ({ key: this.#keyOf(kv), kv }));
   }
@@ -183,7 +185,16 @@ export class Live {
     this.#listeners.add(listener);
     this.#startOrStop();
     if (this.#isCurrent) this.#notify(listener);
+    let isSubscribed = true;
+    // A listener that has failed still shows its last keys.
+    const ignoreUsers = this.#source.calls.users?.onChange(() => {
+      this.#dropIfOtherUser();
+      queueMicrotask(() => isSubscribed && listener.drop());
+      this.#startOrStop();
+    });
     return () => {
+      isSubscribed = false;
+      ignoreUsers?.();
       this.#listeners.delete(listener);
       this.#startOrStop();
     };
@@ -194,15 +205,9 @@ export class Live {
   #startOrStop() {
     queueMicrotask(() => {
       if (this.#listeners.size === 0) {
-        this.#ignoreUsers?.();
-        this.#ignoreUsers = undefined;
         this.#following?.abort();
         this.#stop();
       } else if (!this.#following) {
-        this.#ignoreUsers ??= this.#source.calls.users?.onChange(() => {
-          this.#dropIfOtherUser();
-          this.#startOrStop();
-        });
         this.#dropIfOtherUser();
         this.#following = new AbortController();
         this.#follow(this.#following);
@@ -219,7 +224,6 @@ export class Live {
     // An empty list would tell the listeners that the new user has no keys.
     this.#wasDropped ||= Boolean(this.#value);
     [this.#entries, this.#revision, this.#value] = [[], -1, undefined];
-    for (const { drop } of this.#listeners) queueMicrotask(drop);
     this.#report(false);
   }
 
@@ -323,7 +327,6 @@ export class Live {
       return;
     }
     this.#listeners.clear();
-    this.#startOrStop();
     for (const { fail, end } of listeners) queueMicrotask(() => (isClosed ? end() : fail(error)));
   }
 

@@ -84,7 +84,7 @@ class Login {
   }
 
   get keepsOrder() {
-    return this.#transport.keepsOrder && this.#repeated === 0 && !this.#pending;
+    return this.#repeated === 0 && !this.#pending && this.#transport.keepsOrder;
   }
 
   get takesProtobuf() {
@@ -92,17 +92,17 @@ class Login {
   }
 
   /** @type {Way['call']} */
-  async call(path, request, signal, user) {
+  async call(path, request, signal, user, write) {
     if (this.#lacksToken) await abortable(this.#renew(this.#current), signal);
     const used = this.#current;
     let answer;
     try {
-      answer = await this.#transport.call(path, request, signal, this.#userToken(user));
+      answer = await this.#transport.call(path, request, signal, this.#userToken(user), write);
     } catch (error) {
       if (!this.#isRefusal(error)) throw this.#notRefused(error);
       this.#repeated += 1;
       answer = await abortable(this.#renew(used), signal)
-        .then(() => this.#transport.call(path, request, signal, this.#userToken(user)))
+        .then(() => this.#transport.call(path, request, signal, this.#userToken(user), write))
         .finally(() => (this.#repeated -= 1));
     }
     this.#noteAccepted();

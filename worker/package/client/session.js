@@ -179,15 +179,13 @@ export class Session {
   }
 
   /** The lane in which a write would go now. One of several steps has none. @param {Write} write */
-  #laneOf({ call, footprint }) {
+  #laneOf({ call, footprint, kind }) {
     const { way } = this;
     if (way.ordersAll) return SOCKET;
+    if (way.keepsOrder === 'lanes') return 'store';
     // Increments give the same sum in any order.
-    if (call.isIncrement) return (this.#host.counts ?? way.isStore) ? 'increments' : undefined;
-    if (!way.keepsOrder || (footprint.hasTtl && !(this.#host.isStore ?? way.isStore)))
-      return undefined;
-    // A member proposes the writes that need no space first.
-    return footprint.hasPut ? 'puts' : 'deletions';
+    if (call.isIncrement) return (this.#host.counts ?? way.isStore) ? kind : undefined;
+    return way.keepsOrder && !footprint.hasTtl ? kind : undefined;
   }
 
   /** Sends one request, and repeats it while that is safe. @param {Call} call @param {Write} [write] */
@@ -231,7 +229,7 @@ export class Session {
     // A write that has begun outside of a lane may have further steps.
     if (!write.hasBegun) write.lane = lane;
     write.hasBegun = true;
-    write.steps += 1;
+    write.noteStep(this.#time);
     write.wakeWaiters();
     return undefined;
   }

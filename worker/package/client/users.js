@@ -58,8 +58,14 @@ export class Users {
   /** @param {import('../index.js').User | null} user */
   set(user) {
     if (user === null) return this.#change(loggedOut(), undefined, true);
-    checkOptions('setUser', user, Object.keys(NOBODY));
-    this.#access = this.#accessOf(user);
+    try {
+      checkOptions('setUser', user, Object.keys(NOBODY));
+      this.#access = this.#accessOf(user);
+    } catch (error) {
+      // The client must not go on as the last user.
+      this.set(null);
+      throw error;
+    }
     return this.#change(changed(''));
   }
 

@@ -11,18 +11,19 @@ export interface Way {
   readonly takesProtobuf?: boolean | 'offers';
   /** Whether the server is known to be a store. */
   readonly isStore?: boolean;
-  /** Whether the calls that are made now reach one member in their order. */
-  readonly keepsOrder?: boolean;
+  /** Whether the calls that are made now reach one member in their order. With `'lanes'`, writes of different kinds wait there. */
+  readonly keepsOrder?: boolean | 'lanes';
   /** Whether they are also run one after the other, as on a store's socket. */
   readonly ordersAll?: boolean;
-  call(path: string, request: object, signal?: AbortSignal, token?: string, write?: Withdrawable): Promise<any>;
+  call(path: string, request: object, signal?: AbortSignal, token?: string, write?: OwnWrite): Promise<any>;
   stream(path: string, request: object, heard: Heard, token?: string): { end(): unknown; say?(text: string): void };
   hold(more: number): void;
   close(): Promise<void>;
 }
 
 /** The write that a call belongs to. */
-export interface Withdrawable {
+export interface OwnWrite {
+  readonly kind: string;
   /** A transport may set this. It fails the call if it was never sent, and returns whether it has. */
   withdraw?: () => boolean;
 }

@@ -12,6 +12,8 @@ const STALLED_MS = 10_000;
 /** … beside the time that its bytes take on a slow line. */
 const SLOW_BYTES_PER_MS = 10;
 const CHECK_MS = STALLED_MS / 2;
+/** The time for an overdue answer, which a frozen tab may not have read yet. */
+const GRACE_MS = 200;
 
 export class Write extends Place {
   /** Counts the signs that the write is not stalled. */
@@ -46,6 +48,18 @@ export class Write extends Place {
     this.footprint = footprint;
     this.call = call;
     this.madeAt = madeAt;
+    this.steppedAt = madeAt;
+  }
+
+  /** A member proposes the writes that need no space first, so they cannot share a lane with puts. */
+  get kind() {
+    return this.call.isIncrement ? 'increments' : this.footprint.hasPut ? 'puts' : 'deletions';
+  }
+
+  /** @param {import('./time.js').Time} time */
+  noteStep(time) {
+    this.steps += 1;
+    this.steppedAt = time.now();
   }
 
   /**
@@ -58,13 +72,15 @@ export class Write extends Place {
   async waitFor(earlier, time) {
     this.hasWaited = true;
     const { lane } = earlier;
-    for (let idleMs = 0; !this.hasLeft && !earlier.hasLeft && earlier.lane === lane;) {
+    let idleMs = time.now() - earlier.steppedAt;
+    while (!this.hasLeft && !earlier.hasLeft && earlier.lane === lane) {
       const { steps } = earlier;
-      await this.#pause(earlier, time);
-      this.steps += 1;
-      idleMs = steps === earlier.steps ? idleMs + CHECK_MS : 0;
+      const ms = Math.min(Math.max(earlier.#patienceMs - idleMs, GRACE_MS), CHECK_MS);
+      await this.#pause(earlier, time, ms);
+      this.noteStep(time);
+      idleMs = steps === earlier.steps ? idleMs + ms : 0;
       if (!this.hasLeft && !earlier.hasLeft && idleMs >= earlier.#patienceMs) {
-        const error = unknownOutcome(`kvorum: no answer within ${idleMs / 1000} s`);
+        const error = unknownOutcome(`kvorum: no answer within ${Math.round(idleMs / 1000)} s`);
         earlier.fail(error);
         earlier.cancel?.abort(error);
       }
@@ -77,12 +93,12 @@ export class Write extends Place {
     return (this.lane ? DEADLINE_MS : STALLED_MS) + moreMs - (moreMs % CHECK_MS);
   }
 
-  /** A test that never advances its clock must not hang. @param {Write} earlier @param {import('./time.js').Time} time */
-  async #pause(earlier, time) {
+  /** A test that never advances its clock must not hang. @param {Write} earlier @param {import('./time.js').Time} time @param {number} ms */
+  async #pause(earlier, time, ms) {
     let wake = () => {};
     const woken = new Promise((resume) => (wake = this.wake = () => resume(undefined)));
-    const real = REAL_TIME.setTimeout(wake, CHECK_MS);
-    const manual = time.isManual && time.setTimeout(wake, CHECK_MS);
+    const real = REAL_TIME.setTimeout(wake, ms);
+    const manual = time.isManual && time.setTimeout(wake, ms);
     (earlier.waiters ??= new Set()).add(wake);
     await woken;
     earlier.waiters.delete(wake);

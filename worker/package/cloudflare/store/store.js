@@ -15,6 +15,7 @@ import { CALLER_HEADER, NEEDS_UPLOAD, OBSERVE, RELAY, SNAPSHOT, WATCH, refusal }
 import { afterClassFields } from './class-fields.js';
 import { isWrite } from './effect.js';
 import { Ending } from './ending.js';
+import { Lanes } from './lanes.js';
 import { Rates } from './limits.js';
 import { optionsOfVariables, settingsOf } from './options.js';
 import { Resident } from './memory.js';
@@ -74,6 +75,7 @@ function prepare(ctx) {
 export class Store extends DurableObject {
   /** @type {import('./running.js').Parts} */
   #parts;
+  #lanes = new Lanes();
   #alarm;
   /** @type {SubclassAlarm | undefined} */
   #subclassAlarm;
@@ -126,8 +128,19 @@ export class Store extends DurableObject {
     return optionsOfVariables(this.env);
   }
 
-  /** @param {Caller} caller @param {string} path @param {string} body @param {Uint8Array} [range] the same read in protobuf */
-  async kvorumCall(caller, path, body, range) {
+  /**
+   * @param {Caller} caller
+   * @param {string} path
+   * @param {string} body
+   * @param {{ range?: Uint8Array, client?: number, lane?: string }} [more] the same read in protobuf, or the place of a write
+   */
+  kvorumCall(caller, path, body, { range, client = 0, lane } = {}) {
+    const call = () => this.#call(caller, path, body, range);
+    return lane ? this.#lanes.run({ client, lane }, call) : call();
+  }
+
+  /** @param {Caller} caller @param {string} path @param {string} body @param {Uint8Array} [range] */
+  async #call(caller, path, body, range) {
     try {
       if (path === WATCH || path === OBSERVE)
         throw new EtcdError(Code.InvalidArgument, `${path} is a stream, not a call`);

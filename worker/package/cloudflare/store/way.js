@@ -12,10 +12,11 @@ import { resultOf, tooLarge, waits } from './calls.js';
 /** @implements {Way} */
 export class StoreWay {
   isStore = true;
-  keepsOrder = true;
+  keepsOrder = /** @type {const} */ ('lanes');
   // An object of an earlier release reads only the JSON.
   takesProtobuf = /** @type {const} */ ('offers');
   #remote;
+  #id = 0;
   /** @type {Set<(error: Error) => void>} Each of these ends an open stream. */
   #streams = new Set();
   #isClosed = false;
@@ -26,12 +27,15 @@ export class StoreWay {
   }
 
   /** @type {Way['call']} */
-  async call(path, request, signal, user) {
+  async call(path, request, signal, user, write) {
     if (waits(path)) return this.#wait(path, request, signal, user);
     const body = JSON.stringify(request);
     if (body.length > REQUEST_BYTES) throw tooLarge();
+    const more = write
+      ? { client: (this.#id ||= Math.random()), lane: write.kind }
+      : { range: Object(request)[PROTOBUF] };
     const answer = this.#remote
-      .call('kvorumCall', [path, body, Object(request)[PROTOBUF]], user)
+      .call('kvorumCall', [path, body, more], user)
       .then((given) => Object(given).bytes ?? resultOf(given));
     return abortable(answer, signal);
   }
