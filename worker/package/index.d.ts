@@ -5,7 +5,7 @@
  * Answers have keys (`T`) and values (`V`) as strings. With `bytes: true` both are `Uint8Array`, and with `as`
  * the values have that type. An option is off or unset by default, unless its description says otherwise.
  *
- * `kvorum/client` has only `connect`, `json`, `number`, `EtcdError`, `Code` and the types, and needs no wasm.
+ * `kvorum/client` has only `connect`, `setUser`, `json`, `number`, `EtcdError`, `Code` and the types, and needs no wasm.
  * @module kvorum
  */
 
@@ -851,6 +851,7 @@ export type User = Pick<ExtendedConnectOptions<SessionTokenSource>, 'token' | 'u
  * @example
  * setUser(etcd, null);        // all calls now fail with Code.Unauthenticated
  * setUser(etcd, { token });   // live views read their keys again
+ * @group Clients
  */
 export function setUser(etcd: Client, user: User | null): void;
 

@@ -12,13 +12,16 @@ import { shallowRef, toRaw, toValue, watchPostEffect } from 'vue';
  */
 export function useLive(etcd, key, options = {}) {
   const kvs = shallowRef(options.initial);
+  let hadClient = false;
   // The effect runs after the page is mounted, and therefore never on a server. It ends with its
   // scope.
   watchPostEffect((/** @type {(end: () => void) => void} */ onCleanup) => {
     // Unwrap Vue's reactive proxy, through which the client could not access its private fields.
     const live = toRaw(toValue(etcd))?.live(toValue(key), options);
-    const show = () => void (kvs.value = live ? live.value : options.initial);
-    show();
+    const show = () => void (kvs.value = live.value);
+    // A page gives up its client at a logout.
+    if (hadClient && !live) kvs.value = [];
+    hadClient = Boolean(live);
     if (live) onCleanup(live.subscribe(show, undefined, show));
   });
   return kvs;

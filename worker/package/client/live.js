@@ -316,7 +316,7 @@ export class Live {
     const { onEnd, signal } = this.#options;
     const isClosed = this.#source.closed.aborted;
     const hasFailed = !isClosed && !signal?.aborted;
-    if (hasFailed && (this.#value ? onEnd : this.#wasDropped)) {
+    if (hasFailed && (onEnd || (this.#wasDropped && !this.#value))) {
       [this.#entries, this.#revision] = [[], -1];
       this.#publish(true);
     }
