@@ -851,7 +851,6 @@ export type User = Pick<ExtendedConnectOptions<SessionTokenSource>, 'token' | 'u
  * @example
  * setUser(etcd, null);        // all calls now fail with Code.Unauthenticated
  * setUser(etcd, { token });   // live views read their keys again
- * @group Clients
  */
 export function setUser(etcd: Client, user: User | null): void;
 
