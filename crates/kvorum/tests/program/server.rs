@@ -314,6 +314,9 @@ async fn invalid_directories_are_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_that_cannot_be_written_stops_the_member() {
     let mut server = members(&["default"]).remove(0);
+    // The first start creates the database and its reserve.
+    server.start_and_wait().await;
+    assert!(server.terminate().success());
     // The file size limit allows the log's initial preallocation, but not twice as much.
     server.file_blocks = Some(12_000);
     server.start_and_wait().await;
