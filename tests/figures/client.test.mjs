@@ -11,10 +11,9 @@ import { need } from '../lib/env.mjs';
 
 const VALUE = 'v'.repeat(256);
 const ALL = { prefix: true };
-const ROUNDS = 7;
+const [WARM_UP_ROUNDS, ROUNDS] = [3, 8];
 
 const times = (length, make) => Array.from({ length }, (_, index) => make(index));
-const median = (numbers) => numbers.toSorted((a, b) => a - b)[numbers.length >> 1];
 const shown = (cell) => (typeof cell === 'number' ? Number(cell.toPrecision(3)) : cell);
 const row = (...cells) => console.log(`| ${cells.map(shown).join(' | ')} |`);
 
@@ -42,12 +41,16 @@ async function cpuMs(work) {
   return (user + system) / 1000;
 }
 
-/** The median CPU time of the work for each client. They take turns. */
+/** The mean CPU time of the work for each client. They take turns. */
 async function inTurns(clients, work) {
-  const spent = clients.map(() => []);
-  for (let round = 0; round < ROUNDS; round += 1)
-    for (const [index, etcd] of clients.entries()) spent[index].push(await cpuMs(() => work(etcd)));
-  return spent.map(median);
+  const spent = clients.map(() => 0);
+  for (let round = -WARM_UP_ROUNDS; round < ROUNDS; round += 1) {
+    for (const [index, etcd] of clients.entries()) {
+      const ms = await cpuMs(() => work(etcd));
+      if (round >= 0) spent[index] += ms / ROUNDS;
+    }
+  }
+  return spent;
 }
 
 async function fill(etcd, count) {
