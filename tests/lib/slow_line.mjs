@@ -11,7 +11,18 @@ const PACKET_BYTES = 8192;
 /** How far a connection may be ahead of the line, so that late timers cost no bandwidth. */
 const QUEUE_MS = 50;
 
-/** Starts a proxy for a port on loopback. Its `bytesPerSecond` can change at any time. */
+function deliver(socket, packet, isInBurst) {
+  if (isInBurst && !socket.writableCorked) {
+    socket.cork();
+    setTimeout(() => socket.uncork(), QUEUE_MS);
+  }
+  socket.write(packet);
+}
+
+/**
+ * Starts a proxy for a port on loopback. Its `bytesPerSecond` can change at any time. With `up.burstMs`,
+ * the packets of that time arrive together.
+ */
 export async function startSlowLine(stage, bytesPerSecond, port) {
   port ??= (await freePorts(1))[0];
   const [up, down] = [0, 0].map(() => ({ bytes: 0, busyUntil: 0 }));
@@ -25,7 +36,10 @@ export async function startSlowLine(stage, bytesPerSecond, port) {
         const now = performance.now();
         const ms = Math.max(0, way.busyUntil - now) + (1000 * packet.length) / line.bytesPerSecond;
         Object.assign(way, { bytes: way.bytes + packet.length, busyUntil: now + ms });
-        arrived = Promise.all([arrived, sleep(ms + DELAY_MS)]).then(() => to.write(packet));
+        const held = way.burstMs ? way.burstMs - ((now + ms) % way.burstMs) : 0;
+        arrived = Promise.all([arrived, sleep(ms + held + DELAY_MS)]).then(() =>
+          deliver(to, packet, held),
+        );
         if (ms > QUEUE_MS) await sleep(ms - QUEUE_MS);
       }
     }

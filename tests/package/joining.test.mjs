@@ -10,6 +10,7 @@ import { ctl } from '../lib/etcdctl.mjs';
 import { Project } from '../lib/package.mjs';
 import { scene } from '../lib/scene.mjs';
 import { fill, startSlowLine } from '../lib/slow_line.mjs';
+import { until } from '../lib/until.mjs';
 
 test('a start stalls only a minute after its last progress', async () => {
   const cluster = {};
@@ -45,6 +46,32 @@ scene('a program sees how far a join is, cancels it, and tries again', async (st
   assert.equal(Math.round(steps.at(-1).totalBytes / 100_000), 10, said);
   assert.ok(steps.at(-1).receivedBytes > steps[0].receivedBytes, said);
 });
+
+scene(
+  'a guest gets the log once despite bursts, and leaves if it has no directory',
+  async (stage) => {
+    const [server] = await stage.servers(['a']);
+    await fill(server.url, 1_500_000);
+    const line = await startSlowLine(stage, 400_000, new URL(server.url).port);
+    const link = await ctl(server, 'member', 'invite', '--uses', '2');
+    const project = await Project.unpack(stage.dir);
+    const join = (onProgress) =>
+      project.run(`
+      import { open } from 'kvorum';
+      const join = ${JSON.stringify(link.trim().replace(server.url, line.url))};
+      await open({ join, name: 'visitor', joining: { onProgress({ receivedBytes }) { ${onProgress} } } })
+        .then((etcd) => etcd.close(), (error) => error === 'enough' || Promise.reject(error));
+    `);
+    const hasLeft = async () => !(await ctl(server, 'member', 'list')).includes('visitor');
+    line.up.burstMs = 500;
+    await join('');
+    assert.ok(line.down.bytes < 1_800_000, `${line.down.bytes} bytes`);
+    await until('the guest to leave', hasLeft);
+    line.up.burstMs = 0;
+    await join("if (receivedBytes) throw 'enough'");
+    await until('the cancelled guest to leave', hasLeft);
+  },
+);
 
 test('a tab waits for the join of its directory until it is cancelled', async () => {
   const cancel = new AbortController();

@@ -49,9 +49,10 @@ export function joinOptions({ join, joining }) {
 export async function untilServed(cluster, { signal, onProgress }, attempt, now = REAL_TIME.now) {
   const cancelled = new AbortController();
   const cancel = () => cancelled.abort(signal?.reason);
-  let progressAt = now();
+  let [progressAt, hasData] = [now(), false];
   cluster.onprogress = ({ download }) => {
     progressAt = now();
+    hasData ||= Boolean(download);
     try {
       if (download) onProgress?.(download);
     } catch (error) {
@@ -65,6 +66,8 @@ export async function untilServed(cluster, { signal, onProgress }, attempt, now 
     while (!(await attempt(cancelled.signal, () => now() - progressAt > STALL_MS)));
   } catch (error) {
     if (cancelled.signal.aborted) await cluster.close();
+    else if (hasData && now() - progressAt > STALL_MS && error instanceof Error)
+      error.message += `; no data has arrived for ${STALL_MS / 1000} s, so check the connection`;
     throw error;
   } finally {
     cluster.onprogress = undefined;

@@ -18,6 +18,7 @@ export function member(openFiles, tell, openSidecar) {
   let files;
   let upkeep;
   let leads = false;
+  let givesUpPlace;
 
   // Clients ask the leader: a follower would only forward their requests.
   function tellIfElected({ role }) {
@@ -50,6 +51,7 @@ export function member(openFiles, tell, openSidecar) {
 
   async function start({ module, options, dir, ports }) {
     try {
+      ({ givesUpPlace } = options);
       const wasm = await instantiate(module);
       const tellProgress = progressTeller(tell);
       host = new Host(wasm, options, (message) => {
@@ -57,6 +59,7 @@ export function member(openFiles, tell, openSidecar) {
         if (message.type === 'report' && options.invitation) tellProgress(message.report);
         if (message.type === 'answer') tell(message);
         else if (message.type === 'report') tellIfElected(message.report);
+        else if (message.type === 'left') end({ type: 'stopped' });
         else if (message.reason) end({ ...message, type: 'failed' });
       });
       if (options.sleeps) upkeep = new Upkeep(host, options, (message) => passOn(host, message));
@@ -76,7 +79,8 @@ export function member(openFiles, tell, openSidecar) {
         start(message);
         break;
       case 'stop':
-        if (host) host.finishArchive(() => end({ type: 'stopped' }));
+        if (host && givesUpPlace) host.leave();
+        else if (host) host.finishArchive(() => end({ type: 'stopped' }));
         else tell({ type: 'stopped' });
         break;
       default:

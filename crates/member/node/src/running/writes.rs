@@ -119,7 +119,9 @@ impl Writer<'_> {
     pub(crate) fn request_own_removal(&mut self) {
         let me = self.raft.id();
         let rules = self.state.rules(&self.local.identity);
-        let is_guest = self.state.members.get(me).is_some_and(|member| rules.is_guest(member));
+        // A guest that is still catching up has not applied its own addition.
+        let joins_as_guest = !self.local.config.membership.is_permanent;
+        let is_guest = self.state.members.get(me).map_or(joins_as_guest, |it| rules.is_guest(it));
         if !self.local.config.membership.is_ephemeral || !is_guest || self.raft.leader() == 0 {
             return;
         }

@@ -43,11 +43,23 @@ impl RaftNode {
             && message.entries.iter().map(|entry| entry.data.len()).sum::<usize>() > bytes
     }
 
+    /// Takes the entries out of the large probes of this turn, while they still count as probes.
+    /// Responses that arrive together may cause several, and then end the probing.
+    fn empty_unsent_probes(&mut self, member: u64) {
+        let mut unsent = std::mem::take(&mut self.raw.raft.msgs);
+        let is_probe = |it: &Message| it.to == member && self.is_large_probe(it, FRAGMENT_BYTES);
+        unsent.iter_mut().filter(|it| is_probe(it)).for_each(|probe| probe.entries.clear());
+        self.raw.raft.msgs = unsent;
+    }
+
     /// Passes a checked message to raft. Its errors are for harmless messages that it drops.
     pub(super) fn step_within_limits(&mut self, message: Message) {
         let (from, kind) = (message.from, message.msg_type());
         let is_current = self.is_leader() && message.term == self.term();
         let is_limited = kind == MessageType::MsgHeartbeatResponse && self.has_backlog(from);
+        if is_current && matches!((kind, message.reject), (MessageType::MsgAppendResponse, false)) {
+            self.empty_unsent_probes(from);
+        }
         match self.raw.raft.mut_prs().get_mut(from).filter(|_| is_current) {
             Some(progress) if accepts_empty_probe(&message, progress) => {
                 progress.become_replicate();
