@@ -109,7 +109,11 @@ scene(
 scene('each socket asks who the user is, by a token or by a cookie', async (stage) => {
   const { stores, page } = await startRooms(stage);
   let caller;
-  const token = () => caller && stores.token(caller.store, 'write', { claims: caller.claims });
+  const token = async () => {
+    const asked = caller;
+    const signed = asked && (await stores.token(asked.store, 'write', { claims: asked.claims }));
+    return asked === caller ? signed : token();
+  };
   const logIn = (store, claims) => stores.act('logIn', (caller = { store, claims }));
   for (const options of [{ route: 'brief/a', token: undefined }, { token }]) {
     await logIn('a', { user: 'ann' });

@@ -124,7 +124,12 @@ for (const seed of SEEDS) {
     for (const [name, options] of Object.entries(CLIENTS)) {
       const client = { name, options, user: `@${name}`, writes: [] };
       const ttl = name === 'eve' ? 3 : 100;
-      const token = () => stores.token(room, 'write', { ttl, claims: { user: client.user } });
+      const token = async () => {
+        const { user } = client;
+        const signed = await stores.token(room, 'write', { ttl, claims: { user } });
+        // A token from just before a change would open a socket as the last user.
+        return user === client.user ? signed : token();
+      };
       const delay = () => jitter(15, 30, 90);
       const { etcd, network } = await page(room, { ...options, token, delay });
       const views = [{}, { optimistic: true }, { optimistic: true, last: 2 }].map((shown) => ({
@@ -152,6 +157,7 @@ for (const seed of SEEDS) {
       vars.AHEAD_MS += OUTAGE_MS;
       await sleep(1500);
       await meanwhile();
+      await sleep(100);
       for (const { network } of clients) network.isDown = false;
       await settled();
       for (const { etcd } of clients) await until('a read', () => etcd.get('k'));
