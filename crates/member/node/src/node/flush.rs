@@ -7,10 +7,7 @@ use crate::local::phase::Phase;
 
 /// The next step of the flush after a member has left.
 #[derive(Debug)]
-#[cfg_attr(
-    target_pointer_width = "64",
-    expect(clippy::large_enum_variant, reason = "it is only returned, like `Output`")
-)]
+#[expect(clippy::large_enum_variant, reason = "it is only returned, like `Output`")]
 pub enum FinalFlush {
     /// A job for the store, or a batch for the log.
     Output(Output),

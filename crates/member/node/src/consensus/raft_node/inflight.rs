@@ -1,6 +1,8 @@
 //! Limits the bytes that a leader sends to a follower before the follower answers. raft counts only
 //! messages, and takes each response to a heartbeat as a reason to send more.
 
+use std::mem::take;
+
 use api::limits::{FRAGMENT_BYTES, PEER_INFLIGHT_MESSAGES, RAFT_BATCH_BYTES};
 use raft::eraftpb::{Message, MessageType};
 use raft::{Inflights, Progress, ProgressState};
@@ -46,10 +48,13 @@ impl RaftNode {
     /// Takes the entries out of the large probes of this turn, while they still count as probes.
     /// Responses that arrive together may cause several, and then end the probing.
     fn empty_unsent_probes(&mut self, member: u64) {
-        let mut unsent = std::mem::take(&mut self.raw.raft.msgs);
-        let is_probe = |it: &Message| it.to == member && self.is_large_probe(it, FRAGMENT_BYTES);
-        unsent.iter_mut().filter(|it| is_probe(it)).for_each(|probe| probe.entries.clear());
-        self.raw.raft.msgs = unsent;
+        let (mut outbox, mut newest) = (take(&mut self.outbox), take(&mut self.raw.raft.msgs));
+        for message in outbox.iter_mut().chain(&mut newest) {
+            if message.to == member && self.is_large_probe(message, FRAGMENT_BYTES) {
+                message.entries.clear();
+            }
+        }
+        (self.outbox, self.raw.raft.msgs) = (outbox, newest);
     }
 
     /// Passes a checked message to raft. Its errors are for harmless messages that it drops.
