@@ -50,8 +50,10 @@ pub(crate) fn is_urgent(local: &Local, state: &Replicated, space: &Space) -> boo
     let least = (limits.quota_bytes / QUOTA_DIVISOR).min(limits.flush_bytes as u64 / FLUSH_DIVISOR);
     // A sleeping member makes room by many small compactions, each of which waits for its purge.
     let makes_room = local.sleeps.is_some() && free < limits.requests.bytes as u64;
+    // Far from its own quota, a member cannot tell how much would help the one that is full.
+    let is_full_elsewhere = state.alarms.has(AlarmType::NoSpace) && free > limits.quota_bytes / 2;
     let helpful = match () {
-        () if space.is_disk_low() || makes_room => 0,
+        () if space.is_disk_low() || makes_room || is_full_elsewhere => 0,
         () if is_disk_tight(local, state, space) => least,
         () => least.max(free / 2),
     };
