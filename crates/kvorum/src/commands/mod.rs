@@ -127,10 +127,13 @@ where
     }
 }
 
+/// The time in which tasks are dropped, and so remove their Unix sockets. Blocking ones may go on.
+const SHUTDOWN_TIMEOUT: std::time::Duration = std::time::Duration::from_millis(250);
+
 /// Runs `work` to completion on a multi-threaded runtime.
 fn block_on<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let result = runtime.block_on(work);
-    runtime.shutdown_background();
+    runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     result
 }
