@@ -171,6 +171,21 @@ test('the next user gets neither the initial keys nor those of a failed view', a
   );
 });
 
+test('a write that is aborted during the probe after an outage is not sent', async (t) => {
+  const [abort, paths] = [new AbortController(), []];
+  const fetch = (url) => {
+    if (paths.push(url.split('/').pop()) === 1) return new Response('', { status: 503 });
+    abort.abort();
+    return Response.json({});
+  };
+  const etcd = kvorum.connect('http://127.0.0.1', { interactive: true, socket: false, fetch });
+  t.after(() => etcd.close());
+  await assert.rejects(etcd.put('k', ''), { code: 14 });
+  await assert.rejects(etcd.put('k', '', { signal: abort.signal }), { name: 'AbortError' });
+  await etcd.delete('k');
+  assert.equal(paths.join(), 'put,range,deleterange');
+});
+
 test('a long queue fails nothing, and warns once', async (t) => {
   const { etcd, clock, sent } = scripted(t, { url: '' });
   const warn = t.mock.method(console, 'warn', () => {}).mock;

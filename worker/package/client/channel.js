@@ -4,7 +4,7 @@
 
 import { REQUEST_BYTES } from '../http/routes.js';
 import { Code, EtcdError } from './error.js';
-import { mayPass, unknownOutcome, withOutcome } from './outcome.js';
+import { isTransientRefusal, unknownOutcome, withOutcome } from './outcome.js';
 import { Assembly, RECEIVING, piecesOf } from './pieces.js';
 import { PRESENT } from './presence.js';
 import { CARRIED, CHANNEL, DEADLINE_MS, EXPIRED, IDEMPOTENT, WINDOW } from './protocol.js';
@@ -405,7 +405,7 @@ export class Channel {
       this.#retry(error);
     } else {
       for (const call of this.#calls.values())
-        if (!call.persists || !mayPass(error)) this.#fail(call, error);
+        if (!call.persists || !isTransientRefusal(error)) this.#fail(call, error);
       this.#retry(error);
     }
   }

@@ -39,7 +39,7 @@ export const isOverQuota = (error) => error?.message === ErrorText.NoSpace;
 export const isOverRate = (text) => OVER_RATE.test(text);
 
 /** Whether a write was refused for a reason that may pass. @param {any} error */
-export const mayPass = (error) =>
+export const isTransientRefusal = (error) =>
   error instanceof EtcdError &&
   (isOverRate(error.message) || OVERLOADED.test(error.message) || error.message === NO_TOKEN);
 

@@ -5,13 +5,20 @@
 //                 └──► views             ▲                                         │ not sent
 //                                        └─────────────────────────────────────────┘
 
+import { abortable } from './abortable.js';
 import { Backlog } from './backlog.js';
 import { increment } from './counter.js';
 import { clusterIdOf } from './decode.js';
 import { METHODS, encode, toJson } from './encode.js';
 import { Code, EtcdError } from './error.js';
 import { Footprint } from './footprint.js';
-import { hadNoEffect, isOverQuota, mayPass, unknownOutcome, withOutcome } from './outcome.js';
+import {
+  hadNoEffect,
+  isOverQuota,
+  isTransientRefusal,
+  unknownOutcome,
+  withOutcome,
+} from './outcome.js';
 import { pauses, sleep } from './pauses.js';
 import { Reach } from './reach.js';
 import { demandedMs, isRoutine } from './retries.js';
@@ -38,7 +45,7 @@ const PATIENCE_MS = 5000;
 export class Session {
   /** @type {EtcdError | undefined} Why it takes no more calls. */
   endError;
-  /** @type {string | undefined} That of a store, as of the last read. */
+  /** @type {string | undefined} A store's cluster ID, as of the last read. */
   clusterId;
   #time;
   /** @type {WriteQueue<Write>} */
@@ -50,7 +57,7 @@ export class Session {
   #backlog;
   #reach;
   /** The number of the last write without `coalesce`. */
-  #lastFixed = 0;
+  #lastUncoalesced = 0;
 
   /**
    * @param {import('./way.js').Way} way
@@ -103,7 +110,7 @@ export class Session {
     });
     signal?.addEventListener('abort', write.abort);
     this.#queue.enter(write);
-    if (call.coalesce !== true) this.#lastFixed = write.number;
+    if (call.coalesce !== true) this.#lastUncoalesced = write.number;
     const replaced = call.coalesce === true ? this.#takeReplaced(write) : undefined;
     write.replaces = replaced ? replaced.replaces + 1 : 0;
     this.#backlog?.count(write, 1);
@@ -131,7 +138,7 @@ export class Session {
     // On a socket, the newer put goes behind the writes of other keys. It must pass none that may count on
     // it, and each key keeps one place, so that all keys of a drag get their turns.
     const passesOthers = put.conflictsWithAll && last.number + 1 < put.number;
-    if (passesOthers && (this.#lastFixed > last.number || !this.#queue.predecessorOf(last)))
+    if (passesOthers && (this.#lastUncoalesced > last.number || !this.#queue.predecessorOf(last)))
       return undefined;
     return !last.hasBegun || last.withdraw?.() ? last : undefined;
   }
@@ -201,17 +208,18 @@ export class Session {
         ? encode(method, call.request, way.takesProtobuf)
         : { path: call.path, message: call.request };
       try {
-        if (write && this.#reach?.isInDoubt) await this.#reach.check();
+        if (write && this.#reach?.isInDoubt) await abortable(this.#reach.check(), signal);
         const answer = await way.call(path, message, this.#signalOf(call, write), undefined, write);
         if (method === 'get' && way.isStore) this.clusterId = clusterIdOf(answer);
         return answer;
       } catch (/** @type {any} */ error) {
         this.#reach?.noteFailure(error);
         const persists = write && this.isInteractive;
-        const isUnsent = error?.unsent || (persists && write.lane !== SOCKET && mayPass(error));
+        const isUnsent =
+          error?.unsent || (persists && write.lane !== SOCKET && isTransientRefusal(error));
         if (!isUnsent && !(call.isRead && error?.code === Code.Unavailable)) throw error;
         // A socket hands its calls to HTTP in this way.
-        if (persists || (isUnsent && isRoutine(error))) deadline = time.now() + PATIENCE_MS;
+        if (isUnsent && isRoutine(error)) deadline = time.now() + PATIENCE_MS;
         if (!persists && time.now() + demandedMs(error) >= deadline) throw error;
         const pauseMs = Math.max((pause ??= pauses(time)).next(), demandedMs(error));
         if (write) Object.assign(write, { lane: undefined, hasBegun: false, pauseMs });
