@@ -39,6 +39,8 @@ pub(crate) struct LeaderRequests {
     waiting: BTreeMap<u64, LeaderRequest>,
     /// The requests that are to be sent, for the first time or again.
     unsent: BTreeSet<u64>,
+    /// The id in the last answer since the last tick, even if that answer was a duplicate.
+    last_answered: Option<u64>,
 }
 
 impl LeaderRequests {
@@ -80,6 +82,12 @@ impl LeaderRequests {
 
     /// Marks requests for a retry if they were sent in another term, or `timeout` ago.
     pub(crate) fn retry(&mut self, term: u64, now: Time, timeout: u64) {
+        // The leader answers in order, so later requests are still queued. Copies of them would
+        // delay the next requests, until all time out.
+        if let Some(id) = self.last_answered.take() {
+            let queued = self.waiting.range_mut(id..).filter_map(|(_, it)| it.sent.as_mut());
+            queued.for_each(|(_, sent_at)| *sent_at = now);
+        }
         let late = |sent: (u64, Time)| sent.0 != term || sent.1 + timeout <= now;
         let late = self.waiting.iter().filter(|(_, request)| request.sent.is_some_and(late));
         self.unsent.extend(late.map(|(id, _)| *id));
@@ -92,6 +100,7 @@ impl LeaderRequests {
         Answer { id, mut result }: Answer,
         revision: i64,
     ) -> Option<(Caller, Result<Response>)> {
+        self.last_answered = Some(id);
         let request = self.waiting.remove(&id)?;
         if let Ok(response) = &mut result {
             if let Some(header) = response.header_mut() {
