@@ -78,6 +78,7 @@ impl Wiretap {
             Ok(Frame::Proof { .. }) if self.preceded.contains(&conn) => {
                 return weaken("a proof for a link that has served another relay");
             }
+            Ok(Frame::Piece { body: [], .. }) => return,
             _ if self.preceded.contains(&conn) => return,
             Ok(frame) if OrderedSession::protects(&frame) && knows_noise(machine) => {
                 return weaken("an answer or a roster that another relay can read");

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use api::frame::Frame;
 use api::session::Call;
-use api::{Bytes, Error};
+use api::{Bytes, Error, Message};
 use client::{CallId, Client, Input, Output, StreamId, Timeouts};
-use node::Timing;
+use node::{SLOWEST_BYTES_PER_MS, Timing};
 use tokio::time::{Instant, sleep};
 
 use crate::calls::callers::{Callers, ToMember};
@@ -82,7 +82,9 @@ impl ConsoleClient {
         let now = self.now();
         match self.callers.handle_request(now, task_request) {
             Some(ToMember::Call(Call { id, request, credentials })) => {
-                let timeouts = if request.is_long() { NO_TIMEOUT } else { CALL_TIMEOUT };
+                let grace_ms = (request.encoded_len() / SLOWEST_BYTES_PER_MS) as u64;
+                let limited = Timeouts { total: CALL_TIMEOUT.total + grace_ms, ..CALL_TIMEOUT };
+                let timeouts = if request.is_long() { NO_TIMEOUT } else { limited };
                 let call = self.client.call_as(now, credentials, &request, timeouts);
                 self.calls.insert(call, id);
             }
@@ -132,6 +134,7 @@ impl ConsoleClient {
                 self.client.handle(now, Input::Message { session, body });
             }
             Ok(Frame::Piece { session, last, body }) => {
+                self.client.set_busy_until(now + CALL_TIMEOUT.total);
                 self.client.handle(now, Input::Piece { session, last, body });
             }
             Ok(Frame::Refused { reason, .. }) => self.refusal = Some(reason),

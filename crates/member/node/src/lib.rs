@@ -45,6 +45,7 @@ pub mod testing;
 
 pub use api::noise::{Entropy, VERSION as HANDSHAKE};
 pub use auth::{Hashing, SignedTokens};
+pub use clients::waiting::SLOWEST_BYTES_PER_MS;
 pub use config::{
     Config, DEFAULT_TOKEN, LinkId, LinkKind, Logins, MembershipConfig, StartError, StorageLimits,
     Timing, Urls,

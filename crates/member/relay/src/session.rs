@@ -11,6 +11,9 @@
 //!
 //! A session stays with its member until either side ends it or disconnects. The relay reads
 //! the bodies of messages only to detect the end of a session.
+//!
+//! A member gets large requests in pieces once it has sent a piece of session 0, which no console
+//! has. It answers each with an empty piece, so relay and console see the progress on a slow line.
 
 use std::collections::BTreeMap;
 
@@ -41,6 +44,8 @@ pub(crate) struct MemberSessions {
     routes: BTreeMap<u64, (u64, u64)>,
     /// The highest number used. Numbers are never reused.
     last_session: u64,
+    /// Whether the member has asked for large requests in pieces.
+    joins_pieces: bool,
 }
 
 impl Room {
@@ -76,7 +81,16 @@ impl Room {
             let error = if fits { Error::TimeoutConnectionLost } else { Error::RequestTooLarge };
             return out.session_lost(console, session, error);
         }
-        out.send(member, &Frame::Client { session: member_session, body });
+        let joins_pieces = self.members.get(&member).is_some_and(|it| it.sessions.joins_pieces);
+        if joins_pieces && body.len() > limits::FRAGMENT_BYTES {
+            let mut pieces = body.chunks(limits::FRAGMENT_BYTES);
+            while let Some(body) = pieces.next() {
+                let last = pieces.len() == 0;
+                out.send(member, &Frame::Piece { session: member_session, last, body });
+            }
+        } else {
+            out.send(member, &Frame::Client { session: member_session, body });
+        }
         if is_end {
             self.end_session(console, session);
         }
@@ -154,13 +168,14 @@ impl Room {
 
     /// Like [`forward_answer`](Self::forward_answer), for one frame of a multi-frame answer.
     pub(crate) fn forward_piece(
-        &self,
+        &mut self,
         conn: u64,
         member_session: u64,
         (last, body): (bool, &[u8]),
         out: &mut Outputs,
     ) {
-        let Some(member) = self.members.get(&conn) else { return };
+        let Some(member) = self.members.get_mut(&conn) else { return };
+        member.sessions.joins_pieces |= member_session == 0;
         let Some(&(console, session)) = member.sessions.routes.get(&member_session) else { return };
         out.send(console, &Frame::Piece { session, last, body });
     }

@@ -20,6 +20,10 @@ use crate::local::Local;
 use crate::local::clock::Time;
 use crate::state::replicated::Replicated;
 
+/// The slowest progress of large writes for which requests wait. A write may cross a line three
+/// times, or once for each follower.
+pub const SLOWEST_BYTES_PER_MS: usize = 8;
+
 #[derive(Default)]
 pub(crate) struct Waiting {
     /// Writes, until they are applied.
@@ -32,6 +36,9 @@ pub(crate) struct Waiting {
     /// Requests whose password the host is hashing.
     pub(crate) passwords: Passwords,
     pub(crate) waits: Vec<Wait>,
+    /// The time by which requests may exceed their deadlines, until `stalls_at`.
+    grace_ms: u64,
+    stalls_at: Time,
 }
 
 /// A caller that waits for a condition on this member. Neither a log entry nor a read of the store
@@ -86,8 +93,19 @@ impl Waiting {
         self.waits.push(Wait { caller, until, deadline });
     }
 
+    /// Records that a large message makes progress. It may hold this member's writes, so requests
+    /// get more time. Their bytes limit that time, because a write may also be lost.
+    pub(crate) fn note_progress(&mut self, stalls_at: Time) {
+        let grace_ms = (self.proposals.bytes() / SLOWEST_BYTES_PER_MS) as u64;
+        (self.grace_ms, self.stalls_at) = (self.grace_ms.max(grace_ms), stalls_at);
+    }
+
     /// Drops the requests whose deadline has passed. Returns their callers.
     pub(crate) fn expire(&mut self, now: Time) -> Vec<Caller> {
+        if self.stalls_at <= now || self.is_empty() {
+            self.grace_ms = 0;
+        }
+        let now = now.minus(self.grace_ms);
         [self.proposals.expire(now), self.reads.expire(now), self.leader_requests.expire(now)]
             .concat()
     }

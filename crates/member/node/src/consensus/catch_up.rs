@@ -17,14 +17,19 @@ impl CatchUp {
             Self { index, download: Download { received, total: received.saturating_add(bytes) } };
     }
 
-    /// Counts bytes that have arrived. The total is an estimate, and grows if they exceed it.
+    /// Counts bytes that have arrived.
     pub(crate) fn receive(&mut self, bytes: usize) {
-        let Download { received, total } = &mut self.download;
-        *received += bytes as u64;
-        *total = (*total).max(*received);
+        self.download.received += bytes as u64;
     }
 
+    /// Counts only the first piece of a snapshot, which may have started over.
+    pub(crate) fn restart(&mut self, bytes: usize) {
+        self.download.received = bytes as u64;
+    }
+
+    /// The total is an estimate, and grows if the received bytes exceed it.
     pub(crate) fn download(&self, applied: u64) -> Option<Download> {
-        (applied < self.index).then_some(self.download)
+        let Download { received, total } = self.download;
+        (applied < self.index).then_some(Download { received, total: total.max(received) })
     }
 }

@@ -9,6 +9,7 @@
 //! | history, as replicas read it | for ten seconds after each part | is told to start over |
 //!
 //! The last two lose nothing but time, so they also give way to a caller that waits for the space.
+//! A snapshot does so only if its follower is silent, or a slow one would never end.
 
 use api::maintenance::AlarmType;
 use mvcc::base::SharedBase;

@@ -129,6 +129,10 @@ impl Node {
             Frame::Attached(_) => {
                 self.local.peers.attached(link);
                 self.local.reporter.force();
+                if self.local.peers.is_foreign_relay(link) && !self.local.peers.encrypts(link) {
+                    // An empty piece of session 0 asks the relay for large requests in pieces.
+                    self.local.outbox.send(link, empty_piece(0));
+                }
             }
             Frame::Challenge { key, challenge, initiation } => {
                 self.answer_relay(link, key, challenge, initiation);
@@ -149,6 +153,12 @@ impl Node {
             Frame::Client { session, body } => {
                 self.local.peers.client_arrived(link);
                 self.handle_client_frame(Origin::Link(link), session, body);
+            }
+            Frame::Piece { session, last, body } if !self.local.peers.encrypts(link) => {
+                match self.local.peers.join_request(link, body, last) {
+                    Some(body) => self.handle_client_frame(Origin::Link(link), session, &body),
+                    None => self.local.outbox.send(link, empty_piece(session)),
+                }
             }
             Frame::Refused { code, reason } => self.handle_relay_refusal(code, reason),
             Frame::Register(_)
@@ -284,6 +294,11 @@ impl Node {
             | CloseCode::Full => {}
         }
     }
+}
+
+/// The frame that shows a relay and its console that a request is arriving.
+fn empty_piece(session: u64) -> Vec<u8> {
+    Frame::Piece { session, last: false, body: &[] }.encode()
 }
 
 /// The error for a client behind a relay of a private cluster. The relay's operator could pretend

@@ -215,6 +215,8 @@ struct Link {
     wants_roster: bool,
     /// Whether the relay has sent a request of a client.
     has_clients: bool,
+    /// The pieces of the request that is arriving from the relay.
+    request: Vec<u8>,
     /// The encrypted session with the relay, if that knows Noise.
     session: Option<OrderedSession>,
     /// On a direct link: the name and the boot that the peer has reported.
@@ -374,9 +376,17 @@ impl Peers {
 
     pub(crate) fn link_up(&mut self, link: LinkId, kind: LinkKind) {
         let (attached, wants_roster, has_clients) = (false, false, false);
-        let (session, remote, early_identity) = (None, None, None);
-        let state =
-            Link { kind, attached, wants_roster, has_clients, session, remote, early_identity };
+        let (session, remote, early_identity, request) = <_>::default();
+        let state = Link {
+            kind,
+            attached,
+            wants_roster,
+            has_clients,
+            request,
+            session,
+            remote,
+            early_identity,
+        };
         self.links.insert(link, state);
     }
 
@@ -447,6 +457,21 @@ impl Peers {
 
     pub(crate) fn client_arrived(&mut self, link: LinkId) {
         self.links.get_mut(&link).into_iter().for_each(|link| link.has_clients = true);
+    }
+
+    /// Adds a piece of a request, and returns the request after its last piece. A relay takes none
+    /// that is larger than a frame, so further bytes are dropped.
+    pub(crate) fn join_request(
+        &mut self,
+        link: LinkId,
+        piece: &[u8],
+        last: bool,
+    ) -> Option<Vec<u8>> {
+        self.client_arrived(link);
+        let request = &mut self.links.get_mut(&link)?.request;
+        let room = api::limits::FRAME_BYTES - request.len();
+        request.extend_from_slice(&piece[..piece.len().min(room)]);
+        last.then(|| std::mem::take(request))
     }
 
     /// Whether to answer the challenge of a relay, which is its first frame. After a request or in

@@ -217,6 +217,7 @@ impl Jobs<'_> {
         let mut waits = self.waiting.waits.iter().map(|wait| &wait.until);
         let is_awaited =
             waits.any(|it| matches!(it, Until::Purged { .. } | Until::Defragmented { .. }));
+        let is_awaited = is_awaited && !self.snapshots.is_requested(self.local.now());
         if !readers.iter().flatten().all(|reader| reader.gives_way(is_urgent, is_awaited)) {
             return None;
         }

@@ -100,6 +100,9 @@ impl Running {
                 }
             }
             PeerBody::Piece { id, from: revision, next, rows, summary } => {
+                if revision == (0, 0) {
+                    self.catch_up.restart(rows.len() + summary.len());
+                }
                 let taken = self.transfers(local, state).handle_piece(
                     from,
                     id,
@@ -135,6 +138,7 @@ impl Running {
             _ if self.comparison.conflicts.contains_key(&from) => {}
             PeerBody::Fragment { bytes, .. } => {
                 self.raft.hear(from.0, false);
+                self.waiting.note_progress(local.request_deadline());
                 self.catch_up.receive(bytes.len());
             }
             PeerBody::Piece { rows: bytes, .. } | PeerBody::Slice { bytes, .. } => {
@@ -144,6 +148,7 @@ impl Running {
                 if local.peers.fragments(from).is_some_and(|it| it.handle_receipt(id, missing)) =>
             {
                 self.raft.hear(from.0, true);
+                self.waiting.note_progress(local.request_deadline());
             }
             _ => {}
         }

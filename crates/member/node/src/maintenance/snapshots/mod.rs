@@ -327,6 +327,12 @@ impl Snapshots {
     pub(crate) fn is_sending(&self, now: Time) -> bool {
         self.outgoing.values().any(|outgoing| outgoing.is_awaited && outgoing.is_active(now))
     }
+
+    /// Whether such a follower still repeats its requests, and so has not gone away.
+    pub(crate) fn is_requested(&self, now: Time) -> bool {
+        let is_recent = |at| now.since(at) < 2 * MAX_RETRY_MS;
+        self.outgoing.values().any(|it| it.is_awaited && it.requested_at.is_some_and(is_recent))
+    }
 }
 
 /// The snapshot that a follower receives.
