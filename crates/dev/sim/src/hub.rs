@@ -39,7 +39,7 @@ pub(crate) struct Hub {
     /// The clients by connection id.
     pub(crate) ends: BTreeMap<u64, End>,
     /// The incomplete answers that arrive in several frames, by console and session.
-    pieces: BTreeMap<(String, u64), Vec<u8>>,
+    pub(crate) pieces: BTreeMap<(String, u64), Vec<u8>>,
     /// The clients that pose as members, by connection id.
     pub(crate) impostors: BTreeMap<u64, Impostor>,
     /// The frames that have passed the hub; `None` disables recording.

@@ -519,8 +519,11 @@ impl Cluster {
         if matches!(input, Input::Tick | Input::Done(_)) || running.node.wake_at() <= now {
             running.node.set_disk_free(machine.disk.free_bytes());
         }
+        let is_frame = matches!(input, Input::Frame { .. });
         running.node.handle(now, input);
-        self.drain(name);
+        if !(is_frame && self.is_in_burst(name)) {
+            self.drain(name);
+        }
         true
     }
 

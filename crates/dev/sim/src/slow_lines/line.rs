@@ -7,6 +7,10 @@ use crate::hub::End;
 /// Half of a round trip.
 const DELAY_MS: u64 = 150;
 
+/// The time between two bursts, and the time in which one passes a relay.
+const BURST_INTERVAL_MS: u64 = 500;
+const BURST_MS: u64 = 5;
+
 /// The header of a WebSocket message.
 const HEADER_BYTES: u64 = 8;
 
@@ -21,6 +25,8 @@ pub(crate) struct Line {
     pub(super) bytes: u64,
     /// The longest time that one frame has taken. A browser sees nothing meanwhile.
     pub(super) silence_ms: u64,
+    /// Whether the frames from the machine arrive in bursts.
+    pub(super) has_bursts: bool,
 }
 
 impl Line {
@@ -31,6 +37,12 @@ impl Line {
 }
 
 impl Cluster {
+    /// Whether a machine is receiving a burst, whose frames a host handles in one turn.
+    pub(crate) fn is_in_burst(&self, machine: &str) -> bool {
+        self.line.as_ref().is_some_and(|line| line.has_bursts && line.machine != machine)
+            && self.agenda.now % BURST_INTERVAL_MS < BURST_MS
+    }
+
     /// Puts a frame on the slow line, if it has yet to cross that. Returns any other event.
     pub(crate) fn cross_line(&mut self, event: Event) -> Option<Event> {
         let Some(line) = &mut self.line else { return Some(event) };
@@ -57,7 +69,9 @@ impl Cluster {
         line.silence_ms = line.silence_ms.max(bytes / line.rate);
         let busy_until = &mut line.busy_until[usize::from(is_down)];
         *busy_until = (now * 1000).max(*busy_until) + bytes * 1000 / line.rate;
-        self.agenda.after(*busy_until / 1000 - now + DELAY_MS, Event::Crossed(Box::new(event)));
+        let interval = if line.has_bursts && !is_down { BURST_INTERVAL_MS } else { 1 };
+        let arrival = (*busy_until / 1000 + DELAY_MS).next_multiple_of(interval);
+        self.agenda.after(arrival - now, Event::Crossed(Box::new(event)));
         None
     }
 }

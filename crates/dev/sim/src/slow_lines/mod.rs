@@ -4,6 +4,7 @@
 //! The member must catch up within 1.5 times the time that the line needs, and with 1.2 times the
 //! bytes. No host may take its link for dead, and the others must not suffer.
 
+mod incidents;
 mod line;
 
 use api::cluster::{Invitation, MemberAddRequest};
@@ -14,6 +15,7 @@ use api::session::{Call, ClientMessage, Request, ServerMessage};
 use node::{MembershipConfig, Node, StorageLimits};
 use storage::Crash;
 
+use self::incidents::Incident;
 pub(crate) use self::line::Line;
 use crate::cluster::{Cluster, Links, Settings};
 use crate::net::{Filter, FrameFault};
@@ -31,6 +33,9 @@ const WRITE_BYTES: u64 = 100;
 /// The time for which fragments are lost at first, on a line that also breaks.
 const LOSS_MS: u64 = 4000;
 
+/// The time after which a transfer is well under way.
+const STAGE_MS: u64 = 8000;
+
 /// The most bytes of the log that may be queued for the line, and half of those of a snapshot.
 const QUEUE_BYTES: u64 = 16 * 1024 * 1024;
 
@@ -47,7 +52,8 @@ enum Who {
     NeededVoter,
 }
 
-/// What a seed simulates. Any 16 seeds in a row have all members, rates and ways to catch up.
+/// What a seed simulates. Of each 32 seeds, the first 16 have all members, rates and ways to catch
+/// up, and the next ones have the incidents.
 #[derive(Clone, Copy, Debug)]
 struct Plan {
     who: Who,
@@ -59,6 +65,7 @@ struct Plan {
     values: u64,
     /// The time after which the member's links break once.
     breaks_after: Option<u64>,
+    incident: Option<Incident>,
 }
 
 impl Plan {
@@ -79,7 +86,9 @@ impl Plan {
             value_bytes,
             values: bytes.div_ceil(value_bytes),
             breaks_after: breaks.then(|| random.between(0, bytes / rate)),
+            incident: None,
         }
+        .with_incident(seed)
     }
 }
 
@@ -94,7 +103,7 @@ pub fn simulate(seed: u64, show: &[Kind]) -> Outcome {
     cluster.trace.show(show.iter().copied());
     let mut run = Run { cluster, plan, leader: String::new(), last_id: 0 };
     let result = catch_crash(|| {
-        let result = run.prepare().and_then(|()| run.catch_up());
+        let result = run.prepare().and_then(|()| run.play());
         result.map_err(|text| Failure::Liveness(format!("{text}, with {plan:?}")))
     });
     let stats = Stats { runs: 1, virtual_ms: run.cluster.now(), ..Stats::default() };
@@ -128,8 +137,14 @@ impl Run {
         } else {
             cluster.add(SLOW, SLOW, "default", "token", &[SLOW.into()]);
             let (invitation, is_permanent) = (Some(INVITATION_KEY), plan.who != Who::Guest);
-            let joins =
-                MembershipConfig { joins: true, invitation, is_permanent, ..<_>::default() };
+            let is_ephemeral = plan.incident == Some(Incident::Leave);
+            let joins = MembershipConfig {
+                joins: true,
+                invitation,
+                is_permanent,
+                is_ephemeral,
+                ..<_>::default()
+            };
             cluster.set_membership(SLOW, joins);
         }
         cluster.run_until(9000);
@@ -148,8 +163,6 @@ impl Run {
         let Plan { who, rate, value_bytes, values, mut breaks_after, .. } = self.plan;
         // A break loses the message that is on its way.
         let needed = value_bytes * values + breaks_after.map_or(0, |_| WHOLE_PIECE_BYTES as u64);
-        self.cluster.line = Some(Line { machine: SLOW.into(), rate, ..Line::default() });
-        self.cluster.start(SLOW)?;
         if breaks_after.is_some() {
             let fragments = Filter { kinds: vec!["fragment".into()], ..Filter::default() };
             self.cluster.net.rule(fragments, FrameFault::Drop);
@@ -168,6 +181,9 @@ impl Run {
             }
             elapsed += WRITE_INTERVAL_MS;
             self.cluster.run_until(began + elapsed);
+            if self.plan.incident == Some(Incident::Compactions) && elapsed % STAGE_MS == 0 {
+                self.compact();
+            }
             if elapsed == LOSS_MS {
                 self.cluster.net.clear();
             }
@@ -224,10 +240,14 @@ impl Run {
     }
 
     fn send(&mut self, request: Request) {
+        self.send_from(&self.leader.clone(), request);
+    }
+
+    fn send_from(&mut self, client: &str, request: Request) {
         self.last_id += 1;
         self.cluster.replies.clear();
         let message = ClientMessage::Request(Call::new(self.last_id, request));
-        self.cluster.send_message(&self.leader, &message);
+        self.cluster.send_message(client, &message);
     }
 
     fn await_answer(&mut self) -> Result<(), String> {

@@ -5,7 +5,7 @@ use sim::trace::Kind;
 
 #[test]
 fn a_member_catches_up_behind_a_slow_line() {
-    for seed in 0..16 {
+    for seed in 0..23 {
         let outcome = simulate(seed, &[Kind::Role]);
         if let Err(failure) = outcome.result {
             panic!("{}\nseed {seed}: {failure}", outcome.trace.join("\n"));
