@@ -10,7 +10,7 @@ use std::time::Instant;
 use anyhow::{Result, ensure};
 
 use self::list::{LONG_TESTS, LongTest};
-use self::results::{Row, is_fresh, read, record, sum};
+use self::results::{Row, is_fresh, read, record};
 pub(super) use self::round::FAULT_CALLS;
 use self::round::Round;
 use super::{Need, checkpoint, prepare, reconcile};
@@ -65,7 +65,6 @@ fn run_one(long: &LongTest, minutes: u64) -> Result<Row> {
         Row { name: name.into(), commit, code: code(long)?, unit: unit.into(), ..Row::default() };
     let (prepared, start) = (prepare(long.round.needs(), Kind::Release), Instant::now());
     loop {
-        let previous = row.clone();
         row.result = "skipped".into();
         if prepared.missing.is_empty() {
             let is_resumed = checkpoint::dir(name).exists();
@@ -83,11 +82,10 @@ fn run_one(long: &LongTest, minutes: u64) -> Result<Row> {
         }
         row.seconds = start.elapsed().as_secs();
         // The file is written after every round, so that an interrupted run still counts.
-        record(&file, &row, &previous)?;
-        let (count, seconds) = sum(&read(&file)?, name, &row.code);
-        println!("{name}: {}; this code has passed {count} {unit} in {seconds} s", row.result);
-        if !row.has_passed() || matches!(long.round, Round::Once(..)) || row.seconds >= minutes * 60
-        {
+        let is_seeded = !matches!(long.round, Round::Once(..));
+        record(&file, &row, is_seeded)?;
+        println!("{name}: {}; {} {unit} in {} s", row.result, row.count, row.seconds);
+        if !row.has_passed() || !is_seeded || row.seconds >= minutes * 60 {
             return Ok(row);
         }
     }
@@ -98,8 +96,7 @@ fn run_one(long: &LongTest, minutes: u64) -> Result<Row> {
 fn stale() -> Result<Vec<&'static LongTest>> {
     let (rows, mut stale) = (read(&root::path(RESULTS))?, Vec::new());
     for long in LONG_TESTS {
-        let is_seeded = !matches!(long.round, Round::Once(..));
-        stale.extend((!is_fresh(&rows, long.name, &code(long)?, is_seeded)).then_some(long));
+        stale.extend((!is_fresh(&rows, long.name, &code(long)?)).then_some(long));
     }
     stale.sort_by_key(|long| rows.iter().rposition(|row| row.name == long.name));
     Ok(stale)

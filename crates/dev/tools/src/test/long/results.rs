@@ -1,8 +1,7 @@
 //! Reads and writes `tests/long-runs.tsv`, which has the results of long tests.
 //!
-//! The column `code` is a hash of the committed files that a test covers. The counts of lines with
-//! the same `code` are added up. If one of these files changes, the next run replaces the old lines
-//! of that test.
+//! The column `code` is a hash of the committed files that a test covers. Each test has one
+//! line, with its newest run.
 
 use std::fs;
 use std::path::Path;
@@ -28,26 +27,11 @@ impl Row {
     pub(super) fn has_passed(&self) -> bool {
         self.result.starts_with("passed")
     }
-
-    /// Whether `old` is a result of the same test for a different version of the sources.
-    fn replaces(&self, old: &Self) -> bool {
-        self.name == old.name && self.code != old.code
-    }
 }
 
-/// Whether a test has last passed on this code. A seeded one must never have failed on it, because
-/// other seeds mend nothing.
-pub(super) fn is_fresh(rows: &[Row], name: &str, code: &str, is_seeded: bool) -> bool {
-    let mut runs = rows.iter().filter(|row| row.name == name && row.code == code);
-    runs.next_back().is_some_and(Row::has_passed)
-        && !(is_seeded && runs.any(|row| row.result.starts_with("failed")))
-}
-
-/// The count and the seconds of all successful runs for this code.
-pub(super) fn sum(rows: &[Row], name: &str, code: &str) -> (u64, u64) {
-    rows.iter()
-        .filter(|row| row.name == name && row.code == code && row.has_passed())
-        .fold((0, 0), |(count, seconds), row| (count + row.count, seconds + row.seconds))
+/// Whether a test has last passed on this code.
+pub(super) fn is_fresh(rows: &[Row], name: &str, code: &str) -> bool {
+    rows.iter().any(|row| row.name == name && row.code == code && row.has_passed())
 }
 
 pub(super) fn read(file: &Path) -> Result<Vec<Row>> {
@@ -75,14 +59,16 @@ fn parse(line: &str) -> Result<Row> {
     })
 }
 
-/// Adds `row` to the file, in place of `previous`: the same run after its previous round. Other
-/// long tests may run at the same time, so the file is read again, under a lock on its directory.
-pub(super) fn record(file: &Path, row: &Row, previous: &Row) -> Result<()> {
+/// Replaces the line of a test. A failure of a seeded test stays until the code changes, because
+/// other seeds mend nothing. Long tests may run at the same time, so the directory is locked.
+pub(super) fn record(file: &Path, row: &Row, is_seeded: bool) -> Result<()> {
     let lock = fs::File::open(file.parent().context("the results file has no directory")?)?;
     lock.lock().with_context(|| format!("cannot lock the directory of {}", file.display()))?;
     let mut rows = read(file)?;
-    rows.retain(|old| !row.replaces(old) && old != previous);
-    write(file, rows.iter().chain([row]))
+    let old = rows.extract_if(.., |old| old.name == row.name).last();
+    let failure =
+        old.filter(|old| is_seeded && old.code == row.code && old.result.starts_with("failed"));
+    write(file, rows.iter().chain([failure.as_ref().unwrap_or(row)]))
 }
 
 /// Replaces the file atomically, so that an interruption leaves the old one.
@@ -99,44 +85,27 @@ fn write<'a>(file: &Path, rows: impl Iterator<Item = &'a Row>) -> Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Row, is_fresh, parse, read, record, sum, write};
+    use super::{Row, is_fresh, parse, read, record, write};
 
     fn row(code: &str, count: u64, result: &str) -> Row {
         parse(&format!("mvcc-model\tc0ffee\t{code}\t{count}\tcases\t60\t{result}")).unwrap()
     }
 
     #[test]
-    fn only_results_of_the_same_code_are_added_up() {
-        let rows = [
-            row("old", 7, "passed"),
-            row("new", 1, "passed"),
-            row("new", 2, "passed"),
-            row("new", 4, "failed"),
-        ];
-        assert_eq!(sum(&rows, "mvcc-model", "new"), (3, 120));
-        assert_eq!(sum(&rows, "wal-crash", "new"), (0, 0));
-        let fresh = [1, 3, 4].map(|runs| is_fresh(&rows[..runs], "mvcc-model", "new", true));
-        assert_eq!(fresh, [false, true, false]);
-        let again = [row("new", 0, "failed"), row("new", 1, "passed")];
-        assert_eq!(
-            [true, false].map(|it| is_fresh(&again, "mvcc-model", "new", it)),
-            [false, true]
-        );
-        assert!(rows[1].replaces(&rows[0]) && !rows[1].replaces(&rows[3]));
-    }
-
-    #[test]
-    fn runs_at_the_same_time_keep_the_rows_of_each_other() {
+    fn a_run_replaces_the_last_one_unless_a_seed_has_failed() {
         let dir = crate::root::target().join("self-test");
         std::fs::create_dir_all(&dir).unwrap();
-        let file = dir.join("concurrent-runs.tsv");
-        write(&file, [row("old", 7, "passed")].iter()).unwrap();
-        let [start, first, second] = [0, 1, 2].map(|count| row("new", count, "passed"));
-        let other = Row { name: "wal-crash".into(), ..first.clone() };
-        record(&file, &first, &start).unwrap();
-        record(&file, &other, &Row { count: 0, ..other.clone() }).unwrap();
-        record(&file, &second, &first).unwrap();
-        assert_eq!(read(&file).unwrap(), [other, second]);
+        let file = dir.join("newest-runs.tsv");
+        let other = Row { name: "wal-crash".into(), ..row("a", 1, "passed") };
+        for (code, is_seeded, replaces) in
+            [("a", true, false), ("a", false, true), ("b", true, true)]
+        {
+            write(&file, [&row("a", 0, "failed"), &other].into_iter()).unwrap();
+            record(&file, &row(code, 1, "passed"), is_seeded).unwrap();
+            let rows = read(&file).unwrap();
+            assert_eq!((rows.len(), &rows[0]), (2, &other));
+            assert_eq!([code, "c"].map(|it| is_fresh(&rows, "mvcc-model", it)), [replaces, false]);
+        }
     }
 
     #[test]
