@@ -8,6 +8,9 @@ on:
     inputs:
       command:
         type: string
+      # Tells apart the logs of the calls in one run.
+      name:
+        type: string
 permissions:
   contents: read
 jobs:
@@ -48,3 +51,10 @@ jobs:
           # No other ref can read the cache of a tag or a pull request.
           save-if: ${{ startsWith(github.ref, 'refs/heads/') }}
       - run: ${{ inputs.command || '.ci/run' }}
+      - if: failure() || cancelled()
+        uses: actions/upload-artifact@v6
+        with:
+          name: logs-${{ inputs.name || 'ci' }}-${{ github.run_attempt }}
+          path: |
+            target/test-logs
+            tests/corpus/*/failed-*

@@ -24,16 +24,23 @@ jobs:
   ci:
     needs: version
     uses: ./.github/workflows/ci.yml
-  # Together these are `cargo xtask test --long release`, in parallel.
+  # The long tests that draw no new seeds, and need no idle machine. long.yml runs all of them.
   long:
     needs: version
     strategy:
       fail-fast: false
       matrix:
-        product: [core, server, page, package, stores, mixed, etcd]
+        test: [mutants, upgrade, next-build, etcd-versions, clients, library, wasm-pack, rustdoc]
     uses: ./.github/workflows/ci.yml
     with:
-      command: cargo xtask test --long ${{ matrix.product }}
+      name: ${{ matrix.test }}
+      command: cargo xtask test --long ${{ matrix.test }}
+  simulator:
+    needs: version
+    uses: ./.github/workflows/ci.yml
+    with:
+      name: simulator
+      command: .ci/fixed-seeds
   dist:
     needs: version
     strategy:
@@ -47,12 +54,20 @@ jobs:
         run: sudo apt-get update && sudo apt-get install -y musl-tools
       - run: rustup toolchain install
       - run: cargo xtask dist
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 20
+      - name: Try the program and the npm package
+        timeout-minutes: 10
+        run: |
+          tar -xzf target/dist/kvorum-[0-9]*.tar.gz -C "$RUNNER_TEMP" --strip-components 1
+          .ci/smoke "$RUNNER_TEMP/kvorum" "$PWD"/target/dist/*.tgz
       - uses: actions/upload-artifact@v6
         with:
           name: dist-${{ matrix.os }}
           path: target/dist
   release:
-    needs: [ci, long, dist]
+    needs: [ci, long, simulator, dist]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
