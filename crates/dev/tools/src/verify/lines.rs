@@ -23,6 +23,7 @@ const TOP_LEVEL_NAMES: &[&str] = &[
     "Cargo.toml",
     "LICENSE",
     "README.md",
+    "SECURITY.md",
     "clippy.toml",
     "crates",
     "docs",
