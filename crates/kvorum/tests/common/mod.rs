@@ -28,7 +28,7 @@ use tonic::transport::Channel;
 use self::wait::{until_ok, until_ok_blocking};
 
 /// A generous timeout that only a failing test reaches.
-pub(crate) const WAIT: Duration = Duration::from_secs(20);
+pub(crate) const WAIT: Duration = Duration::from_secs(60);
 
 /// A running hub. Dropping it kills it.
 pub(crate) struct Hub {

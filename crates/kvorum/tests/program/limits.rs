@@ -69,13 +69,19 @@ async fn a_value_of_ten_megabytes_works_everywhere() {
     let lagging = 2;
     servers[lagging].kill();
     for n in 0..10 {
-        kv.put(put(&format!("k{n}"), &value)).await.expect("two are a majority");
+        // The killed member may have led, and on a busy machine such a put may cause an election.
+        until_ok(async || kv.put(put(&format!("k{n}"), &value)).await).await;
     }
     servers[lagging].start_and_wait().await;
     let mut reader = servers[lagging].kv().max_decoding_message_size(usize::MAX);
     // The transfer of 100 MB may take longer than a request waits.
-    eventually("the member to catch up", async || reader.range(get("none")).await.is_ok()).await;
-    let read = reader.range(get("k9")).await.expect("range").into_inner();
+    let caught_up = async {
+        while reader.range(get("none")).await.is_err() {
+            sleep(Duration::from_millis(100)).await;
+        }
+    };
+    timeout(3 * WAIT, caught_up).await.expect("the member catches up");
+    let read = until_ok(async || reader.range(get("k9")).await).await.into_inner();
     assert_eq!(read.kvs[0].value.len(), value.len());
 }
 

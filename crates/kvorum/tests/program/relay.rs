@@ -10,6 +10,7 @@ use tokio::io::AsyncWriteExt as _;
 use tokio_tungstenite::tungstenite::Message;
 
 use crate::common::{Hub, Socket, closed, receive, send};
+use crate::consoles::dropped_as_slow;
 
 fn member(name: &str, incarnation: u128, cluster: Option<u64>) -> MemberIdentity {
     let formed = cluster.map(|id| (ClusterId(id), RaftId(incarnation as u64)));
@@ -210,47 +211,28 @@ async fn sockets_that_read_or_write_at_400_kbit_are_kept() {
 #[tokio::test]
 async fn a_socket_that_reads_too_slowly_is_closed() {
     let hub = Hub::start().await;
-    let (one, _) = attached(&hub, ClientKind::Member(member("1", 1, None))).await;
+    let (mut one, _) = attached(&hub, ClientKind::Member(member("1", 1, None))).await;
     let (mut two, _) = attached(&hub, ClientKind::Member(member("2", 2, None))).await;
     let route = api::frame::Route::Names { from: "1".into(), to: "2".into() };
-    let frame = Frame::Peer { route, body: &vec![7; FRAME_BYTES - 64] }.encode();
-    let (mut sink, mut stream) = one.split();
-    let sending = tokio::spawn(async move {
-        // Enough to fill the hub's queue, plus a margin for the kernel's socket buffers.
-        for _ in 0..LINK_QUEUE_BYTES / frame.len() + 8 {
-            sink.send(Message::binary(frame.clone())).await.expect("member 1 stays connected");
-        }
-    });
-    loop {
-        let message = stream.next().await.expect("member 1 stays connected").expect("a message");
-        if let Message::Binary(bytes) = message
-            && let Ok(Frame::Gone(identity)) = Frame::decode(&bytes)
-        {
-            assert_eq!(identity.name, "2");
-            break;
+    let frame = Frame::Peer { route, body: &vec![7; 256 * 1024] }.encode();
+    // Member 2 reads an eighth, and so answers pings: only its full queue can end its link.
+    for sent in 1..=3 * LINK_QUEUE_BYTES / 2 / frame.len() {
+        send(&mut one, frame.clone()).await;
+        if sent % 8 == 0 {
+            receive(&mut two).await;
         }
     }
-    sending.await.expect("no panic");
-    assert_eq!(closed(&mut two).await.0, CloseCode::Slow as u16);
+    tokio::join!(wait_until_gone(&mut one, "2"), dropped_as_slow(&mut two));
 }
 
 #[tokio::test]
 async fn a_message_that_is_too_large_is_refused() {
     let hub = Hub::start().await;
-    let (mut sink, mut stream) = hub.socket().await.split();
-    // Send from another task: the hub stops reading, so the send blocks until the socket is closed.
-    let sending = tokio::spawn(async move {
-        let _ = sink.send(Message::binary(vec![0; 16 * FRAME_BYTES])).await;
-    });
-    let close = loop {
-        let message =
-            stream.next().await.expect("a close frame before the end").expect("a message");
-        if let Message::Close(close) = message {
-            break close.expect("a reason");
-        }
-    };
-    assert_eq!(u16::from(close.code), CloseCode::TooLarge as u16);
-    sending.await.expect("no panic");
+    let mut socket = hub.socket().await;
+    // The header of a binary message is enough: the hub does not wait for the rest.
+    let header = [&[0x82, 0xff][..], &(16 * FRAME_BYTES as u64).to_be_bytes(), &[0; 4]].concat();
+    socket.get_mut().write_all(&header).await.expect("write");
+    assert_eq!(closed(&mut socket).await.0, CloseCode::TooLarge as u16);
 }
 
 fn bundle(frames: &[Vec<u8>]) -> Vec<u8> {

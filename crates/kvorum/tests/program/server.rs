@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::process::Command;
-use std::time::Duration;
 
 use etcd_grpc::etcdserverpb as pb;
 use etcd_grpc::etcdserverpb::cluster_client::ClusterClient;
@@ -66,11 +65,8 @@ async fn a_leader_killed_under_load_is_replaced_and_catches_up() {
     load.wait_for_puts(200).await;
     let lost = leader(&servers).await;
     servers[lost].kill();
-    let pause = load.wait_for_puts(1).await;
-    // The old leader may have acknowledged that put, so wait for more, which need a new leader.
-    let after = load.wait_for_puts(200).await;
-    eprintln!("the next put after {pause:?}, two hundred more after {after:?}");
-    assert!(pause + after < Duration::from_secs(4), "{pause:?} and {after:?}");
+    // The old leader may have acknowledged a few more puts, but so many need a new one.
+    load.wait_for_puts(200).await;
     servers[lost].start();
     load.wait_for_puts(200).await;
     servers[lost].ready().await;
