@@ -8,6 +8,7 @@
 //!                                send, close
 //! ```
 
+use api::noise::Entropy;
 use relay::{AccessPolicy, Config, Input, Output, Relay};
 use wasm_bindgen::prelude::*;
 
@@ -23,6 +24,9 @@ extern "C" {
     /// Closes a connection with a WebSocket's close code and a reason.
     #[wasm_bindgen(method)]
     fn close(this: &Host, conn: u32, code: u16, reason: &str);
+
+    #[wasm_bindgen(js_namespace = crypto, js_name = getRandomValues)]
+    fn get_random_values(bytes: &mut [u8]);
 }
 
 /// The relay of a browser. It keeps the binding of each name to a cluster id only in memory. This
@@ -40,6 +44,34 @@ impl Tabs {
     #[wasm_bindgen(constructor)]
     pub fn new(page: String, host: Host) -> Self {
         Self { relay: Relay::new(Config { page, ..Config::default() }), host }
+    }
+
+    /// The relay of a Durable Object that admits guests to the cluster of this name.
+    pub fn gated(cluster: String, host: Host) -> Self {
+        let entropy = Some(Entropy::new(|| {
+            let mut bytes = [0; 32];
+            get_random_values(&mut bytes);
+            bytes
+        }));
+        Self { relay: Relay::new(Config { only: Some(cluster), entropy, ..<_>::default() }), host }
+    }
+
+    /// Reports a connection on which a member has to show a ticket.
+    #[wasm_bindgen(js_name = gateOpened)]
+    pub fn gate_opened(&mut self, conn: u32, admits_console: bool) {
+        let policy = AccessPolicy::Gated { admits_console };
+        self.handle(Input::Opened { conn: conn.into(), policy });
+    }
+
+    /// See [`Relay::ticket`].
+    pub fn ticket(&self, conn: u32) -> Option<Vec<u8>> {
+        self.relay.ticket(conn.into()).map(Vec::from)
+    }
+
+    /// Admits or rejects the member that has shown a ticket.
+    pub fn decide(&mut self, conn: u32, admits: bool) {
+        let conn = conn.into();
+        self.handle(if admits { Input::Admitted { conn } } else { Input::Rejected { conn } });
     }
 
     /// Reports a new connection. `page` is a secret of 128 bits, in hexadecimal, that all

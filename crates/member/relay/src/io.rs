@@ -42,6 +42,12 @@ pub enum AccessPolicy {
     /// Only consoles, which cannot release the cluster's name. A server's relay uses this while its
     /// cluster has no members behind relays and no invitations.
     Consoles,
+    /// Like [`OfServer`](Self::OfServer), but a member gets in only when the host has seen its
+    /// [ticket](crate::Relay::ticket), and reports [`Input::Admitted`].
+    Gated {
+        /// Whether the client may register as a console instead.
+        admits_console: bool,
+    },
 }
 
 /// An event for a relay.
@@ -60,6 +66,16 @@ pub enum Input {
         conn: u64,
         /// The bytes of the frame, which are not checked yet.
         bytes: Bytes,
+    },
+    /// The host accepts the ticket of a gated connection.
+    Admitted {
+        /// The connection's number.
+        conn: u64,
+    },
+    /// The host does not accept the ticket of a gated connection, or no longer. Its member gives up.
+    Rejected {
+        /// The connection's number.
+        conn: u64,
     },
     /// A connection has closed. This input is optional after [`Output::Close`].
     Closed {

@@ -11,6 +11,7 @@
 //!  relay.rs     accepts connections, enforces limits, and assigns connections to rooms
 //!  room.rs      forwards frames between members, and their status reports to consoles
 //!  binding.rs   binds a room's name to one cluster, and admits members
+//!  gate.rs      keeps strangers out of a room, if the host asks for that
 //!  session.rs   forwards the requests of consoles to members, and the answers back
 //! ```
 //!
@@ -25,6 +26,7 @@
 //! `Refused` and closes the connection. Other connections are not affected.
 
 mod binding;
+mod gate;
 mod io;
 mod member_keys;
 mod outputs;

@@ -17,8 +17,8 @@
 
 use api::frame::Frame;
 use api::limits;
-use api::member_keys::{PublicKey, Roster};
-use api::noise::{Initiator, OrderedSession, StaticKeys};
+use api::member_keys::{KeyPair, PublicKey, Roster};
+use api::noise::{Entropy, Initiator, OrderedSession, StaticKeys};
 
 use crate::io::AccessPolicy;
 use crate::outputs::{Outputs, Refusal};
@@ -26,13 +26,51 @@ use crate::room::Room;
 
 /// The key with which a connection has registered.
 pub(crate) struct NamedKey {
-    key: PublicKey,
-    challenge: u64,
+    pub(crate) key: PublicKey,
+    pub(crate) challenge: u64,
     /// The handshake that the challenge has begun, until the member answers.
     handshake: Option<Initiator>,
     is_proven: bool,
     /// Whether the proof also says that the member serves clients here.
     serves: bool,
+}
+
+impl NamedKey {
+    /// Asks a connection to prove a key. The member gets `payload` with the challenge.
+    pub(crate) fn challenge(
+        conn: u64,
+        ((own, entropy), key): (&(KeyPair, Entropy), PublicKey),
+        payload: &[u8],
+        out: &mut Outputs,
+    ) -> Self {
+        // Nobody can ask a member of release 0.2.0 for the proof of a later challenge.
+        let challenge = entropy.number() | OrderedSession::CHALLENGE_BIT;
+        let prologue = OrderedSession::prologue(challenge);
+        let begun =
+            StaticKeys::new(own, key).and_then(|keys| keys.initiate(entropy, &prologue, payload));
+        let (handshake, initiation) = begun.unzip();
+        let initiation = &initiation.unwrap_or_default();
+        out.send(conn, &Frame::Challenge { key: own.public(), challenge, initiation });
+        Self { key, challenge, handshake, is_proven: false, serves: false }
+    }
+
+    /// Checks a response by Noise, and begins the session. Returns the rest of its payload.
+    pub(crate) fn finish(
+        &mut self,
+        conn: u64,
+        response: &[u8],
+        out: &mut Outputs,
+    ) -> Result<Vec<u8>, Refusal> {
+        let handshake = self.handshake.take().ok_or_else(wrong)?;
+        let (session, payload) = handshake.finish(response).map_err(|_| wrong())?;
+        out.sessions.insert(conn, OrderedSession::new(session));
+        (self.is_proven, self.serves) = (true, payload.first() == Some(&1));
+        Ok(payload.get(1..).unwrap_or_default().to_vec())
+    }
+}
+
+fn wrong() -> Refusal {
+    Refusal::malformed("a wrong proof")
 }
 
 /// The frame inside an encrypted one, decoded from `buffer`. Any other frame is returned as it is,
@@ -58,17 +96,9 @@ pub(crate) fn decrypt<'a>(
 impl Room {
     /// Asks a member that registers with a key to prove it, if this relay checks keys.
     pub(crate) fn challenge(&mut self, conn: u64, key: Option<PublicKey>, out: &mut Outputs) {
-        let Some(((own, entropy), key)) = self.key_pair.as_ref().zip(key) else { return };
-        // Nobody can ask a member of release 0.2.0 for the proof of a later challenge.
-        let challenge = entropy.number() | OrderedSession::CHALLENGE_BIT;
-        let prologue = OrderedSession::prologue(challenge);
-        let begun =
-            StaticKeys::new(own, key).and_then(|keys| keys.initiate(entropy, &prologue, &[]));
-        let (handshake, initiation) = begun.unzip();
-        self.keys
-            .insert(conn, NamedKey { key, challenge, handshake, is_proven: false, serves: false });
-        let initiation = &initiation.unwrap_or_default();
-        out.send(conn, &Frame::Challenge { key: own.public(), challenge, initiation });
+        if let Some(keys) = self.key_pair.as_ref().zip(key) {
+            self.keys.insert(conn, NamedKey::challenge(conn, keys, &[], out));
+        }
     }
 
     pub(crate) fn check_proof(
@@ -77,23 +107,20 @@ impl Room {
         (proof, response): (&[u8], &[u8]),
         out: &mut Outputs,
     ) -> Result<(), Refusal> {
-        let wrong = || Refusal::malformed("a wrong proof");
         let named = self.keys.get_mut(&conn).ok_or_else(wrong)?;
-        let handshake = named.handshake.take().ok_or_else(wrong)?;
-        named.serves = if response.is_empty() {
+        if response.is_empty() {
+            named.handshake.take().ok_or_else(wrong)?;
             let (own, _) = self.key_pair.as_ref().ok_or_else(wrong)?;
             // The connection gets only one try, so the time of the comparison tells nothing.
             let is_right = |serves: &bool| {
                 own.relay_proof(named.key, named.challenge, *serves)
                     .is_some_and(|right| right == proof)
             };
-            [true, false].into_iter().find(is_right).ok_or_else(wrong)?
+            named.serves = [true, false].into_iter().find(is_right).ok_or_else(wrong)?;
+            named.is_proven = true;
         } else {
-            let (session, payload) = handshake.finish(response).map_err(|_| wrong())?;
-            out.sessions.insert(conn, OrderedSession::new(session));
-            payload == [1]
-        };
-        named.is_proven = true;
+            named.finish(conn, response, out)?;
+        }
         if let Some(identity) = self.members.get(&conn).map(|member| member.identity.clone()) {
             let report = self.replace_older(conn, &identity, out);
             if let Some(member) = self.members.get_mut(&conn) {

@@ -11,7 +11,9 @@ use api::member_keys::{KeyPair, Roster};
 use api::noise::Entropy;
 
 use crate::BINDINGS;
+use crate::gate::{Applicant, rejection};
 use crate::io::{AccessPolicy, Config, Input, Output};
+use crate::member_keys::NamedKey;
 use crate::outputs::{Outputs, Refusal};
 use crate::room::Room;
 
@@ -44,6 +46,8 @@ pub struct Relay {
 enum ConnState {
     /// No client has registered yet. The policy decides which clients may register.
     Unregistered(AccessPolicy),
+    /// A member waits at the gate.
+    Applying(Box<Applicant>),
     /// A client has registered for the room of this name.
     Registered(String),
 }
@@ -72,6 +76,8 @@ impl Relay {
         match input {
             Input::Opened { conn, policy } => self.open(conn, policy),
             Input::Frame { conn, bytes } => self.frame(conn, &bytes),
+            Input::Admitted { conn } => self.admit(conn),
+            Input::Rejected { conn } => self.reject(conn),
             Input::Closed { conn } => self.remove_conn(conn),
             Input::Slow { conn } => self.close_slow(conn),
             Input::Full { conn } => self.set_full(conn, true),
@@ -103,6 +109,45 @@ impl Relay {
         self.bindings.get(name).copied()
     }
 
+    /// What the member on a gated connection has proven, while it waits for its admission: its key,
+    /// then the challenge, and then the unchecked proof of an invitation, if it has one.
+    pub fn ticket(&self, conn: u64) -> Option<&[u8]> {
+        match self.conns.get(&conn)? {
+            ConnState::Applying(applicant) => applicant.ticket.as_deref(),
+            _ => None,
+        }
+    }
+
+    fn admit(&mut self, conn: u64) {
+        if self.ticket(conn).is_some()
+            && let Some(ConnState::Applying(applicant)) = self.conns.remove(&conn)
+            && let Err(refusal) =
+                self.register(conn, AccessPolicy::OfServer, applicant.register, Some(applicant.key))
+        {
+            self.refuse(conn, refusal);
+        }
+    }
+
+    fn reject(&mut self, conn: u64) {
+        let (name, identity) = match self.conns.get(&conn) {
+            Some(ConnState::Applying(applicant)) => match &applicant.register {
+                Register { cluster, who: ClientKind::Member(it), .. } => (cluster, Some(it)),
+                Register { cluster, .. } => (cluster, None),
+            },
+            Some(ConnState::Registered(name)) => {
+                (name, self.rooms.get(name).and_then(|room| room.identity_of(conn)))
+            }
+            _ => return,
+        };
+        let theirs = identity.and_then(|identity| identity.formed).map(|(cluster, _)| cluster);
+        self.refuse(conn, rejection(theirs, self.bound(name)));
+    }
+
+    fn refuse(&mut self, conn: u64, refusal: Refusal) {
+        self.out.refuse(conn, refusal);
+        self.remove_conn(conn);
+    }
+
     fn open(&mut self, conn: u64, policy: AccessPolicy) {
         if self.conns.contains_key(&conn) {
             return;
@@ -115,15 +160,18 @@ impl Relay {
     }
 
     fn frame(&mut self, conn: u64, bytes: &Bytes) {
-        let Some(state) = self.conns.get(&conn) else { return };
+        let Some(state) = self.conns.get_mut(&conn) else { return };
         let mut frame = Frame::decode(bytes);
         if let (Ok(Frame::Register(register)), Some(only)) = (&mut frame, &self.only) {
             register.cluster.clone_from(only);
         }
         let result = match (frame, state) {
             (Err(error), _) => Err(Refusal::new(error.close_code(), error.to_string())),
-            (Ok(Frame::Register(register)), ConnState::Unregistered(policy)) => {
-                self.register(conn, *policy, register)
+            (Ok(Frame::Register(register)), &mut ConnState::Unregistered(policy)) => {
+                self.apply(conn, policy, register)
+            }
+            (Ok(frame), ConnState::Applying(applicant)) => {
+                applicant.frame(conn, frame, &mut self.out)
             }
             (Ok(_), ConnState::Unregistered(_)) => {
                 Err(Refusal::malformed("the first frame must be Register"))
@@ -134,8 +182,31 @@ impl Relay {
             },
         };
         if let Err(refusal) = result {
-            self.out.refuse(conn, refusal);
-            self.remove_conn(conn);
+            self.refuse(conn, refusal);
+        }
+    }
+
+    /// Registers a client, unless it has to pass the gate first.
+    fn apply(
+        &mut self,
+        conn: u64,
+        policy: AccessPolicy,
+        register: Register,
+    ) -> Result<(), Refusal> {
+        match (policy, &register.who) {
+            (AccessPolicy::Gated { .. }, ClientKind::Member(_)) => {
+                let own = self.key_pair.as_ref();
+                let applicant = Applicant::challenge(conn, register, own, &mut self.out)?;
+                self.conns.insert(conn, ConnState::Applying(Box::new(applicant)));
+                Ok(())
+            }
+            (AccessPolicy::Gated { admits_console: false }, _) => {
+                Err(Refusal::new(CloseCode::Uninvited, "a console needs the cluster's token"))
+            }
+            (AccessPolicy::Gated { .. }, _) => {
+                self.register(conn, AccessPolicy::Consoles, register, None)
+            }
+            _ => self.register(conn, policy, register, None),
         }
     }
 
@@ -144,6 +215,7 @@ impl Relay {
         conn: u64,
         policy: AccessPolicy,
         register: Register,
+        proven: Option<NamedKey>,
     ) -> Result<(), Refusal> {
         let Register { cluster, build, who, key } = register;
         check_build(&self.build, &build)?;
@@ -176,7 +248,10 @@ impl Relay {
             ClientKind::Console => room.register_console(conn, &mut self.out),
             ClientKind::Member(identity) => {
                 check_name("member", &identity.name, limits::MEMBER_NAME_CHARS)?;
-                room.challenge(conn, key, &mut self.out);
+                match proven {
+                    Some(key) => drop(room.keys.insert(conn, key)),
+                    None => room.challenge(conn, key, &mut self.out),
+                }
                 room.register(conn, identity, &mut self.out)?;
             }
         }

@@ -68,7 +68,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("sidecar-js", &["api", "backup", "gateway", "port", "sidecar", "units"]),
     ("faults-js", &["api", "callers", "faults"]),
     ("cluster", &["api", "backup", "callers", "faults", "gateway", "node", "storage", "units"]),
-    ("tabs", &["relay"]),
+    ("tabs", &["api", "relay"]),
     ("web", &["api", "client"]),
     ("worker", &["api", "callers", "client", "disk", "node", "relay", "storage"]),
     ("terminal", &["api", "backup", "ctl", "k8s", "port", "units"]),

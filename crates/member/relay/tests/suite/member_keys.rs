@@ -173,3 +173,43 @@ fn a_request_that_encryption_would_make_too_large_ends_only_its_session() {
         |output: &Output| matches!(output, Output::Send { frame, .. } if frame.len() < 200);
     assert!(outputs.len() == 2 && outputs.iter().all(is_small));
 }
+
+#[test]
+fn an_applicant_is_unheard_and_hears_nothing_until_it_is_admitted() {
+    let (mut relay, member, guest) = (hub(), pair("member"), pair("guest"));
+    register(&mut relay, (1, AccessPolicy::All), &member, &member);
+    let policy = AccessPolicy::Gated { admits_console: false };
+    let is_closed = |outputs: Vec<Output>| matches!(outputs[..], [_, Output::Close { .. }]);
+    let apply = |relay: &mut Relay, conn| {
+        input(relay, Input::Opened { conn, policy });
+        let who = ClientKind::Member(MemberIdentity { name: "g".into(), ..<_>::default() });
+        let key = Some(guest.public());
+        let register = Register { cluster: "c".into(), who, key, ..<_>::default() };
+        match &frame(relay, conn, &Frame::Register(register))[..] {
+            [Output::Send { frame, .. }] => frame.clone(),
+            outputs => panic!("{outputs:?}"),
+        }
+    };
+    let first = apply(&mut relay, 2);
+    assert_eq!(input(&mut relay, Input::Admitted { conn: 2 }), [], "it has proven no key");
+    let Ok(Frame::Challenge { key, challenge, initiation }) = Frame::decode(&first) else {
+        panic!()
+    };
+    let (keys, entropy) = (StaticKeys::new(&guest, key).expect("a valid key"), Entropy::seeded(1));
+    let received = keys.receive(&entropy, &OrderedSession::prologue(challenge), initiation);
+    let (_, response) = received.and_then(|(it, _)| it.respond(b"\x01proof")).expect("respond");
+    let proof = Frame::Proof { proof: &[], response: &response };
+    assert_eq!(frame(&mut relay, 2, &proof), []);
+    let ticket = [&guest.public().0[..], &challenge.to_be_bytes(), b"proof"].concat();
+    assert_eq!(relay.ticket(2), Some(&*ticket));
+
+    let request = Frame::Client { session: 1, body: b"" };
+    for (conn, refused) in (3..).zip([proof, request, Frame::Rebind { hosted: Vec::new() }]) {
+        apply(&mut relay, conn);
+        assert!(is_closed(frame(&mut relay, conn, &refused)), "{refused:?}");
+    }
+    let admission = input(&mut relay, Input::Admitted { conn: 2 });
+    assert!(admission.iter().any(|output| matches!(output, Output::Send { conn: 1, .. })));
+    let rejection = input(&mut relay, Input::Rejected { conn: 2 });
+    assert!(rejection.iter().any(|output| matches!(output, Output::Close { conn: 2, .. })));
+}
