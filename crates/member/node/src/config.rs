@@ -199,6 +199,9 @@ pub struct StorageLimits {
     /// The bytes of unanswered requests at which further ones are refused, for a host with little
     /// memory. Reads and writes also have limits of their own.
     pub waiting_bytes: usize,
+    /// For a host with little memory: the bytes of large messages that all members without a vote
+    /// share, in each direction. Forwarded writes that wait for the log may take as many.
+    pub guest_bytes: Option<usize>,
     /// The number of large reads in progress for the host's clients. Each buffers its answer.
     pub paged_reads: usize,
     /// The number of keys that one request may delete, for a host with little memory. All changes
@@ -228,6 +231,7 @@ impl StorageLimits {
         whole_piece_bytes: api::limits::WHOLE_PIECE_BYTES,
         fragment_bytes: api::limits::FRAGMENT_BYTES,
         waiting_bytes: usize::MAX,
+        guest_bytes: None,
         paged_reads: 8,
         deleted_keys: None,
         requests: RequestLimits::DEFAULT,
@@ -251,6 +255,7 @@ impl StorageLimits {
         whole_piece_bytes: api::limits::WHOLE_PIECE_BYTES,
         fragment_bytes: api::limits::FRAGMENT_BYTES,
         waiting_bytes: usize::MAX,
+        guest_bytes: None,
         paged_reads: 8,
         deleted_keys: None,
         requests: RequestLimits::DEFAULT,
@@ -264,6 +269,7 @@ impl StorageLimits {
         flush_entries: 500,
         keep_bytes: 2 * 1024 * 1024,
         waiting_bytes: 6 * 1024 * 1024,
+        guest_bytes: Some(10 * 1024 * 1024),
         paged_reads: 2,
         deleted_keys: Some(25_000),
         requests: RequestLimits {
@@ -310,6 +316,9 @@ impl StorageLimits {
     /// before being proposed. It assumes the largest configurable request size, because peers may
     /// have a higher limit than this member.
     pub(crate) const fn forwarded_bytes(&self) -> usize {
+        if let Some(bytes) = self.guest_bytes {
+            return bytes + REQUEST_OVERHEAD_BYTES;
+        }
         api::limits::VOTERS * (self.log_bytes + REQUEST_BYTES_MAX + REQUEST_OVERHEAD_BYTES)
     }
 

@@ -5,9 +5,11 @@
 use std::env;
 
 use api::cluster::{Invitation, MemberAddRequest};
+use api::identity::Incarnation;
 use api::kv::PutRequest;
+use api::member_keys::PublicKey;
 use api::session::{Call, ClientMessage, Request, ServerMessage};
-use node::MembershipConfig;
+use node::{MembershipConfig, StorageLimits};
 use sim::random::Random;
 use sim::{Cluster, Links, Settings};
 use storage::Crash;
@@ -30,10 +32,10 @@ struct Fixture {
 }
 
 impl Fixture {
-    fn new(seed: u64, servers: u64) -> Self {
+    fn new(seed: u64, servers: u64, limits: StorageLimits) -> Self {
         let names = |from: u64, count: u64| (from..from + count).map(|n| n.to_string()).collect();
         let (servers, guests): (Vec<String>, Vec<String>) = (names(1, servers), names(10, GUESTS));
-        let settings = Settings { seed, links: Links::Hub, ..Settings::default() };
+        let settings = Settings { seed, limits, links: Links::Hub, ..Settings::default() };
         let mut cluster = Cluster::new(settings);
         for name in &servers {
             cluster.add(name, name, "default", "token", &servers);
@@ -49,7 +51,22 @@ impl Fixture {
             };
             cluster.set_membership(name, guest_options);
         }
-        Self { cluster, servers, guests, last_id: 0 }
+        let mut fixture = Self { cluster, servers, guests, last_id: 0 };
+        let key = INVITATION_KEY.to_be_bytes().to_vec().into();
+        let invitation = Some(Invitation { key, uses: 99, votes: true, ..<_>::default() });
+        let add = MemberAddRequest { invitation, ..<_>::default() }.into();
+        assert!(fixture.succeeds("1", &add), "seed {seed}: cannot create the invitation");
+        fixture
+    }
+
+    /// One server, and all guests.
+    fn joined(limits: StorageLimits) -> Self {
+        let mut fixture = Self::new(1, 1, limits);
+        for guest in fixture.guests.clone() {
+            fixture.cluster.start(&guest).expect("start the node");
+            assert!(fixture.succeeds(&guest, &put_of(1)));
+        }
+        fixture
     }
 
     /// Retries a request to a member until it succeeds or times out.
@@ -90,15 +107,7 @@ fn guests_that_leave_do_not_cost_the_majority() {
     let minutes = number("MINUTES", 3);
     for seed in 0..number("SEEDS", 5) {
         let mut random = Random::new(seed);
-        let mut fixture = Fixture::new(seed, 1 + seed % 5);
-        let invitation = Invitation {
-            key: INVITATION_KEY.to_be_bytes().to_vec().into(),
-            uses: 99,
-            votes: true,
-            ..Invitation::default()
-        };
-        let add = MemberAddRequest { invitation: Some(invitation), ..<_>::default() }.into();
-        assert!(fixture.succeeds("1", &add), "seed {seed}: cannot create the invitation");
+        let mut fixture = Fixture::new(seed, 1 + seed % 5, StorageLimits::NATIVE);
         let mut most_voters = 0;
         while fixture.cluster.now() < minutes * 60_000 {
             let pause = random.between(1, PAUSE_MS);
@@ -135,4 +144,45 @@ fn guests_that_leave_do_not_cost_the_majority() {
         let expected = fixture.servers.len() + usize::from(fixture.servers.len().is_multiple_of(2));
         assert_eq!(most_voters, expected, "seed {seed}: wrong peak number of voters");
     }
+}
+
+fn put_of(bytes: usize) -> Request {
+    PutRequest { key: "k".into(), value: vec![7; bytes].into(), ..<_>::default() }.into()
+}
+
+#[test]
+fn guests_get_a_large_entry_by_turns() {
+    let limits = StorageLimits { guest_bytes: Some(1_000_000), ..StorageLimits::NATIVE };
+    let mut fixture = Fixture::joined(limits);
+    assert!(fixture.succeeds("1", &put_of(400_000)));
+    let Fixture { mut cluster, guests, .. } = fixture;
+    let holders = |cluster: &Cluster| {
+        let nodes = guests.iter().filter_map(|guest| cluster.node(guest));
+        nodes.filter(|node| node.counts().store_bytes > 400_000).count()
+    };
+    assert!(cluster.run_to(cluster.now() + 1000, |cluster| holders(cluster) >= 2));
+    cluster.run_until(cluster.now() + 20);
+    assert!(holders(&cluster) < guests.len());
+    assert!(cluster.run_to(cluster.now() + 3000, |cluster| holders(cluster) == guests.len()));
+}
+
+#[test]
+fn the_quota_of_a_guest_raises_no_alarm() {
+    let mut fixture = Fixture::joined(StorageLimits { quota_bytes: 5000, ..StorageLimits::NATIVE });
+    assert!(!fixture.succeeds("10", &put_of(6000)));
+    assert!(fixture.succeeds("1", &put_of(1)));
+}
+
+#[test]
+fn a_ticket_counts_only_for_its_own_key_and_challenge() {
+    let fixture = Fixture::new(1, 1, StorageLimits::NATIVE);
+    let admits = |invitation: u128, key: u8, challenge: u64| {
+        let proven = Some(PublicKey([1; 32]));
+        let proof = Invitation::proof(&invitation.to_be_bytes(), 1, Incarnation(0), proven);
+        let ticket = [&[key; 32][..], &challenge.to_be_bytes(), &proof].concat();
+        fixture.cluster.node("1").expect("it runs").admits(&ticket)
+    };
+    assert!(admits(INVITATION_KEY, 1, 1));
+    assert!(!admits(INVITATION_KEY + 1, 1, 1));
+    assert!(!admits(INVITATION_KEY, 2, 1) && !admits(INVITATION_KEY, 1, 2));
 }

@@ -49,6 +49,10 @@ pub(crate) struct Local {
     pub(crate) outbox: Outbox,
     pub(crate) reporter: Reporter,
     pub(crate) notices: Vec<Notice>,
+    /// See [`Node::refuse_invitations`](crate::Node::refuse_invitations).
+    pub(crate) invitation_refusal: Option<String>,
+    /// See [`Node::set_offline`](crate::Node::set_offline).
+    pub(crate) offline: Option<String>,
     /// The requests of clients since the start, without those that observe the cluster.
     pub(crate) requests: u64,
     pub(crate) lease_counts: LeaseCounts,

@@ -255,6 +255,11 @@ impl Node {
         bytes: &[u8],
     ) -> Result<(), String> {
         let now = self.local.now();
+        let (_, offset, length) = position;
+        let length = length.min(api::limits::FRAME_BYTES as u64) as usize;
+        if offset == 0 && !self.local.may_receive(&self.state.members, from, length) {
+            return Ok(());
+        }
         let Some(fragments) = self.local.peers.fragments(from) else { return Ok(()) };
         let Some(body) = fragments.join(position, bytes, now)? else { return Ok(()) };
         match PeerBody::decode(&body).map_err(|error| error.to_string())? {

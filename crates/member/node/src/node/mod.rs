@@ -8,6 +8,7 @@ mod bootstrap;
 mod clients;
 mod envelopes;
 mod flush;
+mod guests;
 mod handshakes;
 mod initial_check;
 mod life;
@@ -183,6 +184,8 @@ impl Node {
             outbox,
             reporter: Reporter::default(),
             notices: Vec::new(),
+            invitation_refusal: None,
+            offline: None,
             requests: 0,
             lease_counts: <_>::default(),
             sleeps,

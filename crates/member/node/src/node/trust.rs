@@ -55,6 +55,7 @@ impl Node {
         challenge: u64,
         initiation: &[u8],
     ) {
+        let invitation = self.invitation_proof(challenge);
         let peers = &mut self.local.peers;
         if !peers.expects_challenge(link) {
             return;
@@ -67,7 +68,11 @@ impl Node {
         let (session, frame) = if uses_noise {
             let (entropy, prologue) = (&peers.noise.entropy, OrderedSession::prologue(challenge));
             let received = keys.with(relay).and_then(|k| k.receive(entropy, &prologue, initiation));
-            let answer = received.and_then(|(handshake, _)| handshake.respond(&[serves.into()]));
+            let answer = received.and_then(|(handshake, request)| {
+                // Only a relay with a gate sends a payload, and takes more than one byte.
+                let proof = if request.is_empty() { &[] } else { &invitation[..] };
+                handshake.respond(&[&[u8::from(serves)][..], proof].concat())
+            });
             let Some((session, response)) = answer else { return };
             let frame = Frame::Proof { proof: &[], response: &response }.encode();
             (Some(OrderedSession::new(session)), frame)

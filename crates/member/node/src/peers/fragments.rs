@@ -13,16 +13,22 @@
 //! A body that lacks a fragment is lost, as any frame may be. Ids are random, so that no fragments
 //! are joined with those of a copy of the sender's memory.
 
+use std::collections::VecDeque;
+
 use api::frame::PeerBody;
 use api::limits::{FRAME_BYTES, LINK_IDLE_MS};
 
 use crate::local::clock::Time;
 
+/// The most bodies that count as in flight. A peer whose disk is stuck sends no receipts.
+const COUNTED_BODIES: usize = 1024;
+
 /// The fragments that are exchanged with one boot of a peer.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Fragments {
-    /// The id of the last body that was sent, until it has arrived or is known to be lost.
-    in_flight: Option<u64>,
+    /// The ids and sizes of the bodies that were sent, until they have arrived or are known to be
+    /// lost.
+    in_flight: VecDeque<(u64, usize)>,
     last_receipt: (u64, u64),
     incoming: Option<Incoming>,
 }
@@ -39,7 +45,10 @@ struct Incoming {
 impl Fragments {
     /// Cuts an encoded body into encoded fragments with at most `size` of its bytes.
     pub(super) fn cut(&mut self, id: u64, body: &[u8], size: usize) -> Vec<Vec<u8>> {
-        self.in_flight = Some(id);
+        if self.in_flight.len() == COUNTED_BODIES {
+            self.in_flight.pop_front();
+        }
+        self.in_flight.push_back((id, body.len()));
         let length = body.len() as u64;
         let encode = |(offset, bytes)| PeerBody::Fragment { id, offset, length, bytes }.encode();
         (0..).step_by(size).zip(body.chunks(size)).map(encode).collect()
@@ -47,12 +56,25 @@ impl Fragments {
 
     /// While a body may be on its way: the marker that finds out whether it is.
     pub(crate) fn marker(&self) -> Option<PeerBody<'static>> {
-        self.in_flight.map(|id| PeerBody::Fragment { id, offset: 0, length: 0, bytes: &[] })
+        let &(id, _) = self.in_flight.back()?;
+        Some(PeerBody::Fragment { id, offset: 0, length: 0, bytes: &[] })
+    }
+
+    /// The size of the bodies in flight to the peer.
+    pub(super) fn sent_bytes(&self) -> usize {
+        self.in_flight.iter().map(|(_, bytes)| bytes).sum()
+    }
+
+    /// The memory of the body that is arriving.
+    pub(super) fn joined_bytes(&self) -> usize {
+        self.incoming.as_ref().map_or(0, |incoming| incoming.joined.capacity())
     }
 
     /// Handles a receipt, and returns whether it shows progress.
     pub(crate) fn handle_receipt(&mut self, id: u64, missing: u64) -> bool {
-        self.in_flight.take_if(|sent| (*sent, 0) == (id, missing));
+        if let Some(earlier) = self.in_flight.iter().position(|(sent, _)| *sent == id) {
+            self.in_flight.drain(..earlier + usize::from(missing == 0));
+        }
         std::mem::replace(&mut self.last_receipt, (id, missing)) != (id, missing)
     }
 

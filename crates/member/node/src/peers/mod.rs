@@ -15,6 +15,7 @@
 //! of its own. Frames use a link whose handshake is complete, preferably a direct one. When that
 //! link is lost, they use another.
 
+mod budget;
 pub(crate) mod channel;
 pub(crate) mod cipher;
 mod fragments;

@@ -157,7 +157,8 @@ impl Proposer<'_> {
         if next.change_deadline.is_some() {
             return self.propose_forwarded_member_change();
         }
-        let refused = needs_space && self.refuses_puts();
+        let (from, bytes) = (next.from, next.command.len());
+        let refused = needs_space && (self.refuses_puts() || self.exceeds_quota(from, bytes));
         let (Forwarded { from, command, .. }, admits) = match refused {
             true => (self.raft.admission().take_forwarded(true)?, Admit::Never),
             false => self.raft.next_forwarded(needs_space)?,
@@ -172,6 +173,16 @@ impl Proposer<'_> {
             self.local.send_to(from, &PeerBody::NoSpace { term, nonce, sequence });
         }
         Some(0)
+    }
+
+    /// Whether a guest's write exceeds this leader's quota, which then raises the alarm. Other
+    /// members check their writes themselves, as in etcd.
+    fn exceeds_quota(&mut self, from: RaftId, bytes: usize) -> bool {
+        let Self { local, state, space, .. } = self;
+        let (size, quota) = (state.store.bytes() + bytes as u64, local.config.limits.quota_bytes);
+        size > quota
+            && state.members.is_guest_or_learner(state.rules(&local.identity), from)
+            && !space.admits_write(size, quota)
     }
 
     /// Handles a write that the leader has declined, for lack of space or by the membership rules.

@@ -102,7 +102,12 @@ impl Running {
         for group in messages.chunk_by(|a, b| a.to == b.to) {
             let encoded: Vec<Vec<u8>> = group.iter().map(prost::Message::encode_to_vec).collect();
             for bodies in split_into_frames(&encoded) {
-                local.send_to(RaftId(group[0].to), &PeerBody::Raft(bodies));
+                let (to, bytes) = (RaftId(group[0].to), bodies.iter().map(|it| it.len()).sum());
+                if !local.may_send(&state.members, to, bytes) {
+                    // Later appends would be rejected.
+                    break;
+                }
+                local.send_to(to, &PeerBody::Raft(bodies));
             }
         }
         for message in snapshots {

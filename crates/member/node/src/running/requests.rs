@@ -87,6 +87,11 @@ impl Frontend<'_> {
                 return Err(Error::PermissionDenied);
             }
         }
+        if self.local.offline.is_some() {
+            let needs_leader =
+                !is_read(&request) && request.is_change() || is_leader_request(&request);
+            self.check_online(credentials.as_ref(), check::is_local(&request) && !needs_leader)?;
+        }
         let authorized =
             self.authorizer().authorize(caller.session, credentials.as_ref(), &request);
         let is_final = authorized
@@ -104,6 +109,17 @@ impl Frontend<'_> {
         match (is_local, self.local.sessions.origin(caller.session)) {
             (true, Some(origin)) => self.waiting.reads.add_ready(origin, read),
             _ => self.waiting.reads.add(read),
+        }
+    }
+
+    /// Rejects what an [offline](crate::Node::set_offline) member cannot serve.
+    fn check_online(&self, credentials: Option<&Credentials>, is_local: bool) -> Result<()> {
+        let is_own = credentials.is_some_and(|credentials| credentials.is_own);
+        match &self.local.offline {
+            Some(reason) if !is_own && (!is_local || self.state.users.is_enabled()) => {
+                Err(Error::Unavailable(reason.clone()))
+            }
+            _ => Ok(()),
         }
     }
 
@@ -149,7 +165,8 @@ impl Frontend<'_> {
         let WatchRequest::Create(create) = request else {
             return self.watches.request(self.local, &self.state.store, session, &request);
         };
-        if let Err(error) = self.state.followed.check_serving() {
+        let online = self.check_online(credentials.as_ref(), true);
+        if let Err(error) = online.and(self.state.followed.check_serving()) {
             return self.answer(Caller::watch(session), Err(error));
         }
         if self.authorizer().authorize_watch(session, credentials.as_ref(), &create).is_ok() {

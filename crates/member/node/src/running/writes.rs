@@ -6,7 +6,7 @@ use api::lease::LeaseGrantRequest;
 use api::limits::{self, LEARNERS};
 use api::maintenance::AlarmType;
 use api::session::Request;
-use api::{Error, Result};
+use api::{Code, Error, Result};
 
 use super::space::Disk;
 use super::{deletions, quota};
@@ -47,6 +47,7 @@ impl Writer<'_> {
     ) -> Result<()> {
         match &mut request {
             Request::MemberAdd(MemberAddRequest { invitation: Some(invitation), .. }) => {
+                self.check_entrance(caller)?;
                 self.complete_invitation(invitation);
             }
             Request::MemberAdd(add) => {
@@ -67,6 +68,7 @@ impl Writer<'_> {
         if let Request::LeaseGrant(grant) = &mut request {
             self.complete_grant(grant);
         }
+        self.check_guest_quota(&request)?;
         let takes_reserve = self.takes_reserve(caller, &request, &auth);
         if !takes_reserve && !self.has_space_for(&request) {
             return self.refuse_for_space(caller);
@@ -130,6 +132,26 @@ impl Writer<'_> {
         let auth = if self.state.users.is_enabled() { AuthInfo::member() } else { <_>::default() };
         let remove = MemberRemoveRequest { id: me.0 }.into();
         let _ = self.submit_write(Caller { session, id: u64::MAX }, remove, auth);
+    }
+
+    /// Rejects an invitation whose link would lead to a host that admits nobody.
+    fn check_entrance(&self, caller: Caller) -> Result<()> {
+        match (&self.local.invitation_refusal, self.local.sessions.origin(caller.session)) {
+            (_, Some(Origin::Link(link))) if self.local.peers.is_foreign_relay(link) => Ok(()),
+            (Some(reason), _) => Err(Error::Other(Code::FailedPrecondition, reason.clone())),
+            (None, _) => Ok(()),
+        }
+    }
+
+    /// Rejects a write above a guest's own quota. That is no reason for an alarm, which would stop
+    /// all members.
+    fn check_guest_quota(&self, request: &Request) -> Result<()> {
+        let Self { local, state, raft, .. } = self;
+        let is_refused = !raft.is_leader()
+            && needs_space(request)
+            && state.store.bytes() + quota::write_bytes(request) > local.config.limits.quota_bytes
+            && state.members.is_guest_or_learner(state.rules(&local.identity), raft.id());
+        if is_refused { Err(Error::NoSpace) } else { Ok(()) }
     }
 
     /// Generates the key of an invitation, unless the client has set one.

@@ -266,6 +266,11 @@ impl Members {
         voters().count() != 1 || voters().any(|voter| voter.id == me)
     }
 
+    /// Whether a member is a guest or a learner, whose quota is not the cluster's.
+    pub(crate) fn is_guest_or_learner(&self, rules: Rules, id: RaftId) -> bool {
+        self.get(id).is_some_and(|member| member.learner || rules.is_guest(member))
+    }
+
     pub(crate) fn has_invitation(&self, id: u64) -> bool {
         self.invitations.iter().any(|open| open.id == id)
     }

@@ -1,0 +1,60 @@
+//! What hosts need for guests: a relay asks whom to admit, and a guest says that it is offline.
+
+use api::cluster::Invitation;
+use api::identity::Incarnation;
+use api::member_keys::PublicKey;
+
+use super::Node;
+
+impl Node {
+    /// Whether a relay's *ticket* has the key of a member, or proves an open invitation. It consists
+    /// of a key that the relay has checked, the relay's challenge, and the proof. The answer comes
+    /// from the applied entries, so a refusal is final only after a linearizable read.
+    #[must_use]
+    pub fn admits(&self, ticket: &[u8]) -> bool {
+        let Some((key, rest)) = ticket.split_first_chunk() else { return false };
+        let Some((challenge, proof)) = rest.split_first_chunk() else { return false };
+        let (key, challenge) = (PublicKey(*key), u64::from_be_bytes(*challenge));
+        let members = &self.state.members;
+        // Each challenge gets one proof, so the time of the comparison tells nothing.
+        members.iter().any(|member| member.key == Some(key))
+            || members.invitations().iter().any(|it| proof_for(&it.key, challenge, key) == proof)
+    }
+
+    /// Refuses invitations for this reason, because nobody could join at this host's address. The
+    /// clients of a hub or a server can still invite.
+    pub fn refuse_invitations(&mut self, reason: String) {
+        self.local.invitation_refusal = Some(reason);
+    }
+
+    /// While a reason is set, all requests that need the cluster fail with it at once. In a cluster
+    /// with users all do, because a login may have ended.
+    pub fn set_offline(&mut self, reason: Option<String>) {
+        self.local.offline = reason;
+    }
+
+    /// Whether this member has an invitation, and has not been admitted.
+    #[must_use]
+    pub fn awaits_admission(&self) -> bool {
+        self.local.config.membership.invitation.is_some() && self.local.identity.formed().is_none()
+    }
+
+    /// Ends the wait for an admission, for a host that reads the refusals of relays itself.
+    pub fn give_up_joining(&mut self, reason: String) {
+        if self.awaits_admission() {
+            self.enter_refused(reason);
+        }
+    }
+
+    /// The proof of this member's invitation for a relay's challenge; empty once it is admitted.
+    pub(super) fn invitation_proof(&self, challenge: u64) -> Vec<u8> {
+        let invitation = self.local.config.membership.invitation;
+        let keys = invitation.zip(self.local.peers.own_key()).filter(|_| self.awaits_admission());
+        keys.map_or_else(Vec::new, |(it, key)| proof_for(&it.to_be_bytes(), challenge, key).into())
+    }
+}
+
+/// The proof has no directory's incarnation, so it does not count in a hello.
+fn proof_for(invitation: &[u8], challenge: u64, key: PublicKey) -> [u8; 32] {
+    Invitation::proof(invitation, challenge, Incarnation(0), Some(key))
+}
