@@ -85,6 +85,8 @@ pub(crate) enum Event {
     Link(LinkEvent),
     /// An attempt to reach the initial member with this name, which began at this time, is over.
     DialEnded(String, Instant),
+    /// A relay keeps saying that it has no invitation for this member.
+    Uninvited(String),
     Leave,
     /// A step of the fault `compact`.
     Watches(WatchStep, oneshot::Sender<()>),
@@ -224,6 +226,12 @@ impl NodeHandle {
     pub(crate) async fn dial_ended(&self, name: &str, began: tokio::time::Instant) {
         // This fails only if the node has already stopped.
         let _ = self.inbox.send(Event::DialEnded(name.into(), began.into_std())).await;
+    }
+
+    /// Reports that a relay keeps refusing this member for want of an invitation.
+    pub(crate) async fn uninvited(&self, reason: &str) {
+        // This fails only if the node has already stopped.
+        let _ = self.inbox.send(Event::Uninvited(reason.into())).await;
     }
 
     /// Asks the node to shut down gracefully, after transferring leadership if it is the leader.
@@ -522,6 +530,7 @@ impl Host {
 
     fn handle_event(&mut self, event: Event) {
         match event {
+            Event::Uninvited(reason) => self.node.give_up_joining(reason),
             Event::DialEnded(name, began) => {
                 let took_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
                 self.handle(Input::DialEnded { name: &name, took_ms });
@@ -604,6 +613,11 @@ impl Host {
                 },
                 // This fails only when the server ends.
                 Output::Sidecar(message) => drop(self.to_sidecar.send(message)),
+                Output::Report(MemberReport { role: Role::Refused(reason), .. })
+                    if self.node.awaits_admission() =>
+                {
+                    return Err(anyhow!("this member cannot join: {reason}"));
+                }
                 Output::Report(report) => self.report(report),
                 Output::Peers { urls, has_relayed, connects_to_relays } => {
                     // The membership has changed, so this member's learner status may have changed

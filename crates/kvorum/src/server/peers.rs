@@ -22,6 +22,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use api::cluster::RELAY_URL_SUFFIX;
+use api::frame::CloseCode;
 use api::report::{LinkState, MemberReport};
 use axum::extract::{Request, State};
 use axum::middleware::{self, Next};
@@ -299,7 +300,16 @@ async fn dial(
                 Ok(Ended::Lost(reason)) => {
                     tracing::info!("link to {to} at {url}: {reason}");
                 }
-                Ok(Ended::Refused(reason)) => warn_once(&mut last_warning, &to, url, reason),
+                Ok(Ended::Refused(reason)) => {
+                    // A server may refuse for a moment, until it has applied the invitation.
+                    let code = format!("({:?}): ", CloseCode::Uninvited);
+                    if let Some((_, why)) = reason.split_once(&code)
+                        && backoff == BACKOFF_MAX
+                    {
+                        node.uninvited(why).await;
+                    }
+                    warn_once(&mut last_warning, &to, url, reason);
+                }
                 Err(error) => {
                     warn_once(&mut last_warning, &to, url, format!("cannot be reached: {error:#}"));
                 }
