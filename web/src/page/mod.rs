@@ -96,6 +96,8 @@ pub(crate) enum Link {
     Down,
     /// There is no hub, and this browser has no relay for its tabs: this page is on its own.
     Alone,
+    /// The relay admits this page's member, but no console. The page learns all from that member.
+    MemberOnly,
     /// The hub requires a newer build of the page. The page does not reconnect.
     OldBuild,
 }
@@ -233,8 +235,15 @@ impl Page {
 
     /// Records `cluster` as the owner of the cluster name, if the name had no owner.
     fn bind_if_free(self, cluster: Option<ClusterId>) {
-        if let (Some(cluster), Binding::Free) = (cluster, self.relay.binding.get_untracked()) {
+        let is_free = match self.relay.binding.get_untracked() {
+            Binding::Unknown => self.relay.link.get_untracked() == Link::MemberOnly,
+            binding => binding == Binding::Free,
+        };
+        if let Some(cluster) = cluster.filter(|_| is_free) {
             self.relay.binding.set(Binding::Bound(cluster));
+            if self.relay.link.get_untracked() == Link::MemberOnly {
+                self.reconcile_after_attach();
+            }
         }
     }
 }

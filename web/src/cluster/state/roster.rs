@@ -9,6 +9,7 @@ use litemap::LiteMap;
 use crate::cluster::rules::card::{self, Card, Facts, Location, State};
 use crate::cluster::rules::quorum::Quorum;
 use crate::cluster::rules::{name, native, roster};
+use crate::page::Link;
 use crate::page::rules::address::Address;
 use crate::page::rules::lifecycle::{Lifecycle, Storage};
 use crate::page::rules::plan::{self, Binding};
@@ -122,7 +123,8 @@ impl Roster {
                 native::card(name, reports.values().find(is_voter).or(reports.values().next()))
             });
         }
-        let has_others = self.address.with_value(Address::has_other_members);
+        let has_others = self.address.with_value(Address::has_other_members)
+            || self.relay.link.get() == Link::MemberOnly;
         card::card(&Facts {
             lifecycle: self.lifecycle(name),
             is_locked_elsewhere: self.hosting.locked.with(|locked| locked.contains(name)),

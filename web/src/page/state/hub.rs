@@ -277,6 +277,11 @@ impl Page {
         if self.relay.link.get_untracked() == Link::OldBuild {
             return self.reroute();
         }
+        if code == CloseCode::Uninvited as u16 && self.source.runs_members() {
+            self.relay.link.set(Link::MemberOnly);
+            self.bind_if_free(self.connection.cluster.get_untracked());
+            return self.reroute();
+        }
         if failures >= FAILURES_BEFORE_NOTICE {
             self.relay.link.set(Link::Down);
         } else if self.relay.link.get_untracked() == Link::Up {

@@ -92,7 +92,7 @@ pub fn Logo() -> impl IntoView {
 fn link_state(link: &Link) -> &'static str {
     match link {
         Link::Opening => "opening",
-        Link::Up => "up",
+        Link::Up | Link::MemberOnly => "up",
         Link::Down => "down",
         Link::Alone => "alone",
         Link::OldBuild => "old-build",
@@ -103,6 +103,7 @@ fn link_text(link: &Link, source: Source) -> String {
     match link {
         Link::Opening => "connecting".into(),
         Link::Up => "connected".into(),
+        Link::MemberOnly => "as a guest".into(),
         Link::Alone => "not connected".into(),
         Link::Down => format!("{} not reachable", source.name()),
         Link::OldBuild => "needs a newer page".into(),
