@@ -23,10 +23,11 @@ function deliver(socket, packet, isInBurst) {
  * Starts a proxy for a port on loopback. Its `bytesPerSecond` can change at any time. With `up.burstMs`,
  * the packets of that time arrive together.
  */
-export async function startSlowLine(stage, bytesPerSecond, port) {
+export async function startSlowLine(stage, bytesPerSecond, port, delayMs = DELAY_MS) {
   port ??= (await freePorts(1))[0];
   const [up, down] = [0, 0].map(() => ({ bytes: 0, busyUntil: 0 }));
   const sockets = [];
+  let isCut = false;
 
   async function carry(from, to, way) {
     let arrived;
@@ -37,7 +38,7 @@ export async function startSlowLine(stage, bytesPerSecond, port) {
         const ms = Math.max(0, way.busyUntil - now) + (1000 * packet.length) / line.bytesPerSecond;
         Object.assign(way, { bytes: way.bytes + packet.length, busyUntil: now + ms });
         const held = way.burstMs ? way.burstMs - ((now + ms) % way.burstMs) : 0;
-        arrived = Promise.all([arrived, sleep(ms + held + DELAY_MS)]).then(() =>
+        arrived = Promise.all([arrived, sleep(ms + held + delayMs)]).then(() =>
           deliver(to, packet, held),
         );
         if (ms > QUEUE_MS) await sleep(ms - QUEUE_MS);
@@ -48,6 +49,7 @@ export async function startSlowLine(stage, bytesPerSecond, port) {
   }
 
   const server = createServer({ noDelay: true }, (near) => {
+    if (isCut) return void near.destroy();
     const far = connect({ port, host: '127.0.0.1', noDelay: true });
     for (const socket of [near, far]) sockets.push(socket.on('error', () => {}));
     carry(near, far, up).catch(() => far.destroy());
@@ -56,7 +58,8 @@ export async function startSlowLine(stage, bytesPerSecond, port) {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const url = `http://127.0.0.1:${server.address().port}`;
   const end = () => server.close() && sockets.forEach((socket) => socket.destroy());
-  const line = { url, port, bytesPerSecond, up, down, end };
+  const cut = (cuts) => (isCut = cuts) && sockets.forEach((socket) => socket.destroy());
+  const line = { url, port, bytesPerSecond, up, down, end, cut };
   return stage.ends(line);
 }
 

@@ -14,6 +14,7 @@ import { scene } from '../lib/scene.mjs';
 import { check } from './lib/checker.mjs';
 import { dropEvent, makeReadStale } from './lib/forge.mjs';
 import { HISTORY_MS, playHistory } from './lib/history.mjs';
+import { playPeers } from './lib/peers.mjs';
 
 /** The seed of a usual run: a guest leads, a learner is promoted, and leaders are cut off and killed. */
 const USUAL_SEED = 1185;
@@ -34,6 +35,15 @@ describe('histories of a mixed cluster', { concurrency: AT_A_TIME }, () => {
     // The limit of the history must come first, because it saves a report.
     const options = { timeout: 4 * HISTORY_MS };
     scene(`the history of seed ${seed} is linearizable, and its watches are right`, play, options);
+    const withoutHub = async (stage) => {
+      const dir = join(tmpdir(), `kvorum-peers-${seed}-${process.pid}`);
+      await playPeers(stage, seed, dir);
+      await rm(dir, { recursive: true });
+    };
+    scene(`so is that of seed ${seed} without a hub`, withoutHub, {
+      ...options,
+      long: !KVORUM_ROUNDS,
+    });
   }
 });
 

@@ -3,7 +3,7 @@
 
 import { IntrinsicType, ReflectionKind, Type } from 'typedoc';
 
-const HIDDEN_PARAMETERS = ['B', 'Bytes', 'M', 'Source'];
+const HIDDEN_PARAMETERS = ['B', 'Bytes', 'J', 'M', 'Source'];
 
 /** What each helper type stands for. */
 const HELPERS = {
@@ -11,6 +11,7 @@ const HELPERS = {
   Key: ([type]) => type,
   Value: ([type]) => type,
   IfCalled: ([, type]) => type,
+  WiderInCall: ([, , type]) => type,
   IfOpen: () => new IntrinsicType('never'),
   Shown: () => new IntrinsicType('string'),
 };

@@ -66,7 +66,7 @@ export async function withFormattedTypes(text) {
   };
   for (const [block, code] of text.matchAll(/^```ts\n(.*?)^```/gms)) {
     const formatted = /^(function|type|const) /.test(code)
-      ? await format(code, options)
+      ? await format(code.replace(/^const default:/, 'const worker:'), options)
       : (
           await format(`interface I {${code.replace(/^optional (\w+)\??/, '$1?')}}`, options)
         ).replace(/^\S.*\n|^ {2}/gm, '');

@@ -32,6 +32,8 @@ const kvorum :Workerd.Worker = (
     (name = "OBJECTS", fromEnvironment = "KVORUM_OBJECTS"),
     (name = "RELAY", fromEnvironment = "KVORUM_RELAY"),
     (name = "JOIN", fromEnvironment = "KVORUM_JOIN"),
+    (name = "GUESTS", fromEnvironment = "KVORUM_GUESTS"),
+    (name = "HISTORY", fromEnvironment = "KVORUM_HISTORY"),
     (name = "TOKEN", fromEnvironment = "KVORUM_TOKEN"),
     (name = "DATABASE_BYTES", fromEnvironment = "KVORUM_DATABASE_BYTES"),
     (name = "QUOTA_BYTES", fromEnvironment = "KVORUM_QUOTA_BYTES"),

@@ -5,6 +5,7 @@ import { Users } from './client/users.js';
 
 export { Clock } from './host/clock.js';
 export { deleteDirectory, openStore, persistStorage } from './host/elsewhere.js';
+export { leave } from './host/leave.js';
 export { Code, EtcdError } from './client/error.js';
 export { setUser } from './client/users.js';
 export { json, number } from './client/values.js';

@@ -104,6 +104,8 @@ export interface ListOptions<Bytes extends boolean = false, V = Shown<Bytes>>
   revision?: number;
   /** Return keys without their values. */
   keysOnly?: boolean;
+  /** Read the member's own copy, which may be old, without asking the leader. */
+  serializable?: boolean;
   /** The order of the keys; by default `'ascend'`. */
   order?: 'ascend' | 'descend';
   /** The most keys in one request. By default a page has about a megabyte. */
@@ -450,6 +452,9 @@ export type IfOpen<M extends 'open', T> = { open: T }[Given<M>];
 /** The reverse, for functions with overloads: `T` in a call, and `never` where `M` is open. */
 type IfCalled<M extends 'open', T> = [M] extends [never] ? T : never;
 
+/** Also `Wide` in a call, where `J` is `any`. A wrapper or a fake only has to take `T`. */
+type WiderInCall<J, T, Wide> = J extends 'open' ? T : Wide;
+
 /** The keys of an answer: `K` in a call. */
 type Key<K, M extends 'open'> = K | IfOpen<M, string | Uint8Array>;
 
@@ -746,6 +751,11 @@ export interface OpenOptions {
    * the inviting cluster. With a directory, the link is needed at every start.
    */
   join?: string;
+  /**
+   * With `dir` and `join`: whether a member that has a complete copy opens without its cluster; by default
+   * false. Serializable reads and `live` then answer from the copy, and other calls fail with the cause.
+   */
+  offline?: boolean;
   /** Follows or cancels a `join`, which has no time limit while data arrives. */
   joining?: JoinOptions;
   /** The name of this member that others see; by default a random one. */
@@ -791,6 +801,24 @@ export interface OpenOptions {
   /** A token from `auth/authenticate`, instead of a password. */
   token?: string;
 }
+
+/** The options of `open`, where `join` may also be a function. */
+export type JoinedOptions = Omit<OpenOptions, 'join'> & {
+  /**
+   * An invitation link, or a function that returns one. It is called only when the member needs an
+   * invitation: at its first start, and after the cluster has removed it.
+   */
+  join?: string | (() => string | Promise<string>);
+};
+
+/**
+ * Removes the member of `open({ join })` from its cluster, deletes its copy, and ends its clients in all
+ * tabs. Without the cluster it fails, and deletes nothing.
+ * ```js
+ * await leave(etcd);
+ * ```
+ */
+export function leave(client: Client): Promise<void>;
 
 /** The cluster to follow. If it checks logins, the user needs the role root. */
 export interface FollowOptions extends Pick<ConnectOptions, 'user' | 'password' | 'ca' | 'cert' | 'key'> {
@@ -879,8 +907,8 @@ export interface ExtendedConnectOptions<Source = TokenSource> extends Omit<Conne
  * const etcd = await open({ members: 3 });
  * ```
  */
-export function open<M extends 'open' = never>(
-  options?: OpenOptions,
+export function open<M extends 'open' = never, J extends 'open' = any>(
+  options?: WiderInCall<J, OpenOptions, JoinedOptions>,
 ): Promise<ExtendedClient | IfOpen<M, Client>>;
 
 /** The options of `openStore`. */

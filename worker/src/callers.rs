@@ -53,13 +53,13 @@ impl Member {
         self.pass_on(now, session, message);
     }
 
-    /// Like [`ask`](Self::ask) for a watch of the host itself, which needs no login.
-    #[wasm_bindgen(js_name = watchAsHost)]
-    pub fn watch_as_host(&mut self, now: f64, session: f64, json: &str) {
-        let caller = (session as u64, 0);
-        let mut message = self.callers.ask(caller, "/v3/watch", json, None, &mut self.host);
-        if let Some(ClientMessage::Watch(call)) = &mut message {
-            call.credentials = Some(Credentials::own());
+    /// Like [`ask`](Self::ask) for the host itself, which needs no login.
+    #[wasm_bindgen(js_name = askAsHost)]
+    pub fn ask_as_host(&mut self, now: f64, session: f64, id: f64, path: &str, json: &str) {
+        let caller = (session as u64, id as u64);
+        let mut message = self.callers.ask(caller, path, json, None, &mut self.host);
+        if let Some(credentials) = message.as_mut().and_then(ClientMessage::credentials_mut) {
+            *credentials = Some(Credentials::own());
         }
         self.pass_on(now, session, message);
     }

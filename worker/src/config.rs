@@ -52,6 +52,10 @@ extern "C" {
     #[wasm_bindgen(method, getter)]
     fn invitation(this: &Options) -> Option<String>;
 
+    /// The error for a client that creates an invitation, if nobody can join here; optional.
+    #[wasm_bindgen(method, getter, js_name = invitationRefusal)]
+    pub(crate) fn invitation_refusal(this: &Options) -> Option<String>;
+
     /// Whether an invited member is permanent. By default it is a guest, which may leave any time.
     #[wasm_bindgen(method, getter)]
     fn permanent(this: &Options) -> Option<bool>;

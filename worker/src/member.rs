@@ -89,6 +89,9 @@ impl Member {
         let tasks = SidecarTasks { follows: false, archives: options.archives() == Some(true) };
         node.handle(millis(now), Input::Sidecar(tasks.into()));
         node.link_by_ports();
+        if let Some(reason) = options.invitation_refusal() {
+            node.refuse_invitations(reason);
+        }
         if options.is_branch() == Some(true) {
             node.freeze_leases();
         }
@@ -174,6 +177,17 @@ impl Member {
     /// Reports that the machine may have resumed from a memory snapshot.
     pub fn resumed(&mut self, now: f64) {
         self.handle(now, Input::Resumed);
+    }
+
+    /// See [`Node::admits`].
+    pub fn admits(&self, ticket: &[u8]) -> bool {
+        self.node.admits(ticket)
+    }
+
+    /// See [`Node::set_offline`].
+    #[wasm_bindgen(js_name = setOffline)]
+    pub fn set_offline(&mut self, reason: Option<String>) {
+        self.node.set_offline(reason);
     }
 
     /// Starts a graceful shutdown, which ends with a call of the host's `left`.

@@ -68,7 +68,7 @@ function thisBrowser() {
  * @param {(names: string[], platform: object) => Promise<any>} start
  */
 export async function share(
-  { dir, wasm, thread: script, threads: hasThreads, join, joining },
+  { dir, wasm, thread: script, threads: hasThreads, join, joining, offline },
   chooseMembers,
   start,
 ) {
@@ -96,11 +96,12 @@ export async function share(
     path: dir,
     exists,
     joining: join ? (joining ?? {}) : undefined,
+    opensOffline: Boolean(join && offline),
     async start() {
       await vacate();
       let index = 0;
       try {
-        return await start(names, { module, thread: () => threadAt(index++) });
+        return await start(names, { module, thread: () => threadAt(index++ % names.length) });
       } catch (error) {
         await vacate();
         throw error;
@@ -213,6 +214,9 @@ async function whileLocked(dir, locks, work) {
   if (!release) throw frozenError(dir, true);
   return work().finally(release);
 }
+
+/** @param {string} dir @param {string} name */
+export const removeIn = async (dir, name) => remove(dir, await directoryOf(dir, false), name);
 
 /** @param {string} dir @param {FileSystemDirectoryHandle} parent @param {string} name */
 async function remove(dir, parent, name) {

@@ -2,7 +2,7 @@
 
 import { opener } from '../host/open.js';
 import { storeOpener } from '../host/open-store.js';
-import { isMarker, share } from './directory.js';
+import { deleteDirectory, isMarker, removeIn, share } from './directory.js';
 import { directoryOf, namesIn, openFiles } from './files.js';
 import { wasmModule } from './parts.js';
 import { Thread } from './threads.js';
@@ -20,6 +20,10 @@ const platform = {
   async mark(dir, name) {
     await (await directoryOf(dir)).getFileHandle(name, { create: true });
   },
+
+  remove: removeIn,
+
+  deleteDirectory,
 
   openFiles(dir, member) {
     // Only a Worker gets synchronous access to files.

@@ -9,6 +9,7 @@
 
 import { Calls } from './calls.js';
 import { Code, EtcdError } from './error.js';
+import { createInvitation, invitationLink } from './invitation.js';
 import { keyOf, rangeOf } from './keys.js';
 import { Lease } from './lease.js';
 import { Listing, readLast, readWhole } from './list.js';
@@ -98,7 +99,8 @@ export class Client {
     let clusterId;
     return new Live({
       read: async (signal, last) => {
-        const answer = await (last ? readLast : readWhole)(this, key, { ...range, signal }, last);
+        const more = { ...range, signal, serializable: this.#way.hasCopy || undefined };
+        const answer = await (last ? readLast : readWhole)(this, key, more, last);
         ({ clusterId } = this.#calls.session);
         return answer;
       },
@@ -218,11 +220,8 @@ export class Client {
     const { signal } = options;
     const hub = this.#way.url;
     if (!hub) throw new EtcdError(Code.FailedPrecondition, 'only the members at a hub can invite');
-    const { ID: lease } = await this.call('lease/grant', { TTL: seconds }, { signal });
-    const request = { invitation: { uses, lease, isLearner: observes, votes } };
-    const { invitation } = await this.call('cluster/member/add', request, { signal });
-    const key = [...atob(invitation.key)].map((char) => char.charCodeAt(0).toString(16));
-    return new URL(`#join=${key.map((byte) => byte.padStart(2, '0')).join('')}`, hub).href;
+    const call = (path, request) => this.call(path, request, { signal });
+    return invitationLink(hub, await createInvitation(call, seconds, { uses, isLearner: observes, votes }));
   }
 
   /** Any call of etcd's gateway: `path` is what follows `/v3/`, both messages are in its JSON. */

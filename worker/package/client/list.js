@@ -17,6 +17,7 @@ const OPTIONS = [
   'rangeEnd',
   'revision',
   'keysOnly',
+  'serializable',
   'order',
   'pageSize',
   'bytes',
@@ -91,11 +92,17 @@ export class Listing {
 
   // Keys are read as bytes, because text would lose those that are not UTF-8.
   async *#pages() {
-    const { keysOnly, order, signal, pageSize = Infinity } = this.#options;
+    const { keysOnly, serializable, order, signal, pageSize = Infinity } = this.#options;
     const isBackwards = order === 'descend';
     // A forward listing names no order, for which etcd might read the whole range for each page.
     /** @type {GetOptions} */
-    const options = { keysOnly, order: isBackwards ? order : undefined, signal, bytes: true };
+    const options = {
+      keysOnly,
+      serializable,
+      order: isBackwards ? order : undefined,
+      signal,
+      bytes: true,
+    };
     let [key, rangeEnd] = [this.#first, this.#end];
     let limit = Math.min(FIRST_PAGE_KEYS, pageSize);
     for (;;) {

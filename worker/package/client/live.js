@@ -9,6 +9,7 @@
 // client's own writes.
 
 import { toText } from './bytes.js';
+import { watchContact } from './copy.js';
 import { merged } from './entries.js';
 import { Code, EtcdError } from './error.js';
 import { keyOf } from './keys.js';
@@ -61,6 +62,7 @@ const READ_MS = 30_000;
 const REPLAY_GAP_MS = 250;
 /** What a pair takes in a message beside its key and value, and what a new read costs beside its pairs. */
 const [PAIR_BYTES, READ_BYTES] = [100, 32 * 1024];
+const UNREPORTED = { connected: false, pending: 0 };
 /** @type {readonly Pair[]} */
 const NO_KEYS = Object.freeze([]);
 /** @type {WeakMap<object, AbortSignal | undefined>} For each `initial`, the end of the user who got it. */
@@ -94,7 +96,10 @@ export class Live {
   #overlay;
   #notedWrites = 0;
   #wasDropped = false;
-  #status = { connected: false, pending: 0 };
+  #status = UNREPORTED;
+  /** Whether the watch works, and whether a guest that serves it reaches its cluster. */
+  #isWatching = false;
+  #hasContact = true;
   /** The session of the user who has read the entries. */
   #session;
 
@@ -253,6 +258,13 @@ export class Live {
       this.#options,
       (isUp) => signal.aborted || this.#report(isUp),
     );
+    if (this.#session.way.hasCopy) {
+      this.#hasContact = false;
+      watchContact(this.#session.way, time, signal, (isConnected) => {
+        this.#hasContact = isConnected;
+        if (!signal.aborted) this.#report(this.#isWatching);
+      });
+    }
     for (;;) {
       let failure;
       try {
@@ -310,6 +322,7 @@ export class Live {
   #end(controller, error) {
     // Ignore a watch that `#startOrStop` has aborted: any listeners now belong to a newer watch.
     if (this.#following !== controller) return;
+    controller.abort();
     this.#stop();
     this.#report(false);
     const listeners = [...this.#listeners];
@@ -397,14 +410,19 @@ export class Live {
   /** @param {boolean} isCall */
   #showWrites(isCall) {
     if (this.#options.optimistic && this.#value) this.#publish(isCall);
-    if (this.#overlay) this.#report(this.#isCurrent && this.#status.connected);
+    if (this.#overlay) this.#report(this.#isCurrent && this.#isWatching);
   }
 
-  /** @param {boolean} connected */
-  #report(connected) {
+  /** @param {boolean} isWatching */
+  #report(isWatching) {
+    this.#isWatching = isWatching;
+    const connected = isWatching && this.#hasContact;
     const { onStatus } = this.#options;
     const status = { connected, pending: this.#overlay?.pending ?? 0 };
-    if (connected === this.#status.connected && status.pending === this.#status.pending) return;
+    // A copy that is shown offline from the start is marked, too.
+    const isFirst = isWatching && this.#status === UNREPORTED;
+    if (!isFirst && connected === this.#status.connected && status.pending === this.#status.pending)
+      return;
     this.#status = status;
     if (onStatus) queueMicrotask(() => onStatus(status));
   }

@@ -79,6 +79,10 @@ class Login {
     return this.#transport.url;
   }
 
+  get hasCopy() {
+    return this.#transport.hasCopy;
+  }
+
   get isStore() {
     return this.#transport.isStore;
   }

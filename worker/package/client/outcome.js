@@ -1,6 +1,7 @@
 // What an error says of its write: that it certainly had no effect, or nothing.
 
 import { ErrorText } from '../generated/constants.js';
+import { isOffline } from './copy.js';
 import { Code, EtcdError } from './error.js';
 
 /** How a store ends its errors for a write that it has not begun. */
@@ -29,6 +30,7 @@ export const hadNoEffect = (error) =>
   error instanceof EtcdError &&
   (Object(error).notApplied ??
     (Object(error).unsent ||
+      isOffline(error) ||
       error.message.includes(NOTHING_WRITTEN) ||
       (REFUSALS.includes(error.code) && !LARGE_ANSWER.test(error.message))));
 

@@ -10,6 +10,7 @@ import { Backlog } from './backlog.js';
 import { increment } from './counter.js';
 import { clusterIdOf } from './decode.js';
 import { METHODS, encode, toJson } from './encode.js';
+import { isOffline } from './copy.js';
 import { Code, EtcdError } from './error.js';
 import { Footprint } from './footprint.js';
 import {
@@ -213,6 +214,7 @@ export class Session {
         if (method === 'get' && way.isStore) this.clusterId = clusterIdOf(answer);
         return answer;
       } catch (/** @type {any} */ error) {
+        if (isOffline(error)) throw error;
         this.#reach?.noteFailure(error);
         const persists = write && this.isInteractive;
         const isUnsent =

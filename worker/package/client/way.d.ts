@@ -9,6 +9,8 @@ export interface Way {
    * `'offers'`, it gets the read of a range in both forms, and answers in either.
    */
   readonly takesProtobuf?: boolean | 'offers';
+  /** Whether its member is a guest that serves its copy while it is offline. */
+  readonly hasCopy?: boolean;
   /** Whether the server is known to be a store. */
   readonly isStore?: boolean;
   /** Whether the calls that are made now reach one member in their order. With `'lanes'`, writes of different kinds wait there. */

@@ -109,6 +109,9 @@ export const ErrorText = {
 // crates/member/mvcc/src/watch/catch_up.rs
 export const OVERSIZED = 'no memory for the events of revision';
 
+// crates/member/node/src/peers/handshake/mod.rs
+export const REMOVED = 'the member has been permanently removed';
+
 // crates/member/node/src/running/quota.rs
 export const RESERVE_SESSION = 1_000_000_000_000_000;
 

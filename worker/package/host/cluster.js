@@ -14,6 +14,7 @@ export class Cluster {
   takesProtobuf = true;
   onended; // is called when the last member has failed
   onprogress;
+  oncontact;
   #members; // those that run, the leader first
   #calls = new Map(); // without an answer, by number
   #streams = new Map(); // by session
@@ -110,6 +111,9 @@ export class Cluster {
         break;
       case 'progress':
         this.onprogress?.(message);
+        break;
+      case 'contact':
+        this.oncontact?.(message.status);
         break;
       case 'leads':
         this.#leads(member);

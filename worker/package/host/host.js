@@ -34,6 +34,7 @@ const NOT_OPEN_MS = 20;
 const CLOSED_FOR_GOOD = new Set([
   CloseCode.Foreign, CloseCode.NameTaken, CloseCode.Reload, CloseCode.Rebound,
 ]);
+const TURNED_AWAY = new Set([CloseCode.Full, CloseCode.Malformed, CloseCode.Uninvited]);
 
 // Several frames in one message, which a relay offers if it is asked by `?bundles`: see
 // crates/kvorum/src/transport/bundle.rs.
@@ -144,8 +145,9 @@ class Relay {
     const mine = new WebSocket(`${this.#url}${/\?/.test(this.#url) ? '&' : '?'}bundles`);
     mine.binaryType = 'arraybuffer';
     this.#socket = mine;
+    let wasOpen = false;
     mine.onopen = () => {
-      this.#pause = RECONNECT_MIN_MS;
+      wasOpen = true;
       this.#tell('linkUp', false, false);
     };
     let silentChecks = 0;
@@ -163,9 +165,10 @@ class Relay {
       if (mine !== this.#socket) return;
       mine.onerror = null;
       this.close();
+      if (wasOpen && !TURNED_AWAY.has(code)) this.#pause = RECONNECT_MIN_MS;
       if (!CLOSED_FOR_GOOD.has(code)) this.#openLater();
       // It may end the host, and this link with it.
-      this.#tell('linkDown');
+      this.#tell('linkDown', code);
     };
     // Node 20 never closes a socket that has found nobody: it stays as it was.
     mine.onerror = () => {
@@ -304,6 +307,7 @@ export class Host {
   #wakesAt = 0; // when the timer of the next tick is due
   // Between the links and the member, while somebody plays with it: see stage.js.
   stage = null;
+  onsocket; // is told whether a link is open, and its close code
   #held = null; // what waits while the member is frozen
   #isInCall = false; // whether the module is running
   #afterwards = []; // what waits for the module's return, in order
@@ -426,6 +430,7 @@ export class Host {
     const tell = (what, ...told) => {
       if (what === 'frame' && this.stage) this.stage.in(told[0], () => enter(what, ...told));
       else enter(what, ...told);
+      if (what === 'linkUp' || what === 'linkDown') this.onsocket?.(what === 'linkUp', told[0]);
     };
     this.#links.push(new Kind(to, tell, ...more));
     return this.#links[number];
@@ -441,9 +446,17 @@ export class Host {
     this.#enter(ask, (m) => m[ask](this.#now(), session, id, path, request, token));
   }
 
-  // A request on a stream of watches that needs no login.
-  watchAsHost(session, request) {
-    this.#enter('watchAsHost', (m) => m.watchAsHost(this.#now(), session, request));
+  // A request that needs no login.
+  askAsHost(session, id, path, request) {
+    this.#enter('askAsHost', (m) => m.askAsHost(this.#now(), session, id, path, request));
+  }
+
+  admits(ticket) {
+    return this.#member?.admits(ticket) ?? false;
+  }
+
+  setOffline(reason) {
+    this.#enter('setOffline', (m) => m.setOffline(reason));
   }
 
   // Nobody waits for an answer any more.

@@ -3,9 +3,11 @@
 //
 //   start, ask, cancel, hold, end, stop ──► member ──► started, leads, answer, stopped, failed
 
+import { Contact } from './contact.js';
 import { Host } from './host.js';
 import { instantiate } from '../generated/kvorum_worker.js';
 import { progressTeller } from './joining.js';
+import { LEAVE } from './leave.js';
 import { endHost, startHost } from './lifecycle.js';
 import { Upkeep } from './upkeep.js';
 
@@ -19,6 +21,7 @@ export function member(openFiles, tell, openSidecar) {
   let upkeep;
   let leads = false;
   let givesUpPlace;
+  let contact;
 
   // Clients ask the leader: a follower would only forward their requests.
   function tellIfElected({ role }) {
@@ -29,6 +32,8 @@ export function member(openFiles, tell, openSidecar) {
 
   // Nothing is to be saved: what was promised is synced.
   function end(message) {
+    contact?.stop();
+    contact = undefined;
     if (host) endHost(host);
     files?.close();
     upkeep?.stop();
@@ -56,7 +61,8 @@ export function member(openFiles, tell, openSidecar) {
       const tellProgress = progressTeller(tell);
       host = new Host(wasm, options, (message) => {
         if (upkeep?.takes(message)) return;
-        if (message.type === 'report' && options.invitation) tellProgress(message.report);
+        if (message.type === 'report' && options.joins) tellProgress(message.report);
+        if (contact?.takes(message)) return;
         if (message.type === 'answer') tell(message);
         else if (message.type === 'report') tellIfElected(message.report);
         else if (message.type === 'left') end({ type: 'stopped' });
@@ -64,6 +70,7 @@ export function member(openFiles, tell, openSidecar) {
       });
       if (options.sleeps) upkeep = new Upkeep(host, options, (message) => passOn(host, message));
       ports.forEach((port) => host.addPeer(port));
+      if (options.joins) contact = new Contact(host, options, tell);
       files = dir && await openFiles(dir, { whilePaused });
       await startHost(host, wasm, files, await openSidecar?.(options));
     } catch (error) {
@@ -74,6 +81,7 @@ export function member(openFiles, tell, openSidecar) {
   }
 
   return (message) => {
+    if (contact && message.path === LEAVE && message.id) return contact.leave(message);
     switch (message.type) {
       case 'start':
         start(message);

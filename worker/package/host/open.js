@@ -8,11 +8,12 @@ import { Client } from '../client/client.js';
 import { SteadyClock } from './clock.js';
 import { Cluster } from './cluster.js';
 import { Code } from '../client/error.js';
-import { invited } from './host.js';
+import { Guest } from './guest.js';
 import { joinOptions, untilServed } from './joining.js';
+import { allowLeaving } from './leave.js';
 import { loggedIn } from '../client/login.js';
 import { member } from './member.js';
-import { shown, warnOfOptions } from '../client/options.js';
+import { shown, warnOfOptions, warnOnce } from '../client/options.js';
 import { sleep } from '../client/pauses.js';
 import { REAL_TIME, clientTime } from '../client/time.js';
 import { withPromptSyncs } from './prompt-syncs.js';
@@ -25,8 +26,10 @@ const NAME = 'default';
 const NO_USER = 'etcdserver: user name is empty';
 const OPTIONS = [
   'members', 'dir', 'join', 'name', 'threads', 'quotaBytes', 'listen', 'seed', 'clock', 'user',
-  'password', 'token', 'wasm', 'thread', 'follow', 'archive', 'joining',
+  'password', 'token', 'wasm', 'thread', 'follow', 'archive', 'joining', 'offline',
 ];
+const NO_RELAY = 'kvorum: nobody can join at this address, because a member in Node has no relay; '
+  + 'create the invitation at a server, a hub or a cluster on Cloudflare';
 
 /**
  * The function `open` of a platform, which offers
@@ -36,6 +39,7 @@ const OPTIONS = [
  *   openFiles(dir)       a member's directory
  *   names(dir)           what is in a directory, which is made if it is missing
  *   mark(dir, name)      an empty file
+ *   remove(dir, name)    deletes a file or a folder
  *   share(options, …)    where others may have a directory: the way to the members that run there
  *   listen(way, url)     a server for clients in other processes
  *   openSidecar(options) what follows another cluster or writes an archive for a member
@@ -54,25 +58,31 @@ export const opener = (platform) => async function open(options = {}) {
   try {
     let chosen;
     const choose = async () => (chosen = await members(platform, options));
-    const run = (names, parts) => start({ ...platform, ...parts }, options, names, joining);
+    const run = (names, parts) => {
+      const begin = (...more) => start({ ...platform, ...parts }, options, names, ...more);
+      return options.join ? new Guest(platform, options, names[0], begin).join(joining) : begin();
+    };
     const isShared = dir !== undefined && platform.share;
     const way = await (isShared ? platform.share(options, choose, run) : run(await choose()));
     joining = {};
     // In a larger cluster, a write that is proposed again after an election may come after a later one.
     way.keepsOrder = chosen.length === 1 && !options.join && !options.follow;
+    way.hasCopy = Boolean(options.join && options.offline);
     // Others say by themselves who they are.
     const server = listen && await platform.listen(way, listen).catch(async (error) => {
       await way.close();
       throw error;
     });
-    return new Client(loggedIn(way, login, token), server, clientTime(clock, seed));
+    const client = new Client(loggedIn(way, login, token), server, clientTime(clock, seed));
+    if (options.join) allowLeaving(client, way, () => isShared && platform.deleteDirectory(dir));
+    return client;
   } finally {
     release();
   }
 };
 
 /** Starts these members, and gives the way to them once they serve. */
-async function start(platform, options, names, joining) {
+async function start(platform, options, names, asGuest, ready) {
   const { dir, join, seed, clock, quotaBytes, threads, wasm, thread, follow, archive } = options;
   // What one caller alone uses in memory need not wait for a thread.
   const isSmall = names.length === 1 && dir === undefined && !join && !follow && !archive;
@@ -98,17 +108,19 @@ async function start(platform, options, names, joining) {
         quotaBytes: quotaBytes ?? platform.limits?.quotaBytes,
         follow,
         archive,
-        ...join && { ...invited(join), givesUpPlace: dir === undefined },
+        invitationRefusal: options.listen ? NO_RELAY : undefined,
+        ...asGuest,
       },
       dir: dir === undefined ? undefined : `${dir}/${names[place]}`,
       ports: ports[place],
     }), dir !== undefined && !platform.share);
     cluster = new Cluster(platform, members);
-    await untilServed(cluster, joining, (...more) => served(cluster, follow, clock, ...more));
+    await ready?.(cluster);
+    if (!ready || follow) await untilServed(cluster, {}, (...more) => served(cluster, follow, clock, ...more));
     return cluster;
   } catch (error) {
     if (dir !== undefined) await cluster?.close();
-    for (const one of members) one.end();
+    await Promise.all(members.map((one) => one.end()));
     throw error;
   }
 }
@@ -118,6 +130,9 @@ function check(options) {
   const { members, dir, join, threads, seed, clock } = options;
   if (join && (members !== undefined || seed !== undefined || clock)) {
     throw new TypeError('who joins a cluster is one member of it, in its time');
+  }
+  if (options.offline && !(join && dir !== undefined)) {
+    warnOnce('open offline', () => 'open ignores offline without both dir and join');
   }
   const possible = Number.isInteger(members) && members >= 1 && members <= VOTERS;
   if (members !== undefined && !possible) {

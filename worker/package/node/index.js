@@ -1,6 +1,6 @@
 // The package in Node.
 
-import { mkdir, readdir, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 
@@ -50,6 +50,8 @@ const platform = {
   },
 
   mark: (dir, name) => writeFile(join(dir, name), ''),
+
+  remove: (dir, name) => rm(join(dir, name), { recursive: true, force: true }),
 
   listen,
 

@@ -1,6 +1,6 @@
 // A program for `kvorum`.
 
-import { deleteDirectory, openStore, persistStorage } from 'kvorum';
+import { deleteDirectory, open, openStore, persistStorage } from 'kvorum';
 import type * as K from 'kvorum';
 import * as before from '../fc59a8ba/index.mjs';
 
@@ -43,6 +43,7 @@ export const calls = {
 
 export const wraps = {
   ...before.wraps,
+  open: ((options?: K.OpenOptions) => open({ join: options?.join?.trim() })) satisfies typeof open,
   openStore: ((options) => openStore(options)) satisfies typeof openStore,
   deleteDirectory: ((dir) => deleteDirectory(dir)) satisfies typeof deleteDirectory,
   persistStorage: (() => persistStorage()) satisfies typeof persistStorage,

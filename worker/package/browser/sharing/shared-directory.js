@@ -10,6 +10,7 @@
 // takes a lock that is free. Nobody steals the lock. Timeouts count ticks instead of time, because this
 // tab may itself have been frozen.
 
+import { isOffline } from '../../client/copy.js';
 import { Code, EtcdError } from '../../client/error.js';
 import {
   ALL,
@@ -35,6 +36,7 @@ import { Term } from './term.js';
  * @property {() => Promise<boolean>} exists false for good once it is deleted, even if it is made again
  * @property {() => Promise<import('./term.js').Members>} start leaves no member running if it fails
  * @property {{ signal?: AbortSignal }} [joining] set if the member joins, which may take any time
+ * @property {boolean} [opensOffline] whether a member without its cluster is enough
  * @property {() => void} close ends the threads at once, and with them any members
  */
 
@@ -84,11 +86,11 @@ export class SharedDirectory {
     while (!shared.#isOpen) {
       try {
         signal?.throwIfAborted();
-        await shared.call('/v3/auth/status', {}, signal);
+        await shared.call(directory.opensOffline ? '/version' : '/v3/auth/status', {}, signal);
         shared.#isOpen = true;
       } catch (/** @type {any} */ error) {
-        if (error.code === Code.Unavailable && !error.unsent && shared.#ticks < QUEUED_TICKS)
-          continue;
+        const isUnsent = error.unsent || isOffline(error);
+        if (error.code === Code.Unavailable && !isUnsent && shared.#ticks < QUEUED_TICKS) continue;
         if (directory.joining && error.message?.endsWith(STARTING)) continue;
         await shared.close();
         signal?.throwIfAborted();

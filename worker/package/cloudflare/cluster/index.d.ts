@@ -1,26 +1,48 @@
-// Types of the deployed scripts, for your own Worker with a cluster in it. They need
-// @cloudflare/workers-types.
+/**
+ * A cluster of Durable Objects in your own Worker. These types need `@cloudflare/workers-types`.
+ *
+ * @module kvorum/cloudflare/cluster
+ */
 
 import { DurableObject } from 'cloudflare:workers';
 
 /** The variables in wrangler.jsonc, which worker/cloudflare/README.md describes. */
 export interface Env {
+  /** The binding of the class `Member`. */
   MEMBER: DurableObjectNamespace<Member>;
   /** The names of the members, or their count. */
   MEMBERS?: string | string[] | number;
+  /** `true` lets invited members join at the Worker's address; by default nobody can. */
+  GUESTS?: boolean | string;
+  /** The history to keep: a time such as `"24h"`, a number of revisions, or by default `"all"`. */
+  HISTORY?: string | number;
+  /** The members that are Durable Objects; by default all. */
   OBJECTS?: string;
+  /** A region for each object. */
   LOCATIONS?: string;
+  /** The relays at which the members meet. */
   RELAY?: string;
+  /** An invitation, by which the objects join another cluster. */
   JOIN?: string;
+  /** The quota; by default 2 GiB. */
   QUOTA_BYTES?: string | number;
+  /** The limit of an object's SQLite; by default 9 GB. */
   DATABASE_BYTES?: string | number;
+  /** The cluster of which this one is a read replica. */
   FOLLOW?: string;
+  /** The prefix of the keys to follow. */
   FOLLOW_PREFIX?: string;
+  /** The login at the followed cluster. */
   FOLLOW_USER?: string;
+  /** Where to write an archive. */
   ARCHIVE?: string;
+  /** How often changes are archived. */
   ARCHIVE_INTERVAL?: string;
+  /** How long the archive keeps them. */
   ARCHIVE_KEEP?: string;
+  /** The key that encrypts the archive. */
   ARCHIVE_KEY?: string;
+  /** What a new cluster restores from the archive. */
   ARCHIVE_RESTORE?: string;
   /** A binding whose `fetch` reaches the followed cluster, such as a client certificate. */
   FOLLOW_BINDING?: Fetcher;
@@ -30,10 +52,31 @@ export interface Env {
 
 /** A member of the cluster. */
 export class Member extends DurableObject<Env> {
+  /** Serves etcd's JSON API, without checking `TOKEN`. */
   fetch(request: Request): Promise<Response>;
+  /** Keeps the object running, and compacts its history. */
   alarm(): Promise<void>;
 }
 
-/** Serves etcd's JSON API, `/health` and `/version`. */
+/** The options of `invite`. */
+export interface InviteOptions {
+  /** How many members can join by the link; by default 1. */
+  uses?: number;
+  /** How long the link works; by default 300. */
+  seconds?: number;
+  /** Whether those who join may get a vote; by default none does, not even a server. */
+  votes?: boolean;
+}
+
+/**
+ * Returns an invitation link to the origin of `request`. A member is as trusted as root, so check the
+ * user first. The variable `GUESTS` and the secret `TOKEN` must be set.
+ * ```js
+ * return new Response(await invite(request, env));
+ * ```
+ */
+export function invite(request: Request, env: Env, options?: InviteOptions): Promise<string>;
+
+/** Serves etcd's JSON API, `/health`, `/version`, the sockets of guests, and the web UI. */
 declare const worker: { fetch(request: Request, env: Env): Promise<Response> };
 export default worker;

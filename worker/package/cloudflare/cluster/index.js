@@ -6,9 +6,11 @@
 
 import { httpStatus } from '../../generated/constants.js';
 import { PROBES, bearerToken, protocolToken } from '../../http/routes.js';
+import { routeGuest } from './guests.js';
 import * as links from './links.js';
 import * as variables from './variables.js';
 
+export { invite } from './guests.js';
 export { Member } from './member.js';
 
 const CORS = {
@@ -18,6 +20,8 @@ const CORS = {
   'Access-Control-Expose-Headers': 'kvorum-leader',
 };
 const IS_OF_ETCD = /^\/(v3|v3beta)\/|^\/(health|version|relay)$/;
+// Beside an application, the web UI is below this path.
+const UI_PATH = /^\/kvorum(?=\/)/;
 const COOKIE = 'kvorum-token';
 
 // The member that is asked: the leader, as far as this Worker has heard, as others would ask it.
@@ -62,10 +66,10 @@ async function page(request, env, { pathname, protocol, searchParams }) {
   if (token !== null) {
     const secure = protocol === 'https:' ? '; Secure' : '';
     const cookie = `${COOKIE}=${encodeURIComponent(token)}; Path=/; HttpOnly; SameSite=Strict${secure}`;
-    return new Response(null, { status: 302, headers: { Location: '/', 'Set-Cookie': cookie } });
+    return new Response(null, { status: 302, headers: { Location: UI_PATH.test(pathname) ? '/kvorum/' : '/', 'Set-Cookie': cookie } });
   }
   const file = await env.ASSETS.fetch(request);
-  if (pathname !== '/build.json' || !file.ok) return file;
+  if (pathname.replace(UI_PATH, '') !== '/build.json' || !file.ok) return file;
   return Response.json({ ...await file.json(), members: false });
 }
 
@@ -87,6 +91,9 @@ async function ask(request, env) {
     }
     const response = await links.ask(env, name, forwarded);
     if (response.webSocket) return response;
+    if (response.status === 503 && !response.headers.has('Kvorum-Leader')) {
+      asked = objects[(objects.indexOf(name) + 1) % objects.length];
+    }
     const leader = response.headers.get('Kvorum-Leader');
     if (objects.includes(leader)) asked = leader;
     return new Response(response.body, {
@@ -103,12 +110,14 @@ async function ask(request, env) {
 export default {
   async fetch(request, env) {
     const url = new URL(request.url);
-    const { pathname } = url;
+    const pathname = url.pathname.replace(UI_PATH, '');
     if (!IS_OF_ETCD.test(pathname)) return page(request, env, url);
     if (!isAllowed(request, pathname, env.TOKEN)) {
+      const isSocket = pathname === '/relay' && request.headers.get('Upgrade')?.toLowerCase() === 'websocket';
+      if (isSocket && variables.admitsGuests(env)) return routeGuest(request, env);
       return refuse(16, 'etcdserver: invalid auth token');
     }
     if (request.method === 'OPTIONS') return new Response(null, { headers: CORS });
-    return ask(request, env);
+    return ask(pathname === url.pathname ? request : new Request(new URL(pathname + url.search, url), request), env);
   },
 };

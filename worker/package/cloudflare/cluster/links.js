@@ -2,9 +2,11 @@
 // the one with the smaller name opens. To ask an object for anything starts it; so the other one
 // asks, too.
 
-import { listOf, objects } from './variables.js';
+import { admitsGuests, listOf, objects } from './variables.js';
 
 export const PEER_PATH = '/peer';
+// Where a member attaches to the relay of another object: see entrance.js.
+export const ATTACH_PATH = '/attach';
 
 const PAUSE_MIN_MS = 50;
 const PAUSE_MAX_MS = 2500;
@@ -16,9 +18,13 @@ export const meetElsewhere = (env) => Boolean(env.RELAY || env.JOIN);
 export function ask(env, name, request, init) {
   const named = new Request(request, init);
   named.headers.set('Kvorum-Member', name);
+  return stubOf(env, name).fetch(named);
+}
+
+export function stubOf(env, name) {
   // Where an object is, is decided when it is first asked for.
   const locationHint = listOf(env.LOCATIONS)[objects(env).indexOf(name)];
-  return env.MEMBER.get(env.MEMBER.idFromName(name), { locationHint }).fetch(named);
+  return env.MEMBER.get(env.MEMBER.idFromName(name), { locationHint });
 }
 
 export class Links {
@@ -30,7 +36,10 @@ export class Links {
     this.#env = env;
     this.#name = name;
     this.#host = host;
-    for (const peer of objects(env)) if (peer !== name) this.#meet(peer, PAUSE_MIN_MS);
+    for (const peer of objects(env).filter((other) => other !== name)) {
+      this.#meet(peer, PAUSE_MIN_MS);
+      if (admitsGuests(env)) this.#meet(peer, PAUSE_MIN_MS, ATTACH_PATH);
+    }
   }
 
   // A peer asks for a socket, or only that this member runs.
@@ -41,36 +50,37 @@ export class Links {
     return new Response(null, { status: 101, webSocket: theirs });
   }
 
-  async #meet(peer, pause) {
+  async #meet(peer, pause, path = PEER_PATH) {
     if (!this.#host.runs) return;
     try {
       const headers = { 'Kvorum-Peer': this.#name };
-      if (!meetElsewhere(this.#env) && this.#name < peer) headers.Upgrade = 'websocket';
-      const response = await ask(this.#env, peer, `https://member${PEER_PATH}`, { headers });
+      if (path === ATTACH_PATH || (!meetElsewhere(this.#env) && this.#name < peer)) headers.Upgrade = 'websocket';
+      const response = await ask(this.#env, peer, `https://member${path}`, { headers });
       if (response.webSocket) {
-        this.#add(peer, response.webSocket);
+        this.#add(peer, response.webSocket, path);
         return;
       }
       await response.body?.cancel();
       // A peer that has halted may start again, for example when its archive is back.
-      if (!response.ok) this.#meetLater(peer, pause);
+      if (!response.ok) this.#meetLater(peer, pause, path);
     } catch {
       // It has just ended, or cannot start now.
-      this.#meetLater(peer, pause);
+      this.#meetLater(peer, pause, path);
     }
   }
 
-  #meetLater(peer, pause) {
+  #meetLater(peer, pause, path) {
     const next = Math.min(2 * pause, PAUSE_MAX_MS);
-    setTimeout(() => this.#meet(peer, next), pause * (0.5 + Math.random()));
+    setTimeout(() => this.#meet(peer, next, path), pause * (0.5 + Math.random()));
   }
 
-  #add(peer, socket) {
+  #add(peer, socket, path) {
     socket.binaryType = 'arraybuffer';
     socket.accept();
     const port = new Port(socket);
-    port.addEventListener('close', () => this.#meetLater(peer, PAUSE_MIN_MS));
-    this.#host.addPeer(port);
+    port.addEventListener('close', () => this.#meetLater(peer, PAUSE_MIN_MS, path));
+    if (path === ATTACH_PATH) this.#host.addRelay(port);
+    else this.#host.addPeer(port);
   }
 }
 

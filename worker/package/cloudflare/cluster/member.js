@@ -6,6 +6,7 @@
 
 import { DurableObject } from 'cloudflare:workers';
 
+import { createInvitation } from '../../client/invitation.js';
 import { startHost } from '../../host/lifecycle.js';
 import { errorResponse } from '../../http/json.js';
 import { Consoles } from '../object/consoles.js';
@@ -15,15 +16,19 @@ import { invited } from '../../host/host.js';
 import { hostWithServices } from '../object/hosting.js';
 import { DATABASE_BYTES, QUOTA_MAX_BYTES } from '../object/limits.js';
 import { loadMember } from '../object/modules.js';
-import { Links, PEER_PATH } from './links.js';
+import { dueRevision } from './compactor.js';
+import { Entrance } from './entrance.js';
+import { GUEST_PATH, LEADER_ONLY } from './guests.js';
+import { ATTACH_PATH, Links, PEER_PATH } from './links.js';
 import { objectClock } from './object-clock.js';
 import { openSidecar } from '../object/sidecar.js';
-import { bytesOf, listOf, members, objects } from './variables.js';
+import { admitsGuests, bytesOf, history, invitationRefusal, listOf, members, objects } from './variables.js';
 
 // The platform ends an object that nobody has asked anything for 70 s, whatever it does.
 const AWAKE_MS = 30_000;
 // How long the first requests wait for the cluster to form. Later ones are told who is missing.
 const FORM_MS = 10_000;
+const SOCKET_KINDS = { '/relay': 'console', [ATTACH_PATH]: 'object', [GUEST_PATH]: 'stranger' };
 
 export class Member extends DurableObject {
   #host = null;
@@ -32,7 +37,10 @@ export class Member extends DurableObject {
   #links;
   #services;
   #consoles;
-  #leader = '';
+  #entrance;
+  #history;
+  #compacted = 0;
+  #report;
   // Settled once the cluster has formed, or need not be waited for.
   #formed = Promise.withResolvers();
   // Why the member does not run, when it will not by itself.
@@ -64,6 +72,21 @@ export class Member extends DurableObject {
 
   async alarm() {
     await this.ctx.storage.setAlarm(Date.now() + AWAKE_MS);
+    if (!this.#report || !this.#host.runs) return;
+    const revision = dueRevision(this.ctx.storage.sql, this.#history, Number(this.#report.revision), Date.now());
+    if (this.#report.role !== 'Leader' || revision <= Math.max(1, this.#compacted)) return;
+    // The next alarm tries again.
+    this.#services.callAsHost('kv/compaction', { revision }).then(() => true, ({ code }) => code === 11)
+      .then((isDone) => { if (isDone) this.#compacted = revision; });
+  }
+
+  // For `invite` in guests.js. The fields of an error would not survive the RPC.
+  async kvorumInvite(name, seconds, terms) {
+    await (this.#started ??= this.#begin(name));
+    await this.#formed.promise;
+    if (this.#halted) return { error: { code: 14, message: this.#halted } };
+    return createInvitation((...call) => this.#services.callAsHost(...call), seconds, terms)
+      .then((key) => ({ key }), ({ code, message }) => ({ error: { code, message } }));
   }
 
   async fetch(request) {
@@ -81,12 +104,16 @@ export class Member extends DurableObject {
     }
     // The Worker lets nobody ask for this.
     if (pathname === PEER_PATH) return this.#links.accept(request);
+    const kind = SOCKET_KINDS[pathname];
+    const isMisdirected = request.headers.has(LEADER_ONLY) && this.#report?.role !== 'Leader';
+    if (kind && this.#entrance && !isMisdirected) return this.#entrance.accept(request, kind);
+    if (kind && (this.#entrance || kind !== 'console')) return new Response(null, { status: 421 });
     if (pathname === '/relay') {
       this.#consoles ??= Consoles.open(this.#host, new URL('/', request.url).href);
       return (await this.#consoles).accept(request);
     }
     const response = await this.#services.fetch(request);
-    if (!response.webSocket) response.headers.set('Kvorum-Leader', this.#leader);
+    if (!response.webSocket) response.headers.set('Kvorum-Leader', this.#report?.leader ?? '');
     return response;
   }
 
@@ -96,12 +123,14 @@ export class Member extends DurableObject {
     // Objects share a thread, but no instance of the module: what one does to its own is its own.
     const wasm = await loadMember();
     try {
+      this.#history = history(env);
       const tables = new Tables(ctx.storage).create();
       const files = new SqlFiles(tables, bytesOf(env, 'DATABASE_BYTES') ?? DATABASE_BYTES);
       const options = { ...optionsOf(env, name), files };
       const { host, services } = hostWithServices(wasm, options, (message) => this.#tell(message));
       [this.#host, this.#services] = [host, services];
       await startHost(host, wasm, files, await openSidecar(env));
+      if (admitsGuests(env)) this.#entrance = await Entrance.open(host, () => services.callAsHost('auth/status', {}));
     } catch (error) {
       this.#halt(error.message);
       // The archive may be back soon.
@@ -114,7 +143,7 @@ export class Member extends DurableObject {
   #tell(message) {
     switch (message.type) {
       case 'report':
-        this.#leader = message.report.leader ?? '';
+        this.#report = message.report;
         break;
       case 'formed':
         this.#formed.resolve();
@@ -151,6 +180,7 @@ function optionsOf(env, name) {
     // Objects share the 128 MB of their isolate.
     lowMemory: true,
     quotaBytes,
+    invitationRefusal: invitationRefusal(env),
     relay: listOf(env.RELAY),
     ...env.JOIN && { members: [name], permanent: true, ...invited(env.JOIN) },
   };

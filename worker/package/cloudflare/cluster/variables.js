@@ -1,6 +1,7 @@
 // Reads the variables of a cluster. wrangler.jsonc allows numbers and lists as well as text.
 
 import { VOTERS } from '../../generated/constants.js';
+import { historyOf } from '../../host/history.js';
 
 /**
  * The items of a variable; none if it is not set.
@@ -43,4 +44,34 @@ export function bytesOf(env, name) {
   if (!(bytes >= 1))
     throw new RangeError(`${name} is a number of bytes, and not ${JSON.stringify(env[name])}`);
   return bytes;
+}
+
+/**
+ * The reason why nobody can join at the cluster's own address, if that is so.
+ *
+ * @param {{ GUESTS?: unknown, RELAY?: unknown, JOIN?: unknown }} env
+ */
+export function invitationRefusal({ GUESTS, RELAY, JOIN }) {
+  if (RELAY || JOIN)
+    return `kvorum: these objects meet their peers at the address in ${JOIN ? 'JOIN' : 'RELAY'}: create the invitation there`;
+  if (String(GUESTS) === 'true') return undefined;
+  return 'kvorum: this cluster admits no guests: set its variable GUESTS to true';
+}
+
+/** @param {object} env */
+export const admitsGuests = (env) => !invitationRefusal(env);
+
+/**
+ * The history to keep. A replica compacts when the followed cluster does.
+ *
+ * @param {{ HISTORY?: string | number, FOLLOW?: unknown }} env
+ */
+export function history({ HISTORY, FOLLOW }) {
+  try {
+    return historyOf((!FOLLOW && (Number(HISTORY) || HISTORY)) || 'all');
+  } catch {
+    throw new RangeError(
+      `HISTORY is a time such as "24h", a number of revisions or "all", and not ${JSON.stringify(HISTORY)}`,
+    );
+  }
 }

@@ -116,7 +116,7 @@ export class Consoles {
 }
 
 // The member's end of its link to the relay, in the form of a port. Both are busy while they speak.
-class MemberPort extends EventTarget {
+export class MemberPort extends EventTarget {
   onmessage;
   #tell;
 

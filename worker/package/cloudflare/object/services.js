@@ -128,6 +128,16 @@ export class Services {
     });
   }
 
+  // A call of the object itself, which needs no login. `path` is what follows `/v3/`.
+  async callAsHost(path, request) {
+    const { code, text } = await new Promise((resolve) => {
+      this.#calls.set(++this.#last, resolve);
+      this.#host.askAsHost(CALLS, this.#last, `/v3/${path}`, JSON.stringify(request));
+    });
+    if (code !== 0) throw Object.assign(new Error(text), { code });
+    return JSON.parse(text);
+  }
+
   // A stream of watches. Gives what says something on it, and what ends it.
   open(path, hear, token) {
     this.#last += 1;
@@ -135,7 +145,7 @@ export class Services {
     this.#streams.set(session, hear);
     return {
       say: (text) => this.#host.ask(session, 0, path, text, token),
-      sayAsHost: (text) => this.#host.watchAsHost(session, text),
+      sayAsHost: (text) => this.#host.askAsHost(session, 0, path, text),
       hold: (isHeld) => this.#streams.has(session) && this.#host.hold(session, isHeld),
       end: () => this.#streams.delete(session) && this.#host.end(session),
     };

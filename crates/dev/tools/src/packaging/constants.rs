@@ -65,6 +65,10 @@ const SOURCES: &[(&str, &[Item])] = &[
         "crates/member/mvcc/src/watch/catch_up.rs",
         &[Phrase("no memory for the events of revision", "OVERSIZED")],
     ),
+    (
+        "crates/member/node/src/peers/handshake/mod.rs",
+        &[Phrase("the member has been permanently removed", "REMOVED")],
+    ),
     ("crates/member/node/src/running/quota.rs", &[Constant("RESERVE_SESSION")]),
     (
         "crates/member/node/src/running/writes.rs",

@@ -4,7 +4,7 @@
 //! ```text
 //! package.json, README.md, scripts, types   worker/package, with placeholders replaced
 //! kvorum_*_bg.wasm                          the modules, where users' builds copy them from
-//! page                                      the part of the site that is the console of a store
+//! page                                      the part of the site for consoles and guests
 //! *.cjs, *.d.cts                            the files for Node, converted for `require`
 //! joined, node/joined.js                    the files for Node, joined for a quick `import`
 //! ```
@@ -25,9 +25,8 @@ use super::{generated, link};
 use crate::compile::{self, Kind};
 use crate::{root, run};
 
-/// The beginnings of the names of those files in the site that run members or the Lab in a page.
-const NOT_OF_CONSOLE: [&str; 6] =
-    ["convert/", "kvorum_worker", "lab/", "lessons/", "sidecar/", "tabs/"];
+/// The beginnings of the names of those files in the site that neither a console nor a guest needs.
+const NOT_OF_CONSOLE: [&str; 5] = ["convert/", "lab/", "lessons/", "sidecar/", "tabs/"];
 
 /// Builds and packs the package. Returns its path.
 pub(crate) fn package(kind: Kind) -> Result<PathBuf> {

@@ -1,0 +1,107 @@
+// A page as a guest beside `connect()`, and what thirty guests cost the objects.
+
+import { cp } from 'node:fs/promises';
+import { join } from 'node:path';
+
+import { Peers, SECRETS } from '../lib/peers.mjs';
+import { scene } from '../lib/scene.mjs';
+import { startSlowLine } from '../lib/slow_line.mjs';
+import { sleep, until } from '../lib/until.mjs';
+
+const GUESTS = 30;
+const ROUND_TRIP_MS = 50;
+const LARGE = 'v'.repeat(1_000_000);
+
+/** Counts the messages that all objects receive, the peak of their sockets' queues, and their wasm memory. */
+const COUNTER = `
+const [memories, sockets] = [[], []];
+let [messages, queued] = [0, 0];
+const { accept, send } = WebSocket.prototype;
+WebSocket.prototype.accept = function () {
+  this.addEventListener('message', () => { messages += 1; this.waiting = this.bufferedAmount; });
+  sockets.push(this);
+  accept.call(this);
+};
+WebSocket.prototype.send = function (data) {
+  send.call(this, data);
+  this.waiting = this.bufferedAmount;
+  queued = Math.max(queued, sockets.reduce((sum, { waiting = 0 }) => sum + waiting, 0));
+};
+const { instantiate } = WebAssembly;
+WebAssembly.instantiate = (...args) => instantiate(...args).then((it) => (memories.push(it.exports.memory), it));
+globalThis.count = () => {
+  const counted = { messages, queued, bytes: memories.map((it) => it.buffer.byteLength) };
+  [messages, queued] = [0, 0];
+  return counted;
+};`;
+
+scene('a page as a guest, and as a client', async (stage) => {
+  stage.expects(/404/);
+  const peers = await Peers.start(stage);
+  const { dir } = peers.workerd.project;
+  await cp(join(dir, 'node_modules/kvorum'), join(dir, 'public/lib'), { recursive: true });
+  const line = await startSlowLine(stage, 10_000_000, new URL(peers.url).port, ROUND_TRIP_MS / 2);
+  const { page } = await (await stage.browser(line)).open('/version');
+  const link = (await peers.invitation()).replace(peers.url, line.url);
+  const measure = async ([url, link, token]) => {
+    const { open, connect } = await import('/lib/browser/index.js');
+    const clients = [await open({ dir: 'd', join: link }), connect(url, { token })];
+    const calls = {
+      put: (etcd) => etcd.put('k', 'v'),
+      'serializable get': (etcd) => etcd.get('k', { serializable: true }),
+      'linearizable get': (etcd) => etcd.get('k'),
+    };
+    const rows = [];
+    for (const [name, call] of Object.entries(calls)) {
+      const times = [[], []];
+      for (let n = 0; n < 82; n += 1) {
+        const begun = performance.now();
+        await call(clients[n % 2]);
+        times[n % 2].push(performance.now() - begun);
+      }
+      rows.push([name, ...times.map((all) => all.sort((a, b) => a - b)[20].toFixed(1))]);
+    }
+    return rows;
+  };
+  console.log(
+    `| median ms, with a round trip of ${ROUND_TRIP_MS} ms | guest | connect() |\n|---|---:|---:|`,
+  );
+  for (const row of await page.evaluate(measure, [line.url, link, SECRETS.TOKEN]))
+    console.log(`| ${row.join(' | ')} |`);
+});
+
+scene('thirty guests at three objects', async (stage) => {
+  const peers = await Peers.start(stage, {}, { 'counter.js': COUNTER });
+  const mb = (bytes) => (bytes / 1e6).toFixed(0);
+  async function row(name, work) {
+    await peers.order('count');
+    const begun = performance.now();
+    await work();
+    const seconds = (performance.now() - begun) / 1000;
+    const { messages, queued, bytes } = JSON.parse(await peers.order('count'));
+    const memory = [Math.max(...bytes), bytes.reduce((sum, one) => sum + one), queued].map(mb);
+    console.log(
+      `| ${[name, seconds.toFixed(0), (messages / seconds).toFixed(0), ...memory].join(' | ')} |`,
+    );
+  }
+  console.log(
+    '| | s | messages a second | MB of the largest member | MB of all wasm | MB in sockets |',
+  );
+  console.log('|---|---:|---:|---:|---:|---:|');
+  for (let n = 0; n < 40; n += 1)
+    await peers.call('kv/put', { key: btoa(`k${n}`), value: btoa(LARGE.slice(0, 100_000)) });
+  await row('no guests, 4 MB of keys', () => sleep(3000));
+  const guests = [];
+  await row(`${GUESTS} guests join at once`, () =>
+    Promise.all(
+      Array.from({ length: GUESTS }, async (_, n) => guests.push(await peers.guest(`g${n}`))),
+    ),
+  );
+  await sleep(10_000);
+  await row('they idle', () => sleep(5000));
+  await row('all receive a put of 1 MB', async () => {
+    await peers.call('kv/put', { key: btoa('large'), value: btoa(LARGE) });
+    for (const etcd of guests) await until('a read', () => etcd.get('none'));
+  });
+  console.log("| Cloudflare's limit | | 500 to 1,000 for each object | | 128 with the sockets | |");
+});

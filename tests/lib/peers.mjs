@@ -1,0 +1,156 @@
+// The Worker of docs/peers.md under workerd, from the packed tarball, and guests of its cluster.
+
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+
+import { need } from './env.mjs';
+import { pageOf } from './manual.mjs';
+import { freePorts } from './ports.mjs';
+import { Stores } from './stores.mjs';
+import { until } from './until.mjs';
+
+export const SECRETS = { TOKEN: 'the-token', TEAM_KEY: 'the-key' };
+
+/** The manual's Worker, whose objects a test can end, keep down, and wake by their alarm. */
+export const TESTED_WORKER = `
+import worker, { Member as Inner } from './worker.js';
+const down = new Set();
+export class Member extends Inner {
+  constructor(ctx, env) {
+    if (down.has(ctx.id.toString())) throw new Error('a test keeps it down');
+    super(ctx, env);
+  }
+  async fetch(request) {
+    const order = request.headers.get('Test');
+    if (order === 'down') down.add(this.ctx.id.toString());
+    if (order === 'alarm') await this.alarm();
+    else if (order === 'count') return Response.json(globalThis.count());
+    else if (order) this.ctx.abort('a test ends it');
+    return super.fetch(request);
+  }
+}
+export default { fetch(request, env) {
+  if (request.headers.get('Test') !== 'up') return worker.fetch(request, env);
+  down.clear();
+  return new Response();
+} };`;
+
+/** Calls the cluster at an address, with its token. */
+export class Operator {
+  constructor(url, token = SECRETS.TOKEN) {
+    Object.assign(this, { url, token });
+  }
+
+  post(path, body, member, headers) {
+    return fetch(`${this.url}/v3/${path}`, {
+      method: 'POST',
+      body: JSON.stringify(body),
+      headers: {
+        Authorization: `Bearer ${this.token}`,
+        ...(member && { 'Kvorum-Member': member }),
+        ...headers,
+      },
+    });
+  }
+
+  async call(path, body = {}, member = undefined) {
+    const response = await this.post(path, body, member);
+    const answer = await response.json();
+    if (!response.ok) throw new Error(answer.message);
+    return answer;
+  }
+
+  /** `order` is `abort`, `down`, `up`, `alarm` or `count`. */
+  async order(order, member) {
+    return (await this.post('maintenance/status', {}, member, { Test: order })).text();
+  }
+
+  async members() {
+    const list = () => this.call('cluster/member/list', { linearizable: true });
+    return (await until('the members', list)).members;
+  }
+
+  leader() {
+    return until('a leader', async () => {
+      const { leader } = await this.call('maintenance/status');
+      return (await this.members()).find(({ ID }) => ID === leader).name;
+    });
+  }
+
+  /** Waits until all objects vote, and so one of them may fail. */
+  async formed() {
+    for (const name of ['1', '2', '3']) {
+      const read = () => this.call('kv/range', { key: 'AA==' }, name);
+      await until(`object ${name}`, read, 120_000);
+    }
+  }
+
+  async remove(name) {
+    const { ID } = (await this.members()).find((member) => member.name === name);
+    await until(`the removal of ${name}`, async () => {
+      await this.call('cluster/member/remove', { ID }).catch(() => {});
+      return (await this.members()).every((member) => member.ID !== ID);
+    });
+  }
+
+  /** The distinct hashes of the objects and of these clients' members, at the current revision. */
+  async hashes(clients) {
+    const read = () => this.call('kv/range', { key: 'AA==' });
+    const { revision } = (await until('a revision', read)).header;
+    const objects = ['1', '2', '3'].map((name) => ({ call: (...it) => this.call(...it, name) }));
+    const hashOf = (one) => until('a hash', () => one.call('maintenance/hashkv', { revision }));
+    const answers = await Promise.all([...objects, ...clients].map(hashOf));
+    return new Set(answers.map(({ hash }) => hash));
+  }
+}
+
+export class Peers extends Operator {
+  static async start(stage, vars = {}, files = {}) {
+    const [worker] = (await pageOf('peers.md')).match(/\/\/ worker\.js\n.*?(?=```)/s);
+    const workerd = await Stores.start(stage, {
+      main: Object.keys(files).map((name) => `import '${name}';`) + TESTED_WORKER,
+      files: {
+        ...files,
+        'worker.js': worker,
+        'kvorum/cloudflare/cluster': `export * from '/node_modules/kvorum/cloudflare/cluster/index.js';
+          export { default } from '/node_modules/kvorum/cloudflare/cluster/index.js';`,
+      },
+      classes: { MEMBER: 'Member' },
+      vars: { ...SECRETS, GUESTS: true, ...vars },
+    });
+    const peers = Object.assign(new Peers(workerd.url), { stage, workerd, kvorum: workerd.kvorum });
+    await peers.formed();
+    return peers;
+  }
+
+  invitation = () =>
+    until('an invitation', async () => {
+      const headers = { 'Team-Key': SECRETS.TEAM_KEY };
+      const response = await fetch(`${this.url}/invitation`, { headers });
+      if (!response.ok) throw new Error(this.workerd.log.slice(-1000));
+      return response.text();
+    });
+
+  /** Opens a guest in this process, in the directory of its name. */
+  async guest(name, options) {
+    const dir = join(this.stage.dir, name);
+    const etcd = await this.kvorum.open({ name, dir, join: this.invitation, ...options });
+    this.stage.others.unshift({ end: () => etcd.close() });
+    return etcd;
+  }
+
+  /** A `kvorum server` that joins by a link. */
+  async server(name, link) {
+    const [url, peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
+    const dir = join(this.stage.dir, name);
+    const urls = ['--listen-client-urls', url, '--advertise-client-urls', url];
+    const flags = ['--name', name, '--data-dir', dir, '--join', link, '--listen-peer-urls', peer];
+    const child = spawn(need('KVORUM_BIN'), ['server', ...flags, ...urls]);
+    const ended = once(child, 'close');
+    const server = { name, url, dir, log: '', ended, kill: () => (child.kill('SIGKILL'), ended) };
+    child.stderr.on('data', (text) => (server.log += text));
+    this.stage.members.push(server);
+    return server;
+  }
+}

@@ -1,0 +1,71 @@
+// The Worker's part in admitting guests: it creates invitations, and finds an object for each socket.
+
+import { Code, EtcdError } from '../../client/error.js';
+import { invitationLink } from '../../client/invitation.js';
+import { checkOptions, shown } from '../../client/options.js';
+import { ask, stubOf } from './links.js';
+import { invitationRefusal, objects } from './variables.js';
+
+/** The path of a socket without `TOKEN`. An object of an earlier release has no relay there. */
+export const GUEST_PATH = '/guest';
+/** With this header, only the leader takes the socket. Its guests cost the fewest messages. */
+export const LEADER_ONLY = 'Kvorum-Leader-Only';
+const SOCKET_MS = 2500;
+
+/** @type {string | undefined} The object that has answered last. */
+let preferred;
+
+/** @param {any} env */
+const candidates = (env) =>
+  objects(env).sort((one, other) => Number(other === preferred) - Number(one === preferred));
+
+/** @type {typeof import('./index.js').invite} */
+export async function invite(request, env, options = {}) {
+  checkOptions('invite', options, ['uses', 'seconds', 'votes']);
+  const { uses = 1, seconds = 300, votes = false } = options;
+  for (const [name, value] of Object.entries({ uses, seconds })) {
+    if (!(Number.isInteger(value) && value >= 1 && value < 2 ** 31))
+      throw new RangeError(`${name} is a whole number, at least 1, and not ${shown(value)}`);
+  }
+  if (typeof votes !== 'boolean')
+    throw new TypeError(`votes is true or false, and not ${shown(votes)}`);
+  const refusal = env.TOKEN
+    ? invitationRefusal(env)
+    : 'kvorum: without the secret TOKEN, the cluster is open to everybody: set it first';
+  if (refusal) throw new EtcdError(Code.FailedPrecondition, refusal);
+  let failure;
+  for (const name of candidates(env)) {
+    try {
+      const terms = { uses, isLearner: !votes, votes };
+      const { key, error } = await stubOf(env, name).kvorumInvite(name, seconds, terms);
+      if (key) return invitationLink(new URL('/', request.url), key);
+      failure = new EtcdError(error.code, error.message);
+      if (error.code !== Code.Unavailable) break;
+    } catch (error) {
+      failure = new EtcdError(Code.Unavailable, `kvorum: member ${name} has just ended: ${error}`);
+    }
+  }
+  throw failure;
+}
+
+/** Passes on a socket that has no `TOKEN`, without its headers. @param {Request} request @param {any} env */
+export async function routeGuest({ headers, url }, env) {
+  const inner = new URL(GUEST_PATH + new URL(url).search, url);
+  const given = { Upgrade: 'websocket', 'CF-Connecting-IP': headers.get('CF-Connecting-IP') ?? '' };
+  const names = new Set(candidates(env));
+  for (const more of [{ [LEADER_ONLY]: '1' }, {}]) {
+    for (const name of names) {
+      const response = await Promise.race([
+        ask(env, name, inner, { headers: { ...given, ...more } }).catch(() => {}),
+        new Promise((resolve) => setTimeout(resolve, SOCKET_MS)),
+      ]);
+      if (response?.webSocket) {
+        preferred = name;
+        return response;
+      }
+      if (response) await response.body?.cancel();
+      else names.delete(name);
+    }
+  }
+  return new Response('try again\n', { status: 503 });
+}
