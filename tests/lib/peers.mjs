@@ -128,7 +128,7 @@ export class Peers extends Operator {
     until('an invitation', async () => {
       const headers = { 'Team-Key': SECRETS.TEAM_KEY };
       const response = await fetch(`${this.url}/invitation`, { headers });
-      if (!response.ok) throw new Error(this.workerd.log.slice(-1000));
+      if (!response.ok) throw new Error(await response.text());
       return response.text();
     });
 

@@ -21,7 +21,7 @@ function deliver(socket, packet, isInBurst) {
 
 /**
  * Starts a proxy for a port on loopback. Its `bytesPerSecond` can change at any time. With `up.burstMs`,
- * the packets of that time arrive together.
+ * the packets of that time arrive together. With `down.drops`, no answer arrives.
  */
 export async function startSlowLine(stage, bytesPerSecond, port, delayMs = DELAY_MS) {
   port ??= (await freePorts(1))[0];
@@ -32,6 +32,7 @@ export async function startSlowLine(stage, bytesPerSecond, port, delayMs = DELAY
   async function carry(from, to, way) {
     let arrived;
     for await (const data of from) {
+      if (way.drops) continue;
       for (let at = 0; at < data.length; at += PACKET_BYTES) {
         const packet = data.subarray(at, at + PACKET_BYTES);
         const now = performance.now();

@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 
 import { SharedDirectory } from '../../worker/package/browser/sharing/shared-directory.js';
+import { paced } from '../../worker/package/host/guest.js';
 import { untilServed } from '../../worker/package/host/joining.js';
 import { ctl } from '../lib/etcdctl.mjs';
 import { Project } from '../lib/package.mjs';
@@ -93,4 +94,15 @@ test('a tab waits for the join of its directory until it is cancelled', async ()
   assert.ok(knocks >= 200, 'a client that has given up stops knocking');
   cancel.abort(new Error('enough'));
   await assert.rejects(opened, /enough/);
+});
+
+test('a function join that fails is asked ever less often', async () => {
+  const asked = [];
+  let second = 0;
+  const join = paced(
+    () => Promise.reject(new Error(asked.push(second))),
+    () => 1000 * second,
+  );
+  for (; second < 100; second += 1) await assert.rejects(join());
+  assert.deepEqual(asked, [0, 1, 5, 21, 81]);
 });

@@ -9,6 +9,7 @@ import { CloseCode } from '../../worker/package/generated/constants.js';
 import { ctl } from '../lib/etcdctl.mjs';
 import { Peers, SECRETS } from '../lib/peers.mjs';
 import { HUB_GONE, scene } from '../lib/scene.mjs';
+import { startSlowLine } from '../lib/slow_line.mjs';
 import { WebSocket } from '../lib/stores.mjs';
 import { until } from '../lib/until.mjs';
 
@@ -261,6 +262,26 @@ scene(
     const again = await browser.open('/kvorum/');
     await again.row('from', 'a student');
     await again.member(await peers.leader(), { role: 'leader' });
+  },
+  LONG,
+);
+
+scene(
+  'a guest whose leave has had no answer does not come back',
+  async (stage) => {
+    const peers = await Peers.start(stage);
+    const line = await startSlowLine(stage, 1e7, new URL(peers.url).port, 0);
+    const link = async () => (await peers.invitation()).replace(peers.url, line.url);
+    const etcd = await peers.guest('ann', { join: link });
+    line.down.drops = true;
+    await assert.rejects(peers.kvorum.leave(etcd));
+    line.down.drops = false;
+    await until(
+      'the copy to go',
+      async () => !(await readdir(join(stage.dir, 'ann'))).includes('ann'),
+    );
+    await assert.rejects(etcd.get('k'), /permanently removed/);
+    assert.equal((await peers.members()).length, 3);
   },
   LONG,
 );

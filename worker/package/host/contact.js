@@ -30,8 +30,8 @@ const TICK_MS = 1000;
 const GRACE_TICKS = 5;
 /** A start fails after so many ticks without a socket, … */
 const NO_SOCKET_TICKS = 8;
-/** … or so many without a leader. A server may have to wait 5 s for its admission. */
-const NO_LEADER_TICKS = 20;
+/** … or without a frame. Those who join together have to wait for each other. */
+const SILENT_TICKS = 10;
 /** Clients number their sessions from 1. */
 const SESSION = 2 ** 48;
 
@@ -53,12 +53,11 @@ export class Contact {
   #probing;
   /** @type {string | undefined} The view of the last probe that has ended. */
   #probed;
-  #ticks = { all: 0, noSocket: 0, noLeader: 0 };
+  #ticks = { all: 0, noSocket: 0, noLeader: 0, silent: 0 };
   /** @type {string | undefined} */
   #offline;
   #told = '';
-  /** The most steps of its first connection that the member has made: its admission, and each peer. */
-  #steps = 0;
+  #frames = 0;
 
   /**
    * @param {import('./host.js').Host} host
@@ -103,7 +102,9 @@ export class Contact {
   #tick() {
     if (!this.#report) return;
     const { all, noSocket, noLeader } = this.#ticks;
-    this.#ticks = { all: all + 1, noSocket: noSocket + 1, noLeader: noLeader + 1 };
+    const silent = this.#frames === this.#host.frames ? this.#ticks.silent + 1 : 0;
+    this.#ticks = { all: all + 1, noSocket: noSocket + 1, noLeader: noLeader + 1, silent };
+    this.#frames = this.#host.frames;
     this.#told = '';
     this.#update(!this.#isConnected);
   }
@@ -127,9 +128,6 @@ export class Contact {
     const lacksQuorum = !this.#isConnected && 2 * missing.length >= voters.length;
     const isReached = seesLeader && !(this.#hasEverConnected && lacksQuorum);
     if (isReached) [this.#ticks.noLeader, this.#closeCode] = [0, undefined];
-    const steps = Number(Boolean(raft)) + peers.filter(({ link }) => link === 'Up').length;
-    if (steps > this.#steps && !this.#hasEverConnected && !this.#offline)
-      [this.#steps, this.#ticks.noLeader] = [steps, 0];
     const isTurnedAway = this.#closeCode === CloseCode.Uninvited;
     if (isReached || (this.#hasSocket && !isTurnedAway)) this.#ticks.noSocket = 0;
     const { all, noSocket, noLeader } = this.#ticks;
@@ -142,7 +140,8 @@ export class Contact {
     const status = {
       isConnected: this.#isConnected,
       mayOpenCopy: Boolean(raft && applied >= commit && (cause || all >= GRACE_TICKS)),
-      isHopeless: noSocket >= NO_SOCKET_TICKS || noLeader >= NO_LEADER_TICKS,
+      isHopeless:
+        noSocket >= NO_SOCKET_TICKS || Math.min(noLeader, this.#ticks.silent) >= SILENT_TICKS,
       isUninvited: raft ? isTurnedAway && noLeader >= 3 : !this.#options.invitation,
       cause,
       refusal: role.Refused,

@@ -26,12 +26,13 @@ import { LEAVE } from './leave.js';
  * @typedef {(options: object, ready: (cluster: Cluster) => Promise<void>) => Promise<Cluster>} Start
  */
 
-/** The pauses between attempts to come back after a removal double within these bounds. */
+/** The pauses between attempts to come back after a removal grow within these bounds. */
 const [FIRST_PAUSE_MS, LAST_PAUSE_MS] = [1000, 60_000];
 /** A member saves its commit index after two quiet ticks. Offline, it serves only up to there. */
 const SAVE_MS = 300;
 /** How long a member that has asked to leave waits for the news of its removal. */
 const REMOVAL_MS = 100;
+const LINK = /[#&?]join=/;
 const UNINVITED = 'kvorum: this member needs an invitation';
 
 /** @param {any} error */
@@ -42,9 +43,32 @@ const refusalError = (reason) =>
   new EtcdError(
     Code.Aborted,
     reason.includes(REMOVED)
-      ? `kvorum: ${REMOVED} from the cluster. To join as a new member, open it with a new invitation`
-      : `kvorum: this member is refused: ${reason}`,
+      ? `kvorum: ${REMOVED} from the cluster. To join as a new member, open it with a new invitation, or with an empty directory`
+      : `kvorum: this member is refused: ${reason.replace(/directory$/, '$& (in a page, by deleteDirectory)')}`,
   );
+
+/**
+ * Wraps the function `join` of one client. After a failure it repeats that error for a growing time,
+ * because the function may ask its user, and a shared directory tries a failed start again.
+ *
+ * @param {import('../index.js').JoinedOptions['join']} join
+ */
+export function paced(join, now = REAL_TIME.now) {
+  if (typeof join !== 'function') return join;
+  /** @type {Promise<string>} */
+  let answer;
+  let [pauseMs, pausedUntil] = [0, 0];
+  const fail = () => {
+    pauseMs = Math.min(4 * pauseMs || FIRST_PAUSE_MS, LAST_PAUSE_MS);
+    pausedUntil = now() + pauseMs;
+  };
+  return () => {
+    if (now() < pausedUntil) return answer;
+    answer = Promise.resolve().then(join);
+    answer.then((link) => (LINK.test(link) ? (pauseMs = 0) : fail()), fail);
+    return answer;
+  };
+}
 
 /** @implements {Way} */
 export class Guest {
@@ -69,6 +93,8 @@ export class Guest {
   /** @type {Promise<object> | undefined} */
   #leaving;
   #wasRemoved = false;
+  /** Whether a request to leave was sent. It may take effect although its call has failed. */
+  #hasAskedToLeave = false;
   #holds = 0;
   /** @type {(() => void) | undefined} */
   #release;
@@ -160,7 +186,7 @@ export class Guest {
       const text = `kvorum: this member needs an invitation, and the function join has failed: ${cause?.message ?? cause}`;
       throw new EtcdError(Code.Unavailable, text, /** @type {any} */ ({ cause }));
     });
-    if (!/[#&?]join=/.test(link))
+    if (!LINK.test(link))
       throw new TypeError(
         `the function join has returned no invitation link, but ${shown(link).slice(0, 100)}`,
       );
@@ -235,12 +261,13 @@ export class Guest {
     const { signal } = this.#closed;
     this.#wasRemoved = isRemoval(error);
     const comesBack =
-      this.#canAsk && !this.#leaving && (this.#wasRemoved || error.message === UNINVITED);
+      this.#canAsk && !this.#hasAskedToLeave && (this.#wasRemoved || error.message === UNINVITED);
     const away = (/** @type {string} */ why) =>
       new EtcdError(Code.Unavailable, `${OFFLINE}: it was removed, and ${why}`);
     await this.#stop(comesBack ? away('is joining again') : error);
     if (this.#wasRemoved) await this.#directory?.forgetCopy().catch(() => {});
-    if (!comesBack) return this.#leaving ? undefined : this.onended?.(error.message);
+    if (this.#wasRemoved && this.#hasAskedToLeave) return this.#directory?.wipe().catch(() => {});
+    if (!comesBack) return this.onended?.(error.message);
     for (let ms = FIRST_PAUSE_MS; !signal.aborted; ms = Math.min(2 * ms, LAST_PAUSE_MS)) {
       try {
         return await this.join({ signal }, true);
@@ -253,12 +280,11 @@ export class Guest {
   }
 
   async #leave() {
-    // `#leaving` is set from here on.
-    await undefined;
     this.hold(1);
     try {
       if (this.#status?.cause) throw new EtcdError(Code.Unavailable, this.#status.cause);
       if (!this.#cluster) throw this.#error;
+      this.#hasAskedToLeave = true;
       await this.#cluster.call(LEAVE, {});
     } catch (error) {
       await sleep(REMOVAL_MS, REAL_TIME);

@@ -307,6 +307,7 @@ export class Host {
   #wakesAt = 0; // when the timer of the next tick is due
   // Between the links and the member, while somebody plays with it: see stage.js.
   stage = null;
+  frames = 0; // that have arrived
   onsocket; // is told whether a link is open, and its close code
   #held = null; // what waits while the member is frozen
   #isInCall = false; // whether the module is running
@@ -428,6 +429,7 @@ export class Host {
     const enter = (what, ...told) =>
       this.#enter(what, (m) => m[what](this.#now(), number, ...told));
     const tell = (what, ...told) => {
+      if (what === 'frame') this.frames += 1;
       if (what === 'frame' && this.stage) this.stage.in(told[0], () => enter(what, ...told));
       else enter(what, ...told);
       if (what === 'linkUp' || what === 'linkDown') this.onsocket?.(what === 'linkUp', told[0]);

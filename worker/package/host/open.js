@@ -8,7 +8,7 @@ import { Client } from '../client/client.js';
 import { SteadyClock } from './clock.js';
 import { Cluster } from './cluster.js';
 import { Code } from '../client/error.js';
-import { Guest } from './guest.js';
+import { Guest, paced } from './guest.js';
 import { joinOptions, untilServed } from './joining.js';
 import { allowLeaving } from './leave.js';
 import { loggedIn } from '../client/login.js';
@@ -58,9 +58,10 @@ export const opener = (platform) => async function open(options = {}) {
   try {
     let chosen;
     const choose = async () => (chosen = await members(platform, options));
+    const asGuest = { dir, offline: options.offline, join: paced(options.join) };
     const run = (names, parts) => {
       const begin = (...more) => start({ ...platform, ...parts }, options, names, ...more);
-      return options.join ? new Guest(platform, options, names[0], begin).join(joining) : begin();
+      return options.join ? new Guest(platform, asGuest, names[0], begin).join(joining) : begin();
     };
     const isShared = dir !== undefined && platform.share;
     const way = await (isShared ? platform.share(options, choose, run) : run(await choose()));
