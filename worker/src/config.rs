@@ -16,16 +16,8 @@ const LOW_CACHE_BYTES: f64 = 2.0 * 1024.0 * 1024.0;
 /// The default for the host's memory. An answer of a quarter of it still fits into a JavaScript
 /// string.
 const HOST_BYTES: f64 = 1024.0 * 1024.0 * 1024.0;
-/// The size of the log's segments for a member with little memory, and for one that sleeps.
+/// The size of the log's segments for a member with little memory.
 const LOW_SEGMENT_BYTES: u64 = 4 * 1024 * 1024;
-const SLEEPING_SEGMENT_BYTES: u64 = 64 * 1024;
-/// The log of a member with small files: its segments, the steps in which they grow, and the bytes
-/// of uncommitted puts. A segment with its reserve stays within the MiB that Chromium books for it.
-const SMALL_SEGMENT_BYTES: u64 = 480 * 1024;
-const SMALL_GROWTH_BYTES: u64 = 128 * 1024;
-const SMALL_LOG_BYTES: usize = 192 * 1024;
-/// The size above which a sleeping member with small files shrinks a mostly free store file.
-const SMALL_REWRITE_BYTES: u64 = 12 * 1024 * 1024;
 
 #[wasm_bindgen]
 extern "C" {
@@ -174,18 +166,14 @@ impl Options {
             _ => StorageLimits { requests: self.requests(), ..StorageLimits::WORKER },
         };
         limits.quota_bytes = self.quota().map_or(limits.quota_bytes, |bytes| bytes as u64);
-        if self.sleeps() == Some(true) || self.has_small_files() {
+        if self.sleeps() == Some(true) {
             // No follower will ask for entries.
             limits.keep_entries = 0;
         }
         if self.has_small_files() {
-            limits.log_bytes = SMALL_LOG_BYTES;
+            limits = limits.with_small_log();
         }
-        if self.has_small_store() {
-            limits.flush_bytes = StorageLimits::LOW_MEMORY.flush_bytes;
-            limits.rewrite_bytes = SMALL_REWRITE_BYTES;
-        }
-        limits
+        if self.has_small_store() { limits.with_small_store() } else { limits }
     }
 
     pub(crate) fn has_small_files(&self) -> bool {
@@ -207,21 +195,8 @@ impl Options {
         let log_id = config.incarnation.0 as u64 ^ config.nonce;
         let usual = LogOptions::new(log_id, config.limits.log_reserve_bytes());
         match (self.sleeps(), self.low_memory()) {
-            _ if self.has_small_files() => LogOptions {
-                preallocate: SMALL_GROWTH_BYTES,
-                // The uncommitted puts and their margins. `Member::reserve_for` adds one request.
-                reserve: (SMALL_LOG_BYTES + SMALL_LOG_BYTES / 2) as u64,
-                segment_bytes: SMALL_SEGMENT_BYTES,
-                log_id,
-            },
-            // A start reads all segments, and their reserve too. So the log of a sleeping member
-            // has none, and its host has to keep space for it.
-            (Some(true), _) => LogOptions {
-                preallocate: SLEEPING_SEGMENT_BYTES / 2,
-                reserve: 0,
-                segment_bytes: SLEEPING_SEGMENT_BYTES,
-                log_id,
-            },
+            _ if self.has_small_files() => LogOptions::small(log_id, config.limits.log_bytes),
+            (Some(true), _) => LogOptions::sleeping(log_id),
             (_, Some(true)) => LogOptions { segment_bytes: LOW_SEGMENT_BYTES, ..usual },
             _ => usual,
         }

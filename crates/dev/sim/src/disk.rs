@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use storage::{
-    Crash, Directory as _, Fault, Faults, FaultyDirectory, LogOptions, MemDirectory, Opened,
-    StoreWorkerOptions,
+    Crash, Directory as _, Fault, Faults, FaultyDirectory, File as _, LogOptions, MemDirectory,
+    Opened, StoreWorkerOptions,
 };
 
 /// Small sizes, so that a disk takes little memory, and files often grow and become full.
@@ -20,6 +20,15 @@ const STORE_WORKER: StoreWorkerOptions = StoreWorkerOptions {
     resumes_copy: false,
 };
 
+/// How a host keeps its files.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Files {
+    pub(crate) log: LogOptions,
+    pub(crate) store: StoreWorkerOptions,
+    /// Whether the host can tell how much of its disk is free.
+    pub(crate) is_measured: bool,
+}
+
 pub(crate) type DiskDirectory = FaultyDirectory<MemDirectory>;
 
 /// The contents of a directory, by file name.
@@ -31,6 +40,7 @@ pub struct Disk {
     directory: DiskDirectory,
     /// The faults that [`Self::clear_faults`] does not clear.
     permanent_faults: Faults,
+    pub(crate) files: Files,
 }
 
 impl Disk {
@@ -41,7 +51,8 @@ impl Disk {
         let permanent_faults = Faults { lies, ..Faults::default() };
         let directory =
             FaultyDirectory::new(MemDirectory::with_files(image), permanent_faults.clone());
-        Self { directory, permanent_faults }
+        let files = Files { log: LOG, store: STORE_WORKER, is_measured: true };
+        Self { directory, permanent_faults, files }
     }
 
     /// A copy of the directory's files, including unsynced data.
@@ -75,9 +86,22 @@ impl Disk {
         self.directory.set_capacity(Some(used as u64 + free_bytes));
     }
 
-    /// The free bytes, if the size of the disk is limited.
+    /// Sets [`Faults::capacity`] and [`Faults::rounds_up`].
+    pub(crate) fn set_size(&self, bytes: u64, rounds_up: bool) {
+        self.directory.set(Faults { capacity: Some(bytes), rounds_up, ..Faults::default() });
+    }
+
+    /// The size of each file.
+    pub(crate) fn sizes(&self) -> BTreeMap<String, u64> {
+        let size = |name: &str| self.directory.inner().file(name)?.len().ok();
+        let names = self.directory.names().into_iter().flatten();
+        names.filter_map(|name| size(&name).map(|size| (name, size))).collect()
+    }
+
+    /// The free bytes, if the size of the disk is limited, and the host can measure it.
     pub(crate) fn free_bytes(&self) -> Option<u64> {
-        Some(self.directory.faults().capacity?.saturating_sub(self.directory.used()))
+        let capacity = self.directory.faults().capacity.filter(|_| self.files.is_measured)?;
+        Some(capacity.saturating_sub(self.directory.used()))
     }
 
     /// Sets whether the disk reports syncs that it has not done.
@@ -111,8 +135,8 @@ impl Disk {
 
     /// Opens the log and the store, and recovers their contents.
     pub(crate) fn open(&self, log_id: u64, sleeps: bool) -> Result<Opened<DiskDirectory>, String> {
-        let log = LogOptions { log_id, ..LOG };
-        let store = StoreWorkerOptions { resumes_copy: sleeps, ..STORE_WORKER };
+        let log = LogOptions { log_id, ..self.files.log };
+        let store = StoreWorkerOptions { resumes_copy: sleeps, ..self.files.store };
         let opened = Opened::open(self.directory.clone(), log, store, node::generation);
         opened.map_err(|error| error.to_string())
     }

@@ -35,6 +35,7 @@ pub mod script;
 pub mod slow_lines;
 pub mod trace;
 pub mod truth;
+pub mod upkeep;
 mod users;
 pub mod vopr;
 mod wiretap;

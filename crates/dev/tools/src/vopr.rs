@@ -26,6 +26,9 @@ pub(crate) struct Options {
     /// Simulate a member that catches up behind a slow line.
     #[arg(long, conflicts_with_all = ["operator", "impostors"])]
     slow_lines: bool,
+    /// Simulate a single member whose disk or quota fills up.
+    #[arg(long, conflicts_with_all = ["operator", "impostors", "slow_lines"])]
+    upkeep: bool,
     /// Inject known bugs (mutants), and check that the simulator detects each. With a word, inject
     /// only those whose name contains it.
     #[arg(long, value_name = "WORD", num_args = 0..=1, default_missing_value = "")]
@@ -57,6 +60,9 @@ pub(crate) fn vopr(options: &Options) -> Result<ExitCode> {
     }
     if options.slow_lines {
         args.insert(0, "slow-lines".into());
+    }
+    if options.upkeep {
+        args.insert(0, "upkeep".into());
     }
     let mut vopr = run::command(compile::program("vopr")?);
     let status = vopr.args(args).status().context("cannot start the simulator")?;

@@ -136,9 +136,8 @@ where
     D: Directory + Clone,
     D::File: Send + Sync + 'static,
 {
-    let mut log = LogOptions::new(log_id, limits.log_reserve_bytes());
-    // Smaller segments on a small disk, but not so small that they are mostly reserve.
-    log.segment_bytes = log.segment_bytes.min(log.reserve.max(limits.flush_bytes as u64));
+    let log =
+        LogOptions::new(log_id, limits.log_reserve_bytes()).for_flushes_of(limits.flush_bytes);
     let store_worker = StoreWorkerOptions {
         cache_bytes,
         step_rows: STEP_ROWS,

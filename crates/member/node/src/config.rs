@@ -274,6 +274,18 @@ impl StorageLimits {
         ..Self::WORKER
     };
 
+    /// The limits for a member without peers that saves disk space in its log.
+    #[must_use]
+    pub const fn with_small_log(self) -> Self {
+        Self { keep_entries: 0, log_bytes: 192 * 1024, ..self }
+    }
+
+    /// The limits for a sleeping member that saves disk space in its store.
+    #[must_use]
+    pub const fn with_small_store(self) -> Self {
+        Self { flush_bytes: Self::LOW_MEMORY.flush_bytes, rewrite_bytes: 12 * 1024 * 1024, ..self }
+    }
+
     /// The limits for a disk on which the member can have `bytes`, `store_bytes` of them already in
     /// the store's file. On a small one, the log and the reserve must leave space for the store.
     #[must_use]

@@ -29,6 +29,9 @@ pub struct Faults {
     pub calls: BTreeMap<u64, Fault>,
     /// The size of the disk: all files together cannot grow beyond it.
     pub capacity: Option<u64>,
+    /// Whether a file grows only if its size fits when rounded up to a power of two, and to at
+    /// least a MiB, as in Chromium.
+    pub rounds_up: bool,
     /// Whether all syncs return success and do nothing.
     pub lies: bool,
 }
@@ -199,7 +202,8 @@ impl<F: File> Faulty<F> {
         let call = state.calls;
         state.calls += 1;
         let old = state.lengths.get(&self.name).copied().unwrap_or_default();
-        let grown = state.used() - old + old.max(length);
+        let rounded = || length.max(1 << 20).next_power_of_two();
+        let grown = state.used() - old + if state.faults.rounds_up { rounded() } else { length };
         if length > old && state.faults.capacity.is_some_and(|capacity| grown > capacity) {
             return Err(full());
         }

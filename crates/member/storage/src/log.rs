@@ -58,6 +58,27 @@ impl LogOptions {
     pub fn new(log_id: u64, reserve: u64) -> Self {
         Self { log_id, preallocate: 1024 * 1024, reserve, segment_bytes: 16 * 1024 * 1024 }
     }
+
+    /// The options that save disk space, for `put_bytes` of uncommitted puts. The host widens the
+    /// reserve by its largest request. A segment stays within the MiB that Chromium books for it.
+    #[must_use]
+    pub fn small(log_id: u64, put_bytes: usize) -> Self {
+        let reserve = (put_bytes + put_bytes / 2) as u64;
+        Self { log_id, preallocate: 128 * 1024, reserve, segment_bytes: 480 * 1024 }
+    }
+
+    /// The options for a member that starts often. A start reads all segments, and their reserve
+    /// too. So this log has none, and its host has to keep space for it.
+    #[must_use]
+    pub fn sleeping(log_id: u64) -> Self {
+        Self { log_id, preallocate: 32 * 1024, reserve: 0, segment_bytes: 64 * 1024 }
+    }
+
+    /// Makes segments as small as flushes, but not so small that they are mostly reserve.
+    #[must_use]
+    pub fn for_flushes_of(self, bytes: usize) -> Self {
+        Self { segment_bytes: self.segment_bytes.min(self.reserve.max(bytes as u64)), ..self }
+    }
 }
 
 /// The unit in which file systems usually allocate space.

@@ -8,6 +8,7 @@
 //!  vopr operator …                one of the three above, with an operator: see `sim::operator`
 //!  vopr impostors …               likewise, with a hostile relay: see `sim::impostors`
 //!  vopr slow-lines …              likewise, with a slow line: see `sim::slow_lines`
+//!  vopr upkeep …                  likewise, with a store that fills up: see `sim::upkeep`
 //!  vopr mutants [WORD]            checks that each mutant with WORD in its name is detected
 //!  vopr notice NAME within N      in a build with the mutant NAME: checks that N runs detect it
 //!              [by WORDS]         … by a failure that has these words, and not by any violation
@@ -61,6 +62,7 @@ enum Simulator {
     Operator,
     Impostors,
     SlowLines,
+    Upkeep,
 }
 
 impl Simulator {
@@ -69,6 +71,7 @@ impl Simulator {
             Self::Faults(fault) => simulate_with(seed, fault, show),
             Self::Operator => sim::operator::simulate(seed, show),
             Self::SlowLines => sim::slow_lines::simulate(seed, show),
+            Self::Upkeep => sim::upkeep::simulate(seed, show),
             Self::Impostors => sim::impostors::simulate(seed, show),
         }
     }
@@ -82,6 +85,7 @@ fn main() -> ExitCode {
         ["operator", rest @ ..] => (Simulator::Operator, rest),
         ["impostors", rest @ ..] => (Simulator::Impostors, rest),
         ["slow-lines", rest @ ..] => (Simulator::SlowLines, rest),
+        ["upkeep", rest @ ..] => (Simulator::Upkeep, rest),
         all => (Simulator::Faults(None), all),
     };
     let (arg_strs, first) = match arg_strs {
@@ -119,7 +123,7 @@ fn main() -> ExitCode {
     }
     .unwrap_or_else(|| {
         eprintln!(
-            "vopr [operator|impostors|slow-lines] one SEED [of NAME] | minutes N from SEED \
+            "vopr [operator|impostors|slow-lines|upkeep] one SEED [of NAME] | minutes N from SEED \
              | runs N from SEED | mutants [WORD] | notice NAME within N [by WORDS] [first SEED]"
         );
         ExitCode::FAILURE
@@ -136,6 +140,7 @@ fn run_one(seed: u64, simulator: Simulator) -> ExitCode {
         Simulator::Operator => (simulator.simulate(seed, &[Kind::Role]), " --operator"),
         Simulator::Impostors => (simulator.simulate(seed, &KINDS), " --impostors"),
         Simulator::SlowLines => (simulator.simulate(seed, &KINDS), " --slow-lines"),
+        Simulator::Upkeep => (simulator.simulate(seed, &[Kind::Job, Kind::Role]), " --upkeep"),
     };
     let lines = std::env::var("KVORUM_TRACE_LINES").ok().and_then(|lines| lines.parse().ok());
     let lines = lines.unwrap_or(TAIL_LINES).min(outcome.trace.len());

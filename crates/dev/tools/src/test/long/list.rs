@@ -80,6 +80,13 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         round: Round::Simulator(&["slow-lines"]),
     },
     LongTest {
+        name: "upkeep",
+        about: "simulated stores that fill their disk or quota, and are freed",
+        unit: "runs",
+        covers: SIMULATED,
+        round: Round::Simulator(&["upkeep"]),
+    },
+    LongTest {
         name: "upgrade",
         about: "clusters of the last three releases are upgraded one member at a time",
         unit: "tests",

@@ -1,0 +1,240 @@
+//! Simulates the upkeep of a single member, with the settings of real hosts and values of real
+//! sizes. A deletion must succeed in a full store, the store must then take writes again, no
+//! acknowledged value may be lost, and rewrites must not grow the files without bounds.
+
+mod plan;
+
+use std::collections::BTreeMap;
+
+use api::kv::{CompactionRequest, DeleteRangeRequest, PutRequest, RangeRequest};
+use api::maintenance::{AlarmAction, AlarmRequest, AlarmType};
+use api::session::{Answer, Call, ClientMessage, Request, Response, ServerMessage};
+use api::{Bytes, Error};
+use storage::Crash;
+
+use self::plan::{Host, MB, Plan, Story};
+use crate::cluster::{Cluster, Links, Settings};
+use crate::random::Random;
+use crate::trace::Kind;
+use crate::vopr::{Failure, Outcome, Stats, catch_crash};
+
+const NAME: &str = "1";
+
+/// A client pauses after a refusal. It takes the store for full after some in a row, and for stuck
+/// after many.
+const PAUSE_MS: u64 = 700;
+const FULL_REFUSALS: usize = 4;
+const STUCK_REFUSALS: usize = 30;
+
+const REWRITES: u64 = 150;
+
+/// Runs the simulation of a seed. The trace records the kinds of lines in `show`.
+#[must_use]
+pub fn simulate(seed: u64, show: &[Kind]) -> Outcome {
+    let plan = Plan::of(seed);
+    let (limits, sleeps, links) = (plan.limits(), plan.retention(), Links::Direct);
+    let mut cluster = Cluster::new(Settings { seed, links, limits, sleeps, ..<_>::default() });
+    cluster.trace.show(show.iter().copied());
+    cluster.add(NAME, NAME, "default", "token", &[NAME.into()]);
+    cluster.with_machine(NAME, |machine| {
+        (machine.disk.files, machine.step_ms) = (plan.files(), plan.step_ms);
+        if plan.host == Host::Server || plan.host == Host::Browser && plan.story != Story::Rewrite {
+            machine.disk.set_size(plan.space, plan.rounds_up);
+        }
+    });
+    let (random, stored) = (Random::new(seed), BTreeMap::new());
+    let mut run = Run { cluster, plan, random, last_id: 0, stored };
+    let result = catch_crash(|| {
+        let result = run.start().and_then(|()| match plan.story {
+            Story::Rewrite if plan.host != Host::Server => run.rewrite(),
+            _ => run.fill_and_free().and_then(|()| run.fill_and_free()),
+        });
+        result.map_err(|text| Failure::Liveness(format!("{text}, with {plan:?}")))
+    });
+    let stats = Stats { runs: 1, virtual_ms: run.cluster.now(), ..Stats::default() };
+    Outcome { stats, hash: run.cluster.trace.hash(), result, trace: run.cluster.trace.take() }
+}
+
+struct Run {
+    cluster: Cluster,
+    plan: Plan,
+    random: Random,
+    last_id: u64,
+    /// The size of each acknowledged value, by its key.
+    stored: BTreeMap<Bytes, usize>,
+}
+
+impl Run {
+    fn start(&mut self) -> Result<(), String> {
+        self.cluster.start(NAME)?;
+        self.pass(100);
+        let machine = self.cluster.machines.get_mut(NAME);
+        let running = machine.and_then(|it| it.running.as_mut()).ok_or("the member has ended")?;
+        match self.plan.host {
+            Host::Server => running.store_worker.grow_in_steps(),
+            Host::Cloudflare => {}
+            Host::Browser => {
+                running.journal.widen_reserve(self.plan.values.1).map_err(|it| it.to_string())?;
+                let process_id = running.process_id;
+                self.cluster.synced(NAME, process_id);
+            }
+        }
+        Ok(())
+    }
+
+    fn perhaps_crash(&mut self) -> Result<(), String> {
+        if !self.plan.crashes || self.random.in_1000(500) {
+            return Ok(());
+        }
+        let (ms, seed) = (self.random.between(0, 40 * self.plan.step_ms), self.random.next_u64());
+        self.pass(ms);
+        self.remark("crash");
+        self.cluster.crash(NAME, if seed % 2 == 0 { Crash::Lose } else { Crash::Keep });
+        self.start()
+    }
+
+    fn fill_and_free(&mut self) -> Result<(), String> {
+        while self.write_within(FULL_REFUSALS)? {}
+        self.remark(&format!("full with {} values", self.stored.len()));
+        self.perhaps_crash()?;
+        let kept = if self.plan.story == Story::Thin { self.stored.len() / 4 } else { 0 };
+        let end = self.stored.keys().nth(self.stored.len() - kept).cloned().unwrap_or("l".into());
+        // A full disk limits the keys that may be deleted between two compactions.
+        let ends = self.stored.keys().step_by(1500).skip(1).filter(|key| **key < end).cloned();
+        for range_end in Vec::from_iter(ends.chain([end.clone()])) {
+            self.delete_before(range_end)?;
+        }
+        self.perhaps_crash()?;
+        if !self.write_within(STUCK_REFUSALS)? {
+            return Err("the store stays full after a deletion".into());
+        }
+        self.perhaps_crash()?;
+        self.check_values()
+    }
+
+    fn delete_before(&mut self, range_end: Bytes) -> Result<(), String> {
+        self.stored = self.stored.split_off(&range_end);
+        let delete = DeleteRangeRequest { key: "k".into(), range_end, prev_kv: false };
+        let revision = match self.ask(delete.into())? {
+            Ok(Response::DeleteRange(deleted)) => deleted.header.revision,
+            other => return Err(format!("a deletion fails: {other:?}")),
+        };
+        self.remark("deleted");
+        let compacted = self.ask(CompactionRequest { revision, physical: false }.into())?;
+        self.pass(10);
+        match compacted {
+            Ok(_) | Err(Error::Compacted) => Ok(()),
+            Err(error) => Err(format!("a compaction fails: {error}")),
+        }
+    }
+
+    fn rewrite(&mut self) -> Result<(), String> {
+        let bound = 24 * MB + 48 * self.plan.values.1;
+        while self.last_id < REWRITES.max(60 * MB / self.plan.values.1) {
+            if !self.write(|_| 0)? {
+                return Err("a rewrite is refused".into());
+            }
+            if self.used() > bound {
+                return Err(format!("the files have grown beyond {bound} bytes"));
+            }
+        }
+        self.perhaps_crash()?;
+        self.check_values()
+    }
+
+    /// Puts new keys until one is acknowledged. Returns false after so many refusals.
+    fn write_within(&mut self, refusals: usize) -> Result<bool, String> {
+        for _ in 0..refusals {
+            if self.write(|id| id)? {
+                return Ok(true);
+            }
+            self.remark("refused");
+            self.pass(PAUSE_MS);
+            if self.plan.host == Host::Server {
+                let (action, alarm) = (AlarmAction::Deactivate.into(), AlarmType::NoSpace.into());
+                let member_id = self.cluster.raft_id(NAME).unwrap_or_default();
+                let disarmed = self.ask(AlarmRequest { action, member_id, alarm }.into())?;
+                disarmed.map_err(|error| format!("the alarm cannot be disarmed: {error}"))?;
+            }
+        }
+        Ok(false)
+    }
+
+    /// Lets each writer put a value. Returns whether any was acknowledged.
+    fn write(&mut self, key_of: fn(u64) -> u64) -> Result<bool, String> {
+        let mut sent = Vec::new();
+        for _ in 0..self.plan.writers {
+            let key = Bytes::from(format!("k{:08}", key_of(self.last_id)));
+            let bytes = self.random.between(self.plan.values.0, self.plan.values.1) as usize;
+            let put =
+                PutRequest { key: key.clone(), value: vec![7; bytes].into(), ..<_>::default() };
+            sent.push((self.send(put.into()), key, bytes));
+        }
+        let mut is_written = false;
+        for (id, key, bytes) in sent {
+            match self.answer(id)? {
+                Ok(_) => {
+                    self.stored.insert(key, bytes);
+                    is_written = true;
+                }
+                Err(Error::NoSpace | Error::TooManyRequests) => {}
+                Err(error) => return Err(format!("a put fails: {error}")),
+            }
+        }
+        Ok(is_written)
+    }
+
+    fn check_values(&mut self) -> Result<(), String> {
+        for (key, bytes) in self.stored.clone() {
+            let read = self.ask(RangeRequest { key: key.clone(), ..<_>::default() }.into())?;
+            if !matches!(read, Ok(Response::Range(it)) if it.count == 1 && it.kvs[0].value.len() == bytes)
+            {
+                return Err(format!("the value of {key:?} is lost"));
+            }
+        }
+        let (key, range_end) = ("k".into(), "l".into());
+        match self.ask(RangeRequest { key, range_end, keys_only: true, ..<_>::default() }.into())? {
+            Ok(Response::Range(all)) if all.kvs.len() == self.stored.len() => Ok(()),
+            _ => Err("the store has keys that were deleted or refused".into()),
+        }
+    }
+
+    fn ask(&mut self, request: Request) -> Result<api::Result<Response>, String> {
+        let id = self.send(request);
+        self.answer(id)
+    }
+
+    fn send(&mut self, request: Request) -> u64 {
+        self.last_id += 1;
+        self.cluster.send_message(NAME, &ClientMessage::Request(Call::new(self.last_id, request)));
+        self.last_id
+    }
+
+    fn answer(&mut self, id: u64) -> Result<api::Result<Response>, String> {
+        let until = self.cluster.now() + 60_000;
+        loop {
+            let is_answer =
+                |(_, it): &mut _| matches!(it, ServerMessage::Response(it) if it.id == id);
+            let found = self.cluster.replies.extract_if(.., is_answer).next();
+            if let Some((_, ServerMessage::Response(Answer { result, .. }))) = found {
+                return Ok(result);
+            }
+            if !self.cluster.step(until) {
+                return Err("a request gets no answer".into());
+            }
+        }
+    }
+
+    fn pass(&mut self, ms: u64) {
+        self.cluster.run_until(self.cluster.now() + ms);
+    }
+
+    fn used(&self) -> u64 {
+        self.cluster.machines[NAME].disk.sizes().values().sum()
+    }
+
+    fn remark(&mut self, text: &str) {
+        let text = format!("{text}: {:?}", self.cluster.machines[NAME].disk.sizes());
+        self.cluster.trace.remark(self.cluster.now(), &text);
+    }
+}

@@ -1,0 +1,110 @@
+//! What a seed simulates: a host with its real settings, its disk, and its clients.
+
+use node::{Retention, StorageLimits};
+use storage::{LogOptions, StoreWorkerOptions};
+
+use crate::disk::Files;
+use crate::random::Random;
+
+pub(super) const MB: u64 = 1_000_000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Host {
+    /// `openStore`, which learns the size of its disk only from a failed write.
+    Browser,
+    /// A store on Cloudflare, which only its quota limits.
+    Cloudflare,
+    /// A server, whose operator compacts and disarms.
+    Server,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Story {
+    /// Clients fill the store, and delete all keys.
+    Empty,
+    /// Clients fill the store, and delete the older keys.
+    Thin,
+    /// Clients rewrite a few keys on a disk without a limit.
+    Rewrite,
+}
+
+/// Any 12 seeds in a row have all hosts and stories.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Plan {
+    pub(super) host: Host,
+    pub(super) story: Story,
+    /// The size of the disk; on Cloudflare, the quota.
+    pub(super) space: u64,
+    /// Whether the disk charges for a file as Chromium does.
+    pub(super) rounds_up: bool,
+    /// The least and the most bytes of a value.
+    pub(super) values: (u64, u64),
+    pub(super) writers: usize,
+    pub(super) step_ms: u64,
+    pub(super) crashes: bool,
+}
+
+impl Plan {
+    pub(super) fn of(seed: u64) -> Self {
+        let mut random = Random::new(seed ^ 0xf011);
+        let mut pick = |sizes: &[u64]| random.pick(sizes).unwrap_or_default();
+        let (host, space) = match seed % 4 {
+            0 => (Host::Server, pick(&[40, 70, 150, 280])),
+            1 => (Host::Cloudflare, pick(&[5, 20])),
+            _ => (Host::Browser, pick(&[5, 10, 20, 40, 100])),
+        };
+        let story = [Story::Empty, Story::Thin, Story::Rewrite][seed as usize % 3];
+        let largest = pick(&[5, 100, 300, 530, 1100, 1400, 1570]) * 1000;
+        let largest = largest.clamp(space * MB / 2000, space * MB / 20);
+        Self {
+            host,
+            story,
+            space: space * MB,
+            rounds_up: seed % 4 == 3,
+            values: (pick(&[largest, largest, 0]), largest),
+            writers: pick(&[1, 3, 15]) as usize,
+            step_ms: pick(&[1, 5, 30]),
+            crashes: random.in_1000(400),
+        }
+    }
+
+    pub(super) fn limits(&self) -> StorageLimits {
+        let quota_bytes = if self.story == Story::Rewrite { 1000 * MB } else { self.space };
+        match self.host {
+            Host::Browser => StorageLimits::WORKER.with_small_log().with_small_store(),
+            Host::Cloudflare => {
+                StorageLimits { quota_bytes, keep_entries: 0, ..StorageLimits::LOW_MEMORY }
+            }
+            Host::Server => StorageLimits::NATIVE.for_disk(self.space, 0),
+        }
+    }
+
+    pub(super) fn retention(&self) -> Option<Retention> {
+        let day = Retention { ms: 86_400_000, yields_to_quota: true, ..<_>::default() };
+        match (self.host, self.story) {
+            (Host::Server, _) => None,
+            (_, Story::Rewrite) => Some(Retention { revisions: 4, ..day }),
+            _ => Some(day),
+        }
+    }
+
+    pub(super) fn files(&self) -> Files {
+        let (limits, is_server) = (self.limits(), self.host == Host::Server);
+        let (log, reserve_bytes) = match self.host {
+            Host::Browser => (LogOptions::small(0, limits.log_bytes), limits.reserve_bytes()),
+            Host::Cloudflare => (LogOptions::sleeping(0), StorageLimits::WORKER.reserve_bytes()),
+            Host::Server => {
+                let log = LogOptions::new(0, limits.log_reserve_bytes());
+                (log.for_flushes_of(limits.flush_bytes), limits.reserve_bytes())
+            }
+        };
+        let store = StoreWorkerOptions {
+            cache_bytes: 2 * 1024 * 1024,
+            step_rows: if is_server { 10_000 } else { 200 },
+            job_steps: 4,
+            reserve_bytes,
+            resumes_copy: !is_server,
+        };
+        Files { log, store, is_measured: is_server }
+    }
+}
