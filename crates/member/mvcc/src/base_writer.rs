@@ -67,6 +67,8 @@ pub struct FrozenLayer {
     pub(crate) leases: LeaseList,
     pub(crate) counts: Bytes,
     pub(crate) applied_state: Bytes,
+    /// Whether the flush begins the purge of `compact_revision`, by leaving out replaced versions.
+    pub(crate) purges: bool,
 }
 
 impl FrozenLayer {
@@ -91,15 +93,28 @@ impl FrozenLayer {
     /// The summary of the base after this layer is flushed, given its summary `before` the flush.
     #[must_use]
     pub fn summary(&self, before: &Summary) -> Summary {
+        let (mut purge, mut bytes) = (before.purge, before.bytes + self.changes.bytes());
+        if self.purges {
+            // An unfinished purge starts over, because it has kept versions for an older target.
+            let from = if purge.next.is_some() { 0 } else { purge.target.max(0) };
+            purge = Purge { target: self.compact_revision, next: Some(Revision::first(from)) };
+            let rows = self.changes.rows(Revision::first(0)).iter();
+            let omitted = rows.filter(|(at, row)| self.omits(&row.key, *at));
+            bytes -= omitted.map(|(_, row)| encode::row_bytes(row)).sum::<u64>();
+        }
         Summary {
             revision: self.revision,
             compact_revision: self.compact_revision,
-            purge: before.purge,
-            bytes: before.bytes + self.changes.bytes(),
+            purge,
+            bytes,
             applied_state: self.applied_state.clone(),
             leases: self.leases.clone(),
             counts: self.counts.clone(),
         }
+    }
+
+    fn omits(&self, key: &[u8], at: Revision) -> bool {
+        self.purges && self.changes.version(key, self.compact_revision).is_some_and(|it| it.at > at)
     }
 }
 
@@ -143,9 +158,14 @@ impl Flush {
         let (mut remaining, mut bytes) = (limit, 0);
         while let Some((at, row)) = rows.get(self.rows_written).filter(|_| remaining > 0) {
             self.buffer.clear();
-            encode::row_value(row, &mut self.buffer);
-            writer.insert_row(*at, &self.buffer)?;
-            attach(writer, *at, row)?;
+            if self.layer.omits(&row.key, *at) {
+                // The flush that has failed may have committed this row.
+                bytes += purge_version(writer, &row.key, KeyVersion::of(*at, row))? as usize;
+            } else {
+                encode::row_value(row, &mut self.buffer);
+                writer.insert_row(*at, &self.buffer)?;
+                attach(writer, *at, row)?;
+            }
             (self.rows_written, remaining, bytes) =
                 (self.rows_written + 1, remaining - 1, bytes + self.buffer.len());
             if bytes >= STEP_BYTES {
@@ -159,7 +179,9 @@ impl Flush {
                     self.next_version = Some((key.clone(), index));
                     return Ok(());
                 }
-                writer.insert_version(key, *version)?;
+                if !self.layer.omits(key, version.at) {
+                    writer.insert_version(key, *version)?;
+                }
                 remaining -= 1;
             }
         }

@@ -13,6 +13,16 @@ use crate::key_version::{KeyVersion, Revision};
 /// The estimated memory of a row and its version, without key and value.
 const ROW_OVERHEAD: usize = 256;
 
+/// Rows up to this size share a page of the base. A larger one has its own, of a power of two.
+const SHARED_PAGE_BYTES: usize = 2048;
+
+/// The space that a key and a value of `bytes` take in memory or in the base, whichever is more.
+#[must_use]
+pub fn footprint(bytes: usize) -> usize {
+    let row = ROW_OVERHEAD + bytes;
+    if row > SHARED_PAGE_BYTES { row.next_power_of_two() } else { row }
+}
+
 /// A layer of history: all changes of consecutive revisions.
 ///
 /// ```text
@@ -30,8 +40,8 @@ pub(crate) struct Layer {
     attached: BTreeSet<(i64, Bytes)>,
     /// Invariant: the sum of `encode::row_bytes` over `rows`.
     bytes: u64,
-    /// The estimated size of the layer in memory, in bytes.
-    memory: usize,
+    /// Invariant: the sum of [`footprint`] over `rows`.
+    footprint: usize,
 }
 
 impl Layer {
@@ -47,15 +57,15 @@ impl Layer {
         self.bytes
     }
 
-    pub(crate) fn memory(&self) -> usize {
-        self.memory
+    pub(crate) fn footprint(&self) -> usize {
+        self.footprint
     }
 
     /// Adds a change, which is newer than all others.
     pub(crate) fn push(&mut self, version: KeyVersion, row: KeyValue) {
         debug_assert!(self.rows.last().is_none_or(|(last, _)| *last < version.at));
         self.bytes += encode::row_bytes(&row);
-        self.memory += memory_of(&row);
+        self.footprint += footprint_of(&row);
         self.keys.entry(row.key.clone()).or_insert_with(|| Vec::with_capacity(1)).push(version);
         if row.lease != 0 {
             self.attached.insert((row.lease, row.key.clone()));
@@ -67,7 +77,7 @@ impl Layer {
     pub(crate) fn pop(&mut self) -> Option<KeyValue> {
         let (_, row) = self.rows.pop()?;
         self.bytes -= encode::row_bytes(&row);
-        self.memory -= memory_of(&row);
+        self.footprint -= footprint_of(&row);
         if let Some(versions) = self.keys.get_mut(&row.key) {
             versions.pop();
             if versions.is_empty() {
@@ -151,6 +161,6 @@ fn newest(versions: &[KeyVersion], main: i64) -> Option<KeyVersion> {
     }
 }
 
-fn memory_of(row: &KeyValue) -> usize {
-    ROW_OVERHEAD + row.key.len() + row.value.len()
+fn footprint_of(row: &KeyValue) -> usize {
+    footprint(row.key.len() + row.value.len())
 }

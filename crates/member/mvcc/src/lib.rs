@@ -102,6 +102,7 @@ pub use hash::{Hash, HashCursor};
 pub use history::HistoryCursor;
 pub use key_range::KeyRange;
 pub use key_version::{KeyVersion, Revision};
+pub use layer::footprint;
 pub use lease::LeaseKeysCursor;
 pub use lease_list::LeaseList;
 pub use range::RangeCursor;

@@ -63,7 +63,7 @@ pub struct ChangeCounts {
 pub struct LayerSize {
     /// The number of changes.
     pub rows: usize,
-    /// Bytes in memory, estimated.
+    /// The sum of their [footprints](crate::footprint).
     pub bytes: usize,
 }
 
@@ -135,9 +135,14 @@ impl Store {
     /// do not count, because they may be rolled back.
     pub fn recent_size(&self) -> LayerSize {
         match self.uncommitted {
-            0 => LayerSize { rows: self.recent.len(), bytes: self.recent.memory() },
+            0 => LayerSize { rows: self.recent.len(), bytes: self.recent.footprint() },
             _ => self.size_before_write,
         }
+    }
+
+    /// The [footprint](crate::footprint) of all changes that the base does not have yet.
+    pub fn unflushed_bytes(&self) -> usize {
+        self.layers().map(Layer::footprint).sum()
     }
 
     /// Adds a change to the write in progress, and updates the key counts.
@@ -177,9 +182,29 @@ impl Store {
                 .with_keys(&self.lease_keys),
             counts: self.counts.encode(),
             applied_state,
+            purges: false,
         };
         self.flushing = Some(layer.clone());
         Some(layer)
+    }
+
+    /// Like [`Self::freeze`], in place of a layer whose flush has found no space. The new layer has
+    /// all changes in memory, and its flush leaves out the compacted versions. So it needs no space
+    /// for values that were deleted meanwhile. `None` unless a new compaction covers such changes.
+    pub fn refreeze(&mut self, applied_state: Bytes) -> Option<FrozenLayer> {
+        let flushed = self.base.as_ref().map_or(FRESH_REVISION, |base| base.summary().revision);
+        let helps = self.compact_revision > flushed && !self.has_incomplete_revision();
+        let failed = self.flushing.take_if(|layer| {
+            helps && (!layer.purges || layer.compact_revision < self.compact_revision)
+        })?;
+        let newer = std::mem::take(&mut self.recent);
+        let first = Revision::first(0);
+        for (at, row) in failed.changes.rows(first).iter().chain(newer.rows(first)) {
+            self.recent.push(KeyVersion::of(*at, row), row.clone());
+        }
+        self.flushing =
+            self.freeze(applied_state).map(|layer| FrozenLayer { purges: true, ..layer });
+        self.flushing.clone()
     }
 
     /// Whether only a part of the next revision is here. No layer is frozen meanwhile, because a

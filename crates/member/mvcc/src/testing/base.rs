@@ -45,6 +45,11 @@ impl MemWorker {
         self.layer = store.freeze(Bytes::new()).or(self.layer.take());
     }
 
+    /// Freezes all changes in memory again, as after a flush that has found no space.
+    pub fn refreeze(&mut self, store: &mut Store) {
+        self.layer = store.refreeze(Bytes::new()).or(self.layer.take());
+    }
+
     /// Flushes the frozen changes, in steps of `slice` rows and versions.
     pub fn flush(&mut self, store: &mut Store, slice: usize) {
         if let Some(layer) = self.layer.take() {

@@ -81,6 +81,29 @@ fn writes() -> impl Strategy<Value = Vec<(&'static [u8], Option<usize>)>> {
 
 proptest! {
     #[test]
+    fn a_layer_that_is_frozen_again_leaves_what_a_purge_would(
+        parts in [writes(), writes(), writes()], back in 0..10_i64, limit in 1..50_usize,
+    ) {
+        let [usual, refrozen] = [false, true].map(|refreezes| {
+            let (mut store, mut worker) = (Store::new(), MemWorker::default());
+            for (number, part) in parts.iter().enumerate() {
+                part.iter().for_each(|(key, bytes)| write(&mut store, key, *bytes));
+                let _ = store.compact(store.revision() - back);
+                worker.freeze(&mut store);
+                if number == 0 {
+                    worker.flush(&mut store, limit);
+                    worker.purge(&mut store, limit);
+                } else if refreezes {
+                    worker.refreeze(&mut store);
+                }
+            }
+            worker.flush_and_purge(&mut store);
+            (changes(&store), store.bytes())
+        });
+        assert_eq!(usual, refrozen);
+    }
+
+    #[test]
     fn each_step_of_a_purge_leaves_a_consistent_base(
         rounds in prop::collection::vec((writes(), 0..10_i64, 1..50_usize), 1..4),
     ) {

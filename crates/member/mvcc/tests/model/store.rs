@@ -28,6 +28,7 @@ enum Action {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum BaseOp {
     Freeze,
+    Refreeze,
     Flush(usize),
     Purge(usize),
 }
@@ -36,6 +37,7 @@ impl BaseOp {
     pub(crate) fn apply(self, worker: &mut MemWorker, store: &mut Store) {
         match self {
             Self::Freeze => worker.freeze(store),
+            Self::Refreeze => worker.refreeze(store),
             Self::Flush(slice) => worker.flush(store, slice),
             Self::Purge(slice) => drop(worker.purge(store, slice)),
         }
@@ -45,6 +47,7 @@ impl BaseOp {
 pub(crate) fn base_op() -> impl Strategy<Value = BaseOp> {
     prop_oneof![
         Just(BaseOp::Freeze),
+        Just(BaseOp::Refreeze),
         (1..9_usize).prop_map(BaseOp::Flush),
         (1..9_usize).prop_map(BaseOp::Purge),
     ]

@@ -25,6 +25,37 @@ const OVERHEAD_BYTES: usize = 256;
 /// refused, because the NOSPACE alarm would have to wait behind them.
 const SMALL_COMMAND_BYTES: usize = 16 * 1024;
 
+/// Puts never wait for a flush while the unflushed changes stay within this size.
+const SMALL_BACKLOG_BYTES: usize = 128 * 1024;
+
+/// The changes that the store's file does not have yet. On a full disk they must fit into its
+/// reserve, and leave space for deletions. Sizes are [footprints](mvcc::footprint).
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Backlog {
+    pub(crate) bytes: usize,
+    /// The store's [room](mvcc::base::Base::room).
+    pub(crate) room: Option<u64>,
+}
+
+impl Backlog {
+    /// The room without which a put of `bytes` is never admitted.
+    pub(crate) fn room_for(bytes: usize) -> u64 {
+        let bytes = mvcc::footprint(bytes);
+        if bytes > SMALL_BACKLOG_BYTES { 2 * bytes as u64 } else { 1 }
+    }
+
+    fn admits(self, bytes: usize, limits: &StorageLimits) -> bool {
+        let total = self.bytes + mvcc::footprint(bytes);
+        if total <= SMALL_BACKLOG_BYTES {
+            return true;
+        }
+        let limits = limits.for_room(self.room);
+        // A put cannot wait for a flush that is not due.
+        self.room.is_none_or(|room| room >= Self::room_for(bytes))
+            && (total as u64 <= limits.reserve_bytes() / 2 || self.bytes < limits.flush_bytes)
+    }
+}
+
 /// The maximum number of forwarded writes in each queue, whatever their size.
 pub(crate) const MAX_FORWARDED: usize = api::limits::VOTERS * api::limits::PROPOSALS_IN_FLIGHT;
 
@@ -72,6 +103,7 @@ pub(crate) struct Admission {
     min_peer_free_bytes: u64,
     /// Whether flushes lag, so that too many applied changes are only in memory.
     store_behind: bool,
+    backlog: Backlog,
     /// Forwarded writes that are not proposed yet. The first queue has those that need no space.
     forwarded: [VecDeque<Forwarded>; 2],
     /// Invariant: the bytes of all `forwarded`.
@@ -89,6 +121,7 @@ impl Admission {
             free_bytes,
             min_peer_free_bytes: u64::MAX,
             store_behind: false,
+            backlog: Backlog::default(),
             forwarded: Default::default(),
             forwarded_bytes: 0,
         }
@@ -110,7 +143,9 @@ impl Admission {
         if needed > free_bytes && (needs_space || bytes > SMALL_COMMAND_BYTES) {
             return Admit::Never;
         }
-        let full = needs_space && self.put_bytes.max(unsynced) >= self.limits.log_bytes;
+        let full = needs_space
+            && (self.put_bytes.max(unsynced) >= self.limits.log_bytes
+                || !self.backlog.admits(bytes, &self.limits));
         let pending = (unsynced + self.bytes) as u64;
         match full || self.store_behind || pending.saturating_add(needed) > free_bytes {
             true => Admit::Later,
@@ -128,6 +163,7 @@ impl Admission {
     pub(crate) fn record_append(&mut self, index: u64, bytes: usize, needs_space: bool) {
         self.uncommitted.push_back(Uncommitted { index, bytes, needs_space });
         self.bytes += bytes;
+        self.backlog.bytes += mvcc::footprint(bytes);
         self.put_bytes += if needs_space { bytes } else { 0 };
     }
 
@@ -169,8 +205,8 @@ impl Admission {
         self.min_peer_free_bytes = free_bytes;
     }
 
-    pub(crate) fn set_behind(&mut self, store_behind: bool) {
-        self.store_behind = store_behind;
+    pub(crate) fn set_behind(&mut self, store_behind: bool, backlog: Backlog) {
+        (self.store_behind, self.backlog) = (store_behind, backlog);
     }
 
     /// Queues a forwarded write until it is proposed, or drops it if too many wait already.

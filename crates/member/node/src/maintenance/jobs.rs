@@ -78,9 +78,9 @@ pub(crate) struct StoreScheduler {
     pub(crate) backups: Backups,
     /// Whether the host has asked for a flush of all applied entries.
     pub(crate) is_flush_requested: bool,
-    /// Jobs that need disk space are not tried before `space_retry_at`, and copies not before
-    /// `copy_retry_at`.
-    pub(crate) space_retry_at: Time,
+    /// After a job has found no space: the times before which its kind is not tried again.
+    pub(crate) flush_retry_at: Time,
+    pub(crate) purge_retry_at: Time,
     copy_retry_at: Time,
     /// While the disk is low: the time of the next flush that only serves to find space.
     pub(crate) recovery_at: Time,

@@ -43,10 +43,12 @@ pub(crate) struct Space {
     /// Whether the log's disk is full, except for the space that the log has reserved.
     pub(crate) log_low: bool,
     /// Whether the store's last disk write ran out of space.
-    store_full: bool,
-    /// Whether the store's file can neither grow nor keep a reserve. What is left of it is needed
-    /// for deletions.
+    pub(crate) store_full: bool,
+    /// Whether the store's file can neither grow nor keep a reserve for the next put. What is left
+    /// of it is needed for deletions.
     pub(crate) store_low: bool,
+    /// The [room](mvcc::base::Base::room) that the next put needs.
+    pub(crate) wanted_room: u64,
     /// Whether the disk is the cause of the present alarm, even if a cut of the log has freed a
     /// little since.
     pub(crate) was_disk_low: bool,
@@ -80,8 +82,8 @@ pub(crate) struct Tombstones {
 }
 
 impl Space {
-    pub(crate) fn set_store_full(&mut self, full: bool) {
-        self.store_full = full;
+    pub(crate) fn set_room(&mut self, room: Option<u64>) {
+        self.store_low = room.is_some_and(|room| room < self.wanted_room.max(1));
     }
 
     /// Records that a snapshot has found no space.

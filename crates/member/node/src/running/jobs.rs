@@ -14,9 +14,10 @@
 //! ```
 
 use api::Bytes;
-use mvcc::Budget;
 use mvcc::base::SharedBase;
+use mvcc::base_writer::FrozenLayer;
 use mvcc::job::{Done, Job, Source};
+use mvcc::{Budget, Store};
 use prost::Message;
 use wal::Record;
 
@@ -36,6 +37,10 @@ use crate::state::applied_state::AppliedState;
 use crate::state::followed::Followed;
 use crate::state::replicated::Replicated;
 
+/// Why a purge interrupts a backup.
+const SHORT_OF_SPACE: &str = "is short of space, and had to delete compacted history. Make space \
+    on its disk, or raise its quota";
+
 /// The parts that a job on the store's file may touch.
 pub(super) struct Jobs<'a> {
     pub(super) local: &'a mut Local,
@@ -50,7 +55,7 @@ pub(super) struct Jobs<'a> {
 impl Jobs<'_> {
     /// Gives the host a job, if there is one and none is in progress.
     pub(super) fn start_job(&mut self) {
-        self.space.store_low = self.state.store.room() == Some(0);
+        self.space.set_room(self.state.store.room());
         self.space.is_counting = self.count_reclaimable();
         if self.scheduler.in_progress.is_some() {
             return;
@@ -64,7 +69,7 @@ impl Jobs<'_> {
         let job = match self.scheduler.next {
             _ if self.scheduler.in_progress.is_some() => None,
             Next::Recorded { .. } => self.choose_job(),
-            _ if self.state.applied > self.scheduler.flushed.index => self.freeze(),
+            _ if self.state.applied > self.scheduler.flushed.index => self.freeze(Store::freeze),
             _ => None,
         };
         self.begin(job);
@@ -132,15 +137,19 @@ impl Jobs<'_> {
 
     fn flush_job(&mut self) -> Option<(JobKind, Job)> {
         if self.scheduler.pending_flush.is_some() {
-            let due = self.local.now() >= self.scheduler.space_retry_at;
+            let due = self.local.now() >= self.scheduler.flush_retry_at;
             let job = self.scheduler.pending_flush.take_if(|_| due)?;
-            return Some((JobKind::Flush, job));
+            let smaller = self.space.store_full.then(|| self.freeze(Store::refreeze)).flatten();
+            return smaller.or(Some((JobKind::Flush, job)));
         }
-        self.is_flush_due().then(|| self.freeze()).flatten()
+        self.is_flush_due().then(|| self.freeze(Store::freeze)).flatten()
     }
 
     /// The flush of all changes in memory.
-    fn freeze(&mut self) -> Option<(JobKind, Job)> {
+    fn freeze(
+        &mut self,
+        freeze: fn(&mut Store, Bytes) -> Option<FrozenLayer>,
+    ) -> Option<(JobKind, Job)> {
         let term = self.raft.term_of(self.state.applied)?;
         let applied = LogPosition { index: self.state.applied, term };
         let (alarms, level) = (self.state.alarms.clone(), self.state.level);
@@ -154,7 +163,7 @@ impl Jobs<'_> {
         applied_state.origin = self.state.origin;
         self.state.schedule.save(&mut applied_state, &self.state.store);
         let applied_state = applied_state.encode_to_vec();
-        let layer = self.state.store.freeze(Bytes::from(applied_state))?;
+        let layer = freeze(&mut self.state.store, Bytes::from(applied_state))?;
         self.scheduler.is_flush_requested = false;
         Some((JobKind::Flush, Job::Flush { generation: self.scheduler.flush_generation(), layer }))
     }
@@ -211,7 +220,7 @@ impl Jobs<'_> {
 
     fn purge_job(&mut self) -> Option<(JobKind, Job)> {
         let idle =
-            self.scheduler.next == Next::None && self.local.now() >= self.scheduler.space_retry_at;
+            self.scheduler.next == Next::None && self.local.now() >= self.scheduler.purge_retry_at;
         self.state.store.base().filter(|base| idle && base.summary().needs_purge())?;
         let (readers, is_urgent) = (self.readers(), is_urgent(self.local, self.state, self.space));
         let mut waits = self.waiting.waits.iter().map(|wait| &wait.until);
@@ -220,14 +229,17 @@ impl Jobs<'_> {
         if !readers.iter().flatten().all(|reader| reader.gives_way(is_urgent, is_awaited)) {
             return None;
         }
-        for reader in readers.into_iter().flatten().filter(|_| is_urgent) {
+        if is_urgent {
+            self.override_readers();
+        }
+        Some((JobKind::Purge, Job::Purge))
+    }
+
+    fn override_readers(&mut self) {
+        for reader in self.readers().into_iter().flatten() {
             self.local.notify(Notice::GaveWay(reader));
         }
-        self.scheduler.backups.interrupt(
-            "is short of space, and had to delete compacted history. Make space on its disk, or \
-             raise its quota",
-        );
-        Some((JobKind::Purge, Job::Purge))
+        self.scheduler.backups.interrupt(SHORT_OF_SPACE);
     }
 
     /// Handles the result of a job, other than a complete snapshot.
@@ -292,7 +304,11 @@ impl Jobs<'_> {
     }
 
     fn handle_no_space(&mut self, kind: JobKind, reason: String) {
-        self.scheduler.space_retry_at = self.local.now() + RETRY_MS;
+        // A purge must not wait for a failed flush, for which it may free the space.
+        match kind {
+            JobKind::Flush => self.scheduler.flush_retry_at = self.local.now() + RETRY_MS,
+            _ => self.scheduler.purge_retry_at = self.local.now() + RETRY_MS,
+        }
         match kind {
             JobKind::Flush if self.state.store.base().is_some_and(|base| base.needs_copy()) => {
                 self.scheduler.pending_flush = self.retry_flush_job();
@@ -303,12 +319,12 @@ impl Jobs<'_> {
             // The changes stay in memory until the flush succeeds.
             JobKind::Flush => {
                 self.scheduler.pending_flush = self.retry_flush_job();
-                self.space.set_store_full(true);
+                self.space.store_full = true;
                 if self.state.store.base().is_some() {
                     self.cut_log();
                 }
             }
-            JobKind::Purge => self.space.set_store_full(true),
+            JobKind::Purge => self.space.store_full = true,
             JobKind::Switch | JobKind::Abandon => {}
             // Raise no alarm for a failed copy: the file just stays large.
             JobKind::Begin(Source::Local) | JobKind::Copy | JobKind::Finish(Source::Local) => {
@@ -337,7 +353,13 @@ impl Jobs<'_> {
             Ok(applied_state) => applied_state,
             Err(error) => return self.local.halt(error.to_string()),
         };
+        let purged = self.state.store.base().map_or(-1, |old| old.summary().purge.target);
+        let has_purged = base.summary().purge.target != purged;
         self.use_base(base);
+        if has_purged {
+            self.scheduler.purges += 1;
+            self.override_readers();
+        }
         self.scheduler.flushed = applied_state.applied;
         self.scheduler.has_just_flushed = true;
         self.scheduler.flushed_conf = self.local.members_in(applied_state).conf();
@@ -345,9 +367,9 @@ impl Jobs<'_> {
     }
 
     fn use_base(&mut self, base: SharedBase) {
-        self.space.store_low = base.room() == Some(0);
+        self.space.set_room(base.room());
         self.state.store.replace_base(base);
-        self.space.set_store_full(false);
+        self.space.store_full &= self.scheduler.pending_flush.is_some();
     }
 
     /// Truncates the log, at most up to the last entry in the base, and records the base's

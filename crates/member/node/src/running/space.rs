@@ -8,6 +8,7 @@ use api::session::Request;
 
 use crate::auth::AuthInfo;
 use crate::clients::caller::Caller;
+use crate::consensus::admission::Backlog;
 use crate::consensus::proposals::Proposals;
 use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
@@ -106,7 +107,17 @@ impl Disk<'_> {
         self.space.expire(now.minus(self.local.config.timing.election_ms), now);
         let is_up = |id| id == me || self.local.peers.up_since(id).is_some();
         let min_peer_free_bytes = self.space.peer_free_bytes(&self.state.members, is_up);
-        self.raft.admission().set_behind(behind);
+        // A flush that finds no space needs deletions, so those must not wait for it.
+        let is_stuck = self.space.store_full && !self.space.is_left_behind(me, &self.state.members);
+        // An entry's footprint may be twice its size.
+        let bytes = store.unflushed_bytes() + 2 * self.raft.log().bytes_after(self.state.applied);
+        let backlog =
+            if awaits_rest { Backlog::default() } else { Backlog { bytes, room: store.room() } };
+        self.raft.admission().set_behind(behind && !is_stuck, backlog);
+        let own = self.proposals.next_unsent(true).map(|(_, command)| command.len());
+        let forwarded = self.raft.admission().next_forwarded(true).map(|it| it.command.len());
+        let next_put = own.max(forwarded).filter(|_| self.raft.is_leader());
+        self.space.wanted_room = next_put.map_or(0, Backlog::room_for);
         self.raft.admission().set_peers_free_bytes(min_peer_free_bytes);
     }
 }

@@ -110,6 +110,8 @@ where
     /// disk it would fail, and then not even a deletion could be stored.
     pub(super) fn reserve_ahead(&mut self, layer: &FrozenLayer) -> Outcome<()> {
         let wanted = self.options.reserve_bytes;
+        // A node that lacks room asks for more by an empty flush.
+        self.reserve.may_grow |= layer.is_empty();
         if wanted == 0 || self.reserve.is_released {
             return Ok(());
         }
