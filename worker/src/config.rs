@@ -110,6 +110,10 @@ extern "C" {
     #[wasm_bindgen(method, getter, js_name = historyRevisions)]
     fn history_revisions(this: &Options) -> Option<f64>;
 
+    /// The bytes of writes that a sleeping member keeps; optional.
+    #[wasm_bindgen(method, getter, js_name = historyBytes)]
+    fn history_bytes(this: &Options) -> Option<f64>;
+
     /// Whether a sleeping member that is full gives up history early; by default false.
     #[wasm_bindgen(method, getter, js_name = compactWhenFull)]
     fn compact_when_full(this: &Options) -> Option<bool>;
@@ -155,6 +159,7 @@ impl Options {
         (self.sleeps() == Some(true)).then(|| Retention {
             ms: self.history_ms().unwrap_or(0.0) as u64,
             revisions: self.history_revisions().unwrap_or(0.0).max(0.0) as i64,
+            bytes: self.history_bytes().unwrap_or(0.0) as u64,
             yields_to_quota: self.compact_when_full() == Some(true),
             kept_from: 0,
         })

@@ -74,7 +74,7 @@ export class Client {
 
   list(key = '', options = {}) {
     const etcd = this.#ofThisUser();
-    return new Listing((...args) => etcd.get(...args), key, options);
+    return new Listing((...args) => etcd.get(...args), key, options, this.#way.compactsItself);
   }
 
   async delete(key, options = {}) {

@@ -84,7 +84,7 @@ function get(writer, request) {
   return (
     range(writer, 1, 2, request) &&
     integer(writer, 3, request.limit) &&
-    integer(writer, 4, request.revision) &&
+    revision(writer, request.revision) &&
     choice(writer, 5, ORDERS, request.sort_order) &&
     choice(writer, 6, SORT_TARGETS, request.sort_target) &&
     flag(writer, 7, request.serializable) &&
@@ -163,6 +163,13 @@ function integer(writer, field, value) {
   if (!Number.isSafeInteger(value) || value < 0) return value === undefined;
   writer.integer(field, value);
   return true;
+}
+
+/** Writes the revision of a range, where a listing has -1. @param {Writer} writer @param {any} value */
+function revision(writer, value) {
+if (value !== -1) return integer(writer, 4, value);
+writer.bigint(4, BigInt.asUintN(64, -1n));
+return true;
 }
 
 /** @param {Writer} writer @param {number} field @param {unknown} value */

@@ -32,6 +32,8 @@ const FIRST_PAGE_KEYS = 64;
 const STEP = 8;
 // The byte 0: the first of all keys, and as the end of a range none.
 const ZERO = new Uint8Array(1);
+// The revision that marks a first page: see crates/member/node/src/maintenance/retention.rs.
+const NEWEST = -1;
 
 /**
  * Whether a member, or a proxy with gRPC's limit, has refused an answer for its size.
@@ -47,13 +49,15 @@ export class Listing {
   #end;
   #options;
   #revision;
+  #holdsHistory;
 
   /**
    * @param {Get} get
    * @param {Data} key
    * @param {import('../index.js').ListOptions<boolean, any>} options
+   * @param {boolean} [holdsHistory] whether the member is told where the listing begins and ends
    */
-  constructor(get, key, options) {
+  constructor(get, key, options, holdsHistory) {
     checkOptions('list', options, OPTIONS);
     warnOfRange(options);
     const { fromKey, rangeEnd, prefix = !fromKey && rangeEnd === undefined, pageSize } = options;
@@ -67,6 +71,7 @@ export class Listing {
     }
     const first = toBytes(key);
     this.#get = get;
+this.#holdsHistory = holdsHistory;
     this.#first = first.length > 0 ? first.slice() : ZERO;
     this.#end = prefix ? endOfPrefix(first) : fromKey ? ZERO : rangeEnd;
     this.#options = options;
@@ -101,7 +106,8 @@ export class Listing {
     for (;;) {
       let page;
       try {
-        page = await this.#get(key, { ...options, rangeEnd, limit, revision: this.#revision });
+        const revision = this.#revision ?? (this.#holdsHistory ? NEWEST : undefined);
+page = await this.#get(key, { ...options, rangeEnd, limit, revision });
       } catch (error) {
         if (limit === 1 || !isTooLarge(error)) throw error;
         limit = Math.ceil(limit / STEP);
@@ -114,11 +120,15 @@ export class Listing {
         return;
       }
       // `last` is not the byte 0, which would mean no end: backwards, no key follows that one.
-      const last = kvs[kvs.length - 1].key;
-      if (isBackwards) rangeEnd = last.slice();
+      const last = kvs[kvs.length - 1].key.slice();
+      if (isBackwards) rangeEnd = last;
       else key = successor(last);
       limit = Math.min(keysPerPage(kvs), STEP * limit, pageSize);
-      yield kvs;
+let isAbandoned = this.#holdsHistory;
+try { yield kvs; isAbandoned = false; } finally {
+// A read that continues the listing, and has no further page, ends its hold.
+if (isAbandoned) this.#get(successor(last), { revision: this.#revision, bytes: true }).catch(() => {});
+}
     }
   }
 }

@@ -83,6 +83,10 @@ class Login {
     return this.#transport.isStore;
   }
 
+  get compactsItself() {
+    return this.#transport.compactsItself;
+  }
+
   get keepsOrder() {
     return this.#repeated === 0 && !this.#pending && this.#transport.keepsOrder;
   }

@@ -11,6 +11,8 @@ export interface Way {
   readonly takesProtobuf?: boolean | 'offers';
   /** Whether the server is known to be a store. */
   readonly isStore?: boolean;
+  /** For members in a directory of this process or page: whether they are those of `openStore`. */
+  readonly compactsItself?: boolean;
   /** Whether the calls that are made now reach one member in their order. With `'lanes'`, writes of different kinds wait there. */
   readonly keepsOrder?: boolean | 'lanes';
   /** Whether they are also run one after the other, as on a store's socket. */

@@ -55,14 +55,14 @@ export function member(openFiles, tell, openSidecar) {
       const wasm = await instantiate(module);
       const tellProgress = progressTeller(tell);
       host = new Host(wasm, options, (message) => {
-        if (upkeep?.takes(message)) return;
+        upkeep?.hear(message);
         if (message.type === 'report' && options.invitation) tellProgress(message.report);
         if (message.type === 'answer') tell(message);
         else if (message.type === 'report') tellIfElected(message.report);
         else if (message.type === 'left') end({ type: 'stopped' });
         else if (message.reason) end({ ...message, type: 'failed' });
       });
-      if (options.sleeps) upkeep = new Upkeep(host, options, (message) => passOn(host, message));
+      if (options.sleeps) upkeep = new Upkeep(host);
       ports.forEach((port) => host.addPeer(port));
       files = dir && await openFiles(dir, { whilePaused });
       await startHost(host, wasm, files, await openSidecar?.(options));
@@ -84,8 +84,7 @@ export function member(openFiles, tell, openSidecar) {
         else tell({ type: 'stopped' });
         break;
       default:
-        if (upkeep) upkeep.admit(message);
-        else if (host) passOn(host, message);
+        if (host) passOn(host, upkeep?.admit(message) ?? message);
     }
   };
 }

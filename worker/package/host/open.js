@@ -60,6 +60,7 @@ export const opener = (platform) => async function open(options = {}) {
     joining = {};
     // In a larger cluster, a write that is proposed again after an election may come after a later one.
     way.keepsOrder = chosen.length === 1 && !options.join && !options.follow;
+    if (dir !== undefined) way.compactsItself = Boolean(platform.limits?.sleeps);
     // Others say by themselves who they are.
     const server = listen && await platform.listen(way, listen).catch(async (error) => {
       await way.close();

@@ -134,6 +134,11 @@ impl RangeCursor {
         Ok(is_done.then(|| self.finish()))
     }
 
+    /// The request that this cursor answers.
+    pub fn request(&self) -> &RangeRequest {
+        &self.request
+    }
+
     /// The least size that the answer will have, estimated.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes

@@ -56,6 +56,8 @@ pub struct ChangeCounts {
     pub puts: u64,
     /// Keys that were deleted.
     pub deletes: u64,
+    /// The bytes of their rows.
+    pub bytes: u64,
 }
 
 /// The size of the changes in memory that are not being flushed yet.
@@ -163,6 +165,7 @@ impl Store {
             0 => self.changes.deletes += 1,
             _ => self.changes.puts += 1,
         }
+        self.changes.bytes += encode::row_bytes(&row);
         self.uncommitted = self.uncommitted.checked_add(1).expect("fewer than 2^32 changes");
         self.recent.push(new, row);
     }

@@ -8,7 +8,6 @@
 
 import { Code, EtcdError } from '../../client/error.js';
 import { WRITE, putsOf, withLeases } from '../../client/ttl.js';
-import { Backpressure } from './backpressure.js';
 import { PUT, TXN, refusal, resultOf } from './calls.js';
 import { Rule } from './rule.js';
 
@@ -26,7 +25,6 @@ export class Writes {
   #running;
   #rule;
   #chains;
-  #backpressure;
   /** @type {Promise<unknown>} Resolves when all writes so far have freed the way. */
   #last = Promise.resolve();
   /** @type {Set<Promise<Answer>>} The writes that the member has not answered yet. */
@@ -40,7 +38,6 @@ export class Writes {
   constructor(running, allow, chains) {
     this.#chains = chains;
     this.#running = running;
-    this.#backpressure = new Backpressure(running);
     this.#rule = allow && new Rule(running, allow);
   }
 
@@ -116,7 +113,6 @@ export class Writes {
     /** @type {Send} */
     const send = async (request) => {
       await earlier;
-      if (this.#backpressure.add(request)) await this.#backpressure.wait();
       if (this.#rule?.appliesTo(writer)) {
         await Promise.allSettled(this.#pending);
         return this.#rule.write(writer, path, request);

@@ -120,12 +120,12 @@ impl Run {
             other => return Err(format!("a deletion fails: {other:?}")),
         };
         self.remark("deleted");
-        let compacted = self.ask(CompactionRequest { revision, physical: false }.into())?;
-        self.pass(10);
-        match compacted {
-            Ok(_) | Err(Error::Compacted) => Ok(()),
-            Err(error) => Err(format!("a compaction fails: {error}")),
+        if self.plan.host != Host::Server {
+            self.pass(10);
+            return Ok(());
         }
+        let compacted = self.ask(CompactionRequest { revision, physical: false }.into())?;
+        compacted.map(drop).map_err(|error| format!("a compaction fails: {error}"))
     }
 
     fn rewrite(&mut self) -> Result<(), String> {

@@ -83,6 +83,7 @@ impl Plan {
         let day = Retention { ms: 86_400_000, yields_to_quota: true, ..<_>::default() };
         match (self.host, self.story) {
             (Host::Server, _) => None,
+            (Host::Browser, _) => Some(Retention { revisions: 10_000, bytes: 1 << 20, ..day }),
             (_, Story::Rewrite) => Some(Retention { revisions: 4, ..day }),
             _ => Some(day),
         }

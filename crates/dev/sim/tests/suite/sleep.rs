@@ -23,7 +23,7 @@ const SEEDS: u64 = 40;
 const STEPS: i64 = 200;
 const QUOTA_BYTES: u64 = 25_000;
 const HISTORY: Retention =
-    Retention { ms: 20_000, revisions: 0, yields_to_quota: false, kept_from: 0 };
+    Retention { ms: 20_000, revisions: 0, bytes: 0, yields_to_quota: false, kept_from: 0 };
 
 #[test]
 fn leases_end_by_the_wall_clock() {
@@ -128,6 +128,33 @@ fn scheduled_compactions_leave_the_history_that_the_host_keeps() {
             store.pass(5 * HISTORY.ms);
             let read = store.ask(RangeRequest { revision: 9, ..all_keys() }.into());
             assert_eq!((read.err(), store.wake_at()), (expected, u64::MAX));
+        }
+    }
+}
+
+#[test]
+fn a_listing_holds_history_until_it_ends_or_is_idle() {
+    let bytes = Retention { bytes: 5000, ..<_>::default() };
+    for retention in [bytes, Retention { revisions: 5, ..<_>::default() }] {
+        for is_finished in [true, false] {
+            let mut store = Store::new(Settings { sleeps: Some(retention), ..<_>::default() });
+            store.restart(Crash::Lose, 0);
+            store.put("a").and_then(|_| store.put("b")).unwrap();
+            let read_after_writes = |store: &mut Store, key: &'static str, revision| {
+                (0..if revision > 0 { 30 } else { 0 }).for_each(|_| drop(store.put("a")));
+                let range =
+                    RangeRequest { key: key.into(), range_end: "c".into(), ..<_>::default() };
+                store.ask(RangeRequest { revision, limit: 1, ..range }.into()).err()
+            };
+            // Two listings read the same keys, and each has its own hold.
+            for (key, revision) in [("a", -1), ("a", -1), ("a\0", 3), ("b", 3)] {
+                assert_eq!(read_after_writes(&mut store, key, revision), None);
+            }
+            match is_finished {
+                true => assert_eq!(read_after_writes(&mut store, "a\0", 3), None),
+                false => store.pass(300_000),
+            }
+            assert_eq!(read_after_writes(&mut store, "b", 3), Some(Error::Compacted));
         }
     }
 }

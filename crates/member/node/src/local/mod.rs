@@ -29,6 +29,7 @@ use crate::local::outbox::Outbox;
 use crate::local::phase::Phase;
 use crate::local::rng::Rng;
 use crate::local::status::{LeaseCounts, Reporter};
+use crate::maintenance::retention::Retained;
 use crate::maintenance::schedule::Retention;
 use crate::peers::handshake::{Addressee, named_frame, refusal};
 use crate::peers::identity::Identity;
@@ -54,6 +55,7 @@ pub(crate) struct Local {
     pub(crate) lease_counts: LeaseCounts,
     /// The history to keep, if this member [sleeps](crate::Node::sleeping).
     pub(crate) sleeps: Option<Retention>,
+    pub(crate) retained: Retained,
 }
 
 impl Local {

@@ -87,8 +87,8 @@ pub(crate) struct StoreScheduler {
     /// Whether a purge has freed pages of a file that cannot grow. The next flush refills the
     /// store's reserve from them.
     pub(crate) has_freed: bool,
-    /// Whether a flush has succeeded, and the next job is still to be chosen.
-    pub(crate) has_just_flushed: bool,
+    /// The number of purges that may run before the next flush, to keep up with the last one.
+    pub(crate) purge_turns: usize,
     /// The size of the last copy when it was new, or 0.
     pub(crate) copied_bytes: u64,
     /// The generation for which callers of Defragment wait. The store's file is then copied even if

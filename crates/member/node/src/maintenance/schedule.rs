@@ -17,6 +17,7 @@ use api::session::Response;
 use api::{Error, Result};
 use mvcc::{DenseMap, Store};
 
+use crate::local::Local;
 use crate::maintenance::leases::millis;
 use crate::state::applied_state::AppliedState;
 use crate::state::replicated::Replicated;
@@ -32,7 +33,9 @@ pub struct Retention {
     pub ms: u64,
     /// The number of revisions that stay readable. There may be a tenth more.
     pub revisions: i64,
-    /// Whether a full store gives up history before these limits, to take a write.
+    /// The bytes of writes that stay readable. There may be twice as many.
+    pub bytes: u64,
+    /// Whether a store whose quota or disk is full gives up history before these limits.
     pub yields_to_quota: bool,
     /// The revision whose changes, and all later ones, stay beyond these limits; or 0. Only
     /// `yields_to_quota` and a client's compaction ignore it.
@@ -112,16 +115,17 @@ impl Schedule {
 
     /// The time of the next compaction, and its revision. Compactions are batched, except in a full
     /// store, which compacts all that the retention allows.
-    pub(crate) fn compaction(
-        &self,
-        retention: Retention,
-        state: &Replicated,
-    ) -> Option<(u64, i64)> {
+    pub(crate) fn compaction(&self, local: &Local, state: &Replicated) -> Option<(u64, i64)> {
+        let (retention, retained) = (local.sleeps?, &local.retained);
         let (store, is_full) = (&state.store, state.alarms.has(AlarmType::NoSpace));
         let oldest = store.compact_revision().max(1);
         // A watch reads the previous values of its first changes from the revision before them.
         let limit = if retention.kept_from > 0 { retention.kept_from - 1 } else { i64::MAX };
-        let target = limit.min(store.revision() - retention.revisions);
+        let unheld = limit.min(retained.oldest_listed());
+        if unheld.min(retained.excess) > oldest {
+            return Some((0, unheld.min(retained.excess)));
+        }
+        let target = unheld.min(store.revision() - retention.revisions);
         let slack = if is_full { 0 } else { retention.revisions / 10 };
         if retention.revisions > 0 && target - oldest > slack {
             return Some((0, target));
@@ -133,9 +137,9 @@ impl Schedule {
     }
 
     /// The time of the next deadline or compaction; `u64::MAX` if there is none.
-    pub(crate) fn next_at(&self, retention: Retention, state: &Replicated) -> u64 {
+    pub(crate) fn next_at(&self, local: &Local, state: &Replicated) -> u64 {
         let deadline = self.queue.iter().next().map_or(u64::MAX, |((deadline, _), ())| deadline);
-        self.compaction(retention, state).map_or(deadline, |(at, _)| at.min(deadline))
+        self.compaction(local, state).map_or(deadline, |(at, _)| at.min(deadline))
     }
 
     /// Applies the renewal of a lease at the time `at`.

@@ -186,6 +186,7 @@ impl Node {
             requests: 0,
             lease_counts: <_>::default(),
             sleeps,
+            retained: <_>::default(),
         };
         let scheduler = StoreScheduler::new(stored(&recovered.slots)?, flushed);
         let (at, compares) = (local.now(), initial_check::compares_after_start(&local));

@@ -15,7 +15,7 @@ impl Node {
     /// The counters for metrics. They are cheap to read.
     pub fn counts(&self) -> Counts {
         let store = &self.state.store;
-        let mvcc::ChangeCounts { puts, deletes } = store.changes();
+        let mvcc::ChangeCounts { puts, deletes, .. } = store.changes();
         let mut counts = Counts {
             applied: self.state.applied,
             puts,

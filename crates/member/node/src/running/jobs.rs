@@ -102,16 +102,19 @@ impl Jobs<'_> {
     }
 
     /// On a slow disk, the next flush may be due whenever one ends. Once space is tight, flushes
-    /// therefore take turns with a purge, or with the copy for which the purge waits.
+    /// therefore take turns with a purge, or with the copy for which the purge waits. In a
+    /// sleeping member, which cannot measure its disk, they always do.
     fn overdue_job(&mut self) -> Option<(JobKind, Job)> {
-        let has_turn = std::mem::take(&mut self.scheduler.has_just_flushed);
-        if !has_turn || !is_tight(self.local, self.state, self.space) {
+        let turns_left = std::mem::take(&mut self.scheduler.purge_turns).checked_sub(1)?;
+        if self.local.sleeps.is_none() && !is_tight(self.local, self.state, self.space) {
             return None;
         }
-        match self.scheduler.next {
+        let job = match self.scheduler.next {
             Next::Filling(Source::Local) => self.copy_job(),
             _ => self.purge_job(),
-        }
+        }?;
+        self.scheduler.purge_turns = turns_left;
+        Some(job)
     }
 
     fn copy_job(&self) -> Option<(JobKind, Job)> {
@@ -353,6 +356,10 @@ impl Jobs<'_> {
             Ok(applied_state) => applied_state,
             Err(error) => return self.local.halt(error.to_string()),
         };
+        // A purge visits at least half as many rows as make a flush due.
+        let rows = self.state.store.flushing().map_or(0, FrozenLayer::len);
+        self.scheduler.purge_turns =
+            (2 * rows).div_ceil(self.local.config.limits.flush_rows.max(1)).max(1);
         let purged = self.state.store.base().map_or(-1, |old| old.summary().purge.target);
         let has_purged = base.summary().purge.target != purged;
         self.use_base(base);
@@ -361,7 +368,6 @@ impl Jobs<'_> {
             self.override_readers();
         }
         self.scheduler.flushed = applied_state.applied;
-        self.scheduler.has_just_flushed = true;
         self.scheduler.flushed_conf = self.local.members_in(applied_state).conf();
         self.cut_log();
     }

@@ -12,6 +12,7 @@ use crate::auth::AuthInfo;
 use crate::clients::caller::{Caller, Origin};
 use crate::clients::waiting::Until;
 use crate::local::Local;
+use crate::maintenance::space::Space;
 use crate::state::alarms::needs_space;
 use crate::state::replicated::Replicated;
 
@@ -72,13 +73,17 @@ fn is_compacting(state: &Replicated) -> bool {
 }
 
 /// The compaction of the older half of the history, if the store is full or `is_wanted`, and may
-/// give up history.
+/// give up history. On a full disk all history goes, because nothing tells how much would help.
 pub(super) fn early_compaction(
     local: &Local,
     state: &Replicated,
+    space: &Space,
     is_wanted: bool,
 ) -> Option<Request> {
     let (oldest, newest) = (state.store.compact_revision().max(1), state.store.revision());
+    if yields(local) && space.is_disk_low() && newest > oldest {
+        return Some(CompactionRequest { revision: newest, physical: false }.into());
+    }
     let is_full = state.alarms.has(AlarmType::NoSpace) && !has_room(local, state);
     let is_due = yields(local) && (is_wanted || is_full);
     let revision = newest - (newest - oldest) / 2;

@@ -125,6 +125,13 @@ impl Reader<'_> {
                     let part = self.complete_part(cursor.request(), part);
                     self.answer(caller, part.map(Response::HistoryPart));
                 }
+                (PagedRead::Range(cursor), Response::Range(page))
+                    if self.local.sleeps.is_some() =>
+                {
+                    let now = self.local.now();
+                    self.local.retained.note_page(cursor.request(), &page, now);
+                    self.answer(caller, Ok(Response::Range(page)));
+                }
                 (PagedRead::Check(_, request), _) if is_leader_request(&request) => {
                     self.ask_leader(caller, request, Vec::new());
                 }

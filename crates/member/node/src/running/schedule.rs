@@ -11,7 +11,7 @@ use super::{Running, deletions, quota};
 use crate::consensus::admission::Admit;
 use crate::consensus::command::Command;
 use crate::local::Local;
-use crate::maintenance::holds::awaits_archive;
+use crate::maintenance::holds::{awaits_archive, is_tight};
 use crate::maintenance::jobs::Next;
 use crate::maintenance::schedule::{Retention, Upkeep};
 use crate::state::replicated::Replicated;
@@ -27,7 +27,7 @@ impl Running {
     /// `urgent` leases. `wants_room` is set while a write waits for room in the quota.
     pub(crate) fn propose_scheduled(
         &mut self,
-        local: &Local,
+        local: &mut Local,
         state: &Replicated,
         retention: Retention,
         urgent: &mut dyn Iterator<Item = i64>,
@@ -43,10 +43,14 @@ impl Running {
         for id in deletions::next_overdue(local, state, &self.space, urgent) {
             self.propose_due(local, LeaseRevokeRequest { id }.into());
         }
-        let due = schedule.compaction(retention, state).filter(|(at, _)| *at <= now);
+        // A member that yields to its quota overrides listings only when it is full.
+        let has_room = retention.yields_to_quota || !is_tight(local, state, &self.space);
+        let time = local.now();
+        local.retained.update(retention, store, has_room, time);
+        let due = schedule.compaction(local, state).filter(|(at, _)| *at <= now);
         let compaction = due
             .map(|(_, revision)| CompactionRequest { revision, physical: false }.into())
-            .or_else(|| quota::early_compaction(local, state, wants_room));
+            .or_else(|| quota::early_compaction(local, state, &self.space, wants_room));
         for request in compaction.into_iter().chain(self.disarmament(local, state)) {
             self.propose_due(local, request);
         }

@@ -1,0 +1,82 @@
+//! The part of a sleeping member's [`Retention`] that the log has no record of: the limit in bytes,
+//! and the *listings* (reads of a range in pages) that hold compactions back.
+//!
+//! A page belongs to a listing if its request has a revision; for a first page that may be -1, the
+//! newest. The listing holds its revision until the request that continues it, and so to its end.
+
+use api::kv::{RangeRequest, RangeResponse};
+use mvcc::Store;
+
+use crate::local::clock::Time;
+use crate::maintenance::schedule::Retention;
+
+/// The most listings that hold history, and the time for which each waits for its next request.
+const LISTINGS_MAX: usize = 256;
+const LISTING_IDLE_MS: u64 = 300_000;
+
+struct Listing {
+    revision: i64,
+    /// The [`fingerprint`] of the last key that was returned.
+    last_key: u64,
+    expires_at: Time,
+}
+
+#[derive(Default)]
+pub(crate) struct Retained {
+    listings: Vec<Listing>,
+    /// The count of written bytes at which the limit is next reached.
+    next_bytes: Option<u64>,
+    /// The newest revision when the limit was last reached.
+    mark: Option<i64>,
+    /// The revision before which the history exceeds the limit in bytes.
+    pub(crate) excess: i64,
+}
+
+impl Retained {
+    /// The oldest revision at which a further page may be read.
+    pub(crate) fn oldest_listed(&self) -> i64 {
+        self.listings.iter().map(|listing| listing.revision).min().unwrap_or(i64::MAX)
+    }
+
+    pub(crate) fn note_page(&mut self, request: &RangeRequest, page: &RangeResponse, now: Time) {
+        if request.revision == 0 {
+            return;
+        }
+        let revision = if request.revision > 0 { request.revision } else { page.header.revision };
+        // The next page begins behind the last key. In descending order, it ends before that key.
+        let before = request.key.strip_suffix(&[0]).unwrap_or_default();
+        let keys = [fingerprint(before), fingerprint(&request.range_end)];
+        let is_continued = |it: &Listing| it.revision == revision && keys.contains(&it.last_key);
+        if let Some(index) = self.listings.iter().position(is_continued) {
+            self.listings.remove(index);
+        }
+        let Some(last) = page.kvs.last().filter(|_| page.more) else { return };
+        if self.listings.len() == LISTINGS_MAX {
+            self.listings.remove(0);
+        }
+        let (last_key, expires_at) = (fingerprint(&last.key), now + LISTING_IDLE_MS);
+        self.listings.push(Listing { revision, last_key, expires_at });
+    }
+
+    /// Counts the writes since the last call, and ends the listings that may hold no longer.
+    pub(crate) fn update(&mut self, limit: Retention, store: &Store, has_room: bool, now: Time) {
+        let (oldest, newest) = (store.compact_revision().max(1), store.revision());
+        self.listings.retain(|it| has_room && now < it.expires_at && it.revision >= oldest);
+        if limit.bytes == 0 {
+            return;
+        }
+        // The first limit is a multiple of the step in the store's size, so that many short runs
+        // reach it, too.
+        let first = limit.bytes - store.base().map_or(0, |base| base.summary().bytes) % limit.bytes;
+        let written = store.changes().bytes;
+        if written >= *self.next_bytes.get_or_insert(first) {
+            self.next_bytes = Some(written + limit.bytes);
+            self.excess = self.mark.replace(newest).unwrap_or(oldest.midpoint(newest));
+        }
+    }
+}
+
+/// A hash that stands for a key, which may be large.
+fn fingerprint(key: &[u8]) -> u64 {
+    key.iter().fold(0, |hash, byte| crate::splitmix64(&mut (hash ^ u64::from(*byte))))
+}
