@@ -185,14 +185,17 @@ impl Options {
         self.small_files() == Some(true)
     }
 
-    fn has_small_store(&self) -> bool {
+    pub(crate) fn has_small_store(&self) -> bool {
         self.has_small_files() && self.sleeps() == Some(true)
     }
 
     /// The bytes that the store keeps in reserve for a full disk.
     pub(crate) fn store_reserve_bytes(&self) -> u64 {
         // Little memory is no reason for less: a large deletion on a full disk needs the reserve.
-        if self.has_small_store() { self.limits() } else { StorageLimits::WORKER }.reserve_bytes()
+        match self.has_small_store() {
+            true => storage::SMALL_RESERVE_BYTES,
+            false => StorageLimits::WORKER.reserve_bytes(),
+        }
     }
 
     /// The options of the log, for a member with this configuration.

@@ -79,7 +79,10 @@ impl Member {
         let log = options.log(&config);
         let opened = Opened::open(disk.clone(), log, store_worker, node::generation)?;
         disk.mark_in_use();
-        let Opened { journal, store_worker, recovered, base } = opened;
+        let Opened { journal, mut store_worker, recovered, base } = opened;
+        if options.has_small_store() {
+            store_worker.grow_in_steps(storage::SHORT_STEP_BYTES);
+        }
         let mut node = match options.retention() {
             Some(retention) => Node::sleeping(config, millis(now), &recovered, base, retention)?,
             None => Node::new(config, millis(now), &recovered, base)?,

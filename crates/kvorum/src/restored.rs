@@ -170,7 +170,11 @@ impl NewStore {
 
     fn create(path: PathBuf, in_steps: bool) -> Result<Self> {
         let file = WriteBehind::new(StdFile::open(&path)?)?;
-        let store = Restore::begin_with(file.clone(), CACHE_BYTES, in_steps)?;
+        let store = Restore::begin_with(
+            file.clone(),
+            CACHE_BYTES,
+            in_steps.then_some(storage::STEP_BYTES),
+        )?;
         Ok(Self { store, file, stepped: in_steps.then_some(path) })
     }
 

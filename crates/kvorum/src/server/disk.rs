@@ -250,7 +250,7 @@ impl Disk {
         D: Directory + Send + 'static,
         D::File: Send + Sync + 'static,
     {
-        store_worker.grow_in_steps();
+        store_worker.grow_in_steps(storage::STEP_BYTES);
         let durable_at_start = journal.log().durable();
         let (batches, queue) = mpsc::channel();
         let (jobs, job_queue) = mpsc::channel();

@@ -26,7 +26,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use mvcc::base::Damage;
 
-use self::regions::STEP_BYTES;
+use self::regions::{SHORT_STEP_BYTES, STEP_BYTES};
 use self::stamp::LogProgress;
 use crate::file::{self, File, FileError, FileErrorKind, ForkJoin};
 
@@ -57,8 +57,8 @@ pub(crate) struct FileState {
     /// The length that the file keeps although redb has cut off free pages. redb would only grow it
     /// again by a whole region, for which the disk may have no space by then.
     kept: AtomicU64,
-    /// Whether the file has small [`regions`].
-    is_stepped: AtomicBool,
+    /// The size of the file's [`regions`] if they are small, or 0.
+    step: AtomicU64,
     /// Whether a value was too large for them.
     is_outgrown: AtomicBool,
     /// Bytes of the file that are kept in reserve for a full disk.
@@ -122,8 +122,8 @@ impl FileState {
         self.length.load(Ordering::Relaxed).max(self.kept.load(Ordering::Relaxed))
     }
 
-    pub(crate) fn is_stepped(&self) -> bool {
-        self.is_stepped.load(Ordering::Relaxed)
+    pub(crate) fn step(&self) -> Option<u64> {
+        Some(self.step.load(Ordering::Relaxed)).filter(|step| *step > 0)
     }
 
     pub(crate) fn is_outgrown(&self) -> bool {
@@ -132,7 +132,7 @@ impl FileState {
 
     /// Fails the transaction as a full disk does, if a value exceeds this limit of small regions.
     pub(crate) fn check_fits(&self, bytes: usize, limit: usize) -> Result<(), Damage> {
-        if bytes > limit && self.is_stepped() {
+        if self.step().is_some_and(|step| bytes > regions::scaled(limit, step)) {
             self.is_outgrown.store(true, Ordering::Relaxed);
             self.full.store(true, Ordering::Relaxed);
         }
@@ -197,8 +197,8 @@ pub(crate) struct Backing<F> {
     file: F,
     pub(crate) file_state: Arc<FileState>,
     header: Mutex<Header>,
-    /// Whether the file is new, and has yet to get small regions.
-    wants_steps: AtomicBool,
+    /// The size of the small regions that a new file has yet to get, or 0.
+    wanted_step: AtomicU64,
 }
 
 /// redb's header, and the state of its two copies.
@@ -229,21 +229,25 @@ impl<F: File> Backing<F> {
         // Round down to whole pages: a crash may have left an unused partial page at the end.
         let pages = length.saturating_sub(SHIFT) / PAGE as u64;
         file_state.length.store(pages * PAGE as u64, Ordering::Relaxed);
-        Ok(Self { file, file_state, header: Mutex::new(header), wants_steps: false.into() })
+        Ok(Self { file, file_state, header: Mutex::new(header), wanted_step: 0.into() })
     }
 
     /// Gives an empty file small regions. redb writes the header of a new file, then reads it as
     /// that of any other. A version that did not would overwrite the field, and go on doubling.
-    pub(crate) fn grow_in_steps(&mut self) {
-        self.wants_steps = (self.file_state.length() == 0).into();
+    pub(crate) fn grow_in_steps(&mut self, step: u64) {
+        if self.file_state.length() == 0 {
+            self.wanted_step = step.into();
+        }
     }
 
     fn read_header(&self, offset: usize, out: &mut [u8]) {
         let page = &mut self.header().page;
-        if self.wants_steps.swap(false, Ordering::Relaxed) {
-            page[regions::FIELD].copy_from_slice(&regions::SMALL);
+        if let step @ 1.. = self.wanted_step.swap(0, Ordering::Relaxed) {
+            page[regions::FIELD].copy_from_slice(&regions::field(step));
         }
-        self.file_state.is_stepped.store(page[regions::FIELD] == regions::SMALL, Ordering::Relaxed);
+        let mut steps = [STEP_BYTES, SHORT_STEP_BYTES].into_iter();
+        let step = steps.find(|step| page[regions::FIELD] == regions::field(*step));
+        self.file_state.step.store(step.unwrap_or(0), Ordering::Relaxed);
         out.copy_from_slice(&page[offset..offset + out.len()]);
     }
 
@@ -366,7 +370,7 @@ impl<F: File + Send + Sync + 'static> redb::StorageBackend for Backing<F> {
     fn set_len(&self, length: u64) -> io::Result<()> {
         let FileState { kept, is_changing, .. } = &*self.file_state;
         let (old, is_rollback) = (self.file_state.length(), is_changing.load(Ordering::Relaxed));
-        if self.file_state.is_stepped() && length < old && old > STEP_BYTES && !is_rollback {
+        if self.file_state.step().is_some_and(|step| old > step) && length < old && !is_rollback {
             kept.store(old, Ordering::Relaxed);
         }
         match self.file.set_len(length.max(kept.load(Ordering::Relaxed)) + SHIFT) {

@@ -31,13 +31,16 @@ mod tables;
 #[cfg(feature = "testing")]
 pub mod testing;
 
-pub use backing::regions::{STEPPED_ROW_BYTES, STEPPED_SUMMARY_BYTES};
+pub use backing::regions::{
+    SHORT_STEP_BYTES, STEP_BYTES, STEPPED_ROW_BYTES, STEPPED_SUMMARY_BYTES,
+};
 #[cfg(feature = "std-fs")]
 pub use backing::stamp::sealed_batch;
 pub use convert::convert_summary;
 pub use directory::Directory;
 pub use faulty::{Fault, Faults, Faulty, FaultyDirectory};
 pub use file::{File, FileError, FileErrorKind, ForkJoin};
+pub use generation::SMALL_RESERVE_BYTES;
 pub use journal::{FreeSpace, Journal};
 pub use log::{FIRST_FILE, Log, LogError, LogOptions, LogUsage};
 pub use lost_log::{IMPORTS_MARKED_FILE, IN_USE_FILE};

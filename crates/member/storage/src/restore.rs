@@ -124,23 +124,27 @@ impl Restore {
     where
         F: File + Send + Sync + 'static,
     {
-        Self::begin_with(file, cache_bytes, false)
+        Self::begin_with(file, cache_bytes, None)
     }
 
-    /// Like [`Self::begin_in`]. With `in_steps`, the file does not grow by doubling. The store must
+    /// Like [`Self::begin_in`]. With a `step`, the file does not grow by doubling. The store must
     /// then [move](Self::move_to) before a row exceeds [`crate::STEPPED_ROW_BYTES`], or its leases
     /// and its state exceed [`crate::STEPPED_SUMMARY_BYTES`].
     ///
     /// # Errors
     /// Fails on an I/O error or a full disk.
-    pub fn begin_with<F>(file: F, cache_bytes: usize, in_steps: bool) -> Result<Self, RestoreError>
+    pub fn begin_with<F>(
+        file: F,
+        cache_bytes: usize,
+        step: Option<u64>,
+    ) -> Result<Self, RestoreError>
     where
         F: File + Send + Sync + 'static,
     {
         file.set_len(0)?;
         Ok(Self {
             change: None,
-            generation: Generation::open_with(file, cache_bytes, 0, in_steps)?,
+            generation: Generation::open_with(file, cache_bytes, 0, step)?,
             cache_bytes,
             committed_bytes: 0,
             summary: Summary::empty(),

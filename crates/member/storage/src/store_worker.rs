@@ -23,7 +23,7 @@ use mvcc::piece::{self, Rows};
 
 pub(crate) use self::reserve::RESERVE;
 use self::reserve::Reserve;
-use crate::backing::regions::STEPPED_SUMMARY_BYTES;
+use crate::backing::regions::{STEPPED_SUMMARY_BYTES, scaled};
 use crate::backing::stamp::{self, LogProgress};
 use crate::directory::{Directory, name_of, numbered};
 use crate::file::{File, FileError, FileErrorKind};
@@ -86,8 +86,8 @@ pub struct StoreWorker<D: Directory> {
     /// Whether redb needs an empty commit after a full disk, to free the pages that the released
     /// reserve or a dropped reader held.
     needs_empty_commit: bool,
-    /// Whether new generations get small [regions](crate::backing::regions).
-    grows_in_steps: bool,
+    /// The size of the [regions](crate::backing::regions) of new generations, if they are small.
+    step: Option<u64>,
     /// The log whose progress the generations record.
     pub(crate) log: Option<LogProgress>,
 }
@@ -181,7 +181,7 @@ where
             partial_flush: None,
             reserve: Reserve::new(),
             needs_empty_commit: false,
-            grows_in_steps: false,
+            step: None,
             log: None,
         };
         let mut base = None;
@@ -226,9 +226,10 @@ where
         Ok((store_worker, base))
     }
 
-    /// Lets the files of new generations grow by at most 64 MiB at a time, instead of doubling.
-    pub fn grow_in_steps(&mut self) {
-        self.grows_in_steps = true;
+    /// Lets the files of new generations grow by `step` bytes at a time, instead of doubling. That is
+    /// [`STEP_BYTES`](crate::STEP_BYTES) or [`SHORT_STEP_BYTES`](crate::SHORT_STEP_BYTES).
+    pub fn grow_in_steps(&mut self, step: u64) {
+        self.step = Some(step);
     }
 
     /// Begins a job. The previous job must be done.
@@ -314,7 +315,7 @@ where
         is_next: bool,
         layer: Option<FrozenLayer>,
     ) -> Outcome<Progress> {
-        self.grows_in_steps = false;
+        self.step = None;
         let why = "a very large value needs a new file".to_owned();
         if is_next {
             let next = self.next()?;
@@ -411,8 +412,8 @@ where
 
     fn start_next(&mut self, generation: u64, from: Source) -> Outcome<Progress> {
         // The summary is written last, when it is too late for a copy to begin anew.
-        let is_large = |store: &Store| store.summary.write().len() > STEPPED_SUMMARY_BYTES / 2;
-        self.grows_in_steps = self.grows_in_steps && !self.current.as_ref().is_some_and(is_large);
+        let bytes = || self.current.as_ref().map_or(0, |store| store.summary.write().len());
+        self.step = self.step.filter(|step| bytes() <= scaled(STEPPED_SUMMARY_BYTES, *step) / 2);
         let Some(store) = self.create_generation(generation)? else {
             return Ok(self.wait(Job::Begin { generation, from }));
         };
@@ -433,7 +434,7 @@ where
         let Some(file) = self.directory.open(&name)? else { return Ok(None) };
         file.set_len(0)?;
         let StoreWorkerOptions { cache_bytes, reserve_bytes, .. } = self.options;
-        match Generation::open_with(file, cache_bytes, reserve_bytes, self.grows_in_steps) {
+        match Generation::open_with(file, cache_bytes, reserve_bytes, self.step) {
             Ok(generation) => Ok(Some(Store { number, generation, summary: Summary::empty() })),
             Err(error) => {
                 self.directory.remove(&name)?;

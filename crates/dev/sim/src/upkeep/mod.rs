@@ -71,9 +71,12 @@ impl Run {
         let machine = self.cluster.machines.get_mut(NAME);
         let running = machine.and_then(|it| it.running.as_mut()).ok_or("the member has ended")?;
         match self.plan.host {
-            Host::Server => running.store_worker.grow_in_steps(),
+            Host::Server => running.store_worker.grow_in_steps(storage::STEP_BYTES),
             Host::Cloudflare => {}
             Host::Browser => {
+                if !self.plan.has_old_files {
+                    running.store_worker.grow_in_steps(storage::SHORT_STEP_BYTES);
+                }
                 running.journal.widen_reserve(self.plan.values.1).map_err(|it| it.to_string())?;
                 let process_id = running.process_id;
                 self.cluster.synced(NAME, process_id);

@@ -42,6 +42,8 @@ pub(super) struct Plan {
     pub(super) writers: usize,
     pub(super) step_ms: u64,
     pub(super) crashes: bool,
+    /// Whether a browser's file doubles, as those of release 0.3.0 do.
+    pub(super) has_old_files: bool,
 }
 
 impl Plan {
@@ -65,6 +67,7 @@ impl Plan {
             writers: pick(&[1, 3, 15]) as usize,
             step_ms: pick(&[1, 5, 30]),
             crashes: random.in_1000(400),
+            has_old_files: random.in_1000(300),
         }
     }
 
@@ -92,7 +95,7 @@ impl Plan {
     pub(super) fn files(&self) -> Files {
         let (limits, is_server) = (self.limits(), self.host == Host::Server);
         let (log, reserve_bytes) = match self.host {
-            Host::Browser => (LogOptions::small(0, limits.log_bytes), limits.reserve_bytes()),
+            Host::Browser => (LogOptions::small(0, limits.log_bytes), storage::SMALL_RESERVE_BYTES),
             Host::Cloudflare => (LogOptions::sleeping(0), StorageLimits::WORKER.reserve_bytes()),
             Host::Server => {
                 let log = LogOptions::new(0, limits.log_reserve_bytes());

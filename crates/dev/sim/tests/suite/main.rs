@@ -12,5 +12,6 @@ mod operator;
 mod scripts;
 mod sleep;
 mod slow_lines;
+mod upkeep;
 mod users;
 mod vopr;

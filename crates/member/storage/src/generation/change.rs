@@ -11,7 +11,9 @@ use redb::{Durability, ReadableTable, Table, TableError, WriteTransaction};
 
 use super::{FIRST, Generation, open_peak, to_damage, to_file_error};
 use crate::IS_NATIVE;
-use crate::backing::regions::{STEPPED_ROW_BYTES, STEPPED_SUMMARY_BYTES};
+use crate::backing::regions::{
+    SHORT_STEP_BYTES, STEP_BYTES, STEPPED_ROW_BYTES, STEPPED_SUMMARY_BYTES, scaled,
+};
 use crate::backing::{Changing, FileState};
 use crate::file::FileError;
 use crate::tables::{
@@ -122,13 +124,17 @@ impl Change {
             // redb writes its page bookkeeping during the commit, when a full disk can no longer be
             // handled. So grow the file for it now, by inserting and removing dummy values.
             let pages = file_state.length() as usize / PAGE_BYTES;
-            let ballast = BALLAST_BYTES + pages / 2 + 64 * self.changes;
+            let step = file_state.step().unwrap_or(STEP_BYTES);
+            // Each region has its own record of free pages, so short ones need more in all.
+            let records = if step == SHORT_STEP_BYTES { 2 * pages } else { pages / 2 };
+            let part_bytes = scaled(STEPPED_ROW_BYTES, step);
+            let ballast = BALLAST_BYTES + records + 64 * self.changes;
             let ballast = vec![0; ballast + self.bookkeeping_bytes(pages, durable)];
             let key = |number: usize| BALLAST_KEY.repeat(number + 1);
-            for (number, part) in ballast.chunks(STEPPED_ROW_BYTES).enumerate() {
+            for (number, part) in ballast.chunks(part_bytes).enumerate() {
                 metadata.insert(&key(number)[..], part).map_err(|error| other(error.into()))?;
             }
-            for number in 0..ballast.len().div_ceil(STEPPED_ROW_BYTES) {
+            for number in 0..ballast.len().div_ceil(part_bytes) {
                 metadata.remove(&key(number)[..]).map_err(|error| other(error.into()))?;
             }
         }

@@ -17,6 +17,7 @@ use redb::{Builder, Database, ReadableDatabase, ReadableTableMetadata, TableErro
 
 pub(crate) use self::change::Change;
 pub(crate) use self::load::Run;
+use crate::backing::regions::STEP_BYTES;
 use crate::backing::stamp::LogProgress;
 use crate::backing::{Backing, FileState};
 use crate::file::{File, FileError};
@@ -27,6 +28,10 @@ use crate::tables::{
 
 /// A revision below those of all changes.
 const FIRST: Revision = Revision { main: 0, sub: 0 };
+
+/// The reserve of a store that saves disk space: the page of the largest put, and as much again for
+/// deletions.
+pub const SMALL_RESERVE_BYTES: u64 = 4 * 1024 * 1024;
 
 /// The open file of a generation.
 pub(crate) struct Generation {
@@ -49,22 +54,22 @@ impl Generation {
     where
         F: File + Send + Sync + 'static,
     {
-        Self::open_with(file, cache_bytes, reserve_bytes, false)
+        Self::open_with(file, cache_bytes, reserve_bytes, None)
     }
 
-    /// Like [`Self::open`]. With `in_steps`, an empty file will not grow by doubling.
+    /// Like [`Self::open`]. With a `step`, an empty file will not grow by doubling.
     pub(crate) fn open_with<F>(
         file: F,
         cache_bytes: usize,
         reserve_bytes: u64,
-        in_steps: bool,
+        step: Option<u64>,
     ) -> Result<Self, FileError>
     where
         F: File + Send + Sync + 'static,
     {
         let mut backing = Backing::new(file)?;
-        if in_steps {
-            backing.grow_in_steps();
+        if let Some(step) = step {
+            backing.grow_in_steps(step);
         }
         let file_state = backing.file_state.clone();
         let opened = Builder::new().set_cache_size(cache_bytes).create_with_backend(backing);
@@ -96,6 +101,16 @@ impl Generation {
     /// Reads the size of the file's reserve.
     fn find_reserve(&self) -> Result<(), redb::Error> {
         match self.database.begin_read()?.open_table(RESERVE) {
+            // A small reserve may have grown by rows of different sizes.
+            Ok(table) if self.reserve_bytes == SMALL_RESERVE_BYTES => {
+                let mut bytes = 0;
+                for number in 0..table.len()? {
+                    let row = table.get(&[number as u8][..])?;
+                    bytes +=
+                        row.map_or(0, |row| row.value().len() as u64 + RESERVE_PAGE_HEAD_BYTES);
+                }
+                self.file_state.set_reserved(bytes);
+            }
             // Full rows are not read, because each takes a megabyte of memory.
             Ok(table) if table.len()? * RESERVE_PAGE_BYTES == self.reserve_bytes => {
                 self.file_state.set_reserved(self.reserve_bytes);
@@ -180,7 +195,7 @@ impl Generation {
         }
         // Until the next durable commit, each miss of redb's cache tries 131 locks. So a server,
         // whose store has its own thread, syncs a whole reserve at once.
-        change.commit(None, self.file_state.is_stepped() && !leaves_as_much)?;
+        change.commit(None, self.file_state.step() == Some(STEP_BYTES) && !leaves_as_much)?;
         self.file_state.set_reserved(bytes);
         Ok(())
     }

@@ -15,7 +15,6 @@ use redb::{
 use super::{FIRST, Generation, open_peak, to_damage, to_file_error};
 use crate::IS_NATIVE;
 use crate::backing::FileState;
-use crate::backing::regions::STEP_BYTES;
 use crate::file::FileError;
 use crate::row_finder::RowFinder;
 use crate::tables::{
@@ -159,7 +158,7 @@ impl Base for View {
 
     fn growth(&self) -> u64 {
         let length = self.file_state.length();
-        if self.file_state.is_stepped() { length.min(STEP_BYTES) } else { length }
+        self.file_state.step().map_or(length, |step| length.min(step))
     }
 
     fn needs_copy(&self) -> bool {

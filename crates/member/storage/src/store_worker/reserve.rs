@@ -20,7 +20,7 @@ use super::{KIND, Outcome, Store, StoreWorker};
 use crate::backing;
 use crate::directory::{Directory, name_of};
 use crate::file::{File, FileError, FileErrorKind};
-use crate::generation::Generation;
+use crate::generation::{Generation, SMALL_RESERVE_BYTES};
 
 /// The name of the file that reserves disk space.
 pub(crate) const RESERVE: &str = "reserve";
@@ -29,7 +29,8 @@ pub(crate) const RESERVE: &str = "reserve";
 /// two, and frees overwritten pages only after the next change.
 const FILE_BYTES_PER_ROW_BYTE: u64 = 3;
 
-/// The smallest reserve of a confined file, unless a quarter of the whole reserve is less.
+/// The smallest reserve of a confined file, unless a quarter of the whole reserve is less. A small
+/// reserve may shrink to a sixteenth, for quotas of a few megabytes.
 const SMALLEST_BYTES: u64 = 4 * 1024 * 1024;
 
 /// A transaction needs free pages in proportion to its rows. The first job that finds no space
@@ -186,7 +187,8 @@ where
     /// The sizes that the reserve may have, largest first.
     fn reserve_sizes(&self) -> impl Iterator<Item = u64> + use<D> {
         let wanted = self.options.reserve_bytes;
-        let smallest = SMALLEST_BYTES.min(wanted / 4).max(1);
+        let divisor = if wanted == SMALL_RESERVE_BYTES { 16 } else { 4 };
+        let smallest = SMALLEST_BYTES.min(wanted / divisor).max(1);
         (0..u64::BITS).map(move |halved| wanted >> halved).take_while(move |size| *size >= smallest)
     }
 

@@ -275,7 +275,7 @@ const STEP: u64 = 64 << 20;
 fn stepped(directory: &FaultyDirectory<MemDirectory>) -> TestWorker {
     let opened = StoreWorker::open(directory.clone(), OPTIONS, None);
     let mut store_worker = opened.expect("open an empty directory").0;
-    store_worker.grow_in_steps();
+    store_worker.grow_in_steps(STEP);
     store_worker
 }
 
@@ -341,10 +341,10 @@ fn a_first_flush_a_copy_and_a_snapshot_begin_anew_for_a_large_row() {
     put_large(&mut store, "k", STEPPED_ROW_BYTES);
     let job = freeze(&mut store);
     install_base(&mut store, run(&mut store_worker, job));
-    store_worker.grow_in_steps();
+    store_worker.grow_in_steps(STEP);
     copy(&mut store, &mut store_worker);
     assert_eq!(flushed_rows(&store), 1);
-    store_worker.grow_in_steps();
+    store_worker.grow_in_steps(STEP);
     let piece = mvcc::piece::read_piece(&**store.base().expect("a base"), Revision::first(0), 1);
     let fill = Job::Fill(piece.expect("a piece").rows);
     for fits in [false, true] {
