@@ -26,6 +26,9 @@ const JOB_STEPS: usize = 4;
 /// Password hashing rounds per step. A hash takes about a thousand rounds.
 const HASH_ROUNDS: u64 = 100;
 
+/// The time by which a request is in the log, or has timed out.
+const REQUEST_LIFE_MS: f64 = 8000.0;
+
 /// The result of a step of a job.
 #[wasm_bindgen]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,6 +62,8 @@ pub struct Member {
     has_low_memory: bool,
     /// The size of the largest request for which the log's reserve has space.
     reserved_request_bytes: usize,
+    /// The time of the last request that needed more than half of that space.
+    large_request_at: f64,
 }
 
 #[wasm_bindgen]
@@ -77,7 +82,11 @@ impl Member {
             resumes_copy: options.retention().is_some(),
         };
         let log = options.log(&config);
-        let opened = Opened::open(disk.clone(), log, store_worker, node::generation)?;
+        let mut opened = Opened::open(disk.clone(), log, store_worker, node::generation)?;
+        if options.has_small_files() {
+            // A page that is reloaded at its quota must know so before it takes a put.
+            opened = opened.with_reserve()?;
+        }
         disk.mark_in_use();
         let Opened { journal, mut store_worker, recovered, base } = opened;
         if options.has_small_store() {
@@ -110,6 +119,7 @@ impl Member {
             torn,
             has_low_memory: options.low_memory() == Some(true),
             reserved_request_bytes: if options.has_small_files() { 0 } else { usize::MAX },
+            large_request_at: now,
         };
         member.drain(now);
         Ok(member)
@@ -190,6 +200,7 @@ impl Member {
         if self.synced_batch == self.queued_batch && !self.journal.needs_retry() {
             return false;
         }
+        self.narrow_reserve(now);
         match self.journal.sync() {
             Ok(number) => {
                 self.report_space(now);
@@ -365,11 +376,29 @@ impl Member {
     /// the request, instead of proposing an entry that would block the log.
     pub(crate) fn reserve_for(&mut self, now: f64, request_bytes: usize) {
         let bytes = request_bytes.min(RequestLimits::DEFAULT.bytes);
-        if bytes <= self.reserved_request_bytes {
-            return;
+        if bytes > self.reserved_request_bytes / 2 {
+            self.large_request_at = now;
         }
-        let added = bytes - std::mem::replace(&mut self.reserved_request_bytes, bytes);
-        match self.journal.widen_reserve(added as u64) {
+        if bytes > self.reserved_request_bytes {
+            self.resize_reserve(now, bytes);
+        }
+    }
+
+    /// Halves that space on a full disk, so that one refused request does not keep out smaller ones.
+    fn narrow_reserve(&mut self, now: f64) {
+        let bytes = self.reserved_request_bytes;
+        if (1..usize::MAX).contains(&bytes)
+            && self.journal.needs_retry()
+            && now - self.large_request_at > REQUEST_LIFE_MS
+        {
+            self.large_request_at = now;
+            self.resize_reserve(now, bytes / 2);
+        }
+    }
+
+    fn resize_reserve(&mut self, now: f64, bytes: usize) {
+        let old = std::mem::replace(&mut self.reserved_request_bytes, bytes);
+        match self.journal.resize_reserve(bytes as i64 - old as i64) {
             Ok(()) => self.report_space(now),
             Err(error) => self.fail(&error.to_string()),
         }

@@ -7,7 +7,7 @@
 
 import { FIRST_FILE, RESTORED_FILE as FIRST_STORE } from '../generated/constants.js';
 
-const OURS = /^(log|store)-\d+$/;
+const OURS = /^((log|store)-\d+|reserve)$/;
 // A tab that has just closed frees its files within tens of milliseconds.
 const PATIENCE_MS = 2000;
 const RETRY_MS = 50;

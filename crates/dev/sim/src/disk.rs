@@ -27,6 +27,8 @@ pub(crate) struct Files {
     pub(crate) store: StoreWorkerOptions,
     /// Whether the host can tell how much of its disk is free.
     pub(crate) is_measured: bool,
+    /// Whether the host allocates the reserve when it starts.
+    pub(crate) secures_reserve: bool,
 }
 
 pub(crate) type DiskDirectory = FaultyDirectory<MemDirectory>;
@@ -51,7 +53,8 @@ impl Disk {
         let permanent_faults = Faults { lies, ..Faults::default() };
         let directory =
             FaultyDirectory::new(MemDirectory::with_files(image), permanent_faults.clone());
-        let files = Files { log: LOG, store: STORE_WORKER, is_measured: true };
+        let files =
+            Files { log: LOG, store: STORE_WORKER, is_measured: true, secures_reserve: false };
         Self { directory, permanent_faults, files }
     }
 
@@ -138,6 +141,8 @@ impl Disk {
         let log = LogOptions { log_id, ..self.files.log };
         let store = StoreWorkerOptions { resumes_copy: sleeps, ..self.files.store };
         let opened = Opened::open(self.directory.clone(), log, store, node::generation);
+        let opened =
+            if self.files.secures_reserve { opened.and_then(Opened::with_reserve) } else { opened };
         opened.map_err(|error| error.to_string())
     }
 }

@@ -82,13 +82,13 @@ impl<D: Directory> Journal<D> {
         !self.pending.is_empty() || self.log.is_low()
     }
 
-    /// Adds `bytes` to the log's reserve. [`Self::free_space`] tells whether the disk had them.
+    /// Changes the log's reserve by `bytes`. [`Self::free_space`] tells whether the disk has it.
     ///
     /// # Errors
     /// Fails on an I/O error, which stops the log, or if a queued batch is invalid.
-    pub fn widen_reserve(&mut self, bytes: u64) -> Result<(), LogError> {
+    pub fn resize_reserve(&mut self, bytes: i64) -> Result<(), LogError> {
         self.write()?;
-        self.log.widen_reserve(bytes)
+        self.log.resize_reserve(bytes)
     }
 
     /// The free space of the log, if it has changed since the last call.

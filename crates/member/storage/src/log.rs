@@ -373,10 +373,10 @@ impl<D: Directory> Log<D> {
         }
     }
 
-    /// Adds `bytes` to the reserve, and allocates them if the disk has space.
-    pub(crate) fn widen_reserve(&mut self, bytes: u64) -> Result<(), LogError> {
+    /// Changes the reserve by `bytes`, and allocates it if the disk has space.
+    pub(crate) fn resize_reserve(&mut self, bytes: i64) -> Result<(), LogError> {
         self.check()?;
-        self.options.reserve += bytes;
+        self.options.reserve = self.options.reserve.saturating_add_signed(bytes);
         self.reserve(self.tail.position())
     }
 

@@ -26,6 +26,9 @@ const PAUSE_MS: u64 = 700;
 const FULL_REFUSALS: usize = 4;
 const STUCK_REFUSALS: usize = 30;
 
+/// In less space the newest values may not fit into the file, and have to be deleted too.
+const THIN_BYTES: u64 = 20 * MB;
+
 const REWRITES: u64 = 150;
 
 /// Runs the simulation of a seed. The trace records the kinds of lines in `show`.
@@ -77,7 +80,10 @@ impl Run {
                 if !self.plan.has_old_files {
                     running.store_worker.grow_in_steps(storage::SHORT_STEP_BYTES);
                 }
-                running.journal.widen_reserve(self.plan.values.1).map_err(|it| it.to_string())?;
+                running
+                    .journal
+                    .resize_reserve(self.plan.values.1.cast_signed())
+                    .map_err(|it| it.to_string())?;
                 let process_id = running.process_id;
                 self.cluster.synced(NAME, process_id);
             }
@@ -100,7 +106,11 @@ impl Run {
         while self.write_within(FULL_REFUSALS)? {}
         self.remark(&format!("full with {} values", self.stored.len()));
         self.perhaps_crash()?;
-        let kept = if self.plan.story == Story::Thin { self.stored.len() / 4 } else { 0 };
+        let kept = if self.plan.story == Story::Thin && self.plan.space >= THIN_BYTES {
+            self.stored.len() / 4
+        } else {
+            0
+        };
         let end = self.stored.keys().nth(self.stored.len() - kept).cloned().unwrap_or("l".into());
         // A full disk limits the keys that may be deleted between two compactions.
         let ends = self.stored.keys().step_by(1500).skip(1).filter(|key| **key < end).cloned();

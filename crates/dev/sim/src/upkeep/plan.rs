@@ -109,6 +109,6 @@ impl Plan {
             reserve_bytes,
             resumes_copy: !is_server,
         };
-        Files { log, store, is_measured: is_server }
+        Files { log, store, is_measured: is_server, secures_reserve: self.host != Host::Cloudflare }
     }
 }

@@ -33,6 +33,9 @@ const FILE_BYTES_PER_ROW_BYTE: u64 = 3;
 /// reserve may shrink to a sixteenth, for quotas of a few megabytes.
 const SMALLEST_BYTES: u64 = 4 * 1024 * 1024;
 
+/// The size of a new segment of a small log whose reserve holds the largest request.
+const SEGMENT_BYTES: u64 = 2 * 1024 * 1024;
+
 /// A transaction needs free pages in proportion to its rows. The first job that finds no space
 /// divides their number by the first of these, and each further one by two, up to the second.
 const ROW_DIVISORS: (usize, usize) = (8, 128);
@@ -163,6 +166,7 @@ where
         let (length, reserved) = (generation.length(), generation.reserved());
         let needs_purge = summary.needs_purge();
         if self.reserve.confined_at.is_none() && reserved < wanted {
+            self.hold_space_for_log()?;
             if !self.try_reserve(wanted, false)? {
                 (self.reserve.confined_at, self.reserve.may_grow) = (Some(length), true);
             }
@@ -174,13 +178,27 @@ where
         let is_confined = self.reserve.confined_at.is_some();
         if is_confined && is_due {
             self.reserve.may_grow = false;
+            self.hold_space_for_log()?;
             for bytes in self.reserve_sizes() {
                 if self.try_reserve(bytes, true)? {
                     break;
                 }
             }
+            self.empty_reserve_file()?;
         }
         self.current()?.generation.report_room(is_confined);
+        Ok(())
+    }
+
+    /// Keeps a small store's file from growing, for its reserve, into the space of the log's next
+    /// segment. That log has too little reserve to begin a segment in it.
+    fn hold_space_for_log(&mut self) -> Outcome<()> {
+        if self.options.reserve_bytes == SMALL_RESERVE_BYTES
+            && let Some(file) = self.reserve_file()?
+        {
+            // If even the half fails, the store's file cannot take much either.
+            let _ = file.set_len(SEGMENT_BYTES).or_else(|_| file.set_len(SEGMENT_BYTES / 2));
+        }
         Ok(())
     }
 
