@@ -146,7 +146,9 @@ export class Channel {
 
   /** @param {number} revision */
   lags(revision) {
-    return this.#watchers.size > 0 && this.#reported < revision;
+    // A flush that is planned reports all that is complete.
+    const reported = this.#hasChanged ? this.#complete : this.#reported;
+    return this.#watchers.size > 0 && reported < revision;
   }
 
   /** The member's answers are reported with the next message. @param {number} revision */

@@ -92,6 +92,10 @@ export class Presences {
       const put = [{ request_put: { key, value, lease: LEASE } }];
       const txn = resumes ? { compare: [isMissing(key)], success: put } : { success: put };
       try {
+        // A read writes no row, unlike a transaction that changes nothing.
+        const found =
+          resumes && !isNew && (await this.#call('kv/range', { key, count_only: true }));
+        if (Number(found?.count) > 0) return Number(found.header.revision);
         return Number((await this.#withLease(txn, caller)).header.revision);
       } catch (error) {
         if (isNew && Object(error).code !== Code.Unavailable) await this.#forget([key]);

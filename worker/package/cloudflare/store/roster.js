@@ -5,10 +5,10 @@
 //   a socket closes ────────────────────────────────► 10 s ─┐
 //   the check finds a key without a living socket ──► 30 s ─┴─► still none: the key is overdue
 
-import { CHANNEL } from '../../client/protocol.js';
+import { CHANNEL, EXPIRED } from '../../client/protocol.js';
 import { Code } from '../../client/error.js';
 import { PRESENT } from '../../client/presence.js';
-import { checkExpiry, refusal } from './calls.js';
+import { checkExpiry, invalidToken, refusal } from './calls.js';
 import { PRESENCE_TABLE, readRenewal, writeRenewal } from './record.js';
 import { closeSocket } from './sockets.js';
 
@@ -16,6 +16,8 @@ import { closeSocket } from './sockets.js';
 const SILENCE_MS = 210_000;
 /** The time for a reconnect after a socket has closed, and after the check has missed one. */
 const [CLOSED_MS, MISSING_MS] = [10_000, 30_000];
+/** A socket of this age is renewed by the last check before its end, with at most so many others. */
+const [RENEWABLE_MS, RENEWALS_MAX] = [2 * SILENCE_MS, 20];
 const SILENT = { code: Code.Unavailable, text: 'kvorum: the connection has gone silent' };
 
 /** A time in whole seconds, so that many share an alarm. @param {number} ms */
@@ -119,6 +121,7 @@ export class Roster {
   /** Closes the sockets that are silent or whose token has ended. The others live at least `until`. */
   #checkSockets() {
     const living = new Set();
+    let renewals = 0;
     let until = Date.now() + SILENCE_MS;
     for (const socket of this.#ctx.getWebSockets()) {
       const attachment = socket.deserializeAttachment();
@@ -138,6 +141,11 @@ export class Roster {
       }
       for (const { key } of presences) living.add(key);
       until = Math.min(until, silentAt, caller.expires ?? Infinity);
+      // Its keys count as living until its end, so a client that returns in time costs no row.
+      const isOld = presences.some(({ heardAt }) => heardAt + RENEWABLE_MS <= Date.now());
+      const endsSoon = attachment.path === CHANNEL && caller.expires < Date.now() + SILENCE_MS;
+      if (isOld && endsSoon && ++renewals <= RENEWALS_MAX)
+        closeSocket(socket, refusal(invalidToken(EXPIRED)));
     }
     return { living, until };
   }
