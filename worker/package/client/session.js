@@ -41,6 +41,12 @@ import { SOCKET, Write } from './write.js';
 
 /** How long a call is tried again while nobody takes it. */
 const PATIENCE_MS = 5000;
+/** The way out for a full directory of `open`, which has no operator. */
+const FREE_SPACE =
+  'open() keeps all history, unlike openStore(). To go on, delete keys, and run ' +
+  '`await etcd.compact((await etcd.status()).revision, { physical: true }); ' +
+  "for (const alarm of (await etcd.call('maintenance/alarm')).alarms ?? []) " +
+  "await etcd.call('maintenance/alarm', { ...alarm, action: 'DEACTIVATE' })`";
 
 export class Session {
   /** @type {EtcdError | undefined} Why it takes no more calls. */
@@ -163,6 +169,8 @@ export class Session {
 
   /** @param {any} error that of a write's last request; the earlier ones have changed no key */
   #failure(error) {
+    if (this.way.compactsItself === false && isOverQuota(error))
+      return withOutcome(new EtcdError(error.code, `${error.message}: ${FREE_SPACE}`), true);
     const mayBeEtcd = this.way.url !== undefined && !this.way.isStore;
     const notApplied = hadNoEffect(error) && !(mayBeEtcd && isOverQuota(error));
     if (this.endError?.code !== Code.Unauthenticated || error?.code !== Code.Canceled)
