@@ -61,11 +61,12 @@ scene('the stores of fec41e93 open with all their keys', async (stage) => {
   assert.equal((await stores.client('tenant/ü').get('k')).kvs[0].value, 'v');
 });
 
-scene(
-  'the stores of fc59a8ba open with all their keys, and a failed reaction goes on',
-  async (stage) => {
-    const source = (name) => readFile(new URL(name, import.meta.url), 'utf8');
-    const main = `
+for (const release of ['fc59a8ba', '493af0a9'])
+  scene(
+    `the stores of ${release} open with all their keys, and a failed reaction goes on`,
+    async (stage) => {
+      const source = (name) => readFile(new URL(name, import.meta.url), 'utf8');
+      const main = `
     import { ownStore } from 'kvorum/cloudflare';
     import { Store as Base } from 'limits-worker.js';
     export { default } from 'limits-worker.js';
@@ -75,26 +76,26 @@ scene(
         return name === 'room' ? { quotaBytes: 4 * 1024 * 1024, history: 'all', on } : { history: 'all' };
       }
     }`;
-    const files = { 'limits-worker.js': await source('limits-worker.js') };
-    const { stores, range } = await openReleased(stage, 'fc59a8ba', { main, files });
-    const [etcd, room] = [stores.client('tenant-a'), stores.client('room')];
-    assert.deepEqual(
-      (await etcd.get('', { prefix: true, revision: range.revision })).kvs,
-      range.kvs,
-    );
-    assert.ok((await etcd.put('new', '')).revision > range.revision);
-    assert.equal((await stores.client('tenant/ü').get('k')).kvs[0].value, 'v');
-    // The pages of this store are packed.
-    const { kvs } = await room.get('text/', { prefix: true });
-    assert.deepEqual(
-      kvs.map(({ value }) => value),
-      Array(300).fill('x'.repeat(10_000)),
-    );
-    await until('the last job', async () => (await room.get('done/jobs/3')).count);
-    const done = (await room.get('done/', { prefix: true })).kvs.map(({ key }) => key);
-    assert.deepEqual(done, ['done/jobs/2', 'done/jobs/3']);
-  },
-);
+      const files = { 'limits-worker.js': await source('limits-worker.js') };
+      const { stores, range } = await openReleased(stage, release, { main, files });
+      const [etcd, room] = [stores.client('tenant-a'), stores.client('room')];
+      assert.deepEqual(
+        (await etcd.get('', { prefix: true, revision: range.revision })).kvs,
+        range.kvs,
+      );
+      assert.ok((await etcd.put('new', '')).revision > range.revision);
+      assert.equal((await stores.client('tenant/ü').get('k')).kvs[0].value, 'v');
+      // The pages of this store are packed.
+      const { kvs } = await room.get('text/', { prefix: true });
+      assert.deepEqual(
+        kvs.map(({ value }) => value),
+        Array(300).fill('x'.repeat(10_000)),
+      );
+      await until('the last job', async () => (await room.get('done/jobs/3')).count);
+      const done = (await room.get('done/', { prefix: true })).kvs.map(({ key }) => key);
+      assert.deepEqual(done, ['done/jobs/2', 'done/jobs/3']);
+    },
+  );
 
 scene(
   'after a rollback 3a1c10af fails on a store, and leaves it whole',

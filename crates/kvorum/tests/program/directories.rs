@@ -125,11 +125,12 @@ async fn a_cluster_of_an_early_version_is_upgraded_member_by_member() {
 
 /// The releases whose fixtures have the directories of a cluster of three, and its encrypted
 /// archive. With each, the revision, compact revision and hash that it has answered.
-const RELEASES: [(&str, [u32; 3]); 4] = [
+const RELEASES: [(&str, [u32; 3]); 5] = [
     ("2da540c0", [362, 200, 2_619_846_039]),
     ("3a1c10af", [360, 200, 1_977_114_246]),
     ("fec41e93", [349, 200, 2_045_005_315]),
     ("fc59a8ba", [349, 200, 1_481_509_298]),
+    ("493af0a9", [349, 200, 1_375_183_363]),
 ];
 
 /// The releases run one after the other, because their members have the same peer URLs.
@@ -196,7 +197,8 @@ const ALL_KEYS: [&str; 3] = ["get", "", "--from-key"];
 /// Until then they run the program in `KVORUM_RELEASE`, if that is set. Returns its keys.
 fn upgrade_cluster(dir: &Path, hash: [u32; 3], release: &str) -> String {
     // Members that have all used Noise cannot go back to the program of fec41e93.
-    let can_open = |program: &String| release != "fc59a8ba" || !program.contains("fec41e93");
+    let has_used_noise = ["fc59a8ba", "493af0a9"].contains(&release);
+    let can_open = |program: &String| !has_used_noise || !program.contains("fec41e93");
     let program = env::var("KVORUM_RELEASE").ok().filter(can_open).unwrap_or(KVORUM.into());
     let at_fixture = |(mut server, peer): (Server, u16)| {
         // The members dial the peer URLs that their directories have.
