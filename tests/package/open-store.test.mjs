@@ -1,12 +1,14 @@
 // The upkeep of `openStore`, which is the same in Node and in browsers.
 
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 
 import { test } from '../lib/slow.mjs';
 import { sleep, until } from '../lib/until.mjs';
-import { kvorum, project } from './installed.mjs';
+import { enableUsers, kvorum, project } from './installed.mjs';
 
 const { open, openStore } = kvorum;
 const LARGE = 'x'.repeat(100_000);
@@ -113,3 +115,38 @@ test('a loop over list() can rewrite more than the history holds', () =>
       return isCompacted(etcd, listing.revision);
     });
   }));
+
+test('with users, a list() outlasts large writes, and frees the history when it is left', async () => {
+  await using(openStore, 'users', {}, enableUsers);
+  await using(openStore, 'users', { user: 'root', password: 'secret' }, async (etcd) => {
+    for (const key of 'abc') await etcd.put(`notes/${key}`, '');
+    for (const order of ['ascend', 'descend']) {
+      const listing = etcd.namespace('notes/').list('', { pageSize: 1, order });
+      for await (const { key } of listing) {
+        if (key === 'b') break;
+        await rewrite(etcd, 6, LARGE.repeat(8));
+      }
+      await until('a compaction', () => isCompacted(etcd, listing.revision));
+    }
+    await (await etcd.backup()).pipeTo(new WritableStream());
+  });
+});
+
+test('the error of a full open() has the code that frees it', () =>
+  using(open, 'advice', { quotaBytes: 1e6 }, async (etcd) => {
+    const { message, notApplied } = await rewrite(etcd, 20).catch((error) => error);
+    assert.ok(notApplied && message.startsWith('etcdserver: mvcc: database space exceeded: '));
+    await new rewrite.constructor('etcd', message.split('`')[1])(etcd);
+    await rewrite(etcd, 5);
+  }));
+
+test('a store of 0.3.0 opens, and takes writes', async () => {
+  const fixture = new URL('../directories/493af0a9/stores.tar.gz', import.meta.url);
+  execFileSync('tar', ['-xzf', fileURLToPath(fixture), '-C', project.dir, 'open-store']);
+  await using(openStore, 'open-store', {}, (etcd) => rewrite(etcd, 30));
+  const { kvs } = await using(openStore, 'open-store', {}, (etcd) =>
+    etcd.get('k/', { prefix: true }),
+  );
+  assert.equal(kvs.length, 50);
+  for (const { key, value } of kvs) assert.ok(value.startsWith(`${450 + Number(key.slice(2))}`));
+});

@@ -227,6 +227,66 @@ scene(
   BY_CDP,
 );
 
+for (const [megabytes, bytes, least] of [
+  [5, 100_000, 5],
+  [10, 100_000, 20],
+  [40, 500_000, 40],
+  [100, 100_000, 400],
+  [100, 300_000, 100],
+  [100, 500_000, 100],
+  [100, 1_400_000, 25],
+  [300, 1_400_000, 100],
+]) {
+  scene(
+    `a quota of ${megabytes} MB that values of ${bytes} bytes have filled is freed`,
+    async (stage) => {
+      const site = await Site.start(stage);
+      await site.send('Storage.overrideQuotaForOrigin', {
+        origin: site.server.url,
+        quotaSize: megabytes * 1e6,
+      });
+      const tab = await site.tabWith(OPEN);
+      const put = (key) => tab.run(`return failure(etcd.put('${key}', new Uint8Array(${bytes})))`);
+      let count = 0;
+      for (let refusals = 0; refusals < 4;) {
+        const outcome = await put(`big/${count}`);
+        assert.match(outcome, /^8 |none/);
+        [count, refusals] = outcome === 'none' ? [count + 1, 0] : [count, refusals + 1];
+        if (refusals > 0) await site.sleep(700);
+      }
+      console.log(`${megabytes} MB hold ${count} values of ${bytes} bytes`);
+      await tab.run('await (await etcd.backup()).pipeTo(new WritableStream())');
+      assert.equal(
+        await tab.run('return (await etcd.delete("big/", { prefix: true })).deleted'),
+        count,
+      );
+      await until('room', async () => (await put('key')) === 'none');
+      assert.ok(count >= least);
+    },
+    BY_CDP,
+  );
+}
+
+scene(
+  'a client without the member saves a backup and an export, and restores the backup',
+  async (stage) => {
+    const tab = await (await Site.start(stage)).tabWith(OPEN);
+    const [lines, cut, again, value] = await tab.run(`
+    await etcd.put('key', 'saved');
+    const other = await kvorum.openStore({ dir: 'data' });
+    const backup = await new Response(await other.backup()).blob();
+    const cut = await failure(kvorum.restoreStore({ dir: 'copy', backup: backup.slice(0, -32) }));
+    await kvorum.restoreStore({ dir: 'copy', backup });
+    const again = await failure(kvorum.restoreStore({ dir: 'copy', backup }));
+    const { kvs } = await (await kvorum.openStore({ dir: 'copy' })).get('key');
+    return [await new Response(await other.export()).text(), cut, again, kvs[0].value];`);
+    assert.match(lines, /"keys":"1"/);
+    assert.match(cut, /^3 the backup is refused/);
+    assert.match(again, /^6 .*new directory/);
+    assert.equal(value, 'saved');
+  },
+);
+
 scene(
   'the error says why there is no storage',
   async (stage) => {

@@ -4,7 +4,7 @@ import { Client } from './client/client.js';
 import { Users } from './client/users.js';
 
 export { Clock } from './host/clock.js';
-export { deleteDirectory, openStore, persistStorage } from './host/elsewhere.js';
+export { deleteDirectory, openStore, persistStorage, restoreStore } from './host/elsewhere.js';
 export { Code, EtcdError } from './client/error.js';
 export { setUser } from './client/users.js';
 export { json, number } from './client/values.js';

@@ -895,7 +895,30 @@ export interface OpenStoreOptions
   history?: string | number;
   /** Whether a full store gives up its history early; by default true. */
   compactWhenFull?: boolean;
+  /** Like `wasm`, for `kvorum_sidecar_bg.wasm`, which backups and exports load. */
+  sidecarWasm?: OpenOptions['wasm'];
 }
+
+/** The client of `openStore`. Writes go on while its streams are read. */
+export interface LocalStoreClient extends ExtendedClient {
+  /** Reads etcd's backup file: all keys with their history, leases and users. */
+  backup(): Promise<ReadableStream<Uint8Array>>;
+  /** Reads the keys of the current revision as lines of JSON, which the web UI imports. */
+  export(): Promise<ReadableStream<Uint8Array>>;
+}
+
+/** The options of `restoreStore`. */
+export interface RestoreStoreOptions
+  extends Pick<OpenStoreOptions, 'dir' | 'wasm' | 'sidecarWasm' | 'thread'> {
+  /** A backup of a store, of a server, or of etcd. */
+  backup: ReadableStream | Blob | ArrayBuffer | ArrayBufferView;
+}
+
+/**
+ * Restores a backup into a new directory, for `openStore`. If that fails, the directory has none of
+ * the data, and you can try again.
+ */
+export function restoreStore(options: RestoreStoreOptions): Promise<void>;
 
 /**
  * Starts a single member that compacts its own history, and whose leases also expire while it is
@@ -904,7 +927,9 @@ export interface OpenStoreOptions
  * const etcd = await openStore({ dir: 'data', history: '7d' });
  * ```
  */
-export function openStore(options: OpenStoreOptions): Promise<ExtendedClient>;
+export function openStore<M extends 'open' = never>(
+  options: OpenStoreOptions,
+): Promise<LocalStoreClient | IfOpen<M, ExtendedClient>>;
 
 /** In a browser: deletes a directory. Its clients in all tabs then fail with `Code.DataLoss`. */
 export function deleteDirectory(dir: string): Promise<void>;

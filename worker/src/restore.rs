@@ -4,10 +4,13 @@ use api::history::HistoryPartResponse;
 use api::{Bytes, Message as _};
 use kvorum_disk::Disk;
 use node::restored;
-use storage::{Log, LogOptions, Recovered, RestoreError};
+use storage::{Directory as _, Log, LogOptions, Recovered, RestoreError};
 use wasm_bindgen::prelude::*;
 
 use crate::config::Options;
+
+/// The largest row of a file that grows in short steps. No request makes a larger one.
+const STORE_ROW_BYTES: usize = storage::STEPPED_ROW_BYTES / 8;
 
 fn log_options(options: &Options) -> Result<LogOptions, JsError> {
     let config = options.config().map_err(|error| JsError::new(&error))?;
@@ -27,6 +30,8 @@ pub struct Restore {
     disk: Disk,
     cache_bytes: usize,
     sleeps: bool,
+    /// The steps in which the store's file grows, unless it doubles.
+    step: Option<u64>,
     /// The store; `None` until the first part, so that the file is not created needlessly.
     store: Option<storage::Restore>,
     /// The last part, without its rows.
@@ -40,7 +45,8 @@ impl Restore {
     pub fn new(options: &Options, disk: &Disk) -> Self {
         let (disk, cache_bytes) = (disk.clone(), options.cache_bytes());
         let sleeps = options.retention().is_some();
-        Self { disk, cache_bytes, sleeps, store: None, last: <_>::default() }
+        let step = options.has_small_store().then_some(storage::SHORT_STEP_BYTES);
+        Self { disk, cache_bytes, sleeps, step, store: None, last: <_>::default() }
     }
 
     /// Discards all parts that were added.
@@ -51,6 +57,9 @@ impl Restore {
     /// Adds the rows of a `HistoryPartResponse`. Of its other fields, those of the last part count.
     pub fn add(&mut self, part: Vec<u8>) -> Result<(), JsError> {
         let mut part = HistoryPartResponse::decode(Bytes::from(part))?;
+        if self.step.is_some() && part.rows.iter().any(|row| row.value.len() > STORE_ROW_BYTES) {
+            return Err(JsError::new("it has a value above the limit of a store; use a server"));
+        }
         let mut store = self.take_store()?;
         store.add(std::mem::take(&mut part.rows).into_iter().map(|row| (row.key, row.value)))?;
         (self.store, self.last) = (Some(store), part);
@@ -67,7 +76,11 @@ impl Restore {
     }
 
     fn take_store(&mut self) -> Result<storage::Restore, RestoreError> {
-        self.store.take().map_or_else(|| storage::Restore::begin(&self.disk, self.cache_bytes), Ok)
+        if let Some(store) = self.store.take() {
+            return Ok(store);
+        }
+        let file = self.disk.open(storage::RESTORED_FILE)?.ok_or(RestoreError::NotOpen)?;
+        storage::Restore::begin_with(file, self.cache_bytes, self.step)
     }
 }
 

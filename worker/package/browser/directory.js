@@ -11,7 +11,7 @@ import { TAKEN } from './opfs.js';
 import { wasmModule } from './parts.js';
 import { ALL, acquire, frozenError, namesOf, openChannel, partsOf } from './sharing/protocol.js';
 import { SILENT_TICKS, SharedDirectory } from './sharing/shared-directory.js';
-import { StandbyThread } from './threads.js';
+import { StandbyThread, Thread } from './threads.js';
 
 const TICK_MS = 1000;
 const PATIENCE_MS = SILENT_TICKS * TICK_MS;
@@ -108,6 +108,18 @@ export async function share(
     },
     close: () => threads.forEach((thread) => thread.fail('the directory is closed')),
   });
+}
+
+/** Runs browser/restore.js. @type {import('../host/open-store.js').Platform['restore']} */
+export async function restore(order, backup, script) {
+  // The browser keeps a large Blob on its disk.
+  const blob = backup instanceof Blob ? backup : await new Response(backup).blob();
+  const [thread, message] = [new Thread(script), { type: 'restore', ...order, blob }];
+  const { code, reason } = await new Promise((resolve) => {
+    thread.onmessage = resolve;
+    thread.post(message);
+  }).finally(() => thread.end());
+  if (reason !== undefined) throw code ? new EtcdError(code, reason) : new Error(reason);
 }
 
 /** @type {typeof import('../index.js').deleteDirectory} */

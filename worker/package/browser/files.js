@@ -26,12 +26,12 @@ export async function namesIn(directory) {
  * site data is cleared, Chromium gives older and newer pages separate locks for the same files.
  *
  * @param {string} path
- * @param {{ whilePaused?: (work: () => Promise<void>) => Promise<void> }} [member]
+ * @param {{ whilePaused?: (work: () => Promise<void>) => Promise<void>, restores?: boolean }} [member]
  */
-export async function openFiles(path, { whilePaused } = {}) {
+export async function openFiles(path, { whilePaused, restores } = {}) {
   const lock = await lockFile(path);
   try {
-    const files = await OpfsFiles.open(await directoryOf(path));
+    const files = await OpfsFiles.open(await directoryOf(path), restores);
     const close = files.close.bind(files);
     files.close = () => close().then(() => lock?.close());
     return lock && whilePaused ? new ReopeningFiles(files, whilePaused) : files;

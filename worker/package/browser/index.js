@@ -1,10 +1,10 @@
 // The package in a browser: in a page, or in a Worker.
 
 import { opener } from '../host/open.js';
-import { storeOpener } from '../host/open-store.js';
-import { isMarker, share } from './directory.js';
+import { storeOpener, storeRestorer } from '../host/open-store.js';
+import { isMarker, restore, share } from './directory.js';
 import { directoryOf, namesIn, openFiles } from './files.js';
-import { wasmModule } from './parts.js';
+import { sidecarModule, wasmModule } from './parts.js';
 import { Thread } from './threads.js';
 
 export * from '../common.js';
@@ -12,6 +12,10 @@ export { deleteDirectory, persistStorage } from './directory.js';
 
 const platform = {
   module: wasmModule,
+
+  sidecarModule,
+
+  restore,
 
   thread: (script) => new Thread(script),
 
@@ -39,3 +43,4 @@ const platform = {
 
 export const open = opener(platform);
 export const openStore = storeOpener(platform);
+export const restoreStore = storeRestorer(platform);

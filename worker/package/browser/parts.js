@@ -1,19 +1,18 @@
-// Finds the two files that members need besides the page's script: the wasm module, and the script
+// Finds the files that members need besides the page's script: the wasm modules, and the script
 // for threads. Some bundlers do not include them, so options can override their URLs.
 
 /// <reference lib="dom" />
 
 import { compiledOnce } from '../host/compiled.js';
 
-const WASM = 'kvorum_worker_bg.wasm';
-
-/** @param {'wasm' | 'thread'} option */
-const advice = (option) => `pass its URL with open({ ${option}: URL })`;
+/** @param {string} option */
+const advice = (option) =>
+  `pass its URL with ${option === 'sidecarWasm' ? 'openStore' : 'open'}({ ${option}: URL })`;
 
 /**
  * @param {() => URL} defaultUrl the default address, relative to this script
  * @param {string} name of the file
- * @param {'wasm' | 'thread'} option
+ * @param {string} option
  */
 function resolveUrl(defaultUrl, name, option) {
   try {
@@ -24,18 +23,32 @@ function resolveUrl(defaultUrl, name, option) {
   }
 }
 
-export const wasmModule = compiledOnce(async (url) => {
-  const defaultUrl = () => new URL('../generated/kvorum_worker_bg.wasm', import.meta.url);
-  const response = await fetch(url ?? resolveUrl(defaultUrl, WASM, 'wasm'));
-  const type = response.headers.get('Content-Type');
-  // Many servers return a page instead of an error for missing files.
-  if (!response.ok || type?.startsWith('text/html')) {
-    throw new Error(`kvorum needs ${WASM}, and it is not at ${response.url}: ${advice('wasm')}`);
-  }
-  // Streaming compilation requires the wasm MIME type.
-  if (type === 'application/wasm') return WebAssembly.compileStreaming(response);
-  return WebAssembly.compile(await response.arrayBuffer());
-});
+/** @param {() => URL} defaultUrl @param {string} name @param {string} option */
+const compiler = (defaultUrl, name, option) =>
+  compiledOnce(async (url) => {
+    const response = await fetch(url ?? resolveUrl(defaultUrl, name, option));
+    const type = response.headers.get('Content-Type');
+    // Many servers return a page instead of an error for missing files.
+    if (!response.ok || type?.startsWith('text/html')) {
+      throw new Error(`kvorum needs ${name}, and it is not at ${response.url}: ${advice(option)}`);
+    }
+    // Streaming compilation requires the wasm MIME type.
+    if (type === 'application/wasm') return WebAssembly.compileStreaming(response);
+    return WebAssembly.compile(await response.arrayBuffer());
+  });
+
+export const wasmModule = compiler(
+  () => new URL('../generated/kvorum_worker_bg.wasm', import.meta.url),
+  'kvorum_worker_bg.wasm',
+  'wasm',
+);
+
+/** The module for backups and exports, which is loaded by the first of them. */
+export const sidecarModule = compiler(
+  () => new URL('../generated/kvorum_sidecar_bg.wasm', import.meta.url),
+  'kvorum_sidecar_bg.wasm',
+  'sidecarWasm',
+);
 
 /**
  * Starts a thread. `failed` is called with the reason if it ends.

@@ -167,9 +167,9 @@ function integer(writer, field, value) {
 
 /** Writes the revision of a range, where a listing has -1. @param {Writer} writer @param {any} value */
 function revision(writer, value) {
-if (value !== -1) return integer(writer, 4, value);
-writer.bigint(4, BigInt.asUintN(64, -1n));
-return true;
+  if (value !== -1) return integer(writer, 4, value);
+  writer.bigint(4, BigInt.asUintN(64, -1n));
+  return true;
 }
 
 /** @param {Writer} writer @param {number} field @param {unknown} value */

@@ -71,7 +71,7 @@ export class Listing {
     }
     const first = toBytes(key);
     this.#get = get;
-this.#holdsHistory = holdsHistory;
+    this.#holdsHistory = holdsHistory;
     this.#first = first.length > 0 ? first.slice() : ZERO;
     this.#end = prefix ? endOfPrefix(first) : fromKey ? ZERO : rangeEnd;
     this.#options = options;
@@ -107,7 +107,7 @@ this.#holdsHistory = holdsHistory;
       let page;
       try {
         const revision = this.#revision ?? (this.#holdsHistory ? NEWEST : undefined);
-page = await this.#get(key, { ...options, rangeEnd, limit, revision });
+        page = await this.#get(key, { ...options, rangeEnd, limit, revision });
       } catch (error) {
         if (limit === 1 || !isTooLarge(error)) throw error;
         limit = Math.ceil(limit / STEP);
@@ -124,11 +124,15 @@ page = await this.#get(key, { ...options, rangeEnd, limit, revision });
       if (isBackwards) rangeEnd = last;
       else key = successor(last);
       limit = Math.min(keysPerPage(kvs), STEP * limit, pageSize);
-let isAbandoned = this.#holdsHistory;
-try { yield kvs; isAbandoned = false; } finally {
-// A read that continues the listing, and has no further page, ends its hold.
-if (isAbandoned) this.#get(successor(last), { revision: this.#revision, bytes: true }).catch(() => {});
-}
+      let isAbandoned = this.#holdsHistory;
+      try {
+        yield kvs;
+        isAbandoned = false;
+      } finally {
+        // A read that continues the listing, and has no further page, ends its hold.
+        if (isAbandoned)
+          this.#get(successor(last), { revision: this.#revision, bytes: true }).catch(() => {});
+      }
     }
   }
 }

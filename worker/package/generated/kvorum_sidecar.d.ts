@@ -8,6 +8,7 @@ export function instantiate(module: WebAssembly.Module): Promise<{
     readonly hasChecksum: boolean;
     nextPart(): Uint8Array | undefined;
   };
+  Checksum: new () => { write(bytes: Uint8Array): void; finish(): Uint8Array };
   Snapshot: new () => {
     request(): Uint8Array | undefined;
     take(part: Uint8Array): void;

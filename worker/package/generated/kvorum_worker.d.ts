@@ -13,6 +13,7 @@ export interface Exports {
   Work: Record<string, number>;
   beginLog(options: object, disk: object, digest: bigint): void;
   effectOf(path: string, json: string): number;
+  isNew(options: object, disk: object): boolean;
   heapBytes(): number;
   /** Set by `Host` after a panic. */
   hasCrashed?: boolean;

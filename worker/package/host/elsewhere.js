@@ -7,6 +7,8 @@ export async function openStore() {
   );
 }
 
+export const restoreStore = openStore;
+
 export async function deleteDirectory() {
   throw new TypeError('deleteDirectory is for browsers: close the client, and use rm of node:fs');
 }

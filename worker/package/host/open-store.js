@@ -1,8 +1,24 @@
-// `openStore`: a single member in a directory, with the upkeep of a store.
+// `openStore`: a single member in a directory, with the upkeep and the backups of a store.
 
+import { checkBackup } from '../client/backup-file.js';
+import { Code, EtcdError } from '../client/error.js';
+import { exportOf, prepend, streamOf } from '../client/export.js';
 import { checkOptions, shown } from '../client/options.js';
+import { fields } from '../client/protobuf.js';
+import { instantiate } from '../generated/kvorum_sidecar.js';
 import { historyOf } from './history.js';
-import { opener } from './open.js';
+import { NAME, opener } from './open.js';
+import { notNew } from './restore.js';
+import { snapshot } from './snapshot.js';
+
+/**
+ * @typedef {object} Platform see also host/open.js
+ * @property {ReturnType<typeof import('./compiled.js').compiledOnce>} module
+ * @property {Platform['module']} sidecarModule
+ * @property {(dir: string) => Promise<string[]>} names
+ * @property {(dir: string, name: string) => Promise<unknown>} mark
+ * @property {(order: import('./restore.js').Order, backup: any, thread?: string | URL) => Promise<void>} restore
+ */
 
 const OPTIONS = [
   'dir',
@@ -14,20 +30,24 @@ const OPTIONS = [
   'token',
   'wasm',
   'thread',
+  'sidecarWasm',
 ];
 /** The history that is kept by default: whichever limit comes first. */
 const HISTORY = { ...historyOf('24h'), historyRevisions: 10_000, historyBytes: 1024 * 1024 };
+const STORE = { sleeps: true, smallFiles: true };
+/** The name of a store's member, and the file that says that it is the only one. */
+const [MEMBER, ONE_MEMBER] = ['1', 'members-1'];
+/** The field `SnapshotResponse.blob`. */
+const BLOB = 3;
 
-/** The function `openStore` of a platform, which host/open.js describes. @param {object} platform */
+/** The function `openStore` of a platform. @param {Platform} platform */
 export const storeOpener = (platform) =>
   /** @param {import('../index.js').OpenStoreOptions} options */
   async function openStore(options) {
     checkOptions('openStore', options, OPTIONS);
-    const { history, compactWhenFull = true, ...others } = options;
+    const { history, compactWhenFull = true, sidecarWasm, ...others } = options;
     const { dir, quotaBytes } = others;
-    if (typeof dir !== 'string' || dir === '') {
-      throw new TypeError("openStore needs a directory, as in openStore({ dir: 'data' })");
-    }
+    checkDir('openStore', dir);
     if (quotaBytes !== undefined && !(Number.isSafeInteger(quotaBytes) && quotaBytes > 0)) {
       throw new RangeError(`a store's quota is a number of bytes, and not ${shown(quotaBytes)}`);
     }
@@ -37,6 +57,57 @@ export const storeOpener = (platform) =>
       );
     }
     const retention = history === undefined ? HISTORY : historyOf(history);
-    const limits = { sleeps: true, smallFiles: true, compactWhenFull, ...retention };
-    return opener({ ...platform, limits })({ ...others, members: 1 });
+    const limits = { ...STORE, compactWhenFull, ...retention };
+    const loadSidecar = async () => instantiate(await platform.sidecarModule(sidecarWasm));
+    /** @param {import('../client/client.js').Client} etcd @param {import('../client/way.js').Way} way */
+    const methods = (etcd, way) => ({
+      async backup() {
+        const pieces = blobsOf(
+          snapshot(loadSidecar, (path, part) => way.call(path, part), 'protobuf'),
+        );
+        return streamOf(prepend(await pieces.next(), pieces), pieces);
+      },
+      export: async () => exportOf(etcd, NAME, new (await loadSidecar()).Checksum()),
+    });
+    return opener({ ...platform, limits, methods })({ ...others, members: 1 });
   };
+
+/** The function `restoreStore` of a platform. @param {Platform} platform */
+export const storeRestorer = (platform) =>
+  /** @param {import('../index.js').RestoreStoreOptions} options */
+  async function restoreStore(options) {
+    checkOptions('restoreStore', options, ['dir', 'backup', 'wasm', 'sidecarWasm', 'thread']);
+    const { dir, backup, wasm, sidecarWasm, thread } = options;
+    checkDir('restoreStore', dir);
+    checkBackup(backup);
+    const order = {
+      dir: `${dir}/${MEMBER}`,
+      options: { ...STORE, cluster: NAME, member: MEMBER, members: [MEMBER] },
+      module: await platform.module(wasm),
+      sidecar: await platform.sidecarModule(sidecarWasm),
+    };
+    // A restore that has failed leaves these names.
+    const isOurs = (/** @type {string} */ name) =>
+      [MEMBER, `${MEMBER}.lock`, ONE_MEMBER].includes(name);
+    if (!(await platform.names(dir)).every(isOurs)) throw notNew(dir);
+    await platform.mark(dir, ONE_MEMBER);
+    await platform.restore(order, backup, thread).catch((error) => {
+      if (error instanceof EtcdError) throw error;
+      throw new EtcdError(
+        Code.FailedPrecondition,
+        `kvorum: the backup was not restored into ${dir}: ${error?.message ?? error}`,
+      );
+    });
+  };
+
+/** @param {string} method @param {unknown} dir */
+function checkDir(method, dir) {
+  if (typeof dir !== 'string' || dir === '')
+    throw new TypeError(`${method} needs a directory, as in ${method}({ dir: 'data' })`);
+}
+
+/** @param {AsyncIterable<Uint8Array>} answers of etcd's call `Snapshot` */
+async function* blobsOf(answers) {
+  for await (const answer of answers)
+    for (const { number, value } of fields(answer)) if (number === BLOB) yield value;
+}

@@ -21,7 +21,7 @@ import { checkUnused } from './unused-directory.js';
 
 const ASK_AGAIN_MS = 10;
 // Clusters in files are told from all others by their members' directories; their name is the same.
-const NAME = 'default';
+export const NAME = 'default';
 const NO_USER = 'etcdserver: user name is empty';
 const OPTIONS = [
   'members', 'dir', 'join', 'name', 'threads', 'quotaBytes', 'listen', 'seed', 'clock', 'user',
@@ -40,6 +40,7 @@ const OPTIONS = [
  *   listen(way, url)     a server for clients in other processes
  *   openSidecar(options) what follows another cluster or writes an archive for a member
  *   limits               options of members where memory is short
+ *   methods(client, way) further methods of the client
  *   hold()               keeps the process alive until the function that it returns is called
  */
 export const opener = (platform) => async function open(options = {}) {
@@ -66,7 +67,9 @@ export const opener = (platform) => async function open(options = {}) {
       await way.close();
       throw error;
     });
-    return new Client(loggedIn(way, login, token), server, clientTime(clock, seed));
+    const transport = loggedIn(way, login, token);
+    const client = new Client(transport, server, clientTime(clock, seed));
+    return Object.assign(client, platform.methods?.(client, transport));
   } finally {
     release();
   }

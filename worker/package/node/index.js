@@ -8,11 +8,12 @@ import { batched, ports } from '../host/batch.js';
 import { connect as connectBy } from '../common.js';
 import { NodeFiles } from './files.mjs';
 import { opener } from '../host/open.js';
-import { storeOpener } from '../host/open-store.js';
+import { storeOpener, storeRestorer } from '../host/open-store.js';
 import { useTimers } from '../client/time.js';
 import { holdBetweenCalls } from './hold.js';
 import { secured } from './https.js';
-import { threadScript, wasmModule } from './parts.js';
+import { sidecarModule, threadScript, wasmModule } from './parts.js';
+import { restore } from './restore.js';
 import { listen } from './server.js';
 import { openSidecar } from './sidecar.js';
 import { NODE_TIMERS } from './timers.js';
@@ -23,6 +24,10 @@ useTimers(NODE_TIMERS);
 
 const platform = {
   module: wasmModule,
+
+  sidecarModule,
+
+  restore,
 
   thread(script) {
     // Node 20 has it since 20.10, and asks to be told that it is wanted. A thread inherits neither
@@ -60,5 +65,6 @@ const platform = {
 
 export const open = opener(platform);
 export const openStore = storeOpener(platform);
+export const restoreStore = storeRestorer(platform);
 
 export const connect = (urls, options) => connectBy(urls, options, secured);

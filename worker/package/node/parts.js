@@ -68,7 +68,7 @@ export const wasmModule = compiler(
   'pass its path with open({ wasm: PATH })',
 );
 
-const sidecarModule = compiler(
+export const sidecarModule = compiler(
   'kvorum_sidecar_bg.wasm',
   () => new URL('../generated/kvorum_sidecar_bg.wasm', import.meta.url),
   'leave kvorum out of the bundle',

@@ -7,6 +7,7 @@
 //! ```
 
 mod backup_file;
+mod checksum;
 mod log;
 mod options;
 mod restore;
@@ -27,6 +28,7 @@ use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::future_to_promise;
 
 pub use crate::backup_file::{BackupReader, Meter, Tally, format_size};
+pub use crate::checksum::Checksum;
 pub use crate::options::{ArchiveOptions, FollowOptions};
 pub use crate::restore::Store;
 pub use crate::snapshot::Snapshot;

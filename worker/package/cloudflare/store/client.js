@@ -1,9 +1,11 @@
 // The client of a store in a Worker: the package's client, with the calls for a store as a whole.
 
 import { checkLogin } from '../../client/access.js';
-import { fromBase64, toBase64, toBytes } from '../../client/bytes.js';
+import { checkBackup } from '../../client/backup-file.js';
+import { fromBase64 } from '../../client/bytes.js';
 import { Client } from '../../client/client.js';
 import { Code, EtcdError } from '../../client/error.js';
+import { exportOf, streamOf } from '../../client/export.js';
 import { loggedIn } from '../../client/login.js';
 import { checkOptions, shown } from '../../client/options.js';
 import { REAL_TIME } from '../../client/time.js';
@@ -55,11 +57,7 @@ class StoreClient extends Client {
 
   /** @param {any} file */
   async restore(file) {
-    const isFile =
-      [ReadableStream, Blob, ArrayBuffer].some((kind) => file instanceof kind) ||
-      ArrayBuffer.isView(file);
-    if (!isFile)
-      throw new TypeError(`a backup is a stream, a Blob or bytes, and not ${shown(file)}`);
+    checkBackup(file);
     // RPC carries only streams of bytes.
     const pieces = new Response(file).body;
     return resultOf(
@@ -68,11 +66,12 @@ class StoreClient extends Client {
   }
 
   async export() {
-    // A read of all keys waits for all that are overdue, so its revision has none of them.
-    const all = { key: 'AA==', range_end: 'AA==', count_only: true };
-    const { header } = await this.call('kv/range', all);
-    const pairs = this.list('', { revision: Number(header.revision), bytes: true });
-    return streamOf(exported(this.#name, header, pairs));
+    const hash = new /** @type {any} */ (crypto).DigestStream('SHA-256');
+    const writer = hash.getWriter();
+    return exportOf(this, this.#name, {
+      write: (bytes) => writer.write(bytes),
+      finish: () => writer.close().then(() => hash.digest),
+    });
   }
 
   async archive() {
@@ -108,26 +107,6 @@ class StoreClient extends Client {
     const outcome = resultOf(await this.#remote.call('kvorumDestroy', []));
     return outcome.archiveError ? outcome : undefined;
   }
-}
-
-/**
- * A stream that takes a piece only when it is read.
- *
- * @param {AsyncGenerator<Uint8Array>} pieces
- * @returns {ReadableStream<Uint8Array>}
- */
-function streamOf(pieces) {
-  return new ReadableStream({
-    type: 'bytes',
-    async pull(stream) {
-      let next = await pieces.next();
-      while (!next.done && next.value.length === 0) next = await pieces.next();
-      if (!next.done) return stream.enqueue(new Uint8Array(next.value));
-      stream.close();
-      return stream.byobRequest?.respond(0);
-    },
-    cancel: async () => void (await pieces.return(undefined)),
-  });
 }
 
 /**
@@ -176,44 +155,4 @@ async function* blobs(body) {
     }
   }
   if (rest || remaining > 0) throw cutOff();
-}
-
-/**
- * The lines of an export, in the format of web/src/data/rules/export.rs.
- *
- * @param {string} cluster
- * @param {{ cluster_id: string, revision: string }} header
- * @param {AsyncIterable<import('../../index.js').KeyValue<Uint8Array>>} pairs
- */
-async function* exported(cluster, { cluster_id: id, revision }, pairs) {
-  const hash = new /** @type {any} */ (crypto).DigestStream('SHA-256');
-  const writer = hash.getWriter();
-  const hashed = async (/** @type {object} */ record) => {
-    const bytes = toBytes(`${JSON.stringify(record)}\n`);
-    await writer.write(bytes);
-    return bytes;
-  };
-  yield hashed({
-    kvorum: 'export',
-    version: 1,
-    cluster,
-    cluster_id: BigInt(id).toString(16),
-    revision,
-  });
-  let keys = 0;
-  for await (const { key, value, createRevision, modRevision, version } of pairs) {
-    keys += 1;
-    yield hashed({
-      key: toBase64(key),
-      value: toBase64(value),
-      create_revision: `${createRevision}`,
-      mod_revision: `${modRevision}`,
-      version: `${version}`,
-    });
-  }
-  await writer.close();
-  const sha256 = Array.from(new Uint8Array(await hash.digest), (byte) =>
-    byte.toString(16).padStart(2, '0'),
-  ).join('');
-  yield toBytes(`${JSON.stringify({ keys: `${keys}`, sha256 })}\n`);
 }

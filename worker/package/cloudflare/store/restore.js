@@ -3,6 +3,7 @@
 
 /// <reference path="../platform.d.ts" />
 
+import { backupReader } from '../../client/backup-file.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { fields as fieldsOf } from '../../client/protobuf.js';
 import { REAL_TIME } from '../../client/time.js';
@@ -66,15 +67,7 @@ export const fromBackup = (ctx, stream) => async (store, files) => {
  * @param {{ size: number, read(at: number, count: number): Uint8Array }} file
  */
 async function addAllButLast(ctx, store, file) {
-  const { BackupReader } = await loadSidecar();
-  const reader = refusing(() => new BackupReader(file, true));
-  if (!reader.hasChecksum) {
-    throw new EtcdError(
-      Code.InvalidArgument,
-      'the backup is refused: it has no checksum, so it is cut off or not from `snapshot save`',
-    );
-  }
-  const next = () => refusing(() => reader.nextPart());
+  const next = backupReader(await loadSidecar(), file);
   let part = next();
   for (let following; part && (following = next()); part = following) {
     try {
@@ -134,18 +127,6 @@ async function addInSteps(store, part) {
     }
   }
   await nextEvent();
-}
-
-/** @template T @param {() => T} read */
-function refusing(read) {
-  try {
-    return read();
-  } catch (error) {
-    throw new EtcdError(
-      Code.InvalidArgument,
-      `the backup is refused: ${/** @type {Error} */ (error).message}`,
-    );
-  }
 }
 
 /**
