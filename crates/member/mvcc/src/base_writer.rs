@@ -93,28 +93,34 @@ impl FrozenLayer {
     /// The summary of the base after this layer is flushed, given its summary `before` the flush.
     #[must_use]
     pub fn summary(&self, before: &Summary) -> Summary {
-        let (mut purge, mut bytes) = (before.purge, before.bytes + self.changes.bytes());
+        let mut purge = before.purge;
         if self.purges {
             // An unfinished purge starts over, because it has kept versions for an older target.
             let from = if purge.next.is_some() { 0 } else { purge.target.max(0) };
             purge = Purge { target: self.compact_revision, next: Some(Revision::first(from)) };
-            let rows = self.changes.rows(Revision::first(0)).iter();
-            let omitted = rows.filter(|(at, row)| self.omits(&row.key, *at));
-            bytes -= omitted.map(|(_, row)| encode::row_bytes(row)).sum::<u64>();
         }
         Summary {
             revision: self.revision,
             compact_revision: self.compact_revision,
             purge,
-            bytes,
+            bytes: before.bytes + self.bytes(),
             applied_state: self.applied_state.clone(),
             leases: self.leases.clone(),
             counts: self.counts.clone(),
         }
     }
 
+    /// The bytes of the rows that the flush writes.
+    pub(crate) fn bytes(&self) -> u64 {
+        if self.purges {
+            self.changes.bytes_kept_at(self.compact_revision)
+        } else {
+            self.changes.bytes()
+        }
+    }
+
     fn omits(&self, key: &[u8], at: Revision) -> bool {
-        self.purges && self.changes.version(key, self.compact_revision).is_some_and(|it| it.at > at)
+        self.purges && self.changes.is_replaced(key, at, self.compact_revision)
     }
 }
 

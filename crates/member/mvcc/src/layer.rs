@@ -57,6 +57,17 @@ impl Layer {
         self.bytes
     }
 
+    /// The bytes of the rows that are not [replaced](Self::is_replaced) up to revision `main`.
+    pub(crate) fn bytes_kept_at(&self, main: i64) -> u64 {
+        let kept = self.rows.iter().filter(|(at, row)| !self.is_replaced(&row.key, *at, main));
+        kept.map(|(_, row)| encode::row_bytes(row)).sum()
+    }
+
+    /// Whether a key has a version after `at`, up to and including `main`.
+    pub(crate) fn is_replaced(&self, key: &[u8], at: Revision, main: i64) -> bool {
+        self.version(key, main).is_some_and(|newest| newest.at > at)
+    }
+
     pub(crate) fn footprint(&self) -> usize {
         self.footprint
     }

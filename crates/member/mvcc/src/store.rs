@@ -193,18 +193,20 @@ impl Store {
 
     /// Like [`Self::freeze`], in place of a layer whose flush has found no space. The new layer has
     /// all changes in memory, and its flush leaves out the compacted versions. So it needs no space
-    /// for values that were deleted meanwhile. `None` unless a new compaction covers such changes.
+    /// for values that were deleted meanwhile. `None` unless that flush would be smaller.
     pub fn refreeze(&mut self, applied_state: Bytes) -> Option<FrozenLayer> {
-        let flushed = self.base.as_ref().map_or(FRESH_REVISION, |base| base.summary().revision);
-        let helps = self.compact_revision > flushed && !self.has_incomplete_revision();
-        let failed = self.flushing.take_if(|layer| {
-            helps && (!layer.purges || layer.compact_revision < self.compact_revision)
-        })?;
-        let newer = std::mem::take(&mut self.recent);
-        let first = Revision::first(0);
-        for (at, row) in failed.changes.rows(first).iter().chain(newer.rows(first)) {
-            self.recent.push(KeyVersion::of(*at, row), row.clone());
+        let failed = self.flushing.as_ref().filter(|_| !self.has_incomplete_revision())?;
+        if failed.purges && failed.compact_revision == self.compact_revision {
+            return None;
         }
+        let mut all = Layer::clone(&failed.changes);
+        for (at, row) in self.recent.rows(Revision::first(0)) {
+            all.push(KeyVersion::of(*at, row), row.clone());
+        }
+        if all.bytes_kept_at(self.compact_revision) >= failed.bytes() {
+            return None;
+        }
+        (self.recent, self.flushing) = (all, None);
         self.flushing =
             self.freeze(applied_state).map(|layer| FrozenLayer { purges: true, ..layer });
         self.flushing.clone()

@@ -44,6 +44,8 @@ pub(crate) struct Space {
     pub(crate) log_low: bool,
     /// Whether the store's last disk write ran out of space.
     pub(crate) store_full: bool,
+    /// Whether a flush has failed although the reserve was released. Only deletions can then help.
+    pub(crate) is_stuck: bool,
     /// Whether the store's file can neither grow nor keep a reserve for the next put. What is left
     /// of it is needed for deletions.
     pub(crate) store_low: bool,
@@ -99,7 +101,7 @@ impl Space {
     /// Records that a snapshot has replaced the store.
     pub(crate) fn install_snapshot(&mut self) {
         self.reclaimable = <_>::default();
-        (self.store_full, self.snapshot_full_until) = (false, None);
+        (self.store_full, self.is_stuck, self.snapshot_full_until) = (false, false, None);
         self.snapshot_room = Room::default();
     }
 

@@ -155,8 +155,10 @@ fn keys_left(local: &Local, state: &Replicated, space: &mut Space) -> Option<i64
     let voters = state.members.iter().filter(|member| is_needed && member.votes);
     let max = voters.filter_map(|voter| Some(peers.get(&voter.id)?.0)).chain(own).min();
     let compact_revision = state.store.compact_revision();
+    // A compaction frees nothing while it cannot be flushed.
+    let is_freed = space.tombstones.compact_revision != compact_revision && !space.is_stuck;
     // Without an alarm each deletion counts alone, so that locks go on being released.
-    if state.alarms.is_empty() || space.tombstones.compact_revision != compact_revision {
+    if state.alarms.is_empty() || is_freed {
         space.tombstones = Tombstones { compact_revision, count: 0 };
     }
     let max = i64::from(u32::try_from(max?).unwrap_or(u32::MAX)).max(DELETED_KEYS_MIN);

@@ -142,7 +142,7 @@ impl Jobs<'_> {
         if self.scheduler.pending_flush.is_some() {
             let due = self.local.now() >= self.scheduler.flush_retry_at;
             let job = self.scheduler.pending_flush.take_if(|_| due)?;
-            let smaller = self.space.store_full.then(|| self.freeze(Store::refreeze)).flatten();
+            let smaller = self.space.is_stuck.then(|| self.freeze(Store::refreeze)).flatten();
             return smaller.or(Some((JobKind::Flush, job)));
         }
         self.is_flush_due().then(|| self.freeze(Store::freeze)).flatten()
@@ -322,7 +322,7 @@ impl Jobs<'_> {
             // The changes stay in memory until the flush succeeds.
             JobKind::Flush => {
                 self.scheduler.pending_flush = self.retry_flush_job();
-                self.space.store_full = true;
+                self.space.is_stuck = std::mem::replace(&mut self.space.store_full, true);
                 if self.state.store.base().is_some() {
                     self.cut_log();
                 }
@@ -376,6 +376,7 @@ impl Jobs<'_> {
         self.space.set_room(base.room());
         self.state.store.replace_base(base);
         self.space.store_full &= self.scheduler.pending_flush.is_some();
+        self.space.is_stuck &= self.space.store_full;
     }
 
     /// Truncates the log, at most up to the last entry in the base, and records the base's

@@ -108,7 +108,7 @@ impl Disk<'_> {
         let is_up = |id| id == me || self.local.peers.up_since(id).is_some();
         let min_peer_free_bytes = self.space.peer_free_bytes(&self.state.members, is_up);
         // A flush that finds no space needs deletions, so those must not wait for it.
-        let is_stuck = self.space.store_full && !self.space.is_left_behind(me, &self.state.members);
+        let is_stuck = self.space.is_stuck && !self.space.is_left_behind(me, &self.state.members);
         // An entry's footprint may be twice its size.
         let bytes = store.unflushed_bytes() + 2 * self.raft.log().bytes_after(self.state.applied);
         let backlog =
