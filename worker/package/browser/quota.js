@@ -63,13 +63,13 @@ export class ReopeningFiles {
 class Handle {
   /** @type {any} */
   #file;
-  #onRefusal;
+  #askToReopen;
   #openedBytes = 0;
   #largestBytes = 0;
 
-  /** @param {any} file @param {() => void} onRefusal */
-  constructor(file, onRefusal) {
-    this.#onRefusal = onRefusal;
+  /** @param {any} file @param {() => void} askToReopen */
+  constructor(file, askToReopen) {
+    this.#askToReopen = askToReopen;
     this.use(file);
   }
 
@@ -107,6 +107,8 @@ class Handle {
     if (size === this.getSize()) return;
     this.#largestBytes = Math.max(this.#largestBytes, this.getSize());
     this.#notingRefusal(() => this.#file.truncate(size));
+    // The reserve is emptied so that other files can have its space.
+    if (size === 0) this.#askToReopen();
   }
 
   /** @param {() => unknown} change */
@@ -114,7 +116,7 @@ class Handle {
     try {
       return change();
     } catch (/** @type {any} */ error) {
-      if (error.name === 'QuotaExceededError') this.#onRefusal();
+      if (error.name === 'QuotaExceededError') this.#askToReopen();
       throw error;
     }
   }

@@ -56,8 +56,8 @@ impl Plan {
             _ => (Host::Browser, pick(&[5, 10, 20, 40, 100])),
         };
         let story = [Story::Empty, Story::Thin, Story::Rewrite][seed as usize % 3];
-        let largest = pick(&[5, 100, 300, 530, 1100, 1400, 1570]) * 1000;
-        let largest = largest.clamp(space * MB / 2000, space * MB / 20);
+        let largest = pick(&[1, 100, 300, 530, 1100, 1400, 1570]) * 1000;
+        let largest = largest.clamp(space * MB / 10_000, space * MB / 20);
         Self {
             host,
             story,

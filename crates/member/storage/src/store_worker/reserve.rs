@@ -30,7 +30,7 @@ pub(crate) const RESERVE: &str = "reserve";
 const FILE_BYTES_PER_ROW_BYTE: u64 = 3;
 
 /// The smallest reserve of a confined file, unless a quarter of the whole reserve is less. A small
-/// reserve may shrink to a sixteenth, for quotas of a few megabytes.
+/// reserve may shrink with its file, for quotas of a few megabytes.
 const SMALLEST_BYTES: u64 = 4 * 1024 * 1024;
 
 /// The size of a new segment of a small log whose reserve holds the largest request.
@@ -205,8 +205,11 @@ where
     /// The sizes that the reserve may have, largest first.
     fn reserve_sizes(&self) -> impl Iterator<Item = u64> + use<D> {
         let wanted = self.options.reserve_bytes;
-        let divisor = if wanted == SMALL_RESERVE_BYTES { 16 } else { 4 };
-        let smallest = SMALLEST_BYTES.min(wanted / divisor).max(1);
+        let length = self.current.as_ref().map_or(0, |store| store.generation.length());
+        let smallest = match wanted {
+            SMALL_RESERVE_BYTES => (length / 16).clamp(wanted / 16, wanted / 2),
+            _ => SMALLEST_BYTES.min(wanted / 4).max(1),
+        };
         (0..u64::BITS).map(move |halved| wanted >> halved).take_while(move |size| *size >= smallest)
     }
 
