@@ -384,7 +384,7 @@ impl Member {
         }
     }
 
-    /// Halves that space on a full disk, so that one refused request does not keep out smaller ones.
+    /// Halves that space on a full disk, so that one refused request keeps out no smaller ones.
     fn narrow_reserve(&mut self, now: f64) {
         let bytes = self.reserved_request_bytes;
         if (1..usize::MAX).contains(&bytes)

@@ -226,7 +226,7 @@ where
         Ok((store_worker, base))
     }
 
-    /// Lets the files of new generations grow by `step` bytes at a time, instead of doubling. That is
+    /// Lets the files of new generations grow by `step` bytes at a time, instead of doubling:
     /// [`STEP_BYTES`](crate::STEP_BYTES) or [`SHORT_STEP_BYTES`](crate::SHORT_STEP_BYTES).
     pub fn grow_in_steps(&mut self, step: u64) {
         self.step = Some(step);

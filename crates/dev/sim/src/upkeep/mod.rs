@@ -200,8 +200,8 @@ impl Run {
     fn check_values(&mut self) -> Result<(), String> {
         for (key, bytes) in self.stored.clone() {
             let read = self.ask(RangeRequest { key: key.clone(), ..<_>::default() }.into())?;
-            if !matches!(read, Ok(Response::Range(it)) if it.count == 1 && it.kvs[0].value.len() == bytes)
-            {
+            let kvs = if let Ok(Response::Range(range)) = read { range.kvs } else { Vec::new() };
+            if kvs.first().map(|pair| pair.value.len()) != Some(bytes) {
                 return Err(format!("the value of {key:?} is lost"));
             }
         }

@@ -33,8 +33,8 @@ const FILE_BYTES_PER_ROW_BYTE: u64 = 3;
 /// reserve may shrink with its file, for quotas of a few megabytes.
 const SMALLEST_BYTES: u64 = 4 * 1024 * 1024;
 
-/// The size of a new segment of a small log whose reserve holds the largest request.
-const SEGMENT_BYTES: u64 = 2 * 1024 * 1024;
+/// The usual size of a segment of a small log.
+const SEGMENT_BYTES: u64 = 1024 * 1024;
 
 /// A transaction needs free pages in proportion to its rows. The first job that finds no space
 /// divides their number by the first of these, and each further one by two, up to the second.
@@ -196,8 +196,8 @@ where
         if self.options.reserve_bytes == SMALL_RESERVE_BYTES
             && let Some(file) = self.reserve_file()?
         {
-            // If even the half fails, the store's file cannot take much either.
-            let _ = file.set_len(SEGMENT_BYTES).or_else(|_| file.set_len(SEGMENT_BYTES / 2));
+            // If this fails, the store's file cannot take much either.
+            let _ = file.set_len(SEGMENT_BYTES);
         }
         Ok(())
     }
