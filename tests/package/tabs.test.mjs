@@ -228,7 +228,7 @@ scene(
 );
 
 for (const [megabytes, bytes, least] of [
-  [5, 100_000, 5],
+  [5, 100_000, 3],
   [10, 100_000, 20],
   [40, 500_000, 40],
   [100, 100_000, 400],
@@ -321,4 +321,26 @@ scene(
     assert.equal(value, 'heard');
   },
   { long: true },
+);
+
+scene(
+  'a quota that small values have filled is freed by deletions without a pause',
+  async (stage) => {
+    const site = await Site.start(stage);
+    await site.send('Storage.overrideQuotaForOrigin', { origin: site.server.url, quotaSize: 20e6 });
+    const tab = await site.tabWith(OPEN);
+    await tab.run(`
+    let next = 1000;
+    for (let refusals = 0; refusals < 4; ) {
+      const then = Array.from({ length: 100 }, (_, key) => ({ put: [next + '/' + key, 'x'.repeat(600)] }));
+      [next, refusals] = (await failure(etcd.txn({ then }))) === 'none' ? [next + 1, 0] : [next, refusals + 1];
+      if (refusals > 0) await new Promise((resume) => setTimeout(resume, 700));
+    }
+    for (let part = 100; part * 10 < next; part += 1) await etcd.delete(String(part), { prefix: true });`);
+    await until(
+      'room',
+      async () => (await tab.run('return failure(etcd.put("key", ""))')) === 'none',
+    );
+  },
+  BY_CDP,
 );

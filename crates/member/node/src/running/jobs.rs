@@ -105,6 +105,13 @@ impl Jobs<'_> {
     /// therefore take turns with a purge, or with the copy for which the purge waits. In a
     /// sleeping member, which cannot measure its disk, they always do.
     fn overdue_job(&mut self) -> Option<(JobKind, Job)> {
+        // Further tombstones would take the last pages, without which no purge can run.
+        if self.local.sleeps.is_some()
+            && self.space.store_low
+            && let Some(purge) = self.purge_job()
+        {
+            return Some(purge);
+        }
         let turns_left = std::mem::take(&mut self.scheduler.purge_turns).checked_sub(1)?;
         if self.local.sleeps.is_none() && !is_tight(self.local, self.state, self.space) {
             return None;

@@ -102,7 +102,10 @@ impl Disk<'_> {
         let limits = self.local.config.limits.for_room(store.room());
         // A replica cannot flush before it has the rest of a revision, so it must accept that.
         let awaits_rest = self.state.followed.is_following() && store.has_incomplete_revision();
-        let behind = store.recent_size().bytes >= limits.max_unflushed_bytes() && !awaits_rest;
+        // Without room, each layer of tombstones must fit into what the last purge has freed.
+        let is_cramped = self.local.sleeps.is_some() && self.space.store_low;
+        let max_bytes = if is_cramped { limits.flush_bytes } else { limits.max_unflushed_bytes() };
+        let behind = store.recent_size().bytes >= max_bytes && !awaits_rest;
         let (now, me) = (self.local.now(), self.raft.id());
         self.space.expire(now.minus(self.local.config.timing.election_ms), now);
         let is_up = |id| id == me || self.local.peers.up_since(id).is_some();
