@@ -26,8 +26,10 @@ const PAUSE_MS: u64 = 700;
 const FULL_REFUSALS: usize = 4;
 const STUCK_REFUSALS: usize = 30;
 
-/// In less space the newest values may not fit into the file, and have to be deleted too.
+/// In less space the newest values may not fit into the file, and have to be deleted too. A
+/// store that was full may then have room only for small values.
 const THIN_BYTES: u64 = 20 * MB;
+const SMALL_VALUE_BYTES: u64 = 100_000;
 
 const REWRITES: u64 = 150;
 
@@ -118,6 +120,10 @@ impl Run {
             self.delete_before(range_end)?;
         }
         self.perhaps_crash()?;
+        if self.plan.space < THIN_BYTES {
+            let (least, most) = self.plan.values;
+            self.plan.values = (least.min(SMALL_VALUE_BYTES), most.min(SMALL_VALUE_BYTES));
+        }
         if !self.write_within(STUCK_REFUSALS)? {
             return Err("the store stays full after a deletion".into());
         }
