@@ -60,7 +60,7 @@ export function member(openFiles, tell, openSidecar) {
       const wasm = await instantiate(module);
       const tellProgress = progressTeller(tell);
       host = new Host(wasm, options, (message) => {
-        if (upkeep?.takes(message)) return;
+        upkeep?.hear(message);
         if (message.type === 'report' && options.joins) tellProgress(message.report);
         if (contact?.takes(message)) return;
         if (message.type === 'answer') tell(message);
@@ -68,7 +68,7 @@ export function member(openFiles, tell, openSidecar) {
         else if (message.type === 'left') end({ type: 'stopped' });
         else if (message.reason) end({ ...message, type: 'failed' });
       });
-      if (options.sleeps) upkeep = new Upkeep(host, options, (message) => passOn(host, message));
+      if (options.sleeps) upkeep = new Upkeep(host);
       ports.forEach((port) => host.addPeer(port));
       if (options.joins) contact = new Contact(host, options, tell);
       files = dir && await openFiles(dir, { whilePaused });
@@ -92,8 +92,7 @@ export function member(openFiles, tell, openSidecar) {
         else tell({ type: 'stopped' });
         break;
       default:
-        if (upkeep) upkeep.admit(message);
-        else if (host) passOn(host, message);
+        if (host) passOn(host, upkeep?.admit(message) ?? message);
     }
   };
 }

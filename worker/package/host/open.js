@@ -22,7 +22,7 @@ import { checkUnused } from './unused-directory.js';
 
 const ASK_AGAIN_MS = 10;
 // Clusters in files are told from all others by their members' directories; their name is the same.
-const NAME = 'default';
+export const NAME = 'default';
 const NO_USER = 'etcdserver: user name is empty';
 const OPTIONS = [
   'members', 'dir', 'join', 'name', 'threads', 'quotaBytes', 'listen', 'seed', 'clock', 'user',
@@ -44,6 +44,7 @@ const NO_RELAY = 'kvorum: nobody can join at this address, because a member in N
  *   listen(way, url)     a server for clients in other processes
  *   openSidecar(options) what follows another cluster or writes an archive for a member
  *   limits               options of members where memory is short
+ *   methods(client, way) further methods of the client
  *   hold()               keeps the process alive until the function that it returns is called
  */
 export const opener = (platform) => async function open(options = {}) {
@@ -69,14 +70,16 @@ export const opener = (platform) => async function open(options = {}) {
     // In a larger cluster, a write that is proposed again after an election may come after a later one.
     way.keepsOrder = chosen.length === 1 && !options.join && !options.follow;
     way.hasCopy = Boolean(options.join && options.offline);
+    if (dir !== undefined) way.compactsItself = Boolean(platform.limits?.sleeps);
     // Others say by themselves who they are.
     const server = listen && await platform.listen(way, listen).catch(async (error) => {
       await way.close();
       throw error;
     });
-    const client = new Client(loggedIn(way, login, token), server, clientTime(clock, seed));
+    const transport = loggedIn(way, login, token);
+    const client = new Client(transport, server, clientTime(clock, seed));
     if (options.join) allowLeaving(client, way, () => isShared && platform.deleteDirectory(dir));
-    return client;
+    return Object.assign(client, platform.methods?.(client, transport));
   } finally {
     release();
   }

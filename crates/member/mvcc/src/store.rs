@@ -56,6 +56,8 @@ pub struct ChangeCounts {
     pub puts: u64,
     /// Keys that were deleted.
     pub deletes: u64,
+    /// The bytes of their rows.
+    pub bytes: u64,
 }
 
 /// The size of the changes in memory that are not being flushed yet.
@@ -63,7 +65,7 @@ pub struct ChangeCounts {
 pub struct LayerSize {
     /// The number of changes.
     pub rows: usize,
-    /// Bytes in memory, estimated.
+    /// The sum of their [footprints](crate::footprint).
     pub bytes: usize,
 }
 
@@ -135,9 +137,14 @@ impl Store {
     /// do not count, because they may be rolled back.
     pub fn recent_size(&self) -> LayerSize {
         match self.uncommitted {
-            0 => LayerSize { rows: self.recent.len(), bytes: self.recent.memory() },
+            0 => LayerSize { rows: self.recent.len(), bytes: self.recent.footprint() },
             _ => self.size_before_write,
         }
+    }
+
+    /// The [footprint](crate::footprint) of all changes that the base does not have yet.
+    pub fn unflushed_bytes(&self) -> usize {
+        self.layers().map(Layer::footprint).sum()
     }
 
     /// Adds a change to the write in progress, and updates the key counts.
@@ -158,6 +165,7 @@ impl Store {
             0 => self.changes.deletes += 1,
             _ => self.changes.puts += 1,
         }
+        self.changes.bytes += encode::row_bytes(&row);
         self.uncommitted = self.uncommitted.checked_add(1).expect("fewer than 2^32 changes");
         self.recent.push(new, row);
     }
@@ -177,9 +185,31 @@ impl Store {
                 .with_keys(&self.lease_keys),
             counts: self.counts.encode(),
             applied_state,
+            purges: false,
         };
         self.flushing = Some(layer.clone());
         Some(layer)
+    }
+
+    /// Like [`Self::freeze`], in place of a layer whose flush has found no space. The new layer has
+    /// all changes in memory, and its flush leaves out the compacted versions. So it needs no space
+    /// for values that were deleted meanwhile. `None` unless that flush would be smaller.
+    pub fn refreeze(&mut self, applied_state: Bytes) -> Option<FrozenLayer> {
+        let failed = self.flushing.as_ref().filter(|_| !self.has_incomplete_revision())?;
+        if failed.purges && failed.compact_revision == self.compact_revision {
+            return None;
+        }
+        let mut all = Layer::clone(&failed.changes);
+        for (at, row) in self.recent.rows(Revision::first(0)) {
+            all.push(KeyVersion::of(*at, row), row.clone());
+        }
+        if all.bytes_kept_at(self.compact_revision) >= failed.bytes() {
+            return None;
+        }
+        (self.recent, self.flushing) = (all, None);
+        self.flushing =
+            self.freeze(applied_state).map(|layer| FrozenLayer { purges: true, ..layer });
+        self.flushing.clone()
     }
 
     /// Whether only a part of the next revision is here. No layer is frozen meanwhile, because a

@@ -78,17 +78,17 @@ pub(crate) struct StoreScheduler {
     pub(crate) backups: Backups,
     /// Whether the host has asked for a flush of all applied entries.
     pub(crate) is_flush_requested: bool,
-    /// Jobs that need disk space are not tried before `space_retry_at`, and copies not before
-    /// `copy_retry_at`.
-    pub(crate) space_retry_at: Time,
+    /// After a job has found no space: the times before which its kind is not tried again.
+    pub(crate) flush_retry_at: Time,
+    pub(crate) purge_retry_at: Time,
     copy_retry_at: Time,
     /// While the disk is low: the time of the next flush that only serves to find space.
     pub(crate) recovery_at: Time,
     /// Whether a purge has freed pages of a file that cannot grow. The next flush refills the
     /// store's reserve from them.
     pub(crate) has_freed: bool,
-    /// Whether a flush has succeeded, and the next job is still to be chosen.
-    pub(crate) has_just_flushed: bool,
+    /// The number of purges that may run before the next flush, to keep up with the last one.
+    pub(crate) purge_turns: usize,
     /// The size of the last copy when it was new, or 0.
     pub(crate) copied_bytes: u64,
     /// The generation for which callers of Defragment wait. The store's file is then copied even if

@@ -20,7 +20,7 @@ use super::{KIND, Outcome, Store, StoreWorker};
 use crate::backing;
 use crate::directory::{Directory, name_of};
 use crate::file::{File, FileError, FileErrorKind};
-use crate::generation::Generation;
+use crate::generation::{Generation, SMALL_RESERVE_BYTES};
 
 /// The name of the file that reserves disk space.
 pub(crate) const RESERVE: &str = "reserve";
@@ -29,8 +29,12 @@ pub(crate) const RESERVE: &str = "reserve";
 /// two, and frees overwritten pages only after the next change.
 const FILE_BYTES_PER_ROW_BYTE: u64 = 3;
 
-/// The smallest reserve of a confined file, unless a quarter of the whole reserve is less.
+/// The smallest reserve of a confined file, unless a quarter of the whole reserve is less. A small
+/// reserve may shrink with its file, for quotas of a few megabytes.
 const SMALLEST_BYTES: u64 = 4 * 1024 * 1024;
+
+/// The usual size of a segment of a small log.
+const SEGMENT_BYTES: u64 = 1024 * 1024;
 
 /// A transaction needs free pages in proportion to its rows. The first job that finds no space
 /// divides their number by the first of these, and each further one by two, up to the second.
@@ -110,6 +114,8 @@ where
     /// disk it would fail, and then not even a deletion could be stored.
     pub(super) fn reserve_ahead(&mut self, layer: &FrozenLayer) -> Outcome<()> {
         let wanted = self.options.reserve_bytes;
+        // A node that lacks room asks for more by an empty flush.
+        self.reserve.may_grow |= layer.is_empty();
         if wanted == 0 || self.reserve.is_released {
             return Ok(());
         }
@@ -160,6 +166,7 @@ where
         let (length, reserved) = (generation.length(), generation.reserved());
         let needs_purge = summary.needs_purge();
         if self.reserve.confined_at.is_none() && reserved < wanted {
+            self.hold_space_for_log()?;
             if !self.try_reserve(wanted, false)? {
                 (self.reserve.confined_at, self.reserve.may_grow) = (Some(length), true);
             }
@@ -171,20 +178,38 @@ where
         let is_confined = self.reserve.confined_at.is_some();
         if is_confined && is_due {
             self.reserve.may_grow = false;
+            self.hold_space_for_log()?;
             for bytes in self.reserve_sizes() {
                 if self.try_reserve(bytes, true)? {
                     break;
                 }
             }
+            self.empty_reserve_file()?;
         }
         self.current()?.generation.report_room(is_confined);
+        Ok(())
+    }
+
+    /// Keeps a small store's file from growing, for its reserve, into the space of the log's next
+    /// segment. That log has too little reserve to begin a segment in it.
+    fn hold_space_for_log(&mut self) -> Outcome<()> {
+        if self.options.reserve_bytes == SMALL_RESERVE_BYTES
+            && let Some(file) = self.reserve_file()?
+        {
+            // If this fails, the store's file cannot take much either.
+            let _ = file.set_len(SEGMENT_BYTES);
+        }
         Ok(())
     }
 
     /// The sizes that the reserve may have, largest first.
     fn reserve_sizes(&self) -> impl Iterator<Item = u64> + use<D> {
         let wanted = self.options.reserve_bytes;
-        let smallest = SMALLEST_BYTES.min(wanted / 4).max(1);
+        let length = self.current.as_ref().map_or(0, |store| store.generation.length());
+        let smallest = match wanted {
+            SMALL_RESERVE_BYTES => (length / 16).clamp(wanted / 16, wanted / 2),
+            _ => SMALLEST_BYTES.min(wanted / 4).max(1),
+        };
         (0..u64::BITS).map(move |halved| wanted >> halved).take_while(move |size| *size >= smallest)
     }
 
