@@ -64,6 +64,8 @@ scene('a browser loads the files of a page once, and anew when the site has chan
   const tab = await browser.open('/');
   await tab.leader();
   await keepsSite(tab);
+  const files = server.asked.filter((path) => !['/', '/build.json', '/offline.js'].includes(path));
+  assert.deepEqual(files.filter((path, index) => files.indexOf(path) !== index), [], 'loaded twice');
 
   server.asked.length = 0;
   await tab.page.reload();

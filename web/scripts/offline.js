@@ -16,7 +16,7 @@ const FRESH = /\/build\.json$/;
 // `?member=2` is the same page.
 const plain = ({ url }) => url.replace(/[?#].*/, '');
 
-// The names of the caches, the newest first. The newest one is empty until its build is complete.
+// The names of the caches, the newest first. The newest one lacks the page until its build is complete.
 async function kept() {
   const names = await caches.keys();
   return names.filter((name) => name.startsWith(PREFIX)).reverse();
@@ -40,11 +40,18 @@ async function keep(build, cache, page) {
   const { build: newest, files } = await (await fetch('build.json', CHECKED)).json();
   // The site has just changed: the next page is of the newest build.
   if (newest !== build) return;
-  const wanted = Object.entries(files).map(([file, integrity]) => new Request(file, { integrity, ...CHECKED }));
-  await cache.addAll(['build.json', ...wanted]);
+  const store = async ([file, integrity]) => cache.put(file, await load(file, build, integrity));
+  await Promise.all([cache.add('build.json'), ...Object.entries(files).map(store)]);
   await cache.put('./', page);
   await deleteAllBut(PREFIX + build);
 }
+
+// Prefers what the page has downloaded, with or without the build in its address.
+const load = (file, build, integrity) =>
+  fetch(`${file}?${build}`, { integrity, cache: 'only-if-cached', mode: 'same-origin' })
+    .catch(() => fetch(file, { integrity, cache: 'force-cache' }))
+    .catch(() => fetch(file, { integrity, ...CHECKED }))
+    .then((response) => (response.ok ? response : Promise.reject(new Error(`${file}: ${response.status}`))));
 
 // Without a network, a page comes from the newest complete build, which then serves its files, too.
 async function offlinePage(request) {
