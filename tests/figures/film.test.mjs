@@ -1,34 +1,24 @@
-// The film at the head of README: what the first screen offers, a put, a crash of the leader and the way back;
-// then a lesson on Kubernetes, Health and Space. It is docs/page.webp, an animated WebP of what the tests' browser has
+// The film at the head of README: the first minute, with two tabs side by side.
+// It is docs/page.webp, an animated WebP of what the tests' browser has
 // seen. `cargo xtask figures film` makes it anew, and also the picture of shared links.
 
 import { writeFile } from 'node:fs/promises';
 
 import { scene } from '../lib/scene.mjs';
 import { sleep } from '../lib/until.mjs';
-import { openTerminal } from '../page/lib/terminal.mjs';
+import { crashLeader } from '../page/lib/page.mjs';
 
 const [WIDTH, HEIGHT] = [1280, 720];
-const EVERY_MS = 350;
-const QUALITY = 45;
+const QUALITY = 70;
 const FILE = new URL('../../docs/page.webp', import.meta.url);
 const PREVIEW = new URL('../../web/assets/preview.png', import.meta.url);
-/** No frame is shown for longer, whatever was prepared before the next. */
-const FRAME_MS_MAX = 2500;
+const FRAME_MS = 2800;
 
-/** Gives Space, and the plots of Health, something to show. */
-async function fill({ etcdctl }) {
-  const kinds = ['pods', 'secrets', 'leases', 'events'];
-  for (const count of [120, 50, 30]) {
-    const puts = Array.from({ length: count }, (_, n) => (
-      `put /registry/${kinds[n % 7 % 4]}/team-${n % 5}/n${n} ${'v'.repeat(300 + (n * 371) % 4000)}\n`));
-    await etcdctl.feed(`\n${puts.join('')}\n\n`, 'txn');
-  }
-  for (let second = 0, end = performance.now() + 90_000; performance.now() < end; second += 1) {
-    for (let n = 0; n <= second % 23 / 4; n += 1) await etcdctl.run('put', '/registry/leases/node/a', 'renewed');
-    await sleep(900);
-  }
-}
+/** A window for each tab, under the tab's title. */
+const desktop = (tabs) => `<body style="display: flex; gap: 16px; justify-content: center; margin: 12px 0;
+  background: #39443f; font: 600 15px system-ui">${tabs.map(({ title, shot }) => `<div>
+  <div style="width: fit-content; padding: 8px 16px; border-radius: 9px 9px 0 0; background: #f5f6f4">${title} &ensp;×</div>
+  <img style="display: block" src="data:image/png;base64,${shot.toString('base64')}"></div>`).join('')}`;
 
 scene('the picture of shared links', async (stage) => {
   const tab = await (await stage.browser(await stage.hub())).open('/');
@@ -36,7 +26,7 @@ scene('the picture of shared links', async (stage) => {
   await page.setViewportSize({ width: 1200, height: 630 });
   await tab.leader();
   await page.getByRole('button', { name: 'Put it' }).click();
-  await page.getByRole('button', { name: 'Crash the leader' }).click();
+  await crashLeader(tab);
   await tab.says('.next-step', /leads without/);
   await page.evaluate(() => {
     for (const part of document.querySelectorAll('.top > :not(h1), .dock, .controls, .next-step button')) part.hidden = true;
@@ -50,50 +40,38 @@ scene('the film of the page', async (stage) => {
   const browser = await stage.browser(hub);
   const tab = await browser.open('/');
   await tab.leader();
-  const { page } = tab;
-  await page.setViewportSize({ width: WIDTH, height: HEIGHT });
-  await page.mouse.move(0, 0);
-  const cdp = await browser.context.newCDPSession(page);
-  const frames = [];
-  const film = async (ms) => {
-    const end = performance.now() + ms;
-    while (performance.now() < end) {
-      const { data } = await cdp.send('Page.captureScreenshot', { format: 'webp', quality: QUALITY });
-      frames.push({ at: performance.now(), bytes: Buffer.from(data, 'base64') });
-      await sleep(EVERY_MS);
+  const moments = [];
+  const film = async (hint, ...tabs) => {
+    await tab.says('.next-step p', hint);
+    moments.push([]);
+    for (const { page } of tabs) {
+      await page.bringToFront();
+      await page.setViewportSize({ width: WIDTH / 2 - 20, height: HEIGHT - 58 });
+      await sleep(1500);
+      moments.at(-1).push({ title: await page.title(), shot: await page.screenshot() });
     }
   };
-  const press = (name) => page.locator('.live').getByRole('button', { name }).click();
-  await film(2000);
+  const press = (name) => tab.page.locator('.live').getByRole('button', { name }).click();
   await press('Put it');
-  await film(2500);
-  await press('Crash the leader');
-  await film(3000);
+  await film(/^A majority/, tab);
+  const own = await browser.opens(() => press('Give the leader its own tab'));
+  await film(/leads from another tab/, tab, own);
+  await own.close();
+  await (await tab.show()).says('.next-step p', /leads without/);
   await press('Get it');
-  await film(1500);
+  await film(/leads without/, tab);
   await press(/^Bring member/);
-  await film(1500);
+  await film(/^All members are back/, tab);
 
-  await page.goto(`${hub.url}/?lesson=kubernetes`);
-  await tab.says('[data-part=manager]', /leads/);
-  await page.locator('.guess').getByRole('button', { name: '1', exact: true }).click();
-  const run = await openTerminal(tab);
-  await sleep(4000);
-  await Promise.all([run('kubectl create deployment hello --image=nginx --replicas=3'), film(1000)]);
-  const pods = page.locator('[data-pod][data-state=running]');
-  while ((await pods.count()) < 3) await film(1);
-  await film(1000);
-
-  await page.goto(`${hub.url}/#/health`);
-  await tab.leader();
-  await fill(hub);
-  for (const section of ['Health', 'Space']) {
-    await tab.section(section);
-    await sleep(700);
-    // These stand still, so two frames are enough.
-    await film(1);
-    await sleep(2500);
-    await film(1);
+  const { page } = await browser.open('about:blank');
+  await page.setViewportSize({ width: WIDTH, height: HEIGHT });
+  const cdp = await browser.context.newCDPSession(page);
+  const frames = [];
+  // The loop begins and ends with both tabs, because a reader may see only its first frame.
+  for (const tabs of [...moments.slice(1), ...moments.slice(0, 2)]) {
+    await page.setContent(desktop(tabs));
+    const { data } = await cdp.send('Page.captureScreenshot', { format: 'webp', quality: QUALITY });
+    frames.push(Buffer.from(data, 'base64'));
   }
   await writeFile(FILE, animated(frames));
   console.log(`# ${frames.length} frames`);
@@ -112,10 +90,8 @@ function animated(frames) {
     return Buffer.concat([Buffer.from(name), number(body.length, 4), body, pad]);
   };
   const size = [number(WIDTH - 1, 3), number(HEIGHT - 1, 3)];
-  const pictures = frames.map(({ at, bytes }, place) => {
-    const shown = Math.round(Math.min((frames[place + 1]?.at ?? at + 2000) - at, FRAME_MS_MAX));
-    return chunk('ANMF', number(0, 6), ...size, number(shown, 3), number(2, 1), picture(bytes));
-  });
+  const pictures = frames.map((bytes) =>
+    chunk('ANMF', number(0, 6), ...size, number(FRAME_MS, 3), number(2, 1), picture(bytes)));
   const head = chunk('VP8X', number(2, 4), ...size);
   const loop = chunk('ANIM', number(0xffffffff, 4), number(0, 2));
   return chunk('RIFF', Buffer.from('WEBP'), head, loop, ...pictures);

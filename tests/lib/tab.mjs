@@ -125,22 +125,31 @@ export class Tab {
     return this.page.locator(`[data-key=${JSON.stringify(key)}]`);
   }
 
-  /** Puts by the form. */
+  /** Puts by the form, and agrees to overwrite a key that the list shows. */
   async put(key, value) {
     await this.show();
     await this.section('Keys');
     await this.page.getByLabel('Key', { exact: true }).fill(key);
     await this.page.getByLabel('Value', { exact: true }).fill(value);
+    const isInTheWay = await this.rowOf(key).count() > 0;
     await this.page.getByRole('button', { name: 'Put', exact: true }).click();
+    if (!isInTheWay) return;
+    await this.says('#put-error, [data-field=put-answer]', /\S/);
+    if (/exists already/.test(await this.page.textContent('#put-error'))) {
+      await this.page.getByRole('button', { name: 'Overwrite theirs' }).click();
+    }
   }
 
-  /** Opens a key in the editor. */
+  /** Opens a key in the editor, in place of any edit. */
   async edit(key) {
     await this.show();
     await this.section('Keys');
+    const discard = (dialog) => dialog.accept();
+    this.page.on('dialog', discard);
     await this.rowOf(key).click();
     await until(`${key} to be in the editor`, () =>
       this.page.evaluate((of) => document.querySelector('#key').value === of, key));
+    this.page.off('dialog', discard);
   }
 
   /** Deletes a key that is in the list. */

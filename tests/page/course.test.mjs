@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { PRACTICE, ready } from './lib/learner.mjs';
-import { press } from './lib/page.mjs';
+import { crashLeader, press } from './lib/page.mjs';
 import { openTerminal } from './lib/terminal.mjs';
 
 const visible = ({ page }, selector) =>
@@ -25,7 +25,7 @@ scene(
     await tab.says('.cells [data-stage=applied]:last-child', /^(#\d+ ?term \d+put key1\n?){3}$/);
     await legend('heartbeat,applied,election timer');
 
-    await press(tab, 'Crash the leader');
+    await crashLeader(tab);
     await tab.says('[data-condition=degraded] .condition', /^2 of 3 voters are up/);
     await tab.says('.cells [data-stage]:last-child', /new leader/);
     const colour = (selector) => tab.page.locator(selector).last().getAttribute('data-colour');

@@ -25,7 +25,7 @@ scene('the keyboard is enough', async (stage) => {
   await keyboard.press('Tab');
   assert.equal((await focused(page)).id, 'value');
   await keyboard.type('by hand');
-  await keyboard.press('Enter');
+  await keyboard.press('Control+Enter');
   await until('the put', async () => (await hub.etcdctl.value('typed')) === 'by hand');
 
   // The same by the button.
@@ -66,7 +66,7 @@ scene('the keyboard is enough', async (stage) => {
   await tab.tab.section('Keys');
   await page.locator('#key').fill('');
   await page.locator('#value').fill('');
-  await page.locator('#value').press('Enter');
+  await page.locator('#value').press('Control+Enter');
   await tab.tab.putSays(/A key has at least one character/);
   assert.equal((await focused(page)).id, 'key');
   await keyboard.type('k');

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 
 import { scene } from '../lib/scene.mjs';
-import { ANSWER, HINT, button, press, replay, shoot } from './lib/page.mjs';
+import { ANSWER, HINT, button, cutOff, press, replay, shoot } from './lib/page.mjs';
 import { openTerminal } from './lib/terminal.mjs';
 
 scene('a visitor puts a key, crashes the leader, and finds the key again', async (stage) => {
@@ -18,7 +18,7 @@ scene('a visitor puts a key, crashes the leader, and finds the key again', async
   await tab.says(ANSWER, /^Stored, says member . at revision 2\.$/);
   await hub.etcdctl.run('put', 'later', 'by a shell');
   await tab.says('.newest li', /^laterby a shell\nkey1value1$/);
-  await tab.says(HINT, /Now crash the leader/);
+  await tab.says(HINT, /^A majority has stored/);
   const leader = await tab.leader();
   await page.locator(`[data-node="${leader}"]`).click();
   await press(tab, 'Crash');
@@ -43,20 +43,23 @@ scene('a member that is cut off refuses one read, and answers the other', async 
   const tab = await (await stage.browser(await stage.hub())).open('/');
   const { page } = tab;
   await page.setViewportSize({ width: 1366, height: 768 });
-  for (const name of ['Put it', 'Crash the leader', /^Bring member/]) await press(tab, name);
-  const [member] = (await button(tab, /^Cut member/).textContent()).match(/\d/);
+  await press(tab, 'Put it');
+  const member = (await tab.leader()) === '3' ? '2' : '3';
   await tab.member(member, { revision: '2' });
-  await press(tab, `Cut member ${member} off`);
+  await cutOff(tab, member);
   await page.getByLabel('Its value').fill('value2');
   await press(tab, 'Put it');
   await tab.says(HINT, /has missed a write/);
   await tab.says('.newest li', /^key1value2$/);
   await page.getByLabel('Whom to ask').selectOption(member);
   await press(tab, 'Get it');
-  await tab.says(ANSWER, /^Failed: etcdserver: /);
+  await tab.says(ANSWER, /^Failed: etcdserver: .* has no leader/);
   await page.getByLabel('Consistency').selectOption('serializable');
   await press(tab, 'Get it');
-  await tab.says(ANSWER, new RegExp(`^“value1”, says member ${member} at revision 2`));
+  await tab.says(
+    ANSWER,
+    new RegExp(`^“value1”, says member ${member} at revision 2. Its copy is old`),
+  );
   await shoot(tab, 'stale-read');
   await press(tab, 'Mend the links');
   await tab.member(member, { revision: '3' });

@@ -33,6 +33,7 @@ scene('whoever logs in on the page sees and changes what he may', async (stage) 
 
   // The whole cluster is root's.
   await tab.page.getByRole('button', { name: 'Log out' }).click();
+  await tab.page.getByRole('button', { name: 'Log out, and lose your edit?' }).click();
   await until('to be asked again', async () => {
     await tab.put('secret', 'by root');
     return tab.page.locator('[data-notice=login]').isVisible();

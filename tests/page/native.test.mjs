@@ -26,7 +26,7 @@ scene('the page of one server shows its member and runs none', async (stage) => 
   const [server] = await stage.servers(['default']);
   const browser = await stage.browser(server);
   const tab = await browser.open();
-  await tab.says('[data-field=native]', /native cluster/);
+  await tab.says('.members > .about', /No member runs in this page/);
   const place = 'on this server';
   await tab.member('default', { role: 'leader', reason: null, place });
   assert.deepEqual(Object.keys(await tab.cards()), ['default']);
@@ -60,11 +60,12 @@ scene('the page of one of three servers shows all members', async (stage) => {
   const [a, b, c] = await stage.servers(['a', 'b', 'c']);
   const browser = await stage.browser(b);
   const tab = await browser.open();
-  await tab.says('[data-field=native]', /native cluster/);
+  await tab.says('.members > .about', /No member runs in this page/);
   await tab.member('b', { place: 'on this server', role: /leader|follower/ });
   const cards = await tab.cards();
   assert.deepEqual(Object.keys(cards), ['a', 'b', 'c']);
   assert.equal(cards.a.place, 'on another server');
+  await tab.says('.node .host', /^on another server\non this server\non another server$/);
   await tab.member('b', { links: /a up,c up|c up,a up/ });
   const first = await leader([a, b, c]);
   for (const name of ['a', 'b', 'c']) {

@@ -175,6 +175,13 @@ scene(
     await page.getByRole('button', { name: 'Invite', exact: true }).click();
     await page.getByRole('button', { name: 'Make a link' }).click();
     await page.getByRole('img', { name: 'The link as a QR code' }).waitFor();
+    const [code, link] = await Promise.all(
+      ['.qr', '.invite .link'].map((part) => page.locator(part).boundingBox()),
+    );
+    assert.ok(
+      code.height > 380 && code.y + code.height <= link.y,
+      'the code is large and uncovered',
+    );
   },
   { chromium: 'a switch of Chromium resolves the name' },
 );

@@ -8,7 +8,7 @@ import { need } from '../lib/env.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { PRACTICE, PREPARED_MS, ready } from './lib/learner.mjs';
-import { press } from './lib/page.mjs';
+import { crashLeader, cutOff, inSight, press } from './lib/page.mjs';
 import { openTerminal } from './lib/terminal.mjs';
 
 const LAPTOP = { width: 1366, height: 680 };
@@ -22,40 +22,17 @@ async function open(stage, path) {
   return tab;
 }
 
-/** Waits until this many elements can be clicked in their middle, without scrolling. */
-const inSight = ({ page }, selector, count) =>
-  until(`${count} of ${selector} to be in sight`, async () => {
-    const seen = await page.locator(selector).evaluateAll((all) => {
-      const isOnTop = (element) => {
-        const { x, y, width, height } = element.getBoundingClientRect();
-        const top = document.elementFromPoint(x + width / 2, y + height / 2);
-        return (element.closest('[data-node]') ?? element).contains(top);
-      };
-      return all.filter(isOnTop).map((element) => element.textContent || element.tagName);
-    });
-    if (seen.length !== count) throw new Error(seen.join(' | '));
-    return true;
-  });
-
 const hasQuery = ({ page }, query) =>
   until(`the query ${query}`, async () => (await page.evaluate(() => location.search)) === query);
-
-/** Cuts both links of a member. */
-async function cutOff(tab, member) {
-  const name = new RegExp(`^Link between (${member} and|. and ${member})`);
-  for (const link of await tab.page.getByRole('button', { name }).all()) {
-    await link.press('Enter');
-    await press(tab, 'Cut');
-  }
-}
 
 scene('the first screen has a headline, a large drawing and three ways in', async (stage) => {
   const tab = await open(stage, '/');
   for (const size of [PHONE, LAPTOP]) {
     await tab.page.setViewportSize(size);
-    await inSight(tab, '.first-screen h2, .ways a, .node .body, .at-hand button', 10);
+    await inSight(tab, '.first-screen h2, .top > button, .node .body, .at-hand button', 8);
     await inSight(tab, '.card', 0);
   }
+  await inSight(tab, '.ways a', 3);
   const { width, height } = await tab.page.locator('.diagram > svg').boundingBox();
   assert.ok(width * height > (LAPTOP.width * LAPTOP.height) / 4, `${width} × ${height}`);
 
@@ -77,7 +54,8 @@ scene('a frame of the members shows their drawing, and lists no keys', async (st
 scene('a replay fits a phone', async (stage) => {
   const tab = await open(stage, '/');
   await tab.page.setViewportSize(PHONE);
-  for (const name of ['Put it', 'Crash the leader']) await press(tab, name);
+  await press(tab, 'Put it');
+  await crashLeader(tab);
   await tab.leader({ running: 2 });
   for (const name of ['Replay the election slowly', 'Step back']) await press(tab, name);
   await inSight(tab, '.node .body, .legend, .replayed', 5);
@@ -128,7 +106,10 @@ scene('a lesson on Kubernetes fits the screen, and names who writes', async (sta
   for (const size of [LAPTOP, PHONE]) {
     await page.setViewportSize(size);
     await inSight(tab, '.node .body, [data-sender], .controls .actions button, .dock .line', 13);
-    assert.equal(await page.locator('.card:visible, .ways:visible, #invite:visible').count(), 0);
+    assert.equal(
+      await page.locator('.card:visible, .ways:visible, .top > button:visible').count(),
+      0,
+    );
   }
 });
 

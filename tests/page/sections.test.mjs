@@ -7,6 +7,7 @@ import { dirname, join } from 'node:path';
 import { need } from '../lib/env.mjs';
 import { scene } from '../lib/scene.mjs';
 import { PRACTICE, ready } from './lib/learner.mjs';
+import { crashLeader } from './lib/page.mjs';
 import { openTerminal } from './lib/terminal.mjs';
 import { until } from '../lib/until.mjs';
 
@@ -108,10 +109,10 @@ scene('the keyboard keeps its focus when a control goes', async (stage) => {
   const tab = await (await stage.browser(hub)).open(PRACTICE);
   await tab.leader();
   await tab.page.getByRole('button', { name: 'Put it' }).press('Enter');
-  await tab.page.getByRole('button', { name: 'Crash the leader' }).press('Enter');
-  await focused(tab, /^Bring member . back$/);
-  await tab.page.keyboard.press('Enter');
-  await focused(tab, /^Cut member . off$/);
+  await crashLeader(tab);
+  await tab.says('.next-step p', /leads without/);
+  await tab.page.getByRole('button', { name: /^Bring member/ }).press('Enter');
+  await focused(tab, /^Take a lesson$/);
   await tab.section('Learn');
   await tab.page.getByRole('button', { name: 'Kill the leader' }).press('Enter');
   await focused(tab, /^Kill the leader$/);

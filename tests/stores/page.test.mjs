@@ -17,6 +17,7 @@ scene('the Worker serves a page that shows and changes its cluster', async (stag
   const browser = await stage.browser({ url: workerd.url });
   const tab = await browser.open('/?token=open%3B%20sesame');
   await tab.member('1', { role: /leader|follower/ });
+  await tab.says('.node .host', /^(at the edge\n?)+$/);
   await tab.put('from', 'the page');
   await tab.row('from', 'the page');
   const read = await workerd.post('/v3/kv/range', { key: btoa('from') }, asked);
@@ -28,7 +29,7 @@ scene('the Worker serves a page that shows and changes its cluster', async (stag
   await tab.says('[data-field=usage]', /in \d+ keys?, and/);
 
   const lesson = await browser.open('/?lesson=compaction');
-  await lesson.says('[data-field=practice]', /only in your browser/);
+  await lesson.says('.members > .about', /only in your browser/);
   await lesson.leader();
   await lesson.put('from', 'a lesson');
   await lesson.row('from', 'a lesson');

@@ -24,7 +24,8 @@ pub mod parts {
     pub use crate::browser::task::spawn_while;
     pub use crate::browser::time::{now_ms, sleep};
     pub use crate::browser::visit::prefers_reduced_motion;
-    pub use crate::cluster::view::diagram::{Diagram, Part};
+    pub use crate::cluster::view::diagram::{Diagram, Part, fault_label};
+    pub use crate::cluster::view::live::link_faults;
     pub use crate::learn::state::orders::{Order, Work, wait_until};
     pub use crate::learn::view::course::Lessons;
     pub use crate::learn::view::lessons::{LessonPanel, prose};

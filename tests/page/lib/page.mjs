@@ -5,6 +5,9 @@ import { dirname, join } from 'node:path';
 import { need } from '../../lib/env.mjs';
 import { until } from '../../lib/until.mjs';
 
+/** Without this switch, Chromium gives hidden tabs no CPU time on a busy machine. */
+export const KEEP_PRIORITY = '--disable-renderer-backgrounding';
+
 export const button = ({ page }, name) => page.getByRole('button', { name, exact: true });
 
 export const press = (tab, name) => button(tab, name).click();
@@ -44,9 +47,16 @@ export async function serverWithPage(stage, fill, path = '/#/keys') {
 export const HINT = '.next-step p';
 export const ANSWER = '.at-hand p';
 
+/** Crashes the leader in the drawing, once the first key is stored. */
+export async function crashLeader(tab, timeout) {
+  await tab.says(HINT, /^A majority has stored/, timeout);
+  await tab.page.locator('.node[data-role=leader]').press('Enter', { timeout });
+  await button(tab, 'Crash').click({ timeout });
+}
+
 /** Crashes the leader from the first screen, and reads the first key from the others. */
 export async function surviveCrash(tab, within) {
-  await button(tab, 'Crash the leader').click({ timeout: within });
+  await crashLeader(tab, within);
   await tab.says(HINT, /^Member . leads without member/, within);
   await press(tab, 'Get it');
   await tab.says(ANSWER, /^“value1”/, within);
@@ -77,3 +87,27 @@ export async function replay(tab) {
 /** Saves a screenshot in the directory `shots`, beside the site. */
 export const shoot = ({ page }, name) =>
   page.screenshot({ path: join(dirname(need('KVORUM_SITE')), 'shots', `${name}.png`) });
+
+/** Waits until this many elements can be clicked in their middle, without scrolling. */
+export const inSight = ({ page }, selector, count) =>
+  until(`${count} of ${selector} to be in sight`, async () => {
+    const seen = await page.locator(selector).evaluateAll((all) => {
+      const isOnTop = (element) => {
+        const { x, y, width, height } = element.getBoundingClientRect();
+        const top = document.elementFromPoint(x + width / 2, y + height / 2);
+        return (element.closest('[data-node]') ?? element).contains(top);
+      };
+      return all.filter(isOnTop).map((element) => element.textContent || element.tagName);
+    });
+    if (seen.length !== count) throw new Error(seen.join(' | '));
+    return true;
+  });
+
+/** Cuts both links of a member. */
+export async function cutOff(tab, member) {
+  const name = new RegExp(`^Link between (${member} and|. and ${member})`);
+  for (const link of await tab.page.getByRole('button', { name }).all()) {
+    await link.press('Enter');
+    await press(tab, 'Cut');
+  }
+}

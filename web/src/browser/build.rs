@@ -27,12 +27,18 @@ pub(crate) async fn source() -> Source {
     }
 }
 
+/// The members that the page's host runs in Durable Objects. `*` stands for all.
+pub(crate) async fn edge_members() -> Vec<String> {
+    let names = read().await.ok().and_then(|(file, _)| js::get_string(&file, "edge"));
+    names.iter().flat_map(|names| names.split(',')).map(|name| name.trim().into()).collect()
+}
+
 /// Whether the page's server is known to be down: the request fails, or a proxy answers with a 5xx
 /// status. A timeout does not count, because the browser may have reused a dead connection.
 pub(crate) async fn is_server_down() -> bool {
     let (options, timeout) = (RequestInit::new(), AbortSignal::timeout_with_u32(TIMEOUT_MS));
     options.set_signal(Some(&timeout));
-    match JsFuture::from(window().fetch_with_str_and_init("/version", &options)).await {
+    match JsFuture::from(window().fetch_with_str_and_init("version", &options)).await {
         Ok(response) => response.unchecked_into::<Response>().status() >= 500,
         Err(_) => !timeout.aborted(),
     }

@@ -34,26 +34,28 @@ fn method(object: &JsValue, name: &str) -> Result<Function, JsValue> {
     Reflect::get(object, &name.into())?.dyn_into()
 }
 
-/// Acquires a lock, or returns `None` if another page still holds it after `wait_ms`. The request
-/// is made immediately, not on the first poll.
-pub(crate) fn acquire(name: &str, wait_ms: u32) -> impl Future<Output = Option<LockGuard>> + use<> {
+/// Acquires a lock. Every `wait_ms`, while the request waits behind a holder, `keeps_waiting` says
+/// whether to go on. The request is made immediately, not on the first poll.
+pub(crate) fn acquire<'a>(
+    name: &str,
+    wait_ms: u32,
+    keeps_waiting: &'a dyn Fn() -> bool,
+) -> impl Future<Output = Option<LockGuard>> + use<'a> {
     let name = name.to_owned();
     let requested = AbortController::new()
         .and_then(|controller| Ok((request(&name, &controller.signal())?, controller)));
     async move {
         let (granted, controller) = requested.ok()?;
-        // On a busy page the timer can fire before a grant that is on its way. So the request is
-        // withdrawn only if the browser says that it waits behind a holder.
         loop {
             let first = Promise::race(&Array::of2(&granted, &time::after(wait_ms)));
-            if JsFuture::from(first).await.ok()?.is_function() {
-                break;
-            } else if names("pending").await.ok()?.contains(&name) {
+            if let Ok(release) = JsFuture::from(first).await.ok()?.dyn_into() {
+                return Some(LockGuard { release });
+            }
+            // On a busy page the timer can fire before a grant that is on its way.
+            if is_awaited(&name).await && !keeps_waiting() {
                 controller.abort();
-                break;
             }
         }
-        Some(LockGuard { release: JsFuture::from(granted).await.ok()?.dyn_into().ok()? })
     }
 }
 
@@ -83,20 +85,9 @@ pub(crate) async fn held(prefix: &str) -> BTreeSet<String> {
     names.into_iter().filter(|name| name.starts_with(prefix)).collect()
 }
 
-/// The number of polls for a pending request, and their interval.
-const POLLS: u32 = 10;
-const POLL_MS: u32 = 50;
-
-/// Whether any tab is waiting for a lock. Polls several times, because a tab's `HandOver` message
-/// can arrive before the browser lists that tab's lock request.
+/// Whether any tab is waiting for a lock.
 pub(crate) async fn is_awaited(name: &str) -> bool {
-    for _ in 0..POLLS {
-        if names("pending").await.is_ok_and(|names| names.iter().any(|awaited| awaited == name)) {
-            return true;
-        }
-        time::sleep(POLL_MS).await;
-    }
-    false
+    names("pending").await.is_ok_and(|names| names.iter().any(|awaited| awaited == name))
 }
 
 /// The names of all locks in this state, `held` or `pending`.

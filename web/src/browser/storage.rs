@@ -82,7 +82,7 @@ pub(crate) async fn remove_member(cluster: &str, member: &str) -> Result<(), Str
 /// Returns the value that all tabs of this browser share under `name`. The first tab creates it
 /// with `make`.
 pub(crate) async fn shared_by_tabs(name: &str, make: impl Fn() -> String) -> String {
-    let _lock = locks::acquire(&format!("kvorum-shared/{name}"), LOCK_WAIT_MS).await;
+    let _lock = locks::acquire(&format!("kvorum-shared/{name}"), LOCK_WAIT_MS, &|| false).await;
     // If the browser refuses local storage, each tab has a value of its own.
     let Some(storage) = window().local_storage().ok().flatten() else { return make() };
     if let Ok(Some(stored)) = storage.get_item(name) {

@@ -2,7 +2,7 @@
 
 use std::sync::OnceLock;
 
-use leptos::prelude::window;
+use leptos::prelude::{on_cleanup, untrack, window, window_event_listener_untyped};
 use wasm_bindgen::JsValue;
 
 use super::js;
@@ -21,6 +21,16 @@ pub(crate) fn is_reload() -> bool {
 
 fn navigation_type() -> Option<String> {
     js::get_string(&window().performance()?.get_entries_by_type("navigation").get(0), "type")
+}
+
+/// Makes the browser ask before it leaves the page, whenever that would do harm.
+pub(crate) fn ask_before_leaving(is_harmful: impl Fn() -> bool + 'static) {
+    let listener = window_event_listener_untyped("beforeunload", move |event| {
+        if untrack(&is_harmful) {
+            event.prevent_default();
+        }
+    });
+    on_cleanup(move || listener.remove());
 }
 
 /// Sets or removes a query parameter of the page's URL, without a reload.

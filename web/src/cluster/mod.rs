@@ -23,6 +23,7 @@ pub mod rules {
 pub(crate) mod state {
     pub(crate) mod experiments;
     pub(crate) mod membership;
+    pub(crate) mod places;
     pub(crate) mod roster;
 }
 

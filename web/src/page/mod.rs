@@ -195,12 +195,6 @@ impl Page {
         self.address.get_value()
     }
 
-    /// Whether the page has keys beside its drawing. That of a server or an initial member has not.
-    pub(crate) fn is_for_visitors(self) -> bool {
-        let address = self.address();
-        self.source.runs_members() && address.member.as_ref().is_none_or(|name| address.joins(name))
-    }
-
     pub(crate) fn notices(self) -> Vec<Notice> {
         let link = self.relay.link.get();
         let named = |raised: &AlarmMember| (self.member_name(raised.member_id), raised.alarm());

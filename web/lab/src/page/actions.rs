@@ -7,7 +7,7 @@ use super::format::RULES;
 use super::player;
 use crate::recording::Detail;
 use kvorum_web::cluster::rules::scene::{FaultKind, ProcessState};
-use kvorum_web::parts::Part;
+use kvorum_web::parts::{Part, fault_label, link_faults};
 
 /// The selectable speeds of a member's clock, in percent of the correct speed, with their labels.
 const CLOCKS: [(u64, &str); 4] =
@@ -16,13 +16,17 @@ const CLOCKS: [(u64, &str); 4] =
 #[component]
 pub(super) fn Actions(picked: RwSignal<Option<Part>>) -> impl IntoView {
     let player = player();
+    let faults = Signal::derive(move || player.view.with(|view| view.scene.faults.clone()));
+    let set_fault = move |a: &str, b: &str, kind: Option<FaultKind>| {
+        player.act(&format!("{} {a} {b}", kind.map_or("mend", fault_label)));
+    };
     let body = move || match picked.get() {
         None => view! {
             <p class="hint-line">"Pick a member to crash it, or a link to cut it."</p>
         }
         .into_any(),
         Some(Part::Member(name)) => view! { <MemberActions name/> }.into_any(),
-        Some(Part::Link(a, b)) => view! { <LinkActions a b/> }.into_any(),
+        Some(Part::Link(a, b)) => link_faults(a, b, faults, set_fault),
     };
     view! {
         <div class="acts">
@@ -99,38 +103,6 @@ fn summary(detail: &Detail) -> String {
         text += &format!(", and has voted for member {vote} in its term");
     }
     text + "."
-}
-
-#[component]
-fn LinkActions(a: String, b: String) -> impl IntoView {
-    let player = player();
-    let name = format!("Link {a} – {b}");
-    let label = name.clone();
-    let ends = StoredValue::new((a, b));
-    let fault = Memo::new(move |_| {
-        let ends = ends.read_value();
-        player.view.with(|view| view.scene.fault(&ends.0, &ends.1))
-    });
-    let choice = move |(word, verb, kind): (&'static str, &'static str, Option<FaultKind>)| {
-        let choose = move |_| {
-            let ends = ends.read_value();
-            player.act(&format!("{verb} {} {}", ends.0, ends.1));
-        };
-        let pressed = move || (fault.get() == kind).to_string();
-        view! { <button type="button" aria-pressed=pressed on:click=choose>{word}</button> }
-    };
-    let choices = [
-        ("Up", "mend", None),
-        ("Slow", "slow", Some(FaultKind::Slow)),
-        ("Lossy", "lossy", Some(FaultKind::Lossy)),
-        ("Cut", "cut", Some(FaultKind::Cut)),
-    ];
-    view! {
-        <div class="actions" role="group" aria-label=label>
-            <strong>{name}</strong>
-            <span class="choices">{choices.map(choice).collect_view()}</span>
-        </div>
-    }
 }
 
 #[component]

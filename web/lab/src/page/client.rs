@@ -16,13 +16,12 @@ pub(super) fn Client(picked: RwSignal<Option<Part>>) -> impl IntoView {
     let chosen = RwSignal::new(None::<String>);
     // Requests are sent to the selected member, or else to the leader.
     let member = Memo::new(move |_| {
-        if let Some(name) = chosen.get() {
-            return name;
-        }
         player.view.with(|view| {
             let members = &view.scene.members;
             let leader = members.iter().find(|member| member.role == Role::Leader);
-            leader.or(members.first()).map(|member| member.name.clone()).unwrap_or_default()
+            let chosen = members.iter().find(|it| chosen.read().as_ref() == Some(&it.name));
+            let asked = chosen.or(leader).or(members.first());
+            asked.map(|member| member.name.clone()).unwrap_or_default()
         })
     });
     Effect::new(move |_| {

@@ -7,6 +7,7 @@ use leptos::prelude::*;
 use crate::branch::rules::branch::Record;
 use crate::branch::rules::changes::{Change, Changes};
 use crate::branch::state::branch::Branch;
+use crate::browser::visit;
 use crate::data::view::panel::ExportRow;
 use crate::keys::view::difference::Difference;
 use crate::keys::view::panel::KeysPanel;
@@ -36,6 +37,7 @@ pub(crate) fn BranchPage(address: Address) -> impl IntoView {
         branch.changes.with(|changes| changes.iter().next().is_some()) && !branch.is_saved.get()
     });
     effect(move || {
+        login.has_edit.set(connection.login.has_edit.get());
         login.question.set(has_unsaved_changes.get().then_some("Log out, and lose the changes?"));
     });
     Effect::new(move |before: Option<()>| {
@@ -44,13 +46,7 @@ pub(crate) fn BranchPage(address: Address) -> impl IntoView {
             branch.close();
         }
     });
-    // Makes the browser ask for confirmation before unsaved changes are lost.
-    let unload = window_event_listener_untyped("beforeunload", move |event| {
-        if has_unsaved_changes.get_untracked() {
-            event.prevent_default();
-        }
-    });
-    on_cleanup(move || unload.remove());
+    visit::ask_before_leaving(move || has_unsaved_changes.get());
     view! {
         <Provider value=branch.origin><Header/></Provider>
         <div class="workspace"><main>

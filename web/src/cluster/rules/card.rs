@@ -72,6 +72,21 @@ pub enum Location {
     Nowhere,
 }
 
+impl Location {
+    /// The location, for the user.
+    pub fn text(self) -> &'static str {
+        match self {
+            Self::Here => "in this tab",
+            Self::OtherTab => "in another tab",
+            Self::OtherBrowser => "elsewhere",
+            Self::Server => "on this server",
+            Self::OtherServer => "on another server",
+            Self::SomeServer => "on a server",
+            Self::Nowhere => "runs nowhere",
+        }
+    }
+}
+
 /// The contents of a member's card.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Card {

@@ -1,4 +1,4 @@
-//! Determines whether enough members run, and how many more may fail.
+//! Determines whether enough members run.
 
 use crate::cluster::rules::card::{Card, Location, State};
 
@@ -25,22 +25,6 @@ impl Quorum {
     /// Whether writes are possible now or soon.
     pub fn holds(self) -> bool {
         self.running + self.starting > self.voters / 2
-    }
-
-    /// The note on the card of a member that does not run: how many more may fail, and what to do.
-    pub fn absence_note(self, card: &Card, is_observer: bool) -> Option<String> {
-        let is_away = card.location == Location::Nowhere
-            && !card.state.runs()
-            && card.state != State::Left
-            && card.can_remove;
-        let spare = self.running.checked_sub(self.voters / 2 + 1).filter(|_| is_away)?;
-        let others = match spare {
-            _ if is_observer => "It has no vote, so writes do not wait for it.".into(),
-            0 => "The others continue. If one more fails, nothing can be written.".into(),
-            1 => "The others continue, and one more may fail.".into(),
-            spare => format!("The others continue, and {spare} more may fail."),
-        };
-        Some(format!("{others} If it never comes back, remove it."))
     }
 }
 
@@ -71,18 +55,6 @@ mod tests {
     }
 
     #[test]
-    fn the_number_of_members_that_may_fail_is_shown() {
-        let warning_for = |running, away| {
-            let cards = cards(running, away);
-            Quorum::of(&cards, &[]).absence_note(&cards[running].1, false)
-        };
-        assert!(warning_for(2, 1).expect("one is away").contains("If one more fails"));
-        assert!(warning_for(4, 1).expect("one is away").contains("one more may fail"));
-        assert!(warning_for(5, 2).expect("two are away").contains("one more may fail"));
-        assert_eq!(warning_for(1, 2), None, "another notice says that there is no majority");
-    }
-
-    #[test]
     fn others_depend_on_a_page_whose_votes_they_need() {
         let depend = |all, here, observer: &str| {
             let mut cards = cards(all, 0);
@@ -99,8 +71,5 @@ mod tests {
         let observers = ["0", "1", "2", "6"].map(String::from);
         let quorum = Quorum::of(&cards, &observers);
         assert!(!quorum.holds(), "one running voter of three must not be a majority");
-        let all = Quorum::of(&cards[..4], &[]);
-        let gone = &cards[6].1;
-        assert!(all.absence_note(gone, true).expect("the member is away").contains("no vote"));
     }
 }

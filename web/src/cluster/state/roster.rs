@@ -196,6 +196,18 @@ impl Roster {
         here.map(member).collect()
     }
 
+    /// The member of this page that leads.
+    pub(crate) fn own_leader(self) -> Option<String> {
+        untrack(|| self.local_members()).into_iter().find(|it| it.leads).map(|it| it.name)
+    }
+
+    /// The members that have their data in this browser, but no tab that runs them.
+    pub(crate) fn without_tab(self) -> Vec<String> {
+        let (mut names, stored) = (self.names(), self.hosting.directories.read());
+        names.retain(|name| stored.contains_key(name) && self.card(name).can_run_here);
+        names
+    }
+
     pub(crate) fn cards(self) -> Vec<(String, Card)> {
         self.names().into_iter().map(|name| (name.clone(), self.card(&name))).collect()
     }

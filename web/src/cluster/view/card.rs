@@ -6,10 +6,8 @@ use api::report::{LinkState, MemberReport, PeerReport};
 use leptos::prelude::*;
 
 use crate::cluster::rules::card::{self, Card, Location, State};
-use crate::cluster::rules::quorum::Quorum;
 use crate::cluster::state::membership::Membership;
 use crate::page::Page;
-use crate::page::rules::lifecycle::Lifecycle;
 use crate::page::rules::plan;
 use crate::page::rules::rebind::Rebind;
 use crate::page::view::context::{connection, page};
@@ -19,7 +17,7 @@ use crate::shared::rules::text;
 use crate::shared::view::confirm::ConfirmButton;
 
 #[component]
-pub(crate) fn MemberCard(name: String, quorum: Memo<Quorum>) -> impl IntoView {
+pub(crate) fn MemberCard(name: String) -> impl IntoView {
     let page = page();
     let stored_name = StoredValue::new(name.clone());
     let card = memo(move || page.roster.card(&stored_name.read_value()));
@@ -28,16 +26,12 @@ pub(crate) fn MemberCard(name: String, quorum: Memo<Quorum>) -> impl IntoView {
         name => page.roster.report(name),
     });
     let heading = format!("member-{}", text::token(&name));
-    let storage = move || storage_text(page.roster.lifecycle(&stored_name.read_value()).as_ref());
+    let lifecycle = move || page.roster.lifecycle(&stored_name.read_value());
+    let storage = move || card::storage_label(lifecycle().as_ref()).map(|it| format!(" · {it}"));
     let is_guest = move || page.roster.is_guest(&stored_name.read_value());
     let title = move || match page.roster.label(&stored_name.read_value()) {
         label if is_guest() => label,
         _ => format!("Member {}", stored_name.read_value()),
-    };
-    let absence_note = move || {
-        card.with(|card| {
-            quorum.get().absence_note(card, page.roster.is_observer(&stored_name.read_value()))
-        })
     };
     // Hide a stopped member's last report, because its figures would look current.
     let shown = move || report.get().filter(|_| card.with(|c| c.state.runs()));
@@ -54,31 +48,14 @@ pub(crate) fn MemberCard(name: String, quorum: Memo<Quorum>) -> impl IntoView {
                 <span class="role" role="status">{move || card.get().text}</span>
             </header>
             <p class="place">
-                {move || card.with(|c| location_text(c.location))}
+                {move || card.with(|c| c.location.text())}
                 <span data-field="storage">{storage}</span>
             </p>
             <Figures report=Signal::derive(shown)/>
             <Links report=Signal::derive(shown)/>
             <p class="note">{move || card.with(|c| c.note.clone())}</p>
-            <p class="note" data-field="without">{absence_note}</p>
             <Actions name=name.clone() heading=heading.clone() card/>
         </article>
-    }
-}
-
-fn storage_text(lifecycle: Option<&Lifecycle>) -> Option<String> {
-    card::storage_label(lifecycle).map(|label| format!(" · {label}"))
-}
-
-fn location_text(location: Location) -> &'static str {
-    match location {
-        Location::Here => "in this tab",
-        Location::OtherTab => "in another tab",
-        Location::OtherBrowser => "elsewhere",
-        Location::Server => "on this server",
-        Location::OtherServer => "on another server",
-        Location::SomeServer => "on a server",
-        Location::Nowhere => "runs nowhere",
     }
 }
 

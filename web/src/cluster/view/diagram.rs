@@ -9,6 +9,7 @@ use web_sys::KeyboardEvent;
 use crate::cluster::rules::name;
 use crate::cluster::rules::scene::{self, Condition, FaultKind, Member, ProcessState, Role, Scene};
 use crate::cluster::rules::sent::{self, Sent};
+use crate::cluster::state::places::Places;
 use crate::cluster::view::legend::{Legend, mark};
 use crate::cluster::view::request::Request;
 use crate::cluster::view::strips::Strips;
@@ -16,13 +17,13 @@ use crate::reactive::{For, Show, memo};
 
 /// The size of the drawing, in its own units.
 const SIZE: (f64, f64) = (480.0, 270.0);
-const CENTRE: (f64, f64) = (240.0, 150.0);
+const CENTRE: (f64, f64) = (240.0, 165.0);
 const RADIUS: (f64, f64) = (170.0, 96.0);
 const MEMBER_RADIUS: f64 = 27.0;
 /// The sideways offset of messages from their link, which separates the two directions.
 const LANE_OFFSET: f64 = 8.0;
 /// The space below the lowest member, for its caption.
-const LABEL_SPACE: f64 = 27.0;
+const LABEL_SPACE: f64 = 44.0;
 /// With more members than this, captions have only names, and only the leader's links are drawn, to
 /// avoid overlap.
 const DETAILED_MEMBERS_MAX: usize = 7;
@@ -55,6 +56,9 @@ pub fn Diagram(
     /// The election timers, if they are known.
     #[prop(optional)]
     timers: Option<TimersLeft>,
+    /// Where the members run, if they are real.
+    #[prop(optional)]
+    places: Option<Places>,
     /// The visitor's last request.
     #[prop(optional)]
     sent: Option<Signal<Option<Sent>>>,
@@ -125,7 +129,7 @@ pub fn Diagram(
                 </g>
                 {sent.map(|sent| view! { <Request sent scene=static_scene/> })}
                 <For each=move || names.get() key=Clone::clone let(name)>
-                    <Node name names static_scene picked timers/>
+                    <Node name names static_scene picked timers places/>
                 </For>
             </svg>
             <Guests scene=whole picked/>
@@ -217,6 +221,7 @@ fn Node(
     static_scene: Memo<Scene>,
     picked: RwSignal<Option<Part>>,
     timers: Option<TimersLeft>,
+    places: Option<Places>,
 ) -> impl IntoView {
     let part = StoredValue::new(Part::Member(name.clone()));
     let stored_name = StoredValue::new(name.clone());
@@ -262,10 +267,14 @@ fn Node(
         let (_, left) = timers.iter().find(|(name, _)| *name == *stored_name.read_value())?;
         matches!(member.with(role), "follower" | "candidate").then_some(*left)
     });
+    let host = move || {
+        let places = places.filter(|_| count.get() <= DETAILED_MEMBERS_MAX)?.read();
+        places.iter().find(|(name, _)| *name == *stored_name.read_value()).map(|(_, host)| *host)
+    };
     let contradiction = memo(move || static_scene.read().contradiction(&member.read()));
     let description = move || {
         let remark = contradiction.get().map(|text| format!(", {text}")).unwrap_or_default();
-        format!("Member {} {}{remark}", label.read(), member.with(text))
+        format!("Member {} {} {}{remark}", label.read(), member.with(text), host().unwrap_or(""))
     };
     view! {
         <g
@@ -290,7 +299,9 @@ fn Node(
             <circle class="body" r=radius/>
             <text class="name" dy="0.36em" style=font>{badge} " "</text>
             <text class="about" x=move || place.get().0 y=move || place.get().1
-                style=move || format!("text-anchor: {}", place.get().2)>{caption}</text>
+                style=move || format!("text-anchor: {}", place.get().2)>{caption} " "</text>
+            <text class="about host" data-host=host y=move || place.get().1
+                dy=move || if place.get().1 < 0.0 { "-1.15em" } else { "1.15em" }>{host}</text>
             <text class="about contradiction" y=move || -radius() - 12.0
                 dy=move || if place.get().1 < 0.0 { 2.0 * radius() + 34.0 } else { 0.0 }>
                 {contradiction}
@@ -391,7 +402,8 @@ fn Link(
     }
 }
 
-fn fault_label(kind: FaultKind) -> &'static str {
+/// The name of a fault, in the drawing and in the scripts of the Lab.
+pub fn fault_label(kind: FaultKind) -> &'static str {
     match kind {
         FaultKind::Slow => "slow",
         FaultKind::Lossy => "lossy",

@@ -6,10 +6,13 @@ use wasm_bindgen_futures::spawn_local;
 use crate::browser::script::{self, CONSOLE};
 use crate::browser::{clipboard, js, time, visit};
 use crate::cluster::state::membership::{InvitationOptions, Membership, OpenInvitation};
+use crate::page::rules::section::Section;
 use crate::page::rules::source::Source;
 use crate::page::view::context::{connection, page};
+use crate::page::view::sections::{go_to, sections};
 use crate::reactive::{For, Show, effect};
 use crate::shared::view::confirm::ConfirmButton;
+use crate::shared::view::focus;
 
 const HOUR: i64 = 3600;
 const DAY: i64 = 24 * HOUR;
@@ -17,8 +20,45 @@ const DAY: i64 = 24 * HOUR;
 /// How often the open invitations are read. They change when people join, and when they expire.
 const POLL_INTERVAL_MS: u32 = 1000;
 
+/// Whether the panel of invitations is open.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct IsInviting(RwSignal<bool>);
+
+#[component]
+pub(crate) fn InviteButton(name: &'static str) -> impl IntoView {
+    let (IsInviting(is_open), roster, sections) = (expect_context(), page().roster, sections());
+    let is_shown = move || is_open.get() && sections.shows(Section::Cluster);
+    let toggle = move |_| {
+        is_open.set(!is_shown());
+        go_to(Section::Cluster);
+        focus::move_after_render(&["#invite-title"]);
+    };
+    view! {
+        <button type="button" hidden=move || roster.is_page_of_guest() on:click=toggle
+            aria-expanded=move || is_shown().to_string()>{name}</button>
+    }
+}
+
+/// The panel of invitations. Once it was open, it keeps its link.
 #[component]
 pub(crate) fn Invite() -> impl IntoView {
+    let (IsInviting(is_open), has_relay) = (expect_context(), page().source.is_reached_by_others());
+    let was_open = Memo::new(move |before| before == Some(&true) || is_open.get());
+    view! {
+        <section class="panel invite" aria-labelledby="invite-title" hidden=move || !is_open.get()>
+            <h2 id="invite-title" tabindex="-1">"Invite others"</h2>
+            <Show when=move || has_relay && was_open.get()><Invitations is_open/></Show>
+            <p hidden=has_relay>
+                "Other browsers need a relay to reach a cluster, and this one has none. Run "
+                <code>"kvorum hub"</code> " at an https address, and invite from its page, as in "
+                <a href="docs/tutorial.html#teach-a-class" target="_blank">"Teach a class"</a> "."
+            </p>
+        </section>
+    }
+}
+
+#[component]
+fn Invitations(is_open: RwSignal<bool>) -> impl IntoView {
     let (connection, membership) = (connection(), Membership::new(page(), connection()));
     let (uses, seconds, votes) =
         (RwSignal::new("1".to_owned()), RwSignal::new(DAY.to_string()), RwSignal::new(false));
@@ -40,7 +80,9 @@ pub(crate) fn Invite() -> impl IntoView {
     };
     connection.spawn(async move {
         while !open.is_disposed() {
-            list().await;
+            if is_open.get_untracked() {
+                list().await;
+            }
             time::sleep(POLL_INTERVAL_MS).await;
         }
     });
@@ -71,77 +113,72 @@ pub(crate) fn Invite() -> impl IntoView {
         });
     };
     view! {
-        <section class="panel invite" aria-labelledby="invite-title">
-            <h3 id="invite-title">"Invite others"</h3>
-            <p>
-                "Whoever opens the link runs a member of this cluster in their browser. It is a \
-                guest: it has all data, reads and writes, and nothing stops when it leaves. If \
-                the cluster has users, a guest is trusted like root: it holds all values, password \
-                hashes and tokens. "
-                {(page().source != Source::UntrustedHub).then_some(
-                    "Without users, whoever reaches this page reads and writes even without a \
-                     link. ",
+        <Show when=move || link.with(Option::is_some)><Link link/></Show>
+        <p>
+            "Whoever opens the link runs a member of this cluster in their browser. It is a \
+            guest: it has all data, reads and writes, and nothing stops when it leaves. If \
+            the cluster has users, a guest is trusted like root: it holds all values, password \
+            hashes and tokens. "
+            {(page().source != Source::UntrustedHub).then_some(
+                "Without users, whoever reaches this page reads and writes even without a \
+                 link. ",
+            )}
+            {visit::is_local()
+                .then_some(
+                    "This page is at an address of this machine: others need one that they can \
+                    reach, with https.",
                 )}
-                {visit::is_local()
-                    .then_some(
-                        "This page is at an address of this machine: others need one that they can \
-                        reach, with https.",
-                    )}
-            </p>
-            <form on:submit=make>
-                <label>
-                    "For "
-                    <select bind:value=uses aria-label="How many"
-                        on:input=move |event| asks_name.set(event_target_value(&event) != "1")>
-                        <option value="1">"one person"</option>
-                        <option value="5">"5 people"</option>
-                        <option value="30">"30 people"</option>
-                    </select>
-                </label>
-                <label>
-                    "within "
-                    <select bind:value=seconds aria-label="How long">
-                        <option value=HOUR.to_string()>"an hour"</option>
-                        <option value=DAY.to_string() selected>"a day"</option>
-                        <option value=(7 * DAY).to_string()>"a week"</option>
-                    </select>
-                </label>
-                <label>
-                    <input type="checkbox" bind:checked=votes/>
-                    " may vote, if that makes the number of voters odd"
-                </label>
-                <label>
-                    <input type="checkbox" bind:checked=asks_name/>
-                    " is asked for a name"
-                </label>
-                <label>
-                    "from "
-                    <input type="text" class="from" autocomplete="name" placeholder="your name"
-                        aria-label="From" bind:value=from/>
-                </label>
-                <button type="submit" class="primary">"Make a link"</button>
-            </form>
-            <p class="error" role="alert">{move || error.get()}</p>
-            <p role="status" data-field="ended">
-                {move || has_ended.get().then_some("The link admits nobody any more.")}
-            </p>
-            <Show when=move || link.with(Option::is_some)>
-                <Link link/>
-            </Show>
-            <Show when=move || open.with(|open| !open.is_empty())>
-                <ul class="open">
-                    <For each=move || open.get() key=|item| (item.id, item.uses) let(item)>
-                        <li data-invitation=format!("{:x}", item.id)>
-                            {text(&item)}
-                            " "
-                            <ConfirmButton name="Revoke" is_quiet=true
-                                question=Some("End this link for good?".to_owned())
-                                confirmed=move || revoke(item.id)/>
-                        </li>
-                    </For>
-                </ul>
-            </Show>
-        </section>
+        </p>
+        <form on:submit=make>
+            <label>
+                "For "
+                <select bind:value=uses aria-label="How many"
+                    on:input=move |event| asks_name.set(event_target_value(&event) != "1")>
+                    <option value="1">"one person"</option>
+                    <option value="5">"5 people"</option>
+                    <option value="30">"30 people"</option>
+                </select>
+            </label>
+            <label>
+                "within "
+                <select bind:value=seconds aria-label="How long">
+                    <option value=HOUR.to_string()>"an hour"</option>
+                    <option value=DAY.to_string() selected>"a day"</option>
+                    <option value=(7 * DAY).to_string()>"a week"</option>
+                </select>
+            </label>
+            <label>
+                <input type="checkbox" bind:checked=votes/>
+                " may vote, if that makes the number of voters odd"
+            </label>
+            <label>
+                <input type="checkbox" bind:checked=asks_name/>
+                " is asked for a name"
+            </label>
+            <label>
+                "from "
+                <input type="text" class="from" autocomplete="name" placeholder="your name"
+                    aria-label="From" bind:value=from/>
+            </label>
+            <button type="submit" class="primary">"Make a link"</button>
+        </form>
+        <p class="error" role="alert">{move || error.get()}</p>
+        <p role="status" data-field="ended">
+            {move || has_ended.get().then_some("The link admits nobody any more.")}
+        </p>
+        <Show when=move || open.with(|open| !open.is_empty())>
+            <ul class="open">
+                <For each=move || open.get() key=|item| (item.id, item.uses) let(item)>
+                    <li data-invitation=format!("{:x}", item.id)>
+                        {text(&item)}
+                        " "
+                        <ConfirmButton name="Revoke" is_quiet=true
+                            question=Some("End this link for good?".to_owned())
+                            confirmed=move || revoke(item.id)/>
+                    </li>
+                </For>
+            </ul>
+        </Show>
     }
 }
 
@@ -151,6 +188,7 @@ fn Link(link: RwSignal<Option<String>>) -> impl IntoView {
     let (copied, code) = (RwSignal::new(false), RwSignal::new(None));
     effect(move || {
         copied.set(false);
+        focus::move_to("#invite-title");
         // A phone cannot reach an address of this machine.
         let Some(text) = link.get().filter(|_| !visit::is_local()) else { return };
         spawn_local(async move {
@@ -165,6 +203,7 @@ fn Link(link: RwSignal<Option<String>>) -> impl IntoView {
         });
     };
     view! {
+        {move || code.get().map(qr_code)}
         <p class="link">
             <input type="text" class="mono" readonly aria-label="Link" data-field="invitation"
                 prop:value=move || link.get()/>
@@ -172,7 +211,6 @@ fn Link(link: RwSignal<Option<String>>) -> impl IntoView {
                 {move || if copied.get() { "Copied" } else { "Copy" }}
             </button>
         </p>
-        {move || code.get().map(qr_code)}
     }
 }
 

@@ -14,7 +14,9 @@ use crate::page::view::context::{connection, page};
 use crate::page::view::sections::sections;
 use crate::reactive::{For, effect, memo};
 use crate::shared::rules::{bytes, text};
+use crate::shared::view::focus;
 
+const WAITING: &str = "Waiting for the answer…";
 const SHOWN_KEYS: i64 = 6;
 /// The most keys that are sorted for the list. A member reads all of them for that.
 const SORTED_KEYS_MAX: i64 = 2000;
@@ -29,8 +31,8 @@ const RETRY_MS: f64 = 3000.0;
 pub(crate) fn KeysAtHand() -> impl IntoView {
     let (page, connection) = (page(), connection().drawn_as("you"));
     // The guests of a class would otherwise all write the same key.
-    let first_key =
-        page.address().member.map_or("key1".into(), |name| untrack(|| page.roster.label(&name)));
+    let guest = page.address().member.filter(|name| page.address().joins(name));
+    let first_key = guest.map_or("key1".into(), |name| untrack(|| page.roster.label(&name)));
     let [key, value, member, consistency, outcome, earlier] =
         [&*first_key, "value1", "", "linearizable", "", ""]
             .map(|text| RwSignal::new(text.to_owned()));
@@ -41,19 +43,24 @@ pub(crate) fn KeysAtHand() -> impl IntoView {
         last_number.set_value(number);
         has_failed.set(false);
         earlier.set(String::new());
-        outcome.set("Waiting for the answer…".into());
+        outcome.set(WAITING.into());
         connection.spawn(async move {
             let is_write = request.is_change();
             wait_for_turn(page, queue, number).await;
-            let result = match &*member {
-                "" => connection.request(&request).await.result,
-                name => Ports::new(page, connection).ask(name, request).await,
+            let known = untrack(|| page.roster.revision()).unwrap_or_default();
+            // The page's usual route may lead to a member that has just been cut off.
+            let has_faults = !page.experiments.faults.read_untracked().is_empty();
+            let leader =
+                page.roster.own_leader().filter(|it| has_faults && !page.experiments.is_frozen(it));
+            let result = match if member.is_empty() { leader } else { Some(member) } {
+                None => connection.request(&request).await.result,
+                Some(name) => Ports::new(page, connection).ask(&name, request).await,
             };
             if last_number.try_get_value() == Some(number) {
                 has_failed.set(result.is_err());
-                outcome.set(untrack(|| describe(page, result, is_write)));
+                outcome.set(untrack(|| describe(page, result, is_write, known)));
             } else if is_write && result.is_err() {
-                let text = untrack(|| describe(page, result, is_write));
+                let text = untrack(|| describe(page, result, is_write, known));
                 earlier.try_set(format!(" An earlier write: {text}"));
             }
         });
@@ -82,15 +89,18 @@ pub(crate) fn KeysAtHand() -> impl IntoView {
         let text = format!("ask member {}", untrack(|| page.roster.label(&name)));
         view! { <option value=name>{text}</option> }
     };
-    let field = |label: &'static str, text: RwSignal<String>| {
-        view! {
-            <input type="text" class="mono" aria-label=label placeholder=label autocapitalize="off"
-                bind:value=text/>
-        }
+    let obstacle = move || {
+        let asked = page.roster.brief_report(&member.read());
+        let has_leader = asked.map_or(connection.has_leader.get(), |it| it.leader.is_some());
+        let is_stuck = !has_leader && (has_failed.get() || *outcome.read() == WAITING);
+        is_stuck.then_some(" The member has no leader, and it takes a majority to elect one.")
     };
     view! {
         <form class="at-hand" on:submit=put>
-            {field("Your key", key)} {field("Its value", value)}
+            <input type="text" class="mono" aria-label="Your key" placeholder="Your key"
+                autocapitalize="off" bind:value=key on:keydown=focus::on_enter("#its-value")/>
+            <input type="text" class="mono" aria-label="Its value" placeholder="Its value"
+                autocapitalize="off" bind:value=value id="its-value"/>
             <div>
                 <button type="submit" class="primary">"Put it"</button>
                 <button type="button" on:click=get>"Get it"</button>
@@ -105,7 +115,7 @@ pub(crate) fn KeysAtHand() -> impl IntoView {
                 <option value="serializable">"serializable read"</option>
             </select>
             <p role="status" class:failed=has_failed>
-                {outcome}<span class="failed">{earlier}</span>
+                {outcome}{obstacle}<span class="failed">{earlier}</span>
             </p>
         </form>
         <NewestKeys chosen=key/>
@@ -128,7 +138,8 @@ async fn wait_for_turn(page: Page, queue: StoredValue<Vec<u64>>, number: u64) {
     queue.try_update_value(|queue| queue.retain(|waiting| *waiting != number));
 }
 
-fn describe(page: Page, result: Result<Response, Error>, is_write: bool) -> String {
+/// The outcome of a request that was sent when the cluster had reached the revision `known`.
+fn describe(page: Page, result: Result<Response, Error>, is_write: bool, known: i64) -> String {
     let response = match result {
         Ok(response) => response,
         Err(error) if is_write && error.code() == Code::Unavailable => {
@@ -146,11 +157,9 @@ fn describe(page: Page, result: Result<Response, Error>, is_write: bool) -> Stri
         _ => "No such key".into(),
     };
     let answered = page.connection.answered(&response, 0.0);
-    format!(
-        "{what}, says member {} at revision {}.",
-        page.roster.label(&answered.by),
-        answered.revision
-    )
+    let (member, revision) = (page.roster.label(&answered.by), answered.revision);
+    let age = (revision < known).then(|| format!(" Its copy is old: the cluster is at {known}."));
+    format!("{what}, says member {member} at revision {revision}.{}", age.unwrap_or_default())
 }
 
 /// The keys that were written last. A click on one sets `chosen`.

@@ -8,9 +8,11 @@ use leptos::prelude::*;
 use crate::browser::{storage, time, visit};
 use crate::cluster::rules::flight::{Flights, RecordedMessage};
 use crate::cluster::rules::replay::{Recorder, Step};
+use crate::cluster::rules::scene::FaultKind::{Cut, Lossy, Slow};
 use crate::cluster::rules::scene::{Fault, FaultKind, Member, Message, Role, Scene};
 use crate::cluster::rules::sent::{self, Sent};
 use crate::cluster::rules::{live, name};
+use crate::cluster::state::places::places;
 use crate::cluster::view::diagram::{Diagram, Part};
 use crate::cluster::view::hint::NextStep;
 use crate::cluster::view::keys::KeysAtHand;
@@ -19,7 +21,7 @@ use crate::learn::view::kubernetes::Kubernetes;
 use crate::page::Page;
 use crate::page::rules::route::Route;
 use crate::page::rules::source::Source;
-use crate::page::view::context::page;
+use crate::page::view::context::{connection, page};
 use crate::reactive::{Show, effect, memo};
 
 /// The delay before an election's replay is offered. Workers report its last messages only after
@@ -61,6 +63,8 @@ pub(crate) struct Live {
     in_flight: RwSignal<Vec<Message>>,
     flights: StoredValue<Flights>,
     recorder: StoredValue<Recorder>,
+    /// Whether the recording goes on when the page is hidden next, because an election is near.
+    pub(crate) records_unseen: StoredValue<bool>,
     /// The last election, for a replay.
     election: RwSignal<Option<Replay>>,
     /// The current replay.
@@ -84,6 +88,7 @@ impl Live {
             in_flight: RwSignal::default(),
             flights: StoredValue::new(Flights::new(visit::prefers_reduced_motion())),
             recorder: StoredValue::default(),
+            records_unseen: StoredValue::default(),
             election: RwSignal::default(),
             replay: RwSignal::default(),
             frame: RwSignal::default(),
@@ -99,7 +104,10 @@ impl Live {
         });
         live.set_recording(true);
         // Stop recording while the page is hidden, because nothing is drawn then.
-        let visible = move |_| live.set_recording(!document().hidden());
+        let visible = move |_| {
+            let goes_on = std::mem::take(&mut *live.records_unseen.write_value());
+            live.set_recording(goes_on || !document().hidden());
+        };
         drop(window_event_listener_untyped("visibilitychange", visible));
         if page.source.runs_members() {
             set_interval(move || live.read_timers(), TIMER_INTERVAL);
@@ -122,14 +130,8 @@ impl Live {
         let left = |member: &Member| Some((member.name.clone(), timers.left(&member.name, now)?));
         let mut all = Vec::new();
         if self.replay.read_untracked().is_none() {
-            all.extend(
-                self.static_scene
-                    .read_untracked()
-                    .members
-                    .iter()
-                    .filter(|m| m.votes())
-                    .filter_map(left),
-            );
+            let scene = self.static_scene.read_untracked();
+            all.extend(scene.members.iter().filter(|m| m.votes()).filter_map(left));
         }
         if *self.timers.read_untracked() != all {
             self.timers.set(all);
@@ -191,8 +193,7 @@ impl Live {
             return;
         }
         self.recorder.update_value(|recorder| recorder.record_message(&message));
-        let drawn = self.flights.try_update_value(|flights| flights.add(time::epoch_ms(), message));
-        if drawn == Some(true) {
+        if !document().hidden() && self.flights.write_value().add(time::epoch_ms(), message) {
             self.animate();
         }
     }
@@ -292,23 +293,23 @@ pub(crate) fn LiveDiagram(live: Live, lessons: Lessons) -> impl IntoView {
     let picked = RwSignal::new(None::<Part>);
     let is_replaying = memo(move || live.replay.read().is_some());
     let page = page();
-    let has_keys = move || page.is_for_visitors() && lessons.open.read().is_none();
+    // A server's data may be in production, so its page suggests no write.
+    let has_keys = move || page.source.runs_members() && lessons.open.read().is_none();
     let is_guest = memo(move || page.roster.is_page_of_guest());
+    let say = |text: &'static str| view! { <p class="hint-line">{text}</p> }.into_any();
+    let Page { experiments, source, .. } = page;
+    let is_own_link = memo(
+        move || matches!(picked.get(), Some(Part::Link(a, b)) if experiments.can_inject_fault(&a, &b)),
+    );
+    let set_fault = move |a: &str, b: &str, kind| experiments.set_fault(a, b, kind);
     let controls = move || match picked.get() {
         _ if is_replaying.get() => view! { <ReplayControls live/> }.into_any(),
-        None if is_guest.get() => {
-            view! { <p class="hint-line">"Pick a guest to see its log."</p> }.into_any()
-        }
-        _ if !page.source.runs_members() => view! {
-            <p class="hint-line">"This page sees the log and the links of its own server only."</p>
-        }
-        .into_any(),
-        None => view! {
-            <p class="hint-line">"Pick a member to crash or freeze it, or a link to cut it."</p>
-        }
-        .into_any(),
+        None if is_guest.get() => say("Pick a guest to see its log."),
+        _ if !source.runs_members() => say("This page sees only its own server's log and links."),
+        None => say("Pick a member to crash or freeze it, or a link to cut it."),
         Some(Part::Member(name)) => view! { <MemberControls name/> }.into_any(),
-        Some(Part::Link(a, b)) => view! { <LinkControls a b/> }.into_any(),
+        Some(_) if !is_own_link.get() => say("Only a tab at an end of this link can change it."),
+        Some(Part::Link(a, b)) => link_faults(a, b, experiments.faults.into(), set_fault),
     };
     let sent = page.connection.last_sent;
     effect(move || {
@@ -341,12 +342,12 @@ pub(crate) fn LiveDiagram(live: Live, lessons: Lessons) -> impl IntoView {
         <div class="panel live" class:unused=is_unused data-serving=serving
             data-replays=move || is_replaying.get().to_string()>
             <Show when=has_keys>
-                <NextStep scene=live.static_scene/>
+                <NextStep live/>
                 <KeysAtHand/>
             </Show>
             <Kubernetes lessons/>
             <Diagram scene=memo(move || live.shown()).into() picked is_replay=is_replaying
-                timers=live.timers.into() sent/>
+                timers=live.timers.into() sent places=places(page, connection())/>
             <div class="controls">
                 {controls}
                 <ReplayButton live is_replaying/>
@@ -451,47 +452,26 @@ fn MemberControls(name: String) -> impl IntoView {
     }
 }
 
-#[component]
-fn LinkControls(a: String, b: String) -> impl IntoView {
-    let page = page();
-    let is_controllable = {
-        let (a, b) = (a.clone(), b.clone());
-        move || page.experiments.can_inject_fault(&a, &b)
-    };
-    let ends = StoredValue::new((a.clone(), b.clone()));
-    let fault = memo(move || {
-        let ends = ends.read_value();
-        page.experiments.faults.with(|faults| {
-            faults.iter().find(|fault| fault.between == *ends).map(|fault| fault.kind)
-        })
-    });
+/// The buttons that choose the fault of the link between two members.
+pub fn link_faults(
+    a: String,
+    b: String,
+    faults: Signal<Vec<Fault>>,
+    set: impl Fn(&str, &str, Option<FaultKind>) + Copy + 'static,
+) -> AnyView {
+    let (name, ends) = (format!("Link {a} – {b}"), StoredValue::new((a.clone(), b.clone())));
+    let fault = memo(move || Some(faults.read().iter().find(|it| it.is_between(&a, &b))?.kind));
     let choice = move |(text, kind): (&'static str, Option<FaultKind>)| {
-        let choose = move |_| {
-            let ends = ends.read_value();
-            page.experiments.set_fault(&ends.0, &ends.1, kind);
-        };
+        let choose = move |_| ends.with_value(|(a, b)| set(a, b, kind));
         let pressed = move || (fault.get() == kind).to_string();
         view! { <button type="button" aria-pressed=pressed on:click=choose>{text}</button> }
     };
-    let choices = [
-        ("Up", None),
-        ("Slow", Some(FaultKind::Slow)),
-        ("Lossy", Some(FaultKind::Lossy)),
-        ("Cut", Some(FaultKind::Cut)),
-    ];
-    let name = format!("Link {a} – {b}");
-    let label = name.clone();
+    let choices = [("Up", None), ("Slow", Some(Slow)), ("Lossy", Some(Lossy)), ("Cut", Some(Cut))];
     view! {
-        <div class="actions" role="group" aria-label=label>
-            <strong>{name}</strong>
-            <Show
-                when=is_controllable
-                fallback=|| view! {
-                    <span class="soft">"is between other tabs, so it cannot be changed here"</span>
-                }
-            >
-                <span class="choices">{choices.map(choice).collect_view()}</span>
-            </Show>
+        <div class="actions" role="group" aria-label=name.clone()>
+            <strong>{name.clone()}</strong>
+            <span class="choices">{choices.map(choice)}</span>
         </div>
     }
+    .into_any()
 }

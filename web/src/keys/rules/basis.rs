@@ -35,7 +35,7 @@ impl Basis {
         if kv.mod_revision <= self.latest.mod_revision {
             return false;
         }
-        let untouched = Draft::of(&self.seen).value == fields.value;
+        let untouched = Draft::of(&self.seen).pair() == fields.pair();
         self.latest = kv;
         // Count the change as seen if the user has no edits, or if the key was absent and is absent
         // again. After a deletion the fields keep the old value, so that a put restores it.
@@ -64,10 +64,7 @@ pub fn put(seen: &KeyValue, value: Bytes) -> TxnRequest {
     let exists = seen.version > 0;
     let revision = if exists { seen.mod_revision } else { 0 };
     let unchanged = TargetUnion::ModRevision(revision);
-    // Keep an existing key's lease with `ignore_lease`. `seen.lease` cannot be used, because it is
-    // not set for a key that was only listed and never opened.
-    let ignore_lease = exists;
-    let put = PutRequest { key: key.clone(), value, ignore_lease, ..PutRequest::default() };
+    let put = PutRequest { key: key.clone(), value, ignore_lease: exists, ..<_>::default() };
     let read = RangeRequest { key: key.clone(), ..RangeRequest::default() };
     TxnRequest {
         compare: vec![Compare::new(key, CompareResult::Equal, unchanged)],
@@ -133,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn a_put_keeps_a_lease_that_the_page_has_not_read() {
+    fn a_put_keeps_the_lease() {
         let keeps_lease = |seen| match &put(&seen, "new".into()).success[..] {
             [RequestOp::Put(put)] => put.ignore_lease,
             other => panic!("{other:?}"),

@@ -303,6 +303,10 @@ impl KeyTable {
             return None;
         }
         Some(match (listing.is_search(), scope.revision, scope.prefix.is_empty()) {
+            (true, ..) if listing.next_read().is_some() => "Searching…",
+            (true, ..) if listing.count().0 < listing.count().1 => {
+                "Not among the first keys: a prefix shows others."
+            }
             (true, ..) => "No key contains this. Deleted keys have a list of their own.",
             (false, Some(_), true) => "There were no keys then.",
             (false, Some(_), false) => "No key started with this prefix then.",
@@ -431,10 +435,7 @@ mod tests {
         empty.show(scope("", ""), page(&["a"], true), answered());
         assert_eq!((empty.empty_text(), empty.count().as_deref()), (None, Some("1 of 2 keys")));
         empty.set_search("b", false);
-        assert_eq!(
-            empty.empty_text(),
-            Some("No key contains this. Deleted keys have a list of their own.")
-        );
+        assert_eq!(empty.empty_text(), Some("Searching…"));
         empty.add_part(page(&["b"], false).kvs, None);
         assert_eq!((empty.empty_text(), empty.count().as_deref()), (None, Some("1 of 2 keys")));
     }

@@ -1,13 +1,13 @@
 //! Deletes single keys, and restores them on undo.
 
 use api::Bytes;
-use api::kv::{DeleteRangeRequest, KeyValue};
+use api::kv::{DeleteRangeRequest, KeyValue, RequestOp, TxnRequest};
 use api::session::{Request, Response};
 use leptos::prelude::*;
 
 use crate::browser::time;
-use crate::keys::rules::kube;
 use crate::keys::rules::undo::{self, Step};
+use crate::keys::rules::{basis, kube};
 use crate::page::rules::outcome::{Answered, Outcome, PendingRequest};
 use crate::page::state::connection::{Connection, TIMEOUTS};
 use crate::shared::rules::{bytes, command, text};
@@ -41,35 +41,34 @@ impl Deleted {
         pairs.last().is_some_and(|kv| kube::may_be_object(&kv.key, &kv.value))
     }
 
-    /// Deletes a key. `outcome` shows the pending request, or its failure.
-    pub(crate) fn delete(self, key: Bytes, outcome: RwSignal<Option<Outcome>>) {
-        let name = name(&key);
+    /// Deletes a key if it is still as `seen`. `outcome` shows the pending request, or its failure.
+    pub(crate) fn delete(self, seen: KeyValue, outcome: RwSignal<Option<Outcome>>) {
+        let (name, key) = (name(&seen.key), seen.key.clone());
         self.connection.command.set(command::delete(&key, false));
         let description = format!("Delete {name}");
         outcome.set(Some(pending_outcome(description.clone())));
-        let request = DeleteRangeRequest { key, prev_kv: true, ..DeleteRangeRequest::default() };
-        self.connection.call(&Request::DeleteRange(request), TIMEOUTS, move |answer| {
+        let success = vec![RequestOp::DeleteRange(DeleteRangeRequest { key, ..<_>::default() })];
+        let request = TxnRequest { success, ..basis::put(&seen, Bytes::new()) };
+        self.connection.call(&request.into(), TIMEOUTS, move |answer| {
             // Use `try_set`, because the component that owns `outcome` may be unmounted by now.
             match answer.result {
+                Ok(Response::Txn(txn)) if !txn.succeeded => {
+                    let why = format!("{description}: not done, because the key has changed.");
+                    outcome.try_set(Some(Outcome::Failed { why, is_transient: false }));
+                }
                 Ok(response) => {
                     outcome.try_set(None);
                     let answered = self.connection.answered(&response, answer.millis);
-                    if let Response::DeleteRange(deleted) = response {
-                        self.record(&name, deleted.prev_kvs, answered);
-                    }
+                    self.record(format!("Deleted {name}"), seen, answered);
                 }
                 Err(error) => drop(outcome.try_set(Some(Outcome::of_write(&description, &error)))),
             }
         });
     }
 
-    fn record(self, name: &str, pairs: Vec<KeyValue>, answered: Answered) {
-        let description = match pairs.is_empty() {
-            true => format!("{name} was gone already"),
-            false => format!("Deleted {name}"),
-        };
+    fn record(self, description: String, pair: KeyValue, answered: Answered) {
         self.pairs.update(|all| {
-            all.extend(pairs);
+            all.push(pair);
             let excess = all.len().saturating_sub(undo::DELETED_KEYS_MAX);
             drop(all.drain(..excess));
         });

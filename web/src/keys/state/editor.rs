@@ -7,14 +7,15 @@ use api::{Bytes, Code, Error};
 use client::WatchId;
 use leptos::prelude::*;
 
-use crate::browser::time;
+use crate::browser::{time, visit};
 use crate::keys::rules::basis::{self, Basis};
 use crate::keys::rules::draft::{Draft, DraftError, Field};
 use crate::keys::state::list::Keys;
 use crate::page::rules::outcome::{self, Outcome, PendingRequest};
 use crate::page::state::connection::{Connection, TIMEOUTS};
-use crate::reactive::follow;
+use crate::reactive::{effect, follow};
 use crate::shared::rules::{bytes, command, text};
+use crate::shared::view::focus;
 
 /// The interval between reads of a key whose put is unanswered, or whose watch was canceled.
 const POLL_MS: u32 = 1000;
@@ -35,6 +36,8 @@ pub(crate) struct Editor {
     pub(crate) key: RwSignal<String>,
     pub(crate) value: RwSignal<String>,
     pub(crate) escapes: RwSignal<bool>,
+    /// What the fields held when they were last filled or put.
+    saved: RwSignal<Draft>,
     /// The version of the key on which the fields are based; `None` until a key is opened or put.
     pub(crate) basis: RwSignal<Option<Basis>>,
     /// What the fields show, if that is not the newest version. They cannot be edited then.
@@ -59,6 +62,7 @@ impl Editor {
             key: RwSignal::default(),
             value: RwSignal::default(),
             escapes: RwSignal::default(),
+            saved: RwSignal::default(),
             basis: RwSignal::default(),
             past: RwSignal::default(),
             field_error: RwSignal::default(),
@@ -70,7 +74,21 @@ impl Editor {
         };
         editor.follow_revision();
         connection.on_replaced(move || editor.forget_stored());
+        effect(move || connection.login.has_edit.set(editor.is_edited()));
+        visit::ask_before_leaving(move || editor.is_edited());
         editor
+    }
+
+    /// Whether the fields hold something that is stored nowhere.
+    fn is_edited(self) -> bool {
+        self.saved.read().with_escapes(self.escapes.get()) != Ok(self.fields())
+    }
+
+    /// Whether the fields may be replaced. The user is asked if that would lose an edit.
+    pub(crate) fn may_discard(self) -> bool {
+        let key = text::short(&self.key.read_untracked());
+        let question = format!("Your edit of “{key}” is not stored. Discard it?");
+        !untrack(|| self.is_edited()) || window().confirm_with_message(&question) == Ok(true)
     }
 
     /// Opens the key again when the list goes to another revision, unless the user has edited it.
@@ -81,10 +99,9 @@ impl Editor {
         });
         Effect::new(move |before: Option<()>| {
             follow(revision);
-            let shown = untrack(|| self.shown()).filter(|kv| Draft::of(kv) == self.draft());
-            let unread = || self.unread.get_value().filter(|_| self.draft() == Draft::default());
-            let key = shown.map(|kv| kv.key).or_else(unread);
-            if let Some(key) = key.filter(|_| before.is_some() && !self.is_busy()) {
+            let key = untrack(|| self.shown()).map(|kv| kv.key).or(self.unread.get_value());
+            let is_idle = before.is_some() && !self.is_busy() && !untrack(|| self.is_edited());
+            if let Some(key) = key.filter(|_| is_idle) {
                 let in_front = self.in_front.get_untracked();
                 self.open(key);
                 self.in_front.set(in_front);
@@ -95,7 +112,7 @@ impl Editor {
     /// Forgets all that was read, and keeps only what the user has typed.
     fn forget_stored(self) {
         let (draft, in_front) = (self.draft(), self.in_front.get_untracked());
-        let is_typed = self.shown().is_none_or(|kv| Draft::of(&kv) != draft);
+        let is_typed = untrack(|| self.is_edited());
         self.clear();
         self.in_front.set(in_front && is_typed);
         if is_typed {
@@ -109,16 +126,23 @@ impl Editor {
     }
 
     /// Empties the fields, for a new key.
-    pub(crate) fn clear(self) {
+    pub(crate) fn begin_new(self) {
+        self.in_front.set(true);
+        if self.may_discard() {
+            self.clear();
+        }
+        focus::move_after_render(&["#key"]);
+    }
+
+    fn clear(self) {
         self.begin_action();
         self.unwatch_key();
         self.unread.set_value(None);
-        self.set_draft(Draft::default());
+        self.fill(&KeyValue::default());
         self.basis.set(None);
         self.past.set(None);
         self.field_error.set(None);
         self.outcome.set(None);
-        self.in_front.set(true);
     }
 
     /// Opens a key at the revision that the list shows.
@@ -130,9 +154,12 @@ impl Editor {
 
     /// Opens a key at a revision, or else at the newest one.
     pub(crate) fn open_at(self, key: Bytes, revision: Option<i64>, serializable: bool) {
-        let action = self.begin_action();
-        self.connection.command.set(command::get(&key, revision, serializable));
         self.in_front.set(true);
+        if !self.may_discard() {
+            return;
+        }
+        let (action, discarded) = (self.begin_action(), self.draft());
+        self.connection.command.set(command::get(&key, revision, serializable));
         self.field_error.set(None);
         let name = bytes::readable_key(&key).text;
         self.set_pending(format!("Read “{}”", text::short(&name)));
@@ -146,18 +173,17 @@ impl Editor {
                 return;
             }
             match (latest, shown) {
+                _ if self.draft() != discarded && !self.may_discard() => self.outcome.set(None),
                 (Ok((latest, newest_revision)), Ok((shown, _))) => {
                     self.outcome.set(None);
-                    self.set_draft(Draft::of(&shown));
+                    self.fill(&shown);
                     self.past.set(revision.map(|revision| Past { kv: shown, revision }));
                     self.watch_key(&latest.key, newest_revision + 1);
                     self.basis.set(Some(Basis::of(latest)));
                 }
                 (Err(error), _) | (_, Err(error)) => {
                     // The fields must not go on showing another key, or another revision of it.
-                    let in_front = self.in_front.get_untracked();
                     self.clear();
-                    self.in_front.set(in_front);
                     self.unread.set_value(Some(key));
                     let why = format!("Read “{}”: {}", text::short(&name), error.text());
                     let is_transient = error.code() == Code::Unavailable;
@@ -260,7 +286,7 @@ impl Editor {
             self.basis.try_update(|basis| basis.as_mut()?.merge(kv.clone(), &fields).then_some(()));
         // Leave the fields alone while a put is in flight: its answer decides what is shown.
         if shows.flatten().is_some() && !self.is_busy() {
-            self.set_draft(Draft::of(&kv));
+            self.fill(&kv);
         }
     }
 
@@ -269,12 +295,17 @@ impl Editor {
             .with_untracked(|outcome| outcome.as_ref().is_some_and(|o| o.pending().is_some()))
     }
 
-    pub(crate) fn draft(self) -> Draft {
-        Draft {
-            key: self.key.get_untracked(),
-            value: self.value.get_untracked(),
-            escapes: self.escapes.get_untracked(),
-        }
+    fn draft(self) -> Draft {
+        untrack(|| self.fields())
+    }
+
+    pub(crate) fn fields(self) -> Draft {
+        Draft { key: self.key.get(), value: self.value.get(), escapes: self.escapes.get() }
+    }
+
+    fn fill(self, kv: &KeyValue) {
+        self.saved.set(Draft::of(kv));
+        self.set_draft(Draft::of(kv));
     }
 
     pub(crate) fn set_draft(self, draft: Draft) {
@@ -306,20 +337,6 @@ impl Editor {
         }
     }
 
-    /// The version of `key` that the user has seen: in the editor, or else in the list, because the
-    /// user may have typed another key than the opened one.
-    fn seen(self, key: &Bytes) -> KeyValue {
-        let opened = self.basis.with_untracked(|basis| {
-            basis.as_ref().map(|basis| basis.seen.clone()).filter(|seen| seen.key == *key)
-        });
-        let listed = || {
-            let meta = self.keys.table.with_untracked(|table| table.meta(key))?;
-            let (mod_revision, version) = (meta.mod_revision, meta.version);
-            Some(KeyValue { key: key.clone(), mod_revision, version, ..KeyValue::default() })
-        };
-        opened.or_else(listed).unwrap_or_else(|| basis::absent(key.clone(), 0))
-    }
-
     /// Writes the key and value from the fields, unless another client has changed the key. Returns
     /// the invalid field as the error.
     pub(crate) fn put(self) -> Result<(), Field> {
@@ -334,7 +351,9 @@ impl Editor {
         let description = format!("Put “{}”", text::short(&self.key.get_untracked()));
         let action = self.begin_action();
         self.set_pending(description.clone());
-        let seen = self.seen(&key);
+        // Any other key than the opened one counts as new, so that it is not replaced unasked.
+        let opened = self.basis.get_untracked().map(|basis| basis.seen).filter(|kv| kv.key == key);
+        let seen = opened.unwrap_or_else(|| basis::absent(key, 0));
         self.connection
             .command
             .set(command::put(&KeyValue { value: value.clone(), ..seen.clone() }));
@@ -347,14 +366,13 @@ impl Editor {
                 Ok(response) => {
                     let answered = self.connection.answered(&response, answer.millis);
                     let Response::Txn(answer) = response else { return };
-                    let latest = basis::after(&seen, value, &answer);
-                    self.watch_key(&latest.key, answer.header.revision + 1);
+                    let latest = basis::after(&seen, value.clone(), &answer);
+                    let fact = if seen.version == 0 { "exists already" } else { "has changed" };
+                    self.conclude_put(seen, &value, latest, answer.header.revision);
                     if answer.succeeded {
-                        self.basis.set(Some(Basis::of(latest)));
                         self.outcome.set(Some(Outcome::Done(description, answered)));
                     } else {
-                        let why = format!("{description}: not done, because the key has changed.");
-                        self.basis.set(Some(Basis { seen, latest }));
+                        let why = format!("{description}: not done, because the key {fact}.");
                         self.outcome.set(Some(Outcome::Failed { why, is_transient: false }));
                     }
                 }
@@ -369,12 +387,20 @@ impl Editor {
         Ok(())
     }
 
+    /// Takes the key as it is after a put. Any other value than the one that was put is a conflict.
+    fn conclude_put(self, seen: KeyValue, value: &Bytes, latest: KeyValue, revision: i64) {
+        self.watch_key(&latest.key, revision + 1);
+        let seen = if latest.value == value && latest.version > 0 { latest.clone() } else { seen };
+        self.saved.set(Draft::of(&seen));
+        self.basis.set(Some(Basis { seen, latest }));
+    }
+
     /// Resolves a conflict by loading the other client's value into the fields.
     pub(crate) fn take_theirs(self) {
         self.clear_messages();
         if let Some(basis) = self.basis.get_untracked() {
             if !basis.is_gone() {
-                self.set_draft(Draft::of(&basis.latest));
+                self.fill(&basis.latest);
             }
             self.basis.set(Some(Basis::of(basis.latest)));
         }
@@ -406,10 +432,7 @@ impl Editor {
                     let outcome =
                         outcome::resolve_put(&description, &seen, &value, &latest, revision);
                     self.outcome.set(Some(outcome));
-                    self.watch_key(&latest.key, revision + 1);
-                    let is_ours = latest.value == value && latest.version > 0;
-                    let seen = if is_ours { latest.clone() } else { seen };
-                    self.basis.set(Some(Basis { seen, latest }));
+                    self.conclude_put(seen, &value, latest, revision);
                 }
                 return;
             }

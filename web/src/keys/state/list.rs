@@ -49,6 +49,8 @@ pub(crate) struct Keys {
     pub(crate) serializable: RwSignal<bool>,
     pub(crate) search: RwSignal<String>,
     pub(crate) in_values: RwSignal<bool>,
+    /// Why the search of values has not found everything: it runs, or has failed.
+    pub(crate) search_note: RwSignal<Option<String>>,
     /// The visible rows: the index of the first one, and their number.
     pub(crate) viewport: RwSignal<(usize, usize)>,
     pub(crate) table: RwSignal<KeyTable>,
@@ -85,6 +87,7 @@ impl Keys {
             serializable: RwSignal::default(),
             search: RwSignal::default(),
             in_values: RwSignal::default(),
+            search_note: RwSignal::default(),
             viewport: RwSignal::default(),
             table: RwSignal::default(),
             pending: RwSignal::default(),
@@ -243,8 +246,9 @@ impl Keys {
             tasks.search_number
         });
         if text.is_empty() || !self.in_values.get_untracked() {
-            return;
+            return self.search_note.set(None);
         }
+        self.search_note.set(self.scope().ok().map(|_| "Searching the values…".into()));
         let is_latest = move || self.tasks.with_value(|tasks| Some(tasks.search_number) == search);
         self.connection.spawn(async move {
             time::sleep(DEBOUNCE.as_millis() as u32).await;
@@ -252,10 +256,11 @@ impl Keys {
             let Some(scope) = scope.filter(|_| is_latest()) else { return };
             let range = RangeRequest { keys_only: false, ..scope.range(0) };
             let mut pager = RangePager::new(self.connection, range);
-            // A failure ends the search: the keys that were found stay.
-            while let Ok(Some(part)) = pager.next().await
-                && is_latest()
-            {
+            while let (part, true) = (pager.next().await, is_latest()) {
+                let Ok(Some(part)) = part else {
+                    let note = |error: Error| format!("The search is incomplete: {}", error.text());
+                    return self.search_note.set(part.err().map(note));
+                };
                 self.table.update(|table| {
                     if let Some(listing) = table.listing_mut() {
                         listing.add_value_matches(&part.kvs);

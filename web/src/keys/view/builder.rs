@@ -37,8 +37,7 @@ pub(crate) fn Builder() -> impl IntoView {
     let [guards, then, otherwise] = [(); 3].map(|()| RwSignal::new(Vec::<Line>::new()));
     let text = RwSignal::new(Vec::<String>::new());
     let error = RwSignal::new(None::<String>);
-    let run = move |event: web_sys::SubmitEvent| {
-        event.prevent_default();
+    let run = move |_| {
         text.set(Vec::new());
         error.set(None);
         let txn = untrack(|| builder::txn(&read(guards), &read(then), &read(otherwise)));
@@ -54,11 +53,11 @@ pub(crate) fn Builder() -> impl IntoView {
         });
     };
     view! {
-        <form class="builder" on:submit=run>
+        <div class="builder">
             <Lines name="If" kinds=GUARD lines=guards/>
             <Lines name="Then" kinds=OPERATION lines=then/>
             <Lines name="Else" kinds=OPERATION lines=otherwise/>
-            <button type="submit" class="primary">"Run it"</button>
+            <button type="button" class="primary" on:click=run>"Run it"</button>
             <p class="error" role="alert">{move || error.get()}</p>
             <div role="status">
                 <ul class="told">
@@ -67,7 +66,7 @@ pub(crate) fn Builder() -> impl IntoView {
                     }}
                 </ul>
             </div>
-        </form>
+        </div>
     }
 }
 

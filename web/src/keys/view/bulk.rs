@@ -31,11 +31,8 @@ pub(crate) fn DeleteMany() -> impl IntoView {
         preview.set(None);
         let requested = prefix.get_untracked();
         connection.spawn(async move {
-            match connection
-                .request(&Request::Range(bulk::preview_request(&requested)))
-                .await
-                .result
-            {
+            let request = Request::Range(bulk::preview_request(&requested));
+            match connection.request(&request).await.result {
                 Ok(Response::Range(page)) if page.count == 0 => {
                     show(Ok("No key starts with this.".into()));
                 }
@@ -90,7 +87,7 @@ pub(crate) fn DeleteMany() -> impl IntoView {
             </label>
             <button type="submit">"Preview"</button>
         </form>
-        <Show when=move || preview.with(Option::is_some)>
+        <Show when=move || preview.read().as_ref().is_some_and(|(of, _)| *of == prefix.get())>
             <ul class="doomed" aria-label="These would be deleted">{names}</ul>
             <button type="button" class="danger" on:click=delete>"Delete " {count}</button>
         </Show>

@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 use web_sys::KeyboardEvent;
 
-use crate::browser::{reader, visit};
+use crate::browser::reader;
 use crate::keys::rules::basis::Basis;
 use crate::keys::rules::draft::{Draft, Field};
 use crate::keys::rules::{json, link, yaml};
@@ -76,14 +76,9 @@ fn Fields(value: Value, read_only: Signal<bool>) -> impl IntoView {
         Signal::derive(move || editor.outcome.with(|outcome| outcome.as_ref()?.pending().cloned()));
     let is_invalid =
         move |field| editor.field_error.with(|error| error.as_ref().is_some_and(|w| w.0 == field));
-    // Enter puts a single-line value. On touch screens it starts a new line, because they have no
-    // Shift+Enter.
     let enter = move |event: KeyboardEvent| {
         let command = event.ctrl_key() || event.meta_key();
-        let one_line = !editor.value.with_untracked(|value| value.contains('\n'));
-        let is_plain_enter =
-            !event.shift_key() && !event.is_composing() && !visit::is_touch_device() && one_line;
-        if event.key() == "Enter" && (is_plain_enter || command) && !read_only.get_untracked() {
+        if event.key() == "Enter" && command && !read_only.get_untracked() {
             event.prevent_default();
             put(editor);
         }
@@ -101,6 +96,7 @@ fn Fields(value: Value, read_only: Signal<bool>) -> impl IntoView {
                 <input id="key" readonly=read_only class="mono" type="text" autocomplete="off"
                     spellcheck="false" autocapitalize="off" aria-describedby="put-error"
                     aria-invalid=move || is_invalid(Field::Key).to_string() prop:value=editor.key
+                    on:keydown=focus::on_enter("#value")
                     on:input=move |event| {
                         editor.key.set(event_target_value(&event));
                         editor.clear_messages();
@@ -129,10 +125,7 @@ fn Fields(value: Value, read_only: Signal<bool>) -> impl IntoView {
                     aria-busy=move || pending.with(Option::is_some).to_string()>
                     "Put"
                 </button>
-                <button type="button" class="new" on:click=move |_| {
-                    editor.clear();
-                    focus::move_to("#key");
-                }>"New"</button>
+                <button type="button" class="new" on:click=move |_| editor.begin_new()>"New"</button>
                 <Delete/>
                 <label class="check">
                     <input type="checkbox" prop:checked=editor.escapes
@@ -214,7 +207,7 @@ fn Delete() -> impl IntoView {
     let key = memo(move || {
         let basis = editor.basis.get()?;
         let is_shown = editor.key.with(|key| *key == Draft::of(&basis.seen).key);
-        (is_shown && !basis.is_gone()).then_some(basis.seen.key)
+        (is_shown && !basis.is_gone()).then_some(basis.latest)
     });
     view! {
         <Show when=move || key.with(Option::is_some)>
@@ -243,7 +236,7 @@ fn Feedback(pending: Signal<Option<PendingRequest>>) -> impl IntoView {
     view! {
         <div class="outcome">
             <p id="put-hint" class="hint" hidden=move || !has_no_message()>
-                "Enter puts the key. Shift+Enter begins a new line; then Ctrl+Enter puts it."
+                "Ctrl+Enter puts the key."
             </p>
             <Waiting pending/>
             <p class="done" role="status" data-field="put-answer">{done}</p>
@@ -257,13 +250,8 @@ fn Feedback(pending: Signal<Option<PendingRequest>>) -> impl IntoView {
 fn Conflict() -> impl IntoView {
     let editor = expect_context::<Editor>();
     let theirs = memo(move || {
-        let draft = Draft {
-            key: editor.key.get(),
-            value: editor.value.get(),
-            escapes: editor.escapes.get(),
-        };
         let busy = editor.outcome.with(|o| o.as_ref().is_some_and(|o| o.pending().is_some()));
-        let (key, value) = draft.pair().ok()?;
+        let (key, value) = editor.fields().pair().ok()?;
         let basis: Basis = editor.basis.get().filter(|basis| basis.seen.key == key && !busy)?;
         basis.theirs(&value).cloned().map(|theirs| (theirs, value))
     });
@@ -272,7 +260,10 @@ fn Conflict() -> impl IntoView {
             let (theirs, _) = theirs.as_ref()?;
             let change = if theirs.version == 0 { "deleted" } else { "changed" };
             let revision = theirs.mod_revision;
-            Some(format!("This key was {change} at revision {revision}, during your edit."))
+            Some(match editor.basis.read().as_ref()?.seen.version {
+                0 => format!("This key exists already, with a value from revision {revision}."),
+                _ => format!("This key was {change} at revision {revision}, during your edit."),
+            })
         })
     };
     let theirs_exists =

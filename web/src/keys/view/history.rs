@@ -54,7 +54,7 @@ pub(crate) fn KeyHistory(read_only: bool) -> impl IntoView {
     };
     let lines = Signal::derive(move || Some((chosen.get()?.value, latest.get()?.value)));
     let restore = move |_| {
-        if let Some(old) = chosen.get_untracked() {
+        if let Some(old) = chosen.get_untracked().filter(|_| editor.may_discard()) {
             editor.set_draft(Draft::of(&old));
             // Validation cannot fail, because the key and value come from the cluster.
             let _ = editor.put();

@@ -95,7 +95,9 @@ pub(crate) fn KeyList() -> impl IntoView {
                     style=move || format!("transform: translateY({}px)", first.get() * list.row_px)
                 ></div>
             </div>
-            <p class="empty">{move || table.with(KeyTable::empty_text)}</p>
+            <p class="empty" hidden=move || keys.search_note.read().is_some()>
+                {move || table.with(KeyTable::empty_text)}
+            </p>
         </div>
     }
 }
@@ -205,7 +207,7 @@ fn Row(id: Bytes, list: List) -> impl IntoView {
             })
         };
         return view! {
-            <div id=cursor_id class="row folder" role="treeitem" attr:aria-level=level style=depth
+            <div id=cursor_id class="row folder" role="treeitem" style=depth
                 data-folder=shown(&row.key)
                 aria-expanded=move || folder_state().is_some_and(|(open, _)| open).to_string()
                 on:click=choose>
@@ -215,6 +217,7 @@ fn Row(id: Bytes, list: List) -> impl IntoView {
                 </span>
             </div>
         }
+        .attr("aria-level", level)
         .into_any();
     }
     let key = row.key.clone();
@@ -231,13 +234,14 @@ fn Row(id: Bytes, list: List) -> impl IntoView {
     };
     view! {
         <div id=cursor_id class=move || format!("row {}", flash()) role="treeitem"
-            attr:aria-level=level style=depth data-key=shown(&row.key)
+            style=depth data-key=shown(&row.key)
             aria-selected=move || opened.get().to_string() on:click=choose>
             <span class="name mono"><Name name/></span>
             <span class="value mono" class:none=empty>{value}</span>
             <span class="number" data-label="revision">{revision}</span>
         </div>
     }
+    .attr("aria-level", level)
     .into_any()
 }
 

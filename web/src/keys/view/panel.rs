@@ -97,10 +97,9 @@ pub(crate) fn KeysPanel(
                             on:click=move |_| shows_deleted.update(|shows| *shows = !*shows)>
                             "Deleted keys"
                         </button>
-                        <button type="button" class="new" on:click=move |_| {
-                            editor.clear();
-                            crate::shared::view::focus::move_after_render(&["#key"]);
-                        }>"New key"</button>
+                        <button type="button" class="new" on:click=move |_| editor.begin_new()>
+                            "New key"
+                        </button>
                     </div>
                 </div>
                 <KeyEditor read_only/>
@@ -201,6 +200,7 @@ fn ListHeader() -> impl IntoView {
         <div class="above">
             {move || caption.get().map(|caption| view! { <CaptionLine caption/> })}
             <Waiting pending=keys.pending/>
+            <p class="done" role="status" data-field="search">{keys.search_note}</p>
             <p id="read-error" class="error" role="alert" data-field="read-error">
                 {move || error.get()}
             </p>

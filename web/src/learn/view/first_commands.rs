@@ -2,10 +2,8 @@
 
 use leptos::prelude::*;
 
-use crate::page::rules::address::DEFAULT_CLUSTER;
 use crate::page::rules::source::Source;
 use crate::page::view::context::page;
-use crate::reactive::Show;
 use crate::shared::view::command::{Command, is_reached_by_shells};
 
 #[component]
@@ -21,48 +19,27 @@ pub(crate) fn FirstCommands() -> impl IntoView {
         <section class="first-minute">
             <h2>"Command line"</h2>
             <ol class="commands">{commands.collect_view()}</ol>
-            <Show when=move || !is_reached>
-                <ShellUnreachable source/>
-            </Show>
+            <p hidden=is_reached>{why_unreachable(source)}</p>
             <p>"Have a backup of etcd? Drop it on this page to look inside."</p>
         </section>
     }
 }
 
 /// Explains why etcdctl in a shell cannot reach this cluster.
-#[component]
-fn ShellUnreachable(source: Source) -> impl IntoView {
-    if page().address().is_without_hub {
-        return view! {
-            <p>"A shell cannot reach this cluster: use the terminal of this page."</p>
+fn why_unreachable(source: Source) -> AnyView {
+    match source {
+        Source::Static if !page().address().is_without_hub => view! {
+            "This page has no server: the whole cluster is in this browser, and works offline. \
+            For etcdctl, and members on other machines, run "
+            <code>"kvorum hub --cors "{window().location().origin().unwrap_or_default()}</code>
+            " and open this page with " <code>"?hub=http://127.0.0.1:2379"</code> "."
         }
-        .into_any();
-    }
-    if source == Source::Static {
-        return view! {
-            <p>
-                "This page has no server: the whole cluster is in this browser, and works offline. \
-                For etcdctl, and members on other machines, run "
-                <code>"kvorum hub --cors "{window().location().origin().unwrap_or_default()}</code>
-                " and open this page with " <code>"?hub=http://127.0.0.1:2379"</code> "."
-            </p>
+        .into_any(),
+        Source::UntrustedHub => view! {
+            "A shell cannot reach this private cluster. Invite a server of your own: "
+            <code>"kvorum server --name srv --join LINK"</code> "."
         }
-        .into_any();
+        .into_any(),
+        _ => "A shell cannot reach this cluster: use the terminal of this page.".into_any(),
     }
-    if source == Source::UntrustedHub {
-        return view! {
-            <p>
-                "A shell cannot reach this private cluster. Invite a server of your own: "
-                <code>"kvorum server --name srv --join LINK"</code> "."
-            </p>
-        }
-        .into_any();
-    }
-    view! {
-        <p>
-            "A shell reaches the cluster " <strong>{DEFAULT_CLUSTER}</strong>
-            " only: these commands run in the terminal of this page."
-        </p>
-    }
-    .into_any()
 }

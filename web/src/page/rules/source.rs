@@ -33,7 +33,7 @@ impl Source {
     pub fn title(self) -> &'static str {
         match self {
             Self::Hub | Self::UntrustedHub => "Hub",
-            Self::Static => "Other tabs",
+            Self::Static => "Relay for tabs",
             Self::Server | Self::Branch => "Server",
         }
     }

@@ -13,8 +13,7 @@ use crate::browser::worker::{ToWorker, Worker};
 use crate::page::rules::lifecycle::{Lifecycle, Phase};
 use crate::page::rules::plan::Directories;
 
-/// How long a member may take to shut down gracefully. This is less than the time that another
-/// page waits for its lock, so that it still gets it if the Worker hangs.
+/// How long a member may take to shut down gracefully. After that it is terminated, as in a crash.
 const LEAVE_TIMEOUT_MS: u32 = 1500;
 
 /// The members that this page runs, and what it knows of this browser. Copies share the same state.
@@ -49,6 +48,7 @@ pub(crate) struct Hosting {
 }
 
 /// A member's Worker and locks. Dropping this terminates the Worker, then releases the locks.
+#[derive(Default)]
 pub(crate) struct Host {
     // Fields are dropped in this order.
     pub(crate) worker: Option<Worker>,

@@ -97,11 +97,9 @@ impl Page {
     /// the page's secret, by which the hub recognizes all connections of this page.
     pub(crate) fn relay_url(self) -> String {
         let same_host = || {
-            let location = window().location();
-            let scheme = if location.protocol().as_deref() == Ok("https:") { "wss" } else { "ws" };
-            // A host with several stores gives each a path.
-            let base = meta("meta[name=kvorum-base]");
-            format!("{scheme}://{}{base}", location.host().unwrap_or_default())
+            // A proxy, or a host with several stores, serves the page below a path.
+            let page = visit::base_url().replacen("http", "ws", 1);
+            page[..page.rfind('/').unwrap_or_default()].to_owned()
         };
         let hub = self.address().hub.unwrap_or_else(same_host);
         format!("{hub}/relay?keepalive&page={}", self.relay.secret.get_value())

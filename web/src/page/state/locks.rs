@@ -52,7 +52,8 @@ impl Page {
         if is_active && !was_active {
             let name = name.to_owned();
             spawn_local(async move {
-                let lock = locks::acquire(&self.active_lock_name(&name), LOCK_WAIT_MS).await;
+                let lock =
+                    locks::acquire(&self.active_lock_name(&name), LOCK_WAIT_MS, &|| false).await;
                 // Keep the lock only if the member has not stopped meanwhile.
                 if lock.is_some() && self.hosting.is_active(&name) {
                     self.hosting.update_host(&name, |host| host.active_lock = lock);

@@ -22,6 +22,8 @@ pub(crate) struct Login {
     pub(crate) user: RwSignal<Option<String>>,
     /// Incremented when a login ends.
     pub(crate) number: RwSignal<u32>,
+    /// Whether the editor holds something that is not stored.
+    pub(crate) has_edit: RwSignal<bool>,
     /// The question that a logout asks first, if it would lose something.
     pub(crate) question: RwSignal<Option<&'static str>>,
     password: StoredValue<Option<String>>,

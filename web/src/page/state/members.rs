@@ -20,9 +20,10 @@ use crate::page::rules::source::Source;
 use crate::page::rules::unmarked;
 use crate::page::state::hosting::Host;
 
-/// How long a page waits for a lock that is about to be released, by a tab that is closing or
-/// handing the member over.
+/// How long a page waits for a lock that is about to be released, by a tab that is closing.
 pub(crate) const LOCK_WAIT_MS: u32 = 2000;
+/// How often a page repeats its request for a member that another tab runs.
+const HAND_OVER_INTERVAL_MS: u32 = 250;
 
 impl Page {
     /// Acquires the members that the URL selects, or sets `cannot_host` in an insecure context.
@@ -42,9 +43,7 @@ impl Page {
             return;
         }
         if let (Some(member), Some(key)) = (&address.member, &address.join) {
-            self.hosting
-                .invitation_keys
-                .update_value(|keys| drop(keys.insert(member.clone(), key.clone())));
+            self.hosting.invitation_keys.write_value().insert(member.clone(), key.clone());
         }
         if address.member.is_none() {
             self.acquire_joined_members();
@@ -69,10 +68,7 @@ impl Page {
         spawn_local(async move {
             self.list_directories().await;
             let address = self.address();
-            let stored = self
-                .hosting
-                .directories
-                .with_untracked(|all| all.keys().cloned().collect::<Vec<_>>());
+            let stored = Vec::from_iter(self.hosting.directories.read_untracked().keys().cloned());
             for name in stored.into_iter().filter(|name| address.joins(name)) {
                 self.acquire_member(name, false).await;
             }
@@ -96,16 +92,21 @@ impl Page {
     }
 
     /// Acquires a member's lock, and starts the member if it may run here. With `request_handover`,
-    /// the page that holds the lock is asked to release it.
+    /// the page that holds the lock is asked until it releases it.
     pub(crate) async fn acquire_member(self, name: String, request_handover: bool) {
         if self.hosting.hosts.with_value(|hosts| hosts.contains_key(&name)) {
             return;
         }
-        let lock = locks::acquire(&self.lock_name(&name), LOCK_WAIT_MS);
-        if request_handover {
-            self.broadcast(&TabMessage::HandOver(name.clone()));
-        }
-        if let Some(lock) = lock.await {
+        let ask = || {
+            // Without files the member is in memory, and cannot move.
+            let asks = request_handover && !self.hosting.is_storage_denied.get_untracked();
+            if asks {
+                self.broadcast(&TabMessage::HandOver(name.clone()));
+            }
+            asks
+        };
+        let wait_ms = if request_handover { HAND_OVER_INTERVAL_MS } else { LOCK_WAIT_MS };
+        if let Some(lock) = locks::acquire(&self.lock_name(&name), wait_ms, &ask).await {
             self.add_host(name, Some(lock), Lifecycle::default());
             self.reconcile_members().await;
         }
@@ -218,19 +219,9 @@ impl Page {
     /// Stores a member's lock, and creates its Worker. The Worker loads its module while the page
     /// decides whether the member may start.
     fn add_host(self, name: String, lock: Option<LockGuard>, lifecycle: Lifecycle) {
-        let host = Host {
-            worker: None,
-            is_started: false,
-            is_tentative: false,
-            _lock: lock,
-            active_lock: None,
-            leaving: None,
-            worker_id: 0,
-        };
+        let host = Host { _lock: lock, ..Host::default() };
         self.hosting.hosts.update_value(|hosts| drop(hosts.insert(name.clone(), host)));
-        self.hosting
-            .lifecycles
-            .update(|lifecycles| drop(lifecycles.insert(name.clone(), lifecycle)));
+        self.hosting.lifecycles.write().insert(name.clone(), lifecycle);
         self.load_worker(&name);
     }
 
@@ -370,9 +361,7 @@ impl Page {
         let before = lifecycle.clone();
         let reaction = lifecycle.apply(time::now_ms() as u64, event);
         if lifecycle != before {
-            self.hosting
-                .lifecycles
-                .update(|lifecycles| drop(lifecycles.insert(name.into(), lifecycle)));
+            self.hosting.lifecycles.write().insert(name.into(), lifecycle);
         }
         self.update_active_lock(name, before.is_active());
         if before.phase == Phase::Leaving && self.hosting.phase(name) != Some(Phase::Leaving) {
@@ -481,20 +470,16 @@ impl Page {
     /// Hands a member over to another tab: shuts it down, terminates its Worker, and releases its
     /// lock.
     pub(crate) fn hand_over(self, name: String) {
-        // Keep an in-memory member, because its data cannot move to another tab.
-        if self.hosting.lifecycle_untracked(&name).is_none_or(|lifecycle| lifecycle.in_memory()) {
-            return;
-        }
         spawn_local(async move {
-            // Check that the other tab still waits for the lock: it may have given up while this
-            // page was suspended.
-            if !locks::is_awaited(&self.lock_name(&name)).await {
-                return;
-            }
-            if self.hosting.lifecycle_untracked(&name).is_some_and(|lifecycle| lifecycle.runs()) {
+            // The other tab may have been closed while this page was suspended. Data in memory
+            // cannot move, and a member that is leaving has been asked already.
+            let can_move = |state: Lifecycle| !state.in_memory() && state.phase != Phase::Leaving;
+            if locks::is_awaited(&self.lock_name(&name)).await
+                && self.hosting.lifecycle_untracked(&name).is_some_and(can_move)
+            {
                 self.leave(&name).await;
+                self.release_member(&name);
             }
-            self.release_member(&name);
         });
     }
 
@@ -515,9 +500,8 @@ impl Page {
                 continue;
             }
             spawn_local(async move {
-                let Some(lock) = locks::acquire(&self.lock_name(&name), LOCK_WAIT_MS).await else {
-                    return;
-                };
+                let lock = locks::acquire(&self.lock_name(&name), LOCK_WAIT_MS, &|| false).await;
+                let Some(lock) = lock else { return };
                 let held = if lifecycle.can_restart() { lifecycle } else { Lifecycle::default() };
                 self.add_host(name, Some(lock), held);
                 self.reconcile_members().await;

@@ -7,6 +7,7 @@ use wasm_bindgen_futures::spawn_local;
 use web_sys::PageTransitionEvent;
 
 use crate::browser::channel::{Channel, TabMessage};
+use crate::browser::visit;
 use crate::cluster::rules::quorum;
 use crate::page::Page;
 use crate::page::rules::lifecycle::Lifecycle;
@@ -47,11 +48,10 @@ impl Page {
     pub(crate) fn handle_page_transitions(self) {
         let before: StoredValue<LiteMap<String, Lifecycle>> = StoredValue::new(LiteMap::new());
         let has_user = move || self.connection.login.user.read_untracked().is_some();
-        drop(window_event_listener_untyped("beforeunload", move |event| {
-            if untrack(|| quorum::others_depend(&self.roster.cards(), &self.roster.non_voters())) {
-                event.prevent_default();
-            }
-        }));
+        let roster = self.roster;
+        visit::ask_before_leaving(move || {
+            quorum::others_depend(&roster.cards(), &roster.non_voters())
+        });
         let left = window_event_listener_untyped("pagehide", move |_| {
             before.set_value(self.release_all_members());
             self.disconnect();

@@ -7,6 +7,7 @@ use wasm_bindgen::JsCast;
 use crate::branch::view::branch::BranchPage;
 use crate::browser::visit;
 use crate::cluster::view::guest::NameForm;
+use crate::cluster::view::invite::IsInviting;
 use crate::cluster::view::live::Live;
 use crate::cluster::view::members::{ClusterBar, Members};
 use crate::data::state::import::Import;
@@ -27,7 +28,7 @@ use crate::page::rules::title;
 use crate::page::view::admin::AdminSection;
 use crate::page::view::context::{connection, page};
 use crate::page::view::dialog::{RebindDialog, RebindPrompt};
-use crate::page::view::first_screen::{FirstScreen, has_first_screen};
+use crate::page::view::first_screen::FirstScreen;
 use crate::page::view::header::Header;
 use crate::page::view::lesson_address::keep_lesson_in_address;
 use crate::page::view::login::{LoginForm, PerLogin};
@@ -69,6 +70,7 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
     let title = memo(move || title::title(&cluster, &page.roster.local_members()));
     effect(move || title.with(|title| document().set_title(title)));
     provide_context(page);
+    provide_context(IsInviting::default());
     provide_context(terminal::TerminalInput::default());
     let live = Live::open(page);
     let lessons = live_lessons::open(page, live.static_scene);
@@ -126,9 +128,7 @@ fn AllSections(live: Live, lessons: Lessons) -> impl IntoView {
     view! {
         <BackupBanner/>
         <div class="restoring"><ProgressLines progress/></div>
-        {has_first_screen(page()).then(|| view! {
-            <Shown section=Section::Cluster><FirstScreen live lessons/></Shown>
-        })}
+        <Shown section=Section::Cluster><FirstScreen live lessons/></Shown>
         <ClusterBar/>
         <Shown section=Section::Cluster><Members live lessons/><FirstCommands/></Shown>
         <Shown section=Section::Health><AdminSection section=Section::Health/></Shown>

@@ -1,13 +1,13 @@
-//! The first screen of a page that runs a cluster: a headline, the drawing, and three ways in.
+//! The first screen of *Cluster*: the drawing, and for visitors a headline and three ways in.
 
 use leptos::ev::MouseEvent;
 use leptos::prelude::*;
 
 use crate::browser::visit;
 use crate::cluster::view::guest::Welcome;
+use crate::cluster::view::invite::Invite;
 use crate::cluster::view::live::{Live, LiveDiagram};
 use crate::learn::view::course::Lessons;
-use crate::page::Page;
 use crate::page::view::context::page;
 use crate::reactive::memo;
 
@@ -17,11 +17,6 @@ const WAYS: [(&str, &str, &str); 3] = [
     ("exam-endpoint", "Practise for the CKA", "Repair a control plane, against the clock."),
     ("kubernetes-restore", "Rescue from a backup", "Delete a Deployment, and get it back."),
 ];
-
-/// Whether the page has a first screen. That of a server, an initial member or a frame has none.
-pub(crate) fn has_first_screen(page: Page) -> bool {
-    page.is_for_visitors() && visit::parameter("show").is_none()
-}
 
 #[component]
 pub(crate) fn FirstScreen(live: Live, lessons: Lessons) -> impl IntoView {
@@ -44,8 +39,9 @@ pub(crate) fn FirstScreen(live: Live, lessons: Lessons) -> impl IntoView {
         true => "An etcd cluster, live in your browser. ",
         false => "This etcd cluster is live, and shared. ",
     };
+    let is_bare = !page.source.runs_members() || visit::parameter("show").is_some();
     view! {
-        <section class="first-screen">
+        <section class="first-screen" class:bare=is_bare>
             <header>
                 <h2>{headline} <em hidden=move || !is_in_browser.get()>"Try to break it."</em></h2>
                 <p>
@@ -55,6 +51,7 @@ pub(crate) fn FirstScreen(live: Live, lessons: Lessons) -> impl IntoView {
                 <Welcome/>
             </header>
             <ul class="ways" aria-label="Ways in">{WAYS.map(way)}</ul>
+            <Invite/>
             <LiveDiagram live lessons/>
         </section>
     }

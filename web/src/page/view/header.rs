@@ -2,6 +2,7 @@
 
 use leptos::prelude::*;
 
+use crate::cluster::view::invite::InviteButton;
 use crate::page::Link;
 use crate::page::rules::section::Section;
 use crate::page::rules::source::Source;
@@ -15,6 +16,7 @@ pub(crate) fn Header(#[prop(optional)] has_sections: bool) -> impl IntoView {
     let cluster = page.address().cluster;
     let id = move || page.cluster_id().map(|id| id.to_string());
     let revision = move || page.roster.revision().map(|revision| revision.to_string());
+    let link = move || link_state(&page.relay.link.get(), page.source);
     view! {
         <header class="top">
             <h1>
@@ -34,7 +36,7 @@ pub(crate) fn Header(#[prop(optional)] has_sections: bool) -> impl IntoView {
                     <dt>"Cluster"</dt>
                     <dd data-field="cluster">{cluster}</dd>
                 </div>
-                <div>
+                <div hidden=page.source.runs_members()>
                     <dt>"Id"</dt>
                     <dd class="mono" data-field="cluster-id">
                         {move || id().unwrap_or_else(|| "not formed yet".into())}
@@ -49,14 +51,13 @@ pub(crate) fn Header(#[prop(optional)] has_sections: bool) -> impl IntoView {
                 <User/>
                 <div>
                     <dt>{page.source.title()}</dt>
-                    <dd data-field="hub" data-state=move || link_state(&page.relay.link.get())>
+                    <dd data-field="hub" data-state=move || link().0>
                         <span class="dot" aria-hidden="true"></span>
-                        <span role="status">
-                            {move || link_text(&page.relay.link.get(), page.source)}
-                        </span>
+                        <span role="status">{move || link().1}</span>
                     </dd>
                 </div>
             </dl>
+            {has_sections.then(|| view! { <InviteButton name="Invite"/> })}
         </header>
     }
 }
@@ -89,22 +90,13 @@ pub fn Logo() -> impl IntoView {
     }
 }
 
-fn link_state(link: &Link) -> &'static str {
+/// The state of the link, for the style sheet and for the user.
+fn link_state(link: &Link, source: Source) -> (&'static str, String) {
     match link {
-        Link::Opening => "opening",
-        Link::Up => "up",
-        Link::Down => "down",
-        Link::Alone => "alone",
-        Link::OldBuild => "old-build",
-    }
-}
-
-fn link_text(link: &Link, source: Source) -> String {
-    match link {
-        Link::Opening => "connecting".into(),
-        Link::Up => "connected".into(),
-        Link::Alone => "not connected".into(),
-        Link::Down => format!("{} not reachable", source.name()),
-        Link::OldBuild => "needs a newer page".into(),
+        Link::Opening => ("opening", "connecting".into()),
+        Link::Up => ("up", "connected".into()),
+        Link::Alone => ("alone", "not connected".into()),
+        Link::Down => ("down", format!("{} not reachable", source.name())),
+        Link::OldBuild => ("old-build", "needs a newer page".into()),
     }
 }

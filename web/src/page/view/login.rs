@@ -77,7 +77,8 @@ pub(crate) fn User() -> impl IntoView {
     let page = page();
     let login = page.connection.login;
     let name = move || login.user.get();
-    let question = Signal::derive(move || login.question.get().map(String::from));
+    let of_edit = move || login.has_edit.get().then_some("Log out, and lose your edit?");
+    let question = Signal::derive(move || login.question.get().or_else(of_edit).map(String::from));
     view! {
         <Show when=move || name().is_some()>
             <div>

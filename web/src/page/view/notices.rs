@@ -36,39 +36,38 @@ pub(crate) fn Notices() -> impl IntoView {
 
 #[component]
 fn NoticeBox(notice: Notice) -> impl IntoView {
-    let (prompt, source) = (expect_context::<RebindPrompt>(), page().source);
+    let (prompt, page) = (expect_context::<RebindPrompt>(), page());
+    let run_here = move |_| page.roster.without_tab().iter().for_each(|name| page.run_here(name));
     let action = match notice {
-        Notice::OldBuild => Some(
-            view! {
-                <button type="button" class="primary" on:click=move |_| reload()>"Reload"</button>
-            }
-            .into_any(),
-        ),
-        Notice::Away { has_older_cluster } => Some(
-            view! {
-                <div class="actions">
-                    {has_older_cluster
-                        .then(|| view! {
-                            <button type="button" on:click=move |_| prompt.ask(Rebind::Back)>
-                                "Reclaim the name"
-                            </button>
-                        })}
-                    <button type="button" on:click=move |_| prompt.ask(Rebind::New)>
-                        "Start a new cluster here"
-                    </button>
-                </div>
-            }
-            .into_any(),
-        ),
-        Notice::NoSpace(_) => Some(view! { <NoSpaceButtons/> }.into_any()),
-        _ => None,
+        Notice::OldBuild => view! {
+            <button type="button" class="primary" on:click=move |_| reload()>"Reload"</button>
+        }
+        .into_any(),
+        Notice::NoMajority { .. } => view! {
+            <button type="button" class="primary" on:click=run_here
+                hidden=move || page.roster.without_tab().is_empty()>"Run in this tab"</button>
+        }
+        .into_any(),
+        _ if untrack(|| page.roster.is_page_of_guest()) => ().into_any(),
+        Notice::Away { has_older_cluster } => view! {
+            <div class="actions">
+                <button type="button" hidden=!has_older_cluster
+                    on:click=move |_| prompt.ask(Rebind::Back)>"Reclaim the name"</button>
+                <button type="button" on:click=move |_| prompt.ask(Rebind::New)>
+                    "Start a new cluster here"
+                </button>
+            </div>
+        }
+        .into_any(),
+        Notice::NoSpace(_) => view! { <NoSpaceButtons/> }.into_any(),
+        _ => ().into_any(),
     };
     view! {
         <div class="notice" data-notice=kind(&notice)>
             <p>
-                <strong>{notice.title(source)}</strong>
+                <strong>{notice.title(page.source)}</strong>
                 " "
-                {notice.body(source)}
+                {notice.body(page.source)}
             </p>
             {action}
         </div>

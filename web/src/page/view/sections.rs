@@ -5,6 +5,7 @@ use leptos::prelude::*;
 
 use crate::browser::visit;
 use crate::page::rules::section::Section;
+use crate::page::view::context::page;
 use crate::reactive::memo;
 
 /// The section that the page's address names. Copies share the same state.
@@ -53,12 +54,14 @@ pub(crate) fn go_to(section: Section) {
 
 #[component]
 pub(crate) fn Navigation() -> impl IntoView {
-    let sections = sections();
+    let (sections, roster) = (sections(), page().roster);
     let link = move |section: Section| {
+        let is_for_hosts = matches!(section, Section::Space | Section::Access | Section::Data);
         let target =
             move || if section == Section::Cluster { sections.cluster_view.get() } else { section };
         view! {
             <a
+                hidden=move || is_for_hosts && roster.is_page_of_guest()
                 href=move || target().address()
                 aria-current=move || (sections.current.get() == target()).then_some("page")
             >

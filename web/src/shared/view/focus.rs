@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leptos::prelude::*;
 use wasm_bindgen::JsCast;
-use web_sys::{Element, HtmlElement};
+use web_sys::{Element, HtmlElement, KeyboardEvent};
 
 /// Whether no element has the focus.
 pub(crate) fn is_lost() -> bool {
@@ -30,6 +30,16 @@ pub(crate) fn move_to(selector: &str) {
     if let Some(found) = found.and_then(|found| found.dyn_into::<HtmlElement>().ok()) {
         // An element that cannot be focused leaves the focus unchanged.
         let _ = found.focus();
+    }
+}
+
+/// A listener that makes Enter go to the next field, instead of submitting a half-filled form.
+pub(crate) fn on_enter(next: &'static str) -> impl Fn(KeyboardEvent) {
+    move |event| {
+        if event.key() == "Enter" && !event.is_composing() {
+            event.prevent_default();
+            move_to(next);
+        }
     }
 }
 

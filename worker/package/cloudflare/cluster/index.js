@@ -66,7 +66,7 @@ async function page(request, env, { pathname, protocol, searchParams }) {
   }
   const file = await env.ASSETS.fetch(request);
   if (pathname !== '/build.json' || !file.ok) return file;
-  return Response.json({ ...await file.json(), members: false });
+  return Response.json({ ...await file.json(), members: false, edge: variables.objects(env).join() });
 }
 
 async function ask(request, env) {

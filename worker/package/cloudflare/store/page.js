@@ -75,11 +75,11 @@ const redirect = (path, headers) =>
 async function file(assets, url, base) {
   const response = await assets.fetch(new Request(url));
   if (url.pathname === `${FILES}build.json` && response.ok)
-    return Response.json({ ...(await response.json()), members: false });
+    return Response.json({ ...(await response.json()), members: false, edge: '*' });
   if (url.pathname !== FILES) return response;
   const html = await response.text();
   if (!html.includes('kvorum-build')) throw new EtcdError(Code.NotFound, NO_FILES);
-  // The web UI adds `/relay` to this path.
+  // The web UI of 0.3.0 and earlier adds `/relay` to this path.
   const based = html.replace(
     '</head>',
     () => `<meta name="kvorum-base" content="${base.slice(0, -1)}"></head>`,

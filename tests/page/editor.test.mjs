@@ -1,0 +1,115 @@
+// The editor writes, deletes and discards only what its user means.
+
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer, request } from 'node:http';
+import { connect } from 'node:net';
+
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
+import { button, inSight, press, serverWithPage, shoot } from './lib/page.mjs';
+
+async function fill(etcdctl) {
+  for (const value of ['1', '2', '3', '4']) await etcdctl.run('put', 'a', value);
+  await etcdctl.run('put', 'b', 'kept');
+}
+
+scene('no key and no edit is lost unasked', async (stage) => {
+  const { tab, etcdctl } = await serverWithPage(stage, fill);
+  const { page } = tab;
+  const fields = () => Promise.all(['#key', '#value'].map((field) => page.inputValue(field)));
+  await page.setViewportSize({ width: 1366, height: 768 });
+  await tab.edit('a');
+  assert.equal(await tab.rowOf('a').getAttribute('aria-level'), '1');
+  await press(tab, 'History');
+  await inSight(tab, '.versions button', 4);
+
+  // Enter writes nothing, and each way out of an edit asks.
+  await page.fill('#value', '{');
+  for (const field of ['#value', '#key']) await page.press(field, 'Enter');
+  let questions = 0;
+  page.on('dialog', (dialog) => dialog.dismiss().then(() => (questions += 1)));
+  await tab.rowOf('b').click();
+  for (const name of ['New', /^r2/, 'Restore this version']) await press(tab, name);
+  await until('three questions', () => questions === 3);
+  assert.equal(
+    await page.evaluate(() => dispatchEvent(new Event('beforeunload', { cancelable: true }))),
+    false,
+  );
+  assert.deepEqual([...(await fields()), await etcdctl.value('a')], ['a', '{\n', '4']);
+
+  // A copy keeps its name when the original changes, and asks before it replaces a key.
+  await page.fill('#value', '4');
+  await page.fill('#key', 'b');
+  await etcdctl.run('put', 'a', '5');
+  await tab.says('.versions', /^r7/);
+  assert.deepEqual(await fields(), ['b', '4']);
+  await page.press('#value', 'Control+Enter');
+  await tab.putSays(/exists already/);
+  assert.equal(await etcdctl.value('b'), 'kept');
+  await press(tab, 'Overwrite theirs');
+  await tab.says('[data-field=put-answer]', /answered/);
+  await tab.rowOf('a').click();
+  await until('the key to open unasked', async () => `${await fields()}` === 'a,5');
+  await shoot(tab, 'editor');
+
+  await page.getByRole('tab', { name: 'Transaction' }).click();
+  await page.getByLabel('If: key').fill('none');
+  await page.getByLabel('Then: key').fill('a');
+  await page.keyboard.press('Enter');
+  await page.getByRole('tab', { name: 'Delete many' }).click();
+  await press(tab, 'Preview');
+  await button(tab, 'Delete 2 keys').waitFor();
+  await page.fill('#many-prefix', 'b');
+  await button(tab, 'Delete 2 keys').waitFor({ state: 'detached' });
+  assert.equal(await etcdctl.value('a'), '5');
+});
+
+/** A reverse proxy that serves a server below `/etcd1/`, and can hold back what a socket receives. */
+async function proxyOf(stage, server) {
+  const target = { host: '127.0.0.1', port: Number(new URL(server.url).port) };
+  const pathOf = ({ url }) => (url.startsWith('/etcd1/') ? url.slice('/etcd1'.length) : '/missing');
+  const sockets = [];
+  const proxy = createServer((asked, response) => {
+    const pass = (answer) => answer.pipe(response.writeHead(answer.statusCode, answer.headers));
+    request({ ...target, path: pathOf(asked), headers: asked.headers }, pass)
+      .on('error', () => response.destroy())
+      .end();
+  });
+  proxy.on('upgrade', (asked, socket) => {
+    const upstream = connect(target).on('error', () => socket.destroy());
+    const headers = Object.entries(asked.headers).map(([name, value]) => `${name}: ${value}\r\n`);
+    upstream.write(`GET ${pathOf(asked)} HTTP/1.1\r\n${headers.join('')}\r\n`);
+    sockets.push(socket.on('error', () => upstream.destroy()));
+    socket.pipe(upstream).pipe(socket);
+  });
+  await once(proxy.listen(0, '127.0.0.1'), 'listening');
+  return stage.ends({
+    url: `http://127.0.0.1:${proxy.address().port}`,
+    hold: () => sockets.forEach((socket) => socket.cork()),
+    release: () => sockets.forEach((socket) => socket.uncork()),
+    end: () => proxy.close(),
+  });
+}
+
+scene(
+  'behind a slow proxy, a search says that it runs, and no unseen value is deleted',
+  async (stage) => {
+    const [server] = await stage.servers(['a']);
+    await fill(server.etcdctl);
+    const proxy = await proxyOf(stage, server);
+    const tab = await (await stage.browser(proxy)).open('/etcd1/#/keys');
+    await tab.edit('a');
+    await tab.page.getByLabel('Values, too').check();
+    proxy.hold();
+    await tab.page.fill('#search', 'nowhere');
+    await tab.says('[data-field=search]', /^Searching/);
+    assert.equal(await tab.page.locator('.empty').isVisible(), false);
+    await server.etcdctl.run('put', 'a', 'unseen');
+    await press(tab, 'Delete');
+    proxy.release();
+    await tab.putSays(/^Delete “a”: not done/);
+    assert.equal(await server.etcdctl.value('a'), 'unseen');
+    await tab.page.getByText('No key contains this').waitFor();
+  },
+);
