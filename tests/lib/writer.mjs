@@ -9,7 +9,9 @@ const SIDE_BY_SIDE = 3;
 const PAUSE_MS = 100;
 
 export class Writer {
-  constructor(etcdctl, prefix = 'w/') {
+  /** `pace` is awaited between two puts. */
+  constructor(etcdctl, prefix = 'w/', pace = () => {}) {
+    this.pace = pace;
     this.etcdctl = etcdctl;
     this.prefix = prefix;
     /** Acknowledged: `{ key, term, begun, ended }`, the times in milliseconds. */
@@ -31,7 +33,7 @@ export class Writer {
       const term = () => JSON.parse(out).header.raft_term;
       if (code === 0) this.written.push({ key, term: term(), begun, ended });
       else this.failed.push({ key, begun, ended, err });
-      await sleep(PAUSE_MS);
+      await Promise.allSettled([sleep(PAUSE_MS), this.pace()]);
     }
   }
 

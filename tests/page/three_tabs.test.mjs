@@ -5,6 +5,7 @@ import assert from 'node:assert/strict';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { Writer } from '../lib/writer.mjs';
+import { KEEP_PRIORITY } from './lib/page.mjs';
 
 const MEMBERS = ['1', '2', '3'];
 
@@ -19,13 +20,14 @@ const TAKEOVER_TRIES = 3;
 
 scene('the leader’s tab is closed while puts run', async (stage) => {
   const hub = await stage.hub();
-  const browser = await stage.browser(hub);
+  const browser = await stage.browser(hub, [KEEP_PRIORITY]);
   const tabs = await openThree(browser);
   await tabs['1'].leader();
   await hub.etcdctl.run('put', 'seen', 'everywhere');
   await each(tabs, (tab) => tab.row('seen', 'everywhere'));
 
-  const writer = stage.ends(new Writer(hub.etcdctl));
+  // Playwright gets a copy of each frame of the pages' sockets, and must not fall behind.
+  const writer = stage.ends(new Writer(hub.etcdctl, 'w/', () => browser.context.cookies()));
   const gaps = [];
   do {
     gaps.push(await closeLeader(browser, tabs, writer));
@@ -67,7 +69,7 @@ async function closeLeader(browser, tabs, writer) {
 
 scene('everything is closed and opened again', async (stage) => {
   const hub = await stage.hub();
-  const browser = await stage.browser(hub);
+  const browser = await stage.browser(hub, [KEEP_PRIORITY]);
   let tabs = await openThree(browser);
   await tabs['1'].leader();
   await hub.etcdctl.run('put', 'kept', 'one');
