@@ -298,9 +298,10 @@ pub(crate) fn LiveDiagram(live: Live, lessons: Lessons) -> impl IntoView {
     let is_guest = memo(move || page.roster.is_page_of_guest());
     let say = |text: &'static str| view! { <p class="hint-line">{text}</p> }.into_any();
     let Page { experiments, source, .. } = page;
-    let is_own_link = memo(
-        move || matches!(picked.get(), Some(Part::Link(a, b)) if experiments.can_inject_fault(&a, &b)),
-    );
+    let is_own_link = memo(move || match picked.get() {
+        Some(Part::Link(a, b)) => experiments.can_inject_fault(&a, &b),
+        _ => false,
+    });
     let set_fault = move |a: &str, b: &str, kind| experiments.set_fault(a, b, kind);
     let controls = move || match picked.get() {
         _ if is_replaying.get() => view! { <ReplayControls live/> }.into_any(),

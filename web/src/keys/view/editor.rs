@@ -125,7 +125,9 @@ fn Fields(value: Value, read_only: Signal<bool>) -> impl IntoView {
                     aria-busy=move || pending.with(Option::is_some).to_string()>
                     "Put"
                 </button>
-                <button type="button" class="new" on:click=move |_| editor.begin_new()>"New"</button>
+                <button type="button" class="new" on:click=move |_| editor.begin_new()>
+                    "New"
+                </button>
                 <Delete/>
                 <label class="check">
                     <input type="checkbox" prop:checked=editor.escapes
