@@ -251,7 +251,9 @@ scene(
     const peers = await Peers.start(stage);
     const teacher = await (await stage.browser(peers)).open(`/kvorum/?token=${SECRETS.TOKEN}`);
     await teacher.member('1', { role: /leader|follower/ });
-    const link = (await peers.invitation()).replace('/#', '/kvorum/?member=bo#');
+    await teacher.page.getByRole('button', { name: 'Invite', exact: true }).click();
+    await teacher.page.getByRole('button', { name: 'Make a link' }).click();
+    const link = `${await teacher.page.inputValue('[data-field=invitation]')}&member=bo`;
     const browser = await stage.browser(peers);
     const student = await browser.open(link);
     await student.member('bo', { role: 'follower' });

@@ -120,8 +120,8 @@ fn Invitations(is_open: RwSignal<bool>) -> impl IntoView {
             the cluster has users, a guest is trusted like root: it holds all values, password \
             hashes and tokens. "
             {(page().source != Source::UntrustedHub).then_some(
-                "Without users, whoever reaches this page reads and writes even without a \
-                 link. ",
+                "Without users or a token, whoever reaches this page reads and writes even without \
+                 a link. ",
             )}
             {visit::is_local()
                 .then_some(
