@@ -72,7 +72,7 @@ pub enum Input {
         /// The connection's number.
         conn: u64,
     },
-    /// The host does not accept the ticket of a gated connection, or no longer. Its member gives up.
+    /// The host refuses the ticket of a gated connection, even an admitted one.
     Rejected {
         /// The connection's number.
         conn: u64,

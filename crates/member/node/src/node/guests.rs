@@ -7,7 +7,7 @@ use api::member_keys::PublicKey;
 use super::Node;
 
 impl Node {
-    /// Whether a relay's *ticket* has the key of a member, or proves an open invitation. It consists
+    /// Whether a relay's *ticket* has a member's key, or proves an open invitation. It consists
     /// of a key that the relay has checked, the relay's challenge, and the proof. The answer comes
     /// from the applied entries, so a refusal is final only after a linearizable read.
     #[must_use]

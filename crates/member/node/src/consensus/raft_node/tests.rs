@@ -183,6 +183,8 @@ fn too_many_forwarded_writes_are_dropped() {
         for _ in 0..limit {
             raft.propose_forwarded();
             raft.sync();
+            // The store has flushed these entries.
+            raft.node.admission().set_behind(false, <_>::default());
         }
         assert_eq!(raft.node.last_index() - before, limit as u64);
     }
