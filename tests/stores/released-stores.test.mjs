@@ -38,10 +38,11 @@ scene('the stores of 3a1c10af open with all their keys', async (stage) => {
     const token = await stores.token(name);
     const ask = async (path, body) => (await stores.post(token, path, body)).json();
     // A key with a lease may have expired since, so read at the revision of the release.
-    const { header, kvs } = await ask('kv/range', {
+    const { header, kvs, message } = await ask('kv/range', {
       ...ALL_KEYS,
       revision: expected.header.revision,
     });
+    assert.ok(header, `${name}: ${message}\n${stores.log}`);
     assert.deepEqual([header.cluster_id, kvs], [expected.header.cluster_id, expected.kvs]);
     const put = await ask('kv/put', { key: btoa('new') });
     assert.ok(Number(put.header.revision) > Number(expected.header.revision));
