@@ -20,7 +20,10 @@ test('all entry points share the joined modules, and export what the separate on
   const { exports } = JSON.parse(
     readFileSync(join(project.dir, 'node_modules/kvorum/package.json')),
   );
-  const entries = Object.keys(exports).filter((name) => !/\.(wasm|json)$|thread/.test(name));
+  // The cluster runs only in a Worker.
+  const entries = Object.keys(exports).filter(
+    (name) => !/\.(wasm|json)$|thread|cluster/.test(name),
+  );
   await project.run(`
     import assert from 'node:assert/strict';
     import * as main from 'kvorum';
