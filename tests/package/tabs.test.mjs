@@ -66,7 +66,7 @@ scene("the manual's application runs under StrictMode in three tabs", async (sta
   });
   await project.write(
     'dist/logout.js',
-    /```js\n(.*?)```/s
+    /```js\n(import [^\n]*deleteDirectory.*?)```/s
       .exec(await pageOf('browser.md'))[1]
       .replace("'kvorum'", "'./kvorum/browser/index.js'"),
   );
