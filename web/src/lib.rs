@@ -4,7 +4,9 @@
 //! [`page`] runs the members, carries requests to them, and draws the frame around the sections.
 //! Each section has a folder with up to three layers: `rules` has pure functions, which are tested
 //! natively; `state` has signals and the requests that change them; `view` has the Leptos
-//! components. `browser` wraps the APIs of browsers.
+//! components. `browser` wraps the APIs of browsers. Only `rules` is compiled natively.
+
+#![allow(unreachable_pub, reason = "`#![component]` makes its items public")]
 
 pub mod branch;
 pub mod cluster;
@@ -14,11 +16,15 @@ pub mod learn;
 pub mod page;
 pub mod shared;
 
+#[cfg(target_arch = "wasm32")]
 mod browser;
-#[allow(unreachable_pub, reason = "`#[component]` makes its items public")]
+#[cfg(target_arch = "wasm32")]
 mod reactive;
+#[cfg(target_arch = "wasm32")]
+mod start;
 
 /// Components and helpers that the Lab (`web/lab`) and `web/admin` share.
+#[cfg(target_arch = "wasm32")]
 pub mod parts {
     pub use crate::browser::clipboard::copy;
     pub use crate::browser::task::spawn_while;
@@ -35,92 +41,5 @@ pub mod parts {
     pub use crate::shared::view::focus::move_after_render as move_focus_after_render;
 }
 
-use leptos::prelude::*;
-use wasm_bindgen_futures::spawn_local;
-
-use crate::cluster::rules::name;
-use crate::cluster::view::guest::with_member;
-use crate::page::rules::address::Address;
-use crate::page::rules::plan;
-use crate::page::rules::section::Section;
-use crate::page::rules::source::Source;
-use crate::page::view::app::App;
-
-/// Determines which kind of server the page comes from, and mounts the page.
-pub fn start() {
-    spawn_local(async {
-        let location = window().location();
-        let address = browser::visit::address();
-        // This call fixes the answer for this address, before a link can change the fragment.
-        let is_practice = browser::visit::is_practice();
-        browser::visit::name_tab();
-        let source = match &address {
-            Ok(address) if address.is_without_hub => Source::Static,
-            Ok(address) if address.has_own_hub() => Source::Hub,
-            Ok(address) if address.hub.is_some() => Source::UntrustedHub,
-            _ => browser::build::source().await,
-        };
-        let source = match &address {
-            // A page that runs a member uses its server as a relay, so treat the server as a hub.
-            Ok(address) if source == Source::Server && runs_member(address).await => Source::Hub,
-            _ => source,
-        };
-        if let Some(lesson) = browser::visit::parameter("lesson")
-            && !is_practice
-            && address.as_ref().is_ok_and(|address| address.join.is_none())
-        {
-            // Only the section is kept, because the rest of a fragment can name a cluster.
-            let section = Section::of(&browser::visit::hash()).map(Section::address);
-            let url = browser::visit::practice_url(&lesson) + &section.unwrap_or_default();
-            // Navigating fails only if the page is being closed.
-            let _ = location.replace(&url);
-            return;
-        }
-        let address = match address {
-            Ok(address) if source == Source::Server => address.for_console(),
-            Ok(address) => Ok(complete_address(address, source).await),
-            error => error,
-        };
-        page::view::terminal::keep_practice_files_apart();
-        remove_loading();
-        mount_to_body(move || view! { <App address source/> });
-    });
-}
-
-/// Whether a page that comes from a server runs a member. It does if its URL lists initial members
-/// or has an invitation, or if a member has joined from this browser before.
-async fn runs_member(address: &Address) -> bool {
-    if address.is_mixed() || address.join.is_some() {
-        return true;
-    }
-    let directories = browser::storage::list(&address.cluster).await.unwrap_or_default();
-    let joined = plan::joined(&address.initial, &directories);
-    joined.is_some_and(|name| address.member.as_ref().is_none_or(|member| *member == name))
-}
-
-/// Fills in the member and cluster names that the URL lacks. An invited member reuses the name with
-/// which this browser has joined before, or gets a new one, unless its user is to be asked. On a
-/// public hub, an unnamed cluster gets a random name.
-async fn complete_address(mut address: Address, source: Source) -> Address {
-    if source == Source::UntrustedHub && browser::visit::parameter("cluster").is_none() {
-        let random_name = || format!("c-{:.16}", browser::time::secret());
-        address.cluster = browser::storage::shared_by_tabs("kvorum-cluster", random_name).await;
-        browser::visit::set_parameter("cluster", Some(&address.cluster));
-    }
-    if address.join.is_some() && address.member.is_none() {
-        let directories = browser::storage::list(&address.cluster).await.unwrap_or_default();
-        let asks = browser::visit::parameter("ask").is_some();
-        let nameless = || (!asks).then(|| name::of_guest("", &browser::time::secret()));
-        if let Some(name) = plan::joined(&address.initial, &directories).or_else(nameless) {
-            address = with_member(address, name);
-        }
-    }
-    address
-}
-
-/// Removes the notice that the page is loading.
-pub fn remove_loading() {
-    if let Some(loading) = document().get_element_by_id("loading") {
-        loading.remove();
-    }
-}
+#[cfg(target_arch = "wasm32")]
+pub use start::{remove_loading, start};

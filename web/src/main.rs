@@ -1,5 +1,6 @@
 //! The entry point of the page.
 
 fn main() {
+    #[cfg(target_arch = "wasm32")]
     kvorum_web::start();
 }

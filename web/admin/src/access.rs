@@ -9,10 +9,8 @@ use api::auth::{
     AuthUserRevokeRoleRequest, Permission, ROOT,
 };
 use api::session::{Request, Response};
-use api::{Bytes, Error, Result, prefix_end, prefix_range};
+use api::{Bytes, Error, Result, prefix_range};
 use futures_util::future::try_join_all;
-use kvorum_web::keys::rules::link;
-use kvorum_web::page::rules::section::keys_address;
 use kvorum_web::parts::follow;
 use kvorum_web::shared::rules::bytes::with_signs;
 use leptos::prelude::*;
@@ -20,6 +18,7 @@ use web_sys::SubmitEvent;
 
 use crate::action::{Actions, Outcome};
 use crate::page::{PageHandle, explain};
+use crate::rules::texts::describe;
 
 /// How many users and roles are listed. The filter finds the others.
 const LISTED_MAX: usize = 100;
@@ -69,20 +68,6 @@ async fn read(page: PageHandle, own: Option<String>, filter: &str) -> Result<Dir
     }))
     .await?;
     Ok(Directory { is_enabled, is_root, users, roles, all_users, all_roles })
-}
-
-/// The keys of a permission in words, and the address at which they are shown.
-fn describe(Permission { key, range_end, .. }: &Permission) -> (String, Option<String>) {
-    let [name, end] = [key, range_end].map(|key| with_signs(key));
-    match (&**key, &**range_end) {
-        ([] | [0], [0]) => ("all keys".into(), Some(keys_address(b"", b""))),
-        (_, []) => (format!("the key {name}"), Some(link::to(key, None))),
-        _ if *range_end == prefix_end(key) => {
-            (format!("the prefix {name}"), Some(keys_address(key, b"")))
-        }
-        (_, [0]) => (format!("all keys from {name} on"), None),
-        _ => (format!("the keys from {name} to before {end}"), None),
-    }
 }
 
 /// The name of a user or a role, with signs for what would be invisible.
@@ -377,24 +362,5 @@ fn RoleForm(state: State) -> impl IntoView {
             </Show>
             <button type="submit">"Permit"</button>
         </form>
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn ranges_are_named_as_people_grant_them() {
-        for (key, range_end, text) in [
-            ("\0", "\0", "all keys"),
-            ("a/", "a0", "the prefix a/"),
-            ("a", "", "the key a"),
-            ("a", "\0", "all keys from a on"),
-            ("a", "c", "the keys from a to before c"),
-        ] {
-            let (key, range_end) = (key.into(), range_end.into());
-            assert_eq!(describe(&Permission { perm_type: 0, key, range_end }).0, text);
-        }
     }
 }

@@ -14,7 +14,9 @@
 
 #![cfg(any(target_arch = "wasm32", feature = "testing"))]
 
+pub mod format;
 mod lab;
+#[cfg(target_arch = "wasm32")]
 mod page;
 mod recording;
 mod script;
@@ -23,6 +25,7 @@ mod story;
 mod world;
 
 pub use lab::{Lab, MAX_DURATION_MS};
+#[cfg(target_arch = "wasm32")]
 pub use page::start;
 pub use recording::{Detail, Entry, Event, Kind, MemberSample, View};
 pub use script::{Action, Input, LinkCondition, MemberId, Operation, Rule, Script};

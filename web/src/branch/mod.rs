@@ -9,12 +9,13 @@ pub mod rules {
     pub mod changes;
 }
 
+#[cfg(target_arch = "wasm32")]
 pub(crate) mod state {
     pub(crate) mod branch;
     pub(crate) mod copy;
 }
 
-#[allow(unreachable_pub, reason = "`#[component]` makes its items public")]
+#[cfg(target_arch = "wasm32")]
 pub(crate) mod view {
     pub(crate) mod branch;
     pub(crate) mod form;

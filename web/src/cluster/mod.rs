@@ -20,6 +20,7 @@ pub mod rules {
     pub mod timers;
 }
 
+#[cfg(target_arch = "wasm32")]
 pub(crate) mod state {
     pub(crate) mod experiments;
     pub(crate) mod membership;
@@ -27,7 +28,7 @@ pub(crate) mod state {
     pub(crate) mod roster;
 }
 
-#[allow(unreachable_pub, reason = "`#[component]` makes its items public")]
+#[cfg(target_arch = "wasm32")]
 pub(crate) mod view {
     pub(crate) mod card;
     pub(crate) mod diagram;

@@ -14,6 +14,7 @@ pub mod rules {
     pub mod quota;
 }
 
+#[cfg(target_arch = "wasm32")]
 pub(crate) mod state {
     pub(crate) mod archive;
     pub(crate) mod compact;
@@ -23,7 +24,7 @@ pub(crate) mod state {
     pub(crate) mod quota;
 }
 
-#[allow(unreachable_pub, reason = "`#[component]` makes its items public")]
+#[cfg(target_arch = "wasm32")]
 pub(crate) mod view {
     pub(crate) mod archive;
     pub(crate) mod backup;

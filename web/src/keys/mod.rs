@@ -26,6 +26,7 @@ pub mod rules {
     pub mod yaml;
 }
 
+#[cfg(target_arch = "wasm32")]
 pub(crate) mod state {
     pub(crate) mod bulk_undo;
     pub(crate) mod deleted;
@@ -38,7 +39,7 @@ pub(crate) mod state {
     pub(crate) mod rows;
 }
 
-#[allow(unreachable_pub, reason = "`#[component]` makes its items public")]
+#[cfg(target_arch = "wasm32")]
 pub(crate) mod view {
     pub(crate) mod builder;
     pub(crate) mod bulk;

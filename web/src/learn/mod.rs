@@ -10,6 +10,7 @@ pub mod rules {
     pub mod request_kind;
 }
 
+#[cfg(target_arch = "wasm32")]
 pub(crate) mod state {
     pub(crate) mod attempt;
     pub(crate) mod lesson_facts;
@@ -17,7 +18,7 @@ pub(crate) mod state {
     pub(crate) mod orders;
 }
 
-#[allow(unreachable_pub, reason = "`#[component]` makes its items public")]
+#[cfg(target_arch = "wasm32")]
 pub(crate) mod view {
     pub(crate) mod course;
     pub(crate) mod first_commands;

@@ -10,11 +10,12 @@ pub mod rules {
     pub mod throttle;
 }
 
+#[cfg(target_arch = "wasm32")]
 pub(crate) mod state {
     pub(crate) mod progress;
 }
 
-#[allow(unreachable_pub, reason = "`#[component]` makes its items public")]
+#[cfg(target_arch = "wasm32")]
 pub(crate) mod view {
     pub(crate) mod command;
     pub(crate) mod confirm;

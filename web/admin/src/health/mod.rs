@@ -4,8 +4,6 @@
 //! are the actions of an operator.
 
 mod operations;
-mod plot;
-mod survey;
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -22,10 +20,10 @@ use leptos::prelude::*;
 use units::progress::size;
 
 use self::operations::{AddServer, Operation};
-use self::plot::{Plot, Sample};
-use self::survey::{Row, SILENT, Survey};
 use crate::action::{Actions, Outcome};
 use crate::page::{PageHandle, explain, with_timeout};
+use crate::rules::plot::{Sample, path};
+use crate::rules::survey::{Row, SILENT, Survey};
 
 /// The pause between surveys, and how many times as long it is while they are not looked at.
 const INTERVAL_MS: u32 = 1000;
@@ -246,5 +244,32 @@ fn MemberRow(
                 </For>
             </td>
         </tr>
+    }
+}
+
+fn rounded(value: f64) -> String {
+    if value < 10.0 { format!("{value:.1}") } else { format!("{value:.0}") }
+}
+
+#[component]
+fn Plot(
+    name: &'static str,
+    samples: RwSignal<VecDeque<Sample>>,
+    value: fn(&Sample) -> Option<f64>,
+) -> impl IntoView {
+    let drawn = Memo::new(move |_| path(&samples.read(), value));
+    let last = move || samples.read().back().and_then(value).map_or("unknown".into(), rounded);
+    view! {
+        <figure class="plot">
+            <figcaption>
+                {name} <strong>{last}</strong>
+            </figcaption>
+            <div class="axis values"><span>{move || drawn.read().1}</span> <span>"0"</span></div>
+            <svg viewBox="0 0 300 60" preserveAspectRatio="none" aria-hidden="true">
+                <path class="grid" d="M0 2H300M0 30H300M0 58H300"/>
+                <path d=move || drawn.get().0/>
+            </svg>
+            <div class="axis times"><span>"5 min ago"</span> <span>"now"</span></div>
+        </figure>
     }
 }

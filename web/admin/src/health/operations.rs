@@ -1,8 +1,8 @@
 //! What an operator does to the members: each operation says first what it means for the majority.
 
 use api::cluster::{
-    Invitation, Member, MemberAddRequest, MemberAddResponse, MemberPromoteRequest,
-    MemberRemoveRequest, MemberRemoveResponse, RELAY_URL_SUFFIX,
+    Invitation, MemberAddRequest, MemberAddResponse, MemberPromoteRequest, MemberRemoveRequest,
+    MemberRemoveResponse, RELAY_URL_SUFFIX,
 };
 use api::maintenance::{
     AlarmAction, AlarmRequest, AlarmType, DefragmentRequest, MoveLeaderRequest,
@@ -12,9 +12,10 @@ use api::{Error, Result};
 use kvorum_web::parts::sleep;
 use leptos::prelude::*;
 
-use super::survey::{Row, Survey};
 use crate::action::Actions;
 use crate::page::PageHandle;
+use crate::rules::survey::{Row, Survey};
+use crate::rules::texts::start_hint;
 
 /// The attempts at a change, and their interval. etcd wants members to be connected for 5 seconds.
 const ATTEMPTS: u32 = 14;
@@ -183,38 +184,4 @@ async fn add(page: PageHandle, name: String, url: String) -> Result<String> {
     let request = MemberAddRequest { peer_urls, is_learner: true, ..<_>::default() };
     let added: MemberAddResponse = page.call(request).await?;
     Ok(start_hint(&name, &url, &added.members))
-}
-
-/// Says how to start a server that was added.
-fn start_hint(name: &str, url: &str, members: &[Member]) -> String {
-    let mut cluster = format!("{name}={url}");
-    for member in members.iter().filter(|member| !member.name.is_empty()) {
-        for url in member.peer_urls.iter().filter(|url| !url.ends_with(RELAY_URL_SUFFIX)) {
-            cluster += &format!(",{}={url}", member.name);
-        }
-    }
-    let (files, flags) = match cluster.contains("=https://") {
-        true => (
-            " a certificate for its peer URL,",
-            " --peer-cert-file CERT --peer-key-file KEY --peer-trusted-ca-file CA",
-        ),
-        false => ("", ""),
-    };
-    format!(
-        "{name} is added. Start it with an empty directory,{files} its own --listen-… URLs, and:\n\
-         kvorum server --name {name} --initial-advertise-peer-urls {url} --initial-cluster-state \
-         existing --initial-cluster {cluster}{flags}"
-    )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_peer_with_https_is_started_with_certificates() {
-        let hint = |url| start_hint("d", url, &[]);
-        assert!(hint("https://d:2380").ends_with("--peer-trusted-ca-file CA"));
-        assert!(hint("http://d:2380").ends_with("--initial-cluster d=http://d:2380"));
-    }
 }

@@ -1,7 +1,6 @@
 //! The section *Space*: what fills the store, as a treemap and as lists.
 
 mod measure;
-mod treemap;
 
 use kvorum_web::keys::rules::link;
 use kvorum_web::page::rules::section::keys_address;
@@ -13,8 +12,8 @@ use usage::{Entry, Report, Use};
 
 use self::measure::Measure;
 pub(crate) use self::measure::TOP;
-use self::treemap::{Rect, layout};
 use crate::page::PageHandle;
+use crate::rules::treemap::{Rect, layout};
 
 /// The treemap in its own units. It is stretched to its place.
 const MAP: Rect = Rect { x: 0.0, y: 0.0, width: 130.0, height: 100.0 };

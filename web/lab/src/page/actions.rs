@@ -3,8 +3,8 @@
 
 use leptos::prelude::*;
 
-use super::format::RULES;
 use super::player;
+use crate::format::RULES;
 use crate::recording::Detail;
 use kvorum_web::cluster::rules::scene::{FaultKind, ProcessState};
 use kvorum_web::parts::{Part, fault_label, link_faults};

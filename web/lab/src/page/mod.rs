@@ -5,7 +5,6 @@
 
 mod actions;
 mod client;
-mod format;
 mod player;
 mod share;
 mod story;

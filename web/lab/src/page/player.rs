@@ -11,7 +11,7 @@ use kvorum_web::parts::{now_ms, prefers_reduced_motion};
 use leptos::prelude::*;
 use wasm_bindgen::JsValue;
 
-use super::format::{DEFAULT_SPEED, SPEEDS};
+use crate::format::{DEFAULT_SPEED, SPEEDS};
 use crate::lab::Lab;
 use crate::recording::{Event, View};
 use crate::script::Script;

@@ -3,8 +3,8 @@
 
 use leptos::prelude::*;
 
-use super::format::{causes, clock};
 use super::player;
+use crate::format::{causes, clock};
 use crate::recording::Event;
 use kvorum_web::parts::prose;
 

@@ -2,8 +2,8 @@
 
 use leptos::prelude::*;
 
-use super::format::{SPEEDS, clock, speed};
 use super::player;
+use crate::format::{SPEEDS, clock, speed};
 use crate::recording::{Event, Kind};
 
 /// The minimum length of the timeline.

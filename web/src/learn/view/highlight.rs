@@ -6,7 +6,7 @@ use leptos::prelude::*;
 use wasm_bindgen::JsCast;
 use web_sys::Element;
 
-use crate::learn::rules::lesson::{Run, runs};
+use crate::learn::rules::lesson::{Run, has_name, runs};
 
 /// How often the page is scanned again, because controls appear and disappear.
 const SCAN_INTERVAL: Duration = Duration::from_millis(300);
@@ -46,21 +46,5 @@ fn highlight_only(names: &[String]) {
             (false, true) => control.remove_attribute(ATTRIBUTE),
             _ => Ok(()),
         };
-    }
-}
-
-/// Whether a control has this name. Some have an explanation in brackets after it.
-fn has_name(text: &str, name: &str) -> bool {
-    text.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with(" ("))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::has_name;
-
-    #[test]
-    fn a_control_is_found_by_its_full_name() {
-        assert!(has_name("Put", "Put") && has_name("Serializable (one copy)", "Serializable"));
-        assert!(!has_name("Put it", "Put") && !has_name("Cut", "Cut off"));
     }
 }

@@ -12,6 +12,7 @@ use crate::learn::view::course::Lessons;
 use crate::learn::view::lessons::{CloseButton, mark, next_button, paragraphs, status_line};
 use crate::page::view::terminal::TerminalInput;
 use crate::reactive::{Show, effect};
+use crate::shared::rules::text::{clock, minutes};
 use crate::shared::view::focus;
 
 /// The parameter of the address with the number of the task's variant.
@@ -141,25 +142,5 @@ fn show_verdict() {
     focus::move_to("#verdict");
     if let Some(verdict) = document().get_element_by_id("verdict") {
         verdict.scroll_into_view();
-    }
-}
-
-fn clock(seconds: u32, allowed: u32) -> String {
-    match allowed.checked_sub(seconds) {
-        Some(left) => format!("{} left", minutes(left)),
-        None => format!("{} over the time", minutes(seconds - allowed)),
-    }
-}
-
-fn minutes(seconds: u32) -> String {
-    format!("{}:{:02}", seconds / 60, seconds % 60)
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn the_clock_goes_on_after_the_time_is_up() {
-        let shown = [55, 300, 301].map(|seconds| super::clock(seconds, 300));
-        assert_eq!(shown, ["4:05 left", "0:00 left", "0:01 over the time"]);
     }
 }

@@ -87,9 +87,28 @@ pub fn sentence(text: &str) -> String {
         .map_or_else(String::new, |c| [c.to_ascii_uppercase()].into_iter().chain(chars).collect())
 }
 
+/// The time that is left for a task, or by which it is late.
+pub fn clock(seconds: u32, allowed: u32) -> String {
+    match allowed.checked_sub(seconds) {
+        Some(left) => format!("{} left", minutes(left)),
+        None => format!("{} over the time", minutes(seconds - allowed)),
+    }
+}
+
+/// Formats seconds as `4:05`.
+pub fn minutes(seconds: u32) -> String {
+    format!("{}:{:02}", seconds / 60, seconds % 60)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_clock_goes_on_after_the_time_is_up() {
+        let shown = [55, 300, 301].map(|seconds| clock(seconds, 300));
+        assert_eq!(shown, ["4:05 left", "0:00 left", "0:01 over the time"]);
+    }
 
     #[test]
     fn lists_of_members_read_as_a_sentence() {

@@ -13,7 +13,7 @@ mod text;
 
 pub use facts::{Condition, Facts};
 pub use progress::{Guessed, LessonProgress, Mark};
-pub use text::{Run, runs};
+pub use text::{Run, has_name, runs};
 
 /// The fact that counts the members which run in other tabs.
 pub const IN_OTHER_TABS: &str = "members in other tabs";

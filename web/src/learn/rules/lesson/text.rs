@@ -36,6 +36,11 @@ pub fn runs(text: &str) -> Vec<Run> {
     runs
 }
 
+/// Whether a control has this name. Some have an explanation in brackets after it.
+pub fn has_name(text: &str, name: &str) -> bool {
+    text.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with(" ("))
+}
+
 fn push_plain(runs: &mut Vec<Run>, plain: &mut String) {
     if !plain.is_empty() {
         runs.push(Run::Plain(std::mem::take(plain)));
@@ -58,6 +63,12 @@ fn run(marked: &str) -> Option<(Run, &str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_control_is_found_by_its_full_name() {
+        assert!(has_name("Put", "Put") && has_name("Serializable (one copy)", "Serializable"));
+        assert!(!has_name("Put it", "Put") && !has_name("Cut", "Cut off"));
+    }
 
     #[test]
     fn markup_is_parsed_and_the_rest_is_text() {

@@ -2,8 +2,6 @@
 
 use std::collections::VecDeque;
 
-use leptos::prelude::*;
-
 use super::survey::{Row, Survey};
 
 /// The time that a plot shows.
@@ -13,17 +11,17 @@ const GAP_MS: f64 = 15_000.0;
 
 /// The figures at one time. `None` is unknown.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Sample {
-    pub(super) at_ms: f64,
-    pub(super) requests: Option<f64>,
-    pub(super) latency_ms: Option<f64>,
-    pub(super) revisions: Option<f64>,
+pub(crate) struct Sample {
+    pub(crate) at_ms: f64,
+    pub(crate) requests: Option<f64>,
+    pub(crate) latency_ms: Option<f64>,
+    pub(crate) revisions: Option<f64>,
 }
 
 impl Sample {
     /// The rates between two surveys, each with its time. Requests count only on the members that
     /// have answered both, and have not started anew in between.
-    pub(super) fn between(
+    pub(crate) fn between(
         before: (&Survey, f64),
         now: (&Survey, f64),
         latency_ms: Option<f64>,
@@ -43,7 +41,7 @@ impl Sample {
         }
     }
 
-    pub(super) fn append_to(self, samples: &mut VecDeque<Self>) {
+    pub(crate) fn append_to(self, samples: &mut VecDeque<Self>) {
         samples.retain(|sample| sample.at_ms > self.at_ms - SPAN_MS);
         samples.push_back(self);
     }
@@ -57,7 +55,7 @@ fn axis_end(value: f64) -> f64 {
 }
 
 /// The path of a plot in a box of 300 by 60, and the end of its vertical axis.
-fn path(samples: &VecDeque<Sample>, value: fn(&Sample) -> Option<f64>) -> (String, f64) {
+pub(crate) fn path(samples: &VecDeque<Sample>, value: fn(&Sample) -> Option<f64>) -> (String, f64) {
     let highest = axis_end(samples.iter().filter_map(value).fold(0.0, f64::max));
     let (end, mut path, mut last) = (samples.back().map_or(0.0, |s| s.at_ms), String::new(), None);
     for sample in samples {
@@ -70,33 +68,6 @@ fn path(samples: &VecDeque<Sample>, value: fn(&Sample) -> Option<f64>) -> (Strin
         last = value(sample).map(|_| sample.at_ms);
     }
     (path, highest)
-}
-
-fn rounded(value: f64) -> String {
-    if value < 10.0 { format!("{value:.1}") } else { format!("{value:.0}") }
-}
-
-#[component]
-pub(super) fn Plot(
-    name: &'static str,
-    samples: RwSignal<VecDeque<Sample>>,
-    value: fn(&Sample) -> Option<f64>,
-) -> impl IntoView {
-    let drawn = Memo::new(move |_| path(&samples.read(), value));
-    let last = move || samples.read().back().and_then(value).map_or("unknown".into(), rounded);
-    view! {
-        <figure class="plot">
-            <figcaption>
-                {name} <strong>{last}</strong>
-            </figcaption>
-            <div class="axis values"><span>{move || drawn.read().1}</span> <span>"0"</span></div>
-            <svg viewBox="0 0 300 60" preserveAspectRatio="none" aria-hidden="true">
-                <path class="grid" d="M0 2H300M0 30H300M0 58H300"/>
-                <path d=move || drawn.get().0/>
-            </svg>
-            <div class="axis times"><span>"5 min ago"</span> <span>"now"</span></div>
-        </figure>
-    }
 }
 
 #[cfg(test)]

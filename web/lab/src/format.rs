@@ -4,13 +4,13 @@
 use crate::recording::Event;
 
 /// The speeds in virtual ms per real ms, slowest first.
-pub(super) const SPEEDS: [f64; 7] = [0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0];
+pub const SPEEDS: [f64; 7] = [0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0];
 
 /// The initial index into [`SPEEDS`]. At this speed, a message is in flight for 0.4 s.
-pub(super) const DEFAULT_SPEED: usize = 2;
+pub const DEFAULT_SPEED: usize = 2;
 
 /// The options of the menu "Rules": the name of each rule in a script, and its label.
-pub(super) const RULES: [(&str, &str); 5] = [
+pub const RULES: [(&str, &str); 5] = [
     ("nothing", "are kept"),
     ("sync", "broken: an entry counts before it is synced"),
     ("disk", "broken: disks report syncs that did not happen"),
@@ -19,7 +19,7 @@ pub(super) const RULES: [(&str, &str); 5] = [
 ];
 
 /// The indexes of the events that led to an event, the direct cause first.
-pub(super) fn causes(events: &[Event], effect: usize) -> Vec<usize> {
+pub fn causes(events: &[Event], effect: usize) -> Vec<usize> {
     let cause_of = |index: &usize| events.get(*index).and_then(|event| event.cause);
     // Follow only causes that are older than their effect, so that a cycle cannot occur.
     std::iter::successors(cause_of(&effect).filter(|cause| *cause < effect), |index| {
@@ -29,7 +29,7 @@ pub(super) fn causes(events: &[Event], effect: usize) -> Vec<usize> {
 }
 
 /// Formats a virtual time.
-pub(super) fn clock(ms: f64) -> String {
+pub fn clock(ms: f64) -> String {
     let ms = ms.max(0.0) as u64;
     match ms / 60_000 {
         0 => format!("{}.{:03} s", ms / 1000, ms % 1000),
@@ -37,7 +37,8 @@ pub(super) fn clock(ms: f64) -> String {
     }
 }
 
-pub(super) fn speed(factor: f64) -> String {
+/// Describes one of [`SPEEDS`].
+pub fn speed(factor: f64) -> String {
     match factor {
         1.0 => "real time".into(),
         _ => format!("{} times slower", (1.0 / factor).round()),

@@ -2,16 +2,16 @@
 //! Bruls, Huizing and van Wijk.
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Rect {
-    pub(super) x: f64,
-    pub(super) y: f64,
-    pub(super) width: f64,
-    pub(super) height: f64,
+pub(crate) struct Rect {
+    pub(crate) x: f64,
+    pub(crate) y: f64,
+    pub(crate) width: f64,
+    pub(crate) height: f64,
 }
 
 impl Rect {
     /// The style that places this rectangle in an element that stands for `outer`.
-    pub(super) fn style(self, outer: Self) -> String {
+    pub(crate) fn style(self, outer: Self) -> String {
         let (left, top) = ((self.x - outer.x) / outer.width, (self.y - outer.y) / outer.height);
         let [left, top, width, height] =
             [left, top, self.width / outer.width, self.height / outer.height].map(|n| 100.0 * n);
@@ -20,7 +20,7 @@ impl Rect {
 }
 
 /// Divides a rectangle in the proportion of `sizes`, which are above 0, and at best descend.
-pub(super) fn layout(sizes: &[u64], mut free: Rect) -> Vec<Rect> {
+pub(crate) fn layout(sizes: &[u64], mut free: Rect) -> Vec<Rect> {
     let scale = free.width * free.height / sizes.iter().sum::<u64>() as f64;
     let areas: Vec<f64> = sizes.iter().map(|size| *size as f64 * scale).collect();
     let (mut rest, mut rects) = (&areas[..], Vec::new());

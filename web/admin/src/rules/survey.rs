@@ -7,23 +7,23 @@ use api::maintenance::{AlarmType, StatusResponse};
 use kvorum_web::page::rules::alarm;
 
 /// The reason for a member that has a link, and does not answer.
-pub(super) const SILENT: &str =
+pub(crate) const SILENT: &str =
     "No answer: it has just stopped, or is paused, overloaded, or of an older version.";
 
 /// A member, with its own answer or the reason why there is none.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Row {
-    pub(super) member: Member,
-    pub(super) answer: Result<(StatusResponse, AskMemberResponse), String>,
+pub(crate) struct Row {
+    pub(crate) member: Member,
+    pub(crate) answer: Result<(StatusResponse, AskMemberResponse), String>,
 }
 
 impl Row {
-    pub(super) fn status(&self) -> Option<&StatusResponse> {
+    pub(crate) fn status(&self) -> Option<&StatusResponse> {
         self.answer.as_ref().ok().map(|(status, _)| status)
     }
 
     /// Why the member does not answer, or what it says about data that differs.
-    pub(super) fn problem(&self) -> Option<String> {
+    pub(crate) fn problem(&self) -> Option<String> {
         match &self.answer {
             Ok((status, _)) => status.errors.iter().find_map(|line| {
                 line.strip_prefix("kvorum: the data ").map(|rest| format!("The data {rest}."))
@@ -37,7 +37,7 @@ impl Row {
     }
 
     /// The name; the id of a member that was added, and has never started.
-    pub(super) fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         let Member { name, id, .. } = &self.member;
         if name.is_empty() { format!("{id:x}") } else { name.clone() }
     }
@@ -45,8 +45,8 @@ impl Row {
 
 /// The state of all members.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Survey {
-    pub(super) rows: Vec<Row>,
+pub(crate) struct Survey {
+    pub(crate) rows: Vec<Row>,
 }
 
 impl Survey {
@@ -60,7 +60,7 @@ impl Survey {
     }
 
     /// The member that says that it leads, unless another one knows a later term.
-    pub(super) fn leader(&self) -> Option<&StatusResponse> {
+    pub(crate) fn leader(&self) -> Option<&StatusResponse> {
         let term = self.answers().map(|(status, _)| status.raft_term).max()?;
         let leads = |status: &&StatusResponse| {
             status.leader == status.header.member_id && status.raft_term == term
@@ -68,15 +68,15 @@ impl Survey {
         self.answers().map(|(status, _)| status).find(leads)
     }
 
-    pub(super) fn revision(&self) -> Option<i64> {
+    pub(crate) fn revision(&self) -> Option<i64> {
         self.newest().map(|(status, _)| status.header.revision)
     }
 
-    pub(super) fn votes(&self, row: &Row) -> bool {
+    pub(crate) fn votes(&self, row: &Row) -> bool {
         self.newest().is_some_and(|(_, asked)| asked.voters.contains(&row.member.id))
     }
 
-    pub(super) fn role(&self, row: &Row) -> &'static str {
+    pub(crate) fn role(&self, row: &Row) -> &'static str {
         let Some(status) = row.status() else {
             let has_left = row.member.is_guest && self.newest().is_some() && !self.votes(row);
             return if has_left && !row.is_silent() { "left" } else { "unknown" };
@@ -92,24 +92,24 @@ impl Survey {
     }
 
     /// The entries that the leader has committed, and the member has not applied.
-    pub(super) fn lag(&self, row: &Row) -> Option<u64> {
+    pub(crate) fn lag(&self, row: &Row) -> Option<u64> {
         Some(self.leader()?.raft_index.saturating_sub(row.status()?.raft_applied_index))
     }
 
     /// The alarms of a member. They are in the log, so any member knows them.
-    pub(super) fn alarms(&self, row: &Row) -> Option<Vec<AlarmType>> {
+    pub(crate) fn alarms(&self, row: &Row) -> Option<Vec<AlarmType>> {
         let raised = alarm::raised(&self.newest()?.0.errors).into_iter();
         Some(raised.filter(|raised| raised.member_id == row.member.id).map(|r| r.alarm()).collect())
     }
 
     /// The number of voters, and of those that answer.
-    pub(super) fn voters(&self) -> (usize, usize) {
+    pub(crate) fn voters(&self) -> (usize, usize) {
         let voters = || self.rows.iter().filter(|row| self.votes(row));
         (voters().count(), voters().filter(|row| row.answer.is_ok()).count())
     }
 
     /// `whole`, `degraded` or `unavailable`; `None` before the first survey. Guests do not count.
-    pub(super) fn condition(&self) -> Option<&'static str> {
+    pub(crate) fn condition(&self) -> Option<&'static str> {
         let (all, up) = self.voters();
         let is_troubled = |row: &Row| {
             let is_missing = row.problem().is_some() && !row.member.is_guest;
@@ -123,7 +123,7 @@ impl Survey {
         }
     }
 
-    pub(super) fn summary(&self) -> String {
+    pub(crate) fn summary(&self) -> String {
         match self.voters() {
             (0, _) => "No member answers.".into(),
             (all, up) if self.leader().is_none() && up > all / 2 => {
@@ -142,7 +142,7 @@ impl Survey {
         !self.votes(row) || up - usize::from(row.answer.is_ok()) > (all - 1) / 2
     }
 
-    pub(super) fn after_removal(&self, row: &Row) -> String {
+    pub(crate) fn after_removal(&self, row: &Row) -> String {
         let (all, up) = self.voters();
         match self.votes(row) {
             true if !self.can_spare(row) => {
@@ -154,7 +154,7 @@ impl Survey {
     }
 
     /// The majority once there is one more voter, which answers.
-    pub(super) fn with_another_voter(&self) -> String {
+    pub(crate) fn with_another_voter(&self) -> String {
         let (all, up) = self.voters();
         format!("Then {}", majority(all + 1, up + 1))
     }
