@@ -15,7 +15,7 @@ fn check(scripts: &[(&str, &str)], run: fn(&str) -> String) {
 
 #[wasm_bindgen_test]
 fn store() {
-    check(mvcc::testing::SCRIPTS, mvcc::testing::run);
+    check(crate::store_runner::SCRIPTS, crate::store_runner::run);
 }
 
 #[wasm_bindgen_test]

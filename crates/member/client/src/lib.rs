@@ -52,8 +52,6 @@ mod call;
 mod client;
 mod io;
 mod stream;
-#[cfg(feature = "testing")]
-pub mod testing;
 mod watch;
 
 pub use client::Client;

@@ -33,8 +33,6 @@ mod outputs;
 mod relay;
 mod room;
 mod session;
-#[cfg(feature = "testing")]
-pub mod testing;
 
 pub use io::{AccessPolicy, Config, Input, Output};
 pub use relay::Relay;

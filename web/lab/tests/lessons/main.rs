@@ -7,6 +7,7 @@
 
 mod lab;
 mod page;
+mod runs;
 
 use std::fs;
 

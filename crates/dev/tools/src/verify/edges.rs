@@ -95,7 +95,7 @@ const TEST_EDGES: &[(&str, &[&str])] = &[
 const CORE: &[(&str, &[&str])] = &[
     // snow is built without a generator of randomness: the caller provides its ephemeral keys.
     ("api", &["bytes", "postcard", "prost", "serde", "sha2", "snow", "thiserror", "x25519-dalek"]),
-    ("mvcc", &["bytes", "crc32c", "goldenscript", "litemap", "prost", "thiserror"]),
+    ("mvcc", &["bytes", "crc32c", "litemap", "prost", "thiserror"]),
     ("wal", &["bytes", "crc32c", "goldenscript", "litemap", "thiserror"]),
     // redb does its I/O only through a backend that this crate provides. fs4 and rayon-core are
     // used only by the module `std_fs`, for the files of native servers.
@@ -126,8 +126,8 @@ const CORE: &[(&str, &[&str])] = &[
     ("archive", &["chacha20poly1305", "crc32c", "prost", "sha2", "thiserror"]),
     ("migrate", &["postcard", "serde", "thiserror"]),
     ("etcd-log", &["crc32c", "prost", "serde", "serde_json", "thiserror"]),
-    ("client", &["bytes", "goldenscript", "litemap", "serde", "thiserror"]),
-    ("relay", &["bytes", "goldenscript", "serde", "thiserror"]),
+    ("client", &["bytes", "litemap", "serde", "thiserror"]),
+    ("relay", &["bytes", "serde", "thiserror"]),
     ("faults", &["serde", "thiserror"]),
     ("gateway", &["base64", "prost"]),
 ];

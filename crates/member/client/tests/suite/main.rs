@@ -2,4 +2,5 @@
 
 mod limits;
 mod resume;
+mod runner;
 mod scripts;

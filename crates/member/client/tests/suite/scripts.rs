@@ -10,7 +10,7 @@ fn golden_scripts() {
     assert!(!paths.is_empty(), "no scripts in {dir}");
     for path in paths {
         let script = fs::read_to_string(&path).unwrap();
-        let output = client::testing::run(&script);
+        let output = crate::runner::run(&script);
         if env::var_os("UPDATE_GOLDENFILES").is_some() {
             fs::write(&path, output).unwrap();
         } else {

@@ -279,7 +279,7 @@ impl Watchers {
 
     /// Takes all queued messages, without advancing any watch.
     #[cfg(feature = "testing")]
-    pub(crate) fn take_answers(&mut self) -> Vec<(u64, WatchResponse)> {
+    pub fn take_answers(&mut self) -> Vec<(u64, WatchResponse)> {
         std::mem::take(&mut self.queue).into()
     }
 

@@ -4,7 +4,7 @@
 
 use std::path::PathBuf;
 
-use mvcc::testing::{SCRIPTS, run};
+use crate::runner::{SCRIPTS, run};
 
 fn directory() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/scripts")

@@ -3,4 +3,5 @@
 mod isolation;
 mod limits;
 mod member_keys;
+mod runner;
 mod scripts;

@@ -18,11 +18,10 @@ use api::maintenance::StatusRequest;
 use api::session::{Answer, Call, ClientMessage, End, Request, Response, ServerMessage, WatchCall};
 use api::watch::{Event, EventType, WatchCreateRequest, WatchRequest, WatchResponse};
 use api::{Bytes, Message};
-
-use crate::{CallId, Client, Input, Output, StreamId, Timeouts, WatchId};
+use client::{CallId, Client, Input, Output, StreamId, Timeouts, WatchId};
 
 /// Runs a script, and returns it with the actual output.
-pub fn run(script: &str) -> String {
+pub(crate) fn run(script: &str) -> String {
     let mut runner = Runner { client: Client::new(), now: 0, wake_at: None };
     goldenscript::generate(&mut runner, script).unwrap_or_else(|error| panic!("{error}"))
 }
@@ -137,7 +136,7 @@ impl goldenscript::Runner for Runner {
             }
             Command::Large { extra } => {
                 // A put with an empty key and value has a message of 22 bytes.
-                let value_len = i64::try_from(crate::MESSAGE_BYTES)? - 22 + extra;
+                let value_len = i64::try_from(client::MESSAGE_BYTES)? - 22 + extra;
                 let value = Bytes::from(vec![0; usize::try_from(value_len)?]);
                 let put = Request::Put(PutRequest { value, ..PutRequest::default() });
                 self.client.call(self.now, &put, Timeouts { total: 1000, connect: 0 });

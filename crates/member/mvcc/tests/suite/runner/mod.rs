@@ -28,7 +28,6 @@
 //! Each request goes through [`check`] first, unless its command has the tag `[unchecked]`.
 
 mod args;
-mod base;
 mod print;
 mod scripts;
 mod txn;
@@ -37,47 +36,22 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::fmt::Write as _;
 
-use api::kv::{PutRequest, TxnRequest, TxnResponse};
+use api::kv::{PutRequest, TxnRequest};
 use api::lease::LeaseGrantResponse;
 use api::session::{Request, Response};
 use api::watch::{
     FilterType, WatchCancelRequest, WatchCreateRequest, WatchProgressRequest, WatchRequest,
 };
+use mvcc::testing::{MemWorker, read_txn, write_in_slices};
+use mvcc::{Step, Store, Watchers, WriteTxn, check};
 
-use crate::{Budget, Step, Store, TxnCursor, Watchers, WriteTxn, check};
 use args::Args;
-pub use base::{MemBase, MemWorker};
-pub use scripts::SCRIPTS;
+pub(crate) use scripts::SCRIPTS;
 
 /// Runs a script. Returns it with its output filled in, or an error.
-pub fn run(script: &str) -> String {
+pub(crate) fn run(script: &str) -> String {
     let mut runner = Runner::new();
     goldenscript::generate(&mut runner, script).unwrap_or_else(|error| error.to_string())
-}
-
-/// Runs a read-only transaction in steps of one key each.
-pub fn read_txn(store: &Store, txn: &TxnRequest) -> api::Result<TxnResponse> {
-    let mut cursor = TxnCursor::new(store, txn.clone());
-    loop {
-        if let Some(response) = cursor.step(store, &mut Budget::new(1))? {
-            return Ok(response);
-        }
-    }
-}
-
-/// Runs a write in steps of `keys` keys, and calls `between` after each step but the last.
-pub fn write_in_slices(
-    store: &mut Store,
-    mut write_txn: WriteTxn,
-    keys: usize,
-    mut between: impl FnMut(&mut Store),
-) -> api::Result<Response> {
-    loop {
-        if let Some(response) = write_txn.step(store, &mut Budget::new(keys))? {
-            return Ok(response);
-        }
-        between(store);
-    }
 }
 
 type Outcome = Result<String, Box<dyn Error>>;

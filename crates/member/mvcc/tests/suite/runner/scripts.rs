@@ -3,8 +3,8 @@
 macro_rules! scripts {
     ($($name:literal),* $(,)?) => {
         /// The name and the text of every golden script, with its expected output.
-        pub const SCRIPTS: &[(&str, &str)] =
-            &[$(($name, include_str!(concat!("../../tests/scripts/", $name, ".txt")))),*];
+        pub(crate) const SCRIPTS: &[(&str, &str)] =
+            &[$(($name, include_str!(concat!("../../scripts/", $name, ".txt")))),*];
     };
 }
 

@@ -5,10 +5,8 @@ use std::fmt::Write as _;
 use api::Result;
 use api::kv::{DeleteRangeResponse, KeyValue, PutResponse, RangeResponse, ResponseOp, TxnResponse};
 use api::watch::{Event, EventType, WatchResponse};
-
-use crate::Revision;
-use crate::key_version::is_tombstone;
-use crate::{Budget, Hash, LeaseKeysCursor, Store, encode};
+use mvcc::testing::{is_indexed, stored_rows};
+use mvcc::{Budget, Hash, LeaseKeysCursor, Store};
 
 /// The most events of one answer that are printed.
 const EVENTS_SHOWN: usize = 8;
@@ -78,16 +76,14 @@ pub(super) fn hash(hash: Hash) -> String {
 pub(super) fn rows(store: &Store) -> Result<String> {
     let mut out = String::new();
     let mut bytes = 0;
-    for item in store.rows(Revision::first(0), i64::MAX) {
-        let (at, row) = item?;
-        let description = match is_tombstone(&row) {
+    for (at, row, row_bytes) in stored_rows(store)? {
+        let description = match row.version == 0 {
             true => format!("{} deleted", text(&row.key)),
             false => kv(&row),
         };
         line!(out, "{}.{} {description}", at.main, at.sub);
-        bytes += encode::row_bytes(&row);
-        let mut versions = store.versions(&row.key, at.main);
-        if !versions.any(|version| version.is_ok_and(|version| version.at == at)) {
+        bytes += row_bytes;
+        if !is_indexed(store, &row.key, at) {
             line!(out, "    missing from the index");
         }
     }

@@ -21,11 +21,10 @@ use api::identity::{Boot, ClusterId, Incarnation, RaftId};
 use api::limits;
 use api::report::{MemberReport, Role};
 use api::session::{ClientMessage, End, ServerMessage};
-
-use crate::{AccessPolicy, Config, Input, Output, Relay};
+use relay::{AccessPolicy, Config, Input, Output, Relay};
 
 /// Runs a script, and returns it with the actual output.
-pub fn run(script: &str) -> String {
+pub(crate) fn run(script: &str) -> String {
     let mut runner = Runner { relay: Relay::new(Config::default()), opened: BTreeSet::new() };
     goldenscript::generate(&mut runner, script).unwrap_or_else(|error| panic!("{error}"))
 }

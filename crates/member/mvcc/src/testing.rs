@@ -1,16 +1,19 @@
-//! An in-memory stand-in for the base (the part of the store on disk), for tests.
+//! For tests: an in-memory stand-in for the base (the part of the store on disk), and helpers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
 use api::Bytes;
+use api::kv::{KeyValue, TxnRequest, TxnResponse};
+use api::session::Response;
 
 use crate::base::{Base, Damage, Items, Summary};
 use crate::base_writer::{BaseWriter, Flush, FrozenLayer, purge};
 use crate::key_range::KeyRange;
 use crate::key_version::{KeyVersion, Revision};
 use crate::store::Store;
+use crate::{Budget, TxnCursor, WriteTxn, encode};
 
 /// A base in memory, which is also its own writer. The store gets a clone after each job.
 #[derive(Clone, Debug)]
@@ -181,4 +184,44 @@ impl Base for MemBase {
     fn rows(&self, from: Revision) -> Items<'_, (Revision, Bytes)> {
         Box::new(self.rows.range(from..).map(|(at, row)| Ok((*at, row.clone()))))
     }
+}
+
+/// Runs a read-only transaction in steps of one key each.
+pub fn read_txn(store: &Store, txn: &TxnRequest) -> api::Result<TxnResponse> {
+    let mut cursor = TxnCursor::new(store, txn.clone());
+    loop {
+        if let Some(response) = cursor.step(store, &mut Budget::new(1))? {
+            return Ok(response);
+        }
+    }
+}
+
+/// Runs a write in steps of `keys` keys, and calls `between` after each step but the last.
+pub fn write_in_slices(
+    store: &mut Store,
+    mut write_txn: WriteTxn,
+    keys: usize,
+    mut between: impl FnMut(&mut Store),
+) -> api::Result<Response> {
+    loop {
+        if let Some(response) = write_txn.step(store, &mut Budget::new(keys))? {
+            return Ok(response);
+        }
+        between(store);
+    }
+}
+
+/// All stored changes, each with the bytes that the store counts for it.
+pub fn stored_rows(store: &Store) -> api::Result<Vec<(Revision, KeyValue, u64)>> {
+    let mut rows = Vec::new();
+    for item in store.rows(Revision::first(0), i64::MAX) {
+        let (at, row) = item?;
+        rows.push((at, KeyValue::clone(&row), encode::row_bytes(&row)));
+    }
+    Ok(rows)
+}
+
+/// Whether the index has this version of a key.
+pub fn is_indexed(store: &Store, key: &Bytes, at: Revision) -> bool {
+    store.versions(key, at.main).any(|version| version.is_ok_and(|version| version.at == at))
 }
