@@ -90,6 +90,8 @@ impl Calls {
         self.bytes -= call.bytes;
         self.timers.remove(&(call.ends_at(), id));
         self.unsent.remove(&id);
+        debug_assert_eq!(self.timers.len(), self.calls.len());
+        debug_assert!(!self.calls.is_empty() || self.bytes == 0);
         true
     }
 

@@ -121,6 +121,7 @@ impl Counts {
 
     /// Merges a bucket with the next, if together they have at most half of `max_keys` keys.
     fn merge_with_next(&mut self, first: &Bytes) {
+        debug_assert!(self.buckets.keys().next().is_some_and(|key| key[..] == LOWEST_KEY[..]));
         let after = (Bound::Excluded(first.clone()), Bound::Unbounded);
         let next = self.buckets.range(after).next().map(|(next, bucket)| (next.clone(), *bucket));
         let (Some((next, other)), Some(bucket)) = (next, self.buckets.get_mut(first)) else {

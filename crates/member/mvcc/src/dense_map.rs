@@ -102,6 +102,7 @@ impl<K: Ord + Copy, V: Copy> DenseMap<K, V> {
 
 impl<K, V> Chunk<K, V> {
     fn shrink(&mut self) {
+        debug_assert!(!self.keys.is_empty() && self.keys.len() == self.values.len());
         self.keys.shrink_to_fit();
         self.values.shrink_to_fit();
     }

@@ -98,6 +98,15 @@ impl Layer {
         Some(row)
     }
 
+    /// Whether the invariants of the fields hold.
+    pub(crate) fn is_consistent(&self) -> bool {
+        let rows = || self.rows.iter().map(|(_, row)| row);
+        self.keys.values().all(|list| !list.is_empty() && list.is_sorted_by_key(|it| it.at))
+            && self.keys.values().map(Vec::len).sum::<usize>() == self.rows.len()
+            && rows().map(encode::row_bytes).sum::<u64>() == self.bytes
+            && rows().map(footprint_of).sum::<usize>() == self.footprint
+    }
+
     /// The newest version of a key up to and including `main`, which may be a deletion.
     pub(crate) fn version(&self, key: &[u8], main: i64) -> Option<KeyVersion> {
         newest(self.keys.get(key)?, main)

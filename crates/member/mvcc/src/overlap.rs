@@ -141,6 +141,12 @@ impl<'a> Deletes<'a> {
             last += 1;
         }
         self.0.splice(first..last, [(start, end)]);
+        debug_assert!(
+            self.0[first.saturating_sub(1)..]
+                .iter()
+                .take(3)
+                .is_sorted_by(|a, b| !a.1.is_after(b.0))
+        );
     }
 
     /// The deleted range that holds `key`.

@@ -177,6 +177,7 @@ impl Store {
         if self.flushing.is_some() || self.has_incomplete_revision() {
             return None;
         }
+        debug_assert!(self.compact_revision <= self.revision && self.recent.is_consistent());
         let layer = FrozenLayer {
             changes: Arc::new(std::mem::take(&mut self.recent)),
             revision: self.revision,

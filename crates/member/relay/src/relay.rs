@@ -278,6 +278,9 @@ impl Relay {
     }
 
     fn check_liveness(&mut self) {
+        debug_assert!(
+            self.rooms.iter().all(|(name, room)| room.bound.as_ref() == self.bindings.get(name))
+        );
         for conn in self.rooms.values_mut().flat_map(Room::check_liveness).collect::<Vec<_>>() {
             let reason = "the member does not answer its peers".to_owned();
             self.out.close(conn, CloseCode::Slow, reason);

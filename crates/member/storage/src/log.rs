@@ -319,6 +319,7 @@ impl<D: Directory> Log<D> {
         written.map_err(|error| self.fail(error))?;
         self.tail = tail;
         self.record(batch);
+        debug_assert!(self.durable < self.tail.next() && self.tail.position() <= self.reserved);
         self.open_ahead();
         Ok(())
     }

@@ -125,6 +125,9 @@ impl Tail {
     }
 
     pub(crate) fn advance(&self, bytes: usize, previous: u32, indexes: Indexes) -> Self {
+        debug_assert!(
+            bytes.is_multiple_of(crate::format::ALIGNMENT) && indexes.first <= indexes.next
+        );
         Self {
             log_id: self.log_id,
             position: self.position + bytes as u64,

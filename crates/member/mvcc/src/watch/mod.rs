@@ -203,6 +203,7 @@ impl Watchers {
         self.queue.retain(|(to, _)| *to != session);
         let Some(ended) = self.sessions.remove(&session) else { return };
         self.count -= ended.watches.len();
+        debug_assert!(!self.sessions.is_empty() || self.count == 0);
         for (id, watch) in &ended.watches {
             self.synced.remove(&watch.range, (session, *id));
             self.behind.remove(&(session, *id));

@@ -199,6 +199,7 @@ impl Users {
             options: add.options,
         };
         self.users.insert(index, user);
+        debug_assert!(self.users.is_sorted_by_key(|user| &user.name));
         self.change_count += 1;
         Ok(AuthUserAddResponse::default().into())
     }
@@ -253,6 +254,7 @@ impl Users {
         }
         let Err(index) = self.role_index(name) else { return Err(Error::RoleAlreadyExist) };
         self.roles.insert(index, Role { name: name.to_owned(), key_permission: Vec::new() });
+        debug_assert!(self.roles.is_sorted_by_key(|role| &role.name));
         self.change_count += 1;
         Ok(AuthRoleAddResponse::default().into())
     }

@@ -118,6 +118,7 @@ impl Backlog {
 
     /// Drops the frames of a session that has ended.
     pub(crate) fn end(&mut self, origin: Origin, session: u64) {
+        debug_assert!(self.waiting.values().all(|queue| !queue.is_empty()));
         let Origin::Link(link) = origin else { return };
         let Some(queue) = self.waiting.get_mut(&link) else { return };
         queue.retain(|(other, _)| *other != session);

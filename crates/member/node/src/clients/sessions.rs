@@ -59,6 +59,8 @@ impl Sessions {
     /// Ends the sessions of a link that has closed. Returns their numbers.
     pub(crate) fn end_link(&mut self, link: LinkId) -> Vec<u64> {
         self.backlog.end_link(link);
+        let linked = self.numbers.keys().filter(|(origin, _)| matches!(origin, Origin::Link(_)));
+        debug_assert_eq!(self.behind_links, linked.count());
         let ended: Vec<u64> = self.of_link(link).map(|(session, _)| session).collect();
         ended.iter().filter_map(|&session| self.end(Origin::Link(link), session)).collect()
     }

@@ -161,6 +161,7 @@ impl Admission {
     }
 
     pub(crate) fn record_append(&mut self, index: u64, bytes: usize, needs_space: bool) {
+        debug_assert!(self.uncommitted.back().is_none_or(|last| last.index < index));
         self.uncommitted.push_back(Uncommitted { index, bytes, needs_space });
         self.bytes += bytes;
         self.backlog.bytes += mvcc::footprint(bytes);
@@ -186,6 +187,8 @@ impl Admission {
             self.bytes -= first.bytes;
             self.put_bytes -= if first.needs_space { first.bytes } else { 0 };
         }
+        debug_assert!(self.put_bytes <= self.bytes);
+        debug_assert!(!self.uncommitted.is_empty() || self.bytes == 0);
     }
 
     /// Records that this member does not lead. It drops the forwarded writes: their senders propose
@@ -228,6 +231,7 @@ impl Admission {
     pub(crate) fn take_forwarded(&mut self, needs_space: bool) -> Option<Forwarded> {
         let first = self.forwarded[usize::from(needs_space)].pop_front()?;
         self.forwarded_bytes -= first.command.len();
+        debug_assert!(self.forwarded_bytes == 0 || !self.forwarded.iter().all(VecDeque::is_empty));
         Some(first)
     }
 }

@@ -90,6 +90,8 @@ impl RaftLog {
     }
 
     fn push(&mut self, entry: Entry) {
+        debug_assert_eq!(entry.index, self.last() + 1, "the log has a gap");
+        debug_assert!(self.term(self.last()).is_ok_and(|term| term <= entry.term));
         self.offsets.push_back(self.offsets[self.entries.len()] + entry.data.len() as u64);
         self.entries.push_back(entry);
     }
@@ -97,6 +99,7 @@ impl RaftLog {
     /// Appends entries. Existing entries from the first new index on are overwritten.
     pub(crate) fn append(&mut self, entries: &[Entry]) {
         let Some(first) = entries.first() else { return };
+        debug_assert!(first.index > self.state.hard_state.commit.min(self.last()));
         #[cfg(feature = "testing")]
         self.changed.set(self.changed.get().min(first.index));
         let kept = first.index.saturating_sub(self.anchor.index + 1) as usize;

@@ -240,6 +240,9 @@ impl Proposals {
 
     /// Drops the writes whose deadline has passed. Returns their callers.
     pub(crate) fn expire(&mut self, now: Time) -> Vec<Caller> {
+        let (all, bytes) = (|| self.waiting.values(), |write: &Proposal| write.command.len());
+        debug_assert_eq!(self.bytes, all().map(bytes).sum::<usize>());
+        debug_assert_eq!(self.recent_bytes, all().filter(|it| it.recent).map(bytes).sum::<usize>());
         let expired = self.waiting.iter().filter(|(_, proposal)| proposal.deadline <= now);
         let expired: Vec<u64> = expired.map(|(&sequence, _)| sequence).collect();
         expired.into_iter().filter_map(|sequence| self.take_caller(sequence)).collect()

@@ -195,12 +195,14 @@ impl Reads {
 
     /// Drops the reads for which `is_over` holds. Returns their callers.
     pub(crate) fn remove(&mut self, is_over: &dyn Fn(&Read) -> bool) -> Vec<Caller> {
-        let (mut removed, mut bytes) = (Vec::new(), 0);
+        let (mut removed, mut bytes, mut kept) = (Vec::new(), 0, (0, 0));
         let mut keep = |read: &Read| {
             let is_over = is_over(read);
             if is_over {
                 removed.push(read.caller);
                 bytes += read.bytes;
+            } else {
+                kept = (kept.0 + 1, kept.1 + read.bytes);
             }
             !is_over
         };
@@ -214,6 +216,8 @@ impl Reads {
         self.count -= removed.len();
         self.bytes -= bytes;
         self.forget_attempts();
+        debug_assert_eq!(kept, (self.count, self.bytes));
+        debug_assert!(self.confirmed.iter().is_sorted_by_key(|(index, _)| *index));
         removed
     }
 }

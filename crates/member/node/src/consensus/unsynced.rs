@@ -19,6 +19,7 @@ pub(crate) struct Unsynced {
 
 impl Unsynced {
     pub(crate) fn add(&mut self, batch: u64, bytes: usize) {
+        debug_assert!(self.batches.back().is_none_or(|(last, _)| *last <= batch));
         self.batches.push_back((batch, bytes));
         self.bytes += bytes;
     }
@@ -28,6 +29,7 @@ impl Unsynced {
         while let Some((_, bytes)) = self.batches.pop_front_if(|(number, _)| *number <= batch) {
             self.bytes -= bytes;
         }
+        debug_assert!(!self.batches.is_empty() || self.bytes == 0);
     }
 
     pub(crate) fn bytes(&self) -> usize {

@@ -135,6 +135,7 @@ impl Outbox {
 
     /// Closes the batch, if it holds anything.
     pub(crate) fn flush(&mut self) {
+        debug_assert!(self.durable < self.next);
         if self.records.is_empty() {
             return;
         }

@@ -449,6 +449,7 @@ impl Members {
     pub(crate) fn insert(&mut self, member: ClusterMember) {
         let index = self.list.partition_point(|other| other.id < member.id);
         self.list.insert(index, member);
+        debug_assert!(self.list.is_sorted_by(|a, b| a.id < b.id));
     }
 
     fn add(&mut self, rules: Rules, id: RaftId, add: &MemberAddRequest) -> Result<()> {

@@ -498,11 +498,11 @@ impl RaftNode {
     /// The log records for a `Ready`. There are none if only the commit index has changed.
     fn records(&mut self, ready: &raft::Ready, snapshot: Option<LogPosition>) -> Vec<Record> {
         let vote_changed = self.vote_changed(ready);
+        self.raw.mut_store().append(ready.entries());
         if let Some(hard_state) = ready.hs() {
             self.raw.mut_store().set_hard_state(hard_state);
             self.hard_state_dirty = true;
         }
-        self.raw.mut_store().append(ready.entries());
         self.limit_inflight();
         if !vote_changed && ready.entries().is_empty() && snapshot.is_none() {
             return Vec::new();
@@ -549,6 +549,7 @@ impl RaftNode {
 
     /// Notifies raft of durable batches, and releases the messages that waited for them.
     fn release(&mut self) {
+        debug_assert!(self.durable <= self.issued && self.readies.iter().is_sorted());
         let durable = self.durable;
         let mut confirmed = None;
         while let Some((_, number)) = self.readies.pop_front_if(|(batch, _)| *batch <= durable) {

@@ -314,6 +314,7 @@ impl Snapshots {
             None => outgoing.sent.push_back((from, 0)),
         }
         (outgoing.next, outgoing.last_index) = (next, last_index);
+        debug_assert!(outgoing.sent.len() <= WINDOW);
     }
 
     /// The index after which the log must be retained, for followers that have just received a
@@ -482,6 +483,7 @@ impl Snapshots {
             return Ok(None);
         }
         incoming.pieces.push_back(Bytes::copy_from_slice(piece.rows));
+        debug_assert!(incoming.pieces.len() <= 2 * WINDOW);
         (incoming.next, incoming.summary) = (piece.next, Some(summary));
         incoming.is_handed_over = false;
         incoming.joined.clear();
