@@ -103,3 +103,13 @@ scene('the terminal is etcdctl', async (stage) => {
   await alone.says('kvorum-terminal .log', /\$ get greeting --print-value-only\s*once more\n/);
   assert.equal(await alone.page.getByRole('heading', { level: 2 }).count(), 0);
 });
+
+scene('the terminal of a static site prints no invitation', async (stage) => {
+  const tab = await (await stage.browser(await stage.site())).open('/');
+  await tab.leader();
+  await tab.page.keyboard.press('`');
+  const line = tab.page.getByRole('textbox', { name: 'Command' });
+  await line.fill('member invite');
+  await line.press('Enter');
+  await tab.page.getByText(/does not lead to the cluster; select Invite/).waitFor();
+});

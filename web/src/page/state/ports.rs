@@ -17,6 +17,7 @@ use crate::browser::port::Port;
 use crate::browser::time;
 use crate::browser::worker::ToWorker;
 use crate::page::Page;
+use crate::page::rules::address::{Address, DEFAULT_CLUSTER};
 use crate::page::rules::route::Route;
 use crate::page::rules::source::Source;
 use crate::page::state::connection::{self, Connection, TIMEOUTS};
@@ -70,11 +71,15 @@ impl Ports {
             let runs = untrack(|| self.page.roster.lifecycle(&name))
                 .is_some_and(|state| state.is_serving());
             ports.update_value(|ports| drop(ports.insert(session, port.clone())));
+            let stopped =
+                || (!runs).then(|| Error::Unavailable(format!("member {name} does not run")));
+            if let ClientMessage::Request(call) = &message
+                && let Some(error) = self.refusal(&call.request).or_else(stopped)
+            {
+                let answer = Answer { id: call.id, result: Err(error) };
+                return port.send(&ServerMessage::Response(answer).encode_to_vec());
+            }
             match message {
-                ClientMessage::Request(Call { id, .. }) if !runs => {
-                    let result = Err(Error::Unavailable(format!("member {name} does not run")));
-                    port.send(&ServerMessage::Response(Answer { id, result }).encode_to_vec());
-                }
                 ClientMessage::Request(Call { request: Request::Range(ref range), .. })
                     if range.serializable =>
                 {
@@ -120,6 +125,20 @@ impl Ports {
         result
     }
 
+    /// Why a client may not send this request. The link of `member invite` has only the page's host.
+    fn refusal(self, request: &Request) -> Option<Error> {
+        let invites = matches!(request, Request::MemberAdd(add) if add.invitation.is_some());
+        let is_at_host =
+            |address: Address| address.hub.is_none() && address.cluster == DEFAULT_CLUSTER;
+        let text =
+            "kvorum: this host's address does not lead to the cluster; select Invite instead";
+        match self.page.source {
+            Source::Branch => branch::refusal(request),
+            Source::Hub | Source::Server if is_at_host(self.page.address()) => None,
+            _ => invites.then(|| Error::Invalid(text.into())),
+        }
+    }
+
     /// Decodes a client's message. One without a login of its own gets the page's. After a logout,
     /// a client can only end its session.
     fn decode_as_user(self, body: &[u8]) -> Option<ClientMessage> {
@@ -141,8 +160,7 @@ impl Ports {
                 let reply = move |result| {
                     port.send(&ServerMessage::Response(Answer { id, result }).encode_to_vec());
                 };
-                match branch::refusal(&call.request).filter(|_| self.page.source == Source::Branch)
-                {
+                match self.refusal(&call.request) {
                     Some(error) => reply(Err(error)),
                     None => {
                         let Call { credentials, request, .. } = call;
