@@ -31,6 +31,10 @@ const STUCK_REFUSALS: usize = 30;
 const THIN_BYTES: u64 = 20 * MB;
 const SMALL_VALUE_BYTES: u64 = 100_000;
 
+/// How long a client retries a deletion. It waits for the purge after the last one, which takes
+/// very small steps on a full disk.
+const DELETION_MS: u64 = 60_000;
+
 const REWRITES: u64 = 150;
 
 /// Runs the simulation of a seed. The trace records the kinds of lines in `show`.
@@ -134,7 +138,12 @@ impl Run {
     fn delete_before(&mut self, range_end: Bytes) -> Result<(), String> {
         self.stored = self.stored.split_off(&range_end);
         let delete = DeleteRangeRequest { key: "k".into(), range_end, prev_kv: false };
-        let revision = match self.ask(delete.into())? {
+        let until = self.cluster.now() + DELETION_MS;
+        let mut answer = Err(Error::Timeout);
+        while answer == Err(Error::Timeout) && self.cluster.now() < until {
+            answer = self.ask(delete.clone().into())?;
+        }
+        let revision = match answer {
             Ok(Response::DeleteRange(deleted)) => deleted.header.revision,
             other => return Err(format!("a deletion fails: {other:?}")),
         };
