@@ -167,6 +167,21 @@ fn guests_get_a_large_entry_by_turns() {
 }
 
 #[test]
+fn only_the_leader_keeps_greeting_a_guest_that_waits() {
+    let Fixture { mut cluster, .. } = Fixture::new(1, 3, StorageLimits::NATIVE);
+    ["2", "3"].into_iter().for_each(|server| cluster.crash(server, Crash::Lose));
+    cluster.run_until(cluster.now() + 5000);
+    cluster.start("10").expect("start the node");
+    cluster.run_until(cluster.now() + 5000);
+    cluster.flights = Some(Vec::new());
+    cluster.run_until(cluster.now() + 10_000);
+    let frames = cluster.flights.take().expect("they were recorded").len();
+    assert!((1..10).contains(&frames), "{frames} frames");
+    cluster.start("2").expect("start the node");
+    assert!(cluster.run_to(cluster.now() + 10_000, |cluster| cluster.raft_id("10").is_some()));
+}
+
+#[test]
 fn the_quota_of_a_guest_raises_no_alarm() {
     let mut fixture = Fixture::joined(StorageLimits { quota_bytes: 5000, ..StorageLimits::NATIVE });
     assert!(!fixture.succeeds("10", &put_of(6000)));

@@ -95,6 +95,8 @@ pub(crate) struct Handshake {
     pub(crate) hello_sent_at: Time,
     /// The number of retries since the peer's last hello.
     pub(crate) retries: u32,
+    /// Whether the peer has an invitation, and repeats its hellos until it is admitted.
+    pub(crate) awaits_admission: bool,
 }
 
 impl Handshake {
@@ -546,6 +548,7 @@ impl Peers {
             joins_fragments: false,
             hello_sent_at: Time::default(),
             retries: 0,
+            awaits_admission: false,
         };
         peer.handshakes.insert(path, handshake);
         true

@@ -203,8 +203,12 @@ impl Handshaker<'_> {
     pub(crate) fn retry(&mut self) -> Vec<Action> {
         let backoff =
             |handshake: &Handshake| RETRY_MS << handshake.retries.min(RETRY_BACKOFF_STEPS);
-        let is_due =
-            |handshake: &Handshake| handshake.hello_sent_at + backoff(handshake) <= self.now;
+        // Only the leader admits. Each hello to a newcomer gets an answer, which ends the backoff,
+        // so the retries of all members to a whole class would flood the relay.
+        let is_due = |handshake: &Handshake| {
+            handshake.hello_sent_at + backoff(handshake) <= self.now
+                && (self.leads || !handshake.awaits_admission)
+        };
         let mut due = Vec::new();
         for (name, peer) in &self.peers.by_name {
             let active = peer.active.as_ref().filter(|p| p.accepts_us).map(|p| p.boot);

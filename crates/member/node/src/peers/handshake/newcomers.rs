@@ -86,8 +86,9 @@ impl Handshaker<'_> {
         added: Option<RaftId>,
     ) -> Option<Action> {
         let MemberIdentity { name, incarnation, boot, .. } = &hello.me;
-        let (cluster, _) = self.identity.formed().filter(|_| self.leads)?;
         let path = (*boot, link);
+        self.peers.handshake(name, path)?.awaits_admission = true;
+        let (cluster, _) = self.identity.formed().filter(|_| self.leads)?;
         let Handshake { challenge, .. } = *self.peers.by_name.get(name)?.handshakes.get(&path)?;
         if hello.answer.is_none_or(|answer| answer.challenge != challenge) {
             return self.send_hello(name, path);
