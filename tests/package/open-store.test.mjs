@@ -116,6 +116,28 @@ test('a loop over list() can rewrite more than the history holds', () =>
     });
   }));
 
+test('a page that nobody continues holds the history only for a few writes', () =>
+  using(openStore, 'pager', {}, async (etcd) => {
+    await etcd.put('a', '');
+    const { revision } = await etcd.put('b', '');
+    await etcd.get('', { prefix: true, limit: 1, revision });
+    await rewrite(etcd, 40);
+    await until('a compaction', () => isCompacted(etcd, revision));
+  }));
+
+test('a list() survives writes in the last quarter of the quota', () =>
+  using(
+    openStore,
+    'tight',
+    { quotaBytes: 12e6, history: 2, compactWhenFull: false },
+    async (etcd) => {
+      for (let count = 10; count < 105; count += 1) await etcd.put(`k${count}`, LARGE);
+      let count = 0;
+      for await (const { key } of etcd.list('k')) await etcd.put(`seen/${key}`, `${(count += 1)}`);
+      assert.equal(count, 95);
+    },
+  ));
+
 test('with users, a list() outlasts large writes, and frees the history when it is left', async () => {
   await using(openStore, 'users', {}, enableUsers);
   await using(openStore, 'users', { user: 'root', password: 'secret' }, async (etcd) => {

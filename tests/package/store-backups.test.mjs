@@ -49,14 +49,17 @@ test('a restore takes a whole backup, and only into a new directory', async () =
   });
   const flipped = Buffer.from(backup);
   flipped[flipped.indexOf('a value')] ^= 1;
-  for (const name of ['failed', 'retried'])
-    for (const bad of [backup.subarray(0, -32), flipped])
-      await assert.rejects(restoreStore({ dir: dirOf(name), backup: bad }), /backup is refused/);
-  assert.deepEqual(await using('failed', keysOf), []);
+  for (const bad of [backup.subarray(0, -32), flipped])
+    await assert.rejects(restoreStore({ dir: dirOf('retried'), backup: bad }), /backup is refused/);
+  await assert.rejects(using('retried', keysOf), /restore into .* has not finished/);
   await restoreStore({ dir: dirOf('retried'), backup: new Blob([backup]) });
   await using('retried', (etcd) => etcd.put('later', ''));
   for (const dir of [dirOf('retried'), project.dir])
     await assert.rejects(restoreStore({ dir, backup }), { code: Code.AlreadyExists });
+  let isCanceled = false;
+  const stream = new ReadableStream({ cancel: () => (isCanceled = true) });
+  await assert.rejects(restoreStore({ dir: project.dir, backup: stream }), /not empty/);
+  assert.ok(isCanceled);
   assert.equal((await using('retried', keysOf)).length, 2);
   await assert.rejects(restoreStore({ dir: dirOf('none'), backup: 'a.db' }), TypeError);
 });

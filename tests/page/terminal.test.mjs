@@ -4,6 +4,8 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
+import { need } from '../lib/env.mjs';
+import { FileServer } from '../lib/files.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 
@@ -105,7 +107,8 @@ scene('the terminal is etcdctl', async (stage) => {
 });
 
 scene('the terminal of a static site prints no invitation', async (stage) => {
-  const tab = await (await stage.browser(await stage.site())).open('/');
+  const site = stage.ends(await FileServer.start(need('KVORUM_SITE')));
+  const tab = await (await stage.browser(site)).open('/');
   await tab.leader();
   await tab.page.keyboard.press('`');
   const line = tab.page.getByRole('textbox', { name: 'Command' });

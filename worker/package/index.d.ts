@@ -943,8 +943,8 @@ export interface RestoreStoreOptions
 }
 
 /**
- * Restores a backup into a new directory, for `openStore`. If that fails, the directory has none of
- * the data, and you can try again.
+ * Restores a backup into a new directory, for `openStore`. If that fails or is cut off, the
+ * directory does not open, and you can try again.
  */
 export function restoreStore(options: RestoreStoreOptions): Promise<void>;
 

@@ -113,7 +113,7 @@ export async function share(
 
 /** Runs browser/restore.js. @type {import('../host/open-store.js').Platform['restore']} */
 export async function restore(order, backup, script) {
-  // The browser keeps a large Blob on its disk.
+  // A backup needs random access. The browser decides whether a Blob is in memory or on its disk.
   const blob = backup instanceof Blob ? backup : await new Response(backup).blob();
   const [thread, message] = [new Thread(script), { type: 'restore', ...order, blob }];
   const { code, reason } = await new Promise((resolve) => {

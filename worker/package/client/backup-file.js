@@ -10,7 +10,10 @@ export function checkBackup(file) {
   const isFile =
     [ReadableStream, Blob, ArrayBuffer].some((kind) => file instanceof kind) ||
     ArrayBuffer.isView(file);
-  if (!isFile) throw new TypeError(`a backup is a stream, a Blob or bytes, and not ${shown(file)}`);
+  if (!isFile)
+    throw new TypeError(
+      `a backup is a stream, a Blob or bytes, and not ${shown(file)}; Readable.toWeb converts a stream of Node`,
+    );
 }
 
 /**

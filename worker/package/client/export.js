@@ -4,10 +4,10 @@ import { toBase64, toBytes } from './bytes.js';
 
 /** @typedef {{ write(bytes: Uint8Array): unknown, finish(): Uint8Array | Promise<ArrayBuffer> }} Sha256 */
 
-/** @param {import('./client.js').Client} etcd @param {string} name @param {Sha256} hash */
-export async function exportOf(etcd, name, hash) {
+/** @param {import('./client.js').Client} etcd @param {string} name @param {Sha256} hash @param {number} [pageSize] */
+export async function exportOf(etcd, name, hash, pageSize) {
   const { header } = await etcd.call('kv/range', { key: 'AA==', count_only: true });
-  const listing = etcd.list('', { bytes: true });
+  const listing = etcd.list('', { bytes: true, pageSize });
   const pairs = listing[Symbol.asyncIterator]();
   // The first page fixes the revision, and holds it against compactions.
   const first = await pairs.next();
@@ -34,7 +34,8 @@ export async function* prepend(first, rest) {
  * @returns {ReadableStream<Uint8Array>}
  */
 export function streamOf(pieces, source = pieces) {
-  return new ReadableStream({
+  /** @type {UnderlyingByteSource} */
+  const bytes = {
     type: 'bytes',
     async pull(stream) {
       let next = await pieces.next();
@@ -44,7 +45,14 @@ export function streamOf(pieces, source = pieces) {
       return stream.byobRequest?.respond(0);
     },
     cancel: async () => void (await source.return(undefined)),
-  });
+  };
+  try {
+    return new ReadableStream(bytes);
+  } catch {
+    // Older versions of Safari have no byte streams.
+    const plain = /** @type {any} */ ({ ...bytes, type: undefined });
+    return new ReadableStream(plain, { highWaterMark: 0 });
+  }
 }
 
 /**

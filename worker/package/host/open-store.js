@@ -10,6 +10,7 @@ import { historyOf } from './history.js';
 import { NAME, opener } from './open.js';
 import { notNew } from './restore.js';
 import { snapshot } from './snapshot.js';
+import { RESTORING } from './unused-directory.js';
 
 /**
  * @typedef {object} Platform see also host/open.js
@@ -17,6 +18,7 @@ import { snapshot } from './snapshot.js';
  * @property {Platform['module']} sidecarModule
  * @property {(dir: string) => Promise<string[]>} names
  * @property {(dir: string, name: string) => Promise<unknown>} mark
+ * @property {(dir: string, name: string) => Promise<unknown>} remove
  * @property {(order: import('./restore.js').Order, backup: any, thread?: string | URL) => Promise<void>} restore
  */
 
@@ -39,6 +41,8 @@ const STORE = { sleeps: true, smallFiles: true };
 const [MEMBER, ONE_MEMBER] = ['1', 'members-1'];
 /** The field `SnapshotResponse.blob`. */
 const BLOB = 3;
+/** The size of a page is unknown before it is read, so this bounds the memory of an export. */
+const EXPORT_PAGE_KEYS = 8;
 
 /** The function `openStore` of a platform. @param {Platform} platform */
 export const storeOpener = (platform) =>
@@ -67,7 +71,8 @@ export const storeOpener = (platform) =>
         );
         return streamOf(prepend(await pieces.next(), pieces), pieces);
       },
-      export: async () => exportOf(etcd, NAME, new (await loadSidecar()).Checksum()),
+      export: async () =>
+        exportOf(etcd, NAME, new (await loadSidecar()).Checksum(), EXPORT_PAGE_KEYS),
     });
     return opener({ ...platform, limits, methods })({ ...others, members: 1 });
   };
@@ -77,21 +82,12 @@ export const storeRestorer = (platform) =>
   /** @param {import('../index.js').RestoreStoreOptions} options */
   async function restoreStore(options) {
     checkOptions('restoreStore', options, ['dir', 'backup', 'wasm', 'sidecarWasm', 'thread']);
-    const { dir, backup, wasm, sidecarWasm, thread } = options;
+    const { dir, backup } = options;
     checkDir('restoreStore', dir);
     checkBackup(backup);
-    const order = {
-      dir: `${dir}/${MEMBER}`,
-      options: { ...STORE, cluster: NAME, member: MEMBER, members: [MEMBER] },
-      module: await platform.module(wasm),
-      sidecar: await platform.sidecarModule(sidecarWasm),
-    };
-    // A restore that has failed leaves these names.
-    const isOurs = (/** @type {string} */ name) =>
-      [MEMBER, `${MEMBER}.lock`, ONE_MEMBER].includes(name);
-    if (!(await platform.names(dir)).every(isOurs)) throw notNew(dir);
-    await platform.mark(dir, ONE_MEMBER);
-    await platform.restore(order, backup, thread).catch((error) => {
+    await restore(platform, options).catch((error) => {
+      // A backup that is not read to its end holds the history of its store.
+      if (backup instanceof ReadableStream) backup.cancel().catch(() => {});
       if (error instanceof EtcdError) throw error;
       throw new EtcdError(
         Code.FailedPrecondition,
@@ -99,6 +95,28 @@ export const storeRestorer = (platform) =>
       );
     });
   };
+
+/** @param {Platform} platform @param {import('../index.js').RestoreStoreOptions} options */
+async function restore(platform, { dir, backup, wasm, sidecarWasm, thread }) {
+  const names = (await platform.names(dir)).filter((name) => name !== 'lost+found');
+  const isUnfinished = names.includes(RESTORING) && !names.includes(ONE_MEMBER);
+  if (names.length > 0 && !isUnfinished) throw notNew(dir);
+  await platform.mark(dir, RESTORING);
+  const order = {
+    dir: `${dir}/${MEMBER}`,
+    options: { ...STORE, cluster: NAME, member: MEMBER, members: [MEMBER] },
+    module: await platform.module(wasm),
+    sidecar: await platform.sidecarModule(sidecarWasm),
+  };
+  const failure = await platform.restore(order, backup, thread).catch((error) => {
+    if (error?.code !== Code.AlreadyExists) throw error;
+    // An earlier restore was complete but for the marks.
+    return notNew(dir);
+  });
+  await platform.mark(dir, ONE_MEMBER);
+  await platform.remove(dir, RESTORING);
+  if (failure) throw failure;
+}
 
 /** @param {string} method @param {unknown} dir */
 function checkDir(method, dir) {

@@ -1,5 +1,5 @@
 // Restores a backup into the directory of a store's member. The log is begun last, and a start
-// removes a store file that no log names. So a restore that is cut off leaves an empty store.
+// removes a store file that no log names. So a restore that is cut off can be repeated.
 
 import { backupReader } from '../client/backup-file.js';
 import { Code, EtcdError } from '../client/error.js';
@@ -18,10 +18,7 @@ import { instantiate } from '../generated/kvorum_worker.js';
 
 /** @param {string} dir */
 export const notNew = (dir) =>
-  new EtcdError(
-    Code.AlreadyExists,
-    `kvorum: ${dir} is in use already: restore into a new directory, or delete this one`,
-  );
+  new EtcdError(Code.AlreadyExists, `kvorum: ${dir} is not empty: restore into a new directory`);
 
 /**
  * @param {{ remove(name: string): void, names(): string[], close(): unknown }} files are closed at the end

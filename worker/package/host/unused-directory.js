@@ -1,6 +1,8 @@
 // `open({ dir })` keeps each member in a folder of `dir`, and notes their number in a file
 // `members-N`. A directory without that file must not have data that a new cluster would ignore.
 
+/** The file by which `restoreStore` keeps a directory from opening as an empty store. */
+export const RESTORING = 'restoring';
 /** The files of `kvorum server`, of a restore, and of etcd. */
 const OF_A_SERVER = /^((log|store)-\d{8}|owns-member|member)$/;
 const MEMBER_FOLDER = /^[1-9]$/;
@@ -13,6 +15,11 @@ const MEMBER_FOLDER = /^[1-9]$/;
  * @param {number} count
  */
 export function checkUnused(dir, names, count) {
+  if (names.includes(RESTORING)) {
+    throw new Error(
+      `the restore into ${dir} has not finished: wait for it, repeat it, or delete the directory`,
+    );
+  }
   const found = names.find((name) => OF_A_SERVER.test(name));
   if (found) {
     throw new Error(

@@ -135,13 +135,15 @@ fn scheduled_compactions_leave_the_history_that_the_host_keeps() {
 #[test]
 fn a_listing_holds_history_until_it_ends_or_is_idle() {
     let bytes = Retention { bytes: 5000, ..<_>::default() };
-    for retention in [bytes, Retention { revisions: 5, ..<_>::default() }] {
+    let age = Retention { ms: 1000, ..<_>::default() };
+    for retention in [bytes, age, Retention { revisions: 5, ..<_>::default() }] {
         for is_finished in [true, false] {
             let mut store = Store::new(Settings { sleeps: Some(retention), ..<_>::default() });
             store.restart(Crash::Lose, 0);
             store.put("a").and_then(|_| store.put("b")).unwrap();
             let read_after_writes = |store: &mut Store, key: &'static str, revision| {
                 (0..if revision > 0 { 30 } else { 0 }).for_each(|_| drop(store.put("a")));
+                store.pass(3000);
                 let range =
                     RangeRequest { key: key.into(), range_end: "c".into(), ..<_>::default() };
                 store.ask(RangeRequest { revision, limit: 1, ..range }.into()).err()

@@ -133,7 +133,7 @@ impl Schedule {
         let (revision, at) = self.mark;
         let revision = if is_full { revision.min(limit) } else { revision };
         (retention.ms > 0 && revision > oldest && revision <= limit)
-            .then(|| (at.saturating_add(retention.ms), revision))
+            .then(|| (at.saturating_add(retention.ms).max(retained.held_until(revision)), revision))
     }
 
     /// The time of the next deadline or compaction; `u64::MAX` if there is none.

@@ -54,9 +54,11 @@ pub(super) fn admit(
         _ => return Ok(()),
     };
     if let Some(max) = on_disk.filter(|max| count > *max) {
+        let compacts_itself = local.sleeps.is_some_and(|retention| retention.yields_to_quota);
+        let step = if compacts_itself { "wait a second" } else { "compact with --physical" };
         return Err(Error::Invalid(format!(
             "kvorum: a member's disk has no space to delete more than {max} keys before the \
-             next compaction; delete a smaller range, compact with --physical, and repeat"
+             next compaction; delete a smaller range, {step}, and repeat"
         )));
     }
     if let Some(max) = in_memory.filter(|max| count > *max) {

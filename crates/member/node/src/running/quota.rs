@@ -47,6 +47,15 @@ fn has_room(local: &Local, state: &Replicated) -> bool {
     state.store.bytes() + wanted.clamp(WRITE_OVERHEAD_BYTES, ROOM_BYTES) <= quota
 }
 
+/// Whether the largest request still fits, or a quarter of a smaller quota is free.
+pub(super) fn fits_any_write(local: &Local, state: &Replicated, space: &Space) -> bool {
+    let limits = local.config.limits;
+    let margin = (limits.quota_bytes / 4).min(limits.requests.bytes as u64);
+    state.store.bytes() + margin <= limits.quota_bytes
+        && !state.alarms.has(AlarmType::NoSpace)
+        && !space.is_short()
+}
+
 fn yields(local: &Local) -> bool {
     local.sleeps.is_some_and(|retention| retention.yields_to_quota)
 }

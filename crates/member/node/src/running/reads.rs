@@ -128,8 +128,8 @@ impl Reader<'_> {
                 (PagedRead::Range(cursor), Response::Range(page))
                     if self.local.sleeps.is_some() =>
                 {
-                    let now = self.local.now();
-                    self.local.retained.note_page(cursor.request(), &page, now);
+                    let now = self.local.clock.wall();
+                    self.local.retained.note_page(cursor.request(), &page, &self.state.store, now);
                     self.answer(caller, Ok(Response::Range(page)));
                 }
                 (PagedRead::Check(_, request), _) if is_leader_request(&request) => {

@@ -11,7 +11,7 @@ use super::{Running, deletions, quota};
 use crate::consensus::admission::Admit;
 use crate::consensus::command::Command;
 use crate::local::Local;
-use crate::maintenance::holds::{awaits_archive, is_tight};
+use crate::maintenance::holds::awaits_archive;
 use crate::maintenance::jobs::Next;
 use crate::maintenance::schedule::{Retention, Upkeep};
 use crate::state::replicated::Replicated;
@@ -44,9 +44,9 @@ impl Running {
             self.propose_due(local, LeaseRevokeRequest { id }.into());
         }
         // A member that yields to its quota overrides listings only when it is full.
-        let has_room = retention.yields_to_quota || !is_tight(local, state, &self.space);
-        let time = local.now();
-        local.retained.update(retention, store, has_room, time);
+        let has_room =
+            retention.yields_to_quota || quota::fits_any_write(local, state, &self.space);
+        local.retained.update(retention, store, has_room, now);
         let due = schedule.compaction(local, state).filter(|(at, _)| *at <= now);
         let compaction = due
             .map(|(_, revision)| CompactionRequest { revision, physical: false }.into())
