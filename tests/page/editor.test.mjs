@@ -5,9 +5,10 @@ import { once } from 'node:events';
 import { createServer, request } from 'node:http';
 import { connect } from 'node:net';
 
+import { ctl } from '../lib/etcdctl.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
-import { button, inSight, press, serverWithPage, shoot } from './lib/page.mjs';
+import { ANSWER, button, inSight, press, serverWithPage, shoot } from './lib/page.mjs';
 
 async function fill(etcdctl) {
   for (const value of ['1', '2', '3', '4']) await etcdctl.run('put', 'a', value);
@@ -63,6 +64,31 @@ scene('no key and no edit is lost unasked', async (stage) => {
   await page.fill('#many-prefix', 'b');
   await button(tab, 'Delete 2 keys').waitFor({ state: 'detached' });
   assert.equal(await etcdctl.value('a'), '5');
+  assert.equal(await page.locator('.same').getByRole('button', { name: /^Run/ }).count(), 0);
+
+  // The second click of a double click may land on any button.
+  await button(tab, 'Delete').dispatchEvent('click', { detail: 2 });
+  await page.fill('#value', '6');
+  await button(tab, 'Put').dblclick();
+  await tab.says('[data-field=put-answer]', /answered/);
+  await tab.says('[data-field=facts]', /Version\s*6/);
+});
+
+scene("a guest's form asks before it replaces a key of the server", async (stage) => {
+  const [server] = await stage.servers(['a']);
+  await server.etcdctl.run('put', 'bo', 'kept');
+  const link = await ctl(server, 'member', 'invite');
+  const tab = await (await stage.browser(server)).open(link.trim().replace('#', '?member=bo#'));
+  await tab.says('.newest li', /^bokept$/);
+  tab.page.once('dialog', (dialog) => dialog.dismiss());
+  await press(tab, 'Put it');
+  await tab.says(ANSWER, /kept the key/);
+  assert.equal(await server.etcdctl.value('bo'), 'kept');
+  tab.page.once('dialog', (dialog) => dialog.accept());
+  await press(tab, 'Put it');
+  await tab.says(ANSWER, /^Stored/);
+  await press(tab, 'Delete it');
+  await tab.says(ANSWER, /^Deleted/);
 });
 
 /** A reverse proxy that serves a server below `/etcd1/`, and can hold back what a socket receives. */
@@ -110,6 +136,7 @@ scene(
     proxy.release();
     await tab.putSays(/^Delete “a”: not done/);
     assert.equal(await server.etcdctl.value('a'), 'unseen');
+    await until('the new value', async () => (await tab.page.inputValue('#value')) === 'unseen');
     await tab.page.getByText('No key contains this').waitFor();
   },
 );

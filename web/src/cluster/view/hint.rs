@@ -22,7 +22,7 @@ const TRANSFERS_MAX: u32 = 20;
 #[component]
 pub(crate) fn NextStep(live: Live) -> impl IntoView {
     let (page, connection) = (page(), connection());
-    let (has_seen_failure, is_moving) = (StoredValue::new(false), RwSignal::new(false));
+    let (has_seen_failure, moving) = (StoredValue::new(false), RwSignal::new(String::new()));
     let hint = memo(move || {
         let (scene, visit) = (live.static_scene.read(), visit(page, has_seen_failure.get_value()));
         let (has_leader, is_locking) =
@@ -32,12 +32,12 @@ pub(crate) fn NextStep(live: Live) -> impl IntoView {
             return wait("Waiting for the other tab to hand the member over…");
         } else if !has_leader && (is_locking || page.relay.link.get() == Link::Opening) {
             return wait("Connecting…");
-        } else if is_moving.get() && !visit.in_other_tabs.is_empty() {
+        } else if visit.in_other_tabs.contains(&moving.read()) {
             return wait("The leader is moving to its own tab…");
         }
         let hint = hint::hint(&scene, &visit);
         if matches!(hint.1, Some(Action::BringBack(_))) && has_leader && !is_locking {
-            *has_seen_failure.write_value() |= !is_moving.get();
+            *has_seen_failure.write_value() |= moving.read().is_empty();
         }
         hint
     });
@@ -52,14 +52,14 @@ pub(crate) fn NextStep(live: Live) -> impl IntoView {
         None | Some(Action::Wait | Action::End) => {}
         Some(Action::OwnTab(name)) => {
             live.records_unseen.set_value(true);
-            is_moving.set(true);
+            moving.set(name.clone());
             // A browser that blocks the tab says so itself, and the button stays.
             let url = page.address().member_url(&name);
             let _ = window().open_with_url_and_target_and_features(&url, "_blank", "noopener");
             connection.spawn(async move {
                 return_leadership(page, Ports::new(page, connection), &name, has_seen_failure)
                     .await;
-                is_moving.try_set(false);
+                moving.try_set(String::new());
             });
         }
         Some(Action::Crash(name)) => page.crash(&name),

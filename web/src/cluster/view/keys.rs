@@ -2,10 +2,12 @@
 
 use api::kv::{DeleteRangeRequest, PutRequest, RangeRequest, RangeResponse, SortOrder, SortTarget};
 use api::session::{Request, Response};
-use api::{Code, Error};
+use api::{Bytes, Code, Error};
 use leptos::prelude::*;
 
 use crate::browser::time;
+use crate::cluster::rules::card::Location;
+use crate::keys::rules::link;
 use crate::page::Page;
 use crate::page::rules::section::Section;
 use crate::page::state::connection::{Connection, unexpected_response};
@@ -37,7 +39,7 @@ pub(crate) fn KeysAtHand() -> impl IntoView {
         [&*first_key, "value1", "", "linearizable", "", ""]
             .map(|text| RwSignal::new(text.to_owned()));
     let (has_failed, last_number) = (RwSignal::new(false), StoredValue::new(0_u64));
-    let queue = StoredValue::new(Vec::new());
+    let (queue, written) = (StoredValue::new(Vec::new()), StoredValue::new(Vec::new()));
     let send = move |request: Request| {
         let (number, member) = (last_number.get_value() + 1, member.get_untracked());
         last_number.set_value(number);
@@ -47,12 +49,14 @@ pub(crate) fn KeysAtHand() -> impl IntoView {
         connection.spawn(async move {
             let is_write = request.is_change();
             wait_for_turn(page, queue, number).await;
+            let consent = ask_before_replacing(page, &request, written).await;
             let known = untrack(|| page.roster.revision()).unwrap_or_default();
             // The page's usual route may lead to a member that has just been cut off.
             let has_faults = !page.experiments.faults.read_untracked().is_empty();
             let leader =
                 page.roster.own_leader().filter(|it| has_faults && !page.experiments.is_frozen(it));
             let result = match if member.is_empty() { leader } else { Some(member) } {
+                _ if let Err(why) = consent => Err(Error::Invalid(why)),
                 None => connection.request(&request).await.result,
                 Some(name) => Ports::new(page, connection).ask(&name, request).await,
             };
@@ -118,8 +122,42 @@ pub(crate) fn KeysAtHand() -> impl IntoView {
                 {outcome}{obstacle}<span class="failed">{earlier}</span>
             </p>
         </form>
-        <NewestKeys chosen=key/>
+        <NewestKeys/>
     }
+}
+
+/// In a cluster that reaches beyond this browser, asks before a write destroys a pair that is not
+/// among those `written` by this form. The error says why the request must not be sent.
+async fn ask_before_replacing(
+    page: Page,
+    request: &Request,
+    written: StoredValue<Vec<(Bytes, Bytes)>>,
+) -> Result<(), String> {
+    use Location::{Here, Nowhere, OtherTab};
+    let is_here =
+        |name: &String| matches!(page.roster.card(name).location, Here | OtherTab | Nowhere);
+    let is_private = || !page.roster.is_page_of_guest() && page.roster.names().iter().all(is_here);
+    let (key, verb) = match request {
+        _ if untrack(is_private) => return Ok(()),
+        Request::Put(put) => (put.key.clone(), "Replace"),
+        Request::DeleteRange(delete) => (delete.key.clone(), "Delete"),
+        _ => return Ok(()),
+    };
+    let read = page.connection.request(&RangeRequest { key, ..<_>::default() }.into()).await;
+    if let Response::Range(mut range) = read.result.map_err(|error| error.text().to_string())?
+        && let Some(pair) = range.kvs.pop().map(|kv| (kv.key, kv.value))
+        && written.try_with_value(|written| written.contains(&pair)) != Some(true)
+    {
+        let [key, value] = [pair.0, pair.1].map(|it| text::short(&bytes::head(&it).text));
+        let question = format!("“{key}” has the value “{value}”. {verb} it for everybody?");
+        if window().confirm_with_message(&question) != Ok(true) {
+            return Err("you have kept the key as it is".into());
+        }
+    }
+    if let Request::Put(put) = request {
+        written.try_update_value(|written| written.push((put.key.clone(), put.value.clone())));
+    }
+    Ok(())
 }
 
 /// Holds a request back while the members are about to have a leader, however slow the device is.
@@ -162,9 +200,9 @@ fn describe(page: Page, result: Result<Response, Error>, is_write: bool, known: 
     format!("{what}, says member {member} at revision {revision}.{}", age.unwrap_or_default())
 }
 
-/// The keys that were written last. A click on one sets `chosen`.
+/// The keys that were written last. Each is a link to the editor.
 #[component]
-fn NewestKeys(chosen: RwSignal<String>) -> impl IntoView {
+fn NewestKeys() -> impl IntoView {
     let (page, connection, sections) = (page(), connection(), sections());
     let newest = RwSignal::new(None::<RangeResponse>);
     connection.spawn(async move {
@@ -183,20 +221,14 @@ fn NewestKeys(chosen: RwSignal<String>) -> impl IntoView {
                 newest.try_set(range);
             }
             let pause = (PAUSE_FACTOR * (time::now_ms() - begun)).min(PAUSE_MAX_MS);
-            time::sleep(POLL_MS + pause as u32).await;
+            let has_many = newest.try_get_untracked().flatten().is_some_and(|range| range.more);
+            time::sleep(POLL_MS + if has_many { pause as u32 } else { 0 }).await;
         }
     });
     let rows = move || {
         let rows = newest.get()?.kvs.into_iter().map(|pair| {
             let (name, value) = (bytes::head(&pair.key).text, bytes::head(&pair.value).text);
-            // The form takes only text, and the escaped form of a key would name another one.
-            let choose = move |_| chosen.set(bytes::key_text(&pair.key).unwrap_or_default().into());
-            view! {
-                <li>
-                    <button type="button" class="plain" on:click=choose>{name}</button>
-                    <span>{value}</span>
-                </li>
-            }
+            view! { <li><a href=link::to(&pair.key, None)>{name}</a><span>{value}</span></li> }
         });
         Some(rows.collect_view())
     };

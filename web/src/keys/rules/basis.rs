@@ -36,10 +36,11 @@ impl Basis {
             return false;
         }
         let untouched = Draft::of(&self.seen).pair() == fields.pair();
+        let is_shown = kv.version > 0 && Draft::of(&kv).pair() == fields.pair();
         self.latest = kv;
-        // Count the change as seen if the user has no edits, or if the key was absent and is absent
-        // again. After a deletion the fields keep the old value, so that a put restores it.
-        if untouched || self.is_gone() && self.seen.version == 0 {
+        // Count the change as seen if the user has no other value, or if the key is absent again.
+        // After a deletion the fields keep the old value, so that a put restores it.
+        if untouched || is_shown || self.is_gone() && self.seen.version == 0 {
             self.seen = self.latest.clone();
         }
         untouched && !self.is_gone()
@@ -106,7 +107,7 @@ mod tests {
     }
 
     fn fields(value: &str) -> Draft {
-        Draft { key: "k".into(), value: value.into(), escapes: false }
+        Draft { key: "k".into(), value: value.into(), ..Draft::default() }
     }
 
     #[test]

@@ -33,6 +33,9 @@ pub fn diff(old: &[u8], new: &[u8]) -> Vec<Line> {
     {
         (old, new) = (a, b);
     }
+    if old.lines().eq(new.lines()) && old != new {
+        [old, new] = [old, new].map(|text| text.replace('\n', "↵\n"));
+    }
     let (old, new): (Vec<&str>, Vec<&str>) = (old.lines().collect(), new.lines().collect());
     let head = old.iter().zip(&new).take_while(|(a, b)| a == b).count();
     let (old_rest, new_rest) = (&old[head..], &new[head..]);
@@ -114,6 +117,7 @@ mod tests {
     #[test]
     fn only_differences_and_their_context_are_shown() {
         assert_eq!(drawn("one", "two"), "-one|+two");
+        assert_eq!(drawn("one", "one\n"), "-one|+one↵");
         assert_eq!(drawn("", "two"), "+two");
         assert_eq!(drawn("a\nb\nc\nd\ne", "a\nb\nc\nd\nx"), "2 equal| c| d|-e|+x");
         assert_eq!(drawn("a\nb\nc", "b\nx\nc"), "-a| b|+x| c");

@@ -15,6 +15,8 @@ pub struct Draft {
     pub value: String,
     /// Whether both fields contain escapes.
     pub escapes: bool,
+    /// Whether the lines of the value end with CRLF, which a field cannot hold.
+    pub crlf: bool,
 }
 
 /// A field of the form.
@@ -38,12 +40,15 @@ impl Draft {
     }
 
     fn text(key: &[u8], value: &[u8]) -> Option<Self> {
-        let (key, value) = (bytes::key_text(key)?.into(), bytes::value_text(value)?.into());
-        Some(Self { key, value, escapes: false })
+        let stored = str::from_utf8(value).ok()?;
+        let lines = stored.replace("\r\n", "\n");
+        let crlf = lines != stored && lines.replace('\n', "\r\n") == stored;
+        let value = bytes::value_text(if crlf { lines.as_bytes() } else { value })?.into();
+        Some(Self { key: bytes::key_text(key)?.into(), value, escapes: false, crlf })
     }
 
     fn escapes(key: &[u8], value: &[u8]) -> Self {
-        Self { key: bytes::escape(key), value: bytes::escape(value), escapes: true }
+        Self { key: bytes::escape(key), value: bytes::escape(value), escapes: true, crlf: false }
     }
 
     /// The bytes to put.
@@ -57,7 +62,7 @@ impl Draft {
 
     fn bytes(&self, field: Field, text: &str) -> Result<Bytes, DraftError> {
         if !self.escapes {
-            return Ok(Bytes::copy_from_slice(text.as_bytes()));
+            return Ok(text.replace('\n', if self.crlf { "\r\n" } else { "\n" }).into());
         }
         bytes::unescape(text).map(Bytes::from).map_err(|error| (field, error))
     }
@@ -85,7 +90,9 @@ mod tests {
 
     #[test]
     fn an_edited_value_round_trips() {
-        let pairs: [(&[u8], &[u8]); 6] = [
+        let pairs: [(&[u8], &[u8]); 8] = [
+            (b"crlf", b"a\r\nb\r\n"),
+            (b"mixed", b"a\r\nb\n"),
             (b"key1", b"value1"),
             (b"json", br#"{"path": "C:\\x\n"}"#),
             (b"bin", b"\x00\xff\xfe\x01binary"),
@@ -110,6 +117,7 @@ mod tests {
     #[test]
     fn text_is_edited_as_text_and_bytes_as_escapes() {
         assert_eq!(draft(b"json", br"a\x41").value, r"a\x41");
+        assert_eq!(draft(b"crlf", b"C:\\temp\r\n").value, "C:\\temp\n");
         let binary = draft(b"bin", b"\\\xff");
         assert_eq!((binary.value.as_str(), binary.escapes), (r"\\\xff", true));
         let (field, _) = binary.with_escapes(false).expect_err("the value is not text");
@@ -124,6 +132,7 @@ mod tests {
             key: key.into(),
             value: value.into(),
             escapes,
+            crlf: false,
         };
         assert_eq!(field(draft("a\\", "", true)), Some(Field::Key));
         assert_eq!(field(draft("a", "\\", true)), Some(Field::Value));

@@ -95,6 +95,11 @@ impl Deleted {
                     let text = if done { description } else { skipped };
                     Outcome::Done(text, answered)
                 }
+                Err(api::Error::LeaseNotFound) => {
+                    self.pairs.update(|pairs| pairs.retain(|pair| *pair != kv));
+                    let why = format!("{name} was not restored: its lease has ended.");
+                    Outcome::Failed { why, is_transient: false }
+                }
                 Err(error) => Outcome::of_write(&description, &error),
             };
             self.outcome.set(Some(outcome));

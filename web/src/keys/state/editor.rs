@@ -36,6 +36,7 @@ pub(crate) struct Editor {
     pub(crate) key: RwSignal<String>,
     pub(crate) value: RwSignal<String>,
     pub(crate) escapes: RwSignal<bool>,
+    crlf: RwSignal<bool>,
     /// What the fields held when they were last filled or put.
     saved: RwSignal<Draft>,
     /// The version of the key on which the fields are based; `None` until a key is opened or put.
@@ -62,6 +63,7 @@ impl Editor {
             key: RwSignal::default(),
             value: RwSignal::default(),
             escapes: RwSignal::default(),
+            crlf: RwSignal::default(),
             saved: RwSignal::default(),
             basis: RwSignal::default(),
             past: RwSignal::default(),
@@ -87,7 +89,8 @@ impl Editor {
     /// Whether the fields may be replaced. The user is asked if that would lose an edit.
     pub(crate) fn may_discard(self) -> bool {
         let key = text::short(&self.key.read_untracked());
-        let question = format!("Your edit of “{key}” is not stored. Discard it?");
+        let state = if self.is_busy() { "confirmed yet. Leave" } else { "stored. Discard" };
+        let question = format!("Your edit of “{key}” is not {state} it?");
         !untrack(|| self.is_edited()) || window().confirm_with_message(&question) == Ok(true)
     }
 
@@ -284,8 +287,7 @@ impl Editor {
         let fields = self.draft();
         let shows =
             self.basis.try_update(|basis| basis.as_mut()?.merge(kv.clone(), &fields).then_some(()));
-        // Leave the fields alone while a put is in flight: its answer decides what is shown.
-        if shows.flatten().is_some() && !self.is_busy() {
+        if shows.flatten().is_some() {
             self.fill(&kv);
         }
     }
@@ -300,7 +302,8 @@ impl Editor {
     }
 
     pub(crate) fn fields(self) -> Draft {
-        Draft { key: self.key.get(), value: self.value.get(), escapes: self.escapes.get() }
+        let crlf = self.crlf.get() && self.value.read().contains('\n');
+        Draft { key: self.key.get(), value: self.value.get(), escapes: self.escapes.get(), crlf }
     }
 
     fn fill(self, kv: &KeyValue) {
@@ -312,6 +315,7 @@ impl Editor {
         self.key.set(draft.key);
         self.value.set(draft.value);
         self.escapes.set(draft.escapes);
+        self.crlf.set(draft.crlf);
     }
 
     /// Clears the messages about the old content of the fields, unless a put is in flight.
@@ -340,6 +344,9 @@ impl Editor {
     /// Writes the key and value from the fields, unless another client has changed the key. Returns
     /// the invalid field as the error.
     pub(crate) fn put(self) -> Result<(), Field> {
+        if self.is_busy() {
+            return Ok(());
+        }
         self.clear_messages();
         let (key, value) = match self.draft().pair() {
             Ok(pair) => pair,

@@ -26,6 +26,8 @@ struct Line {
     values: Vec<RwSignal<String>>,
 }
 
+const RUNNING: &str = "Waiting for the answer…";
+
 fn read(lines: RwSignal<Vec<Line>>) -> Vec<Fields> {
     let values = |line: &Line| line.values.iter().map(|value| value.get()).collect();
     lines.with(|lines| lines.iter().map(values).collect())
@@ -38,6 +40,9 @@ pub(crate) fn Builder() -> impl IntoView {
     let text = RwSignal::new(Vec::<String>::new());
     let error = RwSignal::new(None::<String>);
     let run = move |_| {
+        if *text.read_untracked() == [RUNNING] {
+            return;
+        }
         text.set(Vec::new());
         error.set(None);
         let txn = untrack(|| builder::txn(&read(guards), &read(then), &read(otherwise)));
@@ -46,10 +51,14 @@ pub(crate) fn Builder() -> impl IntoView {
             Err(why) => return error.set(Some(why)),
         };
         connection.command.set(command::txn(&txn));
-        connection.call(&Request::Txn(txn), TIMEOUTS, move |answer| match answer.result {
-            Ok(Response::Txn(answer)) => drop(text.try_set(builder::describe(&answer))),
-            Ok(_) => {}
-            Err(why) => drop(error.try_set(Some(format!("Transaction: {}", why.text())))),
+        text.set(vec![RUNNING.into()]);
+        connection.call(&Request::Txn(txn), TIMEOUTS, move |answer| {
+            text.try_set(Vec::new());
+            match answer.result {
+                Ok(Response::Txn(answer)) => drop(text.try_set(builder::describe(&answer))),
+                Ok(_) => {}
+                Err(why) => drop(error.try_set(Some(format!("Transaction: {}", why.text())))),
+            }
         });
     };
     view! {

@@ -239,6 +239,7 @@ fn Feedback(pending: Signal<Option<PendingRequest>>) -> impl IntoView {
         <div class="outcome">
             <p id="put-hint" class="hint" hidden=move || !has_no_message()>
                 "Ctrl+Enter puts the key."
+                {move || editor.escapes.get().then_some(r" Type a backslash as \\.")}
             </p>
             <Waiting pending/>
             <p class="done" role="status" data-field="put-answer">{done}</p>

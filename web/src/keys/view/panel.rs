@@ -119,7 +119,7 @@ fn EquivalentCommand() -> impl IntoView {
     let connection = connection();
     let line = move || {
         let command = connection.command.get();
-        (!command.is_empty()).then(|| view! { <Command command/> })
+        (!command.is_empty()).then(|| view! { <Command command is_done=true/> })
     };
     view! { <ul class="commands same" aria-label="The same with etcdctl">{line}</ul> }
 }

@@ -125,16 +125,17 @@ impl Ports {
         result
     }
 
-    /// Why a client may not send this request. The link of `member invite` has only the page's host.
+    /// Why a client may not send this request. The link of `member invite` has only a host.
     fn refusal(self, request: &Request) -> Option<Error> {
         let invites = matches!(request, Request::MemberAdd(add) if add.invitation.is_some());
+        let is_at_root = location().pathname().is_ok_and(|path| path == "/");
         let is_at_host =
             |address: Address| address.hub.is_none() && address.cluster == DEFAULT_CLUSTER;
         let text =
             "kvorum: this host's address does not lead to the cluster; select Invite instead";
         match self.page.source {
             Source::Branch => branch::refusal(request),
-            Source::Hub | Source::Server if is_at_host(self.page.address()) => None,
+            Source::Hub | Source::Server if is_at_root && is_at_host(self.page.address()) => None,
             _ => invites.then(|| Error::Invalid(text.into())),
         }
     }

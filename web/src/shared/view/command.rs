@@ -28,9 +28,9 @@ pub(crate) fn is_reached_by_shells() -> bool {
 }
 
 /// A command without the word `etcdctl`, with a button that runs it here. Another button copies it,
-/// if etcdctl in a shell can reach this cluster.
+/// if etcdctl in a shell can reach this cluster. One that `is_done` is not offered to run again.
 #[component]
-pub(crate) fn Command(command: String) -> impl IntoView {
+pub(crate) fn Command(command: String, #[prop(optional)] is_done: bool) -> impl IntoView {
     let terminal = expect_context::<TerminalInput>();
     let endpoint = if is_reached_by_shells() { endpoint() } else { String::new() };
     let is_whole_line = PROGRAMS.iter().any(|program| command.starts_with(program));
@@ -45,7 +45,8 @@ pub(crate) fn Command(command: String) -> impl IntoView {
     view! {
         <li>
             <code>{words}</code>
-            <button type="button" class="copy" on:click=move |_| terminal.run(command.clone())>
+            <button type="button" class="copy" hidden=is_done
+                on:click=move |_| terminal.run(command.clone())>
                 "Run"
                 <span class="unseen">" " {name}</span>
             </button>

@@ -6,20 +6,18 @@ use web_sys::{Element, Event};
 
 use crate::browser::js;
 
-/// The buttons that can appear under the pointer, or get the focus, because of a click; and the one
-/// that makes an invitation each time.
-const ANSWERS: &str = ":is(dialog, .question, .conflict, .guess, .next-step, .deleted, .past, \
-                       .invite form) button, button.danger";
+/// All buttons but those that are meant to be pressed many times.
+const PRESSED_ONCE: &str = "button:not([aria-label^=Step], .at-hand *)";
 
-/// Keeps a double click, or a held key, from answering the question that it has raised.
+/// Keeps a double click, or a held key, from acting twice, or on the button that it has brought up.
 pub(crate) fn ignore_repeats() {
     let ignore = |event: Event| {
         let is_second_click = js::get(&event, "detail").as_f64().is_some_and(|count| count > 1.0);
         let is_held = js::get(&event, "repeat").is_truthy()
             && js::get_string(&event, "key").as_deref() == Some("Enter");
         let target = event.target().and_then(|target| target.dyn_into::<Element>().ok());
-        let is_answer = || target.is_some_and(|t| t.closest(ANSWERS).ok().flatten().is_some());
-        if (is_second_click || is_held) && is_answer() {
+        let is_once = || target.is_some_and(|t| t.closest(PRESSED_ONCE).ok().flatten().is_some());
+        if (is_second_click || is_held) && is_once() {
             event.prevent_default();
             event.stop_propagation();
         }
