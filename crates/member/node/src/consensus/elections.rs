@@ -75,9 +75,11 @@ impl Elections {
             *at = (now + self.pause_ms).max(*at);
         }
         let at = *self.campaign_at.get_or_insert_with(|| {
-            if raft.awaits_votes() {
-                // A leadership transfer has already made this member a candidate. Give that
-                // election time to finish.
+            if raft.awaits_transferee() {
+                // Members that are near each other would depose a distant one before they hear that
+                // it has won.
+                now + pause(800, 1000)
+            } else if raft.awaits_votes() {
                 now + pause(low, high)
             } else if raft.led_last() {
                 // The former leader campaigns first, and the others wait, because two candidates at

@@ -107,6 +107,8 @@ pub(crate) struct RaftNode {
     early_reads: Vec<Message>,
     /// A leader's request to campaign, which is repeated once the entry at this index is applied.
     deferred_transfer: Option<(u64, Message)>,
+    /// The term of the last election that a leadership transfer has started.
+    transfer_term: Option<u64>,
     /// Whether `--force-new-cluster` is in progress. raft then treats this member as the only
     /// voter, although the other members are not all removed yet.
     force_new_cluster: bool,
@@ -181,6 +183,7 @@ impl RaftNode {
             appended_since_tick: false,
             early_reads: Vec::new(),
             deferred_transfer: None,
+            transfer_term: None,
             force_new_cluster: false,
             applied,
         };
@@ -318,6 +321,11 @@ impl RaftNode {
         self.raw.raft.state == StateRole::Candidate
     }
 
+    /// Whether the target of a leadership transfer may be winning this term.
+    pub(crate) fn awaits_transferee(&self) -> bool {
+        self.transfer_term == Some(self.term()) && !self.has_committed_in_term()
+    }
+
     /// Whether this member probably led the current term, or is the only voter. The result is
     /// meaningless for a candidate, which has also voted for itself.
     pub(crate) fn led_last(&self) -> bool {
@@ -386,8 +394,14 @@ impl RaftNode {
             return Ok(());
         }
         if message.msg_type() == MessageType::MsgTimeoutNow {
+            self.transfer_term = message.term.checked_add(1);
             self.step_transfer(message);
             return Ok(());
+        }
+        if message.msg_type() == MessageType::MsgRequestVote
+            && message.context == raft::CAMPAIGN_TRANSFER
+        {
+            self.transfer_term = Some(message.term);
         }
         self.step_within_limits(message);
         self.reseed_timeout();
