@@ -173,9 +173,10 @@ fn only_the_leader_keeps_greeting_a_guest_that_waits() {
     cluster.run_until(cluster.now() + 5000);
     cluster.start("10").expect("start the node");
     cluster.run_until(cluster.now() + 5000);
-    cluster.flights = Some(Vec::new());
+    cluster.trace.show([sim::trace::Kind::Hello]);
+    cluster.trace.take();
     cluster.run_until(cluster.now() + 10_000);
-    let frames = cluster.flights.take().expect("they were recorded").len();
+    let frames = cluster.trace.take().len();
     assert!((1..10).contains(&frames), "{frames} frames");
     cluster.start("2").expect("start the node");
     assert!(cluster.run_to(cluster.now() + 10_000, |cluster| cluster.raft_id("10").is_some()));

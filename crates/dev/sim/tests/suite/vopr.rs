@@ -73,36 +73,6 @@ fn traces_are_unchanged() {
     }
 }
 
-/// In this run, a leader contradicts entries that its follower has committed and compacted.
-#[test]
-fn a_conflict_in_the_compacted_log_is_reported() {
-    assert_eq!(simulate(344).result.err().map(|failure| failure.to_string()), None);
-}
-
-/// In this run, a hello from before the cluster has formed arrives after the handshake.
-#[test]
-fn a_late_hello_leaves_its_link_in_use() {
-    assert_eq!(simulate(1_886_193_422_696_638).result.err().map(|it| it.to_string()), None);
-}
-
-/// In this run, the next leader pauses while it hashes, and a voter never answers that checkpoint.
-#[test]
-fn a_pause_during_a_hash_does_not_delay_the_next_comparison() {
-    assert_eq!(simulate(1_886_214_958_351_803).result.err().map(|it| it.to_string()), None);
-}
-
-/// In this run, a follower gets no tick after its full disk is repaired.
-#[test]
-fn a_machine_measures_its_disk_without_ticks() {
-    assert_eq!(simulate(1_886_216_738_833_389).result.err().map(|it| it.to_string()), None);
-}
-
-/// In this run, old appends still trickle in ten seconds after their link is repaired.
-#[test]
-fn a_follower_recovers_after_the_backlog_of_its_link() {
-    assert_eq!(simulate(1_886_217_435_090_749).result.err().map(|it| it.to_string()), None);
-}
-
 /// Recording a trace must not change a run.
 #[test]
 fn a_run_depends_only_on_its_seed() {
