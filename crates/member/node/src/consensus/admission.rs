@@ -212,6 +212,11 @@ impl Admission {
         (self.store_behind, self.backlog) = (store_behind, backlog);
     }
 
+    /// Lets the next command in although flushes lag, until [`Self::set_behind`] is called again.
+    pub(crate) fn pass_flush(&mut self) {
+        self.store_behind = false;
+    }
+
     /// Queues a forwarded write until it is proposed, or drops it if too many wait already.
     pub(crate) fn queue(&mut self, forwarded: Forwarded) {
         let bytes = self.forwarded_bytes + forwarded.command.len();

@@ -87,6 +87,9 @@ pub(crate) struct StoreScheduler {
     /// Whether a purge has freed pages of a file that cannot grow. The next flush refills the
     /// store's reserve from them.
     pub(crate) has_freed: bool,
+    /// The entry of a compaction in a full store, for which the next flush waits. Otherwise its
+    /// purge would follow only a further flush, whose tombstones may not fit.
+    pub(crate) compaction_index: u64,
     /// The number of purges that may run before the next flush, to keep up with the last one.
     pub(crate) purge_turns: usize,
     /// The size of the last copy when it was new, or 0.

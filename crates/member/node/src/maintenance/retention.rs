@@ -65,10 +65,13 @@ impl Retained {
         let before = request.key.strip_suffix(&[0]).unwrap_or_default();
         let keys = [fingerprint(before), fingerprint(&request.range_end)];
         let is_continued = |it: &Listing| it.revision == revision && keys.contains(&it.last_key);
-        let index = self.listings.iter().position(is_continued);
-        let continued = index.map(|index| self.listings.remove(index));
-        let is_promised =
-            request.revision < 0 || continued.is_some_and(|it| it.last_byte.is_none());
+        let has_promise = |it: &Listing| is_continued(it) && it.last_byte.is_none();
+        let is_promised = request.revision < 0 || self.listings.iter().any(has_promise);
+        // Listings at the same key cannot be told apart, so the stronger hold stays.
+        let weaker = self.listings.iter().position(|it| is_continued(it) && !has_promise(it));
+        if let Some(index) = weaker.or_else(|| self.listings.iter().position(is_continued)) {
+            self.listings.remove(index);
+        }
         let Some(last) = page.kvs.last().filter(|_| page.more) else { return };
         if self.listings.len() == LISTINGS_MAX {
             self.listings.remove(0);

@@ -152,6 +152,9 @@ impl Jobs<'_> {
             let smaller = self.space.is_stuck.then(|| self.freeze(Store::refreeze)).flatten();
             return smaller.or(Some((JobKind::Flush, job)));
         }
+        if self.state.applied < self.scheduler.compaction_index.min(self.raft.last_index()) {
+            return None;
+        }
         self.is_flush_due().then(|| self.freeze(Store::freeze)).flatten()
     }
 

@@ -51,6 +51,10 @@ impl Running {
         let compaction = due
             .map(|(_, revision)| CompactionRequest { revision, physical: false }.into())
             .or_else(|| quota::early_compaction(local, state, &self.space, wants_room));
+        if compaction.is_some() && self.space.store_low {
+            self.raft.admission().pass_flush();
+            self.scheduler.compaction_index = self.raft.last_index() + 1;
+        }
         for request in compaction.into_iter().chain(self.disarmament(local, state)) {
             self.propose_due(local, request);
         }

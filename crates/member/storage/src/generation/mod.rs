@@ -101,8 +101,15 @@ impl Generation {
     /// Reads the size of the file's reserve.
     fn find_reserve(&self) -> Result<(), redb::Error> {
         match self.database.begin_read()?.open_table(RESERVE) {
-            // A small reserve may have grown by rows of different sizes.
-            Ok(table) if self.reserve_bytes == SMALL_RESERVE_BYTES => {
+            // Full rows are not read, because each takes a megabyte of memory.
+            Ok(table)
+                if self.reserve_bytes != SMALL_RESERVE_BYTES
+                    && table.len()? * RESERVE_PAGE_BYTES == self.reserve_bytes =>
+            {
+                self.file_state.set_reserved(self.reserve_bytes);
+            }
+            // A reserve may have grown by rows of different sizes.
+            Ok(table) => {
                 let mut bytes = 0;
                 for number in 0..table.len()? {
                     let row = table.get(&[number as u8][..])?;
@@ -110,17 +117,6 @@ impl Generation {
                         row.map_or(0, |row| row.value().len() as u64 + RESERVE_PAGE_HEAD_BYTES);
                 }
                 self.file_state.set_reserved(bytes);
-            }
-            // Full rows are not read, because each takes a megabyte of memory.
-            Ok(table) if table.len()? * RESERVE_PAGE_BYTES == self.reserve_bytes => {
-                self.file_state.set_reserved(self.reserve_bytes);
-            }
-            Ok(table) => {
-                // Measure the stored rows, because an earlier run may have had another size
-                // setting.
-                let row = table.get(&[0][..])?.map_or(0, |row| row.value().len() as u64);
-                let page = row + RESERVE_PAGE_HEAD_BYTES;
-                self.file_state.set_reserved(page * table.len()?);
             }
             Err(TableError::TableDoesNotExist(_)) => {}
             Err(error) => return Err(error.into()),
@@ -160,6 +156,7 @@ impl Generation {
     pub(crate) fn allocate_reserve(
         &self,
         bytes: u64,
+        page_bytes: u64,
         leaves_as_much: bool,
     ) -> Result<(), FileError> {
         if self.reserved() >= bytes {
@@ -167,7 +164,7 @@ impl Generation {
         }
         let other = |error: redb::StorageError| to_file_error(&self.file_state, &error.to_string());
         let rows = |bytes: u64| {
-            let count = bytes.div_ceil(RESERVE_PAGE_BYTES).clamp(1, u64::from(u8::MAX));
+            let count = bytes.div_ceil(page_bytes).clamp(1, u64::from(u8::MAX));
             (count, vec![0; (bytes / count).saturating_sub(RESERVE_PAGE_HEAD_BYTES) as usize])
         };
         let change = self.change()?;

@@ -21,6 +21,7 @@ use crate::backing;
 use crate::directory::{Directory, name_of};
 use crate::file::{File, FileError, FileErrorKind};
 use crate::generation::{Generation, SMALL_RESERVE_BYTES};
+use crate::tables::RESERVE_PAGE_BYTES;
 
 /// The name of the file that reserves disk space.
 pub(crate) const RESERVE: &str = "reserve";
@@ -32,6 +33,10 @@ const FILE_BYTES_PER_ROW_BYTE: u64 = 3;
 /// The smallest reserve of a confined file, unless a quarter of the whole reserve is less. A small
 /// reserve may shrink with its file, for quotas of a few megabytes.
 const SMALLEST_BYTES: u64 = 4 * 1024 * 1024;
+
+/// The reserve of a sparse file, whose remaining keys may leave no large page free, is split into
+/// this many rows. One more tells it from a whole reserve.
+const SCATTERED_ROWS: u64 = 128;
 
 /// The usual size of a segment of a small log.
 const SEGMENT_BYTES: u64 = 1024 * 1024;
@@ -164,10 +169,10 @@ where
         let wanted = self.options.reserve_bytes;
         let Store { generation, summary, .. } = self.current()?;
         let (length, reserved) = (generation.length(), generation.reserved());
-        let needs_purge = summary.needs_purge();
+        let (needs_purge, is_sparse) = (summary.needs_purge(), summary.bytes < length / 3);
         if self.reserve.confined_at.is_none() && reserved < wanted {
             self.hold_space_for_log()?;
-            if !self.try_reserve(wanted, false)? {
+            if !self.try_reserve(wanted, RESERVE_PAGE_BYTES, false)? {
                 (self.reserve.confined_at, self.reserve.may_grow) = (Some(length), true);
             }
             self.empty_reserve_file()?;
@@ -179,8 +184,11 @@ where
         if is_confined && is_due {
             self.reserve.may_grow = false;
             self.hold_space_for_log()?;
-            for bytes in self.reserve_sizes() {
-                if self.try_reserve(bytes, true)? {
+            let smallest = self.reserve_sizes().last().filter(|_| is_sparse && reserved == 0);
+            let page = smallest.map(|bytes| bytes / SCATTERED_ROWS).filter(|page| *page >= 4096);
+            let sizes = self.reserve_sizes().map(|bytes| (bytes, RESERVE_PAGE_BYTES));
+            for (bytes, page) in sizes.chain(page.map(|page| ((SCATTERED_ROWS + 1) * page, page))) {
+                if self.try_reserve(bytes, page, true)? {
                     break;
                 }
             }
@@ -214,8 +222,8 @@ where
     }
 
     /// Returns whether the current generation had space for a reserve of this size.
-    fn try_reserve(&mut self, bytes: u64, leaves_as_much: bool) -> Outcome<bool> {
-        match self.current()?.generation.allocate_reserve(bytes, leaves_as_much) {
+    fn try_reserve(&mut self, bytes: u64, page: u64, leaves_as_much: bool) -> Outcome<bool> {
+        match self.current()?.generation.allocate_reserve(bytes, page, leaves_as_much) {
             Err(error) if error.kind == FileErrorKind::NoSpace => return Ok(false),
             allocated => allocated?,
         }
