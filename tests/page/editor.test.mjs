@@ -138,5 +138,16 @@ scene(
     assert.equal(await server.etcdctl.value('a'), 'unseen');
     await until('the new value', async () => (await tab.page.inputValue('#value')) === 'unseen');
     await tab.page.getByText('No key contains this').waitFor();
+
+    await tab.section('Data');
+    await tab.page.getByLabel('Into this cluster').check();
+    const file = { name: 'a.env', mimeType: 'text/plain', buffer: Buffer.from('a=file') };
+    await tab.page.getByLabel('File to import').setInputFiles(file);
+    await button(tab, 'Put these keys').waitFor();
+    proxy.hold();
+    for (const name of ['Put these keys', 'Cancel']) await press(tab, name);
+    proxy.release();
+    await tab.page.getByText('It was canceled. 0 of 1 keys').waitFor();
+    assert.equal(await server.etcdctl.value('a'), 'unseen');
   },
 );

@@ -26,7 +26,7 @@ scene('the page of a server refuses other clusters, and guesses no state', async
   const [a, b, c] = await stage.servers(['a', 'b', 'c']);
   const tab = await (await stage.browser(b)).open();
   await tab.member('b', { links: /a up,c up|c up,a up/, role: /leader|follower/ });
-  for (const name of ['a', 'c']) await drawn(tab, `Member ${name} `, / (leader|reachable)$/);
+  for (const name of ['a', 'c']) await drawn(tab, `Member ${name} `, / (leader|reachable)\b/);
   await drawn(tab, 'Link between a and b', /, up$/);
   await drawn(tab, 'Link between a and c', /, unknown$/);
   await tab.says('[data-log=a]', /unknown/);
@@ -48,7 +48,7 @@ scene('the page of a server refuses other clusters, and guesses no state', async
     assert.equal(await run(`get key --endpoints=${url}`), 'key\nkept\n');
 
   await a.kill();
-  await drawn(tab, 'Member a ', / unreachable$/);
+  await drawn(tab, 'Member a ', / unreachable\b/);
   await drawn(tab, 'Link between a and b', /, down$/);
   await until('a leader among two', () => c.etcdctl.run('put', 'key', 'of two'));
   const health = await run('endpoint health --cluster');

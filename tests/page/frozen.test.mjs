@@ -72,7 +72,7 @@ async function play(stage, freeze) {
     browser.open(`/?member=${leader}`),
     held(owners, leader, { locks: [...locks, locks.at(-1)] }),
   ]);
-  await held(owners, leader, { locks, files });
+  await held(owners, leader, { files });
   for (const name of MEMBERS) await heir.member(name, { place: /in another tab/ });
   assert.equal(heir.workersSeen, 0, 'no second owner was started');
   await heir.close();

@@ -50,6 +50,7 @@ pub(crate) fn KeysAtHand() -> impl IntoView {
             let is_write = request.is_change();
             wait_for_turn(page, queue, number).await;
             let consent = ask_before_replacing(page, &request, written).await;
+            queue.try_update_value(|queue| queue.retain(|waiting| *waiting != number));
             let known = untrack(|| page.roster.revision()).unwrap_or_default();
             // The page's usual route may lead to a member that has just been cut off.
             let has_faults = !page.experiments.faults.read_untracked().is_empty();
@@ -143,16 +144,19 @@ async fn ask_before_replacing(
         Request::DeleteRange(delete) => (delete.key.clone(), "Delete"),
         _ => return Ok(()),
     };
-    let read = page.connection.request(&RangeRequest { key, ..<_>::default() }.into()).await;
-    if let Response::Range(mut range) = read.result.map_err(|error| error.text().to_string())?
+    let read = RangeRequest { key, ..<_>::default() }.into();
+    // The key may change while the question is open.
+    while let Response::Range(mut range) =
+        page.connection.request(&read).await.result.map_err(|error| error.text().to_string())?
         && let Some(pair) = range.kvs.pop().map(|kv| (kv.key, kv.value))
         && written.try_with_value(|written| written.contains(&pair)) != Some(true)
     {
-        let [key, value] = [pair.0, pair.1].map(|it| text::short(&bytes::head(&it).text));
+        let [key, value] = [&pair.0, &pair.1].map(|it| text::short(&bytes::head(it).text));
         let question = format!("“{key}” has the value “{value}”. {verb} it for everybody?");
         if window().confirm_with_message(&question) != Ok(true) {
             return Err("you have kept the key as it is".into());
         }
+        written.try_update_value(|written| written.push(pair));
     }
     if let Request::Put(put) = request {
         written.try_update_value(|written| written.push((put.key.clone(), put.value.clone())));
@@ -173,7 +177,6 @@ async fn wait_for_turn(page: Page, queue: StoredValue<Vec<u64>>, number: u64) {
     while untrack(is_electing) || is_behind() {
         time::sleep(POLL_MS).await;
     }
-    queue.try_update_value(|queue| queue.retain(|waiting| *waiting != number));
 }
 
 /// The outcome of a request that was sent when the cluster had reached the revision `known`.

@@ -92,6 +92,7 @@ pub fn check_imported(pairs: &[Pair], answer: &TxnResponse) -> Result<(), String
 pub struct Overwritten {
     /// The number of these keys.
     pub count: u64,
+    has_lease: bool,
     first: Vec<Bytes>,
 }
 
@@ -112,6 +113,7 @@ impl Overwritten {
         for response in answer.responses {
             let ResponseOp::Range(found) = response else { continue };
             self.count += found.kvs.len() as u64;
+            self.has_lease |= found.kvs.iter().any(|kv| kv.lease != 0);
             self.first.extend(found.kvs.into_iter().map(|kv| kv.key));
             self.first.truncate(Self::NAMED);
         }
@@ -126,7 +128,8 @@ impl Overwritten {
             more => format!(" and {} more", text::number(more)),
         };
         let keys = text::keys(self.count);
-        format!("{keys} of {cluster} would be overwritten: {}{more}.", names.join(", "))
+        let leases = if self.has_lease { " Those with a lease would lose it." } else { "" };
+        format!("{keys} of {cluster} would be overwritten: {}{more}.{leases}", names.join(", "))
     }
 }
 

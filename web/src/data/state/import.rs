@@ -12,7 +12,7 @@ use wasm_bindgen::JsCast;
 use web_sys::File;
 
 use crate::browser::script::{self, CONSOLE};
-use crate::browser::{files, js, time};
+use crate::browser::{files, js, time, visit};
 use crate::data::rules::export::Reader;
 use crate::data::rules::import::{self, Batcher, Overwritten, Pair};
 use crate::keys::rules::kube;
@@ -73,6 +73,8 @@ pub(crate) struct Import {
     previews: StoredValue<u64>,
     /// Whether the preview is of another file or prefix than the one that was chosen last.
     pub(crate) is_outdated: RwSignal<bool>,
+    /// Whether the running import must send no further request.
+    is_canceled: StoredValue<bool>,
 }
 
 impl Import {
@@ -87,7 +89,9 @@ impl Import {
             prefix: RwSignal::default(),
             previews: StoredValue::default(),
             is_outdated: RwSignal::default(),
+            is_canceled: StoredValue::default(),
         };
+        visit::ask_before_leaving(move || import.progress.read().is_busy());
         effect(move || {
             import.prefix.track();
             if let Some(preview) = import.previewed.get_untracked() {
@@ -95,6 +99,7 @@ impl Import {
             }
         });
         connection.on_replaced(move || {
+            import.is_canceled.set_value(true);
             import.unfinished_file.set_value(None);
             if !import.progress.read().is_busy() {
                 import.progress.set(Progress::Idle);
@@ -115,7 +120,11 @@ impl Import {
     }
 
     async fn check_export(self, file: File) {
+        if self.progress.read_untracked().is_busy() {
+            return;
+        }
         self.cancel();
+        self.is_canceled.set_value(false);
         if !self.overwrite.get_untracked() {
             return self.start(file, false);
         }
@@ -220,8 +229,9 @@ impl Import {
         Ok(overwritten)
     }
 
-    /// Closes the preview. Its prefix does not apply to the next file.
+    /// Stops the import, and closes the preview. Its prefix does not apply to the next file.
     pub(crate) fn cancel(self) {
+        self.is_canceled.set_value(true);
         self.previews.update_value(|previews| *previews += 1);
         self.previewed.set(None);
         self.prefix.set(String::new());
@@ -233,6 +243,7 @@ impl Import {
         let is_ready =
             !self.is_outdated.get_untracked() && !self.progress.read_untracked().is_busy();
         let Some(preview) = self.previewed.get_untracked().filter(|_| is_ready) else { return };
+        self.is_canceled.set_value(false);
         if self.is_unfinished(&preview.export) && !self.overwrite.get_untracked() {
             return self.start(preview.export, true);
         }
@@ -347,8 +358,9 @@ impl Import {
             let revision = answer.ok().map(|answer| answer.header().revision);
             self.undo.import.update_value(|import| import.base_revision = revision);
         }
+        let is_sent = !self.is_canceled.get_value();
         let answer = self.request_with_retries(&Request::Txn(txn)).await;
-        self.undo.import.update_value(|import| import.is_in_doubt = answer.is_err());
+        self.undo.import.update_value(|import| import.is_in_doubt = is_sent && answer.is_err());
         match answer? {
             Response::Txn(answer) => {
                 import::check_imported(pairs, &answer)?;
@@ -361,7 +373,7 @@ impl Import {
 
     async fn request_with_retries(self, request: &Request) -> Result<Response, String> {
         let mut attempts = 1;
-        loop {
+        while !self.is_canceled.get_value() {
             match self.connection.request(request).await.result {
                 Ok(response) => return Ok(response),
                 Err(error) if attempts < ATTEMPTS && error.code() == Code::Unavailable => {
@@ -371,5 +383,6 @@ impl Import {
                 Err(error) => return Err(format!("It stopped: {}.", error.text())),
             }
         }
+        Err("It was canceled.".into())
     }
 }

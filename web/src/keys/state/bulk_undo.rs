@@ -75,6 +75,7 @@ impl BulkUndo {
         let (change, import, progress, is_asked) = <_>::default();
         let undo = Self { connection, change, import, progress, is_asked };
         connection.on_replaced(move || undo.remember(None));
+        crate::browser::visit::ask_before_leaving(move || undo.progress.read().is_busy());
         undo
     }
 

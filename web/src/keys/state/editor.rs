@@ -36,7 +36,7 @@ pub(crate) struct Editor {
     pub(crate) key: RwSignal<String>,
     pub(crate) value: RwSignal<String>,
     pub(crate) escapes: RwSignal<bool>,
-    crlf: RwSignal<bool>,
+    pub(crate) crlf: RwSignal<bool>,
     /// What the fields held when they were last filled or put.
     saved: RwSignal<Draft>,
     /// The version of the key on which the fields are based; `None` until a key is opened or put.
@@ -377,6 +377,9 @@ impl Editor {
                     let fact = if seen.version == 0 { "exists already" } else { "has changed" };
                     self.conclude_put(seen, &value, latest, answer.header.revision);
                     if answer.succeeded {
+                        let rest =
+                            untrack(|| self.is_edited()).then_some(", without your later edit");
+                        let description = description + rest.unwrap_or_default();
                         self.outcome.set(Some(Outcome::Done(description, answered)));
                     } else {
                         let why = format!("{description}: not done, because the key {fact}.");

@@ -134,6 +134,10 @@ fn Fields(value: Value, read_only: Signal<bool>) -> impl IntoView {
                         on:change=move |event| editor.set_escapes(event_target_checked(&event))/>
                     <span>r"Bytes as \xff"</span>
                 </label>
+                <label class="check" hidden=move || !editor.crlf.get()>
+                    <input type="checkbox" bind:checked=editor.crlf/>
+                    <span>"Lines end with CRLF"</span>
+                </label>
             </div>
             <Feedback pending/>
         </form>

@@ -14,6 +14,7 @@ use crate::page::state::connection::{Connection, unexpected_response};
 
 /// The key in session storage by which a page passes its login to the next page.
 const STORAGE_KEY: &str = "kvorum-login";
+const HAND_OVER_TIME: std::time::Duration = std::time::Duration::from_secs(5);
 
 /// The user of the page. The password stays in this page's memory, because tokens expire.
 #[derive(Clone, Copy, Default)]
@@ -54,7 +55,8 @@ impl Connection {
 
     async fn renew(self, user: String, password: String) {
         let is_refused = self.authenticate(user, password).await == Err(Error::AuthFailed);
-        if is_refused && self.login.question.get_untracked().is_none() {
+        let Login { question, has_edit, .. } = self.login;
+        if is_refused && question.get_untracked().is_none() && !has_edit.get_untracked() {
             self.log_out();
         }
     }
@@ -86,6 +88,12 @@ impl Connection {
         // Watches from before the cluster had users go on, and show what only root may read.
         let inherits_too_much = user != "root" && self.has_watches();
         if self.login.user.get_untracked().map_or(inherits_too_much, |before| before != user) {
+            let question = "This login discards the edit of a key. Go on?";
+            if self.login.has_edit.get_untracked()
+                && window().confirm_with_message(question) != Ok(true)
+            {
+                return Err(Error::Invalid("Copy your edit, and then log in.".into()));
+            }
             self.log_out();
         }
         self.set_credentials(Some(Credentials::token(answer.token)));
@@ -100,6 +108,8 @@ impl Connection {
         self.hand_over_login();
         // This fails only if the page is being closed.
         let _ = window().location().set_href(address);
+        // The user may choose to stay.
+        set_timeout(|| storage::set_session(STORAGE_KEY, None), HAND_OVER_TIME);
     }
 
     /// Leaves the user's token for the next page of this tab.

@@ -176,6 +176,7 @@ pub(crate) fn RebindDialog() -> impl IntoView {
         <dialog
             node_ref=dialog
             aria-labelledby="question-title"
+            on:cancel=move |event: web_sys::Event| if busy.get() { event.prevent_default() }
             on:close=move |_| {
                 asked.set(None);
                 discard();
@@ -186,7 +187,8 @@ pub(crate) fn RebindDialog() -> impl IntoView {
             <p data-field="consequences">{text}</p>
             <p class="error" role="alert">{move || error.get()}</p>
             <div class="actions">
-                <button type="button" autofocus on:click=move |_| close()>"Cancel"</button>
+                <button type="button" autofocus disabled=move || busy.get()
+                    on:click=move |_| close()>"Cancel"</button>
                 <button type="button" class="danger" disabled=move || busy.get() on:click=start>
                     {move || rebind::button_label(action.get())}
                 </button>
