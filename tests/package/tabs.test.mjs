@@ -284,6 +284,14 @@ scene(
     assert.match(cut, /^3 the backup is refused/);
     assert.match(again, /^6 .*new directory/);
     assert.equal(value, 'saved');
+    const [deleted, count] = await tab.run(`
+    const bytes = new Uint8Array(await new Response(await etcd.backup()).arrayBuffer());
+    const pull = (stream) => kvorum.deleteDirectory('gone').then(() => (stream.enqueue(bytes), stream.close()));
+    const backup = new ReadableStream({ pull }, { highWaterMark: 0 });
+    const deleted = await failure(kvorum.restoreStore({ dir: 'gone', backup }));
+    return [deleted, (await (await kvorum.openStore({ dir: 'gone' })).get('key')).count];`);
+    assert.match(deleted, /deleted meanwhile/);
+    assert.equal(count, 0);
   },
 );
 

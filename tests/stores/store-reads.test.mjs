@@ -57,3 +57,17 @@ scene('a read of a large range is judged by its answer', async (stage) => {
     listed.push(`a/${key}`);
   assert.deepEqual(listed, [...large, ...small].toReversed());
 });
+
+scene('a listing outlasts the history, but not a restore', async (stage) => {
+  const stores = await Stores.start(stage);
+  const name = '{"history":2}';
+  const etcd = await stores.connect(name, 'write');
+  for (const key of 'abc') await etcd.put(key, '');
+  const pairs = etcd.list('', { pageSize: 1 })[Symbol.asyncIterator]();
+  await pairs.next();
+  const backup = await (await fetch(`${stores.url}/backup/${name}`)).arrayBuffer();
+  for (let count = 0; count < 12; count += 1) await etcd.put('a', '');
+  assert.equal((await pairs.next()).value.key, 'b');
+  await fetch(`${stores.url}/restore/${name}`, { method: 'POST', body: backup });
+  await assert.rejects(pairs.next(), /the store was replaced/);
+});

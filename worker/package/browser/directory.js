@@ -216,7 +216,7 @@ async function watchMarker(dir) {
 }
 
 /** Keeps others from creating or deleting a directory. @template T @param {string} dir @param {() => Promise<T>} work */
-const whileSettingUp = (dir, work) => whileLocked(dir, [`setup-${namesOf(dir)[0]}`], work);
+export const whileSettingUp = (dir, work) => whileLocked(dir, [`setup-${namesOf(dir)[0]}`], work);
 
 /** @template T @param {string} dir @param {string[]} locks @param {() => Promise<T>} work */
 async function whileLocked(dir, locks, work) {

@@ -2,7 +2,7 @@
 
 import { opener } from '../host/open.js';
 import { storeOpener, storeRestorer } from '../host/open-store.js';
-import { deleteDirectory, isMarker, removeIn, restore, share } from './directory.js';
+import { deleteDirectory, isMarker, removeIn, restore, share, whileSettingUp } from './directory.js';
 import { directoryOf, namesIn, openFiles } from './files.js';
 import { sidecarModule, wasmModule } from './parts.js';
 import { Thread } from './threads.js';
@@ -16,6 +16,8 @@ const platform = {
   sidecarModule,
 
   restore,
+
+  whileSettingUp,
 
   thread: (script) => new Thread(script),
 

@@ -75,7 +75,8 @@ export class Client {
 
   list(key = '', options = {}) {
     const etcd = this.#ofThisUser();
-    return new Listing((...args) => etcd.get(...args), key, options, this.#way.compactsItself);
+    return new Listing((...args) => etcd.get(...args), key, options,
+      this.#way.compactsItself ?? this.#way.isStore, () => etcd.#calls.session.clusterId);
   }
 
   async delete(key, options = {}) {

@@ -51,14 +51,18 @@ export class Listing {
   #options;
   #revision;
   #holdsHistory;
+  #clusterIdNow;
+  /** @type {unknown} */
+  #clusterId;
 
   /**
    * @param {Get} get
    * @param {Data} key
    * @param {import('../index.js').ListOptions<boolean, any>} options
    * @param {boolean} [holdsHistory] whether the member is told where the listing begins and ends
+   * @param {() => unknown} [clusterIdNow] the cluster ID in a store's last answer; a restore changes it
    */
-  constructor(get, key, options, holdsHistory) {
+  constructor(get, key, options, holdsHistory, clusterIdNow) {
     checkOptions('list', options, OPTIONS);
     warnOfRange(options);
     const { fromKey, rangeEnd, prefix = !fromKey && rangeEnd === undefined, pageSize } = options;
@@ -73,6 +77,7 @@ export class Listing {
     const first = toBytes(key);
     this.#get = get;
     this.#holdsHistory = holdsHistory;
+    this.#clusterIdNow = clusterIdNow;
     this.#first = first.length > 0 ? first.slice() : ZERO;
     this.#end = prefix ? endOfPrefix(first) : fromKey ? ZERO : rangeEnd;
     this.#options = options;
@@ -110,36 +115,40 @@ export class Listing {
     };
     let [key, rangeEnd] = [this.#first, this.#end];
     let limit = Math.min(FIRST_PAGE_KEYS, pageSize);
-    for (;;) {
-      let page;
-      try {
-        const revision = this.#revision ?? (this.#holdsHistory ? NEWEST : undefined);
-        page = await this.#get(key, { ...options, rangeEnd, limit, revision });
-      } catch (error) {
-        if (limit === 1 || !isTooLarge(error)) throw error;
-        limit = Math.ceil(limit / STEP);
-        continue;
-      }
-      this.#revision ??= page.revision;
-      const { kvs, more } = page;
-      if (!more) {
+    /** @type {Uint8Array | undefined} The last key of a page that holds the history. */
+    let last;
+    try {
+      for (;;) {
+        let page;
+        try {
+          const revision = this.#revision ?? (this.#holdsHistory ? NEWEST : undefined);
+          page = await this.#get(key, { ...options, rangeEnd, limit, revision });
+        } catch (error) {
+          if (limit === 1 || !isTooLarge(error)) throw error;
+          limit = Math.ceil(limit / STEP);
+          continue;
+        }
+        const clusterId = this.#clusterIdNow?.();
+        if (clusterId !== (this.#clusterId ??= clusterId))
+          throw new EtcdError(Code.OutOfRange, 'kvorum: the store was replaced: list it again');
+        this.#revision ??= page.revision;
+        const { kvs, more } = page;
+        if (!more) {
+          last = undefined;
+          yield kvs;
+          return;
+        }
+        // `last` is not the byte 0, which would mean no end: backwards, no key follows that one.
+        last = kvs[kvs.length - 1].key.slice();
+        if (isBackwards) rangeEnd = last;
+        else key = successor(last);
+        limit = Math.min(keysPerPage(kvs), STEP * limit, pageSize);
         yield kvs;
-        return;
       }
-      // `last` is not the byte 0, which would mean no end: backwards, no key follows that one.
-      const last = kvs[kvs.length - 1].key.slice();
-      if (isBackwards) rangeEnd = last;
-      else key = successor(last);
-      limit = Math.min(keysPerPage(kvs), STEP * limit, pageSize);
-      let isAbandoned = this.#holdsHistory;
-      try {
-        yield kvs;
-        isAbandoned = false;
-      } finally {
-        // A read that continues the listing, and has no further page, ends its hold.
-        if (isAbandoned)
-          this.#get(successor(last), { revision: this.#revision, bytes: true }).catch(() => {});
-      }
+    } finally {
+      // A read that continues the listing, and has no further page, ends its hold.
+      if (last && this.#holdsHistory)
+        this.#get(successor(last), { revision: this.#revision, bytes: true }).catch(() => {});
     }
   }
 }

@@ -19,6 +19,7 @@ import { RESTORING } from './unused-directory.js';
  * @property {(dir: string) => Promise<string[]>} names
  * @property {(dir: string, name: string) => Promise<unknown>} mark
  * @property {(dir: string, name: string) => Promise<unknown>} remove
+ * @property {(dir: string, work: () => Promise<void>) => Promise<void>} [whileSettingUp] excludes the opens of other tabs
  * @property {(order: import('./restore.js').Order, backup: any, thread?: string | URL) => Promise<void>} restore
  */
 
@@ -98,10 +99,13 @@ export const storeRestorer = (platform) =>
 
 /** @param {Platform} platform @param {import('../index.js').RestoreStoreOptions} options */
 async function restore(platform, { dir, backup, wasm, sidecarWasm, thread }) {
-  const names = (await platform.names(dir)).filter((name) => name !== 'lost+found');
-  const isUnfinished = names.includes(RESTORING) && !names.includes(ONE_MEMBER);
-  if (names.length > 0 && !isUnfinished) throw notNew(dir);
-  await platform.mark(dir, RESTORING);
+  const { whileSettingUp = (_, work) => work() } = platform;
+  await whileSettingUp(dir, async () => {
+    const names = (await platform.names(dir)).filter((name) => name !== 'lost+found');
+    const isUnfinished = names.includes(RESTORING) && !names.includes(ONE_MEMBER);
+    if (names.length > 0 && !isUnfinished) throw notNew(dir);
+    await platform.mark(dir, RESTORING);
+  });
   const order = {
     dir: `${dir}/${MEMBER}`,
     options: { ...STORE, cluster: NAME, member: MEMBER, members: [MEMBER] },
@@ -110,11 +114,18 @@ async function restore(platform, { dir, backup, wasm, sidecarWasm, thread }) {
   };
   const failure = await platform.restore(order, backup, thread).catch((error) => {
     if (error?.code !== Code.AlreadyExists) throw error;
-    // An earlier restore was complete but for the marks.
-    return notNew(dir);
+    return new EtcdError(error.code, `kvorum: an earlier restore into ${dir} is complete: open it`);
   });
-  await platform.mark(dir, ONE_MEMBER);
-  await platform.remove(dir, RESTORING);
+  await whileSettingUp(dir, async () => {
+    const names = await platform.names(dir);
+    if (!names.includes(RESTORING) && !names.includes(ONE_MEMBER)) {
+      for (const name of names.filter((it) => [MEMBER, `${MEMBER}.lock`].includes(it)))
+        await platform.remove(dir, name);
+      throw new Error('the directory was deleted meanwhile');
+    }
+    await platform.mark(dir, ONE_MEMBER);
+    await platform.remove(dir, RESTORING);
+  });
   if (failure) throw failure;
 }
 
