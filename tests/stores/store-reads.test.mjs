@@ -60,14 +60,17 @@ scene('a read of a large range is judged by its answer', async (stage) => {
 
 scene('a listing outlasts the history, but not a restore', async (stage) => {
   const stores = await Stores.start(stage);
-  const name = '{"history":2}';
-  const etcd = await stores.connect(name, 'write');
-  for (const key of 'abc') await etcd.put(key, '');
-  const pairs = etcd.list('', { pageSize: 1 })[Symbol.asyncIterator]();
-  await pairs.next();
-  const backup = await (await fetch(`${stores.url}/backup/${name}`)).arrayBuffer();
-  for (let count = 0; count < 12; count += 1) await etcd.put('a', '');
-  assert.equal((await pairs.next()).value.key, 'b');
-  await fetch(`${stores.url}/restore/${name}`, { method: 'POST', body: backup });
+  async function begun(name) {
+    const etcd = await stores.connect(name, 'write');
+    for (const key of 'ab') await etcd.put(key, '');
+    const pairs = etcd.list('', { pageSize: 1 })[Symbol.asyncIterator]();
+    await pairs.next();
+    for (let count = 0; count < 12; count += 1) await etcd.put('a', '');
+    return pairs;
+  }
+  assert.equal((await (await begun('{"history":2}')).next()).value.key, 'b');
+  const pairs = await begun('s');
+  const body = await (await fetch(`${stores.url}/backup/s`)).arrayBuffer();
+  await fetch(`${stores.url}/restore/s`, { method: 'POST', body });
   await assert.rejects(pairs.next(), /the store was replaced/);
 });

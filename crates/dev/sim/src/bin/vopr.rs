@@ -54,6 +54,9 @@ const IMPOSTORS_MUTANT: &str = "impostors:";
 /// The beginning of the names of the mutants that only a slow line brings to light.
 const SLOW_LINES_MUTANT: &str = "slow-lines:";
 
+/// The beginning of the names of the mutants that keep a store full.
+const UPKEEP_MUTANT: &str = "upkeep:";
+
 /// The kind of simulation.
 #[derive(Clone, Copy)]
 enum Simulator {
@@ -112,6 +115,7 @@ fn main() -> ExitCode {
                 name if name.starts_with(OPERATOR_MUTANT) => Simulator::Operator,
                 name if name.starts_with(IMPOSTORS_MUTANT) => Simulator::Impostors,
                 name if name.starts_with(SLOW_LINES_MUTANT) => Simulator::SlowLines,
+                name if name.starts_with(UPKEEP_MUTANT) => Simulator::Upkeep,
                 _ => simulator,
             };
             let by = by.last().copied();
