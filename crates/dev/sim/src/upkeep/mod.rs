@@ -119,7 +119,9 @@ impl Run {
         };
         let end = self.stored.keys().nth(self.stored.len() - kept).cloned().unwrap_or("l".into());
         // A full disk limits the keys that may be deleted between two compactions.
-        let ends = self.stored.keys().step_by(1500).skip(1).filter(|key| **key < end).cloned();
+        let step = if self.plan.values.1 < 500 { self.random.between(300, 1500) } else { 1500 };
+        let ends =
+            self.stored.keys().step_by(step as usize).skip(1).filter(|key| **key < end).cloned();
         for range_end in Vec::from_iter(ends.chain([end.clone()])) {
             self.delete_before(range_end)?;
         }
@@ -205,7 +207,7 @@ impl Run {
                     self.stored.insert(key, bytes);
                     is_written = true;
                 }
-                Err(Error::NoSpace | Error::TooManyRequests) => {}
+                Err(Error::NoSpace | Error::TooManyRequests | Error::Timeout) => {}
                 Err(error) => return Err(format!("a put fails: {error}")),
             }
         }

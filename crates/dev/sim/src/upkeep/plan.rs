@@ -58,7 +58,7 @@ impl Plan {
         let story = [Story::Empty, Story::Thin, Story::Rewrite][seed as usize % 3];
         let largest = pick(&[1, 100, 300, 530, 1100, 1400, 1570]) * 1000;
         let largest = largest.clamp(space * MB / 10_000, space * MB / 20);
-        Self {
+        let plan = Self {
             host,
             story,
             space: space * MB,
@@ -68,6 +68,13 @@ impl Plan {
             step_ms: pick(&[1, 5, 30]),
             crashes: random.in_1000(400),
             has_old_files: random.in_1000(300),
+        };
+        match seed % 24 {
+            // The tombstones of very small values take nearly as much room as those free.
+            15 | 18 => {
+                Self { space: 20 * MB, values: (300, 300), writers: 120, step_ms: 1, ..plan }
+            }
+            _ => plan,
         }
     }
 
