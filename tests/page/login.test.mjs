@@ -22,6 +22,8 @@ scene('whoever logs in on the page sees and changes what he may', async (stage) 
   await tab.says('[data-notice=login]', /This cluster has users/);
   await logIn(tab, 'ann', 'wrong');
   await tab.says('[data-notice=login] .error', /invalid user ID or password/);
+  // The login asks before it discards the refused edit.
+  tab.page.once('dialog', (dialog) => dialog.accept());
   await logIn(tab, 'ann', 'pw');
   await tab.says('[data-field=user]', /ann/);
   await tab.section('Keys');

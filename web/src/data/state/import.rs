@@ -229,12 +229,14 @@ impl Import {
         Ok(overwritten)
     }
 
-    /// Stops the import, and closes the preview. Its prefix does not apply to the next file.
+    /// Stops the import, and closes the preview. Its prefix stays only for a resumption.
     pub(crate) fn cancel(self) {
         self.is_canceled.set_value(true);
         self.previews.update_value(|previews| *previews += 1);
         self.previewed.set(None);
-        self.prefix.set(String::new());
+        if self.unfinished_file.read_value().is_none() {
+            self.prefix.set(String::new());
+        }
         self.is_outdated.set(false);
     }
 
@@ -249,7 +251,7 @@ impl Import {
         }
         let check_and_run = async move {
             let overwritten = self.describe_overwritten(&preview.export, || true).await;
-            if overwritten == preview.overwritten {
+            if overwritten == preview.overwritten || self.is_canceled.get_value() {
                 return self.run(preview.export, true).await;
             }
             self.previewed.set(Some(Preview { overwritten, ..preview }));
@@ -290,6 +292,10 @@ impl Import {
         if self.unfinished_file.get_value() != chosen {
             self.undo.remember(None);
         }
+        // What was written during a pause is not the import's own.
+        self.undo
+            .import
+            .update_value(|it| it.base_revision = it.base_revision.filter(|_| it.is_in_doubt));
         self.unfinished_file.set_value(chosen);
         let (mut batcher, mut done) = (Batcher::default(), 0);
         let put = async |pairs: Option<Vec<Pair>>| {

@@ -77,13 +77,13 @@ impl Leases {
         self.send(LeaseGrantRequest::new(0, ttl).into());
     }
 
-    /// Revokes a lease, which deletes its keys, unless those are more than were `shown`.
-    pub(crate) fn revoke(self, id: i64, shown: usize) {
+    /// Revokes a lease, which deletes its keys, unless those differ from the `shown`.
+    pub(crate) fn revoke(self, id: i64, shown: Vec<Bytes>) {
         self.connection.spawn(async move {
             let request = Request::LeaseTimeToLive(LeaseTimeToLiveRequest { id, keys: true });
             let why = match self.connection.request(&request).await.result {
-                Ok(Response::LeaseTimeToLive(now)) if now.keys.len() > shown => {
-                    "Not revoked: the lease has got more keys.".into()
+                Ok(Response::LeaseTimeToLive(now)) if now.keys != shown => {
+                    "Not revoked: the lease has other keys by now.".into()
                 }
                 Ok(_) => return self.send(LeaseRevokeRequest { id }.into()),
                 Err(error) => error.text().to_string(),

@@ -76,6 +76,7 @@ fn Fields(value: Value, read_only: Signal<bool>) -> impl IntoView {
         Signal::derive(move || editor.outcome.with(|outcome| outcome.as_ref()?.pending().cloned()));
     let is_invalid =
         move |field| editor.field_error.with(|error| error.as_ref().is_some_and(|w| w.0 == field));
+    let had_crlf = move || value.stored.read().as_ref().is_some_and(|kv| Draft::of(kv).crlf);
     let enter = move |event: KeyboardEvent| {
         let command = event.ctrl_key() || event.meta_key();
         if event.key() == "Enter" && command && !read_only.get_untracked() {
@@ -134,7 +135,7 @@ fn Fields(value: Value, read_only: Signal<bool>) -> impl IntoView {
                         on:change=move |event| editor.set_escapes(event_target_checked(&event))/>
                     <span>r"Bytes as \xff"</span>
                 </label>
-                <label class="check" hidden=move || !editor.crlf.get()>
+                <label class="check" hidden=move || !editor.crlf.get() && !had_crlf()>
                     <input type="checkbox" bind:checked=editor.crlf/>
                     <span>"Lines end with CRLF"</span>
                 </label>

@@ -60,7 +60,7 @@ pub(crate) fn LeaseList() -> impl IntoView {
 fn LeaseItem(lease: Lease, leases: Leases) -> impl IntoView {
     let editor = expect_context::<Editor>();
     let Lease { id, granted, keys, .. } = lease;
-    let shown = keys.len();
+    let shown = keys.clone();
     let more = keys.len().saturating_sub(LISTED_KEYS);
     let question = Some(match keys.len() {
         0 => "Revoke it for good?".into(),
@@ -80,7 +80,7 @@ fn LeaseItem(lease: Lease, leases: Leases) -> impl IntoView {
             <progress max=granted.to_string() value=move || left.get().to_string()></progress>
             <span class="number">{move || format!("{} of {granted} s", left.get())}</span>
             <ConfirmButton name="Revoke" question is_quiet=true
-                confirmed=move || leases.revoke(id, shown)/>
+                confirmed=move || leases.revoke(id, shown.clone())/>
             <span class="its-keys">
                 {keys.into_iter().take(LISTED_KEYS).map(key).collect_view()}
                 {(more > 0).then(|| format!("and {more} more"))}
