@@ -63,7 +63,8 @@ scene('a listing outlasts the history, but not a restore', async (stage) => {
   async function begun(name) {
     const etcd = await stores.connect(name, 'write');
     for (const key of 'ab') await etcd.put(key, '');
-    const pairs = etcd.list('', { pageSize: 1 })[Symbol.asyncIterator]();
+    const fresh = await stores.connect(name, 'read');
+    const pairs = fresh.list('', { pageSize: 1 })[Symbol.asyncIterator]();
     await pairs.next();
     for (let count = 0; count < 12; count += 1) await etcd.put('a', '');
     return pairs;

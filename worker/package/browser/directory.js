@@ -111,10 +111,12 @@ export async function share(
   });
 }
 
+/** A restore needs random access. The browser may keep a Blob in memory. @param {any} backup */
+export const download = async (backup) =>
+  backup instanceof Blob ? backup : new Response(backup).blob();
+
 /** Runs browser/restore.js. @type {import('../host/open-store.js').Platform['restore']} */
-export async function restore(order, backup, script) {
-  // A backup needs random access. The browser decides whether a Blob is in memory or on its disk.
-  const blob = backup instanceof Blob ? backup : await new Response(backup).blob();
+export async function restore(order, blob, script) {
   const [thread, message] = [new Thread(script), { type: 'restore', ...order, blob }];
   const { code, reason } = await new Promise((resolve) => {
     thread.onmessage = resolve;

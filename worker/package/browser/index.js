@@ -2,7 +2,7 @@
 
 import { opener } from '../host/open.js';
 import { storeOpener, storeRestorer } from '../host/open-store.js';
-import { deleteDirectory, isMarker, removeIn, restore, share, whileSettingUp } from './directory.js';
+import { deleteDirectory, download, isMarker, removeIn, restore, share, whileSettingUp } from './directory.js';
 import { directoryOf, namesIn, openFiles } from './files.js';
 import { sidecarModule, wasmModule } from './parts.js';
 import { Thread } from './threads.js';
@@ -14,6 +14,8 @@ const platform = {
   module: wasmModule,
 
   sidecarModule,
+
+  download,
 
   restore,
 

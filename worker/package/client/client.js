@@ -76,7 +76,7 @@ export class Client {
   list(key = '', options = {}) {
     const etcd = this.#ofThisUser();
     return new Listing((...args) => etcd.get(...args), key, options,
-      this.#way.compactsItself ?? this.#way.isStore, () => etcd.#calls.session.clusterId);
+      () => this.#way.compactsItself ?? this.#way.isStore, () => etcd.#calls.session.clusterId);
   }
 
   async delete(key, options = {}) {

@@ -59,7 +59,7 @@ export class Listing {
    * @param {Get} get
    * @param {Data} key
    * @param {import('../index.js').ListOptions<boolean, any>} options
-   * @param {boolean} [holdsHistory] whether the member is told where the listing begins and ends
+   * @param {() => boolean | undefined} [holdsHistory] whether the member is told where the listing begins and ends
    * @param {() => unknown} [clusterIdNow] the cluster ID in a store's last answer; a restore changes it
    */
   constructor(get, key, options, holdsHistory, clusterIdNow) {
@@ -121,8 +121,10 @@ export class Listing {
       for (;;) {
         let page;
         try {
-          const revision = this.#revision ?? (this.#holdsHistory ? NEWEST : undefined);
+          const revision = this.#revision ?? (this.#holdsHistory?.() ? NEWEST : undefined);
           page = await this.#get(key, { ...options, rangeEnd, limit, revision });
+          // The first answer of a connection tells that it leads to a store.
+          if (revision === undefined && page.more && this.#holdsHistory?.()) continue;
         } catch (error) {
           if (limit === 1 || !isTooLarge(error)) throw error;
           limit = Math.ceil(limit / STEP);
@@ -147,7 +149,7 @@ export class Listing {
       }
     } finally {
       // A read that continues the listing, and has no further page, ends its hold.
-      if (last && this.#holdsHistory)
+      if (last && this.#holdsHistory?.())
         this.#get(successor(last), { revision: this.#revision, bytes: true }).catch(() => {});
     }
   }

@@ -20,6 +20,7 @@ import { RESTORING } from './unused-directory.js';
  * @property {(dir: string, name: string) => Promise<unknown>} mark
  * @property {(dir: string, name: string) => Promise<unknown>} remove
  * @property {(dir: string, work: () => Promise<void>) => Promise<void>} [whileSettingUp] excludes the opens of other tabs
+ * @property {(backup: any) => Promise<Blob>} [download]
  * @property {(order: import('./restore.js').Order, backup: any, thread?: string | URL) => Promise<void>} restore
  */
 
@@ -99,12 +100,14 @@ export const storeRestorer = (platform) =>
 
 /** @param {Platform} platform @param {import('../index.js').RestoreStoreOptions} options */
 async function restore(platform, { dir, backup, wasm, sidecarWasm, thread }) {
+  const mark = `${RESTORING}-${crypto.randomUUID()}`;
+  const isMark = (/** @type {string} */ name) => name.startsWith(RESTORING);
   const { whileSettingUp = (_, work) => work() } = platform;
   await whileSettingUp(dir, async () => {
     const names = (await platform.names(dir)).filter((name) => name !== 'lost+found');
-    const isUnfinished = names.includes(RESTORING) && !names.includes(ONE_MEMBER);
+    const isUnfinished = names.some(isMark) && !names.includes(ONE_MEMBER);
     if (names.length > 0 && !isUnfinished) throw notNew(dir);
-    await platform.mark(dir, RESTORING);
+    await platform.mark(dir, mark);
   });
   const order = {
     dir: `${dir}/${MEMBER}`,
@@ -112,21 +115,21 @@ async function restore(platform, { dir, backup, wasm, sidecarWasm, thread }) {
     module: await platform.module(wasm),
     sidecar: await platform.sidecarModule(sidecarWasm),
   };
-  const failure = await platform.restore(order, backup, thread).catch((error) => {
-    if (error?.code !== Code.AlreadyExists) throw error;
-    return new EtcdError(error.code, `kvorum: an earlier restore into ${dir} is complete: open it`);
-  });
+  const file = (await platform.download?.(backup)) ?? backup;
   await whileSettingUp(dir, async () => {
-    const names = await platform.names(dir);
-    if (!names.includes(RESTORING) && !names.includes(ONE_MEMBER)) {
-      for (const name of names.filter((it) => [MEMBER, `${MEMBER}.lock`].includes(it)))
-        await platform.remove(dir, name);
-      throw new Error('the directory was deleted meanwhile');
-    }
+    const marks = (await platform.names(dir)).filter(isMark);
+    if (!marks.includes(mark)) throw new Error('the directory was restored or deleted meanwhile');
+    const failure = await platform.restore(order, file, thread).catch((error) => {
+      if (error?.code !== Code.AlreadyExists) throw error;
+      return new EtcdError(
+        error.code,
+        `kvorum: an earlier restore into ${dir} is complete: open it`,
+      );
+    });
     await platform.mark(dir, ONE_MEMBER);
-    await platform.remove(dir, RESTORING);
+    for (const name of marks) await platform.remove(dir, name);
+    if (failure) throw failure;
   });
-  if (failure) throw failure;
 }
 
 /** @param {string} method @param {unknown} dir */

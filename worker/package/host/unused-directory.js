@@ -1,7 +1,7 @@
 // `open({ dir })` keeps each member in a folder of `dir`, and notes their number in a file
 // `members-N`. A directory without that file must not have data that a new cluster would ignore.
 
-/** The file by which `restoreStore` keeps a directory from opening as an empty store. */
+/** The beginning of the files by which `restoreStore` keeps a directory from opening as an empty store. */
 export const RESTORING = 'restoring';
 /** The files of `kvorum server`, of a restore, and of etcd. */
 const OF_A_SERVER = /^((log|store)-\d{8}|owns-member|member)$/;
@@ -15,7 +15,7 @@ const MEMBER_FOLDER = /^[1-9]$/;
  * @param {number} count
  */
 export function checkUnused(dir, names, count) {
-  if (names.includes(RESTORING)) {
+  if (names.some((name) => name.startsWith(RESTORING))) {
     throw new Error(
       `the restore into ${dir} has not finished: wait for it, repeat it, or delete the directory`,
     );
