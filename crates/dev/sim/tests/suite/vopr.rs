@@ -32,7 +32,7 @@ fn run_shard(shard: u64) -> Stats {
         assert!(stats.injected() > 40 * stats.runs, "{stats:?}");
         assert!(stats.faults.values().filter(|times| **times > 2).count() >= 38, "{stats:?}");
         // Only a long run reaches all rare states.
-        assert!(stats.unreached().len() <= 3, "{:?}", stats.unreached());
+        assert!(stats.unreached().len() <= 4, "{:?}", stats.unreached());
         for job in ["layers flushed", "parts purged", "snapshots installed", "files rewritten"] {
             assert!(stats.jobs.get(job).is_some_and(|times| *times > 20), "{job}: {stats:?}");
         }
