@@ -235,6 +235,7 @@ where
     /// Begins a job. The previous job must be done.
     pub fn begin(&mut self, job: Job) {
         debug_assert!(self.work.is_none(), "one job at a time");
+        self.reserve.has_progressed = false;
         self.work = Some(Work::Job(job));
     }
 
@@ -476,6 +477,7 @@ where
         }
         committed?;
         if !done {
+            self.reserve.has_progressed = true;
             self.partial_flush = Some(flush.clone()).filter(|_| !to_next);
             return self.flush_layer(flush, to_next);
         }

@@ -43,6 +43,8 @@ pub(crate) const PEAK_KEY: &[u8] = b"peak";
 pub(crate) const COPY_KEY: &[u8] = b"copy";
 /// The key of a dummy value that each commit inserts and removes, to preallocate file space.
 pub(crate) const BALLAST_KEY: &[u8] = b"ballast";
+/// The key of a dummy value that is allocated after the ballast, and keeps its pages in the file.
+pub(crate) const PIN_KEY: &[u8] = b"ballast-pin";
 
 /// The maximum size of one row of the table `reserve` in the file.
 pub(crate) const RESERVE_PAGE_BYTES: u64 = 1024 * 1024;

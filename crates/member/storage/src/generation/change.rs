@@ -1,5 +1,6 @@
 //! Transactions that change a generation.
 
+use std::iter::repeat_n;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -17,8 +18,8 @@ use crate::backing::regions::{
 use crate::backing::{Changing, FileState};
 use crate::file::FileError;
 use crate::tables::{
-    ATTACHED, BALLAST_KEY, Key, METADATA, PEAK_KEY, ROWS, SUMMARY_KEY, VERSIONS, attached_key,
-    open_row, open_version, row_key, seal, seal_version, version_key,
+    ATTACHED, BALLAST_KEY, Key, METADATA, PEAK_KEY, PIN_KEY, ROWS, SUMMARY_KEY, VERSIONS,
+    attached_key, open_row, open_version, row_key, seal, seal_version, version_key,
 };
 
 impl Generation {
@@ -94,8 +95,15 @@ impl Change {
 
     /// Makes the changes visible, with a new summary if there is one. After a durable commit they
     /// also survive a crash, and redb opens the file at once instead of checking all of it.
-    pub(crate) fn commit(
+    pub(crate) fn commit(self, summary: Option<&Summary>, durable: bool) -> Result<(), FileError> {
+        self.commit_leaving(2, summary, durable)
+    }
+
+    /// Like [`Self::commit`], but leaves room for only so many `further` commits. Two are needed
+    /// before the reserve can be used: one releases it, and the next frees its pages.
+    pub(super) fn commit_leaving(
         mut self,
+        further: usize,
         summary: Option<&Summary>,
         durable: bool,
     ) -> Result<(), FileError> {
@@ -121,22 +129,7 @@ impl Change {
                     insert.map_err(|error| other(error.into()))?;
                 }
             }
-            // redb writes its page bookkeeping during the commit, when a full disk can no longer be
-            // handled. So grow the file for it now, by inserting and removing dummy values.
-            let pages = file_state.length() as usize / PAGE_BYTES;
-            let step = file_state.step().unwrap_or(STEP_BYTES);
-            // Each region has its own record of free pages, so short ones need more in all.
-            let records = if step == SHORT_STEP_BYTES { 2 * pages } else { pages / 2 };
-            let part_bytes = scaled(STEPPED_ROW_BYTES, step);
-            let ballast = BALLAST_BYTES + records + 64 * self.changes;
-            let ballast = vec![0; ballast + self.bookkeeping_bytes(pages, durable)];
-            let key = |number: usize| BALLAST_KEY.repeat(number + 1);
-            for (number, part) in ballast.chunks(part_bytes).enumerate() {
-                metadata.insert(&key(number)[..], part).map_err(|error| other(error.into()))?;
-            }
-            for number in 0..ballast.len().div_ceil(part_bytes) {
-                metadata.remove(&key(number)[..]).map_err(|error| other(error.into()))?;
-            }
+            self.probe(&mut metadata, further, durable).map_err(|error| other(error.into()))?;
         }
         self.check_space()?;
         match durable {
@@ -154,6 +147,37 @@ impl Change {
             false => drop(self.non_durable_commits.fetch_add(1, Ordering::Relaxed)),
         }
         Ok(())
+    }
+
+    /// Grows the file for the commit, by inserting and removing dummy values. redb writes its page
+    /// bookkeeping during the commit, when a full disk can no longer be handled.
+    fn probe(
+        &self,
+        metadata: &mut Table<'_, Key, &'static [u8]>,
+        further: usize,
+        durable: bool,
+    ) -> redb::Result {
+        let pages = self.file_state.length() as usize / PAGE_BYTES;
+        let step = self.file_state.step().unwrap_or(STEP_BYTES);
+        let is_short = step == SHORT_STEP_BYTES;
+        // Each region has its own record of free pages. Short ones need more in all, but no large
+        // page, of which a full file may have none free.
+        let (records, parts) = if is_short { (2 * pages, BALLAST_PARTS) } else { (pages / 2, 1) };
+        let bytes = BALLAST_BYTES + records + 64 * self.changes;
+        let ballast = vec![0; bytes + self.bookkeeping_bytes(pages, durable)];
+        let part_bytes = scaled(STEPPED_ROW_BYTES, step).min(ballast.len().div_ceil(parts));
+        let small = &ballast[..part_bytes.min(ballast.len() / BALLAST_PARTS)];
+        let further = if is_short || self.file_state.reserved() > 0 { further } else { 0 };
+        let parts = ballast.chunks(part_bytes).chain(repeat_n(small, further * COMMIT_PARTS));
+        let rows = (1..).map(|number| BALLAST_KEY.repeat(number)).zip(parts);
+        for (key, part) in rows.clone() {
+            metadata.insert(&key[..], part)?;
+        }
+        // redb cuts off a last region that is unused, and could grow again only by a whole one.
+        if is_short && self.file_state.length() > step {
+            metadata.insert(PIN_KEY, small)?;
+        }
+        rows.into_iter().try_for_each(|(key, _)| metadata.remove(&key[..]).map(drop))
     }
 
     /// The space for redb's deferred bookkeeping of non-durable commits. Each commit preallocates
@@ -175,6 +199,9 @@ impl Change {
 
 /// The bytes that the smallest commit needs in the file, besides its changes.
 const BALLAST_BYTES: usize = 64 * 1024;
+/// The parts of a ballast that is split, and how many of them a commit without changes uses up.
+const BALLAST_PARTS: usize = 8;
+const COMMIT_PARTS: usize = 3;
 const PAGE_BYTES: usize = 4096;
 /// The least size of a transaction that fills a generation, and what a change adds to its row.
 const FILL_BYTES_MIN: u64 = 2 * 1024 * 1024;

@@ -206,7 +206,7 @@ impl Generation {
         let change = self.change()?;
         let deleted = change.transaction.delete_table(RESERVE);
         deleted.map_err(|error| to_file_error(&self.file_state, &error.to_string()))?;
-        change.commit(None, true)?;
+        change.commit_leaving(1, None, true)?;
         self.file_state.set_reserved(0);
         Ok(true)
     }
@@ -214,7 +214,7 @@ impl Generation {
     /// Commits an empty transaction, because only a commit makes redb free the pages that no reader
     /// uses any more.
     pub(crate) fn free_unused_pages(&self) -> Result<(), FileError> {
-        self.change()?.commit(None, true)
+        self.change()?.commit_leaving(0, None, true)
     }
 
     /// The summary's bytes, whatever their format; `None` while the generation is incomplete.

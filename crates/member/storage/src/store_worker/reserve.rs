@@ -53,12 +53,22 @@ pub(super) struct Reserve<F> {
     confined_at: Option<u64>,
     /// Whether pages were freed since the last attempt to enlarge the reserve of a confined file.
     pub(super) may_grow: bool,
+    /// Whether the running flush has committed a transaction. Smaller ones would then only rewrite
+    /// more pages.
+    pub(super) has_progressed: bool,
     row_divisor: usize,
 }
 
 impl<F> Reserve<F> {
     pub(super) fn new() -> Self {
-        Self { file: None, is_released: false, confined_at: None, may_grow: false, row_divisor: 1 }
+        Self {
+            file: None,
+            is_released: false,
+            confined_at: None,
+            may_grow: false,
+            has_progressed: false,
+            row_divisor: 1,
+        }
     }
 
     /// Forgets that the store's file could not grow.
@@ -236,20 +246,20 @@ where
         if self.reserve.confined_at.is_some() { ROW_DIVISORS.0 } else { 1 }
     }
 
-    /// Releases the reserve, because the disk is full. If it was in the current generation, returns
-    /// a new reader to replace the old reader, which still pins the reserve's pages.
+    /// Releases the reserve, because the disk is full. Returns a new reader to replace the old one,
+    /// which pins the reserve's pages, and those that a partial flush has rewritten.
     pub(super) fn release_reserve(&mut self) -> Outcome<Option<SharedBase>> {
         self.empty_reserve_file()?;
         (self.reserve.is_released, self.needs_empty_commit) = (true, true);
         let Some(store) = &self.current else { return Ok(None) };
         if self.options.reserve_bytes > 0 {
             let (first, last) = ROW_DIVISORS;
-            self.reserve.row_divisor = (2 * self.reserve.row_divisor).clamp(first, last);
+            let factor = if self.reserve.has_progressed { 1 } else { 2 };
+            self.reserve.row_divisor = (factor * self.reserve.row_divisor).clamp(first, last);
             self.reserve.confined_at = Some(store.generation.length());
         }
         match store.generation.release_reserve() {
-            Ok(true) => store.generation.base(),
-            Ok(false) => Ok(None),
+            Ok(_) => store.generation.base(),
             Err(error) if error.kind == FileErrorKind::NoSpace => Ok(None),
             Err(error) => Err(error),
         }
