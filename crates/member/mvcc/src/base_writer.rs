@@ -90,6 +90,13 @@ impl FrozenLayer {
         self.changes.is_empty()
     }
 
+    /// Whether the flush writes any value, and not only tombstones.
+    #[must_use]
+    pub fn has_values(&self) -> bool {
+        let mut rows = self.changes.rows(Revision::first(0)).iter();
+        rows.any(|(at, row)| row.version != 0 && !self.omits(&row.key, *at))
+    }
+
     /// The summary of the base after this layer is flushed, given its summary `before` the flush.
     #[must_use]
     pub fn summary(&self, before: &Summary) -> Summary {

@@ -25,6 +25,11 @@ pub(crate) const FULL_DISK: &str = "kvorum: this member's disk is full";
 /// How long a disk counts as full after it had no space for a snapshot.
 const SNAPSHOT_FULL_MS: u64 = 3000;
 
+/// The tombstones that fit into any store, and the tries in which a flush reaches its smallest
+/// transactions.
+const FEW_ROWS: usize = 2000;
+const FLUSH_TRIES: u64 = 12;
+
 /// Whether the voters for which `is_full` does not hold are a majority.
 pub(crate) fn majority_has_room(members: &Members, is_full: impl Fn(RaftId) -> bool) -> bool {
     let voters = || members.iter().filter(|member| member.votes);
@@ -44,8 +49,10 @@ pub(crate) struct Space {
     pub(crate) log_low: bool,
     /// Whether the store's last disk write ran out of space.
     pub(crate) store_full: bool,
-    /// Whether a flush has failed although the reserve was released. Only deletions can then help.
+    /// Whether a flush has failed although the reserve was released.
     pub(crate) is_stuck: bool,
+    /// How often in a row a flush of values has failed. Their deletion would make it smaller.
+    pub(crate) failed_value_flushes: u64,
     /// Whether the store's file can neither grow nor keep a reserve for the next put. What is left
     /// of it is needed for deletions.
     pub(crate) store_low: bool,
@@ -86,6 +93,12 @@ pub(crate) struct Tombstones {
 impl Space {
     pub(crate) fn set_room(&mut self, room: Option<u64>) {
         self.store_low = room.is_some_and(|room| room < self.wanted_room.max(1));
+    }
+
+    /// Whether a stuck flush needs further deletions, beyond the `rows` that wait for it. Many
+    /// tombstones at once might not fit, so they are the last resort.
+    pub(crate) fn needs_deletions(&self, rows: usize) -> bool {
+        self.failed_value_flushes > if rows < FEW_ROWS { 0 } else { FLUSH_TRIES }
     }
 
     /// Records that a snapshot has found no space.

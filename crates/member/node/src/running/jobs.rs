@@ -334,6 +334,8 @@ impl Jobs<'_> {
             JobKind::Flush => {
                 self.scheduler.pending_flush = self.retry_flush_job();
                 self.space.is_stuck = std::mem::replace(&mut self.space.store_full, true);
+                let has_values = self.state.store.flushing().is_some_and(FrozenLayer::has_values);
+                self.space.failed_value_flushes += u64::from(has_values);
                 if self.state.store.base().is_some() {
                     self.cut_log();
                 }
@@ -363,6 +365,7 @@ impl Jobs<'_> {
 
     fn handle_flushed(&mut self, base: SharedBase) {
         self.scheduler.generation = self.scheduler.flush_generation();
+        self.space.failed_value_flushes = 0;
         let applied_state = match AppliedState::of(base.summary()) {
             Ok(applied_state) => applied_state,
             Err(error) => return self.local.halt(error.to_string()),

@@ -103,15 +103,19 @@ impl Disk<'_> {
         // A replica cannot flush before it has the rest of a revision, so it must accept that.
         let awaits_rest = self.state.followed.is_following() && store.has_incomplete_revision();
         // Without room, each layer of tombstones must fit into what the last purge has freed.
-        let is_cramped = self.local.sleeps.is_some() && self.space.store_low;
+        let is_cramped =
+            self.local.sleeps.is_some() && (self.space.store_low || self.space.store_full);
         let max_bytes = if is_cramped { limits.flush_bytes } else { limits.max_unflushed_bytes() };
         let behind = store.recent_size().bytes >= max_bytes && !awaits_rest;
         let (now, me) = (self.local.now(), self.raft.id());
         self.space.expire(now.minus(self.local.config.timing.election_ms), now);
         let is_up = |id| id == me || self.local.peers.up_since(id).is_some();
         let min_peer_free_bytes = self.space.peer_free_bytes(&self.state.members, is_up);
-        // A flush that finds no space needs deletions, so those must not wait for it.
-        let is_stuck = self.space.is_stuck && !self.space.is_left_behind(me, &self.state.members);
+        // Deletions must not wait for a flush that needs them.
+        let is_stuck = self.space.is_stuck
+            && (self.space.needs_deletions(store.recent_size().rows)
+                || self.local.sleeps.is_none())
+            && !self.space.is_left_behind(me, &self.state.members);
         // An entry's footprint may be twice its size.
         let bytes = store.unflushed_bytes() + 2 * self.raft.log().bytes_after(self.state.applied);
         let backlog =
