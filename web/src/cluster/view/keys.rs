@@ -224,7 +224,8 @@ fn NewestKeys() -> impl IntoView {
                 newest.try_set(range);
             }
             let pause = (PAUSE_FACTOR * (time::now_ms() - begun)).min(PAUSE_MAX_MS);
-            let has_many = newest.try_get_untracked().flatten().is_some_and(|range| range.more);
+            let range = newest.try_get_untracked().flatten();
+            let has_many = range.is_none_or(|range| range.count > SHOWN_KEYS);
             time::sleep(POLL_MS + if has_many { pause as u32 } else { 0 }).await;
         }
     });
