@@ -10,7 +10,7 @@ import { historyOf } from './history.js';
 import { NAME, opener } from './open.js';
 import { notNew } from './restore.js';
 import { snapshot } from './snapshot.js';
-import { RESTORING } from './unused-directory.js';
+import { RESTORING, isMark } from './unused-directory.js';
 
 /**
  * @typedef {object} Platform see also host/open.js
@@ -101,7 +101,6 @@ export const storeRestorer = (platform) =>
 /** @param {Platform} platform @param {import('../index.js').RestoreStoreOptions} options */
 async function restore(platform, { dir, backup, wasm, sidecarWasm, thread }) {
   const mark = `${RESTORING}-${crypto.randomUUID()}`;
-  const isMark = (/** @type {string} */ name) => name.startsWith(RESTORING);
   const { whileSettingUp = (_, work) => work() } = platform;
   await whileSettingUp(dir, async () => {
     const names = (await platform.names(dir)).filter((name) => name !== 'lost+found');

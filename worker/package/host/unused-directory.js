@@ -3,6 +3,7 @@
 
 /** The beginning of the files by which `restoreStore` keeps a directory from opening as an empty store. */
 export const RESTORING = 'restoring';
+export const isMark = (/** @type {string} */ name) => /^restoring-[\da-f-]{36}$/.test(name);
 /** The files of `kvorum server`, of a restore, and of etcd. */
 const OF_A_SERVER = /^((log|store)-\d{8}|owns-member|member)$/;
 const MEMBER_FOLDER = /^[1-9]$/;
@@ -15,7 +16,7 @@ const MEMBER_FOLDER = /^[1-9]$/;
  * @param {number} count
  */
 export function checkUnused(dir, names, count) {
-  if (names.some((name) => name.startsWith(RESTORING))) {
+  if (names.some(isMark)) {
     throw new Error(
       `the restore into ${dir} has not finished: wait for it, repeat it, or delete the directory`,
     );
