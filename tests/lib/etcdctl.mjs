@@ -9,6 +9,9 @@ import { need } from './env.mjs';
 /** More than any of etcd's own limits: only an etcdctl that hangs is ended by it. */
 const ENDED_AFTER_MS = 20_000;
 
+/** For commands that have to succeed: a busy machine can exceed etcdctl's defaults of 2 and 5 s. */
+const PATIENT = ['--dial-timeout=18s', '--command-timeout=18s'];
+
 /** More than the largest answer, in JSON. */
 const MAX_OUT_BYTES = 64 * 1024 * 1024;
 
@@ -47,7 +50,7 @@ export class Etcdctl {
 
   /** The same, with something on its standard input. */
   async feed(input, ...args) {
-    const { code, out, err } = await this.try(args, input);
+    const { code, out, err } = await this.try([...PATIENT, ...args], input);
     assert.equal(code, 0, `etcdctl ${args.join(' ')}: ${err}${out}`);
     return out;
   }

@@ -25,7 +25,11 @@ const tidied = ({ page }) =>
 async function withBackup(stage, hub) {
   const tab = await (await stage.browser(hub)).open('/');
   await tab.leader();
-  for (let n = 0; n < 3; n += 1) await hub.etcdctl.feed('x'.repeat(MIB), 'put', 'large');
+  for (let n = 0; n < 3; n += 1) {
+    // The comparison makes it safe to repeat a put that has timed out.
+    const txn = `version("large") = "${n}"\n\nput large ${'x'.repeat(MIB)}\n\n\n`;
+    await until('a large put', async () => (await hub.etcdctl.try(['txn'], txn)).code === 0);
+  }
   await hub.etcdctl.run('put', 'state', 'saved');
   const file = join(stage.dir, 'backup.db');
   await hub.etcdctl.run('snapshot', 'save', file);

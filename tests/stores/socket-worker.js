@@ -24,8 +24,8 @@ let diesAfterWrite = false;
 
 const { call } = Running.prototype;
 Running.prototype.call = async function (...args) {
-  const dies = diesAfterWrite;
-  diesAfterWrite = false;
+  const dies = diesAfterWrite && this === awake.get('alone');
+  if (dies) diesAfterWrite = false;
   const answer = await call.apply(this, args);
   if (dies) await this.ctx.storage.sync().then(() => this.ctx.abort('a test ends it'));
   return answer;

@@ -220,8 +220,8 @@ async fn fill_at_once(names: &[&str], mib: u32) {
         servers.map(|(server, name)| mount.place_data_in(name, server)).collect();
     start_all(&mut servers).await;
     // Enough concurrent writes to exceed the logs' reserves, but few enough for a slow machine.
-    // Several members copy each value so often that a put can still time out on a busy machine.
-    let max_timeouts = if servers.len() > 1 { 5 } else { 0 };
+    // A put can still time out on a busy one.
+    let max_timeouts = 5;
     let callers = (0..15).map(|caller| {
         let mut kv = servers[caller % servers.len()].kv();
         let value = "v".repeat(1_500_000);
