@@ -246,8 +246,8 @@ where
         if self.reserve.confined_at.is_some() { ROW_DIVISORS.0 } else { 1 }
     }
 
-    /// Releases the reserve, because the disk is full. Returns a new reader to replace the old one,
-    /// which pins the reserve's pages, and those that a partial flush has rewritten.
+    /// Releases the reserve, because the disk is full. Returns a new reader if the old one pins
+    /// the reserve's pages, or those that a partial flush has rewritten.
     pub(super) fn release_reserve(&mut self) -> Outcome<Option<SharedBase>> {
         self.empty_reserve_file()?;
         (self.reserve.is_released, self.needs_empty_commit) = (true, true);
@@ -259,6 +259,7 @@ where
             self.reserve.confined_at = Some(store.generation.length());
         }
         match store.generation.release_reserve() {
+            Ok(false) if self.partial_flush.is_none() => Ok(None),
             Ok(_) => store.generation.base(),
             Err(error) if error.kind == FileErrorKind::NoSpace => Ok(None),
             Err(error) => Err(error),
