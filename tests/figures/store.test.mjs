@@ -214,6 +214,8 @@ scene(
     await each('a put that overwrites, with its share of compactions', 3000, () =>
       bench.act('overwrite', 'compacted'),
     );
+    // The last compaction may have left an alarm.
+    await sleep(MEASURE_MS);
     await each('a get', 100, get);
     await each(`${MEASURE_MS / 1000} s at rest`, 1, () => sleep(MEASURE_MS));
     await each('a put that wakes the store', 100, asleep(put));
