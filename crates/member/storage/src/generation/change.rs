@@ -34,6 +34,7 @@ impl Generation {
             changing: Changing::new(self.file_state.clone()),
             file_state: self.file_state.clone(),
             non_durable_commits,
+            is_small: self.reserve_bytes == super::SMALL_RESERVE_BYTES,
             changes: 0,
         })
     }
@@ -47,6 +48,8 @@ pub(crate) struct Change {
     changing: Changing,
     file_state: Arc<FileState>,
     non_durable_commits: Arc<AtomicUsize>,
+    /// Whether the store saves disk space, and so may have little or no reserve.
+    is_small: bool,
     /// The number of rows and versions that were inserted or removed.
     changes: usize,
 }
@@ -160,14 +163,16 @@ impl Change {
         let pages = self.file_state.length() as usize / PAGE_BYTES;
         let step = self.file_state.step().unwrap_or(STEP_BYTES);
         let is_short = step == SHORT_STEP_BYTES;
-        // Each region has its own record of free pages. Short ones need more in all, but no large
-        // page, of which a full file may have none free.
-        let (records, parts) = if is_short { (2 * pages, BALLAST_PARTS) } else { (pages / 2, 1) };
+        // Each region has its own record of free pages, so short ones need more in all.
+        let records = if is_short { 2 * pages } else { pages / 2 };
+        // Small records need no large page, of which a full file may have none free.
+        let is_split = is_short || self.is_small && records <= BALLAST_BYTES / BALLAST_PARTS;
+        let parts = if is_split { BALLAST_PARTS } else { 1 };
         let bytes = BALLAST_BYTES + records + 64 * self.changes;
         let ballast = vec![0; bytes + self.bookkeeping_bytes(pages, durable)];
         let part_bytes = scaled(STEPPED_ROW_BYTES, step).min(ballast.len().div_ceil(parts));
         let small = &ballast[..part_bytes.min(ballast.len() / BALLAST_PARTS)];
-        let further = if is_short || self.file_state.reserved() > 0 { further } else { 0 };
+        let further = if is_split || self.file_state.reserved() > 0 { further } else { 0 };
         let parts = ballast.chunks(part_bytes).chain(repeat_n(small, further * COMMIT_PARTS));
         let rows = (1..).map(|number| BALLAST_KEY.repeat(number)).zip(parts);
         for (key, part) in rows.clone() {
