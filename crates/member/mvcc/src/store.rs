@@ -238,6 +238,11 @@ impl Store {
         self.base = Some(base);
     }
 
+    /// Reads the same contents through a newer reader. A flush in progress stays so.
+    pub fn renew_base(&mut self, base: SharedBase) {
+        self.base = Some(base);
+    }
+
     /// Frees up to `rows` flushed changes. Dropping a whole layer at once would stall requests.
     pub fn free_flushed(&mut self, rows: usize) {
         let Some(layer) = self.flushed.last_mut() else { return };

@@ -471,6 +471,7 @@ where
         // Store the summary only with a layer's last transaction, so that readers never see a
         // half-flushed layer. A copy gets its summary in `finish`.
         let is_last = done && !to_next;
+        change.set_flushed(flush.layer());
         let committed = change.commit(Some(&summary).filter(|_| is_last), is_last);
         if to_next && committed.is_err() {
             return self.copy_failed(committed);

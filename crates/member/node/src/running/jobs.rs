@@ -295,7 +295,7 @@ impl Jobs<'_> {
             (JobKind::Abandon, Done::Settled) => self.scheduler.next = Next::None,
             (kind, Done::NoSpace { base, why }) => {
                 if let Some(base) = base {
-                    self.state.store.replace_base(base);
+                    self.state.store.renew_base(base);
                 }
                 self.handle_no_space(kind, why);
             }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 use mvcc::base::{Damage, Summary};
-use mvcc::base_writer::BaseWriter;
+use mvcc::base_writer::{BaseWriter, FrozenLayer};
 use mvcc::{KeyVersion, Revision};
 use redb::{Durability, ReadableTable, Table, TableError, WriteTransaction};
 
@@ -35,6 +35,7 @@ impl Generation {
             file_state: self.file_state.clone(),
             non_durable_commits,
             is_small: self.reserve_bytes == super::SMALL_RESERVE_BYTES,
+            leaves_room: false,
             changes: 0,
         })
     }
@@ -50,6 +51,8 @@ pub(crate) struct Change {
     non_durable_commits: Arc<AtomicUsize>,
     /// Whether the store saves disk space, and so may have little or no reserve.
     is_small: bool,
+    /// Whether the commit leaves room for further ones even without a reserve.
+    leaves_room: bool,
     /// The number of rows and versions that were inserted or removed.
     changes: usize,
 }
@@ -94,6 +97,11 @@ impl Change {
     pub(crate) fn is_full(&self, row_bytes: u64, cache_bytes: usize) -> bool {
         let bytes = row_bytes + self.changes as u64 * CHANGE_OVERHEAD_BYTES;
         bytes >= (2 * cache_bytes as u64).clamp(FILL_BYTES_MIN, FILL_BYTES_MAX)
+    }
+
+    /// Notes the layer that is written. A small store keeps its last pages for deletions.
+    pub(crate) fn set_flushed(&mut self, layer: &FrozenLayer) {
+        self.leaves_room = self.is_small && layer.has_values();
     }
 
     /// Makes the changes visible, with a new summary if there is one. After a durable commit they
@@ -172,7 +180,11 @@ impl Change {
         let ballast = vec![0; bytes + self.bookkeeping_bytes(pages, durable)];
         let part_bytes = scaled(STEPPED_ROW_BYTES, step).min(ballast.len().div_ceil(parts));
         let small = &ballast[..part_bytes.min(ballast.len() / BALLAST_PARTS)];
-        let further = if is_split || self.file_state.reserved() > 0 { further } else { 0 };
+        let further = if self.leaves_room || self.file_state.reserved() > 0 {
+            further
+        } else {
+            further.min(is_split.into())
+        };
         let parts = ballast.chunks(part_bytes).chain(repeat_n(small, further * COMMIT_PARTS));
         let rows = (1..).map(|number| BALLAST_KEY.repeat(number)).zip(parts);
         for (key, part) in rows.clone() {

@@ -155,7 +155,9 @@ where
             (self.reserve.confined_at, self.reserve.row_divisor) = (None, 1);
         }
         // The reserve file is useless if releasing it would not let the store's file double.
-        if is_inside || length > wanted || !self.fill_reserve_file()? {
+        let has_failed_twice = self.reserve.row_divisor > ROW_DIVISORS.0;
+        let is_useless = length > wanted || wanted == SMALL_RESERVE_BYTES && has_failed_twice;
+        if is_inside || is_useless || !self.fill_reserve_file()? {
             return self.move_reserve_inside();
         }
         self.reserve.forget_file();
@@ -195,9 +197,13 @@ where
             self.reserve.may_grow = false;
             self.hold_space_for_log()?;
             let smallest = self.reserve_sizes().last().filter(|_| is_sparse && reserved == 0);
-            let page = smallest.map(|bytes| bytes / SCATTERED_ROWS).filter(|page| *page >= 4096);
+            let is_small = wanted == SMALL_RESERVE_BYTES;
+            let scattered = smallest.and_then(|bytes| match bytes / SCATTERED_ROWS {
+                page @ 4096.. => Some(((SCATTERED_ROWS + 1) * page, page)),
+                _ => is_small.then_some((bytes, 4096)),
+            });
             let sizes = self.reserve_sizes().map(|bytes| (bytes, RESERVE_PAGE_BYTES));
-            for (bytes, page) in sizes.chain(page.map(|page| ((SCATTERED_ROWS + 1) * page, page))) {
+            for (bytes, page) in sizes.chain(scattered) {
                 if self.try_reserve(bytes, page, true)? {
                     break;
                 }
@@ -247,7 +253,7 @@ where
     }
 
     /// Releases the reserve, because the disk is full. Returns a new reader if the old one pins
-    /// the reserve's pages, or those that a partial flush has rewritten.
+    /// the reserve's pages, or those that failed jobs have rewritten, which a small store needs.
     pub(super) fn release_reserve(&mut self) -> Outcome<Option<SharedBase>> {
         self.empty_reserve_file()?;
         (self.reserve.is_released, self.needs_empty_commit) = (true, true);
@@ -259,7 +265,7 @@ where
             self.reserve.confined_at = Some(store.generation.length());
         }
         match store.generation.release_reserve() {
-            Ok(false) if self.partial_flush.is_none() => Ok(None),
+            Ok(false) if self.options.reserve_bytes != SMALL_RESERVE_BYTES => Ok(None),
             Ok(_) => store.generation.base(),
             Err(error) if error.kind == FileErrorKind::NoSpace => Ok(None),
             Err(error) => Err(error),
