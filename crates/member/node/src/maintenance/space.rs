@@ -25,9 +25,9 @@ pub(crate) const FULL_DISK: &str = "kvorum: this member's disk is full";
 /// How long a disk counts as full after it had no space for a snapshot.
 const SNAPSHOT_FULL_MS: u64 = 3000;
 
-/// The tombstones that fit into any store, and the tries in which a flush reaches its smallest
-/// transactions.
+/// With fewer unflushed rows, deletions do not wait for a stuck flush of values.
 const FEW_ROWS: usize = 2000;
+/// The failures of that flush after which no deletion waits for it.
 const FLUSH_TRIES: u64 = 12;
 
 /// Whether the voters for which `is_full` does not hold are a majority.
