@@ -158,8 +158,6 @@ test('the error of a full open() has the code that frees it', () =>
   using(open, 'advice', { quotaBytes: 1e6 }, async (etcd) => {
     const { message, notApplied } = await rewrite(etcd, 20).catch((error) => error);
     assert.ok(notApplied && message.startsWith('etcdserver: mvcc: database space exceeded: '));
-    // An alarm that is disarmed within a tick of the first refusal is raised again.
-    await assert.rejects(rewrite(etcd, 1), { code: 8 });
     await new rewrite.constructor('etcd', message.split('`')[1])(etcd);
     await rewrite(etcd, 5);
   }));

@@ -25,9 +25,10 @@ pub(crate) const FULL_DISK: &str = "kvorum: this member's disk is full";
 /// How long a disk counts as full after it had no space for a snapshot.
 const SNAPSHOT_FULL_MS: u64 = 3000;
 
-/// With fewer unflushed rows, deletions do not wait for a stuck flush of values.
-const FEW_ROWS: usize = 2000;
-/// The failures of that flush after which no deletion waits for it.
+/// The number of keys that may be deleted even if the store has no reserve.
+pub(crate) const DELETED_KEYS_MIN: i64 = 2000;
+
+/// The failures of a stuck flush of values after which no deletion waits for it.
 const FLUSH_TRIES: u64 = 12;
 
 /// Whether the voters for which `is_full` does not hold are a majority.
@@ -98,7 +99,7 @@ impl Space {
     /// Whether a stuck flush needs further deletions, beyond the `rows` that wait for it. Many
     /// tombstones at once might not fit, so they are the last resort.
     pub(crate) fn needs_deletions(&self, rows: usize) -> bool {
-        self.failed_value_flushes > if rows < FEW_ROWS { 0 } else { FLUSH_TRIES }
+        self.failed_value_flushes > if rows < DELETED_KEYS_MIN as usize { 0 } else { FLUSH_TRIES }
     }
 
     /// Records that a snapshot has found no space.
@@ -149,6 +150,13 @@ impl Space {
     /// Whether a refused write still waits for the alarm.
     pub(crate) fn is_alarm_wanted(&self) -> bool {
         self.refused_for_quota || self.refused_for_disk
+    }
+
+    /// Records that the alarm is raised. After it is disarmed, only a new refusal proposes it
+    /// again, and does so at once.
+    pub(crate) fn settle_alarm(&mut self) {
+        (self.refused_for_quota, self.refused_for_disk) = (false, false);
+        self.alarm_proposed_at = None;
     }
 
     /// Whether the disk is low, or the alarm is still to be raised.
@@ -202,10 +210,7 @@ impl Space {
             return false;
         }
         if is_raised {
-            // Reset the retry timer, so that the alarm can be proposed at once after it is
-            // disarmed.
-            (self.refused_for_quota, self.refused_for_disk) = (false, false);
-            self.alarm_proposed_at = None;
+            self.settle_alarm();
             return false;
         }
         self.alarm_proposed_at.is_none_or(|at| at + ALARM_RETRY_MS <= now)

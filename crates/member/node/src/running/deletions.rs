@@ -14,15 +14,12 @@ use mvcc::{Budget, LeaseKeysCursor, Store};
 use crate::local::Local;
 use crate::maintenance::leases::Leases;
 use crate::maintenance::schedule::EXPIRY_BATCH;
-use crate::maintenance::space::{Space, Tombstones, majority_has_room};
+use crate::maintenance::space::{DELETED_KEYS_MIN, Space, Tombstones, majority_has_room};
 use crate::state::level::ORIGINS;
 use crate::state::replicated::Replicated;
 
 /// The bytes of the store's reserve that one deleted key needs. As much again is free in the file.
 const TOMBSTONE_BYTES: u64 = 256;
-
-/// The number of keys that may be deleted even if the store has no reserve.
-const DELETED_KEYS_MIN: i64 = 2000;
 
 /// Expiry in a sleeping member runs ahead of the disk by at most this many flushes, or by twice as
 /// many for a request that waits.

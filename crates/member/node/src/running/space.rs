@@ -108,6 +108,9 @@ impl Disk<'_> {
         let max_bytes = if is_cramped { limits.flush_bytes } else { limits.max_unflushed_bytes() };
         let behind = store.recent_size().bytes >= max_bytes && !awaits_rest;
         let (now, me) = (self.local.now(), self.raft.id());
+        if self.space.is_alarm_wanted() && self.state.alarms.is_raised(no_space_alarm(me)) {
+            self.space.settle_alarm();
+        }
         self.space.expire(now.minus(self.local.config.timing.election_ms), now);
         let is_up = |id| id == me || self.local.peers.up_since(id).is_some();
         let min_peer_free_bytes = self.space.peer_free_bytes(&self.state.members, is_up);
