@@ -352,6 +352,7 @@ where
                 }
                 self.free_unused_pages()?;
                 self.reserve_ahead(&layer)?;
+                self.confine_job()?;
                 let flush = self
                     .partial_flush
                     .clone()
@@ -360,6 +361,7 @@ where
             }
             Job::Purge => {
                 self.free_unused_pages()?;
+                self.confine_job()?;
                 let store = self.current()?;
                 if !store.summary.needs_purge() {
                     return self.done_with_base();
@@ -516,11 +518,15 @@ where
             change.writer(|writer| base_writer::purge(writer, &mut summary, rows))?;
             return Ok(self.continue_with(Work::Purge { summary, change, steps: steps + 1 }));
         }
-        change.commit(Some(&summary), true)?;
+        match self.reserve.is_exhausted() {
+            // Only a purge frees pages, so it may take the last ones.
+            true => change.commit_leaving(0, Some(&summary), true)?,
+            false => change.commit(Some(&summary), true)?,
+        }
         self.current()?.summary = summary;
         let done = self.done_with_base();
         // The freed pages are usable only in a later job, when the older reader is gone.
-        self.reserve.may_grow = true;
+        self.reserve.record_purge();
         done
     }
 

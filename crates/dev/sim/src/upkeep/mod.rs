@@ -130,7 +130,8 @@ impl Run {
             let (least, most) = self.plan.values;
             self.plan.values = (least.min(SMALL_VALUE_BYTES), most.min(SMALL_VALUE_BYTES));
         }
-        if !self.write_within(STUCK_REFUSALS)? {
+        // A simulated step takes as long for the few rows of a full disk as for all.
+        if !self.write_within(STUCK_REFUSALS + 2 * self.plan.step_ms as usize)? {
             return Err("the store stays full after a deletion".into());
         }
         self.perhaps_crash()?;

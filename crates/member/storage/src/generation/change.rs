@@ -36,6 +36,7 @@ impl Generation {
             non_durable_commits,
             is_small: self.reserve_bytes == super::SMALL_RESERVE_BYTES,
             leaves_room: false,
+            admitted_bytes: 0,
             changes: 0,
         })
     }
@@ -53,6 +54,8 @@ pub(crate) struct Change {
     is_small: bool,
     /// Whether the commit leaves room for further ones even without a reserve.
     leaves_room: bool,
+    /// If the change writes values or allocates a reserve: the size of the reserve.
+    pub(super) admitted_bytes: u64,
     /// The number of rows and versions that were inserted or removed.
     changes: usize,
 }
@@ -102,6 +105,7 @@ impl Change {
     /// Notes the layer that is written. A small store keeps its last pages for deletions.
     pub(crate) fn set_flushed(&mut self, layer: &FrozenLayer) {
         self.leaves_room = self.is_small && layer.has_values();
+        self.admitted_bytes = if self.leaves_room { self.file_state.reserved() } else { 0 };
     }
 
     /// Makes the changes visible, with a new summary if there is one. After a durable commit they
@@ -112,7 +116,7 @@ impl Change {
 
     /// Like [`Self::commit`], but leaves room for only so many `further` commits. Two are needed
     /// before the reserve can be used: one releases it, and the next frees its pages.
-    pub(super) fn commit_leaving(
+    pub(crate) fn commit_leaving(
         mut self,
         further: usize,
         summary: Option<&Summary>,
@@ -186,6 +190,10 @@ impl Change {
             further.min(is_split.into())
         };
         let parts = ballast.chunks(part_bytes).chain(repeat_n(small, further * COMMIT_PARTS));
+        // Values in flight may take nearly all of a very small reserve.
+        let is_scarce = self.is_small && (1..=SCARCE_RESERVE_BYTES).contains(&self.admitted_bytes);
+        let pages = if is_scarce { TOMBSTONE_PAGES } else { 0 };
+        let parts = parts.chain(repeat_n(&ballast[..PAGE_BYTES * 3 / 4], pages));
         let rows = (1..).map(|number| BALLAST_KEY.repeat(number)).zip(parts);
         for (key, part) in rows.clone() {
             metadata.insert(&key[..], part)?;
@@ -220,6 +228,9 @@ const BALLAST_BYTES: usize = 64 * 1024;
 const BALLAST_PARTS: usize = 8;
 const COMMIT_PARTS: usize = 3;
 const PAGE_BYTES: usize = 4096;
+/// Beside a reserve up to this size, so many pages stay free for the tombstones of 2,000 keys.
+const SCARCE_RESERVE_BYTES: u64 = 512 * 1024;
+const TOMBSTONE_PAGES: usize = 80;
 /// The least size of a transaction that fills a generation, and what a change adds to its row.
 const FILL_BYTES_MIN: u64 = 2 * 1024 * 1024;
 const CHANGE_OVERHEAD_BYTES: u64 = 256;

@@ -167,7 +167,8 @@ impl Generation {
             let count = bytes.div_ceil(page_bytes).clamp(1, u64::from(u8::MAX));
             (count, vec![0; (bytes / count).saturating_sub(RESERVE_PAGE_HEAD_BYTES) as usize])
         };
-        let change = self.change()?;
+        let mut change = self.change()?;
+        change.admitted_bytes = bytes;
         {
             let table = change.transaction.open_table(RESERVE);
             let mut table =

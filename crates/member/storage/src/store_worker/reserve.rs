@@ -17,7 +17,7 @@ use mvcc::base::SharedBase;
 use mvcc::base_writer::FrozenLayer;
 
 use super::{KIND, Outcome, Store, StoreWorker};
-use crate::backing;
+use crate::backing::{self, regions::SHORT_STEP_BYTES};
 use crate::directory::{Directory, name_of};
 use crate::file::{File, FileError, FileErrorKind};
 use crate::generation::{Generation, SMALL_RESERVE_BYTES};
@@ -45,6 +45,12 @@ const SEGMENT_BYTES: u64 = 1024 * 1024;
 /// divides their number by the first of these, and each further one by two, up to the second.
 const ROW_DIVISORS: (usize, usize) = (8, 128);
 
+/// Whether releasing a reserve file would not let a store's file of this length double. Chromium,
+/// where stores are small, charges for the next power of two.
+fn outgrows_reserve_file(length: u64, reserve_bytes: u64) -> bool {
+    length > if reserve_bytes == SMALL_RESERVE_BYTES { reserve_bytes / 2 } else { reserve_bytes }
+}
+
 pub(super) struct Reserve<F> {
     file: Option<F>,
     /// Whether the reserve was released, and none was allocated since.
@@ -52,7 +58,7 @@ pub(super) struct Reserve<F> {
     /// If the store's file is confined: its length when it could not grow.
     confined_at: Option<u64>,
     /// Whether pages were freed since the last attempt to enlarge the reserve of a confined file.
-    pub(super) may_grow: bool,
+    may_grow: bool,
     /// Whether the running flush has committed a transaction. Smaller ones would then only rewrite
     /// more pages.
     pub(super) has_progressed: bool,
@@ -71,6 +77,17 @@ impl<F> Reserve<F> {
         }
     }
 
+    /// Whether jobs have failed so often that their transactions can hardly become smaller.
+    pub(super) fn is_exhausted(&self) -> bool {
+        self.row_divisor > ROW_DIVISORS.1 / 2
+    }
+
+    /// Records that a purge has freed pages, which allow slightly larger transactions.
+    pub(super) fn record_purge(&mut self) {
+        self.may_grow = true;
+        self.row_divisor -= usize::from(self.row_divisor > 2 * ROW_DIVISORS.0);
+    }
+
     /// Forgets that the store's file could not grow.
     pub(super) fn forget_file(&mut self) {
         *self = Self { file: self.file.take(), ..Self::new() };
@@ -85,8 +102,15 @@ where
     /// Allocates the reserve of a generation that was just opened, and has no readers. A restored
     /// one has none yet. Only without readers can a file grow by less than a step.
     pub(crate) fn secure_reserve(&mut self) -> Outcome<Option<SharedBase>> {
-        if self.current.is_none() {
-            return Ok(None);
+        let Some(Store { generation, .. }) = &self.current else { return Ok(None) };
+        let length = generation.length();
+        // A whole reserve might be alone in the last region, which redb cuts off at its release.
+        if self.options.reserve_bytes == SMALL_RESERVE_BYTES
+            && length > SHORT_STEP_BYTES
+            && !generation.has_reserve()
+            && self.reserve_file()?.is_some_and(|file| file.set_len(SHORT_STEP_BYTES).is_err())
+        {
+            self.reserve.confined_at = Some(length);
         }
         self.refill_reserve()?;
         if self.reserve.confined_at.is_some() {
@@ -109,6 +133,7 @@ where
         drop(generation);
         let file = self.directory.open(&name_of(KIND, number))?;
         let file = file.ok_or_else(|| FileError::other("the store's file is not open"))?;
+        self.hold_space_for_log()?;
         backing::extend(&file, length)?;
         let generation =
             Generation::open(file, self.options.cache_bytes, self.options.reserve_bytes)?;
@@ -137,7 +162,7 @@ where
         let Store { generation, summary, .. } = self.current()?;
         let row_bytes = layer.summary(summary).bytes - summary.bytes;
         let length = generation.length() + FILE_BYTES_PER_ROW_BYTE * row_bytes;
-        match length > wanted && !generation.has_reserve() {
+        match outgrows_reserve_file(length, wanted) && !generation.has_reserve() {
             true => self.move_reserve_inside(),
             false => Ok(()),
         }
@@ -154,10 +179,7 @@ where
         if self.reserve.confined_at.is_some_and(|confined| length > confined) {
             (self.reserve.confined_at, self.reserve.row_divisor) = (None, 1);
         }
-        // The reserve file is useless if releasing it would not let the store's file double.
-        let has_failed_twice = self.reserve.row_divisor > ROW_DIVISORS.0;
-        let is_useless = length > wanted || wanted == SMALL_RESERVE_BYTES && has_failed_twice;
-        if is_inside || is_useless || !self.fill_reserve_file()? {
+        if is_inside || outgrows_reserve_file(length, wanted) || !self.fill_reserve_file()? {
             return self.move_reserve_inside();
         }
         self.reserve.forget_file();
@@ -187,7 +209,6 @@ where
             if !self.try_reserve(wanted, RESERVE_PAGE_BYTES, false)? {
                 (self.reserve.confined_at, self.reserve.may_grow) = (Some(length), true);
             }
-            self.empty_reserve_file()?;
         }
         // A purge needs the space that was released, and frees more.
         let is_due =
@@ -208,20 +229,30 @@ where
                     break;
                 }
             }
-            self.empty_reserve_file()?;
         }
+        self.empty_reserve_file()?;
         self.current()?.generation.report_room(is_confined);
         Ok(())
     }
 
-    /// Keeps a small store's file from growing, for its reserve, into the space of the log's next
-    /// segment. That log has too little reserve to begin a segment in it.
+    /// Prepares a job on a confined file, which may take the log's space only as a last resort.
+    pub(super) fn confine_job(&mut self) -> Outcome<()> {
+        // A file that is smaller than a segment could keep no reserve.
+        let is_usable = self.reserve.confined_at.is_some_and(|length| length > SEGMENT_BYTES);
+        match is_usable && !self.reserve.is_exhausted() {
+            true => self.hold_space_for_log(),
+            false => Ok(()),
+        }
+    }
+
+    /// Keeps a small store's file from growing into the space of the log's next segment. That log
+    /// has too little reserve to begin a segment in it.
     fn hold_space_for_log(&mut self) -> Outcome<()> {
         if self.options.reserve_bytes == SMALL_RESERVE_BYTES
             && let Some(file) = self.reserve_file()?
         {
-            // If this fails, the store's file cannot take much either.
-            let _ = file.set_len(SEGMENT_BYTES);
+            // The present segment may still grow. If both fail, the store's file cannot either.
+            let _ = file.set_len(SEGMENT_BYTES * 13 / 8).or_else(|_| file.set_len(SEGMENT_BYTES));
         }
         Ok(())
     }
@@ -253,10 +284,11 @@ where
     }
 
     /// Releases the reserve, because the disk is full. Returns a new reader if the old one pins
-    /// the reserve's pages, or those that failed jobs have rewritten, which a small store needs.
+    /// the reserve's pages, or those that failed jobs have rewritten.
     pub(super) fn release_reserve(&mut self) -> Outcome<Option<SharedBase>> {
         self.empty_reserve_file()?;
-        (self.reserve.is_released, self.needs_empty_commit) = (true, true);
+        let is_first = !std::mem::replace(&mut self.reserve.is_released, true);
+        self.needs_empty_commit = true;
         let Some(store) = &self.current else { return Ok(None) };
         if self.options.reserve_bytes > 0 {
             let (first, last) = ROW_DIVISORS;
@@ -265,7 +297,7 @@ where
             self.reserve.confined_at = Some(store.generation.length());
         }
         match store.generation.release_reserve() {
-            Ok(false) if self.options.reserve_bytes != SMALL_RESERVE_BYTES => Ok(None),
+            Ok(false) if is_first && self.options.reserve_bytes != SMALL_RESERVE_BYTES => Ok(None),
             Ok(_) => store.generation.base(),
             Err(error) if error.kind == FileErrorKind::NoSpace => Ok(None),
             Err(error) => Err(error),
@@ -273,7 +305,10 @@ where
     }
 
     fn empty_reserve_file(&mut self) -> Outcome<()> {
-        self.reserve_file()?.map_or(Ok(()), |file| file.set_len(0))
+        match self.reserve_file()? {
+            Some(file) if file.len()? > 0 => file.set_len(0),
+            _ => Ok(()),
+        }
     }
 
     /// Opens the file [`RESERVE`]; `None` if no reserve is configured or the file is not available.
