@@ -11,8 +11,12 @@ pub(crate) const CONSOLE: &str = "assets/console.js";
 pub(crate) const MANIFEST: &str = "assets/manifest.js";
 pub(crate) const RESTORE: &str = "restore.js";
 
-#[wasm_bindgen(inline_js = "export const callScript = async (script, name, argument) =>
-  (await import(new URL(script, document.baseURI)))[name](argument);")]
+// Calls share one import, because several may resolve in any order while the script loads.
+#[wasm_bindgen(inline_js = "const imports = {};
+export const callScript = (script, name, argument) =>
+  (imports[script] ??= import(new URL(script, document.baseURI))).then(
+    (module) => module[name](argument),
+    (error) => { delete imports[script]; throw error; });")]
 extern "C" {
     #[wasm_bindgen(catch, js_name = callScript)]
     async fn call_script(script: &str, name: &str, argument: JsValue) -> Result<JsValue, JsValue>;

@@ -86,7 +86,7 @@ fn ChangesPanel(branch: Branch) -> impl IntoView {
     let discard = move || {
         let is_clean = changes.with_untracked(|changes| changes.iter().next().is_none());
         let question = "Discard this branch, with the changes that were not sent back?";
-        if is_clean && is_open.get_untracked()
+        if is_clean && (is_open.get_untracked() || !is_saved.get_untracked())
             || window().confirm_with_message(question) == Ok(true)
         {
             branch.discard();

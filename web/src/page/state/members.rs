@@ -471,10 +471,12 @@ impl Page {
     /// lock.
     pub(crate) fn hand_over(self, name: String) {
         spawn_local(async move {
-            // The other tab may have been closed while this page was suspended. Data in memory
-            // cannot move, and a member that is leaving has been asked already.
+            // Data in memory cannot move, and a member that is leaving has been asked already.
             let can_move = |state: Lifecycle| !state.in_memory() && state.phase != Phase::Leaving;
-            if locks::is_awaited(&self.lock_name(&name)).await
+            // A frozen page gets the first answer late, when the other tab may be closed.
+            let lock = self.lock_name(&name);
+            if locks::is_awaited(&lock).await
+                && locks::is_awaited(&lock).await
                 && self.hosting.lifecycle_untracked(&name).is_some_and(can_move)
             {
                 self.leave(&name).await;
