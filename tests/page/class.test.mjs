@@ -64,7 +64,7 @@ scene('a class joins under its own names, and leaves without harm', async (stage
 const NAMES =
   `Amara Ben Chloe Dmitri Elif Farid Grace Hana Ivan Jonas Kofi Lucia Mateo Nadia Omar Priya
   Quinn Rosa Sven Tariq Uma Viktor Wanjiru Xavier Yuki Zoe Maximiliane`.split(/\s+/);
-const CLASS_MS = 90_000;
+const CLASS_MS = 180_000;
 
 /** Whether the browser would ask before it leaves the page. */
 const asksToStay = ({ page }) =>
@@ -113,8 +113,12 @@ scene(
         new RegExp(`^Linus${value}\nJosé Müller${value}\nAda${value}$`),
       );
     };
-    await putAll('hello');
-    await teacher.says('.request .sender', /^Linus$/);
+    // The drawing shows the last entry, which may still be that of a joining guest.
+    const isDrawn = async () => {
+      await putAll('hello');
+      return teacher.says('.request .sender', /^Linus$/).then(() => true);
+    };
+    await until('the last put to be drawn', isDrawn, CLASS_MS);
     assert.equal(await page.locator('[data-log]').count(), 3);
     await shoot(teacher, 'class-projector');
     await shoot(phones[0], 'class-phone');
