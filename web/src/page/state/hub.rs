@@ -27,6 +27,9 @@ const FAILURES_BEFORE_NOTICE: u32 = 3;
 /// each write and each new member brings several from every member.
 const PROMPT_REPORTS_MAX: usize = 7;
 const COLLECT_REPORTS_MS: u32 = 500;
+/// The reports of fewer members are collected for one frame of the display, unless a role changes.
+/// A page that was stopped receives thousands at once, and would otherwise draw each of them.
+const FRAME_MS: u32 = 16;
 
 /// The link to the relay, and what the relay has told. Copies share the same state.
 #[derive(Clone, Copy)]
@@ -244,12 +247,14 @@ impl Page {
     fn handle_remote_report(self, report: MemberReport) {
         self.bind_if_free(report.cluster);
         let Relay { reports, hub, .. } = self.relay;
-        reports.write_untracked().insert(report.name.clone(), report);
-        if reports.read_untracked().len() <= PROMPT_REPORTS_MAX {
+        let role = report.role.clone();
+        let previous = reports.write_untracked().insert(report.name.clone(), report);
+        let is_small = reports.read_untracked().len() <= PROMPT_REPORTS_MAX;
+        if is_small && previous.is_none_or(|previous| previous.role != role) {
             reports.notify();
         } else if !std::mem::replace(&mut hub.write_value().has_unshown_reports, true) {
             spawn_local(async move {
-                time::sleep(COLLECT_REPORTS_MS).await;
+                time::sleep(if is_small { FRAME_MS } else { COLLECT_REPORTS_MS }).await;
                 hub.write_value().has_unshown_reports = false;
                 reports.notify();
             });
