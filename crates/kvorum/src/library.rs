@@ -194,7 +194,7 @@ fn serve(
 ) -> anyhow::Result<()> {
     let runtime = runtime()?;
     let ready = move |urls| drop(ready.send(urls));
-    let stopped = async {
+    let stopped = || async {
         let _ = stopped.await;
         Ok(())
     };

@@ -26,8 +26,7 @@ where
             tracing::warn!("cannot notify systemd that this member is ready: {error}");
         }
     };
-    let run =
-        server::run(args, |settings| open_directory(settings, open), ready, wait_for_signal());
+    let run = server::run(args, |settings| open_directory(settings, open), ready, wait_for_signal);
     match run.await {
         Err(error) if error.is::<Removed>() => {
             eprintln!("kvorum: {error:#}");

@@ -96,13 +96,15 @@ pub(crate) struct Ready {
 
 /// Serves until `end_of_run` completes, and returns its result. Fails if the member halts. `open`
 /// opens the log and the store, and `ready` is called once the member can serve writes.
-pub(crate) async fn run<D, T>(
+/// `end_of_run` is called just before the ports begin to serve.
+pub(crate) async fn run<D, T, F>(
     mut args: ServerArgs,
     open: impl FnOnce(&mut Settings) -> Result<Opened<D>>,
     ready: impl FnOnce(Ready) + Send + 'static,
-    end_of_run: impl Future<Output = Result<T>>,
+    end_of_run: impl FnOnce() -> F,
 ) -> Result<T>
 where
+    F: Future<Output = Result<T>>,
     D: Directory + Clone + Send + 'static,
     D::File: Send + Sync + 'static,
 {
@@ -169,6 +171,7 @@ where
     if settings.initial.len() == 1 && !joins {
         await_own_start(&node).await;
     }
+    let end_of_run = end_of_run();
     let health =
         client_ports.serve(routes, Transport::Clients(args.transport), &node, client_stop).await;
     tokio::spawn(bridge_to_relay::bridge_to_relay(node.clone(), relay.clone()));

@@ -271,7 +271,7 @@ fn serve(
         tokio::select! {
             biased;
             () = crash => Ok(()),
-            result = server::run(args, open, drop, std::future::pending()) => result,
+            result = server::run(args, open, drop, std::future::pending) => result,
         }
     });
     disk.lose_power();

@@ -65,12 +65,18 @@ impl Stop {
 }
 
 /// Waits for a signal that ends the process, and returns its number.
-pub(crate) async fn wait_for_signal() -> Result<i32> {
-    let mut terminate = signal(SignalKind::terminate()).context("cannot listen to signals")?;
-    let mut interrupt = signal(SignalKind::interrupt()).context("cannot listen to signals")?;
-    Ok(tokio::select! {
-        _ = terminate.recv() => SignalKind::terminate(),
-        _ = interrupt.recv() => SignalKind::interrupt(),
+///
+/// The call itself installs the handlers. Make it before the first client is served, because a
+/// signal kills the process until then.
+pub(crate) fn wait_for_signal() -> impl Future<Output = Result<i32>> {
+    let [terminate, interrupt] = [SignalKind::terminate(), SignalKind::interrupt()]
+        .map(|kind| signal(kind).context("cannot listen to signals"));
+    async {
+        let (mut terminate, mut interrupt) = (terminate?, interrupt?);
+        Ok(tokio::select! {
+            _ = terminate.recv() => SignalKind::terminate(),
+            _ = interrupt.recv() => SignalKind::interrupt(),
+        }
+        .as_raw_value())
     }
-    .as_raw_value())
 }

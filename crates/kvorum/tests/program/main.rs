@@ -61,6 +61,7 @@ mod scripts;
 mod secrets;
 mod server;
 mod settings;
+mod shutdown;
 mod signals;
 mod slow_watchers;
 mod take_over;

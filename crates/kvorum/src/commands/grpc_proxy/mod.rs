@@ -167,6 +167,7 @@ pub(crate) async fn run(mut args: ProxyArgs) -> Result<()> {
     let (stopper, stop) = stop::stop("the proxy stops");
     let (transport, connections) = (Transport::Clients(args.transport), Share::of_clients());
     let port = Port { kind: "client", tls, transport, connections, metrics: None, kv, router };
+    let signal = stop::wait_for_signal();
     for listener in listeners {
         tokio::spawn(port::accept(listener, port.clone(), stop.clone()));
     }
@@ -183,7 +184,7 @@ pub(crate) async fn run(mut args: ProxyArgs) -> Result<()> {
         ..Member::default()
     });
     tokio::spawn(Proxy::new(members, advertised).run(requests));
-    stop::wait_for_signal().await?;
+    signal.await?;
     stopper.stop().await;
     Ok(())
 }

@@ -83,6 +83,7 @@ pub(crate) async fn run(args: HubArgs, ready: impl FnOnce(&str)) -> Result<()> {
         if public { Transport::Strict } else { Transport::Clients(TransportArgs::default()) };
     let connections = Share::of_clients();
     let port = Port { kind: "client", tls, transport, connections, metrics: None, kv, router };
+    let signal = stop::wait_for_signal();
     for listener in listeners {
         tokio::spawn(port::accept(listener, port.clone(), stop.clone()));
     }
@@ -90,7 +91,7 @@ pub(crate) async fn run(args: HubArgs, ready: impl FnOnce(&str)) -> Result<()> {
     drop((port, stop));
     ready(&page);
 
-    stop::wait_for_signal().await?;
+    signal.await?;
     stopper.stop().await;
     Ok(())
 }
