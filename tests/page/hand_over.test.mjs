@@ -103,6 +103,11 @@ scene('two of three tabs are closed', async (stage) => {
   const tabs = {};
   for (const name of MEMBERS) tabs[name] = await browser.open(`/?member=${name}`);
   await tabs['1'].leader();
+  // A member whose tab opens late begins as a learner.
+  await until('three voters', async () => {
+    const { members } = JSON.parse(await hub.etcdctl.run('member', 'list', '-w', 'json'));
+    return members.filter((member) => !member.isLearner).length === 3;
+  });
   await hub.etcdctl.run('put', 'k', 'v');
   await tabs['1'].close();
   await tabs['3'].close();

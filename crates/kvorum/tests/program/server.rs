@@ -141,7 +141,7 @@ async fn check_copy_is_refused(original: usize) {
     servers[original].kill();
     let mut twin = servers[original].twin();
     copy_dir(&servers[original].data(), &twin.data());
-    servers[original].start_and_wait().await;
+    start_and_meet_peers(&mut servers[original]).await;
     assert_refused_by_peers(&mut twin, STALE_DIRECTORY).await;
     // The original is not affected. While it is down, the copy still does not count as the member.
     servers[original].kv().put(put("a", "2")).await.expect("put");
@@ -159,7 +159,7 @@ async fn a_rolled_back_directory_is_refused() {
     let older = tempfile::tempdir().expect("create a temp dir");
     servers[2].kill();
     copy_dir(&servers[2].data(), older.path());
-    servers[2].start_and_wait().await;
+    start_and_meet_peers(&mut servers[2]).await;
     servers[2].kv().put(put("a", "1")).await.expect("put");
     servers[2].kill();
 
@@ -178,6 +178,17 @@ async fn a_rolled_back_directory_is_refused() {
     assert_eq!(read.kvs[0].value, "1");
 }
 
+/// Starts a member, and waits for its handshakes with both peers. Only a peer that has seen this
+/// boot can tell the directory from an older copy.
+async fn start_and_meet_peers(server: &mut Server) {
+    let before = server.printed().len();
+    server.start_and_wait().await;
+    for peer in ["a", "b", "c"].into_iter().filter(|name| *name != server.name) {
+        let line = format!("established TCP streaming connection with remote peer name={peer}");
+        wait_until(async || server.printed()[before..].contains(&line), || server.printed()).await;
+    }
+}
+
 /// Starts a member that its peers must refuse: it keeps running, logs `message`, and never serves.
 async fn assert_refused_by_peers(server: &mut Server, message: &str) {
     let before = server.printed().len();
@@ -192,8 +203,7 @@ async fn assert_refused_by_peers(server: &mut Server, message: &str) {
     })
     .await;
     assert!(error.message().contains(message), "{error}");
-    let printed = server.printed();
-    assert!(printed[before..].contains(message), "{printed}");
+    wait_until(async || server.printed()[before..].contains(message), || server.printed()).await;
     assert!(server.is_running());
 }
 
