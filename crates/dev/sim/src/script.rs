@@ -13,6 +13,7 @@
 //!            [check=MS] [compact-check=MS]                      etcd's periodic checks of hashes
 //!            [run=ENTRIES] [keep=ENTRIES] [quota=BYTES] [slice=KEYS]
 //!            [kept=BYTES] [reads=KEYS] [rows=ROWS] [log=BYTES] [piece=BYTES]   see `StorageLimits`
+//!            [flush=BYTES]                                      the changes that start a flush
 //!            [whole=BYTES]                                      larger pieces are sliced
 //!            [deletes=KEYS] [answer=BYTES] [waiting=BYTES]      limits for little memory
 //!  machine P member=M [cluster=C] [token=T] [initial=A,B]      another machine with a directory
@@ -406,7 +407,9 @@ impl Runner {
         let whole = number(args, "whole")?.map(usize::try_from).transpose()?;
         let answer = number(args, "answer")?.map(usize::try_from).transpose()?;
         let waiting = number(args, "waiting")?.map(usize::try_from).transpose()?;
+        let flush = number(args, "flush")?.map(usize::try_from).transpose()?;
         let limits = StorageLimits {
+            flush_bytes: flush.unwrap_or(defaults.limits.flush_bytes),
             flush_entries: number(args, "run")?.unwrap_or(defaults.limits.flush_entries),
             keep_entries: number(args, "keep")?.unwrap_or(defaults.limits.keep_entries),
             keep_bytes: kept.unwrap_or(defaults.limits.keep_bytes),
