@@ -38,6 +38,8 @@ jobs:
         uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
+      # The tests of Python clients install them into a virtual environment.
+      - run: apt-get update && apt-get install -y python3-venv
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       # The home belongs to the runner's user, and Firefox may then refuse to run as root.
       - run: chown root "$HOME"
