@@ -142,8 +142,14 @@ impl Run {
         self.stored = self.stored.split_off(&range_end);
         let delete = DeleteRangeRequest { key: "k".into(), range_end, prev_kv: false };
         let until = self.cluster.now() + DELETION_MS;
-        let mut answer = Err(Error::Timeout);
-        while answer == Err(Error::Timeout) && self.cluster.now() < until {
+        let mut answer = self.ask(delete.clone().into())?;
+        while self.cluster.now() < until {
+            match answer {
+                Err(Error::Timeout) => {}
+                // A server refuses more tombstones until it has flushed the last compaction.
+                Err(Error::Invalid(_)) if self.plan.host == Host::Server => self.pass(PAUSE_MS),
+                _ => break,
+            }
             answer = self.ask(delete.clone().into())?;
         }
         let revision = match answer {
