@@ -6,7 +6,7 @@ import { createServer, request } from 'node:http';
 import { connect } from 'node:net';
 
 import { ctl } from '../lib/etcdctl.mjs';
-import { scene } from '../lib/scene.mjs';
+import { IN_FIREFOX, scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { ANSWER, button, inSight, press, serverWithPage, shoot } from './lib/page.mjs';
 
@@ -69,7 +69,8 @@ scene('no key and no edit is lost unasked', async (stage) => {
   // The second click of a double click may land on any button.
   await button(tab, 'Delete').dispatchEvent('click', { detail: 2 });
   await page.fill('#value', '6');
-  await button(tab, 'Put').dblclick();
+  // The driver of Firefox sends a double click as two single ones.
+  await (IN_FIREFOX ? press(tab, 'Put') : button(tab, 'Put').dblclick());
   await tab.says('[data-field=put-answer]', /answered/);
   await tab.says('[data-field=facts]', /Version\s*6/);
 });
