@@ -6,12 +6,17 @@ use etcd_grpc::etcdserverpb::maintenance_client::MaintenanceClient;
 use kvorum::testing::{Cluster, ClusterBuilder};
 use tonic::transport::Channel;
 
-use super::Hub;
+use super::{Hub, LONG_ELECTION_MS};
 
 pub(crate) const NAMES: [&str; 3] = ["m1", "m2", "m3"];
 
 pub(crate) async fn start() -> Cluster {
     builder().start().await.expect("start the cluster")
+}
+
+/// Starts three members whose timeouts allow for much work on a busy machine.
+pub(crate) async fn with_long_timeouts() -> Cluster {
+    builder().flag("election-timeout", LONG_ELECTION_MS).start().await.expect("start the cluster")
 }
 
 /// Starts three members that reach each other only through a hub, as those in browsers do.

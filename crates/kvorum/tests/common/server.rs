@@ -155,6 +155,11 @@ impl Server {
         self
     }
 
+    /// Gives the member timeouts that allow for much work on a busy machine.
+    pub(crate) fn with_long_timeouts(self) -> Self {
+        self.with(&["--election-timeout", super::LONG_ELECTION_MS])
+    }
+
     /// Runs the member with another program, passing `leading_args` before the server's own.
     pub(crate) fn with_program(
         mut self,

@@ -134,7 +134,7 @@ async fn after_a_leader_resigns_the_next_candidate_leads() {
 #[tokio::test(flavor = "multi_thread")]
 async fn renewals_are_batched_and_answered_in_order() {
     const RENEWALS: usize = 5000;
-    let cluster = cluster::start().await;
+    let cluster = cluster::with_long_timeouts().await;
     let leader = cluster.leader().await.expect("a leader");
     let follower = cluster.follower().await.expect("a follower");
     let leases =

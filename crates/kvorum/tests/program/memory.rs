@@ -6,7 +6,7 @@ use etcd_grpc::etcdserverpb as pb;
 use etcd_grpc::etcdserverpb::kv_client::KvClient;
 use futures_util::future::join_all;
 
-use crate::common::server::{Server, get, put, start_one};
+use crate::common::server::{Server, get, members, put, start_one};
 use crate::common::tab::{self, READ_BYTES};
 use crate::common::{Hub, closed, send};
 use crate::consoles::console;
@@ -65,7 +65,8 @@ async fn empty_operations_are_refused_before_they_are_decoded() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_densest_valid_transactions_are_served_one_after_the_other() {
-    let server = start_one().await;
+    let mut server = members(&["default"]).remove(0).with_long_timeouts();
+    server.start_and_wait().await;
     // Three levels of 42 are within `--max-txn-ops`. That makes 300,000 operations of 4 bytes, none
     // of which is run, because they are in the branch for failure.
     let nest = |tags: &[u8], inner: &[u8]| -> Vec<u8> {
