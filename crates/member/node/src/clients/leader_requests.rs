@@ -20,6 +20,10 @@ use api::{Bytes, Error, Result, limits};
 use crate::clients::caller::Caller;
 use crate::local::clock::Time;
 
+/// The newest requests that are sent again while the leader is silent. Their answers show whether
+/// the older ones were lost. Copies of whole batches would only slow a busy leader further.
+const PROBES: usize = 64;
+
 /// A client's request that the leader has not answered yet.
 struct LeaderRequest {
     caller: Caller,
@@ -84,13 +88,18 @@ impl LeaderRequests {
     pub(crate) fn retry(&mut self, term: u64, now: Time, timeout: u64) {
         // The leader answers in order, so later requests are still queued. Copies of them would
         // delay the next requests, until all time out.
-        if let Some(id) = self.last_answered.take() {
+        let last_answered = self.last_answered.take();
+        if let Some(id) = last_answered {
             let queued = self.waiting.range_mut(id..).filter_map(|(_, it)| it.sent.as_mut());
             queued.for_each(|(_, sent_at)| *sent_at = now);
         }
-        let late = |sent: (u64, Time)| sent.0 != term || sent.1 + timeout <= now;
-        let late = self.waiting.iter().filter(|(_, request)| request.sent.is_some_and(late));
-        self.unsent.extend(late.map(|(id, _)| *id));
+        for (newer, (id, request)) in self.waiting.iter().rev().enumerate() {
+            let Some((sent_term, sent_at)) = request.sent else { continue };
+            let may_repeat = last_answered.is_some() || newer < PROBES;
+            if sent_term != term || may_repeat && sent_at + timeout <= now {
+                self.unsent.insert(*id);
+            }
+        }
     }
 
     /// Handles the leader's answer. Returns the caller, and the answer with this member's revision
@@ -130,5 +139,45 @@ pub(crate) fn is_leader_request(request: &Request) -> bool {
         // the TTL alone.
         Request::LeaseTimeToLive(request) => !request.keys,
         _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use api::lease::LeaseKeepAliveRequest;
+
+    use super::*;
+
+    const BATCH: usize = 1000;
+
+    fn sent_batch() -> LeaderRequests {
+        let mut requests = LeaderRequests::default();
+        for id in 0..BATCH as u64 {
+            let (caller, renewal) = (Caller { session: 1, id }, LeaseKeepAliveRequest { id: 7 });
+            requests.add(caller, renewal.into(), Vec::new(), Time::NEVER).expect("room");
+        }
+        assert_eq!(requests.take_unsent(1, Time::at(0)).len(), BATCH);
+        requests
+    }
+
+    fn retry(requests: &mut LeaderRequests, term: u64, ms: u64) -> Vec<Call> {
+        requests.retry(term, Time::at(ms), 500);
+        requests.take_unsent(term, Time::at(ms))
+    }
+
+    #[test]
+    fn a_silent_leader_gets_only_probes_whose_answers_reveal_lost_requests() {
+        let mut requests = sent_batch();
+        assert_eq!(retry(&mut requests, 1, 500).len(), PROBES);
+        assert_eq!(retry(&mut requests, 1, 600).len(), 0);
+        for Call { id, .. } in retry(&mut requests, 1, 1000) {
+            requests.answered(Answer { id, result: Err(Error::LeaseNotFound) }, 1);
+        }
+        assert_eq!(retry(&mut requests, 1, 1100).len(), BATCH - PROBES);
+    }
+
+    #[test]
+    fn a_new_leader_gets_all_requests() {
+        assert_eq!(retry(&mut sent_batch(), 2, 100).len(), BATCH);
     }
 }
