@@ -20,8 +20,8 @@ use api::{Bytes, Error, Result, limits};
 use crate::clients::caller::Caller;
 use crate::local::clock::Time;
 
-/// The newest requests that are sent again while the leader is silent. Their answers show whether
-/// the older ones were lost. Copies of whole batches would only slow a busy leader further.
+/// How many of the newest requests are sent again while the leader is silent. Their answers show
+/// whether the older ones were lost. Copies of whole batches would slow a busy leader further.
 const PROBES: usize = 64;
 
 /// A client's request that the leader has not answered yet.
@@ -93,9 +93,9 @@ impl LeaderRequests {
             let queued = self.waiting.range_mut(id..).filter_map(|(_, it)| it.sent.as_mut());
             queued.for_each(|(_, sent_at)| *sent_at = now);
         }
-        for (newer, (id, request)) in self.waiting.iter().rev().enumerate() {
+        for (newer_requests, (id, request)) in self.waiting.iter().rev().enumerate() {
             let Some((sent_term, sent_at)) = request.sent else { continue };
-            let may_repeat = last_answered.is_some() || newer < PROBES;
+            let may_repeat = last_answered.is_some() || newer_requests < PROBES;
             if sent_term != term || may_repeat && sent_at + timeout <= now {
                 self.unsent.insert(*id);
             }

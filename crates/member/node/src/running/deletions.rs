@@ -37,7 +37,7 @@ pub(super) fn admit(
     request: &Request,
 ) -> Result<()> {
     let (store, in_memory) = (&state.store, local.config.limits.deleted_keys);
-    if store.revision() == store.compact_revision() && !awaits_flush(local, store, space) {
+    if store.revision() == store.compact_revision() && !awaits_compaction(local, store, space) {
         // The admitted deletions have changed nothing, so no compaction could follow them.
         space.tombstones.count = 0;
     }
@@ -157,7 +157,7 @@ fn keys_left(local: &Local, state: &Replicated, space: &mut Space) -> Option<i64
     // A compaction frees nothing while it cannot be flushed.
     let is_freed = space.tombstones.compact_revision != compact_revision && !space.is_stuck;
     // Without an alarm each deletion counts alone, so that locks go on being released.
-    if (state.alarms.is_empty() || is_freed) && !awaits_flush(local, &state.store, space) {
+    if (state.alarms.is_empty() || is_freed) && !awaits_compaction(local, &state.store, space) {
         space.tombstones = Tombstones { compact_revision, count: 0 };
     }
     let max = i64::from(u32::try_from(max?).unwrap_or(u32::MAX)).max(DELETED_KEYS_MIN);
@@ -167,7 +167,7 @@ fn keys_left(local: &Local, state: &Replicated, space: &mut Space) -> Option<i64
 /// Whether the last compaction is still to be flushed. Further tombstones would join that flush,
 /// which must fit before anything is purged. A sleeping member limits its flushes by admission
 /// control instead, and a stuck flush may need more deletions.
-fn awaits_flush(local: &Local, store: &Store, space: &Space) -> bool {
+fn awaits_compaction(local: &Local, store: &Store, space: &Space) -> bool {
     let flushed = store.base().map_or(-1, |base| base.summary().compact_revision);
     flushed < store.compact_revision() && local.sleeps.is_none() && !space.is_stuck
 }
