@@ -116,6 +116,11 @@ impl Store {
         self.compact_revision
     }
 
+    /// Whether the last compaction is still to be flushed. Its revisions are purged after that.
+    pub fn has_unflushed_compaction(&self) -> bool {
+        self.compact_revision > self.base().map_or(-1, |base| base.summary().compact_revision)
+    }
+
     /// The size of all stored versions in etcd's encoding, for status and quota. It includes
     /// compacted versions until this member has purged them.
     pub fn bytes(&self) -> u64 {

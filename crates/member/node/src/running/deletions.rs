@@ -55,7 +55,7 @@ pub(super) fn admit(
         let step = if compacts_itself { "wait a second" } else { "compact with --physical" };
         return Err(Error::Invalid(format!(
             "kvorum: a member's disk has no space to delete more than {max} keys before the \
-             next compaction; delete a smaller range, {step}, and repeat"
+             next compaction finishes; delete a smaller range, {step}, and repeat"
         )));
     }
     if let Some(max) = in_memory.filter(|max| count > *max) {
@@ -168,8 +168,7 @@ fn keys_left(local: &Local, state: &Replicated, space: &mut Space) -> Option<i64
 /// which must fit before anything is purged. A sleeping member limits its flushes by admission
 /// control instead, and a stuck flush may need more deletions.
 fn awaits_compaction(local: &Local, store: &Store, space: &Space) -> bool {
-    let flushed = store.base().map_or(-1, |base| base.summary().compact_revision);
-    flushed < store.compact_revision() && local.sleeps.is_none() && !space.is_stuck
+    store.has_unflushed_compaction() && local.sleeps.is_none() && !space.is_stuck
 }
 
 /// The number of keys of a lease, or a larger one than `max` if it has more.

@@ -185,21 +185,19 @@ impl Jobs<'_> {
         let store = &self.state.store;
         let limits = self.local.config.limits.for_room(store.room());
         let unflushed = store.recent_size();
-        let base = store.base().map(|base| base.summary());
-        let base_compact_revision = base.map_or(-1, |summary| summary.compact_revision);
         let entries = self.state.applied - self.scheduler.flushed.index;
         // After a flush the store looks for space again, and the log can be cut.
         let has_log = self.raft.anchor().index < self.state.applied;
         let may_recover = self.space.store_low
             || self.space.log_low && entries > 0
             || self.space.snapshot_needs().is_some() && has_log;
-        base.is_some() && may_recover && self.local.now() >= self.scheduler.recovery_at
+        store.base().is_some() && may_recover && self.local.now() >= self.scheduler.recovery_at
             || self.scheduler.has_freed
             || self.scheduler.is_flush_requested
             || unflushed.rows >= limits.flush_rows
             || unflushed.bytes >= limits.flush_bytes
             || entries >= limits.flush_entries
-            || store.compact_revision() > base_compact_revision
+            || store.has_unflushed_compaction()
             || self.raft.base_lacks_member()
     }
 

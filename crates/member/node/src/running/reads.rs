@@ -105,10 +105,8 @@ impl Reader<'_> {
     /// Whether a purge runs, or will follow the running flush and interrupt all backups.
     fn is_purging(&self) -> bool {
         let store = &self.state.store;
-        let is_due = store.base().map_or(store.compact_revision() > 0, |base| {
-            base.summary().needs_purge()
-                || store.compact_revision() > base.summary().compact_revision
-        });
+        let is_due = store.has_unflushed_compaction()
+            || store.base().is_some_and(|base| base.summary().needs_purge());
         match self.scheduler.in_progress {
             Some(JobKind::Flush) => is_due && is_tight(self.local, self.state, self.space),
             job => job == Some(JobKind::Purge),
