@@ -52,10 +52,12 @@ pub(super) fn admit(
     };
     if let Some(max) = on_disk.filter(|max| count > *max) {
         let compacts_itself = local.sleeps.is_some_and(|retention| retention.yields_to_quota);
-        let step = if compacts_itself { "wait a second" } else { "compact with --physical" };
+        let is_compacting = compacts_itself || awaits_compaction(local, store, space);
+        let split = if max > 0 { "delete a smaller range, " } else { "" };
+        let step = if is_compacting { "wait a second" } else { "compact with --physical" };
         return Err(Error::Invalid(format!(
             "kvorum: a member's disk has no space to delete more than {max} keys before the \
-             next compaction finishes; delete a smaller range, {step}, and repeat"
+             next compaction finishes; {split}{step}, and repeat"
         )));
     }
     if let Some(max) = in_memory.filter(|max| count > *max) {
