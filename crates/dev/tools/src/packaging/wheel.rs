@@ -18,8 +18,7 @@ use crate::root;
 
 /// The name and the bytes of the wheel with this program.
 pub(crate) fn wheel(program: Vec<u8>, compression: Compression) -> Result<(String, Vec<u8>)> {
-    // PEP 440 has this spelling of a version in development.
-    let version = env!("CARGO_PKG_VERSION").replace("-dev", ".dev0");
+    let version = pep_440(env!("CARGO_PKG_VERSION"));
     let read = |path| fs::read_to_string(root::path(path)).with_context(|| format!("no {path}"));
     let (info, script) =
         (format!("kvorum-{version}.dist-info"), format!("kvorum-{version}.data/scripts/kvorum"));
@@ -55,6 +54,17 @@ pub(crate) fn wheel(program: Vec<u8>, compression: Compression) -> Result<(Strin
     });
     let name = format!("kvorum-{version}-py3-none-{}.whl", platforms().join("."));
     Ok((name, zip(entries, compression)?))
+}
+
+/// A version as Python's PEP 440 spells it. In the name of a wheel, a hyphen would end it.
+fn pep_440(version: &str) -> String {
+    match version.split_once('-') {
+        None => version.to_owned(),
+        Some((release, "dev")) => format!("{release}.dev0"),
+        Some((release, pre)) => {
+            release.to_owned() + &pre.replace('.', "").replace("alpha", "a").replace("beta", "b")
+        }
+    }
 }
 
 /// The platform tags of this machine. The program for Linux needs no C library of the system.
@@ -101,4 +111,13 @@ pub(super) fn zip<'a>(
     let place = long(&[directory.len().try_into()?, archive.len().try_into()?]);
     let end = [b"PK\x05\x06", &*short(&[0, 0, count, count]), &place, &[0, 0]].concat();
     Ok([archive, directory, end].concat())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_prerelease_has_a_version_that_pip_accepts() {
+        let versions = ["0.4.0", "0.4.0-dev", "0.4.0-rc.1", "0.4.0-beta.2"];
+        assert_eq!(versions.map(super::pep_440), ["0.4.0", "0.4.0.dev0", "0.4.0rc1", "0.4.0b2"]);
+    }
 }
