@@ -196,9 +196,9 @@ const ALL_KEYS: [&str; 3] = ["get", "", "--from-key"];
 /// Starts the cluster in `dir`, and restarts one member after the other while it takes writes.
 /// Until then they run the program in `KVORUM_RELEASE`, if that is set. Returns its keys.
 fn upgrade_cluster(dir: &Path, hash: [u32; 3], release: &str) -> String {
-    // Members that have all used Noise cannot go back to the program of fec41e93.
-    let has_used_noise = ["fc59a8ba", "493af0a9"].contains(&release);
-    let can_open = |program: &String| !has_used_noise || !program.contains("fec41e93");
+    // A release need not open the directories of a later one.
+    let earlier = || RELEASES.iter().map(|(name, _)| *name).take_while(|name| *name != release);
+    let can_open = |program: &String| !earlier().any(|name| program.contains(name));
     let program = env::var("KVORUM_RELEASE").ok().filter(can_open).unwrap_or(KVORUM.into());
     let at_fixture = |(mut server, peer): (Server, u16)| {
         // The members dial the peer URLs that their directories have.
