@@ -8,7 +8,7 @@ import { need } from '../lib/env.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { PRACTICE, PREPARED_MS, ready } from './lib/learner.mjs';
-import { crashLeader, cutOff, inSight, press } from './lib/page.mjs';
+import { button, crashLeader, cutOff, inSight, press } from './lib/page.mjs';
 import { openTerminal } from './lib/terminal.mjs';
 
 const LAPTOP = { width: 1366, height: 680 };
@@ -57,8 +57,10 @@ scene('a replay fits a phone', async (stage) => {
   await press(tab, 'Put it');
   await crashLeader(tab);
   await tab.leader({ running: 2 });
-  for (const name of ['Replay the election slowly', 'Step back']) await press(tab, name);
-  await inSight(tab, '.node .body, .legend, .replayed', 5);
+  await press(tab, 'Replay the election slowly');
+  // Before a click, the driver of Firefox may scroll the button to the middle of the screen.
+  await button(tab, 'Step back').press('Enter');
+  await inSight(tab, '.node .body, .legend, .replayed, button:focus', 6);
 });
 
 scene('the address follows the lesson, also after Back and a reload', async (stage) => {
