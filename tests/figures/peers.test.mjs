@@ -136,18 +136,21 @@ scene('thirty guests at three objects', async (stage) => {
   async function row(name, work) {
     await peers.order('count');
     const begun = performance.now();
+    const before = process.cpuUsage();
     await work();
     const seconds = (performance.now() - begun) / 1000;
+    const { user, system } = process.cpuUsage(before);
+    const processor = ((user + system) / 1e6).toFixed(2);
     const { messages, queued, bytes } = JSON.parse(await peers.order('count'));
     const memory = [Math.max(...bytes), bytes.reduce((sum, one) => sum + one), queued].map(mb);
     console.log(
-      `| ${[name, seconds.toFixed(0), (messages / seconds).toFixed(0), ...memory].join(' | ')} |`,
+      `| ${[name, seconds.toFixed(1), processor, (messages / seconds).toFixed(0), ...memory].join(' | ')} |`,
     );
   }
   console.log(
-    '| | s | messages a second | MB of the largest member | MB of all wasm | MB in sockets |',
+    '| | s | s of processor in guests | messages a second | MB of the largest member | MB of all wasm | MB in sockets |',
   );
-  console.log('|---|---:|---:|---:|---:|---:|');
+  console.log('|---|---:|---:|---:|---:|---:|---:|');
   for (let n = 0; n < 40; n += 1)
     await peers.call('kv/put', { key: btoa(`k${n}`), value: btoa(LARGE.slice(0, 100_000)) });
   await row('no guests, 4 MB of keys', () => sleep(3000));
@@ -158,10 +161,12 @@ scene('thirty guests at three objects', async (stage) => {
     ),
   );
   await sleep(10_000);
-  await row('they idle', () => sleep(5000));
+  await row('they idle', () => sleep(28_000));
   await row('all receive a put of 1 MB', async () => {
     await peers.call('kv/put', { key: btoa('large'), value: btoa(LARGE) });
     for (const etcd of guests) await until('a read', () => etcd.get('none'));
   });
-  console.log("| Cloudflare's limit | | 500 to 1,000 for each object | | 128 with the sockets | |");
+  console.log(
+    "| Cloudflare's limit | | | 500 to 1,000 for each object | | 128 with the sockets | |",
+  );
 });

@@ -20,6 +20,7 @@ const down = new Set();
 export class Member extends Inner {
   constructor(ctx, env) {
     if (down.has(ctx.id.toString())) throw new Error('a test keeps it down');
+    globalThis.countStorage?.(ctx);
     super(ctx, env);
   }
   async fetch(request) {
@@ -48,6 +49,8 @@ export default { async fetch(request, env) {
 
 /** Calls the cluster at an address, with its token. */
 export class Operator {
+  objects = ['1', '2', '3'];
+
   constructor(url, token = SECRETS.TOKEN) {
     Object.assign(this, { url, token });
   }
@@ -95,7 +98,7 @@ export class Operator {
 
   /** Waits until all objects vote, and so one of them may fail. */
   async formed() {
-    for (const name of ['1', '2', '3']) {
+    for (const name of this.objects) {
       const read = () => this.call('kv/range', { key: 'AA==' }, name);
       await until(`object ${name}`, read, 120_000);
     }
@@ -113,7 +116,7 @@ export class Operator {
   async hashes(clients) {
     const read = () => this.call('kv/range', { key: 'AA==' });
     const { revision } = (await until('a revision', read)).header;
-    const objects = ['1', '2', '3'].map((name) => ({ call: (...it) => this.call(...it, name) }));
+    const objects = this.objects.map((name) => ({ call: (...it) => this.call(...it, name) }));
     const hashOf = (one) => until('a hash', () => one.call('maintenance/hashkv', { revision }));
     const answers = await Promise.all([...objects, ...clients].map(hashOf));
     return new Set(answers.map(({ hash }) => hash));
@@ -138,6 +141,7 @@ export class Peers extends Operator {
       vars: { ...SECRETS, GUESTS: true, ...vars },
     });
     const peers = Object.assign(new Peers(workerd.url), { stage, workerd, kvorum: workerd.kvorum });
+    if (vars.MEMBERS === 1) peers.objects = ['1'];
     await peers.formed();
     return peers;
   }

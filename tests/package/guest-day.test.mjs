@@ -87,7 +87,18 @@ const INCIDENTS = {
 
   async 'an outage without an event'(world, page) {
     await outage(world, page, world.random() < 0.7 ? 'silent' : 'cut');
-    await isBack(world, page, 15_000);
+    await isBack(world, page, world.offersRest ? 25_000 : 15_000);
+  },
+
+  async 'a rest'(world, page) {
+    await world.run(10_000);
+    const before = world.messages;
+    await isUnnoticed(world, page, () => world.run(100_000));
+    assert.equal(world.messages - before <= 20, world.offersRest);
+    await isUnnoticed(world, page, async () => {
+      visible();
+      await world.run(10_000);
+    });
   },
 
   async 'a put into a dead socket'(world, page) {
@@ -175,7 +186,7 @@ test('a guest is back in time after each incident, and knows what it has not sen
   for (const seed of seeds(20).flatMap((it) =>
     Array.from({ length: days }, (_, n) => it * days + n),
   )) {
-    const world = new World(seed);
+    const world = new World(seed, seed % 4 > 0);
     const page = new Page(world);
     await within(world, 2000, page.open(), 'the first start');
     for (let count = 0; count < INCIDENTS_A_DAY; count += 1) {

@@ -93,6 +93,9 @@ scene(
       };`;
     await peers.workerd.deploy({ main, files: { 'kvorum/cloudflare/cluster': source } });
     await peers.formed();
+    // Today's wasm would let the guest be quiet at the released relay, which the release's does not.
+    const { ID } = (await peers.members()).find(({ name }) => name === '1');
+    await peers.call('maintenance/transfer-leadership', { targetID: ID }, await peers.leader());
     const ann = await peers.guest('ann');
     await until('a put', () => ann.put('k', ''));
     await sleep(3000);

@@ -17,8 +17,8 @@ import { until } from '../lib/until.mjs';
 
 const NODE = `node-${process.platform}-${process.arch}`;
 
-/** Runs the page's commands. Returns the port of wrangler, and the secrets. `settings` are added to wrangler.jsonc. */
-async function deploy(stage, settings = '') {
+/** Runs the page's commands. Returns the port of wrangler, and the secrets. `settings` are added to wrangler.jsonc, and `variable` to its vars. */
+async function deploy(stage, settings = '', variable = '') {
   const project = await Project.create(stage.dir);
   const { dir } = project;
   const text = await pageOf('peers.md');
@@ -40,7 +40,10 @@ async function deploy(stage, settings = '') {
   };
   const commands = block('sh').trim().split('\n');
   const [port, inspector] = await freePorts(2);
-  const config = block('jsonc').replace('"vars"', `${settings.replace('8787', port)} $&`);
+  const config = block('jsonc').replace(
+    '"vars": {',
+    `${settings.replace('8787', port)} $& ${variable}`,
+  );
   await project.write('wrangler.jsonc', config);
   const vite = await readFile(join(dir, 'vite.config.js'), 'utf8');
   await project.write('vite.config.js', vite.replace('localhost:8787', `127.0.0.1:${port}`));
@@ -82,71 +85,82 @@ async function visit(stage, port, user, key, delayMs) {
   return { line, browser, page, shows, write, call };
 }
 
-scene(
-  'the page on peers works as it is printed',
-  async (stage) => {
-    stage.expects(...HUB_GONE, /40[34]|ERR_/);
-    const { port, dir, run, TOKEN, TEAM_KEY } = await deploy(stage);
-    const operator = new Operator(`http://127.0.0.1:${port}`, TOKEN);
-    await operator.formed();
-    assert.equal((await (await fetch(`${operator.url}/kvorum/build.json`)).json()).members, false);
-    const ann = await visit(stage, port, 'ann', TEAM_KEY);
-    const bo = await visit(stage, port, 'bo', TEAM_KEY);
-    await ann.write('one');
-    await bo.shows('pre', /one/);
-    await bo.write('two');
-    await ann.shows('pre', /one\ntwo/);
+async function playPage(stage, objects, variable) {
+  stage.expects(...HUB_GONE, /40[34]|ERR_/);
+  const { port, dir, run, TOKEN, TEAM_KEY } = await deploy(stage, '', variable);
+  const operator = new Operator(`http://127.0.0.1:${port}`, TOKEN);
+  operator.objects = objects;
+  await operator.formed();
+  assert.equal((await (await fetch(`${operator.url}/kvorum/build.json`)).json()).members, false);
+  const ann = await visit(stage, port, 'ann', TEAM_KEY);
+  const bo = await visit(stage, port, 'bo', TEAM_KEY);
+  await ann.write('one');
+  await bo.shows('pre', /one/);
+  await bo.write('two');
+  await ann.shows('pre', /one\ntwo/);
 
-    await ann.page.evaluate('navigator.serviceWorker.ready.then(() => {})');
-    ann.line.cut(true);
-    await ann.shows('p', /^offline/);
-    await ann.page.reload();
-    await ann.shows('pre', /one\ntwo/);
-    await ann.shows('p', /^offline/);
-    await ann.write('offline');
-    await ann.shows('pre', /two\noffline/);
-    await ann.shows('p', /^offline, 1 unsaved/);
+  await ann.page.evaluate('navigator.serviceWorker.ready.then(() => {})');
+  ann.line.cut(true);
+  await ann.shows('p', /^offline/);
+  await ann.page.reload();
+  await ann.shows('pre', /one\ntwo/);
+  await ann.shows('p', /^offline/);
+  await ann.write('offline');
+  await ann.shows('pre', /two\noffline/);
+  await ann.shows('p', /^offline, 1 unsaved/);
 
-    await operator.order('abort', await operator.leader());
-    await operator.formed();
-    await until('a read', () => bo.call('auth/status'));
-    await bo.write('three');
-    ann.line.cut(false);
-    await ann.shows('pre', /^one\ntwo\noffline\nthree$/);
-    await ann.shows('p', /^connected, 0 unsaved/);
-    assert.equal((await operator.hashes([ann, bo])).size, 1);
-    assert.equal((await operator.members()).length, 5);
+  await operator.order('abort', await operator.leader());
+  await operator.formed();
+  await until('a read', () => bo.call('auth/status'));
+  await bo.write('three');
+  ann.line.cut(false);
+  await ann.shows('pre', /^one\ntwo\noffline\nthree$/);
+  await ann.shows('p', /^connected, 0 unsaved/);
+  assert.equal((await operator.hashes([ann, bo])).size, 1);
+  assert.equal((await operator.members()).length, objects.length + 2);
 
-    const { page: second } = await ann.browser.open('/');
-    await until('the second tab', async () => /^connected/.test(await second.innerText('p')));
-    await ann.page.evaluate(`new MutationObserver(() => (window.seen += document.body.innerText))
+  const { page: second } = await ann.browser.open('/');
+  await until('the second tab', async () => /^connected/.test(await second.innerText('p')));
+  await ann.page.evaluate(`new MutationObserver(() => (window.seen += document.body.innerText))
       .observe(document.querySelector('p'), { childList: true })`);
-    await ann.page.bringToFront();
-    await ann.write('five');
-    await bo.shows('pre', /five/);
-    await ann.shows('p', /^connected, 0 unsaved/);
-    assert.doesNotMatch(await ann.page.evaluate('seen'), /(connecting|catching-up|offline),/);
+  await ann.page.bringToFront();
+  await ann.write('five');
+  await bo.shows('pre', /five/);
+  await ann.shows('p', /^connected, 0 unsaved/);
+  assert.doesNotMatch(await ann.page.evaluate('seen'), /(connecting|catching-up|offline),/);
 
-    // A lid is closed, and opened in another network.
-    ann.line.silence();
-    await bo.write('four');
-    await ann.page.evaluate("dispatchEvent(new Event('online'))");
-    await ann.shows('pre', /four/);
+  // A lid is closed, and opened in another network.
+  ann.line.silence();
+  await bo.write('four');
+  await ann.page.evaluate("dispatchEvent(new Event('online'))");
+  await ann.shows('pre', /four/);
 
-    assert.deepEqual(Object.keys(await operator.act('users')).sort(), ['ann', 'bo']);
-    await operator.act('removeUser', 'bo');
-    await bo.shows('p', /^removed/);
-    assert.deepEqual(Object.keys(await operator.act('users')), ['ann']);
+  assert.deepEqual(Object.keys(await operator.act('users')).sort(), ['ann', 'bo']);
+  await operator.act('removeUser', 'bo');
+  await bo.shows('p', /^removed/);
+  assert.deepEqual(Object.keys(await operator.act('users')), ['ann']);
 
-    const [vitePort] = await freePorts(1);
-    run(`npx vite --host 127.0.0.1 --port ${vitePort}`);
-    await until('Vite', () => fetch(`http://127.0.0.1:${vitePort}`));
-    const developer = await visit(stage, vitePort, 'cy', TEAM_KEY, 0);
-    await appendFile(join(dir, 'app.js'), "errors.value = 'reloaded';");
-    await developer.shows('output', /reloaded/);
-    await developer.shows('p', /^connected/);
-    await developer.write('six');
-    await ann.shows('pre', /six/);
+  const [vitePort] = await freePorts(1);
+  run(`npx vite --host 127.0.0.1 --port ${vitePort}`);
+  await until('Vite', () => fetch(`http://127.0.0.1:${vitePort}`));
+  const developer = await visit(stage, vitePort, 'cy', TEAM_KEY, 0);
+  await appendFile(join(dir, 'app.js'), "errors.value = 'reloaded';");
+  await developer.shows('output', /reloaded/);
+  await developer.shows('p', /^connected/);
+  await developer.write('six');
+  await ann.shows('pre', /six/);
+}
+
+scene('the page on peers works as it is printed', (stage) => playPage(stage, ['1', '2', '3']), {
+  long: true,
+  timeout: 900_000,
+});
+
+scene(
+  'the page on peers works with one object',
+  async (stage) => {
+    const [, variable] = (await pageOf('peers.md')).match(/`("MEMBERS": .*?)`/);
+    await playPage(stage, ['1'], `${variable},`);
   },
   { long: true, timeout: 900_000 },
 );

@@ -4,7 +4,12 @@
 import { setImmediate } from 'node:timers/promises';
 
 import { useTimers } from '../../../worker/package/client/time.js';
-import { CloseCode, KEEPALIVE_MS } from '../../../worker/package/generated/constants.js';
+import {
+  CloseCode,
+  KEEPALIVE_MS,
+  LINK_REST_MS,
+  REST_OFFER,
+} from '../../../worker/package/generated/constants.js';
 
 /** The first byte of a frame. The second is the number of a request. */
 export const [HELLO, REQUEST, DATA] = [1, 2, 3];
@@ -23,9 +28,13 @@ export class World {
   firstMember = 0;
   sockets = new Set();
   attempts = 0;
+  /** The messages on all sockets, in both directions. */
+  messages = 0;
   #timers = new Set();
 
-  constructor(seed) {
+  /** With `offersRest`, the relay is one of this release. */
+  constructor(seed, offersRest) {
+    this.offersRest = offersRest;
     let state = seed * 2654435761 + 1;
     this.random = () => (state = (Math.imul(state, 1664525) + 1013904223) >>> 0) / 2 ** 32;
     const setTimeout = (then, ms = 0) => this.after(ms, then);
@@ -84,6 +93,9 @@ const socketsOf = (world) =>
     isDead = world.line === 'silent';
     /** The time until which a download fills the line. */
     #busyUntil = 0;
+    #isResting = false;
+    /** The relay's intervals since the member's last message. */
+    #silence = 0;
 
     constructor() {
       world.attempts += 1;
@@ -96,7 +108,14 @@ const socketsOf = (world) =>
       });
     }
 
-    send([kind, number]) {
+    send(message) {
+      world.messages += 1;
+      this.#later(world.tripMs / 2, () => {
+        this.#isResting = message === REST_OFFER;
+        this.#silence = 0;
+      });
+      if (typeof message === 'string') return;
+      const [kind, number] = message;
       if (kind === HELLO && number < world.firstMember)
         this.#later(world.tripMs, () => this.end(CloseCode.Uninvited));
       else this.#deliver((kind === HELLO ? HANDSHAKE_TRIPS : 1) * world.tripMs, [kind, number]);
@@ -121,12 +140,16 @@ const socketsOf = (world) =>
     }
 
     #keepAlive() {
-      this.#deliver(0, '');
+      this.#silence += 1;
+      if (!this.#isResting)
+        this.#deliver(0, world.offersRest && this.#silence > 2 ? REST_OFFER : '');
+      else if (this.#silence === LINK_REST_MS / KEEPALIVE_MS) this.#deliver(0, REST_OFFER);
       this.#later(KEEPALIVE_MS, () => this.#keepAlive());
     }
 
     #deliver(ms, message) {
-      const data = message && Uint8Array.from(message).buffer;
+      world.messages += 1;
+      const data = typeof message === 'string' ? message : Uint8Array.from(message).buffer;
       this.#later(Math.max(ms, this.#busyUntil - world.now), () => this.onmessage({ data }));
     }
 

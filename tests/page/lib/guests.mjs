@@ -21,7 +21,7 @@ export async function startGuests(stage, link, names) {
   const connected = new Set();
   createInterface(child.stdout).on('line', (line) => {
     const { report } = JSON.parse(line);
-    if (report?.leader && report.peers.every((peer) => peer.link === 'Up'))
+    if (report?.leader && report.peers.every((peer) => ['Up', 'Announced'].includes(peer.link)))
       connected.add(report.name);
   });
   for (const name of names) {

@@ -7,6 +7,7 @@ export const ETCD_CLUSTER_VERSION = '3.7.0';
 // crates/member/api/src/limits.rs
 export const BATCHED_RENEWALS = 2048;
 export const LINK_QUEUE_BYTES = 128 * 1024 * 1024;
+export const LINK_REST_MS = 14_000;
 export const TXN_DEPTH = 32;
 export const VOTERS = 9;
 export const WATCHES_PER_SESSION = 10_000;
@@ -131,6 +132,9 @@ export function httpStatus(code) {
 export const BUNDLE_BYTES = 64 * 1024;
 export const BUNDLE_LENGTH_BYTES = 4;
 export const BUNDLE_MARK = 0;
+
+// crates/kvorum/src/transport/rest.rs
+export const REST_OFFER = 'rest';
 
 // crates/member/storage/src/log.rs
 export const FIRST_FILE = 'log-00000001';

@@ -11,7 +11,7 @@
 // until its call has returned (`#afterCall`), and the user of a host may call it back at any time.
 
 import {
-  BUNDLE_BYTES, BUNDLE_LENGTH_BYTES, BUNDLE_MARK, CloseCode, LARGE_BYTES, LINK_QUEUE_BYTES,
+  BUNDLE_BYTES, BUNDLE_LENGTH_BYTES, BUNDLE_MARK, CloseCode, LARGE_BYTES, LINK_QUEUE_BYTES, REST_OFFER,
 } from '../generated/constants.js';
 import { resumeDetector } from './resume.js';
 import { SocketState } from './socket-state.js';
@@ -152,10 +152,12 @@ class Relay {
     this.#change((now) => this.#state.check(now, false));
   }
 
-  #change(change) {
+  #change(change, isSending = false) {
     const now = performance.now();
+    const wasResting = this.#state.state === 'resting';
     change(now);
-    const { dueAt } = this.#state;
+    const { dueAt, state } = this.#state;
+    if (wasResting && (state === 'open' || state === 'checking') && !isSending) this.#socket.send('');
     if (dueAt === this.#timerAt) return;
     clearTimeout(this.#timer);
     this.#timerAt = dueAt;
@@ -183,7 +185,7 @@ class Relay {
   }
 
   #connect() {
-    const mine = new WebSocket(`${this.#url}${/\?/.test(this.#url) ? '&' : '?'}bundles`);
+    const mine = new WebSocket(`${this.#url}${/\?/.test(this.#url) ? '&' : '?'}bundles&rests`);
     mine.binaryType = 'arraybuffer';
     this.#socket = mine;
     mine.onopen = () => mine === this.#socket && this.#tell('linkUp', false, false);
@@ -191,6 +193,9 @@ class Relay {
       if (mine !== this.#socket) return;
       this.#change((now) => this.#state.hear(now, data.byteLength ?? 0));
       if (data instanceof ArrayBuffer) this.#receive(mine, new Uint8Array(data));
+      if (data !== REST_OFFER) return;
+      mine.send(data);
+      this.#change((now) => this.#state.rest(now));
     };
     mine.onclose = ({ code }) => mine === this.#socket && this.#lose(code);
     // Node 20 never closes a socket that has found nobody: it stays as it was.
@@ -253,6 +258,7 @@ class Relay {
       socket.close(1000);
       return false;
     }
+    if (this.#state.state === 'resting') this.#change((now) => this.#state.endRest(now), true);
     const bytes = BUNDLE_LENGTH_BYTES + frame.length;
     if (this.#bundleBytes + bytes > BUNDLE_BYTES) this.#sendBundle();
     if (this.#bundle && bytes < BUNDLE_BYTES) {

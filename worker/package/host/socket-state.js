@@ -6,7 +6,9 @@
 //     ▲                            │                      │ ▲─────── a message ──────┤
 //     └── closed, or out of time ──┴──────────────────────┴──────────────────────────┘
 //
-// A socket that the relay has refused for good, or that has not begun, is `idle`.
+// An open socket is `resting` from the relay's offer until the member sends or checks it. Keepalives are
+// then rare: see crates/kvorum/src/transport/rest.rs. A socket that the relay has refused for good, or
+// that has not begun, is `idle`.
 
 import {
   ATTEMPT_MAX_MS,
@@ -14,6 +16,7 @@ import {
   CHECK_MS,
   KEEPALIVE_MS,
   LARGE_BYTES,
+  LINK_REST_MS,
   SILENT_CHECKS,
   UNREAD_MS,
 } from '../generated/constants.js';
@@ -25,7 +28,7 @@ const SILENCE_MS = SILENT_CHECKS * TICK_MS;
 const LATE_MS = 1000;
 
 export class SocketState {
-  /** @type {'idle' | 'paused' | 'opening' | 'open' | 'checking'} */
+  /** @type {'idle' | 'paused' | 'opening' | 'open' | 'resting' | 'checking'} */
   state = 'idle';
   /** The time of the next tick. */
   dueAt = Infinity;
@@ -60,8 +63,22 @@ export class SocketState {
       this.#handshakeMs = now - this.#beganAt;
       this.#attemptMs = ATTEMPT_MIN_MS;
     }
-    if (this.state === 'open' && now - this.#beganAt > SILENCE_MS) this.#lateMs = CHECK_MS;
-    if (this.state !== 'open' || this.dueAt === Infinity) this.#watch(now);
+    if (this.state === 'open') this.#trustIfOld(now);
+    if (this.state === 'resting') this.rest(now);
+    else if (this.state !== 'open' || this.dueAt === Infinity) this.#watch(now);
+  }
+
+  /** Notes that the member has echoed the relay's offer. @param {number} now */
+  rest(now) {
+    this.#enter('resting', now + LINK_REST_MS + SILENCE_MS);
+  }
+
+  /** Notes that the member sends, after which the relay's keepalives resume. @param {number} now */
+  endRest(now) {
+    if (this.state !== 'resting') return;
+    this.#trustIfOld(now);
+    if (this.#heard.anyAt > -Infinity) this.#heard.anyAt = now;
+    this.#watch(now);
   }
 
   /** Notes that the socket has ended. @param {number} now @param {'lost' | 'turned away' | 'refused'} how */
@@ -77,12 +94,13 @@ export class SocketState {
   }
 
   /**
-   * Gives an open socket a short time to show that it works.
+   * Gives an open socket a short time to show that it works. If that ends a rest, the host tells the relay.
    *
    * @param {number} now
    * @param {boolean} isProbed whether a request has just been sent, which is answered at once
    */
   check(now, isProbed) {
+    this.endRest(now);
     const { anyAt, largeAt } = this.#heard;
     const isOpen = this.state === 'open' || this.state === 'checking';
     if (!isOpen || !this.#hasKeepalives || now - largeAt < SILENCE_MS / 2) return;
@@ -137,9 +155,14 @@ export class SocketState {
     // The messages for a process that was suspended may still be unread.
     const wasSuspended = now - this.dueAt > LATE_MS;
     if (!wasSuspended && now - this.#heard.anyAt >= SILENCE_MS) return 'close';
-    this.#watch(now);
+    if (this.state === 'open') this.#watch(now);
     if (wasSuspended) this.check(now, false);
     return undefined;
+  }
+
+  /** A socket that has lasted ends the patience for late keepalives. @param {number} now */
+  #trustIfOld(now) {
+    if (now - this.#beganAt > SILENCE_MS) this.#lateMs = CHECK_MS;
   }
 
   /** Without keepalives, silence means nothing. */

@@ -15,6 +15,7 @@
 #![cfg(feature = "testing")]
 
 mod backup;
+pub mod class;
 pub mod clock;
 pub mod cluster;
 mod direct;

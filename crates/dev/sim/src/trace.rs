@@ -335,7 +335,7 @@ impl Trace {
                     format!("-> {to} fragment {offset}/{length}")
                 });
             }
-            PeerBody::Receipt { .. } | PeerBody::Lag { .. } => {}
+            PeerBody::Receipt { .. } | PeerBody::Lag { .. } | PeerBody::Wake { .. } => {}
             PeerBody::Deletable { keys } => {
                 self.line(now, machine, Kind::Raft, |_| format!("-> {to} can delete {keys} keys"));
             }
@@ -414,6 +414,7 @@ impl Trace {
             Ok(PeerBody::Compared { .. }) => vec!["compared".into()],
             Ok(PeerBody::Fragment { .. }) => vec!["fragment".into()],
             Ok(PeerBody::Receipt { .. } | PeerBody::Lag { .. }) => vec!["progress".into()],
+            Ok(PeerBody::Wake { .. }) => vec!["wake".into()],
             Ok(PeerBody::Offer { .. }) => vec!["offer".into()],
             Ok(PeerBody::Ask { .. }) => vec!["ask".into()],
             Ok(PeerBody::Piece { .. } | PeerBody::Slice { .. }) => vec!["piece".into()],

@@ -29,6 +29,9 @@ pub(crate) struct Options {
     /// Simulate a single member whose disk or quota fills up.
     #[arg(long, conflicts_with_all = ["operator", "impostors", "slow_lines"])]
     upkeep: bool,
+    /// Simulate guests that join at once, rest and return.
+    #[arg(long, conflicts_with_all = ["operator", "impostors", "slow_lines", "upkeep"])]
+    class: bool,
     /// Inject known bugs (mutants), and check that the simulator detects each. With a word, inject
     /// only those whose name contains it.
     #[arg(long, value_name = "WORD", num_args = 0..=1, default_missing_value = "")]
@@ -63,6 +66,9 @@ pub(crate) fn vopr(options: &Options) -> Result<ExitCode> {
     }
     if options.upkeep {
         args.insert(0, "upkeep".into());
+    }
+    if options.class {
+        args.insert(0, "class".into());
     }
     let mut vopr = run::command(compile::program("vopr")?);
     let status = vopr.args(args).status().context("cannot start the simulator")?;

@@ -178,12 +178,13 @@ pub(crate) async fn accept_socket(
         (policy, _) => policy,
     };
     let query = request.uri().query().unwrap_or_default();
-    let [keepalive, bundles] =
-        ["keepalive", "bundles"].map(|name| query.split('&').any(|parameter| parameter == name));
+    let [keepalive, bundles, rests] = ["keepalive", "bundles", "rests"]
+        .map(|name| query.split('&').any(|parameter| parameter == name));
     upgrade(request, async move |socket| {
         // This fails only if the process is stopping.
         if let Ok(link) = relay.open(policy).await {
-            let options = socket::Options { limit: permit.limit.as_deref(), keepalive, bundles };
+            let limit = permit.limit.as_deref();
+            let options = socket::Options { limit, keepalive: keepalive || rests, bundles, rests };
             let ended = socket::serve(socket, link, options, stop).await;
             tracing::info!("a socket at the relay has ended: {ended:?}");
         }

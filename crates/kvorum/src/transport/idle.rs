@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::limits::LINK_IDLE_MS;
+use api::limits::{LINK_IDLE_MS, LINK_REST_MS};
 use tokio::time::Instant;
 use tokio_tungstenite::tungstenite::Message;
 
@@ -35,21 +35,26 @@ impl Idle {
         *self = Self { start: Some(read), ..Self::new(now) };
     }
 
-    /// Checks the socket after a ping or a pong, or after a while without a message.
-    pub(super) fn has_expired(
-        &mut self,
-        now: Instant,
-        read: u64,
-        control: Option<&Message>,
-    ) -> bool {
+    /// Records that the socket begins or continues to [rest](super::rest).
+    pub(super) fn rest(&mut self, now: Instant, read: u64) {
+        if self.start.is_some() {
+            self.frame(now + Duration::from_millis(LINK_REST_MS), read);
+        }
+    }
+
+    /// Records a ping, a pong, or a while without a message.
+    pub(super) fn advance(&mut self, now: Instant, read: u64, control: Option<&Message>) {
         if let Some(start) = &mut self.start {
             let bytes = control.map_or(0, |message| message.len() as u64 + CONTROL_HEADER_BYTES);
             *start = read.min(*start + bytes);
             let before = std::mem::replace(&mut self.progress, (read - *start) / PROGRESS_BYTES);
             if self.progress > before || self.progress == 0 && control.is_some() {
-                self.deadline = now + IDLE_TIMEOUT;
+                self.deadline = self.deadline.max(now + IDLE_TIMEOUT);
             }
         }
+    }
+
+    pub(super) fn has_expired(&self, now: Instant) -> bool {
         now >= self.deadline
     }
 }
@@ -66,7 +71,23 @@ mod tests {
             idle.frame(opened, 0);
         }
         let at = |second| opened + Duration::from_secs(second);
-        (0..100).find(|&second| idle.has_expired(at(second), (1 << 20) + second * bytes, control))
+        (0..100).find(|&second| {
+            idle.advance(at(second), (1 << 20) + second * bytes, control);
+            idle.has_expired(at(second))
+        })
+    }
+
+    #[test]
+    fn only_a_registered_socket_rests_and_a_late_pong_does_not_end_that() {
+        let (opened, pong) = (Instant::now(), Message::Pong(<_>::default()));
+        let at = |second| opened + Duration::from_secs(second);
+        let mut idle = Idle::new(opened);
+        idle.rest(opened, 0);
+        assert!(idle.has_expired(at(8)));
+        idle.frame(opened, 0);
+        idle.rest(opened, 0);
+        idle.advance(opened, CONTROL_HEADER_BYTES, Some(&pong));
+        assert!(!idle.has_expired(at(21)) && idle.has_expired(at(22)));
     }
 
     #[test]

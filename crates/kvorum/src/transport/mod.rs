@@ -17,6 +17,7 @@ pub(crate) mod origin;
 mod ping;
 pub(crate) mod queue;
 pub(crate) mod rate_limit;
+mod rest;
 pub(crate) mod settings;
 pub(crate) mod socket;
 pub(crate) mod stop;

@@ -7,6 +7,8 @@ use api::Bytes;
 use tokio::time::Instant;
 use tokio_tungstenite::tungstenite::{Error, Message};
 
+pub(super) const PING_INTERVAL: Duration = Duration::from_secs(2);
+
 pub(super) struct Pings {
     opened: Instant,
     answered: AtomicU64,

@@ -24,12 +24,12 @@ use super::bundle;
 use super::idle::Idle;
 use super::link::{Event, Link, LinkSender};
 use super::meter::Metered;
-use super::ping::Pings;
+use super::ping::{PING_INTERVAL, Pings};
 use super::queue::Outgoing;
 use super::rate_limit::RateLimit;
+use super::rest::{Due, OFFER, Rest};
 use super::stop::Stop;
 
-const PING_INTERVAL: Duration = Duration::from_secs(2);
 /// A ping also follows this many bytes. Pings queue behind data, so only this lets a slow reader
 /// answer one within each timeout.
 const PING_BYTES: usize = 128 * 1024;
@@ -103,6 +103,8 @@ pub(crate) struct Options<'a> {
     pub(crate) keepalive: bool,
     /// Whether the other end has asked for [`bundle`]s.
     pub(crate) bundles: bool,
+    /// Whether the other end has asked to [rest](super::rest).
+    pub(crate) rests: bool,
 }
 
 /// Serves a socket until it ends.
@@ -115,11 +117,12 @@ pub(crate) async fn serve<S: AsyncRead + AsyncWrite + Unpin, E: Event>(
     let read_bytes = socket.get_ref().read_bytes();
     let (mut sink, mut stream) = socket.split();
     let pings = &Pings::new();
+    let rest = options.rests.then(Rest::new);
     // Reading and writing happen at the same time. Otherwise two ends that both write would wait
     // for each other.
     let end = tokio::select! {
-        end = read(&mut stream, link.sender(), options, pings, read_bytes) => end,
-        end = write(&mut sink, &mut link, pings, options) => end,
+        end = read(&mut stream, link.sender(), options, pings, rest.as_ref(), read_bytes) => end,
+        end = write(&mut sink, &mut link, pings, rest.as_ref(), options) => end,
         () = stop.signaled() => EndCause::Stopped,
     };
     // Notify the task now, without waiting for the close handshake.
@@ -157,27 +160,42 @@ async fn read<E: Event>(
     sender: LinkSender<E>,
     Options { limit, bundles, .. }: Options<'_>,
     pings: &Pings,
+    rest: Option<&Rest>,
     read_bytes: impl Fn() -> u64,
 ) -> EndCause {
     let mut idle = Idle::new(Instant::now());
     loop {
         let message = timeout(CHECK_INTERVAL, stream.next()).await;
-        let has_expired = match &message {
-            Ok(Some(Ok(control @ (Message::Ping(_) | Message::Pong(_))))) => {
-                idle.has_expired(Instant::now(), read_bytes(), Some(control))
-            }
-            Ok(_) => false,
-            Err(_) => idle.has_expired(Instant::now(), read_bytes(), None),
+        let control = match &message {
+            Ok(Some(Ok(control @ (Message::Ping(_) | Message::Pong(_))))) => Some(control),
+            _ => None,
         };
-        if has_expired {
-            return EndCause::Disconnected("idle timeout".into());
+        let is_text = matches!(message, Ok(Some(Ok(Message::Text(_)))));
+        if control.is_some() || is_text || message.is_err() {
+            idle.advance(Instant::now(), read_bytes(), control);
+            if idle.has_expired(Instant::now()) {
+                return EndCause::Disconnected("idle timeout".into());
+            }
         }
         let Ok(message) = message else { continue };
         if let Some(round_trip) = pings.round_trip(message.as_ref()) {
             sender.record_round_trip(round_trip);
         }
+        match (&message, rest) {
+            (Some(Ok(Message::Text(text))), Some(rest)) if *text == OFFER => {
+                rest.begin();
+                idle.rest(Instant::now(), read_bytes());
+                continue;
+            }
+            (Some(Ok(Message::Text(text))), Some(rest)) if text.is_empty() => {
+                rest.end();
+                continue;
+            }
+            _ => {}
+        }
         match parse_frame(message) {
             Ok(Some(message)) => {
+                rest.inspect(|rest| rest.end());
                 let bytes = message.len();
                 if let Err(end) = forward(&sender, message, bundles).await {
                     return end;
@@ -218,6 +236,7 @@ async fn write<E: Event>(
     sink: &mut (impl Sink<Message, Error = Error> + Unpin),
     link: &mut Link<E>,
     pings: &Pings,
+    rest: Option<&Rest>,
     Options { keepalive, bundles, .. }: Options<'_>,
 ) -> EndCause {
     if bundles && let Err(end) = with_write_timeout(pings, sink.send(bundle::EMPTY.into())).await {
@@ -232,10 +251,16 @@ async fn write<E: Event>(
                 Some(next) => write_all(sink, link, next, bundles, (pings, &mut unpinged)).await,
             },
             _ = ping.tick() => with_write_timeout(pings, async {
-                if keepalive {
-                    sink.feed(Message::text("")).await?;
+                let due = rest.map_or(Due::Ping, Rest::tick);
+                match due {
+                    Due::Ping if keepalive => sink.feed(Message::text("")).await?,
+                    Due::PingAndOffer | Due::Offer => sink.feed(Message::text(OFFER)).await?,
+                    Due::Ping | Due::Nothing => {}
                 }
-                sink.send(pings.next()).await
+                if matches!(due, Due::Ping | Due::PingAndOffer) {
+                    sink.feed(pings.next()).await?;
+                }
+                sink.flush().await
             }).await,
         };
         if let Err(end) = written {

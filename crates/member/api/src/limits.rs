@@ -121,6 +121,9 @@ pub const LINK_QUEUE_BYTES: usize = 128 * 1024 * 1024;
 /// The silence after which the other end of a link counts as disconnected, in milliseconds.
 pub const LINK_IDLE_MS: u64 = 8000;
 
+/// The interval of a relay's keepalives on a socket at rest. The member answers each.
+pub const LINK_REST_MS: u64 = 14_000;
+
 /// The interval at which a relay checks for unresponsive members. Members answer their peers within
 /// a heartbeat, and a silent leader is replaced within an election timeout. The interval is long
 /// enough for members on a busy machine.
@@ -160,7 +163,8 @@ pub const REMOVED_MEMBERS: usize = 1024;
 /// The number of URLs of one member.
 pub const MEMBER_URLS: usize = 16;
 
-/// The number of boots (runs of a member) whose random nonces a data directory remembers.
+/// The number of its latest boots (runs of a member) whose random nonces a data directory
+/// remembers. It also remembers those that each peer has seen last.
 pub const BOOTS_KEPT: usize = 1024;
 
 /// The limits that a member applies to its own clients. A request that another member has accepted

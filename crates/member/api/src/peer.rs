@@ -282,6 +282,11 @@ borrowed_one_of! {
                 /// The bytes of the missing entries.
                 bytes: u64 = 2,
             } = 36,
+            /// A [quiet](Hello::knows_quiet) guest asks the leader for a heartbeat.
+            Wake {
+                /// The sender's term.
+                term: u64 = 1,
+            } = 37,
         }
     }
 }
@@ -410,6 +415,10 @@ pub struct Hello {
     /// Whether the sender knows [`PeerBody::Fragment`]. Releases before 0.4.0 do not.
     #[prost(bool, tag = "22")]
     pub joins_fragments: bool,
+    /// Whether the sender knows *quiet* guests, which get no heartbeats while they have the whole
+    /// log. Releases before 0.5.0 do not.
+    #[prost(bool, tag = "23")]
+    pub knows_quiet: bool,
 }
 
 /// The response to a challenge. It proves that the hello is not a replay, and that the sender's
@@ -419,7 +428,8 @@ pub struct Answer {
     /// The challenge that is answered.
     #[prost(fixed64, tag = "1")]
     pub challenge: u64,
-    /// The nonce of the requested boot; 0 if the directory has no such boot, or none was requested.
+    /// The nonce of the requested boot; 0 if the directory has no such boot or has forgotten it, or
+    /// none was requested.
     #[prost(fixed64, tag = "2")]
     pub proof: u64,
     /// The counter of that boot. A stranger may have requested another one than the receiver has.

@@ -36,6 +36,15 @@ pub enum LinkState {
     Greeting,
     /// The handshake is complete.
     Up,
+    /// A relay has announced the peer. Both are guests without a vote, and so need no handshake.
+    Announced,
+}
+
+impl LinkState {
+    /// Whether the peer is connected, or would be when it is needed.
+    pub fn is_reachable(self) -> bool {
+        matches!(self, Self::Up | Self::Announced)
+    }
 }
 
 /// A peer, as a member sees it.
@@ -225,6 +234,7 @@ impl From<&MemberReport> for Wire {
             LinkState::Down => 1,
             LinkState::Greeting => 2,
             LinkState::Up => 3,
+            LinkState::Announced => 4,
         };
         let peers = report.peers.iter();
         let entry = |entry: &EntryReport| EntryWire { index: entry.index, term: entry.term };
@@ -264,6 +274,7 @@ impl From<Wire> for MemberReport {
         let link = |number| match number {
             2 => LinkState::Greeting,
             3 => LinkState::Up,
+            4 => LinkState::Announced,
             _ => LinkState::Down,
         };
         let peers = wire.peers.into_iter();

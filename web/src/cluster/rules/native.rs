@@ -44,7 +44,7 @@ pub fn linked_as(
     let asks_followers = leader_may_be_remote && !reports.iter().any(|report| leads(report));
     let witness = reports.iter().find(|report| {
         (leads(report) || asks_followers && report.leader.is_some())
-            && report.peers.iter().any(|peer| peer.name == name && peer.link == LinkState::Up)
+            && report.peers.iter().any(|peer| peer.name == name && peer.link.is_reachable())
     })?;
     Some(if witness.leader.as_deref() == Some(name) { State::Leader } else { State::Follower })
 }
@@ -64,7 +64,7 @@ fn peer(name: &str, report: &MemberReport) -> StateText {
         }
         LinkState::Up if report.leader.is_some() => state_text(State::Follower, "follower", note),
         // Without a leader the peer's role is unknown, so show only that it is reachable.
-        LinkState::Up => state_text(State::Follower, "reachable", note),
+        LinkState::Up | LinkState::Announced => state_text(State::Follower, "reachable", note),
         LinkState::Greeting => state_text(State::Waiting, "greeting", None),
         LinkState::Down => {
             let note = format!("Member {} cannot reach it.", report.name);

@@ -110,7 +110,7 @@ fn link_text(link: LinkState) -> &'static str {
     match link {
         LinkState::Down => "down",
         LinkState::Greeting => "greeting",
-        LinkState::Up => "up",
+        LinkState::Up | LinkState::Announced => "up",
     }
 }
 

@@ -24,7 +24,7 @@ pub fn is_unreachable<'a>(
     let mut is_unreachable = false;
     for report in reports.into_iter().filter(|report| report.raft.is_some()) {
         let link = report.peers.iter().find(|peer| peer.name == member).map(|peer| peer.link);
-        if report.name == member || link == Some(LinkState::Up) {
+        if report.name == member || link.is_some_and(LinkState::is_reachable) {
             return false;
         }
         let unreached = report.peers.iter().filter(|peer| peer.link != LinkState::Up);

@@ -7,7 +7,7 @@
 /// <reference path="../platform.d.ts" />
 /* global WebSocketPair */
 
-import { CloseCode } from '../../generated/constants.js';
+import { CloseCode, LINK_REST_MS, REST_OFFER } from '../../generated/constants.js';
 import { instantiate } from '../../generated/kvorum_tabs.js';
 import module from '../../generated/kvorum_tabs_bg.wasm';
 import { MemberPort } from '../object/consoles.js';
@@ -19,6 +19,7 @@ import { ANSWERS_PINGS, PING, PONG, SILENCE_MS } from './peer-socket.js';
  * @property {'object' | 'console' | 'stranger' | 'guest'} kind a console has `TOKEN`, and may become a guest
  * @property {string} address
  * @property {boolean} wantsKeepalive
+ * @property {'never' | 'active' | 'resting'} rest see crates/kvorum/src/transport/rest.rs
  * @property {boolean} sendsPings whether it is an object that does so
  * @property {number} checks since the last message, or a stranger's arrival
  * @property {number} bytes that a stranger has sent
@@ -30,6 +31,8 @@ const MEMBER = 0;
 const CHECK_MS = 2000;
 /** A stranger has to get in, and a guest to send a frame, within so many checks. */
 const PATIENCE_CHECKS = 5;
+/** Rest is offered after so many checks without a frame, and then again after so many. */
+const [SILENT_CHECKS, REST_CHECKS] = [2, LINK_REST_MS / CHECK_MS];
 const STRANGERS = 64;
 /** All frames of a stranger together. The largest is the roster of a member that returns. */
 const STRANGER_BYTES = 64 * 1024;
@@ -40,9 +43,17 @@ const QUEUED_BYTES = 24 * 1024 * 1024;
 const COUNT_EVERY_BYTES = 1024 * 1024;
 
 /** The checks for which a connection may be silent. @param {Connection} connection */
-function patienceOf({ kind, sendsPings }) {
+function patienceOf({ kind, sendsPings, rest }) {
+  if (rest === 'resting') return REST_CHECKS + PATIENCE_CHECKS;
   if (kind === 'guest' || kind === 'stranger') return PATIENCE_CHECKS;
   return sendsPings ? SILENCE_MS / CHECK_MS : Infinity;
+}
+
+/** The text that is due at a check, if any. @param {Connection} connection */
+function keepaliveOf({ kind, wantsKeepalive, rest, checks }) {
+  if (rest === 'resting') return checks === REST_CHECKS ? REST_OFFER : undefined;
+  if (rest === 'active' && kind !== 'stranger' && checks > SILENT_CHECKS) return REST_OFFER;
+  return wantsKeepalive ? '' : undefined;
 }
 
 export class Entrance {
@@ -83,7 +94,9 @@ export class Entrance {
     const { 0: theirs, 1: socket } = new WebSocketPair();
     const conn = ++this.#last;
     const address = headers.get('CF-Connecting-IP') ?? '';
-    const wantsKeepalive = new URL(url).searchParams.has('keepalive');
+    const { searchParams } = new URL(url);
+    const rests = searchParams.has('rests');
+    const wantsKeepalive = rests || searchParams.has('keepalive');
     socket.binaryType = 'arraybuffer';
     socket.accept();
     const sendsPings = kind === 'object' && headers.has(ANSWERS_PINGS);
@@ -92,6 +105,7 @@ export class Entrance {
       kind,
       address,
       wantsKeepalive,
+      rest: rests ? 'active' : 'never',
       sendsPings,
       checks: 0,
       bytes: 0,
@@ -116,6 +130,11 @@ export class Entrance {
     if (connection.sendsPings && data === PING) {
       connection.checks = 0;
       return this.#send(conn, PONG);
+    }
+    if (connection.rest !== 'never' && connection.kind !== 'stranger') {
+      connection.rest = data === REST_OFFER ? 'resting' : 'active';
+      connection.checks = 0;
+      if (data === REST_OFFER || data === '') return;
     }
     if (!(data instanceof ArrayBuffer)) return this.#close(conn, CloseCode.Malformed, 'a text');
     if (connection.kind === 'stranger') connection.bytes += data.byteLength;
@@ -146,12 +165,13 @@ export class Entrance {
 
   #check() {
     for (const [conn, connection] of this.#connections) {
-      const { kind, ticket, wantsKeepalive } = connection;
+      const { kind, ticket } = connection;
       const isLate = ++connection.checks > patienceOf(connection);
       if (!this.#host.runs) this.#turnAway(conn);
       else if (kind === 'guest' && !this.#host.admits(ticket)) this.#judge(conn, connection);
+      const keepalive = keepaliveOf(connection);
       if (isLate) this.#close(conn, CloseCode.Slow, 'no answer in time');
-      else if (wantsKeepalive) this.#send(conn, '');
+      else if (keepalive !== undefined) this.#send(conn, keepalive);
     }
   }
 

@@ -9,6 +9,7 @@
 //!  vopr impostors …               likewise, with a hostile relay: see `sim::impostors`
 //!  vopr slow-lines …              likewise, with a slow line: see `sim::slow_lines`
 //!  vopr upkeep …                  likewise, with a store that fills up: see `sim::upkeep`
+//!  vopr class …                   likewise, with guests that rest: see `sim::class`
 //!  vopr mutants [WORD]            checks that each mutant with WORD in its name is detected
 //!  vopr notice NAME within N      in a build with the mutant NAME: checks that N runs detect it
 //!              [by WORDS]         … by a failure that has these words, and not by any violation
@@ -57,6 +58,9 @@ const SLOW_LINES_MUTANT: &str = "slow-lines:";
 /// The beginning of the names of the mutants that keep a store full.
 const UPKEEP_MUTANT: &str = "upkeep:";
 
+/// The beginning of the names of the mutants that only a class of guests brings to light.
+const CLASS_MUTANT: &str = "class:";
+
 /// The kind of simulation.
 #[derive(Clone, Copy)]
 enum Simulator {
@@ -66,6 +70,7 @@ enum Simulator {
     Impostors,
     SlowLines,
     Upkeep,
+    Class,
 }
 
 impl Simulator {
@@ -75,6 +80,7 @@ impl Simulator {
             Self::Operator => sim::operator::simulate(seed, show),
             Self::SlowLines => sim::slow_lines::simulate(seed, show),
             Self::Upkeep => sim::upkeep::simulate(seed, show),
+            Self::Class => sim::class::simulate(seed, show),
             Self::Impostors => sim::impostors::simulate(seed, show),
         }
     }
@@ -89,6 +95,7 @@ fn main() -> ExitCode {
         ["impostors", rest @ ..] => (Simulator::Impostors, rest),
         ["slow-lines", rest @ ..] => (Simulator::SlowLines, rest),
         ["upkeep", rest @ ..] => (Simulator::Upkeep, rest),
+        ["class", rest @ ..] => (Simulator::Class, rest),
         all => (Simulator::Faults(None), all),
     };
     let (arg_strs, first) = match arg_strs {
@@ -116,6 +123,7 @@ fn main() -> ExitCode {
                 name if name.starts_with(IMPOSTORS_MUTANT) => Simulator::Impostors,
                 name if name.starts_with(SLOW_LINES_MUTANT) => Simulator::SlowLines,
                 name if name.starts_with(UPKEEP_MUTANT) => Simulator::Upkeep,
+                name if name.starts_with(CLASS_MUTANT) => Simulator::Class,
                 _ => simulator,
             };
             let by = by.last().copied();
@@ -127,8 +135,9 @@ fn main() -> ExitCode {
     }
     .unwrap_or_else(|| {
         eprintln!(
-            "vopr [operator|impostors|slow-lines|upkeep] one SEED [of NAME] | minutes N from SEED \
-             | runs N from SEED | mutants [WORD] | notice NAME within N [by WORDS] [first SEED]"
+            "vopr [operator|impostors|slow-lines|upkeep|class] one SEED [of NAME] | minutes N from \
+             SEED | runs N from SEED | mutants [WORD] | notice NAME within N [by WORDS] [first \
+             SEED]"
         );
         ExitCode::FAILURE
     })
@@ -145,6 +154,7 @@ fn run_one(seed: u64, simulator: Simulator) -> ExitCode {
         Simulator::Impostors => (simulator.simulate(seed, &KINDS), " --impostors"),
         Simulator::SlowLines => (simulator.simulate(seed, &KINDS), " --slow-lines"),
         Simulator::Upkeep => (simulator.simulate(seed, &[Kind::Job, Kind::Role]), " --upkeep"),
+        Simulator::Class => (simulator.simulate(seed, &KINDS), " --class"),
     };
     let lines = std::env::var("KVORUM_TRACE_LINES").ok().and_then(|lines| lines.parse().ok());
     let lines = lines.unwrap_or(TAIL_LINES).min(outcome.trace.len());

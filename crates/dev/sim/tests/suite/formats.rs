@@ -221,6 +221,8 @@ fn messages_between_members_keep_their_encoding() {
         ("Fragment", PeerBody::Fragment { id: 1, offset: 2, length: 3, bytes }),
         ("Receipt", PeerBody::Receipt { id: 1, missing: 2 }),
         ("Lag", PeerBody::Lag { index: 1, bytes: 2 }),
+        ("Hello that knows quiet", PeerBody::Hello(Hello { knows_quiet: true, ..<_>::default() })),
+        ("Wake", PeerBody::Wake { term: 1 }),
         ("Deletable", PeerBody::Deletable { keys: 1 }),
         ("Questions", PeerBody::LeaderRequests { calls: vec![bytes] }),
         ("Answered", PeerBody::Answered { answer: bytes }),

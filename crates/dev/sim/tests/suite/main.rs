@@ -2,6 +2,7 @@
 
 mod backups;
 mod catch_up;
+mod class;
 mod exits;
 mod formats;
 mod forming;

@@ -34,6 +34,7 @@ const SOURCES: &[(&str, &[Item])] = &[
         &[
             Constant("BATCHED_RENEWALS"),
             Constant("LINK_QUEUE_BYTES"),
+            Constant("LINK_REST_MS"),
             Constant("TXN_DEPTH"),
             Constant("VOTERS"),
             Constant("WATCHES_PER_SESSION"),
@@ -61,6 +62,7 @@ const SOURCES: &[(&str, &[Item])] = &[
             Renamed("MARK", "BUNDLE_MARK"),
         ],
     ),
+    ("crates/kvorum/src/transport/rest.rs", &[Renamed("OFFER", "REST_OFFER")]),
     ("crates/member/storage/src/log.rs", &[Constant("FIRST_FILE")]),
     ("crates/member/storage/src/restore.rs", &[Constant("RESTORED_FILE")]),
     (

@@ -1,13 +1,14 @@
-//! The long test `upgrade`: runs clusters of releases, and upgrades them member by member.
+//! The long test `upgrade`: runs clusters of releases, and upgrades them member by member. Then
+//! guests of the last release join current clusters.
 
 use std::fs;
 use std::path::PathBuf;
 
 use anyhow::Result;
 
-use super::steps::logged;
+use super::steps::{logged, node_tests};
 use super::tools::when_changed;
-use super::{Counts, Outcome, attempt};
+use super::{Counts, Outcome, Prepared, attempt};
 use crate::{root, run};
 
 /// The commits of the releases. The first has the older handshake.
@@ -16,7 +17,10 @@ const RELEASES: [&str; 4] = ["fec41e93", "fc59a8ba", "493af0a9", "8360f6e9"];
 /// The variable that names the program of a release. If it is not set, those above are built.
 const PROGRAM: &str = "KVORUM_RELEASE";
 
-pub(super) fn run() -> Outcome {
+/// The variable that names the npm package of the last release. If it is not set, that is built.
+const PACKAGE: &str = "KVORUM_RELEASED_PACKAGE";
+
+pub(super) fn run(prepared: &Prepared) -> Outcome {
     attempt(|| {
         let given = std::env::var_os(PROGRAM).map(|path| vec![Ok(path.into())]);
         let mut total = Counts::default();
@@ -26,22 +30,36 @@ pub(super) fn run() -> Outcome {
             let (counts, result) = logged("long-upgrade", &mut cargo, Counts::of_cargo);
             total += result.map(|()| counts)?;
         }
-        Ok((total, Ok(())))
+        let package = std::env::var_os(PACKAGE).map_or_else(pack, |path| Ok(path.into()))?;
+        let mut node = node_tests(prepared, &[root::path("tests/server/upgrade/guests.test.mjs")]);
+        let (counts, result) =
+            logged("long-upgrade-guests", node.env(PACKAGE, package), Counts::of_node);
+        total += counts;
+        Ok((total, result))
     })
 }
 
 fn build(release: &str) -> Result<PathBuf> {
+    make(release, "target/debug/kvorum", &["build", "--package", "kvorum"])
+}
+
+fn pack() -> Result<PathBuf> {
+    let [.., last] = RELEASES;
+    make(last, "target/npm/kvorum-0.4.0.tgz", &["xtask", "package"])
+}
+
+/// Runs cargo in the sources of a release, unless that has made this file already.
+fn make(release: &str, file: &str, args: &[&str]) -> Result<PathBuf> {
     let dir = root::target().join(format!("release-{release}"));
-    let program = dir.join("target/debug/kvorum");
-    when_changed(release, &[], &program, || {
-        run::step("Building", &format!("the release {release}"));
+    let made = dir.join(file);
+    when_changed(&format!("{release}-{}", args[0]), &[], &made, || {
+        run::step("Building", &format!("{file} of the release {release}"));
         fs::create_dir_all(&dir)?;
         let sources = dir.join("sources.tar");
         run::run(run::command("git").args(["archive", release, "--output"]).arg(&sources))?;
         run::run(run::command("tar").arg("-xf").arg(&sources).current_dir(&dir))?;
         let mut cargo = run::cargo();
-        cargo.args(["build", "--package", "kvorum"]).current_dir(&dir);
-        run::run(cargo.env("CARGO_TARGET_DIR", dir.join("target")))
+        run::run(cargo.args(args).current_dir(&dir).env("CARGO_TARGET_DIR", dir.join("target")))
     })?;
-    Ok(program)
+    Ok(made)
 }

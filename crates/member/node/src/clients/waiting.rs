@@ -7,7 +7,7 @@ use api::ask::AskMemberResponse;
 use api::frame::PeerBody;
 use api::identity::RaftId;
 use api::session::{Answer, Response};
-use api::{Error, Message, Result};
+use api::{Bytes, Error, Message, Result};
 
 use crate::auth::Passwords;
 use crate::clients::caller::{ASKED_SESSION, Caller, Origin};
@@ -61,6 +61,8 @@ pub(crate) enum Until {
     NoSpaceAlarm,
     /// A member answers the request with this id, which was passed on to it.
     Answer { member: RaftId, id: u64 },
+    /// A deferred handshake with a member is complete. The request is then passed on to it.
+    Handshake { member: RaftId, id: u64, request: Bytes },
 }
 
 impl Until {
@@ -68,6 +70,7 @@ impl Until {
     pub(crate) fn timeout_error(&self) -> Error {
         match self {
             Self::Purged { .. } | Self::Defragmented { .. } | Self::Answer { .. } => Error::Timeout,
+            Self::Handshake { .. } => unreachable_member(),
             Self::Leader(_) => Error::TimeoutLeaderTransfer,
             Self::NoSpaceAlarm => Error::NoSpace,
         }

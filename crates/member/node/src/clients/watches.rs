@@ -59,6 +59,10 @@ impl Watches {
         }
     }
 
+    pub(crate) fn next_progress_at(&self, local: &Local) -> Time {
+        self.progress_sent_at + local.config.timing.progress_ms
+    }
+
     /// Sends progress notifications to the watches that have requested them, when they are due.
     pub(crate) fn notify_progress(&mut self, local: &mut Local, store: &Store) {
         // Use the tick's scheduled time. With the actual time, one late tick would make the next

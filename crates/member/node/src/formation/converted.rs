@@ -13,7 +13,8 @@ use crate::consensus::command::Command;
 use crate::consensus::log::LogPosition;
 use crate::consensus::request_id::RequestId;
 use crate::local::slot;
-use crate::peers::identity::{Boots, KnownBoot, KnownBoots, Names, Stored};
+use crate::peers::boots::Boots;
+use crate::peers::identity::{KnownBoot, KnownBoots, Names, Stored};
 use crate::state::alarms::Alarms;
 use crate::state::applied_state::AppliedState;
 
@@ -70,7 +71,7 @@ impl LogState {
     pub fn into_records(self) -> Vec<Record> {
         let Self { cluster, token, name, incarnation, formation, .. } = self;
         let names = Names { cluster, token, name, incarnation, formation, ..Names::default() };
-        let boots = Boots { first: self.first_boot, nonces: self.nonces };
+        let boots = Boots { first: self.first_boot, nonces: self.nonces, untracked: None };
         let peers = self.peers.into_iter().map(|KnownPeer { name, boot, acknowledged }| {
             KnownBoot { name, boot, acknowledged, ..KnownBoot::default() }
         });

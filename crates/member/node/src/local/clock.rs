@@ -41,11 +41,14 @@ pub(crate) struct Clock {
     stepped_back_ms: u64,
     /// The time for which the last tick was scheduled.
     ticked: Time,
+    /// The time of the last input other than a tick.
+    active_at: Time,
 }
 
 impl Clock {
     pub(crate) fn new(host_now: u64) -> Self {
-        Self { now: Time(host_now), stepped_back_ms: 0, ticked: Time(host_now) }
+        let now = Time(host_now);
+        Self { now, stepped_back_ms: 0, ticked: now, active_at: now }
     }
 
     pub(crate) fn now(&self) -> Time {
@@ -84,8 +87,17 @@ impl Clock {
         is_due
     }
 
-    /// Drops the ticks that are due.
-    pub(crate) fn skip_ticks(&mut self) {
-        self.ticked = self.now;
+    /// Drops the ticks that were due more than `kept_ms` ago.
+    pub(crate) fn skip_ticks(&mut self, kept_ms: u64) {
+        self.ticked = self.ticked.max(self.now.minus(kept_ms));
+    }
+
+    pub(crate) fn note_activity(&mut self) {
+        self.active_at = self.now;
+    }
+
+    /// The time since the last input other than a tick.
+    pub(crate) fn idle_ms(&self) -> u64 {
+        self.now.since(self.active_at)
     }
 }

@@ -25,6 +25,11 @@ impl Reporter {
         self.is_forced = true;
     }
 
+    /// Whether a report waits for its time.
+    pub(crate) fn is_pending(&self) -> bool {
+        self.counters_changed
+    }
+
     pub(crate) fn take_last(&mut self) -> Option<MemberReport> {
         self.last.take()
     }

@@ -158,6 +158,14 @@ pub(crate) struct Comparison {
 }
 
 impl Comparison {
+    /// Whether a round has no outcome yet, or a conflict has to be reported.
+    pub(crate) fn needs_ticks(&self, me: RaftId, now: Time) -> bool {
+        let is_judged = |index| self.outcome.as_ref().is_some_and(|it| it.index == index);
+        self.round.as_ref().is_some_and(|round| round.is_open(me, now) || !is_judged(round.index))
+            || self.is_start_unchecked
+            || !self.conflicts.is_empty()
+    }
+
     pub(crate) fn new(
         last_at_start: LogPosition,
         now: Time,

@@ -163,6 +163,11 @@ impl Node {
         let cluster = self.local.identity.formed().map(|(cluster, _)| cluster);
         let ours = self.local.identity.origin();
         let refuser = self.local.peers.refuser(from, link, boot, cluster).cloned();
+        // A boot that this directory has forgotten proves no rollback.
+        let is_forgotten = |counter| self.local.identity.has_forgotten(counter);
+        if !is_removal && self.local.peers.demanded_boots(from, link).any(is_forgotten) {
+            return false;
+        }
         refuser.is_some_and(|peer| self.handshaker().may_stop(link, &peer, key))
             && (cluster.is_none()
                 || ours.matches(theirs)
@@ -239,14 +244,10 @@ impl Node {
                 Action::Form(list) => self.form(list),
                 Action::Claim(claim) => {
                     if let Some(running) = self.stage.running() {
-                        running.reconfigurer(&self.local, &self.state).propose_claim(claim);
+                        running.claims.queue(claim);
                     }
                 }
-                Action::RemoveGuest(guest) => {
-                    if let Some(running) = self.stage.running() {
-                        running.reconfigurer(&self.local, &self.state).remove_guest(guest);
-                    }
-                }
+                Action::Record(record) => self.local.outbox.record_raft(vec![record]),
                 Action::AskRoster => self.ask_for_roster(),
                 Action::Refused(reason) => self.enter_refused(reason),
             }

@@ -125,6 +125,11 @@ impl Node {
     }
 
     fn handle_relay_frame(&mut self, link: LinkId, frame: Frame<'_>) {
+        if let Frame::Peer { route, .. } | Frame::Sealed { route, .. } = &frame
+            && matches!(route, Route::Members { .. })
+        {
+            self.local.peers.note_relayed(link, self.local.now());
+        }
         match frame {
             Frame::Attached(_) => {
                 self.local.peers.attached(link);

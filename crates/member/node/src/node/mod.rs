@@ -237,6 +237,9 @@ impl Node {
         }
 
         self.advance_time(now);
+        if !matches!(input, Input::Tick) {
+            self.local.clock.note_activity();
+        }
         // Any input allows a new turn, except for these: a host may send them while it is still
         // carrying out the outputs of the last turn.
         self.must_yield &= matches!(
@@ -299,6 +302,9 @@ impl Node {
         let next = sidecar::changed_state(&mut self.local, &self.state, self.stage.space(), leads)
             .or_else(|| self.local.outbox.pop().map(sidecar::redirect));
         self.must_yield &= next.is_some();
+        if let Some(Output::Send { link, .. }) = next {
+            self.local.peers.note_sent(link);
+        }
         next.map(|output| self.encrypt_for_relay(output))
     }
 
@@ -314,7 +320,10 @@ impl Node {
     fn turn(&mut self) {
         self.local.outbox.extend(self.local.sessions.release());
         let leads = self.stage.raft().is_some_and(RaftNode::is_leader);
-        self.local.peers.record_connected(self.local.now(), leads);
+        let connected = self.local.peers.record_connected(self.local.now(), leads);
+        if let Some(running) = self.stage.running() {
+            connected.into_iter().for_each(|peer| running.raft.handle_connected(peer.0));
+        }
         loop {
             if let Some(running) = self.stage.running() {
                 running.serve(&mut self.local, &mut self.state);

@@ -2,10 +2,12 @@
 
 use super::{Node, Stage};
 use crate::local::clock::Time;
+use crate::local::phase::Phase;
 
 impl Node {
     /// The time by which the host has to pass [`Input::Tick`](crate::Input::Tick), if nothing else
-    /// happens. For a sleeping member at rest this is [`Self::alarm_at`].
+    /// happens. For a sleeping member at rest this is [`Self::alarm_at`]. A guest at rest needs a
+    /// tick only for the progress notifications of its watches.
     pub fn wake_at(&self) -> u64 {
         self.rests_until().unwrap_or_else(|| self.local.clock.on_host(self.next_tick()))
     }
@@ -21,6 +23,9 @@ impl Node {
             return self.local.now();
         }
         let tick = self.local.clock.ticked() + self.local.config.timing.heartbeat_ms;
+        if let Some(until) = self.guest_rests_until() {
+            return until.max(tick);
+        }
         let elections = match &self.stage {
             Stage::Forming(start, _) => &start.elections,
             Stage::Running(running) => &running.elections,
@@ -29,6 +34,19 @@ impl Node {
         // peer, and either arrives as an input.
         let campaign = elections.campaign_at().filter(|&at| at > self.local.now());
         campaign.map_or(tick, |at| at.min(tick))
+    }
+
+    /// The time until which a [quiet guest](crate::running::quiet) needs no tick. It rests only
+    /// after an election timeout without inputs, whose ticks finish what the last one has begun.
+    fn guest_rests_until(&self) -> Option<Time> {
+        let Self { local, state, stage, .. } = self;
+        let Stage::Running(running) = stage else { return None };
+        let is_idle = local.clock.idle_ms() >= local.config.timing.election_ms
+            && local.phase == Phase::Running
+            && self.queued.is_empty()
+            && !local.outbox.is_syncing();
+        let until = is_idle.then(|| running.guest_rests_until(local, state)).flatten();
+        until.filter(|_| !local.peers.needs_ticks() && !local.reporter.is_pending())
     }
 
     /// Whether the node has work to do without any new input.
@@ -43,13 +61,20 @@ impl Node {
 
     /// Advances the time: ticks raft, and checks all deadlines.
     pub(super) fn advance_time(&mut self, host_now: u64) {
+        let has_rested = self.guest_rests_until().is_some();
         let gap = self.local.clock.advance(host_now);
         let timing = self.local.config.timing;
-        let (is_suspension, tick) = (gap > timing.election_ms, timing.heartbeat_ms.max(1));
+        let tick = timing.heartbeat_ms.max(1);
+        let is_suspension = gap > timing.election_ms && !has_rested;
         if is_suspension {
-            self.local.clock.skip_ticks();
+            self.local.clock.skip_ticks(0);
             self.stage.elections().cancel();
             self.local.peers.handle_resume();
+        } else if gap > timing.election_ms {
+            // raft ignores candidates until it has counted the ticks of an election timeout.
+            self.local.clock.skip_ticks(timing.election_ms);
+            // A rest hides whether the machine has resumed from a snapshot of its memory.
+            self.local.peers.skip_nonces();
         }
         if let Some(running) = self.stage.running() {
             // A sleeping member has no peer that could have replaced it.

@@ -17,7 +17,7 @@ use std::collections::VecDeque;
 
 use api::Message as _;
 use api::frame::{PeerBody, Route};
-use api::noise::{Initiator, Responder, Session};
+use api::noise::{Entropy, Initiator, Responder, Session};
 
 use crate::local::clock::Time;
 
@@ -54,6 +54,10 @@ pub(crate) struct Sending {
 }
 
 impl Sending {
+    pub(crate) fn skip_nonces(&mut self, entropy: &Entropy) {
+        self.nonce = entropy.number() >> 1;
+    }
+
     /// Encodes a frame's body as a [`PeerBody::Transport`].
     pub(crate) fn seal(&mut self, frame: &PlainFrame) -> Vec<u8> {
         let (nonce, context) = (self.nonce, frame.route.encode_to_vec());

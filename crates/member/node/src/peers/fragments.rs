@@ -100,6 +100,10 @@ impl Fragments {
         Ok(body)
     }
 
+    pub(super) fn is_receiving(&self) -> bool {
+        self.incoming.is_some()
+    }
+
     /// The receipt for this tick, if fragments are arriving. It is repeated, because a relay
     /// disconnects a member that is silent. A body that has stalled is dropped.
     pub(super) fn receipt(&mut self, now: Time) -> Option<PeerBody<'static>> {

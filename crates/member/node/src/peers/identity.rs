@@ -18,6 +18,7 @@ use crate::consensus::raft_node::RaftStart;
 use crate::formation::bootstrap::vote_on;
 use crate::local::rng::mix_all;
 use crate::local::slot;
+use crate::peers::boots::Boots;
 use crate::state::level;
 
 /// Slot 1: the names of the member and its cluster, and the list of initial members.
@@ -54,16 +55,6 @@ pub(crate) struct Names {
     pub(crate) differs: String,
 }
 
-/// Slot 2: the boots of this directory. The boot with counter `first + i` had `nonces[i]`.
-#[derive(Clone, PartialEq, Message)]
-pub(crate) struct Boots {
-    /// Invariant: at least 1. Old boots are forgotten beyond [`api::limits::BOOTS_KEPT`].
-    #[prost(uint64, tag = "1")]
-    pub(crate) first: u64,
-    #[prost(fixed64, repeated, tag = "2")]
-    pub(crate) nonces: Vec<u64>,
-}
-
 /// The persisted record of a peer, which reveals a change of the peer's data directory.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct KnownBoot {
@@ -82,6 +73,10 @@ pub(crate) struct KnownBoot {
     /// The peer's key, if that boot has proven it by Noise.
     #[prost(message, optional, tag = "5")]
     pub(crate) noise_key: Option<PublicKey>,
+    /// The two boots of this directory of which the peer remembers one: the one that it has named
+    /// in the last handshake, and the boot of that handshake. Releases before 0.5.0 keep none.
+    #[prost(message, repeated, tag = "6")]
+    pub(crate) witnessed: Vec<Boot>,
 }
 
 /// Slot 4: the records of all peers.
@@ -157,8 +152,9 @@ impl Identity {
             names.fork(mix_all(&[config.seed, config.nonce]));
         }
         let mut boots: Boots = read(slots, slot::BOOTS)?.unwrap_or_default();
-        boots.add(config.nonce, boots_kept);
         let mut known_boots: KnownBoots = read(slots, slot::KNOWN_BOOTS)?.unwrap_or_default();
+        let is_untracked = |peer: &KnownBoot| peer.boot.counter > 0 && peer.witnessed.is_empty();
+        boots.add(config.nonce, boots_kept, known_boots.peers.iter().any(is_untracked));
         // Release 0.2.0, which the simulator imitates, does not know this field.
         known_boots.is_upgraded &= config.handshake > 0;
         let identity = Self { formed: names.formed(), names, backup, boots, known_boots };
@@ -258,9 +254,34 @@ impl Identity {
         self.boots.last()
     }
 
-    /// The nonce of one of this directory's boots, or 0 if it had no such boot.
+    /// The nonce of one of this directory's boots; 0 if it had no such boot, or has forgotten it.
     pub(crate) fn nonce_of(&self, counter: u64) -> u64 {
-        self.boots.nonce(counter)
+        let mut witnessed = self.known_boots.peers.iter().flat_map(|peer| &peer.witnessed);
+        let kept = || witnessed.find(|boot| boot.counter == counter).map(|boot| boot.nonce);
+        self.boots.nonce(counter).or_else(kept).unwrap_or(0)
+    }
+
+    /// Whether this directory has had a boot, and no longer knows its nonce.
+    pub(crate) fn has_forgotten(&self, counter: u64) -> bool {
+        (1..self.boots.first).contains(&counter) && self.nonce_of(counter) == 0
+    }
+
+    /// Keeps the nonces of this boot and of the boot `seen` for a peer, which will ask for one of
+    /// them however long it stays away. Returns the record, if that is news.
+    pub(crate) fn keep_boots_for(
+        &mut self,
+        (peer, member): (&str, Option<RaftId>),
+        seen: u64,
+    ) -> Option<Record> {
+        let seen = Boot { counter: seen, nonce: self.nonce_of(seen) };
+        let current = self.boot();
+        let member = self.joined_id(member);
+        let known = self.known_boots.of(peer, member);
+        if known.witnessed.contains(&current) {
+            return None;
+        }
+        known.witnessed = [seen, current].into_iter().filter(|boot| boot.nonce != 0).collect();
+        Some(slot::record(slot::KNOWN_BOOTS, self.known_boots.encode_to_vec()))
     }
 
     /// The identity that this member sends to relays and peers.
@@ -405,27 +426,6 @@ impl KnownBoots {
     }
 }
 
-impl Boots {
-    fn add(&mut self, nonce: u64, kept: usize) {
-        self.first = self.first.max(1);
-        self.nonces.push(nonce);
-        while self.nonces.len() > kept {
-            self.nonces.remove(0);
-            self.first += 1;
-        }
-    }
-
-    fn last(&self) -> Boot {
-        let nonce = self.nonces.last().copied().unwrap_or_default();
-        Boot { counter: self.first + self.nonces.len() as u64 - 1, nonce }
-    }
-
-    fn nonce(&self, counter: u64) -> u64 {
-        let index = counter.checked_sub(self.first).and_then(|index| usize::try_from(index).ok());
-        index.and_then(|index| self.nonces.get(index)).copied().unwrap_or(0)
-    }
-}
-
 /// Reads slot 5: the store's generation and the beginning of the log.
 pub(crate) fn stored(slots: &LiteMap<u8, Bytes>) -> Result<Option<Stored>, StartError> {
     read(slots, slot::STORED)
@@ -547,7 +547,7 @@ fn read<T: Message + Default>(
 
 /// A sample of each slot in this file, with all fields set.
 #[cfg(feature = "testing")]
-pub(crate) fn samples() -> [(&'static str, Vec<u8>); 6] {
+pub(crate) fn samples() -> [(&'static str, Vec<u8>); 8] {
     let member = api::identity::InitialMember {
         name: "a".into(),
         incarnation: Incarnation(1),
@@ -571,14 +571,17 @@ pub(crate) fn samples() -> [(&'static str, Vec<u8>); 6] {
         differs: "d".into(),
         ..Names::default()
     };
-    let boots = Boots { first: 1, nonces: vec![2, 3] };
+    let boots = Boots { first: 1, nonces: vec![2, 3], untracked: None };
+    let untracked = Boots { untracked: Some(Box::new(boots.clone())), ..Boots::default() };
     let boot = Boot { counter: 1, nonce: 2 };
-    let known = KnownBoot { name: "b".into(), boot, acknowledged: 3, member: 4, noise_key: None };
+    let known = KnownBoot { name: "b".into(), boot, acknowledged: 3, member: 4, ..<_>::default() };
     let known_boots = KnownBoots { peers: vec![known], is_upgraded: false };
     let upgraded = KnownBoots {
         peers: vec![KnownBoot { noise_key: Some(PublicKey([1; 32])), ..KnownBoot::default() }],
         is_upgraded: true,
     };
+    let witness = KnownBoot { witnessed: vec![boot], ..KnownBoot::default() };
+    let witnessed = KnownBoots { peers: vec![witness], is_upgraded: false };
     let stored = Stored { generation: 1, anchor: LogPosition { index: 2, term: 3 } };
     [
         ("slot 1, names", names.encode_to_vec()),
@@ -587,26 +590,7 @@ pub(crate) fn samples() -> [(&'static str, Vec<u8>); 6] {
         ("slot 4, known boots", known_boots.encode_to_vec()),
         ("slot 4, after the upgrade to Noise", upgraded.encode_to_vec()),
         ("slot 5, the store", stored.encode_to_vec()),
+        ("slot 2, untracked boots", untracked.encode_to_vec()),
+        ("slot 4, witnessed boots", witnessed.encode_to_vec()),
     ]
-}
-
-#[cfg(test)]
-mod tests {
-    use api::limits;
-
-    use super::*;
-
-    #[test]
-    fn boots_are_counted_and_old_ones_forgotten() {
-        let mut boots = Boots::default();
-        for nonce in 1..=limits::BOOTS_KEPT as u64 {
-            boots.add(nonce * 10, limits::BOOTS_KEPT);
-        }
-        assert_eq!(boots.last(), Boot { counter: 1024, nonce: 10_240 });
-        assert_eq!(boots.nonce(1), 10);
-        boots.add(7, limits::BOOTS_KEPT);
-        assert_eq!(boots.last(), Boot { counter: 1025, nonce: 7 });
-        assert_eq!((boots.nonce(0), boots.nonce(1), boots.nonce(2)), (0, 0, 20));
-        assert_eq!(boots.nonce(1026), 0);
-    }
 }

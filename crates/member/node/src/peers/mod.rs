@@ -15,6 +15,7 @@
 //! of its own. Frames use a link whose handshake is complete, preferably a direct one. When that
 //! link is lost, they use another.
 
+pub(crate) mod boots;
 mod budget;
 pub(crate) mod channel;
 pub(crate) mod cipher;
@@ -26,6 +27,7 @@ pub(crate) mod legacy;
 pub(crate) mod memory_snapshot;
 pub(crate) mod noise;
 pub(crate) mod private_key;
+mod quiet;
 pub(crate) mod rosters;
 mod sealing;
 pub(crate) mod summary;
@@ -33,7 +35,7 @@ pub(crate) mod summary;
 mod tests;
 pub(crate) mod window;
 
-use api::frame::{MemberIdentity, PeerBody};
+use api::frame::{Hello, MemberIdentity, PeerBody};
 use api::identity::{Boot, ClusterId, RaftId};
 use api::noise::OrderedSession;
 use api::report::{LinkState, PeerReport};
@@ -62,12 +64,24 @@ const MAX_HANDSHAKES: usize = 4 * MAX_BOOTS;
 /// A boot of a peer, and a link by which it is reachable.
 pub(crate) type Path = (Boot, LinkId);
 
+/// When this member greets a peer: see [`handshake`]'s module `deferral`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Opening {
+    /// As soon as the peer is reachable.
+    AtOnce,
+    /// Not yet: both are guests without a vote.
+    Deferred,
+    /// Such a handshake has become necessary.
+    Late,
+}
+
 /// The handshake with a boot of a peer by one link. It may not be complete yet.
 #[derive(Clone, Debug)]
 pub(crate) struct Handshake {
     /// Whether the link leads to the peer itself, and not to a relay.
     direct: bool,
     pub(crate) identity: MemberIdentity,
+    pub(crate) opening: Opening,
     /// The key that the peer has named; `None` before its first hello, or for an earlier release.
     pub(crate) key: Option<PeerKey>,
     /// Whether the peer has proven that key.
@@ -91,6 +105,8 @@ pub(crate) struct Handshake {
     pub(crate) level: u32,
     /// Whether that build knows [`fragments`].
     pub(crate) joins_fragments: bool,
+    /// Whether it knows [quiet guests](crate::running::quiet).
+    pub(crate) knows_quiet: bool,
     /// The time at which the last hello was sent to the peer.
     pub(crate) hello_sent_at: Time,
     /// The number of retries since the peer's last hello.
@@ -100,6 +116,12 @@ pub(crate) struct Handshake {
 }
 
 impl Handshake {
+    pub(crate) fn end_deferral(&mut self) {
+        if self.opening == Opening::Deferred {
+            self.opening = Opening::Late;
+        }
+    }
+
     /// Begins again, with this challenge.
     fn reset(&mut self, challenge: u64) {
         (self.challenge, self.peer_challenge) = (challenge, None);
@@ -118,6 +140,7 @@ pub(crate) struct ActivePeer {
     /// Whether the peer has accepted this boot of this member, too.
     pub(crate) accepts_us: bool,
     level: u32,
+    knows_quiet: bool,
     /// `None` for an earlier release.
     fragments: Option<Fragments>,
     /// The time of the first tick at which the peer was connected.
@@ -160,6 +183,17 @@ impl Peer {
     /// Whether the peer is connected: frames can be sent in both directions.
     pub(crate) fn is_up(&self) -> bool {
         self.active.as_ref().is_some_and(|active| active.accepts_us)
+    }
+
+    /// Whether the peer is a guest whose handshake was deferred.
+    pub(crate) fn connects_on_demand(&self) -> bool {
+        self.handshakes.values().any(|handshake| handshake.opening != Opening::AtOnce)
+    }
+
+    /// Whether a handshake needs no further hello for now.
+    pub(crate) fn is_settled(&self, (boot, _): Path, handshake: &Handshake) -> bool {
+        let is_up = self.active.as_ref().is_some_and(|it| it.accepts_us && it.boot == boot);
+        is_up && handshake.is_verified || handshake.opening == Opening::Deferred
     }
 
     /// The newest handshake with a boot that has reported that it belongs to no cluster yet.
@@ -226,6 +260,8 @@ struct Link {
     remote: Option<(String, Boot)>,
     /// The identity that a peer has sent before this member had started.
     early_identity: Option<MemberIdentity>,
+    /// The arrival of a member's frame through the relay, if nothing was sent on the link since.
+    unanswered_since: Option<Time>,
 }
 
 /// All other members, and the links to them.
@@ -246,6 +282,8 @@ pub(crate) struct Peers {
     pub(crate) noise: Noise,
     /// Whether direct links are [ports](crate::Node::link_by_ports).
     pub(crate) has_ports: bool,
+    /// The time at which a guest that no leader has greeted begins its next deferred handshake.
+    pub(crate) next_greeting_at: Option<Time>,
 }
 
 impl Peers {
@@ -271,6 +309,7 @@ impl Peers {
             followed_at,
             noise,
             has_ports: false,
+            next_greeting_at: None,
         }
     }
 
@@ -333,19 +372,24 @@ impl Peers {
         links
     }
 
-    /// Records the time since which each peer is connected, and at which it was last heard.
-    pub(crate) fn record_connected(&mut self, now: Time, leads: bool) {
+    /// Records the time since which each peer is connected, and at which it was last heard. Returns
+    /// the peers that have connected since the last call.
+    pub(crate) fn record_connected(&mut self, now: Time, leads: bool) -> Vec<RaftId> {
         if !leads {
             self.followed_at = now;
         }
-        for active in self.by_name.iter_mut().filter_map(|(_, peer)| peer.active.as_mut()) {
-            if active.accepts_us {
-                active.up_since.get_or_insert(now);
+        let mut connected = Vec::new();
+        for (_, peer) in self.by_name.iter_mut() {
+            let Some(active) = &mut peer.active else { continue };
+            if active.accepts_us && active.up_since.is_none() {
+                active.up_since = Some(now);
+                connected.extend(peer.raft);
             }
             if std::mem::take(&mut active.is_heard) {
                 active.heard_at = now;
             }
         }
+        connected
     }
 
     pub(crate) fn up_since(&self, id: RaftId) -> Option<Time> {
@@ -378,17 +422,16 @@ impl Peers {
     }
 
     pub(crate) fn link_up(&mut self, link: LinkId, kind: LinkKind) {
-        let (attached, wants_roster, has_clients) = (false, false, false);
-        let (session, remote, early_identity, request) = <_>::default();
         let state = Link {
             kind,
-            attached,
-            wants_roster,
-            has_clients,
-            request,
-            session,
-            remote,
-            early_identity,
+            attached: false,
+            wants_roster: false,
+            has_clients: false,
+            request: Vec::new(),
+            session: None,
+            remote: None,
+            early_identity: None,
+            unanswered_since: None,
         };
         self.links.insert(link, state);
     }
@@ -535,6 +578,7 @@ impl Peers {
         let handshake = Handshake {
             direct,
             identity,
+            opening: Opening::AtOnce,
             key,
             is_proven: false,
             is_verified: false,
@@ -546,6 +590,7 @@ impl Peers {
             accepts_us: false,
             level: 0,
             joins_fragments: false,
+            knows_quiet: false,
             hello_sent_at: Time::default(),
             retries: 0,
             awaits_admission: false,
@@ -554,11 +599,25 @@ impl Peers {
         true
     }
 
+    /// Whether a member is a guest whose handshake was deferred.
+    pub(crate) fn connects_on_demand(&self, id: RaftId) -> bool {
+        self.name_of(id).and_then(|it| self.by_name.get(it)).is_some_and(Peer::connects_on_demand)
+    }
+
+    /// Lets the next tick begin the deferred handshakes with a member.
+    pub(crate) fn demand_handshake(&mut self, id: RaftId) {
+        let peer = self.names.get(&id).and_then(|name| self.by_name.get_mut(name));
+        for (_, handshake) in peer.into_iter().flat_map(|peer| peer.handshakes.iter_mut()) {
+            handshake.end_deferral();
+        }
+    }
+
     /// Records that a boot of a peer has sent a hello.
-    pub(crate) fn hello_received(&mut self, name: &str, path: Path) {
-        let peer = self.by_name.get_mut(name);
-        if let Some(handshake) = peer.and_then(|peer| peer.handshakes.get_mut(&path)) {
+    pub(crate) fn hello_received(&mut self, name: &str, path: Path, hello: &Hello) {
+        if let Some(handshake) = self.handshake(name, path) {
             handshake.retries = 0;
+            handshake.joins_fragments = hello.joins_fragments;
+            handshake.knows_quiet = hello.knows_quiet;
         }
     }
 
@@ -600,6 +659,14 @@ impl Peers {
         handshakes.map(|(_, h)| &h.identity).find(|identity| identity.formed.is_some_and(is_ours))
     }
 
+    /// The boots of this directory for which the peers of a name have asked on a link, if their
+    /// release takes a forgotten boot for the sign of a copy.
+    pub(crate) fn demanded_boots(&self, name: &str, link: LinkId) -> impl Iterator<Item = u64> {
+        let handshakes = self.by_name.get(name).into_iter().flat_map(|peer| peer.handshakes.iter());
+        let earlier = handshakes.filter(move |((_, on), it)| *on == link && !it.knows_quiet);
+        earlier.filter_map(|(_, handshake)| handshake.peer_challenge).map(|(_, counter)| counter)
+    }
+
     /// Activates a boot that has proven its identity. Returns the link for its frames, if it is
     /// still reachable.
     pub(crate) fn accept(&mut self, name: &str, peer_boot: Boot) -> Option<LinkId> {
@@ -614,6 +681,7 @@ impl Peers {
         let accepts_us = handshakes().any(|(_, handshake)| handshake.accepts_us);
         let level = handshakes().map(|(_, handshake)| handshake.level).max().unwrap_or_default();
         let fragments = handshakes().any(|(_, h)| h.joins_fragments).then(Fragments::default);
+        let knows_quiet = handshakes().any(|(_, handshake)| handshake.knows_quiet);
         if let Some((_, id)) = handshakes().find_map(|(_, handshake)| handshake.identity.formed) {
             // Take the raft id from the handshake: the name may belong to a new member that is not
             // in this member's log yet.
@@ -626,6 +694,7 @@ impl Peers {
             key,
             accepts_us,
             level,
+            knows_quiet,
             fragments,
             up_since: None,
             heard_at: Time::default(),
@@ -744,6 +813,7 @@ impl Peers {
     pub(crate) fn report(&self) -> Vec<PeerReport> {
         let state = |peer: &Peer| match (peer.is_up(), peer.handshakes.is_empty()) {
             (true, _) => LinkState::Up,
+            _ if peer.connects_on_demand() => LinkState::Announced,
             (false, false) => LinkState::Greeting,
             (false, true) => LinkState::Down,
         };

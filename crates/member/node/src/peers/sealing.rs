@@ -11,7 +11,7 @@ use crate::config::{LinkId, LinkKind};
 use crate::local::clock::Time;
 use crate::peers::channel::PlainFrame;
 use crate::peers::cipher::Cipher;
-use crate::peers::noise::ChannelId;
+use crate::peers::noise::{ChannelId, Noise};
 use crate::peers::private_key::{PeerKey, public};
 
 /// The number of unreadable frames in a row after which this member assumes that its key is wrong.
@@ -142,8 +142,17 @@ impl Peers {
     /// Stops using the nonces that another copy of this memory may use.
     pub(crate) fn handle_resume(&mut self) {
         self.noise.end_sending();
+        self.skip_nonces();
+    }
+
+    /// Continues all sessions at random nonces. Unlike new sessions, that costs no round trip.
+    pub(crate) fn skip_nonces(&mut self) {
+        let Noise { channels, entropy, .. } = &mut self.noise;
+        for sending in channels.iter_mut().filter_map(|(_, channel)| channel.sending.as_mut()) {
+            sending.skip_nonces(entropy);
+        }
         for session in self.links.iter_mut().filter_map(|(_, link)| link.session.as_mut()) {
-            session.skip_nonces(&self.noise.entropy);
+            session.skip_nonces(entropy);
         }
     }
 

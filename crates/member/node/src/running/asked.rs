@@ -19,7 +19,8 @@ impl Frontend<'_> {
         let (member, request) = (RaftId(ask.member_id), ask.inner().ok_or_else(not_passed_on)?);
         self.state.members.get(member).ok_or(Error::MemberNotFound)?;
         let is_own = member == self.raft.id();
-        if !is_own && !self.local.peers.up().contains(&member.0) {
+        let is_up = is_own || self.local.peers.up().contains(&member.0);
+        if !is_up && !self.local.peers.connects_on_demand(member) {
             return Err(unreachable_member());
         }
         if self.waiting.waits.len() >= limits::READS_IN_FLIGHT {
@@ -32,6 +33,12 @@ impl Frontend<'_> {
         };
         // A random id keeps an answer to an earlier boot from being taken for this one.
         let id = self.local.rng.next() >> 1;
+        if !is_up {
+            self.local.peers.demand_handshake(member);
+            let until = Until::Handshake { member, id, request: ask.request.clone() };
+            self.waiting.wait(caller, until, deadline);
+            return Ok(());
+        }
         self.waiting.wait(caller, Until::Answer { member, id }, deadline);
         match is_own {
             true => self.serve_member(member, id, &ask.request),

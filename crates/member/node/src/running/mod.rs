@@ -6,6 +6,7 @@
 
 mod apply;
 mod asked;
+mod claims;
 mod compare;
 mod deletions;
 mod jobs;
@@ -14,6 +15,7 @@ mod logins;
 mod members;
 mod peer_frames;
 mod propose;
+pub(crate) mod quiet;
 mod quota;
 mod reads;
 mod ready;
@@ -35,6 +37,8 @@ use raft::eraftpb::ConfState;
 pub(crate) use requests::Frontend;
 pub(crate) use writes::SLEEPING_TTL_LEASES;
 
+use self::claims::Claims;
+use self::reconfigure::Reconfigurer;
 use crate::auth::Tokens;
 use crate::clients::caller::Caller;
 use crate::clients::waiting::Waiting;
@@ -78,6 +82,7 @@ pub(crate) struct Running {
     pub(crate) watches: Watches,
     pub(crate) comparison: Comparison,
     pub(crate) catch_up: CatchUp,
+    pub(crate) claims: Claims,
     committed: Committed,
     leases: Leases,
     /// Not replicated: each member derives the tokens from the logins that it applies.
@@ -88,6 +93,8 @@ pub(crate) struct Running {
     proposed_level: (u64, u32),
     /// The time at which this member last transferred leadership to a server.
     transferred_at: Option<Time>,
+    /// The time at which this guest next asks for a heartbeat, while it needs one.
+    wake_at: Option<Time>,
     /// The index of the last entry that the schedule of a sleeping member has proposed.
     scheduled_index: u64,
     /// Whether more entries are committed than one turn applies.
@@ -134,12 +141,14 @@ impl Running {
             waiting: Waiting::default(),
             watches: Watches::new(watchers, at),
             catch_up: CatchUp::default(),
+            claims: Claims::default(),
             leases: Leases::default(),
             tokens,
             scheduler,
             snapshots: Snapshots::default(),
             proposed_level: (0, 0),
             transferred_at: None,
+            wake_at: None,
             scheduled_index: 0,
             has_more_entries: false,
             has_more_proposals: false,
@@ -189,6 +198,7 @@ impl Running {
         self.leader_calls(local).send_leader_requests();
         self.reader(local, state).begin_read();
         self.run_raft(local, state);
+        self.propose_claim(local, state);
         // Forward after applying: the writes just answered no longer count against the byte limit.
         self.proposer(local, state).forward_waiting();
         self.frontend(local, state).answer_reads();
@@ -259,6 +269,9 @@ impl Running {
         // A member whose disk is stuck falls silent, or it could keep a leader that cannot commit.
         if !self.raft.is_disk_stuck() {
             local.peers.receipts(now).iter().for_each(|(to, receipt)| local.send_to(*to, receipt));
+            if local.peers.owes_last_word(now) {
+                local.reporter.force();
+            }
         }
         self.transfers(local, state).tick();
         self.disk(local, state).tick();
@@ -272,6 +285,7 @@ impl Running {
         self.comparer(local, state).tick();
         members::disconnect_removed(local, state, self.raft.id());
         self.watches.notify_progress(local, &state.store);
+        self.ask_for_heartbeat(local, state);
     }
 
     /// Keeps leases from aging for this time.
@@ -289,7 +303,8 @@ impl Running {
         }
         self.waiting.reads.restart();
         // A follower forgets its leader, which may have been suspended on the same computer and
-        // stepped down. If it still leads, its next heartbeat restores it.
+        // stepped down. If it still leads, its next heartbeat restores it. A quiet guest asks for
+        // one.
         match self.raft.is_leader() {
             true => self.raft.step_down(),
             false => self.raft.forget_leader(),
@@ -304,6 +319,16 @@ impl Running {
         result: Result<Response>,
     ) {
         self.waiting.answer(local, state, &self.raft, caller, result);
+    }
+
+    /// Proposes the next claim. This follows raft's turn, which may have applied the last one.
+    fn propose_claim(&mut self, local: &mut Local, state: &mut Replicated) {
+        let Self { raft, comparison, claims, .. } = self;
+        let last = raft.last_index();
+        Reconfigurer { local, state, raft, comparison }.propose_claim(claims);
+        if self.raft.last_index() > last {
+            self.run_raft(local, state);
+        }
     }
 
     fn propose_waiting(&mut self, local: &mut Local, state: &Replicated) {

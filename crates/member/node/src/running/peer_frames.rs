@@ -113,6 +113,7 @@ impl Running {
                 local.close_if_invalid(link, from, taken);
             }
             PeerBody::Lag { index, bytes } => self.catch_up.expect(index, bytes, state.applied),
+            PeerBody::Wake { .. } => self.raft.unsettle(from.0),
             PeerBody::Hello(_)
             | PeerBody::Fragment { .. }
             | PeerBody::Receipt { .. }

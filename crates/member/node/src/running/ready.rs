@@ -93,6 +93,11 @@ impl Running {
             .take_messages()
             .into_iter()
             .partition(|message| message.msg_type() == MessageType::MsgSnapshot);
+        let is_heartbeat = |message: &Message| message.msg_type() == MessageType::MsgHeartbeat;
+        if messages.iter().any(is_heartbeat) {
+            let quiet = self.quiet_guests(local, state);
+            messages.retain(|message| !is_heartbeat(message) || !quiet.contains(&message.to));
+        }
         let probe_bytes = local.config.limits.fragment_bytes / PROBES_PER_FRAGMENT;
         for probe in messages.iter_mut().filter(|it| self.raft.is_large_probe(it, probe_bytes)) {
             probe.entries.clear();

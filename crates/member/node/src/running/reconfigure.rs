@@ -19,7 +19,7 @@ use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
 use crate::local::clock::Time;
 use crate::maintenance::comparison::Comparison;
-use crate::state::membership::{Claim, ClusterMember, Rules};
+use crate::state::membership::{ClusterMember, Rules};
 use crate::state::replicated::Replicated;
 use crate::state::voting::{VoteChange, guest_to_demote};
 
@@ -163,7 +163,7 @@ impl Reconfigurer<'_> {
         }
     }
 
-    fn check_add(&self, learner: bool) -> Result<()> {
+    pub(super) fn check_add(&self, learner: bool) -> Result<()> {
         if !learner {
             self.check_undisputed()?;
         }
@@ -216,16 +216,6 @@ impl Reconfigurer<'_> {
                 Ok(false)
             }
         }
-    }
-
-    /// Proposes that a directory becomes a member, if this member leads. A server with an
-    /// invitation has to wait while the cluster is not healthy enough to grow.
-    pub(crate) fn propose_claim(&mut self, claim: Claim) {
-        let is_guest = self.rules().has_guests && !claim.is_permanent;
-        if claim.invitation != 0 && !is_guest && self.check_add(false).is_err() {
-            return;
-        }
-        self.propose_change(Command { claim: Some(claim), ..Command::default() });
     }
 
     /// An internal command, which no client has requested.

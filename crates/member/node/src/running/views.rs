@@ -69,7 +69,7 @@ impl Running {
         LeaderCalls { local, raft, waiting }
     }
 
-    pub(crate) fn reconfigurer<'a>(
+    pub(super) fn reconfigurer<'a>(
         &'a mut self,
         local: &'a Local,
         state: &'a Replicated,

@@ -93,7 +93,7 @@ impl Reconfigurer<'_> {
     }
 
     /// Removes a guest, if this member leads.
-    pub(crate) fn remove_guest(&mut self, RaftId(id): RaftId) {
+    pub(super) fn remove_guest(&mut self, RaftId(id): RaftId) {
         self.propose_change(self.own_command(MemberRemoveRequest { id }.into()));
     }
 }

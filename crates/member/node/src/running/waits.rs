@@ -1,5 +1,6 @@
 //! Answers callers once the condition that they wait for holds.
 
+use api::frame::PeerBody;
 use api::kv::{CompactionResponse, ResponseHeader};
 use api::maintenance::MoveLeaderResponse;
 use api::session::Response;
@@ -19,7 +20,13 @@ const UNARCHIVED: &str = "kvorum: the history is compacted, but stays on disk un
 impl Running {
     /// Answers the callers whose condition holds, or whose deadline has passed.
     pub(super) fn answer_waits(&mut self, local: &mut Local, state: &Replicated) {
-        for wait in std::mem::take(&mut self.waiting.waits) {
+        for mut wait in std::mem::take(&mut self.waiting.waits) {
+            if let Until::Handshake { member, id, ref request } = wait.until
+                && local.peers.up().contains(&member.0)
+            {
+                local.send_to(member, &PeerBody::Request { id, request });
+                wait.until = Until::Answer { member, id };
+            }
             let timed_out = (wait.deadline <= local.now()).then(|| Err(wait.until.timeout_error()));
             match self.result_of(local, state, &wait.until).or(timed_out) {
                 Some(result) => self.answer(local, state, wait.caller, result),
@@ -57,6 +64,9 @@ impl Running {
             Until::Answer { member, .. } => {
                 let is_lost = member != self.raft.id() && !local.peers.up().contains(&member.0);
                 is_lost.then(|| Err(unreachable_member()))
+            }
+            Until::Handshake { member, .. } => {
+                (!local.peers.connects_on_demand(member)).then(|| Err(unreachable_member()))
             }
             Until::NoSpaceAlarm => state
                 .alarms

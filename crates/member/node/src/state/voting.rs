@@ -43,6 +43,16 @@ fn max_voting_guests(others: usize) -> usize {
     }
 }
 
+/// Whether a member is a guest that has no vote, and can get none unless the members change.
+pub(crate) fn is_spare_guest(members: &Members, rules: Rules, id: RaftId) -> bool {
+    let voters = || members.iter().filter(|it| it.votes && !rules.is_guest(it)).count();
+    members.get(id).is_some_and(|member| {
+        !member.votes
+            && rules.is_guest(member)
+            && (member.learner || max_voting_guests(voters()) == 0)
+    })
+}
+
 /// The next change that is due, if there is one. `is_safe` says whether the voters after a change
 /// have a quorum.
 pub(crate) fn next_change(

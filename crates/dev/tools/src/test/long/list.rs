@@ -87,11 +87,18 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         round: Round::Simulator(&["upkeep"]),
     },
     LongTest {
+        name: "class",
+        about: "simulated guests that join at once, rest and return",
+        unit: "runs",
+        covers: SIMULATED,
+        round: Round::Simulator(&["class"]),
+    },
+    LongTest {
         name: "upgrade",
         about: "clusters of the last three releases are upgraded one member at a time",
         unit: "tests",
-        covers: &["crates", "tests/directories"],
-        round: Round::Once(&[], |_| upgrade::run()),
+        covers: &["crates", "tests/directories", "tests/server/upgrade", "worker"],
+        round: Round::Once(PACKAGED, upgrade::run),
     },
     LongTest {
         name: "mutants",

@@ -105,6 +105,7 @@ impl RaftNode {
             (conf.voters.clone(), [conf.voters.as_slice(), conf.learners.as_slice()].concat());
         self.voters.sort_unstable();
         self.members.sort_unstable();
+        self.confirmed.retain(|id, _| conf.learners.contains(id));
         self.raw.mut_store().set_conf(conf);
     }
 

@@ -18,6 +18,7 @@
 //! ```
 
 mod inflight;
+mod learners;
 mod members;
 mod pace;
 mod proposals;
@@ -28,6 +29,7 @@ use std::collections::VecDeque;
 
 use api::identity::RaftId;
 use bytes::Bytes;
+use litemap::LiteMap;
 use prost::Message as _;
 use raft::eraftpb::{ConfState, Entry, HardState, Message, MessageType};
 use raft::{RawNode, ReadState, StateRole};
@@ -78,6 +80,8 @@ pub(crate) struct RaftNode {
     /// Voters and learners, in order.
     members: Vec<u64>,
     voters: Vec<u64>,
+    /// For each learner, the term and the commit index in its last response to this leader.
+    confirmed: LiteMap<u64, LogPosition>,
     seed: u64,
     /// The number of this member's campaigns. It is mixed into the random election timeout.
     campaigns: u64,
@@ -167,6 +171,7 @@ impl RaftNode {
             id,
             members,
             voters,
+            confirmed: LiteMap::new(),
             seed,
             campaigns: 0,
             vote_batch: 0,
@@ -338,6 +343,11 @@ impl RaftNode {
         self.durable < self.issued || log.persisted < log.last_index()
     }
 
+    /// Whether all is durable, the commit index too.
+    pub(crate) fn is_idle(&self) -> bool {
+        !self.has_unsynced() && !self.hard_state_dirty
+    }
+
     /// Forgets the leader, which is known to be gone. This is safe, because it does not change this
     /// member's vote.
     pub(crate) fn forget_leader(&mut self) {
@@ -403,6 +413,7 @@ impl RaftNode {
         {
             self.transfer_term = Some(message.term);
         }
+        self.note_confirmation(&message);
         self.step_within_limits(message);
         self.reseed_timeout();
         self.step_early_reads();

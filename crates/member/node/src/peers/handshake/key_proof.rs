@@ -92,6 +92,9 @@ impl Handshaker<'_> {
         }
         let handshake = self.peers.handshake(name, path).filter(|known| known.key == key)?;
         handshake.peer_challenge = Some((hello.challenge, hello.seen_counter));
+        if !handshake.is_proven {
+            handshake.knows_quiet = hello.knows_quiet;
+        }
         // A peer that begins anew has a new connection to the relay, and none of the old sessions.
         if let Some(channel) = self.peers.noise.channels.get_mut(&(link, path.0, key?.public)) {
             channel.renew_session();

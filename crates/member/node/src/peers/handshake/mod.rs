@@ -15,6 +15,7 @@
 //! An unformed peer that was added later, or that presents an invitation, is not in the list. The
 //! leader proposes a [`Claim`] for it, and the peer is admitted once that is committed.
 
+mod deferral;
 mod eligibility;
 mod key_proof;
 mod newcomers;
@@ -28,13 +29,15 @@ use api::member_keys::{Roster, Trust};
 use litemap::LiteMap;
 use wal::Record;
 
+pub(crate) use self::newcomers::longest_absent;
 pub(crate) use self::origin::may_notify_removed;
 use crate::config::{LinkId, Urls};
 use crate::formation::bootstrap;
 use crate::local::clock::Time;
+use crate::peers::boots::may_be_forgotten;
 use crate::peers::identity::Identity;
 use crate::peers::private_key::{PeerKey, public};
-use crate::peers::{Handshake, Path, Peer, Peers};
+use crate::peers::{Handshake, Opening, Path, Peer, Peers};
 use crate::state::level;
 use crate::state::membership::{Claim, ClusterMember, Members, Rules};
 
@@ -44,6 +47,10 @@ const RETRY_MS: u64 = 300;
 /// The maximum number of times that the retry delay doubles. Backoff is needed because a peer that
 /// has refused this member never answers. The cap keeps handshakes quick when a link recovers.
 const RETRY_BACKOFF_STEPS: u32 = 3;
+
+/// The doublings of that delay for a newcomer that waits in the leader's queue. Each hello costs
+/// both sides key agreements.
+const QUEUED_BACKOFF_STEPS: u32 = 2;
 
 /// The most client URLs that are kept for a peer. A longer list is ignored.
 const MAX_URLS: usize = 16;
@@ -70,10 +77,10 @@ pub(crate) enum Action {
     /// Sync this list, then start raft. If this member has decided the list, it then sends it to
     /// the others.
     Form(Formation),
-    /// Propose a peer's directory as a member, if this member leads.
+    /// Queue a peer's directory to be proposed as a member, if this member leads.
     Claim(Claim),
-    /// Remove a disconnected guest, because the cluster is full and another member wants to join.
-    RemoveGuest(RaftId),
+    /// Write this record. Nothing waits for it.
+    Record(Record),
     /// Ask the connected members for a newer roster, because a peer is not in this member's.
     AskRoster,
     /// This member is refused, for this reason.
@@ -132,8 +139,14 @@ impl Handshaker<'_> {
             return None;
         }
         let (name, boot) = (identity.name.clone(), identity.boot);
+        let defers = self.defers(link, &identity);
         let is_new = self.peers.begin_handshake(link, identity);
-        self.peers.handshake(&name, (boot, link))?.is_announced = true;
+        let handshake = self.peers.handshake(&name, (boot, link))?;
+        handshake.is_announced = true;
+        if is_new && defers {
+            handshake.opening = Opening::Deferred;
+            return None;
+        }
         is_new.then(|| self.send_hello(&name, (boot, link))).flatten()
     }
 
@@ -154,6 +167,7 @@ impl Handshaker<'_> {
         let (accepted, accepts_us) = (active.map(|p| p.boot), active.is_some_and(|p| p.accepts_us));
         let handshake = peer.handshakes.get_mut(&(boot, link))?;
         handshake.hello_sent_at = self.now;
+        handshake.end_deferral();
         let seen = self.identity.known_boot(name, handshake.identity.formed.map(|(_, id)| id)).boot;
         let (peer_challenge, incarnation) = (handshake.peer_challenge, self.identity.incarnation());
         let peer_key = handshake.key;
@@ -193,6 +207,7 @@ impl Handshaker<'_> {
             key: own_key,
             handshake: self.version,
             joins_fragments: self.version > 0,
+            knows_quiet: self.version > 0,
         };
         let (route, hello) = (route_by_name(self.identity, name), PeerBody::Hello(hello).encode());
         let session = session.map(|route| (route, self.now));
@@ -201,8 +216,13 @@ impl Handshaker<'_> {
 
     /// Retries the hellos whose answer is overdue.
     pub(crate) fn retry(&mut self) -> Vec<Action> {
-        let backoff =
-            |handshake: &Handshake| RETRY_MS << handshake.retries.min(RETRY_BACKOFF_STEPS);
+        self.end_deferrals();
+        let is_invited = self.is_joining() && self.invitation.is_some();
+        let backoff = |handshake: &Handshake| {
+            let is_queued = handshake.awaits_admission || is_invited && handshake.answered;
+            let least = if is_queued { QUEUED_BACKOFF_STEPS } else { 0 };
+            RETRY_MS << handshake.retries.clamp(least, RETRY_BACKOFF_STEPS)
+        };
         // Only the leader admits. Each hello to a newcomer gets an answer, which ends the backoff,
         // so the retries of all members to a whole class would flood the relay.
         let is_due = |handshake: &Handshake| {
@@ -211,10 +231,8 @@ impl Handshaker<'_> {
         };
         let mut due = Vec::new();
         for (name, peer) in &self.peers.by_name {
-            let active = peer.active.as_ref().filter(|p| p.accepts_us).map(|p| p.boot);
-            let is_done = |(boot, _): &Path, h: &Handshake| Some(*boot) == active && h.is_verified;
-            let open = peer.handshakes.iter().filter(|(path, h)| !is_done(path, h) && is_due(h));
-            due.extend(open.map(|(path, _)| (name.clone(), *path)));
+            let open = peer.handshakes.iter().filter(|(path, h)| !peer.is_settled(**path, h));
+            due.extend(open.filter(|(_, h)| is_due(h)).map(|(path, _)| (name.clone(), *path)));
         }
         for (name, path) in &due {
             let peer = self.peers.by_name.get_mut(name);
@@ -283,10 +301,13 @@ impl Handshaker<'_> {
         }
         self.peers.begin_handshake(link, hello.me.clone());
         self.peers.set_peer_key(name, path, key, is_keyed);
-        self.peers.hello_received(name, path);
+        self.peers.hello_received(name, path, hello);
         match (hello.me.formed, self.identity.formation().is_some()) {
             (None, false) => self.both_unformed(link, hello),
-            (Some(_), false) => self.record_hello(link, hello, false).into_iter().collect(),
+            (Some(_), false) => {
+                self.peers.next_greeting_at = None;
+                self.record_hello(link, hello, false).into_iter().collect()
+            }
             (None, true) => self.handle_unformed_peer(link, hello).into_iter().collect(),
             (Some(_), true) => self.both_formed(link, hello),
         }
@@ -446,7 +467,6 @@ impl Handshaker<'_> {
         handshake.is_verified |= answered;
         handshake.accepts_us |= accepts_us && answered;
         handshake.level = hello.level;
-        handshake.joins_fragments = hello.joins_fragments;
         if let Some(active) = peer.active.as_mut().filter(|_| accepted) {
             active.accepts_us |= handshake.accepts_us;
             // The peer may have moved to another link: use the one on which its hello arrived.
@@ -456,7 +476,7 @@ impl Handshaker<'_> {
             if let Err(reason) = self.verify_proof(hello) {
                 return vec![self.refuse(link, hello, &reason)];
             }
-            return vec![self.accept_boot(hello)];
+            return self.accept_boot(hello);
         }
         // Both sides keep sending hellos until each has confirmed the handshake.
         match is_new || !answered || !accepts_us || !hello.knows_accepted {
@@ -465,17 +485,24 @@ impl Handshaker<'_> {
         }
     }
 
-    fn accept_boot(&mut self, hello: &Hello) -> Action {
+    fn accept_boot(&mut self, hello: &Hello) -> Vec<Action> {
         let (name, boot) = (hello.me.name.clone(), hello.me.boot);
         let member = hello.me.formed.map(|(_, id)| id);
         let noise_key = public(PeerKey::of(hello).filter(|key| key.uses_noise));
         let seen = self.identity.known_boot(&name, member);
+        let kept = self.identity.keep_boots_for((&name, member), hello.seen_counter);
         if (seen.boot, seen.noise_key) == (boot, noise_key) {
-            return Action::Accept { name, boot };
+            let accept = Action::Accept { name, boot };
+            return kept.map(Action::Record).into_iter().chain([accept]).collect();
         }
+        // This record is of the same slot as `kept`.
         let record = self.identity.record_boot((&name, member), boot, noise_key);
         let restarted = member.filter(|_| seen.boot.counter > 0 && seen.boot != boot);
-        Action::RecordBoot { name, boot, record, restarted }
+        // Without a proof, only a comparison of the data can reveal an old copy.
+        let is_unproven = is_forgotten(hello, seen.boot);
+        let unchecked = is_unproven.then(|| self.identity.set_unchecked(true)).flatten();
+        let record_boot = Action::RecordBoot { name, boot, record, restarted };
+        unchecked.map(Action::Record).into_iter().chain([record_boot]).collect()
     }
 
     /// Runs the checks of a hello that need no answer to the challenge.
@@ -512,7 +539,8 @@ impl Handshaker<'_> {
     }
 
     /// Verifies that the peer's directory continues the one seen last: the hello must contain the
-    /// nonce of that boot, and the log must not have lost acknowledged entries.
+    /// nonce of that boot unless it is forgotten, and the log must not have lost acknowledged
+    /// entries.
     fn verify_proof(&self, hello: &Hello) -> Result<(), String> {
         let member = hello.me.formed.map(|(_, id)| id);
         let seen = self.identity.known_boot(&hello.me.name, member);
@@ -522,7 +550,9 @@ impl Handshaker<'_> {
             return Ok(());
         }
         let proof = hello.answer.map_or(0, |answer| answer.proof);
-        if seen.boot.counter > 0 && proof != seen.boot.nonce {
+        // Earlier releases, which the simulator imitates, take a forgotten boot for a copy.
+        let is_excused = self.version > 0 && is_forgotten(hello, seen.boot);
+        if seen.boot.counter > 0 && proof != seen.boot.nonce && !is_excused {
             return Err(copied_directory());
         }
         if hello.last_index < seen.acknowledged {
@@ -558,6 +588,13 @@ impl Handshaker<'_> {
     fn send(&mut self, link: LinkId, to: Addressee<'_>, body: &PeerBody<'_>) -> Action {
         Action::Send(link, named_frame(self.identity, self.peers, link, to, body))
     }
+}
+
+/// Whether the sender of a hello no longer knows the nonce of its boot `seen`.
+fn is_forgotten(hello: &Hello, seen: Boot) -> bool {
+    seen.counter > 0
+        && hello.answer.is_some_and(|answer| answer.proof == 0)
+        && may_be_forgotten(seen, hello.me.boot)
 }
 
 /// The name of a peer, and its key if that is known.

@@ -8,9 +8,10 @@ use api::limits;
 
 use super::{Action, Handshaker, admission};
 use crate::config::LinkId;
+use crate::peers::identity::Identity;
 use crate::peers::private_key::PeerKey;
-use crate::peers::{Handshake, Peer};
-use crate::state::membership::{Claim, ClusterMember, full_message, relay_url};
+use crate::peers::{Handshake, Peer, Peers};
+use crate::state::membership::{Claim, ClusterMember, Members, Rules, full_message, relay_url};
 
 impl Handshaker<'_> {
     /// Handles the hello of an unformed peer, when this member is formed.
@@ -107,12 +108,7 @@ impl Handshaker<'_> {
             Some(_) if is_taken => {
                 format!("the cluster has a member {name} already; join with another name")
             }
-            Some(_) if self.members.iter().count() >= limits::MEMBERS => {
-                match self.longest_disconnected() {
-                    Some(guest) => return Some(Action::RemoveGuest(guest)),
-                    None => full_message(),
-                }
-            }
+            Some(_) if self.is_full() => full_message(),
             Some(invitation) => {
                 let peer_urls = match hello.peer_urls.as_slice() {
                     [] => vec![relay_url(name)],
@@ -139,18 +135,28 @@ impl Handshaker<'_> {
         })
     }
 
-    /// The guest that is not connected and has acknowledged the least of the log, if there is one.
-    fn longest_disconnected(&self) -> Option<RaftId> {
-        let is_disconnected = |member: &&ClusterMember| {
-            let peer = self.peers.by_name.get(&member.name);
-            self.rules.is_guest(member) && !peer.is_some_and(Peer::is_up)
-        };
-        let acknowledged = |member: &&ClusterMember| {
-            self.identity.known_boot(&member.name, Some(member.id)).acknowledged
-        };
-        let me = self.identity.name();
-        let guests =
-            self.members.iter().filter(|member| member.name != me && is_disconnected(member));
-        guests.min_by_key(acknowledged).map(|guest| guest.id)
+    /// Whether the cluster has no place for a newcomer, and no guest to remove for it.
+    fn is_full(&self) -> bool {
+        self.members.iter().count() >= limits::MEMBERS
+            && longest_absent(self.members, self.rules, self.identity, self.peers).is_none()
     }
+}
+
+/// The absent guest that has acknowledged the least of the log, if there is one. A guest that was
+/// just admitted is present before its handshake is complete.
+pub(crate) fn longest_absent(
+    members: &Members,
+    rules: Rules,
+    identity: &Identity,
+    peers: &Peers,
+) -> Option<RaftId> {
+    let is_absent = |member: &&ClusterMember| {
+        let is_its =
+            |it: &Handshake| it.is_announced && Some(it.identity.incarnation) == member.incarnation;
+        let is_present = |peer: &Peer| peer.is_up() || peer.handshakes.values().any(is_its);
+        member.name != identity.name() && !peers.by_name.get(&member.name).is_some_and(is_present)
+    };
+    let guests = members.iter().filter(|member| rules.is_guest(member)).filter(is_absent);
+    let guest = guests.min_by_key(|it| identity.known_boot(&it.name, Some(it.id)).acknowledged);
+    guest.map(|guest| guest.id)
 }
