@@ -3,6 +3,7 @@
 import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
 
+import { Machine, instanceOf, unpack } from '../lib/machines.mjs';
 import { Peers, SECRETS } from '../lib/peers.mjs';
 import { HUB_GONE, scene } from '../lib/scene.mjs';
 import { startSlowLine } from '../lib/slow_line.mjs';
@@ -168,5 +169,53 @@ scene('thirty guests at three objects', async (stage) => {
   });
   console.log(
     "| Cloudflare's limit | | | 500 to 1,000 for each object | | 128 with the sockets | |",
+  );
+});
+
+scene('thirty guests join in simulated time', async (stage) => {
+  const file = await unpack(stage, 'KVORUM_PACKAGE');
+  const wasm = await instanceOf(file, 'kvorum_worker');
+  const machines = [];
+  /** What arrives at each time. A frame crosses the relay, so a round trip has four such delays. */
+  const arrivals = [];
+  let now = 1;
+  const later = (then) => (arrivals[now + Math.floor(ROUND_TRIP_MS / 4)] ??= []).push(then);
+  const { Tabs } = await instanceOf(file, 'kvorum_tabs');
+  const send = (conn, frame) => later(() => machines[conn].member.frame(now, 0, frame));
+  const relay = new Tabs('', { send, close() {} });
+  function start(options) {
+    const machine = new Machine(wasm, options);
+    machine.boot(now);
+    relay.opened(machines.push(machine) - 1, '');
+    machine.member.linkUp(now, 0, false, false);
+    return machine;
+  }
+  function runUntil(isDone) {
+    for (; !isDone(); now += 1) {
+      for (const arrive of arrivals[now] ?? []) arrive();
+      for (const [conn, machine] of machines.entries()) {
+        machine.step(now);
+        for (const frame of machine.frames.splice(0)) later(() => relay.frame(conn, frame));
+      }
+    }
+  }
+  const members = ['1', '2', '3'];
+  const [first] = members.map((member) => start({ member, members }));
+  runUntil(() => now > 3000);
+  const add = JSON.stringify({ invitation: { uses: GUESTS } });
+  first.member.ask(now, 1, 1, '/v3/cluster/member/add', add);
+  runUntil(() => now > 4000);
+  const invitation = Buffer.from(
+    JSON.parse(first.answers[0].text).invitation.key,
+    'base64',
+  ).toString('hex');
+  const [begun, before] = [now, process.cpuUsage()];
+  const names = Array.from({ length: GUESTS }, (_, n) => `g${n}`);
+  const guests = names.map((member) => start({ member, members: [member], invitation }));
+  runUntil(() => guests.every(({ report }) => report?.guests.includes(report.name)));
+  const { user, system } = process.cpuUsage(before);
+  const seconds = [(now - begun) / 1e3, (user + system) / 1e6].map((it) => it.toFixed(1));
+  console.log(
+    `${GUESTS} guests join in ${seconds[0]} simulated s, with ${seconds[1]} s of processor`,
   );
 });

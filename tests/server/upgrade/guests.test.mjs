@@ -1,28 +1,16 @@
 // Guests of the last release's npm package in today's clusters. `--long upgrade` builds that package.
 
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
-import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
-import { promisify } from 'node:util';
 
-import { need } from '../../lib/env.mjs';
 import { ctl } from '../../lib/etcdctl.mjs';
+import { Machine, instanceOf, unpack } from '../../lib/machines.mjs';
 import { Peers } from '../../lib/peers.mjs';
 import { scene } from '../../lib/scene.mjs';
 import { startSlowLine } from '../../lib/slow_line.mjs';
 import { sleep, until } from '../../lib/until.mjs';
 
 const BOOTS = 1030;
-
-/** Unpacks the package that a variable names. Returns the URL of a file in it, by its path. */
-async function unpack(stage, variable) {
-  const dir = join(stage.dir, variable);
-  await mkdir(dir);
-  await promisify(execFile)('tar', ['-xzf', need(variable), '-C', dir, '--strip-components=1']);
-  return (path) => pathToFileURL(join(dir, path));
-}
 
 scene(
   'a released guest rests beside a current one, at an object and at a server',
@@ -57,55 +45,15 @@ scene(
   },
 );
 
-/** A member of a package's wasm module, on a disk in memory. The test is its host. */
-class Machine {
-  answers = [];
-  frames = [];
-  #wantsSync = false;
-
-  static async of(file, options) {
-    const { instantiate } = await import(file('generated/kvorum_worker.js'));
-    const wasm = await instantiate(
-      new WebAssembly.Module(await readFile(file('kvorum_worker_bg.wasm'))),
-    );
-    return Object.assign(new Machine(), { wasm, options, disk: wasm.Disk.inMemory() });
-  }
-
-  boot(now) {
-    const ignore = () => {};
-    this.member?.free();
-    this.member = new this.wasm.Member(
-      { cluster: 'default', ...this.options },
-      this.disk,
-      {
-        send: (_, frame) => void this.frames.push(frame),
-        answer: (_, id, code, text) => this.answers.push({ code, text }),
-        wantSync: () => (this.#wantsSync = true),
-        report: ignore,
-        formed: ignore,
-        wantWork: ignore,
-        closeLink: ignore,
-      },
-      now,
-    );
-  }
-
-  step(now) {
-    this.member.tick(now);
-    this.member.turn(now);
-    if (!this.#wantsSync) return;
-    this.#wantsSync = false;
-    this.member.sync(now);
-    this.member.turn(now);
-  }
-}
-
 for (const [voters, guests] of [
   ['KVORUM_PACKAGE', 'KVORUM_RELEASED_PACKAGE'],
   ['KVORUM_RELEASED_PACKAGE', 'KVORUM_PACKAGE'],
 ]) {
   scene(`a guest of ${guests} returns after ${BOOTS} boots of the other's voter`, async (stage) => {
-    const voter = await Machine.of(await unpack(stage, voters), { member: '1', members: ['1'] });
+    const voter = new Machine(await instanceOf(await unpack(stage, voters), 'kvorum_worker'), {
+      member: '1',
+      members: ['1'],
+    });
     const machines = [voter];
     let now = 1;
     let link;
@@ -136,7 +84,10 @@ for (const [voters, guests] of [
     const { key } = call(voter, 'cluster/member/add', { invitation: { uses: 1 } }).invitation;
     const invitation = Buffer.from(key, 'base64').toString('hex');
     const options = { member: 'guest', members: ['guest'], invitation };
-    const guest = await Machine.of(await unpack(stage, guests), options);
+    const guest = new Machine(
+      await instanceOf(await unpack(stage, guests), 'kvorum_worker'),
+      options,
+    );
     guest.boot(now);
     machines.push(guest);
     run(50);
