@@ -10,21 +10,13 @@ const VOTER: &str = "1";
 
 impl Class {
     pub(super) fn check_absence(&mut self) -> Result<(), String> {
-        // A guest may have seen a boot whose handshake the voter has not finished.
-        self.cluster.crash(VOTER, Crash::Lose);
-        self.cluster.start(VOTER)?;
-        if self.plan.earlier == 0 {
-            let ms = self.random.between(0, 10 * self.plan.latency_ms + 10);
-            self.run(ms);
-        } else {
-            self.check_caught_up()?;
-        }
-        self.guests.iter().for_each(|guest| self.cluster.unlink(guest));
-        for _ in 0..BOOTS_KEPT + 6 {
-            self.cluster.crash(VOTER, Crash::Lose);
-            self.cluster.start(VOTER)?;
-            self.run(3);
-        }
+        // A guest may see a boot whose handshake the voter does not finish.
+        let boots = self.random.pick(&[1, 10]).unwrap_or(1);
+        self.boot_alone(boots)?;
+        self.guests.iter().for_each(|guest| self.cluster.link(guest));
+        let ms = self.random.between(4 * self.plan.latency_ms, 12 * self.plan.latency_ms + 10);
+        self.run(ms);
+        self.boot_alone(BOOTS_KEPT + 6)?;
         self.run(100);
         self.put(VOTER)?;
         self.guests.iter().for_each(|guest| self.cluster.link(guest));
@@ -33,6 +25,17 @@ impl Class {
             self.put(&name)?;
         }
         self.check_rollback()
+    }
+
+    /// Disconnects the guests, and restarts the voter so many times.
+    fn boot_alone(&mut self, count: usize) -> Result<(), String> {
+        self.guests.iter().for_each(|guest| self.cluster.unlink(guest));
+        for _ in 0..count {
+            self.cluster.crash(VOTER, Crash::Lose);
+            self.cluster.start(VOTER)?;
+            self.run(3);
+        }
+        Ok(())
     }
 
     fn check_rollback(&mut self) -> Result<(), String> {
@@ -44,17 +47,12 @@ impl Class {
         self.check_caught_up()?;
         self.cluster.crash(VOTER, Crash::Lose);
         self.cluster.set_disk(VOTER, copy);
-        // The copy's counter passes that of the boot which the guests have seen.
-        self.guests.iter().for_each(|guest| self.cluster.unlink(guest));
-        for _ in 0..self.random.between(0, 4) {
-            self.cluster.start(VOTER)?;
-            self.run(10);
-            self.cluster.crash(VOTER, Crash::Lose);
-        }
-        self.cluster.start(VOTER)?;
+        let boots = self.random.pick(&[1, 3, BOOTS_KEPT + 6]).unwrap_or(1);
+        self.boot_alone(boots)?;
         self.guests.iter().for_each(|guest| self.cluster.link(guest));
         self.run(3000);
         let role = self.cluster.report(VOTER).map(|report| &report.role);
-        demand(matches!(role, Some(Role::Refused(_))), || "a rolled-back voter goes on".into())
+        let is_refused = matches!(role, Some(Role::Refused(why)) if why.contains("copy"));
+        demand(is_refused, || "a rolled-back voter goes on".into())
     }
 }

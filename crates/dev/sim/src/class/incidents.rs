@@ -10,6 +10,8 @@ use crate::net::{Filter, FrameFault};
 enum Incident {
     /// Frames to or from a guest are lost.
     Loss,
+    /// Half of the frames to all guests are lost.
+    Congestion,
     /// A guest's process is suspended.
     Pause,
     /// A guest loses its connection.
@@ -24,8 +26,8 @@ enum Incident {
 
 impl Class {
     pub(super) fn suffer_incident(&mut self) -> Result<(), String> {
-        use Incident::{Disconnect, GuestCrash, Loss, Pause, RelayCrash, VoterCrash};
-        let all = [Loss, Pause, Pause, Disconnect, GuestCrash, GuestCrash, VoterCrash, RelayCrash];
+        use Incident::{Congestion, Disconnect, GuestCrash, Loss, Pause, RelayCrash, VoterCrash};
+        let all = [Loss, Congestion, Pause, Disconnect, GuestCrash, VoterCrash, RelayCrash];
         let incident = self.random.pick(&all).unwrap_or(Loss);
         let guest = self.pick_guest();
         let voter = self.random.pick(&self.voters).unwrap_or_default();
@@ -35,6 +37,11 @@ impl Class {
         self.cluster.trace.remark(self.cluster.now(), &format!("{incident:?} of {guest}, {voter}"));
         match incident {
             Loss => self.lose_frames(&guest),
+            Congestion => {
+                for to in self.guests.iter().cloned().map(Some) {
+                    self.cluster.net.rule(Filter { to, ..<_>::default() }, FrameFault::Lose(500));
+                }
+            }
             Pause => self.cluster.freeze(&guest),
             Disconnect => self.cluster.unlink(&guest),
             GuestCrash => self.cluster.crash(&guest, Crash::Lose),
@@ -48,7 +55,7 @@ impl Class {
         let duration_ms = self.random.pick(&[50, 1200, 9000]).unwrap_or(0);
         self.run(duration_ms);
         match incident {
-            Loss => self.cluster.net.clear(),
+            Loss | Congestion => self.cluster.net.clear(),
             Pause => self.cluster.thaw(&guest),
             Disconnect => self.cluster.link(&guest),
             GuestCrash => self.cluster.start(&guest)?,

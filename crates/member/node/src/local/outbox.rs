@@ -95,8 +95,8 @@ impl Outbox {
         self.actions.push_back((self.next, action));
     }
 
-    /// Adds this member's vote on the initial members. Only handshake frames wait for it.
-    pub(crate) fn record_vote(&mut self, record: Record) {
+    /// Adds a record for which only handshake frames wait, such as a vote on the initial members.
+    pub(crate) fn record_before_hellos(&mut self, record: Record) {
         self.bytes += record.encoded_bytes();
         self.records.push(record);
         self.barrier = self.next;

@@ -120,7 +120,7 @@ impl Node {
             return;
         }
         if let Some(record) = self.local.identity.vote_on(&proposal) {
-            self.local.outbox.record_vote(record);
+            self.local.outbox.record_before_hellos(record);
         }
         for (name, link) in self.local.peers.unformed() {
             self.local.send_to_unformed(link, &name, &PeerBody::Proposal(proposal.clone()));
@@ -138,7 +138,7 @@ impl Node {
             return;
         }
         if let Some(record) = self.local.identity.vote_on(proposal) {
-            self.local.outbox.record_vote(record);
+            self.local.outbox.record_before_hellos(record);
         }
         let vote = PeerBody::Vote(self.local.identity.vote());
         self.local.send_to_unformed(link, from, &vote);

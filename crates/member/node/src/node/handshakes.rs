@@ -95,6 +95,10 @@ impl Node {
                 if self.local.peers.is_direct(link) {
                     self.note_backup_of(&hello);
                 }
+                let peer = (from, hello.me.formed.map(|(_, id)| id));
+                if let Some(record) = self.local.identity.show_boot(peer) {
+                    self.local.outbox.record_before_hellos(record);
+                }
                 let actions = self.handshaker().handle_hello(link, &hello, is_keyed);
                 self.run_actions(actions);
                 if !was_verified && is_verified(self) {
@@ -164,7 +168,8 @@ impl Node {
         let ours = self.local.identity.origin();
         let refuser = self.local.peers.refuser(from, link, boot, cluster).cloned();
         // A boot that this directory has forgotten proves no rollback.
-        let is_forgotten = |counter| self.local.identity.has_forgotten(counter);
+        let peer = (from, refuser.as_ref().and_then(|it| it.formed).map(|(_, id)| id));
+        let is_forgotten = |counter| self.local.identity.has_forgotten(peer, counter);
         if !is_removal && self.local.peers.demanded_boots(from, link).any(is_forgotten) {
             return false;
         }

@@ -1,9 +1,22 @@
 //! The *boots* (runs) of this directory. A peer remembers the last one that it has seen, and asks
 //! for its random nonce in the next handshake, which an old copy of the directory does not know.
+//!
+//! Besides its latest boots, the directory keeps for each peer those that it may have *witnessed*
+//! since their last handshake. So it can answer however long the peer stays away, and a boot that
+//! it has not kept is one of another copy.
 
 use api::identity::Boot;
 use api::limits::BOOTS_KEPT;
 use prost::Message;
+
+/// The answer for a boot that the peer has certainly not seen of this directory.
+pub(crate) const DISOWNED: u64 = 1;
+
+/// The boots that are kept for a peer before it has connected.
+pub(crate) const SPARE_WITNESSED: usize = 6;
+
+/// The most boots that are kept for a peer whose handshakes never end. It may then have seen any.
+pub(crate) const MAX_WITNESSED: usize = 16;
 
 /// Slot 2: the latest boots. The boot with counter `first + i` had `nonces[i]`.
 #[derive(Clone, PartialEq, Message)]

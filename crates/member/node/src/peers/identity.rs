@@ -18,7 +18,7 @@ use crate::consensus::raft_node::RaftStart;
 use crate::formation::bootstrap::vote_on;
 use crate::local::rng::mix_all;
 use crate::local::slot;
-use crate::peers::boots::Boots;
+use crate::peers::boots::{Boots, DISOWNED, MAX_WITNESSED, SPARE_WITNESSED};
 use crate::state::level;
 
 /// Slot 1: the names of the member and its cluster, and the list of initial members.
@@ -73,8 +73,8 @@ pub(crate) struct KnownBoot {
     /// The peer's key, if that boot has proven it by Noise.
     #[prost(message, optional, tag = "5")]
     pub(crate) noise_key: Option<PublicKey>,
-    /// The two boots of this directory of which the peer remembers one: the one that it has named
-    /// in the last handshake, and the boot of that handshake. Releases before 0.5.0 keep none.
+    /// The boots of this directory of which the peer may remember one: see [`super::boots`]. If
+    /// there are none, it may remember any.
     #[prost(message, repeated, tag = "6")]
     pub(crate) witnessed: Vec<Boot>,
 }
@@ -157,11 +157,12 @@ impl Identity {
         boots.add(config.nonce, boots_kept, known_boots.peers.iter().any(is_untracked));
         // Release 0.2.0, which the simulator imitates, does not know this field.
         known_boots.is_upgraded &= config.handshake > 0;
-        let identity = Self { formed: names.formed(), names, backup, boots, known_boots };
-        let records = vec![
-            slot::record(slot::IDENTITY, identity.names.encode_to_vec()),
-            slot::record(slot::BOOTS, identity.boots.encode_to_vec()),
+        let mut records = vec![
+            slot::record(slot::IDENTITY, names.encode_to_vec()),
+            slot::record(slot::BOOTS, boots.encode_to_vec()),
         ];
+        records.extend(known_boots.expect_peers(boots.last()));
+        let identity = Self { formed: names.formed(), names, backup, boots, known_boots };
         Ok((identity, records))
     }
 
@@ -254,34 +255,56 @@ impl Identity {
         self.boots.last()
     }
 
-    /// The nonce of one of this directory's boots; 0 if it had no such boot, or has forgotten it.
-    pub(crate) fn nonce_of(&self, counter: u64) -> u64 {
-        let mut witnessed = self.known_boots.peers.iter().flat_map(|peer| &peer.witnessed);
-        let kept = || witnessed.find(|boot| boot.counter == counter).map(|boot| boot.nonce);
-        self.boots.nonce(counter).or_else(kept).unwrap_or(0)
+    /// The answer to a peer that asks for the nonce of a boot: that nonce, [`DISOWNED`], or 0 if
+    /// nothing is known of such a boot.
+    pub(crate) fn proof_for(&self, (peer, member): (&str, Option<RaftId>), counter: u64) -> u64 {
+        self.boots.nonce(counter).unwrap_or_else(|| {
+            let witnessed = self.known_boot(peer, member).witnessed;
+            let kept = witnessed.iter().find(|boot| boot.counter == counter);
+            // A peer that asks for an even older boot is a copy itself.
+            let is_later = witnessed.first().is_some_and(|oldest| oldest.counter < counter);
+            kept.map_or(if is_later { DISOWNED } else { 0 }, |boot| boot.nonce)
+        })
     }
 
-    /// Whether this directory has had a boot, and no longer knows its nonce.
-    pub(crate) fn has_forgotten(&self, counter: u64) -> bool {
-        (1..self.boots.first).contains(&counter) && self.nonce_of(counter) == 0
+    /// Whether this directory has had a boot, and cannot tell whether a peer has seen it.
+    pub(crate) fn has_forgotten(&self, peer: (&str, Option<RaftId>), counter: u64) -> bool {
+        (1..self.boots.first).contains(&counter) && self.proof_for(peer, counter) == 0
     }
 
-    /// Keeps the nonces of this boot and of the boot `seen` for a peer, which will ask for one of
-    /// them however long it stays away. Returns the record, if that is news.
+    /// Notes that a peer is about to see this boot. Returns the record, if that is news. It must
+    /// be durable before the peer gets an answer.
+    pub(crate) fn show_boot(&mut self, (peer, member): (&str, Option<RaftId>)) -> Option<Record> {
+        let (current, witnessed) = (self.boot(), self.known_boot(peer, member).witnessed);
+        if witnessed.is_empty() || witnessed.contains(&current) {
+            return None;
+        }
+        let member = self.joined_id(member);
+        let known = self.known_boots.of(peer, member);
+        match witnessed.len() < MAX_WITNESSED {
+            true => known.witnessed.push(current),
+            false => known.witnessed.clear(),
+        }
+        Some(self.known_boots.record())
+    }
+
+    /// Keeps only this boot and the boot `seen` for a peer that has proven itself. Returns the
+    /// record, unless the last one still does.
     pub(crate) fn keep_boots_for(
         &mut self,
         (peer, member): (&str, Option<RaftId>),
         seen: u64,
     ) -> Option<Record> {
-        let seen = Boot { counter: seen, nonce: self.nonce_of(seen) };
+        let seen = Boot { counter: seen, nonce: self.proof_for((peer, member), seen) };
         let current = self.boot();
         let member = self.joined_id(member);
         let known = self.known_boots.of(peer, member);
-        if known.witnessed.contains(&current) {
+        if known.witnessed.contains(&current) && known.witnessed.len() < SPARE_WITNESSED {
             return None;
         }
-        known.witnessed = [seen, current].into_iter().filter(|boot| boot.nonce != 0).collect();
-        Some(slot::record(slot::KNOWN_BOOTS, self.known_boots.encode_to_vec()))
+        let is_real = |boot: &Boot| ![0, DISOWNED].contains(&boot.nonce) && *boot != current;
+        known.witnessed = Some(seen).filter(is_real).into_iter().chain([current]).collect();
+        Some(self.known_boots.record())
     }
 
     /// The identity that this member sends to relays and peers.
@@ -356,7 +379,7 @@ impl Identity {
         let member = self.joined_id(member);
         let known = self.known_boots.of(peer, member);
         (known.boot, known.noise_key) = (boot, noise_key);
-        slot::record(slot::KNOWN_BOOTS, self.known_boots.encode_to_vec())
+        self.known_boots.record()
     }
 
     /// Whether a peer has used Noise, and the upgrade to it is not recorded as complete.
@@ -367,7 +390,7 @@ impl Identity {
 
     pub(crate) fn complete_upgrade(&mut self) -> Record {
         self.known_boots.is_upgraded = true;
-        slot::record(slot::KNOWN_BOOTS, self.known_boots.encode_to_vec())
+        self.known_boots.record()
     }
 
     /// Whether the owner of a key has used Noise, and may no longer go back to the older handshake.
@@ -410,6 +433,21 @@ impl Names {
 }
 
 impl KnownBoots {
+    fn record(&self) -> Record {
+        slot::record(slot::KNOWN_BOOTS, self.encode_to_vec())
+    }
+
+    /// Keeps a new boot for the peers that were connected lately, so that their handshakes need no
+    /// sync for that. Returns the record, if there are any.
+    fn expect_peers(&mut self, boot: Boot) -> Option<Record> {
+        let is_recent =
+            |peer: &&mut KnownBoot| (1..SPARE_WITNESSED).contains(&peer.witnessed.len());
+        let mut recent = self.peers.iter_mut().filter(is_recent).peekable();
+        recent.peek()?;
+        recent.for_each(|peer| peer.witnessed.push(boot));
+        Some(self.record())
+    }
+
     /// The record of a peer, created if missing. It replaces the record of an earlier member with
     /// the same name.
     fn of(&mut self, name: &str, member: u64) -> &mut KnownBoot {

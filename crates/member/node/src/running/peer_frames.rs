@@ -13,6 +13,9 @@ use crate::local::Local;
 use crate::maintenance::snapshots::{Size, Slice};
 use crate::state::replicated::Replicated;
 
+const ROLLED_BACK: &str = "its log contradicts committed entries, so its directory was rolled back \
+    to an older state; use the newer directory";
+
 impl Running {
     /// Handles frames between two members whose handshake is complete.
     pub(crate) fn handle_member_frame(
@@ -176,6 +179,10 @@ impl Running {
         match rejection {
             Rejection::Conflict if self.comparison.compares_after_start => {
                 self.comparer(local, state).handle_conflict(from);
+            }
+            // This guest has accepted a peer that could not prove its boot.
+            Rejection::Conflict if local.identity.is_unchecked() => {
+                local.refuse_member(link, from, ROLLED_BACK);
             }
             _ => local.close_if_invalid(link, from, Err(rejection.to_string())),
         }

@@ -152,13 +152,6 @@ impl Handshaker<'_> {
 
     /// Sends a hello to one boot of a peer, by one link.
     pub(crate) fn send_hello(&mut self, name: &str, (boot, link): Path) -> Option<Action> {
-        let answer = |peer_challenge: Option<(u64, u64)>, identity: &Identity| {
-            peer_challenge.map(|(challenge, counter)| Answer {
-                challenge,
-                proof: identity.nonce_of(counter),
-                counter: Some(counter),
-            })
-        };
         let joins = self.is_joining();
         let invitation = self.invitation.filter(|_| joins);
         let own_key = self.peers.own_key();
@@ -168,7 +161,13 @@ impl Handshaker<'_> {
         let handshake = peer.handshakes.get_mut(&(boot, link))?;
         handshake.hello_sent_at = self.now;
         handshake.end_deferral();
-        let seen = self.identity.known_boot(name, handshake.identity.formed.map(|(_, id)| id)).boot;
+        let peer_id = handshake.identity.formed.map(|(_, id)| id);
+        let seen = self.identity.known_boot(name, peer_id).boot;
+        let answer = handshake.peer_challenge.map(|(challenge, counter)| Answer {
+            challenge,
+            proof: self.identity.proof_for((name, peer_id), counter),
+            counter: Some(counter),
+        });
         let (peer_challenge, incarnation) = (handshake.peer_challenge, self.identity.incarnation());
         let peer_key = handshake.key;
         let ours = self.identity.formed().map(|(cluster, _)| cluster);
@@ -197,7 +196,7 @@ impl Handshaker<'_> {
             last_index: self.last_index,
             challenge: handshake.challenge,
             seen_counter: seen.counter,
-            answer: answer(handshake.peer_challenge, self.identity),
+            answer,
             accepted,
             // Report the handshake as done only if the peer has also answered on this link.
             knows_accepted: accepts_us && handshake.is_verified,
