@@ -1,13 +1,14 @@
 //! Simulates the upkeep of a single member, with the settings of real hosts and values of real
 //! sizes. A deletion must succeed in a full store, the store must then take writes again, no
-//! acknowledged value may be lost, and rewrites must not grow the files without bounds.
+//! acknowledged value may be lost, and rewrites must not grow the files without bounds. Nobody
+//! disarms an alarm.
 
+mod crowded;
 mod plan;
 
 use std::collections::BTreeMap;
 
 use api::kv::{CompactionRequest, DeleteRangeRequest, PutRequest, RangeRequest};
-use api::maintenance::{AlarmAction, AlarmRequest, AlarmType};
 use api::session::{Answer, Call, ClientMessage, Request, Response, ServerMessage};
 use api::{Bytes, Error};
 use storage::Crash;
@@ -55,7 +56,8 @@ pub fn simulate(seed: u64, show: &[Kind]) -> Outcome {
     let mut run = Run { cluster, plan, random, last_id: 0, stored };
     let result = catch_crash(|| {
         let result = run.start().and_then(|()| match plan.story {
-            Story::Rewrite if plan.host != Host::Server => run.rewrite(),
+            Story::Rewrite if plan.host == Host::Server => run.crowd_and_release(),
+            Story::Rewrite => run.rewrite(),
             _ => run.fill_and_free().and_then(|()| run.fill_and_free()),
         });
         result.map_err(|text| Failure::Liveness(format!("{text}, with {plan:?}")))
@@ -187,12 +189,6 @@ impl Run {
             }
             self.remark("refused");
             self.pass(PAUSE_MS);
-            if self.plan.host == Host::Server {
-                let (action, alarm) = (AlarmAction::Deactivate.into(), AlarmType::NoSpace.into());
-                let member_id = self.cluster.raft_id(NAME).unwrap_or_default();
-                let disarmed = self.ask(AlarmRequest { action, member_id, alarm }.into())?;
-                disarmed.map_err(|error| format!("the alarm cannot be disarmed: {error}"))?;
-            }
         }
         Ok(false)
     }

@@ -14,7 +14,7 @@ pub(super) enum Host {
     Browser,
     /// A store on Cloudflare, which only its quota limits.
     Cloudflare,
-    /// A server, whose operator compacts and disarms.
+    /// A server, whose operator compacts.
     Server,
 }
 
@@ -24,7 +24,8 @@ pub(super) enum Story {
     Empty,
     /// Clients fill the store, and delete the older keys.
     Thin,
-    /// Clients rewrite a few keys on a disk without a limit.
+    /// Clients rewrite a few keys on a disk without a limit. On a server, another program fills
+    /// the disk for a while instead.
     Rewrite,
 }
 

@@ -1,6 +1,6 @@
 //! The last phase of a run, after the cluster has recovered. This file has the scenario in which a
 //! member restarts on a wiped or rolled back directory, and its peers must refuse it. The modules
-//! `majority`, `replace` and `guests` have the other scenarios.
+//! `majority`, `replace`, `guests` and `full_disks` have the other scenarios.
 
 use storage::Crash;
 
@@ -18,6 +18,7 @@ impl Simulation {
     pub(super) fn after_recovery(&mut self) -> Result<(), Failure> {
         let damage = match self.plan.after_recovery {
             AfterRecovery::None => return Ok(()),
+            AfterRecovery::FullDisks => return self.fill_disks(),
             AfterRecovery::Replaced => return self.replace(),
             AfterRecovery::Guests => return self.guests(),
             AfterRecovery::WipedMajority => return self.wipe_majority(),

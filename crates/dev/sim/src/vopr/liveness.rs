@@ -44,7 +44,7 @@ impl Simulation {
         let others = core.split_off(voters / 2 + 1);
         self.cluster.trace.remark(self.cluster.now(), &format!("the core is {core:?}"));
         self.repair_core(&core)?;
-        // Earlier faults may have raised an alarm, which only an operator ends.
+        // Earlier faults may have raised an alarm, which a member outside the core cannot end.
         self.write_round(&core, true)?;
         self.choose_disks(&core);
         let end = self.cluster.now() + PHASE_MS;
@@ -160,7 +160,7 @@ impl Simulation {
         Ok(())
     }
 
-    fn large_put(&mut self) -> Request {
+    pub(super) fn large_put(&mut self) -> Request {
         let value = format!("v{:.<VALUE_BYTES$}", self.history.next()).into();
         PutRequest { key: self.key(), value, ..PutRequest::default() }.into()
     }

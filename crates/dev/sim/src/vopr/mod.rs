@@ -27,6 +27,7 @@ mod actions;
 mod after_recovery;
 mod aimed;
 mod churn;
+mod full_disks;
 mod guests;
 mod leases;
 mod liveness;

@@ -86,6 +86,8 @@ pub struct Churn {
 pub enum AfterRecovery {
     /// Nothing.
     None,
+    /// All disks fill, and get room again.
+    FullDisks,
     /// A member returns with an empty directory.
     Wiped,
     /// A majority returns with empty directories.
@@ -111,15 +113,15 @@ impl Plan {
         let slow = random.in_1000(250);
         let hits_majority = learners == 0 && Random::new(seed ^ 0x3a7).in_1000(400);
         let after_recovery = match random.between(0, 4) {
-            // The scenarios take a voter down, so skip them if there is only one.
-            _ if members - learners == 1 => AfterRecovery::None,
+            // The other scenarios take a voter down, so skip them if there is only one.
+            _ if members - learners == 1 => AfterRecovery::FullDisks,
             0 if hits_majority => AfterRecovery::WipedMajority,
             0 => AfterRecovery::Wiped,
             1 if hits_majority => AfterRecovery::RolledBackMajority,
             1 => AfterRecovery::RolledBack,
             2 if members - learners > 2 => AfterRecovery::Replaced,
             3 => AfterRecovery::Guests,
-            _ => AfterRecovery::None,
+            _ => AfterRecovery::FullDisks,
         };
         let mut plan = Self {
             members,

@@ -1,6 +1,7 @@
 //! One run of a simulated cluster: a phase with faults, then a phase in which the cluster must
 //! recover. The invariants are checked after every step.
 
+use api::maintenance::AlarmType;
 use api::report::Role;
 use api::session::{Answer, Request, ServerMessage};
 use node::{InitialCheck, MembershipConfig};
@@ -10,6 +11,7 @@ use super::churn::Operator;
 use super::leases::Leases;
 use super::plan::Plan;
 use super::rare_states::Observer;
+use super::workload::OPERATORS_ALARM;
 use super::{Failure, Outcome, Stats};
 use crate::cluster::{Cluster, Links, Settings};
 use crate::disk::Image;
@@ -43,6 +45,9 @@ pub(super) const REQUEST_TIMEOUT_MS: u64 = 2000;
 /// The time limit for members to confirm each other's data after a start.
 const INITIAL_CHECK_TIMEOUT_MS: u64 = 5000;
 
+/// The longest pause before a member disarms an alarm that has returned several times.
+const DISARM_TIMEOUT_MS: u64 = 300_000;
+
 /// The maximum number of attempts to free space and clear the alarms.
 const ALARM_ATTEMPTS: u64 = 4;
 
@@ -50,7 +55,7 @@ const ALARM_ATTEMPTS: u64 = 4;
 const QUIET_MS: u64 = 1500;
 
 /// The maximum number of quiet periods to wait for delayed requests to be committed.
-const QUIET_PERIODS: u64 = 10;
+pub(super) const QUIET_PERIODS: u64 = 10;
 
 /// Likewise, for the large snapshots after faults that have lasted.
 const LONG_SNAPSHOT_PERIODS: u64 = 400;
@@ -252,6 +257,9 @@ impl Simulation {
         if self.plan.disarm_race {
             self.write_while_alarm_is_disarmed()?;
         }
+        if self.plan.limits.quota_bytes == u64::MAX && self.plan.churn.is_none() {
+            self.wait_for_disarming()?;
+        }
         self.clear_alarms()?;
         self.wait_for_snapshots(QUIET_PERIODS)?;
         for machine in self.members.clone() {
@@ -305,7 +313,7 @@ impl Simulation {
 
     /// Waits while a member needs a snapshot, and pieces arrive. With tiny pieces, a transfer takes
     /// longer than a request may.
-    fn wait_for_snapshots(&mut self, periods: u64) -> Result<(), Failure> {
+    pub(super) fn wait_for_snapshots(&mut self, periods: u64) -> Result<(), Failure> {
         let pieces = |it: &Self| it.cluster.trace.jobs.get("pieces of snapshots written").copied();
         for _ in 0..periods {
             let view = |machine: &String| self.cluster.node(machine)?.raft_view();
@@ -326,6 +334,25 @@ impl Simulation {
 
     fn snapshots_installed(&self) -> u64 {
         self.cluster.trace.jobs.get("snapshots installed").copied().unwrap_or(0)
+    }
+
+    /// Waits until the members, all of whose disks have room, have disarmed their own alarms.
+    pub(super) fn wait_for_disarming(&mut self) -> Result<(), Failure> {
+        let deadline = self.cluster.now() + self.scaled_timeout(DISARM_TIMEOUT_MS);
+        loop {
+            let mut alarms = self.invariants.truth.model().alarms();
+            alarms.retain(|it| it.alarm() == AlarmType::NoSpace && it.member_id != OPERATORS_ALARM);
+            if alarms.is_empty() {
+                return Ok(());
+            }
+            if self.cluster.now() > deadline {
+                return Err(Failure::Liveness(format!(
+                    "alarms outlast the full disks: {alarms:?}"
+                )));
+            }
+            self.stats.count("seconds in which an alarm outlasts a full disk", 1);
+            self.run(1000)?;
+        }
     }
 
     /// Frees space and clears all alarms, as an operator would, until no alarm returns.

@@ -14,6 +14,9 @@ use super::Failure;
 use super::simulation::Simulation;
 use crate::invariants::watch_reliable::Watch;
 
+/// The member in whose name an operator raises an alarm.
+pub(super) const OPERATORS_ALARM: u64 = 1;
+
 /// The maximum number of concurrent watches.
 const MAX_WATCHES: usize = 6;
 
@@ -180,7 +183,7 @@ impl Simulation {
     pub(super) fn write_while_alarm_is_disarmed(&mut self) -> Result<(), Failure> {
         let alarm = |action: AlarmAction| {
             let (action, alarm) = (action.into(), AlarmType::NoSpace.into());
-            Request::Alarm(AlarmRequest { action, member_id: 1, alarm })
+            Request::Alarm(AlarmRequest { action, member_id: OPERATORS_ALARM, alarm })
         };
         let members = self.members.clone();
         // If the request fails, the puts are merely accepted.

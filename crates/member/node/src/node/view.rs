@@ -10,9 +10,10 @@ use api::session::Request;
 use mvcc::{Budget, HistoryCursor};
 use raft::eraftpb::EntryType;
 
-use super::Node;
+use super::{Node, Stage};
 use crate::consensus::committed::command_of;
 use crate::consensus::raft_node::RaftNode;
+use crate::maintenance::holds::is_tight;
 use crate::peers::memory_snapshot::MemorySnapshot;
 use crate::testing::{LogView, MemberChange, MemberView, RaftView};
 
@@ -143,6 +144,13 @@ impl Node {
     /// Goes back to earlier keys and nonces, without noticing it.
     pub fn restore_memory(&mut self, snapshot: MemorySnapshot) {
         self.local.peers.restore(snapshot);
+    }
+
+    /// Whether a lack of space limits deletions, or makes readers give way.
+    #[must_use]
+    pub fn is_short_of_space(&self) -> bool {
+        let Stage::Running(running) = &self.stage else { return false };
+        is_tight(&self.local, &self.state, &running.space)
     }
 
     /// The boots of the peers with which this member exchanges raft's messages.
