@@ -202,12 +202,12 @@ impl Options {
         self.has_small_files() && self.sleeps() == Some(true)
     }
 
-    /// The bytes that the store keeps in reserve for a full disk.
-    pub(crate) fn store_reserve_bytes(&self) -> u64 {
+    /// The reserve that the store keeps for a full disk.
+    pub(crate) fn store_reserve(&self) -> storage::ReserveSize {
         // Little memory is no reason for less: a large deletion on a full disk needs the reserve.
         match self.has_small_store() {
-            true => storage::SMALL_RESERVE_BYTES,
-            false => StorageLimits::WORKER.reserve_bytes(),
+            true => storage::ReserveSize::Small,
+            false => storage::ReserveSize::Bytes(StorageLimits::WORKER.reserve_bytes()),
         }
     }
 

@@ -78,7 +78,11 @@ impl Member {
             cache_bytes: options.cache_bytes(),
             step_rows: STEP_ROWS,
             job_steps: JOB_STEPS,
-            reserve_bytes: if disk.is_memory() { 0 } else { options.store_reserve_bytes() },
+            reserve: if disk.is_memory() {
+                storage::ReserveSize::NONE
+            } else {
+                options.store_reserve()
+            },
             resumes_copy: options.retention().is_some(),
         };
         let log = options.log(&config);

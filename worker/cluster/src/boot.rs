@@ -23,7 +23,7 @@ const STORE: StoreWorkerOptions = StoreWorkerOptions {
     cache_bytes: 4 * 1024 * 1024,
     step_rows: 1000,
     job_steps: 4,
-    reserve_bytes: 0,
+    reserve: storage::ReserveSize::NONE,
     resumes_copy: false,
 };
 /// Password hashing rounds per turn.

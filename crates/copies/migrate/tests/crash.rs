@@ -57,7 +57,7 @@ where
         cache_bytes: CACHE_BYTES,
         step_rows: 1000,
         job_steps: 4,
-        reserve_bytes: 0,
+        reserve: storage::ReserveSize::NONE,
         resumes_copy: false,
     };
     let opened = Opened::open(directory.clone(), LOG, worker, node::generation)?;

@@ -16,7 +16,7 @@ const STORE_WORKER: StoreWorkerOptions = StoreWorkerOptions {
     cache_bytes: 256 * 1024,
     step_rows: 16,
     job_steps: 3,
-    reserve_bytes: 64 * 1024,
+    reserve: storage::ReserveSize::Bytes(64 * 1024),
     resumes_copy: false,
 };
 

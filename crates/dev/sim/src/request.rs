@@ -5,7 +5,7 @@
 //!  txn if "version(KEYS) = 0" then "put a=1" "keep a" else "get a"     keep: put, ignore_value
 //!  watch KEYS [progress] [prev] [rev=N] [id=N]    unwatch ID    members [linearizable]
 //!  status    end    pause    resume
-//!  compact REV [physical]        alarm get|disarm MEMBER     hashkv
+//!  compact REV [physical]        alarm get|raise|disarm MEMBER     hashkv
 //!  grant ID SECONDS   revoke ID   keep-alive ID   ttl ID [keys]   leases    put … lease=ID
 //!  defragment                    move-leader MEMBER          stream KEYS [limit=N]: one part
 //!  member-add NAME [learner]     member-remove MEMBER        member-promote MEMBER
@@ -76,12 +76,17 @@ pub(crate) fn parse(
         }
         "alarm" => match args.next_pos() {
             Some("get") => Request::Alarm(AlarmRequest::default()),
-            Some("disarm") => Request::Alarm(AlarmRequest {
-                action: AlarmAction::Deactivate.into(),
+            Some(verb @ ("raise" | "disarm")) => Request::Alarm(AlarmRequest {
+                action: if verb == "raise" {
+                    AlarmAction::Activate
+                } else {
+                    AlarmAction::Deactivate
+                }
+                .into(),
                 member_id: args.next_pos().and_then(raft_id).ok_or("unknown member")?,
                 alarm: AlarmType::NoSpace.into(),
             }),
-            _ => return Err("expected get or disarm".into()),
+            _ => return Err("expected get, raise or disarm".into()),
         },
         "grant" => {
             let id = args.next_pos().ok_or("missing lease id")?.parse()?;

@@ -92,6 +92,7 @@ macro_rules! scripts {
 pub const ALL: &[(&str, &str)] = scripts![
     "all-crash",
     "all-frozen",
+    "alarm-causes",
     "alarms",
     "bad-frames",
     "class",
@@ -423,7 +424,9 @@ impl Runner {
             // Scripts select and show frames by the messages in them.
             fragment_bytes: usize::MAX,
             waiting_bytes: waiting.unwrap_or(defaults.limits.waiting_bytes),
-            deleted_keys: number(args, "deletes")?.map(u64::cast_signed),
+            deletions: number(args, "deletes")?.map_or(node::DeletionLimit::Disk, |keys| {
+                node::DeletionLimit::Memory(keys.cast_signed())
+            }),
             requests: RequestLimits {
                 read_bytes: answer.unwrap_or(usize::MAX),
                 ..defaults.limits.requests

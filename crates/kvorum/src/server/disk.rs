@@ -142,7 +142,7 @@ where
         cache_bytes,
         step_rows: STEP_ROWS,
         job_steps: JOB_STEPS,
-        reserve_bytes: limits.reserve_bytes(),
+        reserve: storage::ReserveSize::Bytes(limits.reserve_bytes()),
         resumes_copy: false,
     };
     // Catch panics, because redb (the store's database engine) panics on some damaged files.
@@ -169,7 +169,7 @@ where
         cache_bytes,
         step_rows,
         job_steps,
-        reserve_bytes: 0,
+        reserve: storage::ReserveSize::NONE,
         resumes_copy: false,
     };
     let log = LogOptions::new(log_id, 0);

@@ -21,8 +21,8 @@ const INFO_LINES: u32 = 5;
 const SLOW_SYNC: Duration = Duration::from_secs(1);
 
 const FULL_DISK_ADVICE: &str = "This member refuses writes and falls behind, until you free or \
-    enlarge its disk, or replace it. If no majority has space, the alarm NOSPACE stops all writes: \
-    then delete keys and compact, or free space, and run `etcdctl alarm disarm`";
+    enlarge its disk, or replace it. If no majority has space, the alarm NOSPACE stops all writes \
+    until you free space, or delete keys and compact";
 
 pub(super) struct OperatorLog {
     /// The data directory; `None` for a member in memory.

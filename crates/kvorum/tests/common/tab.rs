@@ -30,7 +30,7 @@ const STORE_WORKER: StoreWorkerOptions = StoreWorkerOptions {
     cache_bytes: 1024 * 1024,
     step_rows: 1000,
     job_steps: 4,
-    reserve_bytes: 0,
+    reserve: storage::ReserveSize::NONE,
     resumes_copy: false,
 };
 

@@ -204,11 +204,20 @@ pub struct StorageLimits {
     pub guest_bytes: Option<usize>,
     /// The number of large reads in progress for the host's clients. Each buffers its answer.
     pub paged_reads: usize,
-    /// The number of keys that one request may delete, for a host with little memory. All changes
-    /// of a revision are in memory at once.
-    pub deleted_keys: Option<i64>,
+    /// What limits the keys that are deleted at once.
+    pub deletions: DeletionLimit,
     /// Limits for the requests of this member's clients.
     pub requests: RequestLimits,
+}
+
+/// What limits the keys that are deleted at once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DeletionLimit {
+    /// The room for their tombstones, while a disk is full.
+    Disk,
+    /// A request may delete so many, because all changes of a revision are in memory at once. The
+    /// disk sets no limit: programs free a full Durable Object by a single deletion.
+    Memory(i64),
 }
 
 const LOG_BYTES: usize = 3 * 512 * 1024;
@@ -233,7 +242,7 @@ impl StorageLimits {
         waiting_bytes: usize::MAX,
         guest_bytes: None,
         paged_reads: 8,
-        deleted_keys: None,
+        deletions: DeletionLimit::Disk,
         requests: RequestLimits::DEFAULT,
     };
 
@@ -257,7 +266,7 @@ impl StorageLimits {
         waiting_bytes: usize::MAX,
         guest_bytes: None,
         paged_reads: 8,
-        deleted_keys: None,
+        deletions: DeletionLimit::Disk,
         requests: RequestLimits::DEFAULT,
     };
 
@@ -271,7 +280,7 @@ impl StorageLimits {
         waiting_bytes: 6 * 1024 * 1024,
         guest_bytes: Some(10 * 1024 * 1024),
         paged_reads: 2,
-        deleted_keys: Some(25_000),
+        deletions: DeletionLimit::Memory(25_000),
         requests: RequestLimits {
             list_bytes: 4 * 1024 * 1024,
             read_bytes: 4 * 1024 * 1024,

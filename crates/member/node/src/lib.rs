@@ -47,8 +47,8 @@ pub use api::noise::{Entropy, VERSION as HANDSHAKE};
 pub use auth::{Hashing, SignedTokens};
 pub use clients::waiting::SLOWEST_BYTES_PER_MS;
 pub use config::{
-    Config, DEFAULT_TOKEN, LinkId, LinkKind, Logins, MembershipConfig, StartError, StorageLimits,
-    Timing, Urls,
+    Config, DEFAULT_TOKEN, DeletionLimit, LinkId, LinkKind, Logins, MembershipConfig, StartError,
+    StorageLimits, Timing, Urls,
 };
 pub use formation::{converted, from_etcd, restored};
 pub use io::{Input, Output};

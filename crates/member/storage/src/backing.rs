@@ -147,6 +147,12 @@ impl FileState {
         self.reserved.store(bytes, Ordering::Relaxed);
     }
 
+    /// The bytes by which the file grows when it is full.
+    pub(crate) fn growth(&self) -> u64 {
+        let length = self.length();
+        self.step().map_or(length, |step| length.min(step))
+    }
+
     pub(crate) fn room(&self) -> Option<u64> {
         self.is_confined.load(Ordering::Acquire).then(|| self.room.load(Ordering::Relaxed))
     }

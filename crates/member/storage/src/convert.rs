@@ -29,7 +29,7 @@ where
         return Err(missing("is the store's file, and it is missing"));
     }
     let file = directory.open(&name)?.ok_or_else(|| missing("is not open yet"))?;
-    let generation = Generation::open(file, cache_bytes, 0)?;
+    let generation = Generation::open(file, cache_bytes, crate::ReserveSize::NONE)?;
     let bytes = generation.summary_bytes()?;
     let summary = convert(&bytes.ok_or_else(|| missing("is not a complete store"))?)?;
     match summary {

@@ -40,7 +40,7 @@ pub use convert::convert_summary;
 pub use directory::Directory;
 pub use faulty::{Fault, Faults, Faulty, FaultyDirectory};
 pub use file::{File, FileError, FileErrorKind, ForkJoin};
-pub use generation::SMALL_RESERVE_BYTES;
+pub use generation::ReserveSize;
 pub use journal::{FreeSpace, Journal};
 pub use log::{FIRST_FILE, Log, LogError, LogOptions, LogUsage};
 pub use lost_log::{IMPORTS_MARKED_FILE, IN_USE_FILE};

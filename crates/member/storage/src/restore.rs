@@ -144,7 +144,7 @@ impl Restore {
         file.set_len(0)?;
         Ok(Self {
             change: None,
-            generation: Generation::open_with(file, cache_bytes, 0, step)?,
+            generation: Generation::open_with(file, cache_bytes, crate::ReserveSize::NONE, step)?,
             cache_bytes,
             committed_bytes: 0,
             summary: Summary::empty(),

@@ -33,7 +33,7 @@ impl StoreCopy {
         let changes = Changes { length, original_length: length, pages: BTreeMap::new() };
         let file = CopyOnWrite { read, changes: Mutex::new(changes) };
         let is_complete = stamp::is_sealed(&file);
-        let generation = Generation::open(file, CACHE_BYTES, 0)?;
+        let generation = Generation::open(file, CACHE_BYTES, crate::ReserveSize::NONE)?;
         let base = generation.base()?.ok_or_else(|| FileError::other("it is incomplete"))?;
         Ok(Self { base, is_complete, _generation: generation })
     }

@@ -27,7 +27,7 @@ use crate::backing::regions::{STEPPED_SUMMARY_BYTES, scaled};
 use crate::backing::stamp::{self, LogProgress};
 use crate::directory::{Directory, name_of, numbered};
 use crate::file::{File, FileError, FileErrorKind};
-use crate::generation::{Change, Generation};
+use crate::generation::{Change, Generation, ReserveSize};
 
 /// The files of generations are `store-00000001` and so on.
 pub(crate) const KIND: &str = "store";
@@ -54,8 +54,8 @@ pub struct StoreWorkerOptions {
     pub job_steps: usize,
     /// The size of the *reserve*: disk space that is allocated in advance, and released for the
     /// first job that finds the disk full. It must hold the unflushed changes, and the deletions
-    /// and compactions that free space. 0 allocates none.
-    pub reserve_bytes: u64,
+    /// and compactions that free space.
+    pub reserve: ReserveSize,
     /// Whether a copy of the current generation goes on after a restart, for a sync in each job.
     /// If [`StoreWorker::copied`] finds one at the start, no purge may run before it ends.
     pub resumes_copy: bool,
@@ -197,7 +197,7 @@ where
             let file = file.ok_or_else(|| {
                 FileError::other(format!("{name}: the host has not opened this file"))
             })?;
-            let generation = Generation::open(file, options.cache_bytes, options.reserve_bytes)?;
+            let generation = Generation::open(file, options.cache_bytes, options.reserve)?;
             let found = generation.base()?.ok_or_else(|| {
                 FileError::other(format!(
                     "{name} is empty or incomplete. Restore the file, or replace this member"
@@ -436,8 +436,8 @@ where
         let name = name_of(KIND, number);
         let Some(file) = self.directory.open(&name)? else { return Ok(None) };
         file.set_len(0)?;
-        let StoreWorkerOptions { cache_bytes, reserve_bytes, .. } = self.options;
-        match Generation::open_with(file, cache_bytes, reserve_bytes, self.step) {
+        let StoreWorkerOptions { cache_bytes, reserve, .. } = self.options;
+        match Generation::open_with(file, cache_bytes, reserve, self.step) {
             Ok(generation) => Ok(Some(Store { number, generation, summary: Summary::empty() })),
             Err(error) => {
                 self.directory.remove(&name)?;

@@ -20,7 +20,7 @@ const STORE: StoreWorkerOptions = StoreWorkerOptions {
     cache_bytes: 256 * 1024,
     step_rows: 16,
     job_steps: 3,
-    reserve_bytes: 0,
+    reserve: storage::ReserveSize::NONE,
     resumes_copy: false,
 };
 

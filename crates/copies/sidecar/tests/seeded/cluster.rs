@@ -75,7 +75,7 @@ pub(crate) fn start(
             cache_bytes: 1 << 20,
             step_rows: 200,
             job_steps: 4,
-            reserve_bytes: 0,
+            reserve: storage::ReserveSize::NONE,
             resumes_copy: false,
         };
         let opened = Opened::open(directory.clone(), log, store, node::generation).unwrap();

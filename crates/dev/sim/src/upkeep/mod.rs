@@ -1,10 +1,11 @@
-//! Simulates the upkeep of a single member, with the settings of real hosts and values of real
+//! Simulates the upkeep of a member, with the settings of real hosts and values of real
 //! sizes. A deletion must succeed in a full store, the store must then take writes again, no
 //! acknowledged value may be lost, and rewrites must not grow the files without bounds. Nobody
 //! disarms an alarm.
 
 mod crowded;
 mod plan;
+mod stranded;
 
 use std::collections::BTreeMap;
 
@@ -45,9 +46,12 @@ pub fn simulate(seed: u64, show: &[Kind]) -> Outcome {
     let (limits, sleeps, links) = (plan.limits(), plan.retention(), Links::Direct);
     let mut cluster = Cluster::new(Settings { seed, links, limits, sleeps, ..<_>::default() });
     cluster.trace.show(show.iter().copied());
-    cluster.add(NAME, NAME, "default", "token", &[NAME.into()]);
-    cluster.with_machine(NAME, |machine| {
-        (machine.disk.files, machine.step_ms) = (plan.files(), plan.step_ms);
+    let names = Vec::from_iter((1..=plan.members()).map(|number| number.to_string()));
+    for name in &names {
+        cluster.add(name, name, "default", "token", &names);
+        cluster.with_machine(name, |it| (it.disk.files, it.step_ms) = (plan.files(), plan.step_ms));
+    }
+    cluster.with_machine(&names[names.len() - 1], |machine| {
         if plan.host == Host::Server || plan.host == Host::Browser && plan.story != Story::Rewrite {
             machine.disk.set_size(plan.space, plan.rounds_up);
         }
@@ -56,6 +60,7 @@ pub fn simulate(seed: u64, show: &[Kind]) -> Outcome {
     let mut run = Run { cluster, plan, random, last_id: 0, stored };
     let result = catch_crash(|| {
         let result = run.start().and_then(|()| match plan.story {
+            Story::Stranded => run.strand_and_compact(),
             Story::Rewrite if plan.host == Host::Server => run.crowd_and_release(),
             Story::Rewrite => run.rewrite(),
             _ => run.fill_and_free().and_then(|()| run.fill_and_free()),

@@ -1,7 +1,7 @@
 //! What a seed simulates: a host with its real settings, its disk, and its clients.
 
 use node::{Retention, StorageLimits};
-use storage::{LogOptions, StoreWorkerOptions};
+use storage::{LogOptions, ReserveSize, StoreWorkerOptions};
 
 use crate::disk::Files;
 use crate::random::Random;
@@ -27,6 +27,8 @@ pub(super) enum Story {
     /// Clients rewrite a few keys on a disk without a limit. On a server, another program fills
     /// the disk for a while instead.
     Rewrite,
+    /// History fills the disk of one server of three.
+    Stranded,
 }
 
 /// Any 12 seeds in a row have all hosts and stories.
@@ -75,8 +77,16 @@ impl Plan {
             15 | 18 => {
                 Self { space: 20 * MB, values: (300, 300), writers: 120, step_ms: 1, ..plan }
             }
+            20 => {
+                let space = random.between(90, 130) * MB;
+                Self { story: Story::Stranded, space, values: (MB, MB), writers: 1, ..plan }
+            }
             _ => plan,
         }
+    }
+
+    pub(super) fn members(&self) -> u64 {
+        if self.story == Story::Stranded { 3 } else { 1 }
     }
 
     pub(super) fn limits(&self) -> StorageLimits {
@@ -86,6 +96,11 @@ impl Plan {
             Host::Cloudflare => {
                 StorageLimits { quota_bytes, keep_entries: 0, ..StorageLimits::LOW_MEMORY }
             }
+            // The others keep their logs, as with larger disks.
+            Host::Server if self.story == Story::Stranded => StorageLimits {
+                keep_bytes: StorageLimits::NATIVE.keep_bytes,
+                ..StorageLimits::NATIVE.for_disk(self.space, 0)
+            },
             Host::Server => StorageLimits::NATIVE.for_disk(self.space, 0),
         }
     }
@@ -102,19 +117,21 @@ impl Plan {
 
     pub(super) fn files(&self) -> Files {
         let (limits, is_server) = (self.limits(), self.host == Host::Server);
-        let (log, reserve_bytes) = match self.host {
-            Host::Browser => (LogOptions::small(0, limits.log_bytes), storage::SMALL_RESERVE_BYTES),
-            Host::Cloudflare => (LogOptions::sleeping(0), StorageLimits::WORKER.reserve_bytes()),
+        let (log, reserve) = match self.host {
+            Host::Browser => (LogOptions::small(0, limits.log_bytes), ReserveSize::Small),
+            Host::Cloudflare => {
+                (LogOptions::sleeping(0), ReserveSize::Bytes(StorageLimits::WORKER.reserve_bytes()))
+            }
             Host::Server => {
                 let log = LogOptions::new(0, limits.log_reserve_bytes());
-                (log.for_flushes_of(limits.flush_bytes), limits.reserve_bytes())
+                (log.for_flushes_of(limits.flush_bytes), ReserveSize::Bytes(limits.reserve_bytes()))
             }
         };
         let store = StoreWorkerOptions {
             cache_bytes: 2 * 1024 * 1024,
             step_rows: if is_server { 10_000 } else { 200 },
             job_steps: 4,
-            reserve_bytes,
+            reserve,
             resumes_copy: !is_server,
         };
         Files { log, store, is_measured: is_server, secures_reserve: self.host != Host::Cloudflare }

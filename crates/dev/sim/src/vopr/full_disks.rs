@@ -49,6 +49,8 @@ impl Simulation {
         }
         self.wait_for(LEADER_TIMEOUT_MS, "common leader", Cluster::has_leader)?;
         self.wait_for_snapshots(super::simulation::QUIET_PERIODS)?;
+        // An alarm may still be on its way into the log.
+        self.run(self.scaled_timeout(LEADER_TIMEOUT_MS))?;
         self.wait_for_disarming()?;
         members.iter().try_for_each(|machine| self.check_serves(machine))?;
         self.settle()

@@ -137,7 +137,7 @@ const OPTIONS: StoreWorkerOptions = StoreWorkerOptions {
     cache_bytes: 256 * 1024,
     step_rows: 100,
     job_steps: 4,
-    reserve_bytes: 0,
+    reserve: storage::ReserveSize::NONE,
     resumes_copy: false,
 };
 

@@ -349,7 +349,7 @@ fn piece() -> Vec<u8> {
         cache_bytes: 1 << 20,
         step_rows: 9,
         job_steps: 9,
-        reserve_bytes: 0,
+        reserve: storage::ReserveSize::NONE,
         resumes_copy: false,
     };
     let (mut store_worker, _) =

@@ -31,8 +31,8 @@ pub(crate) struct Command {
     /// The wall time of the proposal, if the member sleeps: see [`crate::maintenance::schedule`].
     #[prost(uint64, optional, tag = "7")]
     pub(crate) wall_ms: Option<u64>,
-    /// Whether the schedule has made this request, or the quota's reserve has taken it. Alarms and
-    /// permissions are not checked when it is applied.
+    /// Whether the schedule has made this request, the quota's reserve has taken it, or it raises
+    /// an alarm for a full disk. Alarms and permissions are not checked when it is applied.
     #[prost(bool, tag = "8")]
     pub(crate) is_scheduled: bool,
     /// The keys of members that had none; set instead of a request.

@@ -6,6 +6,7 @@ pub(crate) mod clock;
 pub(crate) mod notice;
 pub(crate) mod outbox;
 pub(crate) mod phase;
+pub(crate) mod policies;
 pub(crate) mod rng;
 pub(crate) mod slot;
 pub(crate) mod status;
@@ -27,10 +28,11 @@ use crate::local::clock::{Clock, Time};
 use crate::local::notice::{MAX_NOTICES, Notice};
 use crate::local::outbox::Outbox;
 use crate::local::phase::Phase;
+use crate::local::policies::Policies;
 use crate::local::rng::Rng;
 use crate::local::status::{LeaseCounts, Reporter};
 use crate::maintenance::retention::Retained;
-use crate::maintenance::schedule::Retention;
+use crate::maintenance::space::note::AlarmNote;
 use crate::peers::handshake::{Addressee, named_frame, refusal};
 use crate::peers::identity::Identity;
 use crate::peers::{Handshake, Peers};
@@ -59,8 +61,8 @@ pub(crate) struct Local {
     /// The requests of clients since the start, without those that observe the cluster.
     pub(crate) requests: u64,
     pub(crate) lease_counts: LeaseCounts,
-    /// The history to keep, if this member [sleeps](crate::Node::sleeping).
-    pub(crate) sleeps: Option<Retention>,
+    pub(crate) policies: Policies,
+    pub(crate) alarm_note: AlarmNote,
     pub(crate) retained: Retained,
 }
 
@@ -69,9 +71,9 @@ impl Local {
         self.clock.now()
     }
 
-    /// The time that a new command carries, if this member sleeps.
+    /// The time that a new command carries, if leases end by the wall clock.
     pub(crate) fn wall_ms(&self) -> Option<u64> {
-        self.sleeps.map(|_| self.clock.wall())
+        self.policies.has_wall_leases().then(|| self.clock.wall())
     }
 
     /// The time at which a request that arrives now times out.

@@ -50,11 +50,11 @@ pub(crate) fn is_urgent(local: &Local, state: &Replicated, space: &Space) -> boo
     let free = limits.quota_bytes.saturating_sub(state.store.bytes());
     let least = (limits.quota_bytes / QUOTA_DIVISOR).min(limits.flush_bytes as u64 / FLUSH_DIVISOR);
     // A sleeping member makes room by many small compactions, each of which waits for its purge.
-    let makes_room = local.sleeps.is_some() && free < limits.requests.bytes as u64;
+    let makes_room = !local.policies.has_operator() && free < limits.requests.bytes as u64;
     // Far from its own quota, a member cannot tell how much would help the one that is full.
     let is_full_elsewhere = state.alarms.has(AlarmType::NoSpace) && free > limits.quota_bytes / 2;
     let helpful = match () {
-        () if space.is_disk_low() || makes_room || is_full_elsewhere => 0,
+        () if space.disk.is_low() || makes_room || is_full_elsewhere => 0,
         () if is_disk_tight(local, state, space) => least,
         () => least.max(free / 2),
     };
@@ -78,7 +78,8 @@ fn is_disk_tight(local: &Local, state: &Replicated, space: &Space) -> bool {
     // space, too, before a purge can free any.
     let in_flight = (limits.max_unflushed_bytes() + limits.keep_bytes) as u64;
     let runs_out = |base: &SharedBase| {
-        let cannot_grow = space.disk_free.is_some_and(|free| free < base.growth() + in_flight);
+        let cannot_grow =
+            space.disk.free_bytes.is_some_and(|free| free < base.growth() + in_flight);
         base.room().is_some() || cannot_grow && base.size_in_use() + in_flight >= base.size()
     };
     state.store.base().is_some_and(runs_out)

@@ -133,7 +133,7 @@ impl StoreScheduler {
         &self,
         base: &SharedBase,
         min_size: u64,
-        sleeps: bool,
+        lacks_operator: bool,
         now: Time,
     ) -> Option<(JobKind, Job)> {
         if let Next::Filling(Source::Local) = self.next {
@@ -144,7 +144,7 @@ impl StoreScheduler {
             size > min_size && size / BLOAT_RATIO > base.summary().bytes + min_size / BLOAT_RATIO;
         // The indexes of small rows alone may fill such a file, and a copy would be as large. A
         // sleeping member has no room for both, so purges must have freed half of its file.
-        let mostly_free = mostly_free && (!sleeps || base.size_in_use() <= size / 2);
+        let mostly_free = mostly_free && (!lacks_operator || base.size_in_use() <= size / 2);
         // Copy again only once the file has doubled since the last copy. Otherwise a file that
         // cannot shrink would be copied over and over.
         let shrinks = mostly_free && size / 2 > self.copied_bytes;

@@ -118,7 +118,7 @@ impl Schedule {
     /// The time of the next compaction, and its revision. Compactions are batched, except in a full
     /// store, which compacts all that the retention allows.
     pub(crate) fn compaction(&self, local: &Local, state: &Replicated) -> Option<(u64, i64)> {
-        let (retention, retained) = (local.sleeps?, &local.retained);
+        let (retention, retained) = (local.policies.retention?, &local.retained);
         let (store, is_full) = (&state.store, state.alarms.has(AlarmType::NoSpace));
         let oldest = store.compact_revision().max(1);
         // A watch reads the previous values of its first changes from the revision before them.

@@ -82,7 +82,7 @@ impl Node {
             }
             ClientMessage::Hold(Hold { is_held }) => {
                 self.local.sessions.set_held(number, is_held);
-                if self.local.sleeps.is_some() {
+                if !self.local.policies.has_operator() {
                     self.local.retained.watches.renew(number, self.local.clock.wall());
                 }
                 if let Some(running) = self.stage.running() {

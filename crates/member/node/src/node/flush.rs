@@ -36,7 +36,7 @@ impl Node {
     /// Reports the free bytes of the store's disk. Readers then give way before the history that
     /// they hold fills the disk, and a snapshot that cannot fit is not requested.
     pub fn set_disk_free(&mut self, bytes: Option<u64>) {
-        self.stage.space().disk_free = bytes;
+        self.stage.space().disk.free_bytes = bytes;
     }
 
     /// After [`Output::Left`]: takes the result of the last output, if there is one, and continues

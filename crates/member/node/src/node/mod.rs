@@ -48,13 +48,16 @@ use crate::local::Local;
 use crate::local::clock::Clock;
 use crate::local::outbox::{OnDurable, Outbox};
 use crate::local::phase::Phase;
+use crate::local::policies::Policies;
 use crate::local::rng::{Rng, mix_all};
+use crate::local::slot;
 use crate::local::status::Reporter;
 use crate::maintenance::jobs::StoreScheduler;
-use crate::maintenance::schedule::Retention;
 use crate::maintenance::space::Space;
+use crate::maintenance::space::disk::LogSpace;
+use crate::maintenance::space::note::AlarmNote;
 use crate::peers::Peers;
-use crate::peers::identity::{Identity, raft_start, roster, stored};
+use crate::peers::identity::{Identity, raft_start, read, roster, stored};
 use crate::peers::noise::Noise;
 use crate::peers::private_key::Keys;
 use crate::peers::rosters::Rosters;
@@ -129,7 +132,7 @@ impl Node {
         recovered: &Recovered,
         base: Option<SharedBase>,
     ) -> Result<Self, StartError> {
-        Self::open(config, now, recovered, base, None)
+        Self::open(config, now, recovered, base, Policies::USUAL)
     }
 
     fn open(
@@ -137,11 +140,11 @@ impl Node {
         now: u64,
         recovered: &Recovered,
         base: Option<SharedBase>,
-        sleeps: Option<Retention>,
+        policies: Policies,
     ) -> Result<Self, StartError> {
         check_config(&mut config)?;
         // Only peers ask for earlier boots, and each boot writes the whole list.
-        let boots_kept = if sleeps.is_some() { 1 } else { BOOTS_KEPT };
+        let boots_kept = if policies.is_alone() { 1 } else { BOOTS_KEPT };
         let applied_state =
             base.as_ref().map(|base| AppliedState::of(base.summary())).transpose()?;
         let applied_state = applied_state.unwrap_or_default();
@@ -161,7 +164,7 @@ impl Node {
         let others = others.filter(|_| identity.formation().is_none());
         let key = identity.formation().map_or(config.cluster_key, Formation::cluster_key);
         let mut peers = Peers::new(others, key, Noise::new(config.entropy.clone(), rng.next()));
-        if sleeps.is_none() && config.level >= level::KEYS {
+        if !policies.is_alone() && config.level >= level::KEYS {
             let (keys, record) = Keys::open(&config, &recovered.slots)?;
             peers.keys = Some(keys);
             records.extend(record);
@@ -169,6 +172,8 @@ impl Node {
             let saved = roster(&recovered.slots)?.filter(|_| !identity.is_forcing());
             peers.rosters = Rosters::new(saved.unwrap_or_default());
         }
+        let mut alarm_note: AlarmNote = read(&recovered.slots, slot::ALARM)?.unwrap_or_default();
+        records.extend(alarm_note.renew(identity.boot().counter));
         let mut outbox = Outbox::new(recovered.next);
         outbox.record_identity(records, OnDurable::Start);
         let local = Local {
@@ -189,7 +194,8 @@ impl Node {
             orders_puts: false,
             requests: 0,
             lease_counts: <_>::default(),
-            sleeps,
+            policies,
+            alarm_note,
             retained: <_>::default(),
         };
         let scheduler = StoreScheduler::new(stored(&recovered.slots)?, flushed);
@@ -276,10 +282,9 @@ impl Node {
                 }
             }
             Input::FreeSpace { bytes, low } => {
-                let space = stage.space();
-                (space.free_space, space.log_low) = (Some(bytes), low);
+                stage.space().disk.log = if low { LogSpace::Low(bytes) } else { LogSpace::Ample };
                 if let Some(running) = stage.running() {
-                    running.disk(local, state).handle_free_space(bytes);
+                    running.disk(local, state).handle_free_space();
                 }
             }
             Input::Sidecar(message) => self.handle_sidecar(message),

@@ -70,9 +70,9 @@ impl Node {
 
     /// Whether a message has to wait no longer. Notes the leases that it waits for.
     fn may_serve(&self, queued: &mut Queued) -> bool {
-        match self.local.sleeps {
-            Some(_) => self.has_caught_up(&queued.message, queued.arrived_ms, &mut queued.awaited),
-            None => self.initial_check != InitialCheck::Pending,
+        match self.local.policies.has_wall_leases() {
+            true => self.has_caught_up(&queued.message, queued.arrived_ms, &mut queued.awaited),
+            false => self.initial_check != InitialCheck::Pending,
         }
     }
 }

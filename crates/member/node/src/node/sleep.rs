@@ -19,6 +19,7 @@ use super::overdue::Awaited;
 use super::{Node, Stage};
 use crate::config::{Config, StartError};
 use crate::local::phase::Phase;
+use crate::local::policies::Policies;
 use crate::maintenance::schedule::{Retention, Upkeep};
 use crate::running::makes_room_for;
 
@@ -38,7 +39,7 @@ impl Node {
         if config.initial.len() != 1 || config.membership.joins {
             return Err(StartError::Config("a member that sleeps must be the only one".into()));
         }
-        let mut node = Self::open(config, now, recovered, base, Some(retention))?;
+        let mut node = Self::open(config, now, recovered, base, Policies::sleeping(retention))?;
         // The boot and the new term share one sync: no peer hears of them, and clients wait for the
         // term's first entry.
         node.start_raft();
@@ -49,8 +50,11 @@ impl Node {
     /// none. The host has to run the member then. `None` while it is catching up with the clock.
     pub fn alarm_at(&self) -> Option<u64> {
         let Stage::Running(running) = &self.stage else { return None };
-        let at =
-            self.local.sleeps.map(|_| self.state.schedule.next_at(&self.local, &self.state))?;
+        let at = self
+            .local
+            .policies
+            .has_wall_leases()
+            .then(|| self.state.schedule.next_at(&self.local, &self.state))?;
         let is_known = running.has_replayed(&self.state)
             && !self.state.schedule.lacks_deadlines(&self.state.store);
         (is_known && at > self.local.clock.wall()).then_some(at)
@@ -63,7 +67,7 @@ impl Node {
 
     /// Sets [`Retention::kept_from`] of a sleeping member. The log has no record of it.
     pub fn keep_history_from(&mut self, revision: i64) {
-        if let Some(retention) = &mut self.local.sleeps {
+        if let Some(retention) = &mut self.local.policies.retention {
             retention.kept_from = revision;
         }
     }
@@ -103,7 +107,7 @@ impl Node {
 
     /// Proposes what the schedule of a sleeping member has due. Returns whether there was anything.
     pub(super) fn propose_scheduled(&mut self) -> bool {
-        let Some(retention) = self.local.sleeps else { return false };
+        let Some(retention) = self.local.policies.retention else { return false };
         let wants_room = self.queued.front().is_some_and(|first| self.lacks_room(&first.message));
         let Self { local, state, stage, queued, .. } = self;
         let mut urgent = queued.iter().flat_map(|queued| queued.awaited.urgent()).copied();

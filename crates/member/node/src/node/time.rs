@@ -78,7 +78,7 @@ impl Node {
         }
         if let Some(running) = self.stage.running() {
             // A sleeping member has no peer that could have replaced it.
-            if is_suspension && self.local.sleeps.is_none() {
+            if is_suspension && !self.local.policies.is_alone() {
                 let ticks = usize::try_from(gap / tick).unwrap_or(usize::MAX);
                 running.handle_suspension(ticks, self.local.outbox.is_syncing());
             }

@@ -20,6 +20,7 @@ use raft::eraftpb::EntryType;
 
 use super::compare::Comparer;
 use super::members::{Changes, sync_membership};
+use super::space::follow_alarm;
 use crate::auth::{AuthInfo, Tokens, Users};
 use crate::clients::caller::Caller;
 use crate::clients::waiting::{Until, Waiting};
@@ -206,6 +207,7 @@ impl Applier<'_> {
     }
 
     fn begin(&mut self, position: LogPosition, command: Command) -> Applying {
+        follow_alarm(self.local, self.state, self.raft.id(), position.index, &command);
         let Command { id, request, auth, claim, status_change, wall_ms, is_scheduled, enrolled } =
             command;
         let purges = match &request {

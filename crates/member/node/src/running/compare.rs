@@ -4,7 +4,7 @@
 use api::Message;
 use api::frame::{Fingerprint, PeerBody};
 use api::identity::RaftId;
-use api::maintenance::{AlarmMember, AlarmType};
+use api::maintenance::{AlarmAction, AlarmMember, AlarmRequest, AlarmType};
 use mvcc::{Budget, HashCursor};
 
 use super::leader::reachable_leader;
@@ -369,7 +369,9 @@ impl Comparer<'_> {
             if !round.alarms.contains(&member_id) && !self.state.alarms.is_raised(alarm) {
                 round.alarms.push(member_id);
                 let deadline = self.local.request_deadline();
-                propose_alarm(self.local, self.state, self.proposals, (me, alarm), deadline);
+                let action = AlarmAction::Activate.into();
+                let request = AlarmRequest { action, member_id, alarm: alarm.alarm };
+                propose_alarm(self.local, self.state, self.proposals, me, request, false, deadline);
             }
         }
     }

@@ -7,14 +7,17 @@
 use api::frame::PeerBody;
 use api::identity::RaftId;
 use api::kv::{DeleteRangeRequest, RangeRequest, RequestOp, TxnRequest};
+use api::maintenance::AlarmType::NoSpace;
 use api::session::Request;
 use api::{Error, Result};
 use mvcc::{Budget, LeaseKeysCursor, Store};
 
+use crate::config::DeletionLimit;
 use crate::local::Local;
 use crate::maintenance::leases::Leases;
 use crate::maintenance::schedule::EXPIRY_BATCH;
-use crate::maintenance::space::{DELETED_KEYS_MIN, Space, Tombstones, majority_has_room};
+use crate::maintenance::space::disk::DELETED_KEYS_MIN;
+use crate::maintenance::space::{Space, Tombstones};
 use crate::state::level::ORIGINS;
 use crate::state::replicated::Replicated;
 
@@ -25,9 +28,6 @@ const TOMBSTONE_BYTES: u64 = 256;
 /// many for a request that waits.
 const EXPIRY_FLUSHES: usize = 2;
 
-/// A peer's report counts for this many election timeouts.
-const REPORT_ELECTION_TIMEOUTS: u64 = 5;
-
 /// Rejects a client's request if its deletions do not fit in memory or on the disk. Once it is in
 /// the log, every start would fail again.
 pub(super) fn admit(
@@ -36,13 +36,16 @@ pub(super) fn admit(
     space: &mut Space,
     request: &Request,
 ) -> Result<()> {
-    let (store, in_memory) = (&state.store, local.config.limits.deleted_keys);
+    let store = &state.store;
     if store.revision() == store.compact_revision() && !awaits_compaction(local, store, space) {
         // The admitted deletions have changed nothing, so no compaction could follow them.
         space.tombstones.count = 0;
     }
-    // A Durable Object has only its own limit: programs free a full one by a single deletion.
-    let on_disk = keys_left(local, state, space).filter(|_| in_memory.is_none());
+    renew_count(local, state, space);
+    let (on_disk, in_memory) = match local.config.limits.deletions {
+        DeletionLimit::Disk => (keys_left(local, state, space), None),
+        DeletionLimit::Memory(keys) => (None, Some(keys)),
+    };
     let count = match (request, on_disk) {
         (_, None) if in_memory.is_none() => return Ok(()),
         (Request::DeleteRange(delete), _) => keys_in(store, delete)?,
@@ -51,7 +54,8 @@ pub(super) fn admit(
         _ => return Ok(()),
     };
     if let Some(max) = on_disk.filter(|max| count > *max) {
-        let compacts_itself = local.sleeps.is_some_and(|retention| retention.yields_to_quota);
+        let compacts_itself =
+            local.policies.retention.is_some_and(|retention| retention.yields_to_quota);
         let is_compacting = compacts_itself || awaits_compaction(local, store, space);
         let split = if max > 0 { "delete a smaller range, " } else { "" };
         let step = if is_compacting { "wait a second" } else { "compact with --physical" };
@@ -80,6 +84,7 @@ pub(super) fn next_expired(
 ) -> Option<i64> {
     loop {
         let id = leases.next_expired(local.now())?;
+        renew_count(local, state, space);
         let Some(left) = keys_left(local, state, space) else { return Some(id) };
         if left == 0 {
             return None;
@@ -140,29 +145,28 @@ pub(super) fn report(local: &mut Local, state: &Replicated, space: &Space) {
 /// The number of tombstones that this member's reserve holds; `None` if its disk has space.
 fn deletable(local: &Local, state: &Replicated, space: &Space) -> Option<u64> {
     // If the log has filled the disk, the store has its whole reserve, but perhaps no more.
-    let whole = space.was_disk_low.then(|| local.config.limits.reserve_bytes() / 2);
+    let was_low = space.disk.is_low() || local.alarm_note.is_for_disk && state.alarms.has(NoSpace);
+    let whole = was_low.then(|| local.config.limits.reserve_bytes() / 2);
     state.store.room().or(whole).map(|room| room / TOMBSTONE_BYTES)
 }
 
-/// The number of keys that may still be deleted before a compaction; `None` if no disk is full.
-fn keys_left(local: &Local, state: &Replicated, space: &mut Space) -> Option<i64> {
-    let since = local.now().minus(REPORT_ELECTION_TIMEOUTS * local.config.timing.election_ms);
-    space.deletable_at_peers.retain(|_, (_, at)| *at >= since);
-    let (own, peers) = (deletable(local, state, space), &space.deletable_at_peers);
-    let is_me = |id| local.identity.formed().is_some_and(|(_, me)| me == id);
-    let is_full = |id| peers.contains_key(&id) || own.is_some() && is_me(id);
-    // The disks of peers limit deletions only if the cluster depends on them.
-    let is_needed = !peers.is_empty() && !majority_has_room(&state.members, is_full);
-    let voters = state.members.iter().filter(|member| is_needed && member.votes);
-    let max = voters.filter_map(|voter| Some(peers.get(&voter.id)?.0)).chain(own).min();
+/// Begins a new count of tombstones, if the earlier ones no longer take room.
+fn renew_count(local: &Local, state: &Replicated, space: &mut Space) {
     let compact_revision = state.store.compact_revision();
     // A compaction frees nothing while it cannot be flushed.
-    let is_freed = space.tombstones.compact_revision != compact_revision && !space.is_stuck;
+    let is_freed = space.tombstones.compact_revision != compact_revision && !space.disk.is_stuck();
     // Without an alarm each deletion counts alone, so that locks go on being released.
     if (state.alarms.is_empty() || is_freed) && !awaits_compaction(local, &state.store, space) {
         space.tombstones = Tombstones { compact_revision, count: 0 };
     }
-    let max = i64::from(u32::try_from(max?).unwrap_or(u32::MAX)).max(DELETED_KEYS_MIN);
+}
+
+/// The number of keys that may still be deleted before a compaction; `None` if no disk is full.
+fn keys_left(local: &Local, state: &Replicated, space: &Space) -> Option<i64> {
+    let own = deletable(local, state, space);
+    let full = own.and(local.identity.formed()).map(|(_, me)| me);
+    let max = own.into_iter().chain(space.peers.deletable(&state.members, full)).min()?;
+    let max = i64::from(u32::try_from(max).unwrap_or(u32::MAX)).max(DELETED_KEYS_MIN);
     Some((max - space.tombstones.count).max(0))
 }
 
@@ -170,7 +174,7 @@ fn keys_left(local: &Local, state: &Replicated, space: &mut Space) -> Option<i64
 /// which must fit before anything is purged. A sleeping member limits its flushes by admission
 /// control instead, and a stuck flush may need more deletions.
 fn awaits_compaction(local: &Local, store: &Store, space: &Space) -> bool {
-    store.has_unflushed_compaction() && local.sleeps.is_none() && !space.is_stuck
+    store.has_unflushed_compaction() && local.policies.has_operator() && !space.disk.is_stuck()
 }
 
 /// The number of keys of a lease, or a larger one than `max` if it has more.

@@ -41,6 +41,9 @@ use crate::state::replicated::Replicated;
 const SHORT_OF_SPACE: &str = "is short of space, and had to delete compacted history. Make space \
     on its disk, or raise its quota";
 
+/// The pause between two attempts of a file to grow, if the host does not measure its disk.
+const BLIND_GROWTH_MS: u64 = 30_000;
+
 /// The parts that a job on the store's file may touch.
 pub(super) struct Jobs<'a> {
     pub(super) local: &'a mut Local,
@@ -55,7 +58,7 @@ pub(super) struct Jobs<'a> {
 impl Jobs<'_> {
     /// Gives the host a job, if there is one and none is in progress.
     pub(super) fn start_job(&mut self) {
-        self.space.set_room(self.state.store.room());
+        self.space.disk.set_room(self.state.store.room());
         self.space.is_counting = self.count_reclaimable();
         if self.scheduler.in_progress.is_some() {
             return;
@@ -106,14 +109,14 @@ impl Jobs<'_> {
     /// sleeping member, which cannot measure its disk, they always do.
     fn overdue_job(&mut self) -> Option<(JobKind, Job)> {
         // Further tombstones would take the last pages, without which no purge can run.
-        if self.local.sleeps.is_some()
-            && self.space.store_low
+        if !self.local.policies.has_operator()
+            && self.space.disk.lacks_room()
             && let Some(purge) = self.purge_job()
         {
             return Some(purge);
         }
         let turns_left = std::mem::take(&mut self.scheduler.purge_turns).checked_sub(1)?;
-        if self.local.sleeps.is_none() && !is_tight(self.local, self.state, self.space) {
+        if self.local.policies.has_operator() && !is_tight(self.local, self.state, self.space) {
             return None;
         }
         let job = match self.scheduler.next {
@@ -126,7 +129,12 @@ impl Jobs<'_> {
 
     fn copy_job(&self) -> Option<(JobKind, Job)> {
         let (base, min_size) = (self.state.store.base()?, self.local.config.limits.rewrite_bytes);
-        self.scheduler.copy_job(base, min_size, self.local.sleeps.is_some(), self.local.now())
+        self.scheduler.copy_job(
+            base,
+            min_size,
+            !self.local.policies.has_operator(),
+            self.local.now(),
+        )
     }
 
     /// The next disk job for the incoming snapshot. Also requests more pieces if there is space.
@@ -149,7 +157,8 @@ impl Jobs<'_> {
         if self.scheduler.pending_flush.is_some() {
             let due = self.local.now() >= self.scheduler.flush_retry_at;
             let job = self.scheduler.pending_flush.take_if(|_| due)?;
-            let smaller = self.space.is_stuck.then(|| self.freeze(Store::refreeze)).flatten();
+            let smaller =
+                self.space.disk.is_stuck().then(|| self.freeze(Store::refreeze)).flatten();
             return smaller.or(Some((JobKind::Flush, job)));
         }
         if self.state.applied < self.scheduler.compaction_index.min(self.raft.last_index()) {
@@ -188,10 +197,11 @@ impl Jobs<'_> {
         let entries = self.state.applied - self.scheduler.flushed.index;
         // After a flush the store looks for space again, and the log can be cut.
         let has_log = self.raft.anchor().index < self.state.applied;
-        let may_recover = self.space.store_low
-            || self.space.log_low && entries > 0
-            || self.space.snapshot_needs().is_some() && has_log;
+        let may_recover = self.space.disk.lacks_room()
+            || self.space.disk.is_log_low() && entries > 0
+            || self.space.disk.snapshot_needs().is_some() && has_log;
         store.base().is_some() && may_recover && self.local.now() >= self.scheduler.recovery_at
+            || self.may_grow_again()
             || self.scheduler.has_freed
             || self.scheduler.is_flush_requested
             || unflushed.rows >= limits.flush_rows
@@ -199,6 +209,21 @@ impl Jobs<'_> {
             || entries >= limits.flush_entries
             || store.has_unflushed_compaction()
             || self.raft.base_lacks_member()
+    }
+
+    /// Whether to let a file that could not grow try again, by a flush. A member that cannot
+    /// measure its disk does so now and then.
+    fn may_grow_again(&self) -> bool {
+        let Some(base) = self.state.store.base().filter(|base| base.room().is_some()) else {
+            return false;
+        };
+        let needed = base.growth() + self.local.config.limits.reserve_bytes() / 2;
+        let pause_ms = match self.space.disk.free_bytes {
+            Some(free) if free < needed => return false,
+            Some(_) => 0,
+            None => BLIND_GROWTH_MS,
+        };
+        self.local.now() >= self.scheduler.recovery_at + pause_ms
     }
 
     /// The readers that need compacted revisions.
@@ -267,7 +292,7 @@ impl Jobs<'_> {
                 if base.summary().purge.next.is_none() {
                     self.space.reclaimable = <_>::default();
                 }
-                let is_short = base.room().is_some() || self.space.log_low;
+                let is_short = base.room().is_some() || self.space.disk.is_log_low();
                 self.scheduler.has_freed = is_short && !base.summary().needs_purge();
                 self.use_base(base);
             }
@@ -331,14 +356,13 @@ impl Jobs<'_> {
             // The changes stay in memory until the flush succeeds.
             JobKind::Flush => {
                 self.scheduler.pending_flush = self.retry_flush_job();
-                self.space.is_stuck = std::mem::replace(&mut self.space.store_full, true);
                 let has_values = self.state.store.flushing().is_some_and(FrozenLayer::has_values);
-                self.space.failed_value_flushes += u64::from(has_values);
+                self.space.disk.fail_flush(has_values);
                 if self.state.store.base().is_some() {
                     self.cut_log();
                 }
             }
-            JobKind::Purge => self.space.store_full = true,
+            JobKind::Purge => self.space.disk.fail_purge(),
             JobKind::Switch | JobKind::Abandon => {}
             // Raise no alarm for a failed copy: the file just stays large.
             JobKind::Begin(Source::Local) | JobKind::Copy | JobKind::Finish(Source::Local) => {
@@ -348,10 +372,11 @@ impl Jobs<'_> {
             JobKind::Begin(Source::Peer) | JobKind::Fill | JobKind::Finish(Source::Peer) => {
                 self.scheduler.next = Next::None;
                 self.snapshots.drop_incoming();
-                self.space.refuse_snapshot(self.local.now());
-                self.space.snapshot_room.fail(self.local.now());
-                self.local
-                    .notify(Notice::NoRoomForSnapshot(self.space.snapshot_room.needed_bytes()));
+                self.space.disk.refuse_snapshot(self.local.now());
+                self.space.disk.snapshot_room.fail(self.local.now());
+                self.local.notify(Notice::NoRoomForSnapshot(
+                    self.space.disk.snapshot_room.needed_bytes(),
+                ));
             }
         }
     }
@@ -363,7 +388,6 @@ impl Jobs<'_> {
 
     fn handle_flushed(&mut self, base: SharedBase) {
         self.scheduler.generation = self.scheduler.flush_generation();
-        self.space.failed_value_flushes = 0;
         let applied_state = match AppliedState::of(base.summary()) {
             Ok(applied_state) => applied_state,
             Err(error) => return self.local.halt(error.to_string()),
@@ -385,10 +409,9 @@ impl Jobs<'_> {
     }
 
     fn use_base(&mut self, base: SharedBase) {
-        self.space.set_room(base.room());
+        self.space.disk.set_room(base.room());
         self.state.store.replace_base(base);
-        self.space.store_full &= self.scheduler.pending_flush.is_some();
-        self.space.is_stuck &= self.space.store_full;
+        self.space.disk.finish_job(self.scheduler.pending_flush.is_some());
     }
 
     /// Truncates the log, at most up to the last entry in the base, and records the base's
@@ -401,7 +424,7 @@ impl Jobs<'_> {
         }
         let base = (self.scheduler.flushed, &self.scheduler.flushed_conf);
         let pinned = self.snapshots.pinned_index(self.local.now());
-        let cut = self.raft.cut(base, pinned, &self.local.config.limits, self.space.is_disk_low());
+        let cut = self.raft.cut(base, pinned, &self.local.config.limits, self.space.disk.is_low());
         let anchor = cut.unwrap_or_else(|| self.raft.anchor());
         let stored = Stored { generation: self.scheduler.generation, anchor };
         if cut.is_some() || self.scheduler.recorded != Some(stored) {

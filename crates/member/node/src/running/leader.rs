@@ -95,7 +95,7 @@ pub(super) fn transfer_to_server(
     }
     let mut servers = local.peers.servers_up();
     // Skip servers that have reported a nearly full disk: they would transfer leadership back.
-    servers.retain(|peer| !space.peers.contains_key(&RaftId(*peer)));
+    servers.retain(|peer| !space.peers.is_full(RaftId(*peer)));
     if raft.transfer_leadership(&servers) {
         *transferred_at = Some(now);
     }

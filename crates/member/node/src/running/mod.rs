@@ -123,7 +123,7 @@ impl Running {
             true => ConfState { voters: vec![me.0], ..ConfState::default() },
             false => state.members.conf(),
         };
-        let admission = Admission::new(limits, space.free_space.unwrap_or(u64::MAX));
+        let admission = Admission::new(limits, space.disk.log_bytes());
         let mut raft = RaftNode::new(me.0, conf, raft, seed, timing, admission)
             .map_err(|error| error.to_string())?;
         raft.set_force_new_cluster(local.identity.is_forcing());
@@ -226,7 +226,7 @@ impl Running {
         local: &mut Local,
         state: &mut Replicated,
     ) -> Option<bool> {
-        if self.space.is_disk_low() {
+        if self.space.disk.is_low() {
             return Some(false);
         }
         self.jobs(local, state).start_final_job();
@@ -257,7 +257,8 @@ impl Running {
         if !local.is_refused() {
             self.raft.tick();
             // The only member of a cluster commits its whole log at each start.
-            let commit = local.sleeps.is_none().then(|| self.raft.take_idle_commit()).flatten();
+            let commit =
+                (!local.policies.is_alone()).then(|| self.raft.take_idle_commit()).flatten();
             local.outbox.record_raft(commit.into_iter().collect());
         }
         let (now, timing) = (local.now(), local.config.timing);

@@ -79,9 +79,11 @@ impl Running {
                 self.comparer(local, state).handle_compared(from, index, fingerprint, wants_answer);
             }
             PeerBody::Deletable { keys } => {
-                self.space.deletable_at_peers.insert(from, (keys, local.now()));
+                self.space.peers.set_deletable(from, keys, local.now());
             }
-            PeerBody::FreeSpace { bytes } => self.space.set_peer(from, bytes, local.now()),
+            PeerBody::FreeSpace { bytes } => {
+                self.space.peers.set_free_bytes(from, bytes, local.now())
+            }
             PeerBody::Ask { id, from: revision, anew, offset } => {
                 self.transfers(local, state).handle_piece_request(from, id, revision, offset, anew);
             }

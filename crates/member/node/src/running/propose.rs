@@ -25,6 +25,7 @@ use crate::local::rng::mix_all;
 use crate::maintenance::comparison::Comparison;
 use crate::maintenance::leases::Leases;
 use crate::maintenance::space::Space;
+use crate::maintenance::space::alarm::Cause;
 use crate::state::alarms::needs_space;
 use crate::state::level::{Checkpoint, LEVEL, LevelChange, ORIGINS};
 use crate::state::membership::Rules;
@@ -90,7 +91,7 @@ impl Proposer<'_> {
         let term = self.raft.term();
         let (sequence, command) = self.waiting.proposals.next_sendable(needs_space, Some(term))?;
         let takes_reserve = || Command::decode(command).is_ok_and(|command| command.is_scheduled);
-        let refused = refused && !(self.local.sleeps.is_some() && takes_reserve());
+        let refused = refused && (self.local.policies.has_operator() || !takes_reserve());
         let admits =
             if refused { Admit::Never } else { self.raft.admits(command.len(), needs_space) };
         match admits {
@@ -159,6 +160,13 @@ impl Proposer<'_> {
         }
         let (from, bytes) = (next.from, next.command.len());
         let refused = needs_space && (self.refuses_puts() || self.exceeds_quota(from, bytes));
+        if refused && self.exceeds_quota(from, bytes) {
+            self.space.alarm.request(if self.space.disk.is_low() {
+                Cause::Disk
+            } else {
+                Cause::Quota
+            });
+        }
         let (Forwarded { from, command, .. }, admits) = match refused {
             true => (self.raft.admission().take_forwarded(true)?, Admit::Never),
             false => self.raft.next_forwarded(needs_space)?,
@@ -177,12 +185,10 @@ impl Proposer<'_> {
 
     /// Whether a guest's write exceeds this leader's quota, which then raises the alarm. Other
     /// members check their writes themselves, as in etcd.
-    fn exceeds_quota(&mut self, from: RaftId, bytes: usize) -> bool {
-        let Self { local, state, space, .. } = self;
+    fn exceeds_quota(&self, from: RaftId, bytes: usize) -> bool {
+        let Self { local, state, .. } = self;
         let (size, quota) = (state.store.bytes() + bytes as u64, local.config.limits.quota_bytes);
-        size > quota
-            && state.members.is_guest_or_learner(state.rules(&local.identity), from)
-            && !space.admits_write(size, quota)
+        size > quota && state.members.is_guest_or_learner(state.rules(&local.identity), from)
     }
 
     /// Handles a write that the leader has declined, for lack of space or by the membership rules.
@@ -222,7 +228,9 @@ impl Proposer<'_> {
 
     /// Answers a write with NOSPACE, and requests the alarm if this member's disk is the cause.
     fn answer_no_space(&mut self, sequence: u64) {
-        self.space.request_alarm_if_disk_low();
+        if self.space.disk.is_low() {
+            self.space.alarm.request(Cause::Disk);
+        }
         self.answer_declined(sequence, Error::NoSpace);
     }
 
@@ -291,7 +299,7 @@ pub(super) fn revoke_expired(
     (leases, space): (&mut Leases, &mut Space),
     proposals: &mut Proposals,
 ) {
-    if local.sleeps.is_some() {
+    if local.policies.has_wall_leases() {
         return;
     }
     let me = (raft.id(), local.identity.boot().nonce);

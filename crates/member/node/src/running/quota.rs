@@ -41,8 +41,11 @@ pub(super) fn write_bytes(request: &Request) -> u64 {
 /// any room counts.
 fn has_room(local: &Local, state: &Replicated) -> bool {
     let quota = local.config.limits.quota_bytes;
-    let kept =
-        local.sleeps.filter(|it| !it.yields_to_quota && it.ms == 0).map_or(0, |it| it.revisions);
+    let kept = local
+        .policies
+        .retention
+        .filter(|it| !it.yields_to_quota && it.ms == 0)
+        .map_or(0, |it| it.revisions);
     let wanted = if has_history(state, kept) { quota / ROOM_DIVISOR } else { 0 };
     state.store.bytes() + wanted.clamp(WRITE_OVERHEAD_BYTES, ROOM_BYTES) <= quota
 }
@@ -57,7 +60,7 @@ pub(super) fn fits_any_write(local: &Local, state: &Replicated, space: &Space) -
 }
 
 fn yields(local: &Local) -> bool {
-    local.sleeps.is_some_and(|retention| retention.yields_to_quota)
+    local.policies.retention.is_some_and(|retention| retention.yields_to_quota)
 }
 
 /// Whether history before the last `kept` revisions takes up room.
@@ -90,7 +93,7 @@ pub(super) fn early_compaction(
     is_wanted: bool,
 ) -> Option<Request> {
     let (oldest, newest) = (state.store.compact_revision().max(1), state.store.revision());
-    if yields(local) && space.is_disk_low() && newest > oldest {
+    if yields(local) && space.disk.is_low() && newest > oldest {
         return Some(CompactionRequest { revision: newest, physical: false }.into());
     }
     let is_full = state.alarms.has(AlarmType::NoSpace) && !has_room(local, state);
@@ -105,7 +108,7 @@ impl Writer<'_> {
     /// the checks of alarms and of the keys of its leases, so they are made here.
     pub(super) fn takes_reserve(&self, caller: Caller, request: &Request, auth: &AuthInfo) -> bool {
         let Self { local, state, space, waiting, .. } = self;
-        if local.sleeps.is_none()
+        if local.policies.has_operator()
             || local.sessions.find(caller.session) != Some((Origin::Host, RESERVE_SESSION))
             || !needs_space(request)
         {
@@ -114,9 +117,9 @@ impl Writer<'_> {
         let Replicated { store, alarms, users, .. } = state;
         let quota = local.config.limits.quota_bytes;
         let size = store.bytes() + waiting.proposals.bytes() as u64 + write_bytes(request);
-        (size > quota || alarms.has(AlarmType::NoSpace) || space.is_alarm_wanted())
+        (size > quota || alarms.has(AlarmType::NoSpace) || space.alarm.is_pending())
             && size.saturating_sub(quota) <= quota.clamp(RESERVE_MIN_BYTES, RESERVE_MAX_BYTES)
-            && !space.is_disk_low()
+            && !space.disk.is_low()
             && !alarms.has(AlarmType::Corrupt)
             && users.lease_keys(auth, request, store).is_none_or(|mut keys| {
                 matches!(keys.step(store, &mut Budget::new(RESERVE_LEASE_KEYS)), Ok(true))

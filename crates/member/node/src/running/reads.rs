@@ -124,7 +124,7 @@ impl Reader<'_> {
                     self.answer(caller, part.map(Response::HistoryPart));
                 }
                 (PagedRead::Range(cursor), Response::Range(page))
-                    if self.local.sleeps.is_some() =>
+                    if !self.local.policies.has_operator() =>
                 {
                     let now = self.local.clock.wall();
                     self.local.retained.note_page(cursor.request(), &page, &self.state.store, now);

@@ -188,7 +188,8 @@ impl Running {
         (scheduler.flushed, scheduler.flushed_conf) = (position, state.members.conf());
         scheduler.next = Next::Recorded { batch: local.outbox.batch() };
         scheduler.forget_store();
-        self.space.install_snapshot();
+        self.space.reclaimable = <_>::default();
+        self.space.disk.install_snapshot();
         local.notify(Notice::ReceivedSnapshot(state.store.bytes()));
         Ok(scheduler.record(Stored { generation: scheduler.next_generation(), anchor: position }))
     }

@@ -353,10 +353,10 @@ impl Frontend<'_> {
             status.errors.push(Error::NoLeader.text().into());
         }
         status.errors.extend(self.state.alarms.errors());
-        if self.space.is_disk_low() && self.state.alarms.is_empty() {
+        if self.space.disk.is_low() && self.state.alarms.is_empty() {
             status.errors.push(FULL_DISK.into());
         }
-        if let Some(bytes @ 1..) = self.space.snapshot_needs() {
+        if let Some(bytes @ 1..) = self.space.disk.snapshot_needs() {
             let mib = bytes.div_ceil(1 << 20);
             status.errors.push(format!("kvorum: a snapshot needs about {mib} MiB of free space"));
         }

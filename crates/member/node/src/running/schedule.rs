@@ -53,7 +53,7 @@ impl Running {
         let compaction = due
             .map(|(_, revision)| CompactionRequest { revision, physical: false }.into())
             .or_else(|| quota::early_compaction(local, state, &self.space, wants_room));
-        if compaction.is_some() && self.space.store_low {
+        if compaction.is_some() && self.space.disk.lacks_room() {
             self.raft.admission().pass_flush();
             self.scheduler.compaction_index = self.raft.last_index() + 1;
         }

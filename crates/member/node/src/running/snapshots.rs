@@ -16,6 +16,7 @@ use crate::local::rng::splitmix64;
 use crate::maintenance::comparison::OTHER_HISTORY;
 use crate::maintenance::snapshots::{Piece, PieceRequest, Size, Slice, Snapshots};
 use crate::maintenance::space::Space;
+use crate::maintenance::space::disk::DiskCondition;
 use crate::state::applied_state::AppliedState;
 use crate::state::replicated::Replicated;
 
@@ -60,12 +61,30 @@ impl Transfers<'_> {
     /// Retries offers and requests that have timed out.
     pub(super) fn tick(&mut self) {
         let now = self.local.now();
-        let awaits = |peer| self.raft.awaits_snapshot(peer);
+        let stranded = self.stranded_followers();
+        for &peer in
+            stranded.iter().filter(|peer| !self.snapshots.is_offered(**peer)).collect::<Vec<_>>()
+        {
+            self.raft.snapshot_for(peer).inspect(|message| self.snapshots.add(message));
+        }
+        let awaits = |peer| self.raft.awaits_snapshot(peer) || stranded.contains(&peer);
         for peer in self.snapshots.late_offers(now, self.raft.is_leader(), awaits) {
             self.send_offer(peer);
         }
         let request = self.snapshots.retry_request(now, self.state.applied);
         send_piece_request(self.local, request);
+    }
+
+    /// The followers whose full disks keep them from reaching a compaction in the log. They are
+    /// offered the compacted store as a snapshot, and still get appends in case that does not fit.
+    fn stranded_followers(&mut self) -> Vec<u64> {
+        let Replicated { store, applied, .. } = self.state;
+        let compacted_at = self.snapshots.note_compaction(store.compact_revision(), *applied);
+        let is_purged = self.state.is_purged(store.compact_revision());
+        let full = self.space.peers.full().filter(|_| self.raft.is_leader() && is_purged);
+        full.map(|peer| peer.0)
+            .filter(|peer| self.raft.lacks_flushed(*peer, compacted_at))
+            .collect()
     }
 
     pub(super) fn handle_piece_request(
@@ -172,10 +191,10 @@ impl Transfers<'_> {
             return Ok(());
         }
         let (applied, now) = (self.state.applied, self.local.now());
-        let Space { snapshot_room: room, disk_free, .. } = self.space;
-        if !self.snapshots.is_receiving() && !room.admits(size, *disk_free, now) {
+        let DiskCondition { snapshot_room: room, free_bytes, .. } = &mut self.space.disk;
+        if !self.snapshots.is_receiving() && !room.admits(size, *free_bytes, now) {
             self.local.notify(Notice::NoRoomForSnapshot(room.needed_bytes()));
-            self.space.refuse_snapshot(now);
+            self.space.disk.refuse_snapshot(now);
             return Ok(());
         }
         let request = self.snapshots.handle_offer(from, (id, message), applied, now);

@@ -16,6 +16,7 @@ use crate::clients::waiting::{Until, Waiting};
 use crate::consensus::raft_node::RaftNode;
 use crate::io::Output;
 use crate::local::Local;
+use crate::maintenance::space::alarm::Cause;
 use crate::maintenance::space::{FULL_DISK, Space};
 use crate::state::alarms::needs_space;
 use crate::state::level::{LEVEL, level_of};
@@ -71,7 +72,7 @@ impl Writer<'_> {
         self.check_guest_quota(&request)?;
         let takes_reserve = self.takes_reserve(caller, &request, &auth);
         if !takes_reserve && !self.has_space_for(&request) {
-            return self.refuse_for_space(caller);
+            return self.refuse_for_space(caller, &request);
         }
         let me = (self.raft.id(), self.local.identity.boot().nonce);
         let deadline = self.local.request_deadline();
@@ -176,7 +177,7 @@ impl Writer<'_> {
     fn complete_grant(&mut self, grant: &mut LeaseGrantRequest) {
         let min_ttl = (self.local.config.timing.election_ms * 3 / 2).div_ceil(1000);
         grant.ttl = grant.ttl.max(i64::try_from(min_ttl).unwrap_or(i64::MAX));
-        grant.ends_with_keys &= self.local.sleeps.is_some();
+        grant.ends_with_keys &= self.local.policies.has_wall_leases();
         while grant.id == 0 {
             // Clear the sign bit, because etcd's lease ids are positive.
             grant.id = (self.local.rng.next() >> 1).cast_signed();
@@ -196,7 +197,10 @@ impl Writer<'_> {
     fn check_sleeping(&self, request: &Request) -> Result<()> {
         let leases = self.state.store.lease_count();
         let refusal = match request {
-            _ if self.local.sleeps.is_none() => return Ok(()),
+            _ if request.changes_members() && self.local.policies.is_alone() => {
+                "is a cluster of one member".into()
+            }
+            _ if !self.local.policies.has_wall_leases() => return Ok(()),
             Request::LeaseGrant(grant) if grant.ends_with_keys && leases >= SLEEPING_TTL_LEASES => {
                 format!(
                     "has {SLEEPING_TTL_LEASES} leases, and takes no more keys with a ttl; use a \
@@ -206,31 +210,34 @@ impl Writer<'_> {
             Request::LeaseGrant(_) if leases >= SLEEPING_LEASES => {
                 format!("has {SLEEPING_LEASES} leases; attach several keys to one lease")
             }
-            _ if request.changes_members() => "is a cluster of one member".into(),
             _ => return Ok(()),
         };
         Err(Error::Invalid(format!("kvorum: this store {refusal}")))
     }
 
     /// Whether the disk and the quota allow a write to be proposed.
-    fn has_space_for(&mut self, request: &Request) -> bool {
-        if !needs_space(request) {
-            return true;
-        }
+    fn has_space_for(&self, request: &Request) -> bool {
+        !needs_space(request) || self.shortage(request).is_none() && !self.space.alarm.is_pending()
+    }
+
+    fn shortage(&self, request: &Request) -> Option<Cause> {
         let size = self.state.store.bytes() + quota::write_bytes(request);
-        self.space.admits_write(size, self.local.config.limits.quota_bytes)
+        self.space.shortage(size, self.local.config.limits.quota_bytes)
     }
 
     /// Fails a write only after the alarm is raised, so that the client finds it in the list of
     /// alarms, as with etcd. Without a leader the alarm cannot be raised, and the write fails at
     /// the deadline. If only this member lacks space, it fails at once, and another can take it.
-    fn refuse_for_space(&mut self, caller: Caller) -> Result<()> {
+    fn refuse_for_space(&mut self, caller: Caller, request: &Request) -> Result<()> {
+        if let Some(cause) = self.shortage(request) {
+            self.space.alarm.request(cause);
+        }
         let Self { local, state, raft, waiting, space } = self;
-        Disk { local, state, raft, proposals: &mut waiting.proposals, space }.raise_alarm();
-        if state.alarms.has(AlarmType::NoSpace) && !space.is_alarm_wanted() {
+        Disk { local, state, raft, proposals: &mut waiting.proposals, space }.advance_alarm();
+        if state.alarms.has(AlarmType::NoSpace) && !space.alarm.is_pending() {
             return Err(Error::NoSpace);
         }
-        if !space.is_alarm_wanted() {
+        if !space.alarm.is_pending() {
             return Err(Error::Unavailable(FULL_DISK.into()));
         }
         waiting.wait(caller, Until::NoSpaceAlarm, local.now() + local.config.timing.election_ms);

@@ -306,6 +306,7 @@ pub fn show_record(record: &Record, name: &dyn Fn(u64) -> String) -> String {
         Record::Set { slot: slot::BOOTS, .. } => "run".into(),
         Record::Set { slot: slot::KNOWN_BOOTS, .. } => "known boot".into(),
         Record::Set { slot: slot::PRIVATE_KEY, .. } => "key".into(),
+        Record::Set { slot: slot::ALARM, .. } => "alarm note".into(),
         Record::Set { slot: slot::ROSTER, .. } => "roster".into(),
         Record::Set { slot: slot::STORED, value } => {
             match <Stored as prost::Message>::decode(value.as_ref()) {

@@ -34,7 +34,7 @@ impl Generation {
             changing: Changing::new(self.file_state.clone()),
             file_state: self.file_state.clone(),
             non_durable_commits,
-            is_small: self.reserve_bytes == super::SMALL_RESERVE_BYTES,
+            is_small: self.reserve == super::ReserveSize::Small,
             leaves_room: false,
             admitted_bytes: 0,
             changes: 0,

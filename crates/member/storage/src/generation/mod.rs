@@ -31,7 +31,30 @@ const FIRST: Revision = Revision { main: 0, sub: 0 };
 
 /// The reserve of a store that saves disk space: the page of the largest put, and as much again for
 /// deletions.
-pub const SMALL_RESERVE_BYTES: u64 = 4 * 1024 * 1024;
+const SMALL_RESERVE_BYTES: u64 = 4 * 1024 * 1024;
+
+/// The disk space that a store allocates in advance.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReserveSize {
+    /// The store saves disk space: its reserve is small, and it leaves room for a small log.
+    Small,
+    /// So many bytes; none for 0.
+    Bytes(u64),
+}
+
+impl ReserveSize {
+    /// No reserve.
+    pub const NONE: Self = Self::Bytes(0);
+
+    /// The bytes of the whole reserve.
+    #[must_use]
+    pub const fn bytes(self) -> u64 {
+        match self {
+            Self::Small => SMALL_RESERVE_BYTES,
+            Self::Bytes(bytes) => bytes,
+        }
+    }
+}
 
 /// The open file of a generation.
 pub(crate) struct Generation {
@@ -41,7 +64,7 @@ pub(crate) struct Generation {
     /// with the next durable commit.
     non_durable_commits: Arc<AtomicUsize>,
     /// Bytes to preallocate in the file, which are released when the disk is full.
-    reserve_bytes: u64,
+    reserve: ReserveSize,
 }
 
 impl Generation {
@@ -49,19 +72,19 @@ impl Generation {
     pub(crate) fn open<F>(
         file: F,
         cache_bytes: usize,
-        reserve_bytes: u64,
+        reserve: ReserveSize,
     ) -> Result<Self, FileError>
     where
         F: File + Send + Sync + 'static,
     {
-        Self::open_with(file, cache_bytes, reserve_bytes, None)
+        Self::open_with(file, cache_bytes, reserve, None)
     }
 
     /// Like [`Self::open`]. With a `step`, an empty file will not grow by doubling.
     pub(crate) fn open_with<F>(
         file: F,
         cache_bytes: usize,
-        reserve_bytes: u64,
+        reserve: ReserveSize,
         step: Option<u64>,
     ) -> Result<Self, FileError>
     where
@@ -80,7 +103,7 @@ impl Generation {
         let database = opened.map_err(|error| to_file_error(&file_state, &error.to_string()))?;
         let database = Arc::new(database);
         let generation =
-            Self { database, file_state, non_durable_commits: Arc::default(), reserve_bytes };
+            Self { database, file_state, non_durable_commits: Arc::default(), reserve };
         generation
             .find_reserve()
             .map_err(|error| to_file_error(&generation.file_state, &error.to_string()))?;
@@ -102,11 +125,8 @@ impl Generation {
     fn find_reserve(&self) -> Result<(), redb::Error> {
         match self.database.begin_read()?.open_table(RESERVE) {
             // Full rows are not read, because each takes a megabyte of memory.
-            Ok(table)
-                if self.reserve_bytes != SMALL_RESERVE_BYTES
-                    && table.len()? * RESERVE_PAGE_BYTES == self.reserve_bytes =>
-            {
-                self.file_state.set_reserved(self.reserve_bytes);
+            Ok(table) if self.reserve == ReserveSize::Bytes(table.len()? * RESERVE_PAGE_BYTES) => {
+                self.file_state.set_reserved(self.reserve.bytes());
             }
             // A reserve may have grown by rows of different sizes.
             Ok(table) => {
@@ -144,6 +164,11 @@ impl Generation {
 
     pub(crate) fn reserved(&self) -> u64 {
         self.file_state.reserved()
+    }
+
+    /// The bytes by which the file grows when it is full.
+    pub(crate) fn growth(&self) -> u64 {
+        self.file_state.growth()
     }
 
     /// Tells the readers the size of the reserve, if the file cannot grow.

@@ -157,8 +157,7 @@ impl Base for View {
     }
 
     fn growth(&self) -> u64 {
-        let length = self.file_state.length();
-        self.file_state.step().map_or(length, |step| length.min(step))
+        self.file_state.growth()
     }
 
     fn needs_copy(&self) -> bool {

@@ -36,7 +36,7 @@ where
         let source = self.current.as_ref()?.generation.base().ok()??;
         let file = self.directory.open(&name_of(KIND, number)).ok()??;
         let generation =
-            Generation::open(file, self.options.cache_bytes, self.options.reserve_bytes).ok()?;
+            Generation::open(file, self.options.cache_bytes, self.options.reserve).ok()?;
         let (next, bytes) = read(&generation)?;
         let store = Store { number, generation, summary: Summary { bytes, ..Summary::empty() } };
         Some(Next::new(store, Some((source, Some(next)))))

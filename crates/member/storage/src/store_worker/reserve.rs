@@ -4,8 +4,8 @@
 //! ```text
 //!  a file of its own ──the store outgrows it──► whole, inside the store's file ◄───────────┐
 //!       │                                          │                                       │
-//!       └────────► a job finds no space: released ◄┘                           the file has grown
-//!                     │                      ▲                                             │
+//!       └────────► a job finds no space: released ◄┘                          the file has grown,
+//!                     │                      ▲                                  or could again
 //!                     ▼ the job succeeds     │                                             │
 //!                  confined: inside, up to half of what is free there, perhaps nothing ────┘
 //! ```
@@ -20,7 +20,7 @@ use super::{KIND, Outcome, Store, StoreWorker};
 use crate::backing::{self, regions::SHORT_STEP_BYTES};
 use crate::directory::{Directory, name_of};
 use crate::file::{File, FileError, FileErrorKind};
-use crate::generation::{Generation, SMALL_RESERVE_BYTES};
+use crate::generation::{Generation, ReserveSize};
 use crate::tables::RESERVE_PAGE_BYTES;
 
 /// The name of the file that reserves disk space.
@@ -47,8 +47,8 @@ const ROW_DIVISORS: (usize, usize) = (8, 128);
 
 /// Whether releasing a reserve file would not let a store's file of this length double. Chromium,
 /// where stores are small, charges for the next power of two.
-fn outgrows_reserve_file(length: u64, reserve_bytes: u64) -> bool {
-    length > if reserve_bytes == SMALL_RESERVE_BYTES { reserve_bytes / 2 } else { reserve_bytes }
+fn outgrows_reserve_file(length: u64, reserve: ReserveSize) -> bool {
+    length > if reserve == ReserveSize::Small { reserve.bytes() / 2 } else { reserve.bytes() }
 }
 
 pub(super) struct Reserve<F> {
@@ -105,7 +105,7 @@ where
         let Some(Store { generation, .. }) = &self.current else { return Ok(None) };
         let length = generation.length();
         // A whole reserve might be alone in the last region, which redb cuts off at its release.
-        if self.options.reserve_bytes == SMALL_RESERVE_BYTES
+        if self.is_small()
             && length > SHORT_STEP_BYTES
             && !generation.has_reserve()
             && self.reserve_file()?.is_some_and(|file| file.set_len(SHORT_STEP_BYTES).is_err())
@@ -135,11 +135,14 @@ where
         let file = file.ok_or_else(|| FileError::other("the store's file is not open"))?;
         self.hold_space_for_log()?;
         backing::extend(&file, length)?;
-        let generation =
-            Generation::open(file, self.options.cache_bytes, self.options.reserve_bytes)?;
+        let generation = Generation::open(file, self.options.cache_bytes, self.options.reserve)?;
         (self.reserve.confined_at, self.reserve.may_grow) = (Some(generation.length()), true);
         self.current = Some(Store { number, generation, summary });
         self.move_reserve_inside()
+    }
+
+    fn is_small(&self) -> bool {
+        self.options.reserve == ReserveSize::Small
     }
 
     /// The number of rows in a step of a flush or a purge.
@@ -153,24 +156,43 @@ where
     /// A larger file needs the reserve inside it, and the move must happen in advance: on a full
     /// disk it would fail, and then not even a deletion could be stored.
     pub(super) fn reserve_ahead(&mut self, layer: &FrozenLayer) -> Outcome<()> {
-        let wanted = self.options.reserve_bytes;
+        let wanted = self.options.reserve.bytes();
         // A node that lacks room asks for more by an empty flush.
         self.reserve.may_grow |= layer.is_empty();
         if wanted == 0 || self.reserve.is_released {
             return Ok(());
         }
+        self.end_confinement()?;
+        let reserve = self.options.reserve;
         let Store { generation, summary, .. } = self.current()?;
         let row_bytes = layer.summary(summary).bytes - summary.bytes;
         let length = generation.length() + FILE_BYTES_PER_ROW_BYTE * row_bytes;
-        match outgrows_reserve_file(length, wanted) && !generation.has_reserve() {
+        match outgrows_reserve_file(length, reserve) && !generation.has_reserve() {
             true => self.move_reserve_inside(),
             false => Ok(()),
         }
     }
 
+    /// Ends the confinement of a file that could grow again. Purges may have freed so many of its
+    /// pages that it never will.
+    fn end_confinement(&mut self) -> Outcome<()> {
+        if self.reserve.confined_at.is_none() {
+            return Ok(());
+        }
+        let needed = self.current()?.generation.growth() + self.options.reserve.bytes() / 2;
+        let Some(file) = self.reserve_file()? else { return Ok(()) };
+        let length = file.len()?;
+        let has_space = file.set_len(length + needed).is_ok();
+        file.set_len(length)?;
+        if has_space {
+            (self.reserve.confined_at, self.reserve.row_divisor) = (None, 1);
+        }
+        Ok(())
+    }
+
     /// Allocates the reserve again after a job, as far as there is space.
     pub(super) fn refill_reserve(&mut self) -> Outcome<()> {
-        let wanted = self.options.reserve_bytes;
+        let wanted = self.options.reserve.bytes();
         if wanted == 0 {
             return Ok(());
         }
@@ -179,7 +201,10 @@ where
         if self.reserve.confined_at.is_some_and(|confined| length > confined) {
             (self.reserve.confined_at, self.reserve.row_divisor) = (None, 1);
         }
-        if is_inside || outgrows_reserve_file(length, wanted) || !self.fill_reserve_file()? {
+        if is_inside
+            || outgrows_reserve_file(length, self.options.reserve)
+            || !self.fill_reserve_file()?
+        {
             return self.move_reserve_inside();
         }
         self.reserve.forget_file();
@@ -190,7 +215,7 @@ where
     /// Returns false if the disk has no space for the reserve file.
     fn fill_reserve_file(&mut self) -> Outcome<bool> {
         let (wanted, is_confined) =
-            (self.options.reserve_bytes, self.reserve.confined_at.is_some());
+            (self.options.reserve.bytes(), self.reserve.confined_at.is_some());
         let Some(file) = self.reserve_file()? else { return Ok(!is_confined) };
         if file.len()? == wanted || file.set_len(wanted).is_ok() {
             return Ok(true);
@@ -200,7 +225,7 @@ where
 
     /// Allocates the reserve in the current generation's file: all of it, or else a part.
     fn move_reserve_inside(&mut self) -> Outcome<()> {
-        let wanted = self.options.reserve_bytes;
+        let wanted = self.options.reserve.bytes();
         let Store { generation, summary, .. } = self.current()?;
         let (length, reserved) = (generation.length(), generation.reserved());
         let (needs_purge, is_sparse) = (summary.needs_purge(), summary.bytes < length / 3);
@@ -218,7 +243,7 @@ where
             self.reserve.may_grow = false;
             self.hold_space_for_log()?;
             let smallest = self.reserve_sizes().last().filter(|_| is_sparse && reserved == 0);
-            let is_small = wanted == SMALL_RESERVE_BYTES;
+            let is_small = self.is_small();
             let scattered = smallest.and_then(|bytes| match bytes / SCATTERED_ROWS {
                 page @ 4096.. => Some(((SCATTERED_ROWS + 1) * page, page)),
                 _ => is_small.then_some((bytes, 4096)),
@@ -248,7 +273,7 @@ where
     /// Keeps a small store's file from growing into the space of the log's next segment. That log
     /// has too little reserve to begin a segment in it.
     fn hold_space_for_log(&mut self) -> Outcome<()> {
-        if self.options.reserve_bytes == SMALL_RESERVE_BYTES
+        if self.is_small()
             && let Some(file) = self.reserve_file()?
         {
             // The present segment may still grow. If both fail, the store's file cannot either.
@@ -259,11 +284,11 @@ where
 
     /// The sizes that the reserve may have, largest first.
     fn reserve_sizes(&self) -> impl Iterator<Item = u64> + use<D> {
-        let wanted = self.options.reserve_bytes;
+        let wanted = self.options.reserve.bytes();
         let length = self.current.as_ref().map_or(0, |store| store.generation.length());
-        let smallest = match wanted {
-            SMALL_RESERVE_BYTES => (length / 16).clamp(wanted / 16, wanted / 2),
-            _ => SMALLEST_BYTES.min(wanted / 4).max(1),
+        let smallest = match self.options.reserve {
+            ReserveSize::Small => (length / 16).clamp(wanted / 16, wanted / 2),
+            ReserveSize::Bytes(_) => SMALLEST_BYTES.min(wanted / 4).max(1),
         };
         (0..u64::BITS).map(move |halved| wanted >> halved).take_while(move |size| *size >= smallest)
     }
@@ -290,14 +315,14 @@ where
         let is_first = !std::mem::replace(&mut self.reserve.is_released, true);
         self.needs_empty_commit = true;
         let Some(store) = &self.current else { return Ok(None) };
-        if self.options.reserve_bytes > 0 {
+        if self.options.reserve.bytes() > 0 {
             let (first, last) = ROW_DIVISORS;
             let factor = if self.reserve.has_progressed { 1 } else { 2 };
             self.reserve.row_divisor = (factor * self.reserve.row_divisor).clamp(first, last);
             self.reserve.confined_at = Some(store.generation.length());
         }
         match store.generation.release_reserve() {
-            Ok(false) if is_first && self.options.reserve_bytes != SMALL_RESERVE_BYTES => Ok(None),
+            Ok(false) if is_first && !self.is_small() => Ok(None),
             Ok(_) => store.generation.base(),
             Err(error) if error.kind == FileErrorKind::NoSpace => Ok(None),
             Err(error) => Err(error),
@@ -314,7 +339,7 @@ where
     /// Opens the file [`RESERVE`]; `None` if no reserve is configured or the file is not available.
     /// A file from an earlier run is reused, because the first job may already find the disk full.
     fn reserve_file(&mut self) -> Outcome<Option<&D::File>> {
-        if self.reserve.file.is_none() && self.options.reserve_bytes > 0 {
+        if self.reserve.file.is_none() && self.options.reserve.bytes() > 0 {
             self.reserve.file = match self.directory.open(RESERVE) {
                 // A disk without space for the file's name has no space for a reserve either.
                 Err(error) if error.kind == FileErrorKind::NoSpace => None,

@@ -20,7 +20,7 @@ fn open(directory: &MemDirectory) -> Result<Opened<MemDirectory>, OpenError> {
         cache_bytes: CACHE_BYTES,
         step_rows: 1,
         job_steps: 1,
-        reserve_bytes: 0,
+        reserve: storage::ReserveSize::NONE,
         resumes_copy: false,
     };
     let generation = |log: &Recovered| Ok::<_, String>((!log.slots.is_empty()).then_some(1));

@@ -22,7 +22,7 @@ fn open(directory: &MemDirectory, log_id: u64) -> Result<Opened<MemDirectory>, O
         cache_bytes: 1024 * 1024,
         step_rows: 100,
         job_steps: 10,
-        reserve_bytes: 0,
+        reserve: storage::ReserveSize::NONE,
         resumes_copy: false,
     };
     let generation = |log: &Recovered| {

@@ -15,7 +15,7 @@ const OPTIONS: StoreWorkerOptions = StoreWorkerOptions {
     cache_bytes: 1024 * 1024,
     step_rows: 100,
     job_steps: 4,
-    reserve_bytes: 8 * 1024 * 1024,
+    reserve: storage::ReserveSize::Bytes(8 * 1024 * 1024),
     resumes_copy: false,
 };
 
@@ -88,7 +88,7 @@ fn the_reserve_of_the_previous_run_is_freed() {
     install_base(&mut store, run(&mut store_worker, job));
     drop(store_worker);
     let reserve = || directory.open("reserve").expect("opens").expect("an open file").len();
-    assert_eq!(reserve(), Ok(OPTIONS.reserve_bytes));
+    assert_eq!(reserve(), Ok(OPTIONS.reserve.bytes()));
 
     directory.set_capacity(Some(directory.used()));
     let opened = StoreWorker::open(directory.clone(), OPTIONS, Some(1)).expect("reopen");
@@ -170,7 +170,7 @@ fn run_until_done(store: &mut Store, store_worker: &mut TestWorker, job: &Job) {
 /// all keys, compacts, and writes again.
 fn fill_and_cure(store: &mut Store, store_worker: &mut TestWorker) {
     for round in 0.. {
-        let room = store.room().unwrap_or(OPTIONS.reserve_bytes);
+        let room = store.room().unwrap_or(OPTIONS.reserve.bytes());
         if room == 0 {
             break;
         }
@@ -210,7 +210,7 @@ fn a_file_that_cannot_double_gets_a_reserve_at_the_start() {
     let directory = FaultyDirectory::new(MemDirectory::new(), Faults::default());
     // A restore opens the log first. A store without any log is refused.
     Log::open(directory.clone(), LogOptions::new(1, 0)).expect("open a new log");
-    let without_reserve = StoreWorkerOptions { reserve_bytes: 0, ..OPTIONS };
+    let without_reserve = StoreWorkerOptions { reserve: storage::ReserveSize::NONE, ..OPTIONS };
     let (mut store_worker, _) =
         StoreWorker::open(directory.clone(), without_reserve, None).expect("open a new directory");
     let mut store = Store::new();

@@ -130,7 +130,7 @@ fn a_large_range_is_the_same_on_two_threads() {
         cache_bytes: 1 << 20,
         step_rows: 1,
         job_steps: 1,
-        reserve_bytes: 0,
+        reserve: storage::ReserveSize::NONE,
         resumes_copy: false,
     };
     let base =

@@ -19,7 +19,7 @@ const OPTIONS: StoreWorkerOptions = StoreWorkerOptions {
     cache_bytes: 1024 * 1024,
     step_rows: 3,
     job_steps: 2,
-    reserve_bytes: 1 << 20,
+    reserve: storage::ReserveSize::Bytes(1 << 20),
     resumes_copy: false,
 };
 

@@ -1,8 +1,8 @@
 //! Truncation of the log, and snapshots for followers that need older entries.
 
 use prost::Message as _;
-use raft::ProgressState;
-use raft::eraftpb::{ConfState, Message};
+use raft::eraftpb::{ConfState, Message, MessageType};
+use raft::{ProgressState, Storage as _};
 
 use super::RaftNode;
 use crate::config::StorageLimits;
@@ -62,6 +62,20 @@ impl RaftNode {
     pub(crate) fn awaits_snapshot(&self, peer: u64) -> bool {
         let progress = self.raw.raft.prs().get(peer);
         self.is_leader() && progress.is_some_and(|p| p.state == ProgressState::Snapshot)
+    }
+
+    /// Whether a follower lacks an entry up to `index` that this leader's base has.
+    pub(crate) fn lacks_flushed(&self, peer: u64, index: u64) -> bool {
+        let base = self.raw.store().snapshot(0, peer).map_or(0, |it| it.get_metadata().index);
+        self.members.contains(&peer) && self.matched(peer) < index.min(base)
+    }
+
+    /// The offer of this leader's base. Unlike one of raft's own, it does not stop the appends.
+    pub(crate) fn snapshot_for(&self, peer: u64) -> Option<Message> {
+        let mut message = Message { from: self.id, to: peer, term: self.term(), ..<_>::default() };
+        message.set_msg_type(MessageType::MsgSnapshot);
+        message.set_snapshot(self.raw.store().snapshot(0, peer).ok()?);
+        Some(message)
     }
 
     /// Checks the offer of a snapshot. Returns raft's message, and the position of the snapshot.

@@ -216,6 +216,8 @@ pub(crate) struct Piece<'a> {
 /// All snapshots that this member sends and receives.
 #[derive(Default)]
 pub(crate) struct Snapshots {
+    /// The compact revision, and the applied index at which it was first seen.
+    compaction: (i64, u64),
     outgoing: LiteMap<u64, Outgoing>,
     incoming: Option<Incoming>,
     /// The number of pieces that this member has sliced.
@@ -238,6 +240,18 @@ impl Snapshots {
             is_awaited: true,
         };
         self.outgoing.insert(message.to, outgoing);
+    }
+
+    pub(crate) fn is_offered(&self, to: u64) -> bool {
+        self.outgoing.contains_key(&to)
+    }
+
+    /// Follows the store's compact revision. Returns an index by which it was reached, or 0.
+    pub(crate) fn note_compaction(&mut self, revision: i64, applied: u64) -> u64 {
+        if revision > self.compaction.0 {
+            self.compaction = (revision, applied);
+        }
+        self.compaction.1
     }
 
     /// The offer for a follower: the id of the snapshot, and raft's message.
