@@ -2,9 +2,10 @@
 
 use std::fs::{self, TryLockError};
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
-use std::sync::LazyLock;
+use std::sync::{LazyLock, mpsc};
+use std::time::Duration;
 
 use rayon_core::{ThreadPool, ThreadPoolBuilder};
 
@@ -18,6 +19,13 @@ const LOCK: &str = "lock";
 
 /// With this much free space, nothing waits for the space of a removed segment of the log.
 const AMPLE_BYTES: u64 = 1024 * 1024 * 1024;
+
+/// A removed segment is freed by so many bytes at a time, with this pause. That outpaces a log.
+const FREED_BYTES: u64 = 1024 * 1024;
+const FREEING_PAUSE: Duration = Duration::from_millis(4);
+
+/// The removed segments that may wait for that. Further ones are freed at once.
+const WAITING_SEGMENTS: usize = 32;
 
 /// The mode of new files. They hold all values, so only their owner may read them.
 pub const FILE_MODE: u32 = 0o600;
@@ -89,15 +97,12 @@ impl Directory for StdDirectory {
 
     fn remove(&self, name: &str) -> Result<(), FileError> {
         let path = self.path.join(name);
-        // The system frees a file when its last handle closes, which takes as long as many syncs.
-        // Writes wait for the log's thread, so another thread closes a segment.
         let defers = name.starts_with(log::KIND)
             && fs4::available_space(&self.path).is_ok_and(|free| free >= AMPLE_BYTES);
-        let handle = defers.then(|| fs::File::open(&path));
+        let handle = defers.then(|| fs::OpenOptions::new().write(true).open(&path));
         let removed = fs::remove_file(&path);
         if let Some(Ok(handle)) = handle {
-            // If no thread can start, the handle closes here.
-            let _ = std::thread::Builder::new().name("remove".into()).spawn(|| drop(handle));
+            free_later(handle, self.path.clone());
         }
         match removed {
             Err(error) if error.kind() != ErrorKind::NotFound => {
@@ -106,6 +111,36 @@ impl Directory for StdDirectory {
             _ => Ok(()),
         }
     }
+}
+
+/// Frees a removed file of a directory in another thread, in steps. The system frees a file when
+/// its last handle closes, and the next sync of the log then waits for that: ext4 commits and
+/// discards the freed blocks with it. A flush removes several segments at once.
+fn free_later(file: fs::File, directory: PathBuf) {
+    static QUEUE: LazyLock<mpsc::SyncSender<(fs::File, PathBuf)>> = LazyLock::new(|| {
+        let (sender, files) = mpsc::sync_channel::<(fs::File, PathBuf)>(WAITING_SEGMENTS);
+        let free_all = || files.into_iter().for_each(|(file, dir)| drop(shrink(&file, &dir)));
+        // Without the thread, sending fails.
+        let _ = std::thread::Builder::new().name("remove".into()).spawn(free_all);
+        sender
+    });
+    // If this fails, the handle closes here.
+    let _ = QUEUE.try_send((file, directory));
+}
+
+fn shrink(file: &fs::File, directory: &Path) -> io::Result<()> {
+    let metadata = file.metadata()?;
+    // A copy of the directory may have a hard link to the file.
+    if metadata.nlink() > 0 {
+        return Ok(());
+    }
+    // A crash must not bring back a part of the file.
+    fs::File::open(directory)?.sync_all()?;
+    for steps in (0..metadata.len().div_ceil(FREED_BYTES)).rev() {
+        std::thread::sleep(FREEING_PAUSE);
+        file.set_len(steps * FREED_BYTES)?;
+    }
+    Ok(())
 }
 
 /// A file of the operating system.

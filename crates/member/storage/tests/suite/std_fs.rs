@@ -86,6 +86,24 @@ fn a_directory_has_one_owner() {
 }
 
 #[test]
+fn a_removed_segment_stays_whole_in_a_copy_that_links_it() {
+    let temporary = Temporary::new("linked");
+    let directory = StdDirectory::open(&temporary.0).expect("open");
+    let [linked, copy, other] = ["log-1", "copy", "log-2"].map(|name| temporary.0.join(name));
+    for path in [&linked, &other] {
+        fs::write(path, b"entries").expect("write");
+    }
+    fs::hard_link(&linked, &copy).expect("link");
+    let removed = fs::File::open(&other).expect("open");
+    ["log-1", "log-2"].into_iter().for_each(|name| directory.remove(name).expect("remove"));
+    // Segments are freed in order. On a nearly full disk they are only closed.
+    for _ in (0..200).take_while(|_| removed.metadata().is_ok_and(|it| it.len() > 0)) {
+        std::thread::sleep(std::time::Duration::from_millis(10));
+    }
+    assert_eq!(fs::read(copy).expect("read"), b"entries");
+}
+
+#[test]
 fn errors_name_the_file() {
     let directory = Temporary::new("errors");
     let missing = directory.0.join("missing/log");
