@@ -43,7 +43,10 @@ impl Class {
         let copy = self.cluster.image(VOTER);
         self.cluster.start(VOTER)?;
         self.run(100);
-        self.put(VOTER)?;
+        // Without a put, the copy repeats the lost entries, and only its boots tell it apart.
+        if self.random.in_1000(500) {
+            self.put(VOTER)?;
+        }
         self.check_caught_up()?;
         self.cluster.crash(VOTER, Crash::Lose);
         self.cluster.set_disk(VOTER, copy);

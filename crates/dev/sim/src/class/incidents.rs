@@ -1,4 +1,4 @@
-//! What happens to a class between its rests. Each incident ends by itself, and no write follows it.
+//! What happens to a class between its rests. Each incident ends by itself, and no put follows.
 
 use api::kv::PutRequest;
 use storage::Crash;

@@ -1,9 +1,9 @@
-//! Random simulations of a class: guests join at once, rest, and suffer what browsers do. The rules:
+//! Random simulations of a class: guests join at once, rest, and suffer incidents. The rules:
 //!
 //! 1. Guests join side by side, and those without a vote do not greet each other.
-//! 2. After any loss or pause, each connected guest reaches the commit index without further writes.
+//! 2. After any loss or pause, each connected guest reaches the commit index with no new write.
 //! 3. At rest, a guest that can get no vote needs neither frames nor ticks, and its relay keeps it.
-//! 4. A member that votes, or may be given a vote, is never quiet, nor is one of an earlier release.
+//! 4. A member that votes, or may be given a vote, is never quiet, nor is one of 0.4.0.
 //! 5. After any number of boots a returning guest catches up, unless the voter was rolled back.
 
 mod absence;

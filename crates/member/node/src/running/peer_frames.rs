@@ -82,7 +82,7 @@ impl Running {
                 self.space.peers.set_deletable(from, keys, local.now());
             }
             PeerBody::FreeSpace { bytes } => {
-                self.space.peers.set_free_bytes(from, bytes, local.now())
+                self.space.peers.set_free_bytes(from, bytes, local.now());
             }
             PeerBody::Ask { id, from: revision, anew, offset } => {
                 self.transfers(local, state).handle_piece_request(from, id, revision, offset, anew);

@@ -114,9 +114,10 @@ impl Disk<'_> {
         let Self { local, state, raft, space, .. } = self;
         let (me, members) = (raft.id(), &state.members);
         let is_up = |id| local.peers.up_since(id).is_some();
+        let is_dispensable = space.peers.suffice_without(me, members, is_up);
         let situation = match () {
             () if !space.disk.is_low() => Situation::Room,
-            () if space.peers.suffice_without(me, members, is_up) => Situation::LeftBehind,
+            () if is_dispensable => Situation::LeftBehind,
             () if space.is_left_behind(me, members) => Situation::Uncertain,
             () => Situation::Stopped,
         };
@@ -124,6 +125,7 @@ impl Disk<'_> {
         let is_current = situation != Situation::Room || state.applied >= raft.commit();
         Facts {
             situation,
+            is_dispensable,
             capacity: Capacity {
                 free_bytes: space.disk.free_bytes,
                 compact_revision: state.store.compact_revision(),
@@ -190,7 +192,7 @@ pub(super) fn propose_alarm(
     let _ = proposals.add_as(me, NO_CALLER, (request.into(), auth, None), is_for_disk, deadline);
 }
 
-/// Keeps the note on the alarm of the member `me` in step with an entry that is about to be applied.
+/// Keeps the note on the alarm of `me` in step with an entry that is about to be applied.
 pub(super) fn follow_alarm(
     local: &mut Local,
     state: &Replicated,

@@ -38,7 +38,7 @@ const SMALL_RESERVE_BYTES: u64 = 4 * 1024 * 1024;
 pub enum ReserveSize {
     /// The store saves disk space: its reserve is small, and it leaves room for a small log.
     Small,
-    /// So many bytes; none for 0.
+    /// A reserve of this size; none for 0.
     Bytes(u64),
 }
 

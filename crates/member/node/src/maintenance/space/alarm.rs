@@ -70,10 +70,12 @@ pub(crate) enum Situation {
     Stopped,
 }
 
-/// All that the next step depends on.
+/// The facts on which the next step depends.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Facts {
     pub(crate) situation: Situation,
+    /// Whether a connected majority has room without this member, whatever its own disk has.
+    pub(crate) is_dispensable: bool,
     pub(crate) capacity: Capacity,
     /// The free bytes that count as a gain.
     pub(crate) gain_bytes: u64,
@@ -165,10 +167,10 @@ impl Alarm {
         })
     }
 
-    fn pause_ms(&self, Facts { capacity, gain_bytes, situation, .. }: Facts) -> u64 {
+    fn pause_ms(&self, Facts { capacity, gain_bytes, is_dispensable, .. }: Facts) -> u64 {
         let pause = |attempt: usize| PAUSES_MS[attempt.min(PAUSES_MS.len() - 1)];
         let (attempts, _) = self.attempts;
-        let Some(least) = self.least.filter(|_| situation == Situation::Room) else {
+        let Some(least) = self.least.filter(|_| !is_dispensable) else {
             return pause(attempts);
         };
         match capacity.free_bytes.zip(least.free_bytes) {
@@ -203,6 +205,7 @@ mod tests {
 
     const FULL: Facts = Facts {
         situation: Situation::Stopped,
+        is_dispensable: false,
         capacity: Capacity { free_bytes: None, compact_revision: 0 },
         gain_bytes: 100,
         is_raised: false,
@@ -223,6 +226,19 @@ mod tests {
             *now += 1000;
         }
         (*now - began) / 1000
+    }
+
+    #[test]
+    fn a_disk_that_gains_nothing_does_not_hold_up_a_majority_with_room() {
+        let full =
+            Facts { capacity: Capacity { free_bytes: Some(10), compact_revision: 0 }, ..FULL };
+        for situation in [Situation::Room, Situation::LeftBehind] {
+            let mut alarm = Alarm::default();
+            while alarm.advance(full, Time::at(0)).is_some() {}
+            let spared = Facts { situation, is_dispensable: true, is_raised: true, ..full };
+            assert_eq!(alarm.advance(spared, Time::at(1000)), None);
+            assert_eq!(alarm.advance(spared, Time::at(3000)), Some(Step::Disarm));
+        }
     }
 
     #[test]

@@ -25,7 +25,7 @@ const FLUSH_TRIES: u64 = 12;
 pub(crate) enum LogSpace {
     #[default]
     Ample,
-    /// So many bytes of the reserve are left.
+    /// The reserve has this many bytes left.
     Low(u64),
 }
 
