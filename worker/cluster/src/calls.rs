@@ -137,8 +137,14 @@ impl Call {
 
 impl Calls {
     pub(crate) fn new(limits: RequestLimits, leaderless: Leaderless) -> Self {
-        let (open, answers, messages, refused) = <_>::default();
-        Self { open, callers: Callers::new(limits), answers, leaderless, messages, refused }
+        Self {
+            open: Default::default(),
+            callers: Callers::new(limits),
+            answers: Default::default(),
+            leaderless,
+            messages: Default::default(),
+            refused: Default::default(),
+        }
     }
 
     pub(crate) fn begin(&mut self, id: u32, call: Call) {

@@ -37,9 +37,16 @@ enum Recovery {
 
 impl<'c, H: Host> Watches<'c, H> {
     pub(crate) fn new(client: &'c Client<'c, H>) -> Self {
-        let (stream, watches, recovery, requires_leader, is_awaited, logins, leaderless) =
-            <_>::default();
-        Self { client, stream, watches, recovery, requires_leader, is_awaited, logins, leaderless }
+        Self {
+            client,
+            stream: Default::default(),
+            watches: Default::default(),
+            recovery: Default::default(),
+            requires_leader: Default::default(),
+            is_awaited: Default::default(),
+            logins: Default::default(),
+            leaderless: Default::default(),
+        }
     }
 
     /// Makes the watches end if no endpoint has a leader, and warn if none answers.

@@ -27,8 +27,14 @@ pub(crate) struct Member {
 
 impl Member {
     pub(crate) fn new(host: Box<dyn Host>) -> Self {
-        let (state, last_call_id, calls, lines, has_ended) = <_>::default();
-        Self { host, state, last_call_id, calls, lines, has_ended }
+        Self {
+            host,
+            state: Default::default(),
+            last_call_id: Default::default(),
+            calls: Default::default(),
+            lines: Default::default(),
+            has_ended: Default::default(),
+        }
     }
 
     /// Calls the local member as root. The call is never routed to the followed cluster.

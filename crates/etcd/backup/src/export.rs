@@ -298,7 +298,10 @@ mod tests {
 
     /// Backs up a member that tells this size. Returns the parts of the file, and the rows read.
     fn export(backup: u64, size: Option<HistorySize>) -> Result<(Vec<Vec<u8>>, usize)> {
-        let (mut export, mut parts, mut read, mut has_ended) = (Export::new(), vec![], 0, false);
+        let mut export = Export::new();
+        let mut parts = vec![];
+        let mut read = 0;
+        let mut has_ended = false;
         while let Some(request) = export.next() {
             assert!(!has_ended, "the member has forgotten the backup");
             let end = request.main.saturating_add(500).min(ROWS);

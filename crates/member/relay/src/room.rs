@@ -355,8 +355,13 @@ impl Room {
         }
         if let Some(member) = self.members.get_mut(&conn) {
             // The relay reads only the role and the leader, so the decoded lists are not kept.
-            let (peers, observers, guests, entries) = <_>::default();
-            let report = MemberReport { peers, observers, guests, entries, ..report };
+            let report = MemberReport {
+                peers: Default::default(),
+                observers: Default::default(),
+                guests: Default::default(),
+                entries: Default::default(),
+                ..report
+            };
             member.report = Some((report, bytes.clone()));
             for console in self.consoles.keys() {
                 out.send_encoded(*console, bytes.clone());

@@ -48,8 +48,16 @@ pub(super) struct Measure {
 
 impl Measure {
     pub(super) fn new(page: PageHandle) -> Self {
-        let (prefix, report, progress, error, scan, number) = <_>::default();
-        let measure = Self { page, prefix, report, progress, error, scan, number };
+        let measure = Self {
+            page,
+            prefix: Default::default(),
+            report: Default::default(),
+            progress: Default::default(),
+            error: Default::default(),
+            scan: Default::default(),
+            number: Default::default(),
+        };
+        let Self { prefix, report, progress, scan, .. } = measure;
         Effect::new(move |before: Option<Subject>| {
             let subject = page.subject.get();
             if before.as_ref() != Some(&subject) {

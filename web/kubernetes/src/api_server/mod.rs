@@ -71,9 +71,16 @@ enum Swap {
 
 impl ApiServer {
     pub(crate) fn new(runtime: Rc<Runtime>) -> Self {
-        let (cache, starts, lists, writers, wants_progress) = <_>::default();
         let state = State::Starting.into();
-        Self { runtime, state, cache, starts, lists, writers, wants_progress }
+        Self {
+            runtime,
+            state,
+            cache: Default::default(),
+            starts: Default::default(),
+            lists: Default::default(),
+            writers: Default::default(),
+            wants_progress: Default::default(),
+        }
     }
 
     pub(crate) fn restart(&self) {

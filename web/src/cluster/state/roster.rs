@@ -82,10 +82,16 @@ impl Roster {
     pub(crate) fn brief_report(self, name: &str) -> Option<MemberReport> {
         let reports = self.reports_of(name).read();
         let report = reports.get(name)?;
-        let (peers, observers, guests) = <_>::default();
-        let (name, role) = (report.name.clone(), report.role.clone());
-        let (leader, entries) = (report.leader.clone(), report.entries.clone());
-        Some(MemberReport { name, role, leader, entries, peers, observers, guests, ..*report })
+        Some(MemberReport {
+            name: report.name.clone(),
+            role: report.role.clone(),
+            leader: report.leader.clone(),
+            entries: report.entries.clone(),
+            peers: Vec::new(),
+            observers: Vec::new(),
+            guests: Vec::new(),
+            ..*report
+        })
     }
 
     fn reports_of(self, name: &str) -> RwSignal<LiteMap<String, MemberReport>> {

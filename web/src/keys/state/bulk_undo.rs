@@ -72,8 +72,13 @@ struct Counts {
 
 impl BulkUndo {
     pub(crate) fn new(connection: Connection) -> Self {
-        let (change, import, progress, is_asked) = <_>::default();
-        let undo = Self { connection, change, import, progress, is_asked };
+        let undo = Self {
+            connection,
+            change: Default::default(),
+            import: Default::default(),
+            progress: Default::default(),
+            is_asked: Default::default(),
+        };
         connection.on_replaced(move || undo.remember(None));
         crate::browser::visit::ask_before_leaving(move || undo.progress.read().is_busy());
         undo

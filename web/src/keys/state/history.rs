@@ -33,8 +33,14 @@ pub(crate) struct History {
 
 impl History {
     pub(crate) fn new(connection: Connection) -> Self {
-        let (newest, versions, end_reason, deletions, reads) = <_>::default();
-        Self { connection, newest, versions, end_reason, deletions, reads }
+        Self {
+            connection,
+            newest: Default::default(),
+            versions: Default::default(),
+            end_reason: Default::default(),
+            deletions: Default::default(),
+            reads: Default::default(),
+        }
     }
 
     pub(crate) fn reset(self, newest: KeyValue) {

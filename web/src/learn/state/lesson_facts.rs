@@ -50,8 +50,15 @@ impl LessonFacts {
         drop(window_event_listener_untyped("restored", move |_| {
             request_counts.update(|counts| counts.count("cluster restores"));
         }));
-        let (keys, of_model, unread_keys, watched, watches, lesson) = <_>::default();
-        Self { keys, request_counts, of_model, unread_keys, watched, watches, lesson }
+        Self {
+            keys: Default::default(),
+            request_counts,
+            of_model: Default::default(),
+            unread_keys: Default::default(),
+            watched: Default::default(),
+            watches: Default::default(),
+            lesson: Default::default(),
+        }
     }
 
     pub(crate) fn count(self, kind: &str) {

@@ -50,9 +50,16 @@ pub(crate) struct Relay {
 
 impl Relay {
     pub(crate) fn new() -> Self {
-        let (link, binding, present, reports, pending_rebind, hub) = <_>::default();
         let secret = StoredValue::new(time::secret());
-        Self { link, binding, present, reports, secret, pending_rebind, hub }
+        Self {
+            link: Default::default(),
+            binding: Default::default(),
+            present: Default::default(),
+            reports: Default::default(),
+            secret,
+            pending_rebind: Default::default(),
+            hub: Default::default(),
+        }
     }
 
     /// Sends a frame, or drops it if there is no link.

@@ -60,8 +60,17 @@ impl Upkeep {
     ) -> Self {
         writer.archive.memory_bytes = writer.archive.memory_bytes.min(READ_BYTES);
         let renew_ms = state.marker.time_ms + STATE_INTERVAL_MS;
-        let (is_verified, checked_ms, changed_bytes, task) = <_>::default();
-        Self { writer, keep, member, state, is_verified, renew_ms, checked_ms, changed_bytes, task }
+        Self {
+            writer,
+            keep,
+            member,
+            state,
+            is_verified: Default::default(),
+            renew_ms,
+            checked_ms: Default::default(),
+            changed_bytes: Default::default(),
+            task: Default::default(),
+        }
     }
 
     /// Continues with a state that this leader has just written.

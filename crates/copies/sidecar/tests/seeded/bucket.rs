@@ -53,18 +53,17 @@ pub(crate) struct Bucket(Arc<Mutex<State>>);
 
 impl Bucket {
     pub(crate) fn new(seed: u64, conditions: Conditions, bug: Option<Bug>) -> Self {
-        let (objects, undamaged, is_flaky, is_away, freezes_writer, removed) = <_>::default();
         let rng = Rng(seed);
         let state = State {
-            objects,
-            undamaged,
+            objects: Default::default(),
+            undamaged: Default::default(),
             rng,
             conditions,
             bug,
-            is_flaky,
-            is_away,
-            freezes_writer,
-            removed,
+            is_flaky: Default::default(),
+            is_away: Default::default(),
+            freezes_writer: Default::default(),
+            removed: Default::default(),
             reads: 0,
         };
         Self(Arc::new(Mutex::new(state)))

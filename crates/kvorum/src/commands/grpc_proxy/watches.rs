@@ -68,16 +68,15 @@ fn of_stream(stream: u64) -> RangeInclusive<ClientWatch> {
 impl Watches {
     pub(super) fn new(members: Members) -> Self {
         let (sender, receiver) = mpsc::channel(ANSWER_BUFFER);
-        let (watches, shared, clients, paused, next_ids, progress, last_number) = <_>::default();
         Self {
             members,
-            watches,
-            shared,
-            clients,
-            paused,
-            next_ids,
-            progress,
-            last_number,
+            watches: Default::default(),
+            shared: Default::default(),
+            clients: Default::default(),
+            paused: Default::default(),
+            next_ids: Default::default(),
+            progress: Default::default(),
+            last_number: Default::default(),
             sender,
             receiver,
         }

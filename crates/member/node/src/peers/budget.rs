@@ -14,8 +14,9 @@ const GUARANTEED_DIVISOR: usize = 64;
 const SHARE_DIVISOR: usize = 8;
 
 impl Local {
-    /// Whether a message of this size may be sent to a member now.
-    pub(crate) fn may_send(&mut self, members: &Members, to: RaftId, bytes: usize) -> bool {
+    /// Returns whether a message of this size may be sent to a member now. If not, asks the member
+    /// what it has received.
+    pub(crate) fn admit_or_probe(&mut self, members: &Members, to: RaftId, bytes: usize) -> bool {
         let Some((budget, own, all)) = self.usage(members, to, bytes, Fragments::sent_bytes) else {
             return true;
         };

@@ -71,7 +71,7 @@ pub(crate) enum Opening {
     AtOnce,
     /// Not yet: both are guests without a vote.
     Deferred,
-    /// Such a handshake has become necessary.
+    /// The deferred handshake has become necessary.
     Late,
 }
 
@@ -717,7 +717,10 @@ impl Peers {
     ) -> Option<()> {
         let peer = self.by_name.get_mut(self.names.get(&to)?).filter(|it| it.raft == Some(to))?;
         let active = peer.active.as_mut().filter(|active| active.accepts_us)?;
-        let (link, key, boot, encoded) = (active.link, active.key, active.boot, body.encode());
+        let link = active.link;
+        let key = active.key;
+        let boot = active.boot;
+        let encoded = body.encode();
         let is_direct = self.links.get(&link).is_some_and(|link| link.kind == LinkKind::Peer);
         let kind = (!is_direct || self.has_ports).then(|| summary::kind_of(body) as u64);
         let is_cut = encoded.len() > fragment_bytes && !(is_direct && self.has_ports);

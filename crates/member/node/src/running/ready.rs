@@ -108,7 +108,7 @@ impl Running {
             let encoded: Vec<Vec<u8>> = group.iter().map(prost::Message::encode_to_vec).collect();
             for bodies in split_into_frames(&encoded) {
                 let (to, bytes) = (RaftId(group[0].to), bodies.iter().map(|it| it.len()).sum());
-                if !local.may_send(&state.members, to, bytes) {
+                if !local.admit_or_probe(&state.members, to, bytes) {
                     // Later appends would be rejected.
                     break;
                 }

@@ -128,7 +128,7 @@ impl Transfers<'_> {
             Ok(piece) => piece,
             Err(damage) => return self.local.halt(damage.0),
         };
-        if !self.local.may_send(&self.state.members, to, piece.rows.len()) {
+        if !self.local.admit_or_probe(&self.state.members, to, piece.rows.len()) {
             return;
         }
         // The last piece carries the leases. If there are many, add a last piece without rows, so
