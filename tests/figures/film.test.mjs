@@ -57,7 +57,12 @@ scene('the film of the page', async (stage) => {
   const own = await browser.opens(() => press('Give the leader its own tab'));
   await film(/leads from another tab/, tab, own);
   await own.close();
-  await (await tab.show()).says('.next-step p', /leads without/);
+  await (await tab.show()).says('.replayed', /has closed/);
+  await press('Step back');
+  await film(/leads without/, tab);
+  while (!/asks for votes/.test(await tab.page.textContent('.replayed'))) await press('Step forward');
+  await film(/leads without/, tab);
+  await press('Skip');
   await press('Get it');
   await film(/leads without/, tab);
   await press(/^Bring member/);

@@ -187,3 +187,29 @@ scene(
   },
   { long: true },
 );
+
+scene(
+  "the cluster's side of a conflict is taken with its lease, and stays there",
+  async (stage) => {
+    const { browser, etcdctl } = await start(stage);
+    await run(etcdctl, 'put app/a 1', 'put app/b 1');
+    const tab = await browser.open('/');
+    await createBranch(tab, 'app/');
+    await tab.count('2 keys');
+    for (const key of ['app/a', 'app/b']) await change(tab, key, 'mine');
+    const [, lease] = (await etcdctl.run('lease', 'grant', '600')).split(' ');
+    await run(etcdctl, `put app/b theirs --lease ${lease}`);
+    await press(tab, 'Send back');
+    await press(tab, 'Take the cluster’s app/b');
+    await tab.says(PANEL, /Changes of 1 key/);
+    await run(etcdctl, 'put other 1');
+    await press(tab, 'Send back');
+    await tab.says(PANEL, /1 key sent back/);
+    assert.equal(await etcdctl.value('app/b'), 'theirs');
+    await change(tab, 'app/b', 'later');
+    await tab.says(PANEL, /Changes of 1 key/);
+    await press(tab, 'Send back');
+    await tab.says(PANEL, /No changes.*1 key sent back/s);
+    assert.match(await etcdctl.run('lease', 'timetolive', lease, '--keys'), /app\/b/);
+  },
+);

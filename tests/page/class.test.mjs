@@ -33,7 +33,11 @@ scene('a class joins under its own names, and leaves without harm', async (stage
   await teacher.says('.card[data-role=follower] header', /José Müllerguest\n李明guest/);
   await teacher.says('.guests button', /^José Müller\n李明$/);
   await teacher.says('[data-invitation]', /^$/);
-  await li.says('.node .host', /^(other browser or script\n?){3}$/);
+  await li.says('.node .host', /^(elsewhere\n?){3}$/);
+  await li.says('.guests .own', /^李明$/);
+  await press(li, 'Put it');
+  await li.says(HINT, /has stored your put/);
+  await li.says('.cells .own .command', /^(put 李明\n?){3}$/);
   const offered = await li.page
     .locator('.sections a:visible, .top > button:visible')
     .allTextContents();

@@ -19,6 +19,8 @@ scene(
     const leader = await tab.leader();
     const legend = (names) =>
       until(names, async () => `${await visible(tab, '.legend [role=button]')}` === names);
+    await legend('');
+    await press(tab, 'More');
     await legend('heartbeat,election timer');
     assert.deepEqual(await visible(tab, '.figures'), []);
     await press(tab, 'Put it');

@@ -77,6 +77,7 @@ scene("a guest's form asks before it replaces a key of the server", async (stage
   tab.page.once('dialog', (dialog) => dialog.accept());
   await press(tab, 'Put it');
   await tab.says(ANSWER, /^Stored/);
+  await press(tab, 'More');
   await press(tab, 'Delete it');
   await tab.says(ANSWER, /^Deleted/);
 });

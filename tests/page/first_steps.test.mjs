@@ -33,6 +33,7 @@ scene('a visitor puts a key, crashes the leader, and finds the key again', async
   );
   assert.match(steps, /asks if it could win[^]*says yes[^]*begins term/);
   assert.match(steps, /The election is over.*$/);
+  await press(tab, 'More');
   await press(tab, 'Delete it');
   await tab.says('.newest li', /^laterby a shell$/);
   await press(tab, `Bring member ${leader} back`);
@@ -140,6 +141,7 @@ scene('a write that fails after a later one is still reported', async (stage) =>
   const tab = await (await stage.browser(await stage.hub())).open('/');
   const leader = await tab.leader();
   const frozen = leader === '3' ? '2' : '3';
+  await press(tab, 'More');
   await tab.page.getByLabel('Whom to ask').selectOption(frozen);
   await tab.page.locator(`[data-node="${frozen}"]`).click();
   await press(tab, 'Freeze');

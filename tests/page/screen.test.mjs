@@ -59,8 +59,8 @@ scene('a replay fits a phone', async (stage) => {
   await tab.leader({ running: 2 });
   await press(tab, 'Replay the election slowly');
   // Before a click, the driver of Firefox may scroll the button to the middle of the screen.
-  await button(tab, 'Step back').press('Enter');
-  await inSight(tab, '.node .body, .legend, .replayed, button:focus', 6);
+  await button(tab, 'Step forward').press('Enter');
+  await inSight(tab, '.node .body, .legend, .replay-caption, button:focus', 6);
 });
 
 scene('the address follows the lesson, also after Back and a reload', async (stage) => {
@@ -121,7 +121,8 @@ for (const name of ['member', 'majority']) {
     const { page } = tab;
     await ready(tab);
     await page.setViewportSize(LAPTOP);
-    await inSight(tab, '.node .body, .kubernetes .api, .live .condition, .dock .line', 6);
+    await inSight(tab, '.node .body', 0);
+    await inSight(tab, '#lesson-title, .dock .line', 2);
     const overflow = (main) => main.scrollHeight - main.clientHeight;
     assert.equal(await page.locator('.workspace > main').evaluate(overflow), 0);
 

@@ -5,10 +5,10 @@ import assert from 'node:assert/strict';
 import { need } from '../lib/env.mjs';
 import { FileServer } from '../lib/files.mjs';
 import { pageOf } from '../lib/manual.mjs';
-import { scene } from '../lib/scene.mjs';
+import { IN_FIREFOX, scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { PRACTICE, ready } from './lib/learner.mjs';
-import { ANSWER, HINT, KEEP_PRIORITY, inSight, press, replay, shoot } from './lib/page.mjs';
+import { ANSWER, HINT, KEEP_PRIORITY, inSight, press, shoot, stepThrough } from './lib/page.mjs';
 import { openTerminal } from './lib/terminal.mjs';
 
 const LAPTOP = { width: 1366, height: 768 };
@@ -23,19 +23,50 @@ const HOSTS = {
   'static site': async (stage) => stage.ends(await FileServer.start(need('KVORUM_SITE'))),
 };
 
+/** Waits until exactly these buttons of the drawing's panel are filled. */
+const filled = ({ page }, ...names) =>
+  until(`${names} to be filled`, async () => {
+    assert.deepEqual(await page.locator('.live .primary:visible').allInnerTexts(), names);
+    return true;
+  });
+
+/** Shoots a step in both colour schemes. */
+async function shootStep(tab, name) {
+  await shoot(tab, `story-${name}`);
+  if (IN_FIREFOX) return;
+  await tab.page.emulateMedia({ colorScheme: 'dark' });
+  await shoot(tab, `story-${name}-dark`);
+  await tab.page.emulateMedia({ colorScheme: 'light' });
+}
+
+async function watchElection(tab, name, beginning) {
+  await tab.says('.replay-caption', /^Replay \d/);
+  await filled(tab, 'Skip');
+  await tab.page.getByLabel('Step back').click();
+  await inSight(tab, '.replay-caption, .node .body, .replay', 5);
+  await shootStep(tab, `${name}-replay`);
+  const steps = await stepThrough(tab);
+  assert.match(steps[0], beginning);
+  assert.match(steps.join(), /asks for votes.*sends its first entry/);
+}
+
 async function recover(tab, name) {
   await tab.says(HINT, /^Member . leads without member/);
   await press(tab, 'Get it');
   await tab.says(ANSWER, /^“value1”/);
   await inSight(tab, '.next-step p, .node .body, .at-hand :is(button, p)', 8);
-  await shoot(tab, `story-${name}-elected`);
+  await shootStep(tab, `${name}-elected`);
 }
 
 async function finish(tab, name) {
   await press(tab, /^Bring member . back$/);
   await tab.says(HINT, /^All members are back/);
   await inSight(tab, '.next-step .actions > *, .node .body', 6);
-  await shoot(tab, `story-${name}-end`);
+  await filled(tab, 'Next: peers');
+  await shootStep(tab, `${name}-end`);
+  // The tests of the package run README's program.
+  const readme = (await pageOf('../README.md')).replace(/ +\/\/ .*/g, '');
+  assert.ok(readme.includes(await tab.page.locator('.next-step pre').textContent()));
 }
 
 for (const [name, start] of Object.entries(HOSTS)) {
@@ -43,17 +74,28 @@ for (const [name, start] of Object.entries(HOSTS)) {
     const browser = await stage.browser(await start(stage), [KEEP_PRIORITY, ...SPARE_FIREFOX]);
     const first = await browser.open('/');
     await first.page.setViewportSize(LAPTOP);
+    await first.leader();
+    await filled(first, 'Put it');
+    await shootStep(first, 'laptop-first');
     await press(first, 'Put it');
+    await first.says('.cells .own .command', /^(put key1\n?){3}$/);
+    await filled(first, 'Give the leader its own tab');
+    await shootStep(first, 'laptop-put');
     const own = await browser.opens(() => press(first, 'Give the leader its own tab'));
     await own.says(HINT, /^Member . leads from this tab/);
     await own.says('title', /^Member . · leader/);
-    await first.says('.node[data-role=leader] .host', /^in another tab$/);
+    await own.says('.first-screen > header h2', /^This tab is for member .\. You may close it\.$/);
+    await first.says('.frame', /^this tab\nanother tab$/);
     await own.page.setViewportSize(LAPTOP);
     await own.says('.newest li', /^key1value1$/);
-    await shoot(own, 'story-own-tab');
+    await shootStep(own, 'laptop-own-tab');
     await own.close();
-    await recover(await first.show(), 'laptop');
-    assert.match((await replay(first)).join(), /asks for votes/);
+    await watchElection(
+      await first.show(),
+      'laptop',
+      /The tab of the leader, member ., has closed/,
+    );
+    await recover(first, 'laptop');
     await finish(first, 'laptop');
     await press(first, 'Invite somebody');
     await first.page.getByText(name === 'hub' ? 'Make a link' : 'need a relay').waitFor();
@@ -70,7 +112,10 @@ scene(
     await devTools.send('Emulation.setTouchEmulationEnabled', { enabled: true });
     await tab.page.setViewportSize(PHONE);
     await tab.page.goto(hub.url);
+    await tab.leader();
+    await shootStep(tab, 'phone-first');
     for (const name of ['Put it', 'Crash the leader']) await press(tab, name);
+    await watchElection(tab, 'phone', /The leader, member ., has stopped/);
     await recover(tab, 'phone');
     await finish(tab, 'phone');
 

@@ -130,11 +130,10 @@ scene(
 );
 
 scene('a lost member is replaced, and cannot be restarted', async (stage) => {
-  const { learner, tab, run, expect } = await openTask(stage, 'member');
+  const { tab, run, expect } = await openTask(stage, 'member');
   const down = async () => Object.entries(await tab.cards()).find(([, c]) => c.role === 'stopped');
   const [lost] = await down();
-  await learner.member(lost);
-  assert.equal(await tab.page.getByRole('button', { name: 'Restart', exact: true }).count(), 0);
+  assert.doesNotMatch((await tab.card(lost)).actions.join(), /start/i);
 
   await press(tab, 'Start again');
   await ready(tab);
@@ -278,8 +277,20 @@ scene('an API server that points to the wrong etcd is repaired in its manifest',
   await run(`vi ${API_SERVER}`);
   const editor = page.locator('kvorum-manifest textarea');
   const manifest = await until('the manifest', () => editor.inputValue());
+  const type = async (text) => {
+    await editor.pressSequentially(text);
+    await editor.press(text.startsWith(':') ? 'Enter' : 'Escape');
+  };
+  for (const keys of ['/data-dir', 'ix']) await type(keys);
+  assert.equal((await editor.inputValue()).length, manifest.length + 1);
+  await type(':q');
+  await tab.says('kvorum-manifest [role=status]', /^No write since last change/);
+  await type(':q!');
+  await run(`vi ${API_SERVER}`);
+  await until('the manifest as it was', async () => (await editor.inputValue()) === manifest);
   await editor.fill(manifest.replace(/servers=.*/, 'servers=https://localhost:2379'));
-  await press(tab, 'Save the manifest');
+  await type(':wq');
+  await editor.waitFor({ state: 'detached' });
   await expect('✓✓✓');
 
   await press(tab, 'Start again');

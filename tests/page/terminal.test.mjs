@@ -31,7 +31,7 @@ scene('the terminal is etcdctl', async (stage) => {
   // One key opens it, and one begins to type.
   await tab.show();
   await keyboard.press('`');
-  await says(/Try: put/);
+  await says(/type: help/);
   await keyboard.type('put greeting hello');
   await keyboard.press('Enter');
   await says(/\$ put greeting hello\nOK\n/);

@@ -3,6 +3,7 @@
 // page answers with `restored` once its cluster runs on that, and in any case with `restore-ended`.
 
 import { loadModule } from '../scripts/wasm.js';
+import { addViKeys } from './vi-keys.js';
 
 const PATH = '/etc/kubernetes/manifests/etcd.yaml';
 const API_SERVER = '/etc/kubernetes/manifests/kube-apiserver.yaml';
@@ -63,13 +64,24 @@ class Manifest extends HTMLElement {
       role: 'alert',
     });
     const { path } = this.dataset;
-    label.append(`${path ?? PATH}: edit it as plain text, and press the button`, text);
+    const terminal = /** @type {HTMLElement | null} */ (this.closest('kvorum-terminal'));
+    // The editor of a terminal ends like vi, and gives the prompt back.
+    const quit = () => {
+      terminal?.focus();
+      if (terminal) this.remove();
+    };
+    const advice = terminal ? '' : ': edit it as plain text, and press the button';
+    label.append(`${path ?? PATH}${advice}`, text);
     save.append('Save the manifest');
     this.append(label, save, status);
     try {
       const { manifest, noteStarted, saveApiServer, saveManifest } = await loadModule('terminal');
       text.value = manifest(path);
       text.scrollTop = text.scrollHeight;
+      if (terminal) {
+        label.after(addViKeys(text, { save: () => save.click(), quit }));
+        save.scrollIntoView({ block: 'nearest' });
+      }
       if (this.hasAttribute('autofocus')) text.focus();
       save.addEventListener('click', async () => {
         await restoring;
@@ -78,10 +90,7 @@ class Manifest extends HTMLElement {
         try {
           if (path !== API_SERVER) restoring = restore(saveManifest(text.value), noteStarted);
           else if (saveApiServer(text.value)) restartApiServer();
-          // The editor of a terminal ends like vi, and gives the prompt back.
-          const terminal = /** @type {HTMLElement | null} */ (this.closest('kvorum-terminal'));
-          terminal?.focus();
-          if (terminal) this.remove();
+          quit();
         } catch (error) {
           status.textContent = /** @type {Error} */ (error).message;
         }

@@ -12,7 +12,7 @@ const module = loadModule('terminal');
 const href = new URL('terminal.css', import.meta.url);
 document.head.append(Object.assign(document.createElement('link'), { rel: 'stylesheet', href }));
 
-const WELCOME = 'etcdctl, for this cluster. Try: put greeting hello, or: help\n'
+const WELCOME = 'etcdctl, for this cluster. To list the commands, type: help\n'
   + 'Tab completes, ↑ brings back, Ctrl-C ends a command.\n';
 /** Characters that are kept of what was said. */
 const LOG_CHARS = 1_000_000;

@@ -227,7 +227,7 @@ self.onmessage = ({ data }) => {
       host.thaw();
       break;
     case 'watch':
-      stage().watch(data.on);
+      stage().watch(data.on, data.holdsHeartbeats);
       break;
     case 'trouble':
       stage().trouble(data.faults);

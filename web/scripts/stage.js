@@ -4,27 +4,27 @@
 //   module ──frame──► Stage.out ──► link          Stage ──{type: 'seen', messages}──► page
 //   module ◄──frame── Stage.in ◄─── link
 
-// What was seen is told in bundles, and of many that say the same at once only the first.
-const TELL_EVERY_MS = 50;
+import { Recording } from './recording.js';
+
 // A slow link takes this long, and a lossy one loses this part.
 const SLOW_MS = 400;
 const LOSS = 0.3;
 
 export class Stage {
   #glance; // of the module: what a frame says
-  #tell;
+  #recording;
   #watched = false;
   #faults = new Map(); // by the other end, as frames name it
-  #seen = new Map();
 
   constructor(glance, tell) {
     this.#glance = glance;
-    this.#tell = tell;
+    this.#recording = new Recording(tell);
   }
 
   // Whether anybody wants to know of messages.
-  watch(watched) {
+  watch(watched, holdsHeartbeats = false) {
     this.#watched = watched;
+    this.#recording.holdsHeartbeats = holdsHeartbeats;
   }
 
   // Links that are not as they should be: `[[names of the other end], 'Slow' | 'Lossy' | 'Cut']`.
@@ -49,7 +49,7 @@ export class Stage {
     if (!this.#watched && this.#faults.size === 0) return go();
     const glance = this.#glance(frame);
     if (!glance) return go();
-    if (this.#watched) this.#see(glance);
+    if (this.#watched) this.#recording.add(glance);
     switch (this.#faults.get(glance.split(' ')[other])) {
       case 'Cut':
         return undefined;
@@ -61,18 +61,5 @@ export class Stage {
       default:
         return go();
     }
-  }
-
-  #see(glance) {
-    if (this.#seen.size === 0) setTimeout(() => this.#tellSeen(), TELL_EVERY_MS);
-    // A pre-vote looks like the vote that follows it at once, and a replay needs both.
-    const key = / Vote\w*$/.test(glance) ? `${glance} ${this.#seen.size}` : glance;
-    if (!this.#seen.has(key)) this.#seen.set(key, performance.timeOrigin + performance.now());
-  }
-
-  #tellSeen() {
-    const messages = [...this.#seen].map(([glance, at]) => [...glance.split(' ', 3), at]);
-    this.#seen.clear();
-    this.#tell({ type: 'seen', messages });
   }
 }

@@ -62,9 +62,14 @@ export async function surviveCrash(tab, within) {
   await tab.says(ANSWER, /^“value1”/, within);
 }
 
-/** Steps through a replay of the last election. Returns each step's caption and legend. */
+/** Replays the last election. Returns each step's caption and legend. */
 export async function replay(tab) {
   await press(tab, 'Replay the election slowly');
+  return stepThrough(tab);
+}
+
+/** Steps through the replay that is playing, and fails at a step with two leaders. */
+export function stepThrough(tab) {
   return tab.page.evaluate(async () => {
     const caption = () => document.querySelector('.replayed')?.textContent;
     const step = (way) => {
@@ -75,6 +80,8 @@ export async function replay(tab) {
     while (!caption().startsWith('1/'));
     const steps = [];
     for (; caption(); await step('forward')) {
+      const leaders = document.querySelectorAll('.node[data-role=leader]');
+      if (leaders.length > 1) throw new Error(`two leaders at: ${caption()}`);
       const signs = document.querySelectorAll('.legend li:not([hidden]) [data-kind]');
       steps.push(
         `${caption()} ${[...signs].map((sign) => sign.dataset.kind).filter((kind) => kind !== 'timer')}`,

@@ -325,6 +325,7 @@ impl World {
             |name: &&String| view.vote != 0 && self.cluster.raft_id(name) == Some(view.vote);
         let vote = self.names.iter().find(voted_for).cloned();
         let member = Member {
+            tab: None,
             name: name.into(),
             role,
             process_state: lifecycle,

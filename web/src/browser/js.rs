@@ -1,7 +1,7 @@
 //! Plain JavaScript objects.
 
-use js_sys::{Object, Reflect};
-use wasm_bindgen::JsValue;
+use js_sys::{Function, Object, Reflect};
+use wasm_bindgen::{JsCast, JsValue};
 
 pub(crate) fn object(properties: &[(&str, JsValue)]) -> JsValue {
     let object = Object::new();
@@ -20,6 +20,11 @@ pub(crate) fn assign(object: &JsValue, properties: &[(&str, JsValue)]) {
 /// The value of a property; `undefined` if it does not exist.
 pub(crate) fn get(object: &JsValue, name: &str) -> JsValue {
     Reflect::get(object, &name.into()).unwrap_or(JsValue::UNDEFINED)
+}
+
+/// Calls a method that returns nothing, and does not throw.
+pub(crate) fn call(object: &JsValue, method: &str, argument: &JsValue) {
+    let _ = get(object, method).unchecked_into::<Function>().call1(object, argument);
 }
 
 pub(crate) fn get_string(object: &JsValue, name: &str) -> Option<String> {

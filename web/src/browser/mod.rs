@@ -16,6 +16,7 @@ pub(crate) mod port;
 pub(crate) mod reader;
 pub(crate) mod script;
 pub(crate) mod shared;
+pub(crate) mod sight;
 pub(crate) mod socket;
 pub(crate) mod storage;
 pub(crate) mod task;

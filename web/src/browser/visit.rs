@@ -38,6 +38,11 @@ pub(crate) fn set_parameter(name: &str, value: Option<&str>) {
     replace(&(base_url() + &address::with_parameter(&query(), name, value) + &hash()));
 }
 
+/// Replaces the fragment of the page's URL, without an event or an entry in the history.
+pub(crate) fn set_hash(hash: &str) {
+    replace(&(base_url() + &query() + hash));
+}
+
 /// The query of the page's URL, with its `?`.
 pub(crate) fn query() -> String {
     window().location().search().unwrap_or_default()
@@ -88,7 +93,9 @@ fn matches(media: &str) -> bool {
 
 /// Parses the page's URL. Invitation keys are in its fragment, which browsers do not send.
 pub(crate) fn address() -> Result<Address, String> {
-    let query = query() + &hash();
+    // A key may have any name, also one that looks like parameters once it is decoded.
+    let hash = Some(hash()).filter(|hash| !hash.starts_with("#key="));
+    let query = query() + &hash.unwrap_or_default();
     Address::parse(&js_sys::decode_uri_component(&query).map_or(query, String::from))
 }
 

@@ -37,6 +37,16 @@ pub(crate) struct Start {
     pub(crate) in_memory: bool,
 }
 
+/// The messages that a Worker reports.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Reported {
+    #[default]
+    Nothing,
+    /// All but heartbeats, of which only the last ones before another message are reported.
+    Events,
+    All,
+}
+
 pub(crate) enum ToWorker {
     Start(Start),
     Client {
@@ -52,8 +62,8 @@ pub(crate) enum ToWorker {
     /// Crashes an in-memory member without notifying its peers. The member can be resumed.
     Crash,
     Resume,
-    /// Whether to report the messages that the member sends and receives.
-    Watch(bool),
+    /// Which of the messages that the member sends and receives it reports.
+    Watch(Reported),
     /// Sets the faults to inject into the member's connections, by peer. A peer is listed under
     /// each of its addresses: its name and `#<raft id>`.
     SetFaults(Vec<(Vec<String>, FaultKind)>),
@@ -202,7 +212,11 @@ fn encode(message: &ToWorker) -> JsValue {
         ToWorker::Pause => js::object(&[("type", "pause".into())]),
         ToWorker::Crash => js::object(&[("type", "crash".into())]),
         ToWorker::Resume => js::object(&[("type", "resume".into())]),
-        ToWorker::Watch(on) => js::object(&[("type", "watch".into()), ("on", (*on).into())]),
+        ToWorker::Watch(reported) => js::object(&[
+            ("type", "watch".into()),
+            ("on", (*reported != Reported::Nothing).into()),
+            ("holdsHeartbeats", (*reported == Reported::Events).into()),
+        ]),
         ToWorker::SetFaults(faults) => {
             // Converting strings and unit variants cannot fail.
             let faults = serde_wasm_bindgen::to_value(faults).unwrap_or_default();

@@ -8,6 +8,7 @@
 pub mod rules {
     pub mod card;
     pub mod flight;
+    pub mod frames;
     pub mod hint;
     pub mod live;
     pub mod name;
@@ -23,8 +24,10 @@ pub mod rules {
 #[cfg(target_arch = "wasm32")]
 pub(crate) mod state {
     pub(crate) mod experiments;
+    pub(crate) mod kept_link;
     pub(crate) mod membership;
     pub(crate) mod places;
+    pub(crate) mod player;
     pub(crate) mod roster;
 }
 
@@ -32,6 +35,7 @@ pub(crate) mod state {
 pub(crate) mod view {
     pub(crate) mod card;
     pub(crate) mod diagram;
+    pub(crate) mod frames;
     pub(crate) mod guest;
     pub(crate) mod hint;
     pub(crate) mod invite;
@@ -39,6 +43,7 @@ pub(crate) mod view {
     pub(crate) mod legend;
     pub(crate) mod live;
     pub(crate) mod members;
+    pub(crate) mod replay;
     pub(crate) mod request;
     pub(crate) mod strips;
 }

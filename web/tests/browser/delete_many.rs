@@ -78,3 +78,10 @@ async fn an_undo_skips_the_keys_that_were_put_since() {
     screen.says(STATUS, "1 key restored. 1 key skipped").await;
     assert_eq!(["x/1", "x/2"].map(|key| screen.stored(key).unwrap()), ["newer", "two"]);
 }
+
+#[test]
+async fn a_preview_says_that_it_ignores_the_search() {
+    let screen = previewing("x/").await;
+    screen.fill("#search", "1").await;
+    screen.says("[data-field=beyond-search]", "ignores the search for “1”").await;
+}

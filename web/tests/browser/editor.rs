@@ -273,3 +273,25 @@ async fn a_restore_empties_the_editor_of_all_but_an_edit() {
     screen.until("the facts to go", || (!screen.has(".facts")).then_some(())).await;
     assert_eq!(screen.value("#value"), "mine");
 }
+
+#[test]
+async fn a_ttl_must_be_a_number_of_seconds() {
+    let screen = editing("old").await;
+    screen.fill("#ttl", "1 hour").await;
+    screen.press("Put").await;
+    screen.says("#put-error", "whole number of seconds").await;
+    assert!(screen.has_focus("#ttl"));
+}
+
+#[test]
+async fn a_restored_version_gets_no_ttl_that_was_left_in_the_field() {
+    let screen = editing("old").await;
+    screen.fill("#ttl", "3").await;
+    assert!(screen.guards_leaving());
+    screen.agrees.set(true);
+    screen.press("History").await;
+    screen.click(".versions button", "r2").await;
+    screen.press("Restore this version").await;
+    screen.until_stored("a", Some("first")).await;
+    assert_eq!(screen.member().get("a").map(|kv| kv.lease), Some(0));
+}

@@ -24,14 +24,18 @@ pub struct Record {
     /// The history of applying the branch's changes to the cluster, as pairs of (branch revision,
     /// resulting cluster revision).
     pub sent: Vec<(i64, i64)>,
+    /// The writes by which the branch has taken a key from the cluster, as pairs of (branch
+    /// revision, the key's `mod_revision` in the cluster).
+    pub taken: Vec<(i64, i64)>,
 }
 
 impl Record {
     /// Encodes the record as a line, for the browser's local storage.
     pub fn line(&self) -> String {
-        let Self { name, cluster, revision, folder, sent } = self;
+        let Self { name, cluster, revision, folder, sent, taken } = self;
         let line = format!("{name} {cluster} {revision} {}", link::escaped(folder.as_bytes()));
-        sent.iter().fold(line, |line, pair| format!("{line} {} {}", pair.0, pair.1)) + "\n"
+        let line = sent.iter().fold(line, |line, pair| format!("{line} {} {}", pair.0, pair.1));
+        taken.iter().fold(line, |line, pair| format!("{line} t{} {}", pair.0, pair.1)) + "\n"
     }
 
     /// Parses a [`line`](Self::line).
@@ -42,10 +46,13 @@ impl Record {
             cluster: fields.next()?.parse().ok()?,
             revision: fields.next()?.parse().ok()?,
             folder: link::unescaped_text(fields.next()?)?,
-            sent: Vec::new(),
+            ..Self::default()
         };
         while let Some(in_branch) = fields.next() {
-            record.sent.push((in_branch.parse().ok()?, fields.next()?.parse().ok()?));
+            let pairs =
+                if in_branch.starts_with('t') { &mut record.taken } else { &mut record.sent };
+            let in_branch = in_branch.trim_start_matches('t');
+            pairs.push((in_branch.parse().ok()?, fields.next()?.parse().ok()?));
         }
         Some(record)
     }
@@ -98,7 +105,8 @@ mod tests {
     #[test]
     fn a_record_keeps_its_format() {
         let (name, folder, sent) = ("b".into(), "a b\n/é".into(), vec![(8, 20), (9, 31)]);
-        let record = Record { name, cluster: u64::MAX, revision: 7, folder, sent };
+        let record =
+            Record { name, cluster: u64::MAX, revision: 7, folder, sent, taken: Vec::new() };
         let line = "b 18446744073709551615 7 a%20b%0A/%C3%A9 8 20 9 31";
         assert_eq!(record.line(), format!("{line}\n"));
         assert_eq!(Record::read(line), Some(record));

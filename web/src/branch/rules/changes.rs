@@ -9,6 +9,7 @@ use api::watch::Event;
 use api::{Bytes, Message as _, limits};
 use litemap::LiteMap;
 
+use crate::branch::rules::branch::Record;
 use crate::shared::rules::text;
 
 /// A key that was written in the branch.
@@ -23,7 +24,8 @@ pub struct Change {
 }
 
 impl Change {
-    fn differs(&self) -> bool {
+    /// Whether the branch has another value or lease than the cluster.
+    pub fn differs(&self) -> bool {
         let content = |pair: &KeyValue| (pair.value.clone(), pair.lease);
         self.base.as_ref().map(content) != self.current.as_ref().map(content)
     }
@@ -63,18 +65,24 @@ pub struct Changes {
 }
 
 impl Changes {
-    /// Adds watch events, which must have `prev_kv` and cover whole revisions. `sent` lists the
-    /// (branch revision, cluster revision) pairs at which changes were applied to the cluster.
-    pub fn add(&mut self, events: &[Event], sent: &[(i64, i64)]) {
+    /// Adds watch events, which must have `prev_kv` and cover whole revisions.
+    pub fn add(&mut self, events: &[Event], record: &Record) {
         for events in events.chunk_by(|a, b| a.kv.mod_revision == b.kv.mod_revision) {
             for Event { kv, prev_kv, .. } in events {
-                let base = self.keys.get(&kv.key).map_or(prev_kv, |known| &known.base).clone();
                 let current = (kv.version > 0).then(|| kv.clone());
+                let base = match record.taken.iter().find(|taken| taken.0 == kv.mod_revision) {
+                    Some(&(_, mod_revision)) => {
+                        current.clone().map(|it| KeyValue { mod_revision, ..it })
+                    }
+                    None => self.keys.get(&kv.key).map_or(prev_kv, |known| &known.base).clone(),
+                };
                 self.keys.insert(kv.key.clone(), Change { key: kv.key.clone(), base, current });
                 self.revision = kv.mod_revision;
             }
             // The changes up to here were applied to the cluster, so they become the new base.
-            if let Some(&(_, mod_revision)) = sent.iter().find(|sent| sent.0 == self.revision) {
+            if let Some(&(_, mod_revision)) =
+                record.sent.iter().find(|sent| sent.0 == self.revision)
+            {
                 for (_, change) in self.keys.iter_mut().filter(|(_, change)| change.differs()) {
                     change.base =
                         change.current.clone().map(|current| KeyValue { mod_revision, ..current });
@@ -160,7 +168,7 @@ mod tests {
 
     fn guards(events: &[Event], sent: &[(i64, i64)]) -> Vec<TargetUnion> {
         let mut changes = Changes::default();
-        changes.add(events, sent);
+        changes.add(events, &Record { sent: sent.to_vec(), ..Record::default() });
         changes.txn().compare.iter().map(Compare::operand).collect()
     }
 
@@ -181,11 +189,26 @@ mod tests {
     }
 
     #[test]
+    fn a_key_taken_from_the_cluster_keeps_its_revision_there_after_others_are_sent() {
+        let events = [
+            event(pair("a", "mine", 11), Some(pair("a", "old", 4))),
+            event(pair("b", "mine", 12), None),
+            event(pair("a", "theirs", 13), Some(pair("a", "mine", 11))),
+            event(pair("a", "later", 14), Some(pair("a", "theirs", 13))),
+        ];
+        let record = Record { sent: vec![(13, 90)], taken: vec![(13, 50)], ..Record::default() };
+        let mut changes = Changes::default();
+        changes.add(&events, &Record::read(record.line().trim_end()).unwrap());
+        let guards = Vec::from_iter(changes.txn().compare.iter().map(Compare::operand));
+        assert_eq!(guards, [TargetUnion::ModRevision(50)]);
+    }
+
+    #[test]
     fn more_than_a_transaction_holds_is_announced() {
         let excess = |count: usize, bytes: usize| {
             let new = |n: usize| event(pair(&n.to_string(), &"x".repeat(bytes), 2), None);
             let mut changes = Changes::default();
-            changes.add(&(0..count).map(new).collect::<Vec<_>>(), &[]);
+            changes.add(&(0..count).map(new).collect::<Vec<_>>(), &Record::default());
             changes.excess().unwrap_or_default()
         };
         assert_eq!(excess(limits::TXN_OPS, 1), "");

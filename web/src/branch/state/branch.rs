@@ -7,6 +7,7 @@
 
 use api::history::{HistoryPartRequest, HistoryPartResponse};
 use api::kv::KeyValue;
+use api::lease::LeaseGrantRequest;
 use api::session::Response;
 use api::watch::WatchCreateRequest;
 use api::{Bytes, Code, Error, Message as _};
@@ -32,6 +33,8 @@ use crate::shared::state::progress;
 const MEMBER: &str = "branch";
 const STORAGE_KEY: &str = "kvorum-branches";
 const START_POLL_MS: u32 = 50;
+/// The TTL of a lease that comes with a key from the cluster. It must not expire in the branch.
+const TAKEN_LEASE_SECONDS: i64 = 1_000_000_000;
 const MISSING_BRANCH: &str = "This browser no longer has this branch.";
 
 /// The branch of this tab. Copies share the same state.
@@ -156,10 +159,11 @@ impl Branch {
             self.page.connection.unwatch(old);
         }
         self.changes.set(Changes::default());
-        let Record { revision, sent, .. } = self.record.get_untracked();
-        let create = WatchCreateRequest { prev_kv: true, ..Scope::default().watch(revision + 1) };
+        let record = self.record.get_untracked();
+        let create =
+            WatchCreateRequest { prev_kv: true, ..Scope::default().watch(record.revision + 1) };
         self.watch.set_value(self.page.connection.watch(create, move |response| {
-            self.changes.update(|changes| changes.add(&response.events, &sent));
+            self.changes.update(|changes| changes.add(&response.events, &record));
         }));
     }
 
@@ -174,12 +178,31 @@ impl Branch {
 
     /// Ends a conflict: the key keeps its value in the branch, or gets that in the cluster.
     pub(crate) fn resolve(self, change: &Change, theirs: Option<KeyValue>, takes_theirs: bool) {
-        self.changes.update(|changes| changes.rebase(&change.key, theirs.clone()));
-        self.conflicts.update(|conflicts| conflicts.retain(|(key, _)| *key != change.key));
-        self.progress.set(Progress::Idle);
-        if takes_theirs {
-            self.revert(&Change { base: theirs, ..change.clone() });
+        let change = Change { base: theirs, ..change.clone() };
+        let is_absent = change.base.is_none() && change.current.is_none();
+        self.run("", async move {
+            if (takes_theirs || !change.differs()) && !is_absent {
+                self.take(&change).await.map_err(|error| format!("Not taken: {error}"))?;
+            }
+            self.changes.update(|changes| changes.rebase(&change.key, change.base));
+            self.conflicts.update(|conflicts| conflicts.retain(|(key, _)| *key != change.key));
+            Ok(String::new())
+        });
+    }
+
+    /// Writes the cluster's version of a key into the branch, and records that it is no change.
+    async fn take(self, change: &Change) -> Result<(), Error> {
+        let connection = self.page.connection;
+        let (lease, in_cluster) =
+            change.base.as_ref().map_or((0, 0), |it| (it.lease, it.mod_revision));
+        if lease != 0 {
+            // The branch may have this lease already. Any other failure shows in the put.
+            connection.request(&LeaseGrantRequest::new(lease, TAKEN_LEASE_SECONDS).into()).await;
         }
+        let written = connection.request(&change.revert().into()).await.result?.header().revision;
+        self.record.update(|record| record.taken.push((written, in_cluster)));
+        self.save_record();
+        Ok(())
     }
 
     /// Writes the changes to the copied cluster, in one transaction.

@@ -9,8 +9,8 @@ use crate::cluster::rules::scene::{Kind, Message};
 /// The duration of the animation of a message, in milliseconds.
 pub const FLIGHT_MS: f64 = 550.0;
 /// The shortest interval between two drawn heartbeats on the same path. More would hide other
-/// messages.
-const HEARTBEAT_INTERVAL_MS: f64 = 1100.0;
+/// messages, and keep an idle page drawing.
+const HEARTBEAT_INTERVAL_MS: f64 = 2800.0;
 /// The maximum number of messages that are drawn at the same time.
 const IN_FLIGHT_MAX: usize = 60;
 /// A flood is more than this many messages, heartbeats aside, within the window. It lasts for one
@@ -85,6 +85,11 @@ impl Flights {
     /// Whether there are too many messages to animate.
     pub fn is_flooded(&self, now: f64) -> bool {
         now < self.flooded_until
+    }
+
+    /// Whether only heartbeats are in flight, as in an idle cluster.
+    pub fn is_idle(&self) -> bool {
+        self.in_flight.iter().all(|(.., message)| is_heartbeat(message.kind))
     }
 
     fn count(&mut self, now: f64) {

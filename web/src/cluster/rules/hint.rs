@@ -9,6 +9,10 @@ use crate::cluster::rules::scene::{Condition, FaultKind, Member, ProcessState, R
 pub enum Action {
     /// There is no button, because the members are busy.
     Wait,
+    /// There is no button, because the form has one for a put.
+    Put,
+    /// There is no button, because the visitor has to close a tab.
+    CloseTab,
     /// Opens a tab for this member, which leads.
     OwnTab(String),
     /// Crashes this member, which leads.
@@ -32,31 +36,35 @@ pub struct Visit {
     pub has_tabs: bool,
     /// Whether the visitor has seen a member fail.
     pub has_seen_failure: bool,
+    /// Whether the visitor's last request is a put that the cluster has confirmed.
+    pub has_put: bool,
 }
 
 /// The member that leads the newest term.
 pub fn leader(scene: &Scene) -> Option<&Member> {
-    scene.members.iter().filter(|m| runs(m) && m.role == Role::Leader).max_by_key(|m| m.term)
+    scene.members.iter().filter(|m| m.runs() && m.role == Role::Leader).max_by_key(|m| m.term)
 }
 
-fn runs(member: &Member) -> bool {
-    matches!(member.process_state, ProcessState::Up | ProcessState::Reachable)
+/// Whether the voters other than `name` are a running majority.
+pub fn goes_on_without(scene: &Scene, name: &str) -> bool {
+    let voters = || scene.members.iter().filter(|member| member.votes());
+    2 * voters().filter(|member| member.runs() && member.name != name).count() > voters().count()
 }
 
-/// The hint and its action.
+/// The hint, in one sentence, and its action.
 pub fn hint(scene: &Scene, visit: &Visit) -> (String, Option<Action>) {
     let voters = || scene.members.iter().filter(|member| member.votes());
     let label = |member: &Member| name::label(&member.name, &[]);
     let is_own = |member: &&Member| visit.own.contains(&member.name);
     let is_in_other_tab = |member: &&Member| visit.in_other_tabs.contains(&member.name);
     let is_starting = |member: &Member| member.process_state == ProcessState::Starting;
-    let absent = || voters().filter(|member| !runs(member) && !is_starting(member));
+    let absent = || voters().filter(|member| !member.runs() && !is_starting(member));
     let stopped = Vec::from_iter(absent().filter(is_own).map(|member| member.name.clone()));
     let repair = (!stopped.is_empty()).then_some(Action::BringBack(stopped));
     let repair = repair.or((!scene.faults.is_empty()).then_some(Action::Mend));
     let is_cut = |a: &Member, b: &Member| scene.fault(&a.name, &b.name) == Some(FaultKind::Cut);
-    let reached = |from: &Member| voters().filter(|to| runs(to) && !is_cut(from, to)).count();
-    let has_majority = |member: &Member| runs(member) && 2 * reached(member) > voters().count();
+    let reached = |from: &Member| voters().filter(|to| to.runs() && !is_cut(from, to)).count();
+    let has_majority = |member: &Member| member.runs() && 2 * reached(member) > voters().count();
     if voters().any(is_starting) && !matches!(scene.condition(), Condition::Unavailable(_)) {
         return ("Members are starting…".into(), Some(Action::Wait));
     } else if !voters().any(has_majority) {
@@ -70,32 +78,45 @@ pub fn hint(scene: &Scene, visit: &Visit) -> (String, Option<Action>) {
         (voters().filter(is_own).count(), voters().filter(is_in_other_tab).count());
     let has_begun = leader.revision > 1 && voters().count() >= 3;
     if let Some(absent) = absent().next() {
-        (format!("{leads} without member {}. Try a get: no key is lost.", label(absent)), repair)
+        (
+            format!("{leads} without member {}, and a get still finds your keys.", label(absent)),
+            repair,
+        )
     } else if let Some(alone) = voters().filter(is_own).find(|member| !has_majority(member)) {
         let advice = match alone.revision < leader.revision {
-            true => "has missed a write. Ask it for the key, with both kinds of read",
-            false => "is cut off. Put a new value, which it will miss",
+            true => "has missed a write, so ask it for the key with both kinds of read",
+            false => "is cut off, so it will miss the next value that you put",
         };
         (format!("Member {} {advice}.", label(alone)), repair)
     } else if repair.is_some() {
-        (format!("{leads}, in spite of a bad link. Try a put."), repair)
+        (format!("{leads} in spite of a bad link, so try a put."), repair)
     } else if has_begun && visit.has_seen_failure {
-        ("All members are back, and no key was lost.".into(), Some(Action::End))
+        (
+            "All members are back, and five lines run one in your own program:".into(),
+            Some(Action::End),
+        )
     } else if has_begun && here == 1 && in_tabs >= 2 {
         match is_own(&leader) {
-            true => (format!("{leads} from this tab. Close the tab, and the others elect."), None),
-            false => ("This tab runs a follower. If you close it, the others go on.".into(), None),
+            true => {
+                let text = format!("{leads} from this tab: close it, and watch the others elect.");
+                (text, Some(Action::CloseTab))
+            }
+            false => (format!("{leads}, and this tab’s member copies its log."), None),
         }
     } else if has_begun && in_tabs == 1 && is_in_other_tab(&leader) {
-        (format!("{leads} from another tab. Close that tab, and the others elect."), None)
+        let text = format!("{leads} from another tab: close that tab, and the others elect.");
+        (text, Some(Action::CloseTab))
+    } else if visit.has_put && !is_own(&leader) {
+        let text = "A majority has stored your put, and each member gets a copy.";
+        (text.into(), Some(Action::Put))
     } else if !has_begun || !is_own(&leader) {
-        ("Put a key, and watch it travel to the members.".into(), None)
+        ("Put a key, and watch it travel to the members.".into(), Some(Action::Put))
     } else if visit.has_tabs && here == voters().count() {
         let action = Action::OwnTab(leader.name.clone());
-        ("A majority has stored each write. Members can run in any tab.".into(), Some(action))
+        ("A majority has stored each write, and members can run in any tab.".into(), Some(action))
     } else {
         let action = Action::Crash(leader.name.clone());
-        ("A majority has stored each write. Now crash the leader.".into(), Some(action))
+        ("A majority has stored each write, so the leader may crash.".into(), Some(action))
     }
 }
 
@@ -111,15 +132,19 @@ mod tests {
         let mut visit = Visit { own: own.to_vec(), ..Visit::default() };
         assert_eq!(hint(&scene, &visit).1, Some(Action::Wait));
         scene.members[0].role = Role::Leader;
-        assert_eq!(hint(&scene, &visit).1, None);
+        assert_eq!(hint(&scene, &visit).1, Some(Action::Put));
         scene.members[0].revision = 2;
         assert_eq!(hint(&scene, &visit).1, Some(Action::Crash("1".into())));
-        assert_eq!(hint(&scene, &Visit::default()).1, None, "a guest controls no voter");
+        let guest = Visit { has_put: true, ..Visit::default() };
+        assert_eq!(hint(&scene, &guest).1, Some(Action::Put), "a guest controls no voter");
+        assert!(hint(&scene, &guest).0.contains("your put"));
+        assert!(goes_on_without(&scene, "1"));
         visit.has_tabs = true;
         assert_eq!(hint(&scene, &visit).1, Some(Action::OwnTab("1".into())));
         visit.has_seen_failure = true;
         assert_eq!(hint(&scene, &visit).1, Some(Action::End));
         scene.members[1].process_state = ProcessState::Frozen;
         assert_eq!(hint(&scene, &visit).1, Some(Action::BringBack(vec!["2".into()])));
+        assert!(!goes_on_without(&scene, "1"));
     }
 }

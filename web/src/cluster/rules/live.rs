@@ -4,7 +4,7 @@ use api::kv::KeyValue;
 use api::report::MemberReport;
 
 use crate::cluster::rules::card::{Card, Location, State};
-use crate::cluster::rules::scene::{FaultKind, Log, Member, ProcessState, Role, Scene};
+use crate::cluster::rules::scene::{FaultKind, Log, Member, ProcessState, Role, Scene, Tab};
 use crate::learn::rules::lesson::Facts;
 
 /// Builds a member of the diagram from its card and its newest report. A stopped member has no
@@ -21,6 +21,14 @@ pub fn member(
         State::Candidate => Role::Candidate,
         _ => Role::Follower,
     };
+    let tab = match (card.location, before.and_then(|before| before.tab)) {
+        (Location::Here, _) => Some(Tab::This),
+        (Location::OtherTab, _) => Some(Tab::Other),
+        (Location::Nowhere, Some(Tab::Other | Tab::Closed)) => Some(Tab::Closed),
+        // The lock of a closed tab may end before the relay drops the member's report.
+        (Location::OtherBrowser, Some(Tab::Other)) => Some(Tab::Other),
+        _ => None,
+    };
     let is_server = matches!(card.location, Location::OtherServer | Location::SomeServer);
     if report.is_none() && (card.state.runs() || is_server) {
         let process_state =
@@ -30,6 +38,7 @@ pub fn member(
             name: name.into(),
             role,
             process_state,
+            tab,
             ..before.cloned().unwrap_or_default()
         };
     }
@@ -45,6 +54,7 @@ pub fn member(
             },
             role: Role::Follower,
             log,
+            tab,
             ..was
         };
     };
@@ -61,6 +71,7 @@ pub fn member(
             applied: report.applied,
             entries: report.entries.clone(),
         },
+        tab,
     }
 }
 

@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 
 use crate::cluster::rules::flight::RecordedMessage;
 use crate::cluster::rules::name;
-use crate::cluster::rules::scene::{Kind, Member, Message, Role};
+use crate::cluster::rules::scene::{Kind, Member, Message, Role, Tab};
 
 /// The length of the recording, in milliseconds.
 const RETENTION_MS: f64 = 15_000.0;
@@ -26,6 +26,15 @@ enum Event {
     Sent(RecordedMessage),
 }
 
+/// A change of the members that matters to a replay.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum News {
+    /// A member has become the leader.
+    Elected,
+    /// A member has stopped. The page may learn that of a leader only after its successor's win.
+    Stopped,
+}
+
 /// The events of the last seconds.
 #[derive(Clone, Debug, Default)]
 pub struct Recorder {
@@ -34,20 +43,24 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    /// Records the current members. Returns true if one of them has become the leader.
-    pub fn record_members(&mut self, now: f64, members: &[Member]) -> bool {
-        let mut elected = false;
+    /// Records the current members.
+    pub fn record_members(&mut self, now: f64, members: &[Member]) -> Option<News> {
+        let mut news = None;
         for new in members {
             let old = self.members.iter().find(|old| old.name == new.name);
             if let Some(old) = old.filter(|old| *old != new) {
-                elected |= new.role == Role::Leader && old.role != Role::Leader;
+                if new.role == Role::Leader && old.role != Role::Leader {
+                    news = Some(News::Elected);
+                } else if !new.runs() && (old.runs() || old.tab != new.tab) {
+                    news = news.or(Some(News::Stopped));
+                }
                 let change = Event::Changed(Box::new((old.clone(), new.clone())));
                 self.events.push_back((now, change));
             }
         }
         self.members = members.to_vec();
         self.trim(now);
-        elected
+        news
     }
 
     /// Records a message.
@@ -63,9 +76,9 @@ impl Recorder {
         }
     }
 
-    /// The last election, from the first request for a vote to the first entry of the new leader.
-    /// `None` if no votes were recorded.
-    pub fn election(&self) -> Option<Vec<Step>> {
+    /// The last election, from the loss of the old leader to the first entry of the new one.
+    /// `None` if no votes were recorded, or if the winner no longer leads.
+    pub fn election(&self) -> Option<Election> {
         // Events are recorded nearly in their order, so each is inserted near the end.
         let mut events: Vec<(f64, Event)> = Vec::new();
         for event in &self.events {
@@ -78,6 +91,8 @@ impl Recorder {
             _ => None,
         });
         let (winner, previous_win) = (wins.next()?.1, wins.next().map_or(0.0, |(at, _)| at));
+        let present = |name: &str| self.members.iter().find(|member| member.name == name);
+        present(&winner.name).filter(|member| member.runs() && member.role == Role::Leader)?;
         let sent = Vec::from_iter(events.iter().filter_map(|(_, event)| match event {
             Event::Sent(message) => Some(message),
             Event::Changed(_) => None,
@@ -93,13 +108,47 @@ impl Recorder {
                 *member = change.0.clone();
             }
         }
-        let mut steps =
-            narrate(members, &sent[..first], &broadcasts(&sent[first..], winner), winner);
+        let is_other_leader = |m: &&Member| m.role == Role::Leader && m.name != winner.name;
+        let deposed = events.iter().rev().find_map(|(_, event)| match event {
+            Event::Changed(change) if is_other_leader(&&change.0) => Some(&change.0.name),
+            _ => None,
+        });
+        let former = members.iter().find(is_other_leader).map(|member| &member.name).or(deposed);
+        let former_leader = former.and_then(|name| present(name)).cloned();
+        let mut steps = Vec::new();
+        // A leader that has sent nothing during the election was gone before the page knew it.
+        if let Some(lost) = former_leader.as_ref().filter(|former| !former.runs())
+            && sent[first..].iter().all(|message| message.from != lost.name)
+            && let Some(member) = members.iter_mut().find(|member| member.name == lost.name)
+        {
+            *member = lost.clone();
+            let caption = loss(lost);
+            steps.push(Step { caption, members: members.clone(), messages: Vec::new() });
+        }
+        let events = broadcasts(&sent[first..], winner);
+        steps.extend(narrate(members, &sent[..first], &events, winner, &self.members));
         let caption =
             format!("The election is over, and member {} takes writes.", label(&winner.name));
         steps.push(Step { caption, members: self.members.clone(), messages: Vec::new() });
-        Some(steps)
+        Some(Election { steps, former_leader })
     }
+}
+
+fn loss(leader: &Member) -> String {
+    let name = label(&leader.name);
+    match leader.tab {
+        Some(Tab::Closed) => format!("The tab of the leader, member {name}, has closed."),
+        _ => format!("The leader, member {name}, has stopped."),
+    }
+}
+
+/// An election that can be replayed.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Election {
+    /// Its events, in their order.
+    pub steps: Vec<Step>,
+    /// The member that led before, as it is after the election.
+    pub former_leader: Option<Member>,
 }
 
 /// One event of a replay.
@@ -140,12 +189,14 @@ fn broadcasts<'a>(sent: &[&'a RecordedMessage], winner: &Member) -> Vec<Vec<&'a 
     events
 }
 
-/// Makes a step of each event. `earlier` has the messages before the election.
+/// Makes a step of each event. `earlier` has the messages before the election, and `after`
+/// the members when it is over.
 fn narrate(
     mut members: Vec<Member>,
     earlier: &[&RecordedMessage],
     events: &[Vec<&RecordedMessage>],
     winner: &Member,
+    after: &[Member],
 ) -> Vec<Step> {
     let decisive = events.iter().rposition(|e| e[0].kind == Kind::Vote && e[0].from == winner.name);
     let (mut steps, mut ids, term) = (Vec::new(), (0..u64::MAX).rev(), winner.term);
@@ -187,6 +238,15 @@ fn narrate(
         {
             (sender.role, sender.term) = (Role::Follower, term);
         }
+        if *kind == Kind::Append {
+            // Only a leader that has not heard of the new term goes on leading beside the winner.
+            for member in members.iter_mut().filter(|member| member.role == Role::Leader) {
+                let has_yielded = |it: &&Member| it.name == member.name && it.role != Role::Leader;
+                if let Some(later) = after.iter().find(has_yielded) {
+                    *member = Member { log: member.log.clone(), ..later.clone() };
+                }
+            }
+        }
         let message = |(sent, id): (&&RecordedMessage, u64)| Message {
             id,
             from: from.clone(),
@@ -211,6 +271,7 @@ fn label(member: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::rules::scene::ProcessState;
 
     fn member(name: &str, role: Role, term: u64) -> Member {
         Member { name: name.into(), role, term, ..Member::default() }
@@ -224,7 +285,7 @@ mod tests {
     fn an_election_is_replayed_step_by_step() {
         let mut recorder = Recorder::default();
         let before = [member("1", Role::Follower, 3), member("2", Role::Follower, 3)];
-        assert!(!recorder.record_members(0.0, &before));
+        assert_eq!(recorder.record_members(0.0, &before), None);
         recorder.record_message(&sent("1", "3", Kind::HeartbeatAnswer, 3800.0));
         for at in [5000.0, 5000.5] {
             recorder.record_message(&sent("1", "2", Kind::Vote, at));
@@ -235,8 +296,8 @@ mod tests {
             recorder.record_message(&sent("1", "2", Kind::Append, at));
         }
         let after = [member("1", Role::Leader, 4), member("2", Role::Follower, 3)];
-        assert!(recorder.record_members(5001.0, &after));
-        let steps = recorder.election().unwrap();
+        assert_eq!(recorder.record_members(5001.0, &after), Some(News::Elected));
+        let steps = recorder.election().unwrap().steps;
         let told = steps.iter().map(|s| (&*s.caption, s.messages.len(), s.members[1].term));
         assert_eq!(
             Vec::from_iter(told)[..5],
@@ -253,6 +314,69 @@ mod tests {
             ]
         );
         assert_eq!(steps[5].members, after);
+    }
+
+    /// Member 1 leads until 5000, and member 2 wins at 5002. The page learns at `noticed` that
+    /// member 1 has become `former`, and at `reported` of the win.
+    fn recorded(size: usize, former: &Member, noticed: f64, reported: f64) -> Recorder {
+        let names = Vec::from_iter((1..=size).map(|number| number.to_string()));
+        let mut members = Vec::from_iter(names.iter().map(|name| member(name, Role::Follower, 3)));
+        members[0] = Member { tab: Some(Tab::Other), ..member("1", Role::Leader, 3) };
+        let mut recorder = Recorder::default();
+        recorder.record_members(0.0, &members);
+        for at in [5001.0, 5001.5] {
+            for to in names.iter().filter(|name| *name != "2") {
+                recorder.record_message(&sent("2", to, Kind::Vote, at));
+            }
+            for from in &names[2..] {
+                recorder.record_message(&sent(from, "2", Kind::VoteGranted, at + 0.2));
+            }
+        }
+        recorder.record_message(&sent("2", "3", Kind::Append, 5002.0));
+        let mut changes =
+            [(noticed, 0, former.clone()), (reported, 1, member("2", Role::Leader, 4))];
+        changes.sort_by(|a, b| a.0.total_cmp(&b.0));
+        for (at, index, changed) in changes {
+            members[index] = changed;
+            assert!(recorder.record_members(at, &members).is_some() || members[index].runs());
+        }
+        members[1].log.last += 1;
+        recorder.record_members(6000.0, &members);
+        recorder
+    }
+
+    #[test]
+    fn a_replay_shows_only_what_happened_whenever_the_page_learns_of_it() {
+        let stepped_down = member("1", Role::Follower, 4);
+        let crashed = Member { process_state: ProcessState::Down, ..stepped_down.clone() };
+        let closed = Member { tab: Some(Tab::Closed), ..crashed.clone() };
+        let delays = || (0..12).map(|power| 0.25 * f64::from(1 << power));
+        let times = delays().flat_map(|a| delays().map(move |b| (5000.0 + a, 5002.0 + b)));
+        for (noticed, reported) in times {
+            for size in [3, 4, 5] {
+                for (former, beginning) in [
+                    (&stepped_down, "Member 2 has no leader"),
+                    (&crashed, "The leader, member 1, has stopped."),
+                    (&closed, "The tab of the leader, member 1, has closed."),
+                ] {
+                    let election = recorded(size, former, noticed, reported).election().unwrap();
+                    assert_eq!(election.former_leader.as_ref(), Some(former));
+                    assert!(election.steps[0].caption.starts_with(beginning), "{election:?}");
+                    for step in election.steps {
+                        let leaders = step.members.iter().filter(|it| it.role == Role::Leader);
+                        assert!(leaders.count() <= 1, "{noticed} {reported}: {step:?}");
+                        assert_eq!(step.members[0].runs(), former.runs(), "{step:?}");
+                        assert!(step.messages.iter().all(|message| message.from != "1"));
+                    }
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_leader_that_is_cut_off_goes_on_leading_its_old_term() {
+        let election = recorded(3, &member("1", Role::Leader, 3), 5000.0, 5003.0).election();
+        assert!(election.unwrap().steps.iter().all(|step| step.members[0].role == Role::Leader));
     }
 
     #[test]

@@ -32,13 +32,31 @@ pub struct Member {
     pub revision: i64,
     /// The member's log.
     pub log: Log,
+    /// The tab of this browser that hosts the member.
+    pub tab: Option<Tab>,
 }
 
 impl Member {
+    /// Whether the member runs, and is not frozen.
+    pub fn runs(&self) -> bool {
+        matches!(self.process_state, ProcessState::Up | ProcessState::Reachable)
+    }
+
     /// Whether the member has a vote.
     pub fn votes(&self) -> bool {
         !matches!(self.role, Role::Learner | Role::Guest)
     }
+}
+
+/// A tab of the visitor's browser.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Tab {
+    /// The tab of this page.
+    This,
+    /// Any other tab.
+    Other,
+    /// Another tab, which has been closed.
+    Closed,
 }
 
 /// The role of a member.

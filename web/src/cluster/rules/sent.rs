@@ -4,6 +4,7 @@ use api::session::{Request, Response};
 use api::{Code, Error};
 
 use crate::cluster::rules::name;
+use crate::cluster::rules::scene::Scene;
 
 /// The longest part of a key that is drawn.
 const KEY_CHARS: usize = 14;
@@ -21,6 +22,29 @@ pub struct Sent {
     pub member: Option<String>,
     /// The [`outcome`], once there is one.
     pub outcome: Option<Result<String, &'static str>>,
+}
+
+impl Sent {
+    /// Whether the request is a put.
+    pub fn is_put(&self) -> bool {
+        self.command.starts_with("put ")
+    }
+
+    /// The index of this request's entry, if the log has one after the index `after`. `guests` has
+    /// the members of the sender's page.
+    pub fn find_entry(&self, scene: &Scene, after: u64, guests: &[String]) -> Option<u64> {
+        let entries = scene.members.iter().flat_map(|member| &member.log.entries);
+        let own = entries.filter(|entry| {
+            let (sender, command) = split_sender(&entry.command);
+            let is_from_here = sender.is_none_or(|name| guests.iter().any(|guest| guest == name));
+            // Both commands may have shortened the key.
+            let start = self.command.split('…').next().unwrap_or_default();
+            let is_same =
+                command == self.command || start != self.command && command.starts_with(start);
+            entry.index > after && is_from_here && is_same && !scene.is_superseded(entry)
+        });
+        own.map(|entry| entry.index).min()
+    }
 }
 
 /// What a request asks for; `None` if it is not drawn.
@@ -61,6 +85,7 @@ mod tests {
     use api::maintenance::StatusRequest;
 
     use super::*;
+    use crate::cluster::rules::scene::{Entry, Log, Member};
 
     #[test]
     fn a_request_is_named_by_its_key_and_never_by_its_value() {
@@ -70,6 +95,27 @@ mod tests {
         assert_eq!(put("colour").unwrap(), "put colour");
         assert_eq!(put("/registry/pods/default/a").unwrap(), "put /registry…lt/a");
         assert_eq!(command(&StatusRequest {}.into()), None);
+    }
+
+    #[test]
+    fn a_put_finds_its_own_entry() {
+        let commands = ["put a", "Bo-0002: put a", "put ab", "Ada-0001: put a"];
+        let entry =
+            |(index, command): (u64, &str)| Entry { index, term: 1, command: command.into() };
+        let log =
+            Log { last: 4, entries: (1..).zip(commands).map(entry).collect(), ..Log::default() };
+        let scene =
+            Scene { members: vec![Member { log, ..Member::default() }], ..Scene::default() };
+        let sent = Sent {
+            number: 0,
+            sender: "you".into(),
+            command: "put a".into(),
+            member: None,
+            outcome: None,
+        };
+        assert_eq!(sent.find_entry(&scene, 0, &[]), Some(1));
+        assert_eq!(sent.find_entry(&scene, 1, &[]), None);
+        assert_eq!(sent.find_entry(&scene, 1, &["Ada-0001".into()]), Some(4));
     }
 
     #[test]

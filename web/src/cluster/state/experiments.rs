@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use api::report::MessageKind;
 use leptos::prelude::*;
 
-use crate::browser::worker::ToWorker;
+use crate::browser::worker::{Reported, ToWorker};
 use crate::cluster::rules::flight::RecordedMessage;
 use crate::cluster::rules::scene::{Fault, FaultKind};
 use crate::cluster::rules::timers::Timers;
@@ -24,23 +24,35 @@ pub(crate) struct Experiments {
     pub(crate) frozen: RwSignal<BTreeSet<String>>,
     pub(crate) faults: RwSignal<Vec<Fault>>,
     pub(crate) timers: StoredValue<Timers>,
-    /// Receives the messages of this page's members. Without a listener, Workers report none.
+    reported: StoredValue<Reported>,
+    /// Receives the messages of this page's members.
     listener: StoredValue<Option<OnMessage>, LocalStorage>,
 }
 
 impl Experiments {
     pub(crate) fn new(hosting: Hosting, roster: Roster) -> Self {
-        let (frozen, faults, timers, listener) = <_>::default();
-        Self { hosting, roster, frozen, faults, timers, listener }
+        Self {
+            hosting,
+            roster,
+            frozen: RwSignal::default(),
+            faults: RwSignal::default(),
+            timers: StoredValue::default(),
+            reported: StoredValue::default(),
+            listener: StoredValue::default(),
+        }
     }
 
-    /// Sets or removes the listener for messages that this page's members send or receive.
-    pub(crate) fn watch_messages(self, on_message: Option<OnMessage>) {
-        let on = on_message.is_some();
-        self.listener.set_value(on_message);
+    /// Sets the listener for messages that this page's members send or receive.
+    pub(crate) fn on_message(self, listener: OnMessage) {
+        self.listener.set_value(Some(listener));
+    }
+
+    /// Chooses the messages that the listener gets.
+    pub(crate) fn watch_messages(self, reported: Reported) {
+        self.reported.set_value(reported);
         self.timers.set_value(Timers::default());
         for name in self.hosting.hosted() {
-            self.hosting.send_to_worker(&name, &ToWorker::Watch(on));
+            self.hosting.send_to_worker(&name, &ToWorker::Watch(reported));
         }
     }
 
@@ -98,8 +110,8 @@ impl Experiments {
     pub(crate) fn apply_to(self, name: &str) {
         self.frozen.update(|frozen| frozen.retain(|other| other != name));
         self.timers.update_value(|timers| timers.forget(name));
-        if self.listener.with_value(Option::is_some) {
-            self.hosting.send_to_worker(name, &ToWorker::Watch(true));
+        if self.reported.get_value() != Reported::Nothing {
+            self.hosting.send_to_worker(name, &ToWorker::Watch(self.reported.get_value()));
         }
         if self.faults.with_untracked(|faults| !faults.is_empty()) {
             self.send_faults(name);

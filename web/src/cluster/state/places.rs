@@ -37,7 +37,7 @@ pub(crate) fn places(page: Page, connection: Connection) -> Places {
             (Location::Here | Location::OtherTab, _) => card.location.text(),
             _ if !card.state.runs() => "",
             _ if edge.read().iter().any(|edge| *edge == name || edge == "*") => "at the edge",
-            (Location::OtherBrowser | Location::OtherServer, Some(0)) => "other browser or script",
+            (Location::OtherBrowser | Location::OtherServer, Some(0)) => "elsewhere",
             (Location::OtherBrowser, Some(_)) => "on a server",
             (location, _) => location.text(),
         };

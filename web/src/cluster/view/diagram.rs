@@ -7,9 +7,12 @@ use leptos::prelude::*;
 use web_sys::KeyboardEvent;
 
 use crate::cluster::rules::name;
-use crate::cluster::rules::scene::{self, Condition, FaultKind, Member, ProcessState, Role, Scene};
+use crate::cluster::rules::scene::{
+    self, Condition, FaultKind, Member, ProcessState, Role, Scene, Tab,
+};
 use crate::cluster::rules::sent::{self, Sent};
 use crate::cluster::state::places::Places;
+use crate::cluster::view::frames::Frames;
 use crate::cluster::view::legend::{Legend, mark};
 use crate::cluster::view::request::Request;
 use crate::cluster::view::strips::Strips;
@@ -17,11 +20,13 @@ use crate::reactive::{For, Show, memo};
 
 /// The size of the drawing, in its own units.
 const SIZE: (f64, f64) = (480.0, 270.0);
-const CENTRE: (f64, f64) = (240.0, 165.0);
+pub(super) const CENTRE: (f64, f64) = (240.0, 165.0);
 const RADIUS: (f64, f64) = (170.0, 96.0);
 const MEMBER_RADIUS: f64 = 27.0;
 /// The sideways offset of messages from their link, which separates the two directions.
 const LANE_OFFSET: f64 = 8.0;
+/// The space above the drawing, for the title of a frame.
+const TOP_SPACE: f64 = 10.0;
 /// The space below the lowest member, for its caption.
 const LABEL_SPACE: f64 = 44.0;
 /// With more members than this, captions have only names, and only the leader's links are drawn, to
@@ -62,6 +67,9 @@ pub fn Diagram(
     /// The visitor's last request.
     #[prop(optional)]
     sent: Option<Signal<Option<Sent>>>,
+    /// The index of the visitor's last put in the log.
+    #[prop(optional)]
+    own_entry: Option<Memo<Option<u64>>>,
 ) -> impl IntoView {
     // Memoize the scene without its messages, so that only the messages are redrawn in every frame.
     let whole = memo(move || {
@@ -115,10 +123,11 @@ pub fn Diagram(
     view! {
         <figure class="diagram" data-condition=move || condition.read().0>
             <svg
-                viewBox=move || format!("0 0 {} {}", SIZE.0, height())
+                viewBox=move || format!("0 -{TOP_SPACE} {} {}", SIZE.0, height() + TOP_SPACE)
                 role="group"
                 aria-label="Members and their links"
             >
+                <Frames scene=static_scene/>
                 <For each=pairs key=Clone::clone let(pair)>
                     <Link pair static_scene picked/>
                 </For>
@@ -133,7 +142,7 @@ pub fn Diagram(
                 </For>
             </svg>
             <Guests scene=whole picked/>
-            <Strips scene=whole picked/>
+            <Strips scene=whole picked own_entry/>
             <figcaption>
                 <p class="condition" role="status">{move || condition.get().1}</p>
                 <Legend scene is_replay has_timers/>
@@ -170,8 +179,13 @@ fn Guests(scene: Memo<Scene>, picked: RwSignal<Option<Part>>) -> impl IntoView {
             }
         };
         let pressed = move || (picked.get() == Some(part.get_value())).to_string();
+        let is_own = move || {
+            let is_here = |it: &Member| it.name == *own.read_value() && it.tab == Some(Tab::This);
+            scene.read().members.iter().any(is_here)
+        };
         view! {
             <button type="button" data-node=name data-role=state title=label aria-pressed=pressed
+                class:own=is_own
                 on:click=move |_| pick(picked, &part.read_value())>{label}</button>
         }
     };

@@ -6,12 +6,13 @@ use leptos::prelude::*;
 use crate::browser::{time, visit};
 use crate::cluster::rules::card::{Location, State};
 use crate::cluster::rules::hint::{self, Action, Visit};
+use crate::cluster::state::player::Loss;
 use crate::cluster::view::invite::InviteButton;
 use crate::cluster::view::live::Live;
 use crate::page::state::ports::Ports;
 use crate::page::view::context::{connection, page};
 use crate::page::{Link, Page};
-use crate::reactive::memo;
+use crate::reactive::{effect, memo};
 use crate::shared::rules::text;
 
 /// How often the page looks whether a member has arrived in its own tab.
@@ -19,52 +20,99 @@ const POLL_MS: u32 = 200;
 /// How often the lead is offered to that member. A cluster with users may refuse each time.
 const TRANSFERS_MAX: u32 = 20;
 
+/// The program with which the story ends. README has it too, where a test runs it.
+const PROGRAM: &str = "import { open } from 'kvorum';
+const etcd = await open();
+await etcd.put('color', 'red');
+console.log((await etcd.get('color')).kvs[0].value);
+await etcd.close();";
+
+/// The visitor's step in the story of the first minute. Copies share the same state.
+#[derive(Clone, Copy)]
+pub(crate) struct Story {
+    live: Live,
+    hint: Memo<(String, Option<Action>)>,
+    has_seen_failure: RwSignal<bool>,
+    /// The member that is moving to its own tab.
+    moving: RwSignal<Option<String>>,
+}
+
+impl Story {
+    pub(crate) fn new(live: Live) -> Self {
+        let page = page();
+        let has_seen_failure = RwSignal::new(false);
+        let moving = RwSignal::new(None::<String>);
+        let is_locking = move || page.hosting.pending_locks.get() > 0;
+        let has_leader = memo(move || hint::leader(&live.static_scene.read()).is_some());
+        let hint = memo(move || {
+            let visit = visit(page, has_seen_failure.get());
+            let is_elsewhere = |name: String| visit.in_other_tabs.contains(&name);
+            let wait = |why: &str| (why.into(), Some(Action::Wait));
+            if is_locking() && page.address().member.is_some_and(is_elsewhere) {
+                wait("Waiting for the other tab to hand the member over…")
+            } else if !has_leader.get() && (is_locking() || page.relay.link.get() == Link::Opening)
+            {
+                wait("Connecting…")
+            } else if moving.get().is_some_and(is_elsewhere) {
+                wait("The leader is moving to its own tab…")
+            } else {
+                hint::hint(&live.static_scene.read(), &visit)
+            }
+        });
+        effect(move || {
+            let lacks_member = matches!(hint.read().1, Some(Action::BringBack(_)));
+            let is_failure = lacks_member && !is_locking() && moving.read().is_none();
+            if is_failure && has_leader.get() && !has_seen_failure.get_untracked() {
+                has_seen_failure.set(true);
+            }
+        });
+        Self { live, hint, has_seen_failure, moving }
+    }
+
+    /// Whether the next step is the form's.
+    pub(crate) fn suggests_put(self) -> bool {
+        let is_waiting_to_begin = self.hint.read().1 == Some(Action::Wait)
+            && self.live.static_scene.read().members.iter().all(|member| member.revision <= 1);
+        (is_waiting_to_begin || self.hint.read().1 == Some(Action::Put))
+            && !self.live.player.is_playing()
+    }
+}
+
 #[component]
-pub(crate) fn NextStep(live: Live) -> impl IntoView {
+pub(crate) fn NextStep(story: Story) -> impl IntoView {
     let (page, connection) = (page(), connection());
-    let (has_seen_failure, moving) = (StoredValue::new(false), RwSignal::new(String::new()));
-    let hint = memo(move || {
-        let (scene, visit) = (live.static_scene.read(), visit(page, has_seen_failure.get_value()));
-        let (has_leader, is_locking) =
-            (hint::leader(&scene).is_some(), page.hosting.pending_locks.get() > 0);
-        let wait = |why: &str| (why.into(), Some(Action::Wait));
-        if is_locking && page.address().member.is_some_and(|it| visit.in_other_tabs.contains(&it)) {
-            return wait("Waiting for the other tab to hand the member over…");
-        } else if !has_leader && (is_locking || page.relay.link.get() == Link::Opening) {
-            return wait("Connecting…");
-        } else if visit.in_other_tabs.contains(&moving.read()) {
-            return wait("The leader is moving to its own tab…");
-        }
-        let hint = hint::hint(&scene, &visit);
-        if matches!(hint.1, Some(Action::BringBack(_))) && has_leader && !is_locking {
-            *has_seen_failure.write_value() |= moving.read().is_empty();
-        }
-        hint
-    });
+    let Story { live, hint, has_seen_failure, moving } = story;
+    let is_over = move || hint.read().1 == Some(Action::End);
     let label = move || match hint.get().1? {
-        Action::Wait | Action::End => None,
+        Action::Wait | Action::Put | Action::CloseTab | Action::End => None,
         Action::OwnTab(_) => Some("Give the leader its own tab".into()),
         Action::Crash(_) => Some("Crash the leader".into()),
         Action::BringBack(names) => Some(format!("Bring {} back", text::members(&names))),
         Action::Mend => Some("Mend the links".into()),
     };
     let press = move |_| match hint.get_untracked().1 {
-        None | Some(Action::Wait | Action::End) => {}
+        None | Some(Action::Wait | Action::Put | Action::CloseTab | Action::End) => {}
         Some(Action::OwnTab(name)) => {
-            live.records_unseen.set_value(true);
-            moving.set(name.clone());
+            live.player.election.set(None);
+            live.player.awaited.set(Some(Loss::ClosedTab(name.clone())));
+            moving.set(Some(name.clone()));
             // A browser that blocks the tab says so itself, and the button stays.
             let url = page.address().member_url(&name);
             let _ = window().open_with_url_and_target_and_features(&url, "_blank", "noopener");
             connection.spawn(async move {
                 return_leadership(page, Ports::new(page, connection), &name, has_seen_failure)
                     .await;
-                moving.try_set(String::new());
+                moving.try_set(None);
             });
         }
-        Some(Action::Crash(name)) => page.crash(&name),
+        Some(Action::Crash(name)) => {
+            live.player.election.set(None);
+            live.player.awaited.set(Some(Loss::Crash(name.clone())));
+            page.crash(&name);
+        }
         Some(Action::BringBack(names)) => {
-            has_seen_failure.set_value(true);
+            has_seen_failure.set(true);
+            live.player.awaited.set(None);
             for name in &names {
                 match page.hosting.phase(name) {
                     None => page.run_here(name),
@@ -76,14 +124,17 @@ pub(crate) fn NextStep(live: Live) -> impl IntoView {
         Some(Action::Mend) => page.experiments.heal(),
     };
     view! {
-        <div class="next-step">
+        <div class="next-step" class:ended=is_over>
             <p role="status">{move || hint.get().0}</p>
             <progress aria-label="Waiting" hidden=move || hint.get().1 != Some(Action::Wait)/>
-            <button type="button" hidden=move || label().is_none() on:click=press>{label}</button>
-            <div class="actions" hidden=move || hint.get().1 != Some(Action::End)>
+            <button type="button" class="primary" hidden=move || label().is_none() on:click=press>
+                {label}
+            </button>
+            <pre class="mono" hidden=move || !is_over()>{PROGRAM}</pre>
+            <div class="actions" hidden=move || !is_over()>
+                <a class="button primary" href="docs/peers.html" target="_blank">"Next: peers"</a>
                 <a class="button" href="#/learn">"Take a lesson"</a>
                 <InviteButton name="Invite somebody"/>
-                <a class="button" href="docs/peers.html" target="_blank">"Use it in your app"</a>
             </div>
         </div>
     }
@@ -100,14 +151,16 @@ fn visit(page: Page, has_seen_failure: bool) -> Visit {
         && window().top().ok().flatten() == Some(window())
         && page.relay.link.get() == Link::Up
         && page.roster.in_memory().is_none();
-    Visit { own, in_other_tabs, has_tabs, has_seen_failure }
+    let sent = page.connection.last_sent.get();
+    let has_put = sent.is_some_and(|sent| sent.is_put() && matches!(sent.outcome, Some(Ok(_))));
+    Visit { own, in_other_tabs, has_tabs, has_seen_failure, has_put }
 }
 
 /// Makes a member lead again once it runs in its own tab, because it steps down to move there.
-async fn return_leadership(page: Page, ports: Ports, name: &str, is_over: StoredValue<bool>) {
+async fn return_leadership(page: Page, ports: Ports, name: &str, is_over: RwSignal<bool>) {
     let term = || untrack(|| page.roster.brief_report(name)).map(|report| report.term);
     let (first_term, mut transfers) = (term(), 0);
-    while transfers < TRANSFERS_MAX && is_over.try_get_value() == Some(false) {
+    while transfers < TRANSFERS_MAX && is_over.try_get_untracked() == Some(false) {
         time::sleep(POLL_MS).await;
         let (card, id) = (untrack(|| page.roster.card(name)), page.roster.raft_id_of(name));
         match (card.location, card.state, page.roster.own_leader().zip(id)) {

@@ -5,12 +5,13 @@ use wasm_bindgen_futures::spawn_local;
 
 use crate::browser::script::{self, CONSOLE};
 use crate::browser::{clipboard, js, time, visit};
+use crate::cluster::state::kept_link::KeptLink;
 use crate::cluster::state::membership::{InvitationOptions, Membership, OpenInvitation};
 use crate::page::rules::section::Section;
 use crate::page::rules::source::Source;
 use crate::page::view::context::{connection, page};
 use crate::page::view::sections::{go_to, sections};
-use crate::reactive::{For, Show, effect};
+use crate::reactive::{For, Show, effect, memo};
 use crate::shared::view::confirm::ConfirmButton;
 use crate::shared::view::focus;
 
@@ -21,8 +22,15 @@ const DAY: i64 = 24 * HOUR;
 const POLL_INTERVAL_MS: u32 = 1000;
 
 /// Whether the panel of invitations is open.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 pub(crate) struct IsInviting(RwSignal<bool>);
+
+impl IsInviting {
+    /// The panel is open from the start if this tab has kept a link to the cluster.
+    pub(crate) fn new(cluster: &str) -> Self {
+        Self(RwSignal::new(KeptLink::load(cluster).is_some()))
+    }
+}
 
 #[component]
 pub(crate) fn InviteButton(name: &'static str) -> impl IntoView {
@@ -63,19 +71,36 @@ fn Invitations(is_open: RwSignal<bool>) -> impl IntoView {
     let (uses, seconds, votes) =
         (RwSignal::new("1".to_owned()), RwSignal::new(DAY.to_string()), RwSignal::new(false));
     let (from, asks_name) = (RwSignal::new(String::new()), RwSignal::new(false));
-    let link = RwSignal::new(None::<String>);
+    let cluster = StoredValue::new(page().address().cluster);
+    let user = move || connection.login.user.get().unwrap_or_default();
+    let kept = RwSignal::new(KeptLink::load(&cluster.read_value()));
+    let link = memo(move || kept.get().filter(|kept| kept.user == user()).map(|kept| kept.url));
+    effect(move || {
+        // The link ends with a login of another user, and if it is older than the cluster's users.
+        let is_foreign = |kept: &KeptLink| match connection.login.user.get() {
+            Some(user) => user != kept.user,
+            None => kept.user.is_empty() && connection.login.required.get(),
+        };
+        if kept.get().as_ref().is_some_and(is_foreign) {
+            KeptLink::forget();
+            kept.set(None);
+        }
+    });
+    let link_id = move || kept.try_with_untracked(|kept| kept.as_ref().map(|kept| kept.id));
     let error = RwSignal::new(None::<String>);
     let open = RwSignal::new(Vec::<OpenInvitation>::new());
-    let (link_id, has_ended) = (StoredValue::new(None::<u64>), RwSignal::new(false));
+    let has_ended = RwSignal::new(false);
     let list = move || async move {
-        let shown = link_id.try_get_value().flatten();
-        if let Ok(invitations) = membership.open_invitations().await {
-            let is_gone = shown.is_some_and(|id| invitations.iter().all(|open| open.id != id));
-            if link_id.try_get_value() == Some(shown) {
-                has_ended.set(is_gone);
-                link.maybe_update(|link| link.take_if(|_| is_gone).is_some());
-                open.set(invitations);
+        let shown = link_id().flatten();
+        if let Ok(invitations) = membership.open_invitations().await
+            && link_id() == Some(shown)
+        {
+            if shown.is_some_and(|id| invitations.iter().all(|open| open.id != id)) {
+                KeptLink::forget();
+                kept.set(None);
+                has_ended.set(true);
             }
+            open.set(invitations);
         }
     };
     connection.spawn(async move {
@@ -98,11 +123,13 @@ fn Invitations(is_open: RwSignal<bool>) -> impl IntoView {
         connection.spawn(async move {
             let made = membership.invite(options, &from).await;
             error.try_set(made.clone().err());
-            let (id, url) = made.ok().unzip();
-            link.try_set(
-                url.map(|url| if asks_name { url.replacen('#', "&ask#", 1) } else { url }),
-            );
-            link_id.try_set_value(id);
+            if let (Ok((id, url)), Some(cluster)) = (made, cluster.try_get_value()) {
+                let url = if asks_name { url.replacen('#', "&ask#", 1) } else { url };
+                let made = KeptLink { cluster, id, url, user: untrack(user) };
+                made.save();
+                kept.set(Some(made));
+                has_ended.set(false);
+            }
             list().await;
         });
     };
@@ -114,7 +141,8 @@ fn Invitations(is_open: RwSignal<bool>) -> impl IntoView {
     };
     view! {
         <Show when=move || link.with(Option::is_some)><Link link/></Show>
-        <p>
+        <details>
+            <summary>"Guests can read and change all data."</summary>
             "Whoever opens the link runs a member of this cluster in their browser. It is a \
             guest: it has all data, reads and writes, and nothing stops when it leaves. If \
             the cluster has users, a guest is trusted like root: it holds all values, password \
@@ -123,11 +151,10 @@ fn Invitations(is_open: RwSignal<bool>) -> impl IntoView {
                 "Without users or a token, whoever reaches this page reads and writes even without \
                  a link. ",
             )}
-            {visit::is_local()
-                .then_some(
-                    "This page is at an address of this machine: others need one that they can \
-                    reach, with https.",
-                )}
+        </details>
+        <p hidden=!visit::is_local()>
+            "This page is at an address of this machine: others need one that they can reach, with \
+             https."
         </p>
         <form on:submit=make>
             <label>
@@ -160,7 +187,7 @@ fn Invitations(is_open: RwSignal<bool>) -> impl IntoView {
                 <input type="text" class="from" autocomplete="name" placeholder="your name"
                     aria-label="From" bind:value=from/>
             </label>
-            <button type="submit" class="primary">"Make a link"</button>
+            <button type="submit" class:primary=move || link.read().is_none()>"Make a link"</button>
         </form>
         <p class="error" role="alert">{move || error.get()}</p>
         <p role="status" data-field="ended">
@@ -184,7 +211,7 @@ fn Invitations(is_open: RwSignal<bool>) -> impl IntoView {
 
 /// The new link as text with a button to copy it, and as a QR code.
 #[component]
-fn Link(link: RwSignal<Option<String>>) -> impl IntoView {
+fn Link(link: Memo<Option<String>>) -> impl IntoView {
     let (copied, code) = (RwSignal::new(false), RwSignal::new(None));
     effect(move || {
         copied.set(false);

@@ -7,6 +7,7 @@ use leptos::prelude::*;
 
 use crate::browser::time;
 use crate::cluster::rules::card::Location;
+use crate::cluster::view::hint::Story;
 use crate::keys::rules::link;
 use crate::page::Page;
 use crate::page::rules::section::Section;
@@ -30,7 +31,7 @@ const PAUSE_MAX_MS: f64 = 5000.0;
 const RETRY_MS: f64 = 3000.0;
 
 #[component]
-pub(crate) fn KeysAtHand() -> impl IntoView {
+pub(crate) fn KeysAtHand(story: Story) -> impl IntoView {
     let (page, connection) = (page(), connection().drawn_as("you"));
     // The guests of a class would otherwise all write the same key.
     let guest = page.address().member.filter(|name| page.address().joins(name));
@@ -100,22 +101,32 @@ pub(crate) fn KeysAtHand() -> impl IntoView {
         let is_stuck = !has_leader && (has_failed.get() || *outcome.read() == WAITING);
         is_stuck.then_some(" The member has no leader, and it takes a majority to elect one.")
     };
+    // The hints on a cut link ask for the menus.
+    let shows_more = RwSignal::new(false);
+    effect(move || {
+        if !page.experiments.faults.read().is_empty() {
+            shows_more.set(true);
+        }
+    });
+    let is_brief = move || !shows_more.get();
     view! {
-        <form class="at-hand" on:submit=put>
+        <form class="at-hand" class:brief=is_brief on:submit=put>
             <input type="text" class="mono" aria-label="Your key" placeholder="Your key"
                 autocapitalize="off" bind:value=key on:keydown=focus::on_enter("#its-value")/>
             <input type="text" class="mono" aria-label="Its value" placeholder="Its value"
                 autocapitalize="off" bind:value=value id="its-value"/>
             <div>
-                <button type="submit" class="primary">"Put it"</button>
+                <button type="submit" class:primary=move || story.suggests_put()>"Put it"</button>
                 <button type="button" on:click=get>"Get it"</button>
-                <button type="button" on:click=delete>"Delete it"</button>
+                <button type="button" aria-expanded=move || shows_more.get().to_string()
+                    on:click=move |_| shows_more.set(is_brief())>"More"</button>
             </div>
-            <select aria-label="Whom to ask" bind:value=member>
+            <div hidden=is_brief><button type="button" on:click=delete>"Delete it"</button></div>
+            <select aria-label="Whom to ask" hidden=is_brief bind:value=member>
                 <option value="">"ask any member"</option>
                 <For each=move || hosted.get() key=Clone::clone children=option/>
             </select>
-            <select aria-label="Consistency" bind:value=consistency>
+            <select aria-label="Consistency" hidden=is_brief bind:value=consistency>
                 <option value="linearizable">"linearizable read"</option>
                 <option value="serializable">"serializable read"</option>
             </select>

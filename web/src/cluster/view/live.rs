@@ -5,52 +5,41 @@ use std::time::Duration;
 
 use leptos::prelude::*;
 
-use crate::browser::{storage, time, visit};
+use crate::browser::worker::Reported;
+use crate::browser::{sight, storage, time, visit};
 use crate::cluster::rules::flight::{Flights, RecordedMessage};
-use crate::cluster::rules::replay::{Recorder, Step};
+use crate::cluster::rules::replay::{News, Recorder};
 use crate::cluster::rules::scene::FaultKind::{Cut, Lossy, Slow};
 use crate::cluster::rules::scene::{Fault, FaultKind, Member, Message, Role, Scene};
 use crate::cluster::rules::sent::{self, Sent};
 use crate::cluster::rules::{live, name};
 use crate::cluster::state::places::places;
+use crate::cluster::state::player::Player;
 use crate::cluster::view::diagram::{Diagram, Part};
-use crate::cluster::view::hint::NextStep;
+use crate::cluster::view::hint::{NextStep, Story};
 use crate::cluster::view::keys::KeysAtHand;
+use crate::cluster::view::replay::{ReplayButton, ReplayControls};
 use crate::learn::view::course::Lessons;
 use crate::learn::view::kubernetes::Kubernetes;
 use crate::page::Page;
 use crate::page::rules::route::Route;
 use crate::page::rules::source::Source;
 use crate::page::view::context::{connection, page};
-use crate::reactive::{Show, effect, memo};
+use crate::reactive::{Show, effect, follow, memo};
 
 /// The delay before an election's replay is offered. Workers report its last messages only after
 /// the new leader is known.
-const REPLAY_DELAY_MS: u32 = 400;
-/// How long a replay shows each step, and how long a message would take for its whole way.
-const STEP_MS: f64 = 2800.0;
-const REPLAYED_FLIGHT_MS: f64 = 1400.0;
-/// The part of its way after which a replayed message stands still, to be looked at.
-const REPLAYED_WAY: f64 = 0.75;
+const REPLAY_DELAY: Duration = Duration::from_millis(400);
 /// The longest command of a guest that is drawn.
 const COMMAND_CHARS: usize = 18;
 /// The time between two frames during a flood of messages.
 const FLOOD_FRAME: Duration = Duration::from_millis(400);
+/// The time between two frames while only heartbeats travel.
+const IDLE_FRAME: Duration = Duration::from_millis(45);
 /// The time between two readings of the election timers.
 const TIMER_INTERVAL: Duration = Duration::from_millis(100);
 /// The key in local storage of the user's choice to see the counters.
 const DETAILS_STORAGE_KEY: &str = "kvorum/details";
-
-/// An election, and how far it is replayed.
-#[derive(Clone, Default)]
-struct Replay {
-    steps: Vec<Step>,
-    faults: Vec<Fault>,
-    index: usize,
-    /// The time at which the current step has begun.
-    since: f64,
-    is_paused: bool,
-}
 
 /// The state of the diagram, and its recording. Copies share the same state.
 #[derive(Clone, Copy)]
@@ -63,12 +52,10 @@ pub(crate) struct Live {
     in_flight: RwSignal<Vec<Message>>,
     flights: StoredValue<Flights>,
     recorder: StoredValue<Recorder>,
-    /// Whether the recording goes on when the page is hidden next, because an election is near.
-    pub(crate) records_unseen: StoredValue<bool>,
-    /// The last election, for a replay.
-    election: RwSignal<Option<Replay>>,
-    /// The current replay.
-    replay: RwSignal<Option<Replay>>,
+    pub(crate) player: Player,
+    /// Whether the drawing is within the window, and whether it can also be seen there.
+    is_in_view: RwSignal<bool>,
+    is_seen: Memo<bool>,
     /// The time of the current frame.
     frame: RwSignal<f64>,
     is_frame_requested: StoredValue<bool>,
@@ -81,6 +68,10 @@ pub(crate) struct Live {
 impl Live {
     pub(crate) fn open(page: Page) -> Self {
         let chosen = storage::get_local(DETAILS_STORAGE_KEY).map(|chosen| chosen == "true");
+        let is_in_view = RwSignal::new(false);
+        let is_hidden = RwSignal::new(document().hidden());
+        let on_change = move |_| is_hidden.set(document().hidden());
+        drop(window_event_listener_untyped("visibilitychange", on_change));
         let live = Self {
             page,
             static_scene: RwSignal::default(),
@@ -88,9 +79,9 @@ impl Live {
             in_flight: RwSignal::default(),
             flights: StoredValue::new(Flights::new(visit::prefers_reduced_motion())),
             recorder: StoredValue::default(),
-            records_unseen: StoredValue::default(),
-            election: RwSignal::default(),
-            replay: RwSignal::default(),
+            player: Player::new(page.lesson_facts),
+            is_in_view,
+            is_seen: memo(move || is_in_view.get() && !is_hidden.get()),
             frame: RwSignal::default(),
             is_frame_requested: StoredValue::default(),
             timers: RwSignal::default(),
@@ -102,13 +93,25 @@ impl Live {
             let faults = page.experiments.faults.get();
             live.static_scene.update(|scene| scene.faults = faults);
         });
-        live.set_recording(true);
-        // Stop recording while the page is hidden, because nothing is drawn then.
-        let visible = move |_| {
-            let goes_on = std::mem::take(&mut *live.records_unseen.write_value());
-            live.set_recording(goes_on || !document().hidden());
-        };
-        drop(window_event_listener_untyped("visibilitychange", visible));
+        page.experiments.on_message(Box::new(move |message| live.record(message)));
+        let reported = memo(move || match live.is_seen.get() {
+            true => Reported::All,
+            false if is_hidden.get() && live.player.awaited.read().is_none() => Reported::Nothing,
+            false => Reported::Events,
+        });
+        effect(move || page.experiments.watch_messages(reported.get()));
+        effect(move || {
+            if live.is_seen.get() && live.player.has_awaited_election() {
+                live.player.awaited.set(None);
+                live.player.play();
+            }
+        });
+        effect(move || {
+            // Each step of a replay needs frames, and so does a drawing that comes into view.
+            if live.player.is_playing() | live.is_seen.get() {
+                untrack(|| live.animate());
+            }
+        });
         if page.source.runs_members() {
             set_interval(move || live.read_timers(), TIMER_INTERVAL);
         }
@@ -126,10 +129,13 @@ impl Live {
     }
 
     fn read_timers(self) {
+        if !self.is_seen.get_untracked() {
+            return;
+        }
         let (timers, now) = (self.page.experiments.timers.read_value(), time::epoch_ms());
         let left = |member: &Member| Some((member.name.clone(), timers.left(&member.name, now)?));
         let mut all = Vec::new();
-        if self.replay.read_untracked().is_none() {
+        if !untrack(|| self.player.is_playing()) {
             let scene = self.static_scene.read_untracked();
             all.extend(scene.members.iter().filter(|m| m.votes()).filter_map(left));
         }
@@ -158,32 +164,30 @@ impl Live {
     }
 
     fn changed(self, members: Vec<Member>) {
-        let elected =
-            self.recorder.try_update_value(|r| r.record_members(time::epoch_ms(), &members));
+        let news = self.recorder.try_update_value(|r| r.record_members(time::epoch_ms(), &members));
         // Only logs wait for a frame: a lesson may look for a role that lasts a moment.
         let state = |member: &Member| (member.process_state, member.role, member.term);
         let is_same = |scene: &Scene| scene.members.iter().map(state).eq(members.iter().map(state));
-        let may_wait = self.is_flooded() && self.static_scene.with_untracked(is_same);
+        let may_wait = self.is_flooded()
+            && self.is_seen.get_untracked()
+            && self.static_scene.with_untracked(is_same);
         self.undrawn.set_value(Some(members));
         if may_wait {
             self.animate();
         } else {
             self.draw_members();
         }
-        if elected == Some(true) {
-            let offer = move || {
-                let election = self.recorder.with_value(Recorder::election);
-                let faults = self.page.experiments.faults.get_untracked();
-                self.election.set(election.map(|steps| Replay { steps, faults, ..<_>::default() }));
-            };
-            set_timeout(offer, Duration::from_millis(REPLAY_DELAY_MS.into()));
+        if let Some(news) = news.flatten() {
+            set_timeout(move || self.offer_replay(news), REPLAY_DELAY);
         }
     }
 
-    fn set_recording(self, enabled: bool) {
-        self.page
-            .experiments
-            .watch_messages(enabled.then(|| Box::new(move |message| self.record(message)) as _));
+    fn offer_replay(self, news: News) {
+        let election = self.recorder.with_value(Recorder::election);
+        if election.is_some() || news == News::Elected {
+            let faults = self.page.experiments.faults.get_untracked();
+            self.player.election.set(election.map(|election| (election, faults)));
+        }
     }
 
     fn record(self, message: RecordedMessage) {
@@ -193,7 +197,8 @@ impl Live {
             return;
         }
         self.recorder.update_value(|recorder| recorder.record_message(&message));
-        if !document().hidden() && self.flights.write_value().add(time::epoch_ms(), message) {
+        if self.is_seen.get_untracked() && self.flights.write_value().add(time::epoch_ms(), message)
+        {
             self.animate();
         }
     }
@@ -202,15 +207,17 @@ impl Live {
         self.flights.with_value(|flights| flights.is_flooded(time::epoch_ms()))
     }
 
-    /// Draws frames while something moves.
+    /// Draws frames while something moves, and can be seen.
     fn animate(self) {
-        if self.is_frame_requested.get_value() {
+        if self.is_frame_requested.get_value() || !self.is_seen.get_untracked() {
             return;
         }
         self.is_frame_requested.set_value(true);
-        match self.is_flooded() && self.replay.with_untracked(Option::is_none) {
-            true => set_timeout(move || self.draw(), FLOOD_FRAME),
-            false => request_animation_frame(move || self.draw()),
+        let draw = move || self.draw();
+        match untrack(|| self.player.is_playing()) {
+            false if self.is_flooded() => set_timeout(draw, FLOOD_FRAME),
+            false if self.flights.with_value(Flights::is_idle) => set_timeout(draw, IDLE_FRAME),
+            _ => request_animation_frame(draw),
         }
     }
 
@@ -226,47 +233,34 @@ impl Live {
         let now = time::epoch_ms();
         let in_flight = self.flights.try_update_value(|flights| flights.messages(now));
         let in_flight = in_flight.unwrap_or_default();
-        let is_replaying = self.replay.with_untracked(Option::is_some);
-        if !in_flight.is_empty() || is_replaying {
+        if self.player.advance(now) || !in_flight.is_empty() {
             self.animate();
-        }
-        let is_due = |replay: &Replay| !replay.is_paused && now > replay.since + STEP_MS;
-        if self.replay.with_untracked(|replay| replay.as_ref().is_some_and(is_due)) {
-            self.step(1, false);
         }
         self.frame.set(now);
         self.in_flight.set(in_flight);
     }
 
-    fn play(self) {
-        self.replay.set(self.election.get_untracked());
-        self.step(0, false);
-        self.animate();
-    }
-
-    /// Moves the replay by some steps. After its last one, the drawing shows the present again.
-    fn step(self, by: isize, is_paused: bool) {
-        let Some(replay) = self.replay.get_untracked() else { return };
-        let (index, count) = (replay.index.saturating_add_signed(by), replay.steps.len());
-        if index + 1 == count {
-            self.page.lesson_facts.count("replays");
-        }
-        let since = time::epoch_ms();
-        self.replay.set((index < count).then_some(Replay { index, since, is_paused, ..replay }));
-    }
-
-    /// The scene to draw: the current state, or the replay.
+    /// The scene to draw: the replay, or the current state.
     fn shown(self) -> Scene {
-        let Some(replay) = &*self.replay.read() else {
-            return Scene { messages: self.in_flight.get(), ..self.static_scene.get() };
-        };
-        let Step { members, mut messages, .. } = replay.steps[replay.index].clone();
-        let start = if visit::prefers_reduced_motion() { REPLAYED_WAY } else { 0.0 };
-        let progress = (self.frame.get() - replay.since) / REPLAYED_FLIGHT_MS;
-        for message in &mut messages {
-            message.progress = progress.max(start).min(REPLAYED_WAY);
-        }
-        Scene { members, messages, faults: replay.faults.clone() }
+        let present = || Scene { messages: self.in_flight.get(), ..self.static_scene.get() };
+        self.player.scene(self.frame).unwrap_or_else(present)
+    }
+
+    /// The index of the visitor's last put in the log.
+    fn own_entry(self) -> Memo<Option<u64>> {
+        let sent = self.page.connection.last_sent;
+        let put = Memo::new(move |before: Option<&Option<(Sent, u64)>>| {
+            let before = before.cloned().flatten();
+            let is_new = |new: &Sent| before.as_ref().is_none_or(|old| old.0.number != new.number);
+            let last = *self.static_scene.read_untracked().window(1).end();
+            sent.get().filter(|new| new.is_put() && is_new(new)).map(|new| (new, last)).or(before)
+        });
+        Memo::new(move |before: Option<&Option<u64>>| {
+            let (put, after) = put.get()?;
+            let found = before.copied().flatten().filter(|index| *index > after);
+            let hosted = self.page.hosting.hosted();
+            found.or_else(|| put.find_entry(&self.static_scene.read(), after, &hosted))
+        })
     }
 
     /// The log's last entry as a request, if a guest of another page has sent it.
@@ -291,7 +285,7 @@ impl Live {
 #[component]
 pub(crate) fn LiveDiagram(live: Live, lessons: Lessons) -> impl IntoView {
     let picked = RwSignal::new(None::<Part>);
-    let is_replaying = memo(move || live.replay.read().is_some());
+    let is_replaying = memo(move || live.player.is_playing());
     let page = page();
     // A server's data may be in production, so its page suggests no write.
     let has_keys = move || page.source.runs_members() && lessons.open.read().is_none();
@@ -304,7 +298,7 @@ pub(crate) fn LiveDiagram(live: Live, lessons: Lessons) -> impl IntoView {
     });
     let set_fault = move |a: &str, b: &str, kind| experiments.set_fault(a, b, kind);
     let controls = move || match picked.get() {
-        _ if is_replaying.get() => view! { <ReplayControls live/> }.into_any(),
+        _ if is_replaying.get() => view! { <ReplayControls player=live.player/> }.into_any(),
         None if is_guest.get() => say("Pick a guest to see its log."),
         _ if !source.runs_members() => say("This page sees only its own server's log and links."),
         None => say("Pick a member to crash or freeze it, or a link to cut it."),
@@ -316,14 +310,23 @@ pub(crate) fn LiveDiagram(live: Live, lessons: Lessons) -> impl IntoView {
     effect(move || {
         lessons.open.track();
         sent.set(None);
+        live.player.awaited.set(None);
+    });
+    // An answered request is history once a member has stopped or started.
+    let running =
+        memo(move || live.static_scene.read().members.iter().filter(|m| m.runs()).count());
+    effect(move || {
+        follow(running);
+        sent.maybe_update(|sent| sent.take_if(|sent| sent.outcome.is_some()).is_some());
     });
     // The visitor's own request ends a replay, and takes the place of a guest's until the next one.
     let of_guest = memo(move || live.sent_by_guest());
     let is_own_newer = RwSignal::new(true);
     effect(move || {
-        sent.track();
-        is_own_newer.set(true);
-        live.replay.set(None);
+        if sent.read().is_some() {
+            is_own_newer.set(true);
+            live.player.stop();
+        }
     });
     effect(move || is_own_newer.set(of_guest.read().is_none()));
     let newest = move || if is_own_newer.get() { sent.get() } else { of_guest.get() };
@@ -339,63 +342,34 @@ pub(crate) fn LiveDiagram(live: Live, lessons: Lessons) -> impl IntoView {
         let Some(Route::Local(name)) = page.connection.route() else { return None };
         Some(name)
     };
+    let panel = NodeRef::<leptos::html::Div>::new();
+    effect(move || {
+        if let Some(panel) = panel.get() {
+            sight::observe(&panel, live.is_in_view);
+        }
+    });
+    effect(move || {
+        if is_replaying.get() {
+            sight::reveal_after_render(".live .controls");
+        }
+    });
+    let story = move || {
+        let story = Story::new(live);
+        view! { <NextStep story/><KeysAtHand story/> }
+    };
     view! {
-        <div class="panel live" class:unused=is_unused data-serving=serving
+        <div class="panel live" node_ref=panel class:unused=is_unused data-serving=serving
             data-replays=move || is_replaying.get().to_string()>
-            <Show when=has_keys>
-                <NextStep live/>
-                <KeysAtHand/>
-            </Show>
+            <Show when=has_keys>{story()}</Show>
             <Kubernetes lessons/>
             <Diagram scene=memo(move || live.shown()).into() picked is_replay=is_replaying
-                timers=live.timers.into() sent places=places(page, connection())/>
+                timers=live.timers.into() sent places=places(page, connection())
+                own_entry=live.own_entry()/>
             <div class="controls">
                 {controls}
-                <ReplayButton live is_replaying/>
+                <ReplayButton player=live.player is_replaying/>
             </div>
         </div>
-    }
-}
-
-#[component]
-fn ReplayControls(live: Live) -> impl IntoView {
-    let caption = move || {
-        let replay = live.replay.read();
-        let Replay { steps, index, .. } = replay.as_ref()?;
-        Some(format!("{}/{} {}", index + 1, steps.len(), steps[*index].caption))
-    };
-    let button = move |(name, sign, by): (&'static str, &'static str, isize)| {
-        view! {
-            <button type="button" aria-label=name title=name on:click=move |_| live.step(by, true)>
-                {sign}
-            </button>
-        }
-    };
-    view! {
-        <p class="replayed" role="status">{caption}</p>
-        <div class="actions">{[("Step back", "←", -1), ("Step forward", "→", 1)].map(button)}</div>
-    }
-}
-
-#[component]
-fn ReplayButton(live: Live, is_replaying: Memo<bool>) -> impl IntoView {
-    let label =
-        move || if is_replaying.get() { "Back to now" } else { "Replay the election slowly" };
-    let press = move |event: leptos::ev::MouseEvent| {
-        if is_replaying.get_untracked() {
-            return live.replay.set(None);
-        }
-        live.play();
-        // The drawing is above the button, and may be out of sight on a phone.
-        let button = event_target::<web_sys::Element>(&event);
-        request_animation_frame(move || button.scroll_into_view_with_bool(false));
-    };
-    view! {
-        <Show when=move || live.election.read().is_some()>
-            <button type="button" class="replay" on:click=press>
-                {label}
-            </button>
-        </Show>
     }
 }
 

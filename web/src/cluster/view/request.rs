@@ -8,7 +8,7 @@ use crate::cluster::view::diagram::position;
 use crate::reactive::memo;
 
 /// The middle of the request's label, in the corner of the drawing.
-const HOME: (f64, f64) = (72.0, 34.0);
+const HOME: (f64, f64) = (84.0, 52.0);
 /// The width of a letter of the label.
 const LETTER_WIDTH: f64 = 6.7;
 

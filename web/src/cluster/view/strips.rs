@@ -17,14 +17,20 @@ const TERM_COLOURS: u64 = 5;
 
 /// Draws the logs of the voters and of the picked member, over the same indexes.
 #[component]
-pub(crate) fn Strips(scene: Memo<Scene>, picked: RwSignal<Option<Part>>) -> impl IntoView {
+pub(crate) fn Strips(
+    scene: Memo<Scene>,
+    picked: RwSignal<Option<Part>>,
+    own_entry: Option<Memo<Option<u64>>>,
+) -> impl IntoView {
     let rows = move || {
         let (scene, picked) = (scene.read(), picked.get());
         let names = Vec::from_iter(scene.members.iter().map(|member| member.name.clone()));
         let window = scene.window(SHOWN_ENTRIES);
         let is_shown =
             |member: &&Member| member.votes() || picked == Some(Part::Member(member.name.clone()));
-        let row = |member: &Member| row(&scene, member, name::label(&member.name, &names), &window);
+        let own = own_entry.and_then(|index| index.get());
+        let row =
+            |member: &Member| row(&scene, member, name::label(&member.name, &names), &window, own);
         scene.members.iter().filter(is_shown).map(row).collect_view()
     };
     view! {
@@ -38,7 +44,13 @@ pub(crate) fn Strips(scene: Memo<Scene>, picked: RwSignal<Option<Part>>) -> impl
     }
 }
 
-fn row(scene: &Scene, member: &Member, label: String, window: &RangeInclusive<u64>) -> AnyView {
+fn row(
+    scene: &Scene,
+    member: &Member,
+    label: String,
+    window: &RangeInclusive<u64>,
+    own: Option<u64>,
+) -> AnyView {
     let log = &member.log;
     let cells = match log.last {
         _ if member.process_state.is_unreported() => {
@@ -50,7 +62,10 @@ fn row(scene: &Scene, member: &Member, label: String, window: &RangeInclusive<u6
                 .into_any()
         }
         _ => {
-            let cells = window.clone().map(|index| cell(scene, log, index)).collect_view();
+            let cells = window
+                .clone()
+                .map(|index| cell(scene, log, index, own == Some(index)))
+                .collect_view();
             view! { <span class="cells">{cells}</span> }.into_any()
         }
     };
@@ -64,7 +79,7 @@ fn row(scene: &Scene, member: &Member, label: String, window: &RangeInclusive<u6
     .into_any()
 }
 
-fn cell(scene: &Scene, log: &Log, index: u64) -> AnyView {
+fn cell(scene: &Scene, log: &Log, index: u64, is_own: bool) -> AnyView {
     let Some(stage) = log.stage(index).map(stage_label) else {
         return view! { <i></i> }.into_any();
     };
@@ -83,7 +98,8 @@ fn cell(scene: &Scene, log: &Log, index: u64) -> AnyView {
     let origin = sender.or(term.map(|term| format!("term {term}")));
     view! {
         <i role="img" aria-label=title.clone() title=title.clone() data-stage=stage data-index=index
-            data-colour=term.map(|term| term % TERM_COLOURS) class:superseded=is_superseded>
+            data-colour=term.map(|term| term % TERM_COLOURS) class:superseded=is_superseded
+            class:own=is_own && !is_superseded>
             <span><b>"#" {index}</b> <small>{origin}</small></span>
             <span class="command">{written.to_owned()}</span>
         </i>

@@ -51,11 +51,28 @@ pub fn batch_len(sizes: impl Iterator<Item = usize>) -> usize {
     sizes.take(TXN_OPS).take_while(fits).count()
 }
 
-/// A transaction that puts the pairs if none of their keys exists, and otherwise reads the keys.
-/// With `overwrite`, it puts them unconditionally.
-pub fn txn(pairs: &[Pair], overwrite: bool) -> TxnRequest {
-    let absent =
-        |(key, _): &Pair| Compare::new(key.clone(), CompareResult::Equal, TargetUnion::Version(0));
+/// The keys of the cluster that an import may overwrite.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Replaces {
+    /// No key.
+    Nothing,
+    /// The keys that existed at this revision, at which the preview has looked for them.
+    KeysAt(i64),
+    /// Any key. The user may not read, and was told that it is unknown which keys exist.
+    AnyKey,
+}
+
+/// A transaction that puts the pairs if it may replace all their keys that exist, and otherwise
+/// reads the keys.
+pub fn txn(pairs: &[Pair], replaces: Replaces) -> TxnRequest {
+    let guard = |(key, _): &Pair| {
+        let (result, operand) = match replaces {
+            Replaces::Nothing => (CompareResult::Equal, TargetUnion::Version(0)),
+            Replaces::KeysAt(at) => (CompareResult::Less, TargetUnion::CreateRevision(at + 1)),
+            Replaces::AnyKey => return None,
+        };
+        Some(Compare::new(key.clone(), result, operand))
+    };
     let put = |(key, value): &Pair| {
         let (key, value) = (key.clone(), value.clone());
         RequestOp::Put(PutRequest { key, value, ..PutRequest::default() })
@@ -64,7 +81,7 @@ pub fn txn(pairs: &[Pair], overwrite: bool) -> TxnRequest {
         RequestOp::Range(RangeRequest { key: key.clone(), ..RangeRequest::default() })
     };
     TxnRequest {
-        compare: pairs.iter().filter(|_| !overwrite).map(absent).collect(),
+        compare: pairs.iter().filter_map(guard).collect(),
         success: pairs.iter().map(put).collect(),
         failure: pairs.iter().map(read).collect(),
     }
@@ -75,16 +92,17 @@ pub fn check_imported(pairs: &[Pair], answer: &TxnResponse) -> Result<(), String
     if answer.succeeded {
         return Ok(());
     }
-    for ((key, value), found) in pairs.iter().zip(&answer.responses) {
-        let ResponseOp::Range(found) = found else { continue };
-        let stored = found.kvs.first().map(|kv| &kv.value);
-        if stored != Some(value) {
-            let name = text::short(&bytes::readable_key(key).text);
-            let how = if stored.is_some() { "has another value" } else { "was deleted" };
-            return Err(format!("Another client is changing this cluster: “{name}” {how}."));
-        }
-    }
-    Ok(())
+    let differing = pairs.iter().zip(&answer.responses).filter_map(|((key, value), found)| {
+        let ResponseOp::Range(found) = found else { return None };
+        let stored = found.kvs.first();
+        (stored.map(|kv| &kv.value) != Some(value)).then_some((key, stored))
+    });
+    // The key that was created last is one that has failed the transaction.
+    let newest = differing.max_by_key(|(_, stored)| stored.map(|kv| kv.create_revision));
+    let Some((key, stored)) = newest else { return Ok(()) };
+    let name = text::short(&bytes::readable_key(key).text);
+    let how = if stored.is_some() { "has another value" } else { "was deleted" };
+    Err(format!("Another client is changing this cluster: “{name}” {how}."))
 }
 
 /// The keys of a file that the cluster has already.
@@ -92,6 +110,8 @@ pub fn check_imported(pairs: &[Pair], answer: &TxnResponse) -> Result<(), String
 pub struct Overwritten {
     /// The number of these keys.
     pub count: u64,
+    /// The revision at which the search has begun.
+    pub revision: Option<i64>,
     has_lease: bool,
     first: Vec<Bytes>,
 }
@@ -110,6 +130,7 @@ impl Overwritten {
 
     /// Adds the answer to a [`txn`](Self::txn).
     pub fn add(&mut self, answer: TxnResponse) {
+        self.revision.get_or_insert(answer.header.revision);
         for response in answer.responses {
             let ResponseOp::Range(found) = response else { continue };
             self.count += found.kvs.len() as u64;
@@ -164,6 +185,12 @@ mod tests {
         let mut batcher = Batcher::default();
         batcher.push(vec![large.clone(), pair(1, 1)]);
         assert_eq!(batcher.next(false), Some(vec![large]));
+    }
+
+    #[test]
+    fn an_import_overwrites_no_key_that_is_newer_than_its_preview() {
+        let older = Compare::new("k1", CompareResult::Less, TargetUnion::CreateRevision(8));
+        assert_eq!(txn(&[pair(1, 1)], Replaces::KeysAt(7)).compare, [older]);
     }
 
     #[test]

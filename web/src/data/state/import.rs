@@ -14,7 +14,7 @@ use web_sys::File;
 use crate::browser::script::{self, CONSOLE};
 use crate::browser::{files, js, time, visit};
 use crate::data::rules::export::Reader;
-use crate::data::rules::import::{self, Batcher, Overwritten, Pair};
+use crate::data::rules::import::{self, Batcher, Overwritten, Pair, Replaces};
 use crate::keys::rules::kube;
 use crate::keys::state::bulk_undo::BulkUndo;
 use crate::page::state::connection::Connection;
@@ -62,6 +62,8 @@ pub(crate) struct Import {
     pub(crate) progress: RwSignal<Progress>,
     /// Whether to import into a cluster that is not new, overwriting its keys.
     pub(crate) overwrite: RwSignal<bool>,
+    /// The revision at which the keys that would be overwritten were last looked up.
+    checked_revision: StoredValue<Option<i64>>,
     /// The name and size of the file whose import was interrupted. Choosing it again resumes the
     /// import, although the cluster is no longer new.
     unfinished_file: StoredValue<Option<(String, f64)>>,
@@ -83,6 +85,7 @@ impl Import {
             connection,
             progress: RwSignal::default(),
             overwrite: RwSignal::default(),
+            checked_revision: StoredValue::default(),
             unfinished_file: StoredValue::new(None),
             undo: BulkUndo::new(connection),
             previewed: RwSignal::new_local(None),
@@ -225,8 +228,11 @@ impl Import {
             }
             Ok(())
         };
-        self.read(file, look_up).await?;
-        Ok(overwritten)
+        let read = self.read(file, look_up).await;
+        if is_wanted() {
+            self.checked_revision.set_value(overwritten.revision);
+        }
+        read.map(|_| overwritten)
     }
 
     /// Stops the import, and closes the preview. Its prefix stays only for a resumption.
@@ -355,7 +361,11 @@ impl Import {
     }
 
     async fn put(self, file: &File, pairs: &[Pair]) -> Result<(), String> {
-        let txn = import::txn(pairs, self.overwrite.get_untracked());
+        let replaces = match self.overwrite.get_untracked() {
+            true => self.checked_revision.get_value().map_or(Replaces::AnyKey, Replaces::KeysAt),
+            false => Replaces::Nothing,
+        };
+        let txn = import::txn(pairs, replaces);
         if self.undo.import.with_value(|import| import.base_revision.is_none()) {
             let key = pairs.first().map(|(key, _)| key.clone()).unwrap_or_default();
             let read = RangeRequest { key, count_only: true, ..RangeRequest::default() };

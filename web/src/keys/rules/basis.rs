@@ -60,12 +60,19 @@ impl Basis {
 }
 
 /// A transaction that puts a key if it is unchanged since the user saw it, and otherwise reads it.
-pub fn put(seen: &KeyValue, value: Bytes) -> TxnRequest {
+/// Without a new lease, the key keeps the one that it has.
+pub fn put(seen: &KeyValue, value: Bytes, new_lease: Option<i64>) -> TxnRequest {
     let key = seen.key.clone();
     let exists = seen.version > 0;
     let revision = if exists { seen.mod_revision } else { 0 };
     let unchanged = TargetUnion::ModRevision(revision);
-    let put = PutRequest { key: key.clone(), value, ignore_lease: exists, ..<_>::default() };
+    let put = PutRequest {
+        key: key.clone(),
+        value,
+        lease: new_lease.unwrap_or_default(),
+        ignore_lease: exists && new_lease.is_none(),
+        ..<_>::default()
+    };
     let read = RangeRequest { key: key.clone(), ..RangeRequest::default() };
     TxnRequest {
         compare: vec![Compare::new(key, CompareResult::Equal, unchanged)],
@@ -75,7 +82,12 @@ pub fn put(seen: &KeyValue, value: Bytes) -> TxnRequest {
 }
 
 /// The current version of the key, given the answer to a [`put`].
-pub fn after(seen: &KeyValue, value: Bytes, answer: &TxnResponse) -> KeyValue {
+pub fn after(
+    seen: &KeyValue,
+    value: Bytes,
+    new_lease: Option<i64>,
+    answer: &TxnResponse,
+) -> KeyValue {
     let revision = answer.header.revision;
     if answer.succeeded {
         let is_new = seen.version == 0;
@@ -85,7 +97,7 @@ pub fn after(seen: &KeyValue, value: Bytes, answer: &TxnResponse) -> KeyValue {
             create_revision: if is_new { revision } else { seen.create_revision },
             mod_revision: revision,
             version: seen.version + 1,
-            lease: seen.lease,
+            lease: new_lease.unwrap_or(seen.lease),
         };
     }
     match answer.responses.first() {
@@ -117,7 +129,10 @@ mod tests {
         assert_eq!((basis.seen.mod_revision, basis.theirs(b"two")), (3, None));
         // The key was deleted. Its old value can be put again, as a new key.
         assert!(!basis.merge(absent("k".into(), 4), &fields("two")));
-        assert_eq!(put(&basis.seen, "two".into()).compare, put(&kv("", 0, 0), "".into()).compare);
+        assert_eq!(
+            put(&basis.seen, "two".into(), None).compare,
+            put(&kv("", 0, 0), "".into(), None).compare
+        );
     }
 
     #[test]
@@ -127,12 +142,12 @@ mod tests {
         assert_eq!(basis.theirs(b"mine").map(|kv| kv.mod_revision), Some(3));
         assert_eq!(basis.theirs(b"theirs"), None, "equal values must not conflict");
         let unchanged = Compare::new("k", CompareResult::Equal, TargetUnion::ModRevision(2));
-        assert_eq!(put(&basis.seen, "mine".into()).compare, [unchanged]);
+        assert_eq!(put(&basis.seen, "mine".into(), None).compare, [unchanged]);
     }
 
     #[test]
     fn a_put_keeps_the_lease() {
-        let keeps_lease = |seen| match &put(&seen, "new".into()).success[..] {
+        let keeps_lease = |seen| match &put(&seen, "new".into(), None).success[..] {
             [RequestOp::Put(put)] => put.ignore_lease,
             other => panic!("{other:?}"),
         };
@@ -147,10 +162,10 @@ mod tests {
         let responses = vec![ResponseOp::Range(range)];
         let mut answer = TxnResponse { header, succeeded: false, responses };
         let seen = kv("one", 2, 1);
-        assert_eq!(after(&seen, "mine".into(), &answer), kv("theirs", 7, 3));
+        assert_eq!(after(&seen, "mine".into(), None, &answer), kv("theirs", 7, 3));
         answer.responses.clear();
-        assert_eq!(after(&seen, "mine".into(), &answer), absent("k".into(), 9));
+        assert_eq!(after(&seen, "mine".into(), None, &answer), absent("k".into(), 9));
         answer.succeeded = true;
-        assert_eq!(after(&seen, "mine".into(), &answer), kv("mine", 9, 2));
+        assert_eq!(after(&seen, "mine".into(), None, &answer), kv("mine", 9, 2));
     }
 }

@@ -4,11 +4,19 @@ use crate::keys::rules::json;
 
 /// JSON in one line is shown with indentation from this length on.
 const LONG_JSON_BYTES: usize = 120;
+/// The most lines that are shown. A browser needs long to lay out many more.
+const LINES_MAX: usize = 2000;
 
 /// Long JSON with indentation; `None` for any other value.
 pub fn text(value: &[u8]) -> Option<String> {
     let text = std::str::from_utf8(value).ok()?.trim_end();
-    (text.len() >= LONG_JSON_BYTES && !text.contains('\n')).then(|| json::pretty(text))?
+    let is_hard_to_read = text.len() >= LONG_JSON_BYTES && !text.contains('\n');
+    let mut pretty = is_hard_to_read.then(|| json::pretty(text))??;
+    if let Some((end, _)) = pretty.match_indices('\n').nth(LINES_MAX - 1) {
+        pretty.truncate(end);
+        pretty += "\n… Format JSON shows the rest.";
+    }
+    Some(pretty)
 }
 
 /// The name of the file in which a key's value is saved.

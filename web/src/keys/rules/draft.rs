@@ -28,6 +28,17 @@ pub enum Field {
     Value,
     /// The checkbox that turns escapes on.
     Escapes,
+    /// The time to live.
+    Ttl,
+}
+
+/// The seconds in the field for the time to live; `None` if it is empty.
+pub fn ttl(text: &str) -> Result<Option<i64>, DraftError> {
+    match text.trim().parse() {
+        _ if text.trim().is_empty() => Ok(None),
+        Ok(seconds @ 1..) => Ok(Some(seconds)),
+        _ => Err((Field::Ttl, "A TTL is a whole number of seconds, such as 60.".into())),
+    }
 }
 
 /// An error in a draft: the field and the reason.

@@ -8,7 +8,8 @@ pub fn syntax_error(text: &str) -> Option<String> {
     Some(format!("Invalid JSON: {error}."))
 }
 
-fn looks_like_json(text: &str) -> bool {
+/// Whether a text begins like an object or an array.
+pub fn looks_like_json(text: &str) -> bool {
     text.trim_start().starts_with(['{', '['])
 }
 

@@ -48,7 +48,7 @@ impl Deleted {
         let description = format!("Delete {name}");
         outcome.set(Some(pending_outcome(description.clone())));
         let success = vec![RequestOp::DeleteRange(DeleteRangeRequest { key, ..<_>::default() })];
-        let request = TxnRequest { success, ..basis::put(&seen, Bytes::new()) };
+        let request = TxnRequest { success, ..basis::put(&seen, Bytes::new(), None) };
         self.connection.call(&request.into(), TIMEOUTS, move |answer| {
             // Use `try_set`, because the component that owns `outcome` may be unmounted by now.
             match answer.result {

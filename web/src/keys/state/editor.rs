@@ -1,18 +1,19 @@
 //! The editor of one key: reads the key, watches it, and puts it.
 
 use api::kv::{KeyValue, RangeRequest, RangeResponse};
+use api::lease::LeaseGrantRequest;
 use api::session::{Request, Response};
 use api::watch::{EventType, WatchCreateRequest, WatchResponse};
 use api::{Bytes, Code, Error};
 use client::WatchId;
 use leptos::prelude::*;
 
-use crate::browser::{time, visit};
+use crate::browser::{sight, time, visit};
 use crate::keys::rules::basis::{self, Basis};
-use crate::keys::rules::draft::{Draft, DraftError, Field};
+use crate::keys::rules::draft::{self, Draft, DraftError, Field};
 use crate::keys::state::list::Keys;
 use crate::page::rules::outcome::{self, Outcome, PendingRequest};
-use crate::page::state::connection::{Connection, TIMEOUTS};
+use crate::page::state::connection::{Connection, TIMEOUTS, unexpected_response};
 use crate::reactive::{effect, follow};
 use crate::shared::rules::{bytes, command, text};
 use crate::shared::view::focus;
@@ -28,6 +29,15 @@ pub(crate) struct Past {
     pub(crate) revision: i64,
 }
 
+/// A put that the user has asked for.
+struct Put {
+    action: u64,
+    description: String,
+    /// The version of the key that it replaces.
+    seen: KeyValue,
+    value: Bytes,
+}
+
 /// The editor's state. Copies share it.
 #[derive(Clone, Copy)]
 pub(crate) struct Editor {
@@ -37,6 +47,8 @@ pub(crate) struct Editor {
     pub(crate) value: RwSignal<String>,
     pub(crate) escapes: RwSignal<bool>,
     pub(crate) crlf: RwSignal<bool>,
+    /// The seconds after which the key of the next put expires, if any.
+    pub(crate) ttl: RwSignal<String>,
     /// What the fields held when they were last filled or put.
     saved: RwSignal<Draft>,
     /// The version of the key on which the fields are based; `None` until a key is opened or put.
@@ -64,6 +76,7 @@ impl Editor {
             value: RwSignal::default(),
             escapes: RwSignal::default(),
             crlf: RwSignal::default(),
+            ttl: RwSignal::default(),
             saved: RwSignal::default(),
             basis: RwSignal::default(),
             past: RwSignal::default(),
@@ -83,7 +96,12 @@ impl Editor {
 
     /// Whether the fields hold something that is stored nowhere.
     fn is_edited(self) -> bool {
-        self.saved.read().with_escapes(self.escapes.get()) != Ok(self.fields())
+        let (saved, fields) = (self.saved.read(), self.fields());
+        match saved.escapes == fields.escapes {
+            _ if !self.ttl.read().trim().is_empty() => true,
+            true => *saved != fields,
+            false => saved.with_escapes(fields.escapes) != Ok(fields),
+        }
     }
 
     /// Whether the fields may be replaced. The user is asked if that would lose an edit.
@@ -142,6 +160,7 @@ impl Editor {
         self.unwatch_key();
         self.unread.set_value(None);
         self.fill(&KeyValue::default());
+        self.ttl.set(String::new());
         self.basis.set(None);
         self.past.set(None);
         self.field_error.set(None);
@@ -180,6 +199,8 @@ impl Editor {
                 (Ok((latest, newest_revision)), Ok((shown, _))) => {
                     self.outcome.set(None);
                     self.fill(&shown);
+                    self.ttl.set(String::new());
+                    sight::reveal_after_render(".editor .past, .editor .entry .field");
                     self.past.set(revision.map(|revision| Past { kv: shown, revision }));
                     self.watch_key(&latest.key, newest_revision + 1);
                     self.basis.set(Some(Basis::of(latest)));
@@ -210,7 +231,7 @@ impl Editor {
                 let absent = || basis::absent(key, header.revision);
                 Ok((kvs.pop().unwrap_or_else(absent), header.revision))
             }
-            _ => Err(crate::page::state::connection::unexpected_response()),
+            _ => Err(unexpected_response()),
         }
     }
 
@@ -348,8 +369,10 @@ impl Editor {
             return Ok(());
         }
         self.clear_messages();
-        let (key, value) = match self.draft().pair() {
-            Ok(pair) => pair,
+        let fields = self.draft().pair();
+        let fields = fields.and_then(|pair| Ok((pair, draft::ttl(&self.ttl.read_untracked())?)));
+        let ((key, value), ttl) = match fields {
+            Ok(fields) => fields,
             Err((field, why)) => {
                 self.field_error.set(Some((field, why)));
                 return Err(field);
@@ -361,10 +384,36 @@ impl Editor {
         // Any other key than the opened one counts as new, so that it is not replaced unasked.
         let opened = self.basis.get_untracked().map(|basis| basis.seen).filter(|kv| kv.key == key);
         let seen = opened.unwrap_or_else(|| basis::absent(key, 0));
-        self.connection
-            .command
-            .set(command::put(&KeyValue { value: value.clone(), ..seen.clone() }));
-        let request = Request::Txn(basis::put(&seen, value.clone()));
+        let put = Put { action, description, seen, value };
+        let Some(ttl) = ttl else {
+            self.send(put, None);
+            return Ok(());
+        };
+        // A lease whose put fails expires by itself.
+        self.connection.spawn(async move {
+            match self.connection.request(&LeaseGrantRequest::new(0, ttl).into()).await.result {
+                Ok(Response::LeaseGrant(lease)) => self.send(put, Some(lease.id)),
+                _ if self.is_superseded(action) => {}
+                other => {
+                    let error = other.err().unwrap_or_else(unexpected_response);
+                    let why = format!(
+                        "{}: not done, for lack of a lease: {}",
+                        put.description,
+                        error.text()
+                    );
+                    self.outcome.set(Some(Outcome::Failed { why, is_transient: false }));
+                }
+            }
+        });
+        Ok(())
+    }
+
+    fn send(self, put: Put, new_lease: Option<i64>) {
+        let Put { action, description, seen, value } = put;
+        let lease = new_lease.unwrap_or(seen.lease);
+        let written = KeyValue { value: value.clone(), lease, ..seen.clone() };
+        self.connection.command.set(command::put(&written));
+        let request = Request::Txn(basis::put(&seen, value.clone(), new_lease));
         self.connection.call(&request, TIMEOUTS, move |answer| {
             if self.is_superseded(action) {
                 return;
@@ -373,10 +422,11 @@ impl Editor {
                 Ok(response) => {
                     let answered = self.connection.answered(&response, answer.millis);
                     let Response::Txn(answer) = response else { return };
-                    let latest = basis::after(&seen, value.clone(), &answer);
+                    let latest = basis::after(&seen, value.clone(), new_lease, &answer);
                     let fact = if seen.version == 0 { "exists already" } else { "has changed" };
                     self.conclude_put(seen, &value, latest, answer.header.revision);
                     if answer.succeeded {
+                        self.ttl.set(String::new());
                         let rest =
                             untrack(|| self.is_edited()).then_some(", without your later edit");
                         let description = description + rest.unwrap_or_default();
@@ -394,7 +444,6 @@ impl Editor {
                 }
             }
         });
-        Ok(())
     }
 
     /// Takes the key as it is after a put. Any other value than the one that was put is a conflict.
@@ -411,6 +460,7 @@ impl Editor {
         if let Some(basis) = self.basis.get_untracked() {
             if !basis.is_gone() {
                 self.fill(&basis.latest);
+                self.ttl.set(String::new());
             }
             self.basis.set(Some(Basis::of(basis.latest)));
         }

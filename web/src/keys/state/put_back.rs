@@ -59,7 +59,7 @@ impl PutBack {
         self.is_shown.set_value(true);
         let (name, cluster) = (text::short(&bytes::with_signs(&old.key)), self.cluster.describe());
         let put = async move {
-            let mut txn = basis::put(&seen, old.value.clone());
+            let mut txn = basis::put(&seen, old.value.clone(), None);
             // The old value must not end with a lease that only the newer one had.
             let keeps_lease = old.lease == seen.lease;
             if let [RequestOp::Put(put)] = &mut txn.success[..] {
@@ -70,7 +70,7 @@ impl PutBack {
             let Response::Txn(answer) = answer.map_err(failed)? else {
                 return Err("The response has an unexpected type.".into());
             };
-            let present = basis::after(&seen, old.value.clone(), &answer);
+            let present = basis::after(&seen, old.value.clone(), None, &answer);
             if answer.succeeded {
                 let lease =
                     if keeps_lease || old.lease == 0 { "" } else { ", without its old lease" };

@@ -78,6 +78,14 @@ pub(crate) fn DeleteMany() -> impl IntoView {
     let count = move || {
         preview.with(|preview| preview.as_ref().map(|(_, page)| text::keys(page.count as u64)))
     };
+    let beyond_search = move || {
+        let search = text::short(&keys.search.read());
+        (!search.is_empty()).then(|| {
+            format!(
+                "This ignores the search for “{search}”: it also deletes keys that the list hides."
+            )
+        })
+    };
     view! {
         <form class="inline-form" on:submit=load_preview>
             <label class="inline">
@@ -89,6 +97,7 @@ pub(crate) fn DeleteMany() -> impl IntoView {
         </form>
         <Show when=move || preview.read().as_ref().is_some_and(|(of, _)| *of == prefix.get())>
             <ul class="doomed" aria-label="These would be deleted">{names}</ul>
+            <p class="error" data-field="beyond-search">{beyond_search}</p>
             <button type="button" class="danger" on:click=delete>"Delete " {count}</button>
         </Show>
         <p class="done" role="status">{move || result.get().and_then(Result::ok)}</p>

@@ -23,6 +23,8 @@ use crate::shared::view::fold::Fold;
 /// The lines of the value's field, in browsers that do not size it to its content.
 const ROWS_MIN: usize = 4;
 const ROWS_MAX: usize = 24;
+/// A longer value is too costly to format or to measure at each keystroke.
+const LARGE_BYTES: usize = 64 * 1024;
 
 /// Clears a failure that was caused by unavailability, once the cluster has a leader again.
 fn clear_transient_failure(connection: Connection, outcome: RwSignal<Option<Outcome>>) {
@@ -38,7 +40,11 @@ fn clear_transient_failure(connection: Connection, outcome: RwSignal<Option<Outc
 /// Puts the key, or moves the focus to the invalid field.
 fn put(editor: Editor) {
     if let Err(field) = editor.put() {
-        focus::move_to(if field == Field::Key { "#key" } else { "#value" });
+        focus::move_to(match field {
+            Field::Key => "#key",
+            Field::Ttl => "#ttl",
+            Field::Value | Field::Escapes => "#value",
+        });
     }
 }
 
@@ -84,14 +90,20 @@ fn Fields(value: Value, read_only: Signal<bool>) -> impl IntoView {
             put(editor);
         }
     };
+    // Setting the field to what it has would lay out all of a large value again.
+    let text = NodeRef::<leptos::html::Textarea>::new();
+    effect(move || {
+        let value = editor.value.read();
+        if let Some(text) = text.get().filter(|text| text.value() != *value) {
+            text.set_value(&value);
+        }
+    });
+    let is_large = memo(move || editor.value.read().len() > LARGE_BYTES);
+    // The form is never submitted, because Enter in any of its fields or checkboxes would do that.
     view! {
         <form class="entry" class:fixed=read_only
-            class:decoded=move || value.decoded.read().is_some() on:submit=move |event| {
-            event.prevent_default();
-            if !read_only.get_untracked() {
-                put(editor);
-            }
-        }>
+            class:decoded=move || value.decoded.read().is_some()
+            on:submit=|event| event.prevent_default() on:keydown=enter>
             <div class="field">
                 <label for="key">"Key"</label>
                 <input id="key" readonly=read_only class="mono" type="text" autocomplete="off"
@@ -112,17 +124,17 @@ fn Fields(value: Value, read_only: Signal<bool>) -> impl IntoView {
                 <textarea id="value" class="mono" rows=rows autocomplete="off" spellcheck="false"
                     autocapitalize="off" aria-describedby="put-hint put-error"
                     aria-invalid=move || is_invalid(Field::Value).to_string()
-                    prop:value=editor.value readonly=read_only
+                    node_ref=text class:large=is_large readonly=read_only
                     on:input=move |event| {
                         editor.value.set(event_target_value(&event));
                         editor.clear_messages();
-                    }
-                    on:keydown=enter></textarea>
+                    }></textarea>
             </div>
-            <Json/>
+            <Json is_large/>
             <Yaml/>
+            <Ttl/>
             <div class="actions">
-                <button type="submit" class="primary"
+                <button type="button" class="primary" on:click=move |_| put(editor)
                     aria-busy=move || pending.with(Option::is_some).to_string()>
                     "Put"
                 </button>
@@ -145,21 +157,51 @@ fn Fields(value: Value, read_only: Signal<bool>) -> impl IntoView {
     }
 }
 
+/// The field for the time to live, and what a put without one does to the lease.
+#[component]
+fn Ttl() -> impl IntoView {
+    let editor = expect_context::<Editor>();
+    let leased_key = memo(move || {
+        let basis = editor.basis.read();
+        Some(Draft::of(Some(&basis.as_ref()?.latest).filter(|kv| kv.lease != 0)?).key)
+    });
+    let note = move || match leased_key.get() {
+        _ if !editor.ttl.read().trim().is_empty() => "The key gets a new lease, and ends with it.",
+        Some(key) if key == *editor.key.read() => "The key keeps its lease.",
+        Some(_) => "This copy gets no lease, and stays when the original expires.",
+        None => "",
+    };
+    let is_invalid = move || matches!(*editor.field_error.read(), Some((Field::Ttl, _)));
+    view! {
+        <p class="ttl">
+            <label for="ttl">"TTL in seconds"</label>
+            <input id="ttl" class="mono" type="text" inputmode="numeric" size="7" autocomplete="off"
+                aria-describedby="ttl-note put-error" bind:value=editor.ttl
+                aria-invalid=move || is_invalid().to_string()/>
+            <span id="ttl-note" class="soft" role="status">{note}</span>
+        </p>
+    }
+}
+
 /// Shows whether the value is valid JSON, and offers to format it.
 #[component]
-fn Json() -> impl IntoView {
+fn Json(is_large: Memo<bool>) -> impl IntoView {
     let editor = expect_context::<Editor>();
     let error = memo(move || editor.value.with(|value| json::syntax_error(value)));
-    let pretty = memo(move || {
-        editor.value.with(|value| json::pretty(value).filter(|pretty| pretty != value))
+    let can_format = memo(move || {
+        let value = editor.value.read();
+        match is_large.get() {
+            true => json::looks_like_json(&value) && error.read().is_none(),
+            false => json::pretty(&value).is_some_and(|pretty| pretty != *value),
+        }
     });
     view! {
         <p class="json" class:none=move || error.with(Option::is_none) role="status">
             {move || error.get()}
         </p>
-        <Show when=move || pretty.with(Option::is_some)>
+        <Show when=move || can_format.get()>
             <button type="button" class="format" on:click=move |_| {
-                if let Some(pretty) = pretty.get_untracked() {
+                if let Some(pretty) = editor.value.with_untracked(|value| json::pretty(value)) {
                     editor.value.set(pretty);
                     editor.clear_messages();
                 }
@@ -259,8 +301,9 @@ fn Conflict() -> impl IntoView {
     let editor = expect_context::<Editor>();
     let theirs = memo(move || {
         let busy = editor.outcome.with(|o| o.as_ref().is_some_and(|o| o.pending().is_some()));
-        let (key, value) = editor.fields().pair().ok()?;
-        let basis: Basis = editor.basis.get().filter(|basis| basis.seen.key == key && !busy)?;
+        let basis: Basis =
+            editor.basis.get().filter(|basis| basis.seen != basis.latest && !busy)?;
+        let (_, value) = editor.fields().pair().ok().filter(|(key, _)| *key == basis.seen.key)?;
         basis.theirs(&value).cloned().map(|theirs| (theirs, value))
     });
     let text = move || {

@@ -3,6 +3,7 @@
 use api::kv::KeyValue;
 use leptos::prelude::*;
 
+use crate::browser::sight;
 use crate::keys::rules::draft::Draft;
 use crate::keys::rules::kube;
 use crate::keys::state::editor::Editor;
@@ -39,7 +40,10 @@ pub(crate) fn KeyHistory(read_only: bool) -> impl IntoView {
             shown.is_some_and(|kv| kv.mod_revision == revision)
         };
         let choose = move |_| match untrack(can_restore) {
-            true => chosen.set(Some(kv.clone()).filter(|_| !is_chosen())),
+            true => {
+                chosen.set(Some(kv.clone()).filter(|_| !is_chosen()));
+                sight::reveal_after_render(".editor .chosen");
+            }
             false => editor.open_at(kv.key.clone(), Some(revision), false),
         };
         view! {
@@ -56,6 +60,7 @@ pub(crate) fn KeyHistory(read_only: bool) -> impl IntoView {
     let restore = move |_| {
         if let Some(old) = chosen.get_untracked().filter(|_| editor.may_discard()) {
             editor.set_draft(Draft::of(&old));
+            editor.ttl.set(String::new());
             // Validation cannot fail, because the key and value come from the cluster.
             let _ = editor.put();
         }
@@ -92,12 +97,14 @@ pub(crate) fn KeyHistory(read_only: bool) -> impl IntoView {
             </button>
         </Show>
         <Show when=move || chosen.with(Option::is_some) && can_restore()>
-            <Difference values=lines old="Then" new="Now"/>
-            <div class="actions">
-                <button type="button" data-deed="restore" hidden=is_object on:click=restore>
-                    "Restore this version"
-                </button>
-                <button type="button" on:click=open>"Show it"</button>
+            <div class="chosen">
+                <Difference values=lines old="Then" new="Now"/>
+                <div class="actions">
+                    <button type="button" data-deed="restore" hidden=is_object on:click=restore>
+                        "Restore this version"
+                    </button>
+                    <button type="button" on:click=open>"Show it"</button>
+                </div>
             </div>
         </Show>
     }

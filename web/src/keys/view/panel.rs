@@ -66,6 +66,9 @@ pub(crate) fn KeysPanel(
     let shows_deleted = deleted_keys.is_shown;
     open_linked(editor, keys, read_only);
     let has_sections = use_context::<Sections>().is_some();
+    if let Some(sections) = use_context::<Sections>().filter(|_| !read_only) {
+        keep_key_in_address(editor, sections);
+    }
     let on_slash = window_event_listener(ev::keydown, move |event| {
         // A slash moves the focus to the search, unless the user is typing in a field.
         if event.key() == "/" && crate::shared::view::focus::is_outside_inputs() {
@@ -152,6 +155,20 @@ fn open_linked(editor: Editor, keys: Keys, read_only: bool) {
     });
     let on_hash = window_event_listener(ev::hashchange, move |_| open());
     on_cleanup(move || on_hash.remove());
+}
+
+/// Names the open key in the URL's fragment, so that the address can be shared and reloaded.
+fn keep_key_in_address(editor: Editor, sections: Sections) {
+    let address = memo(move || {
+        let revision = editor.past.read().as_ref().map(|past| past.revision);
+        Some(link::to(&editor.basis.read().as_ref()?.seen.key, revision))
+    });
+    Effect::new(move |before: Option<()>| {
+        let address = address.get().unwrap_or_else(|| Section::Keys.address());
+        if before.is_some() && sections.current.get_untracked() == Section::Keys {
+            visit::set_hash(&address);
+        }
+    });
 }
 
 #[component]

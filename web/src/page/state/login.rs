@@ -9,7 +9,10 @@ use api::session::{Credentials, Response};
 use api::{Code, Error};
 use leptos::prelude::*;
 
-use crate::browser::{objects, storage};
+use crate::browser::{objects, storage, visit};
+use crate::cluster::state::kept_link::KeptLink;
+use crate::keys::rules::link;
+use crate::page::rules::section::Section;
 use crate::page::state::connection::{Connection, unexpected_response};
 
 /// The key in session storage by which a page passes its login to the next page.
@@ -131,6 +134,11 @@ impl Connection {
 
     /// Logs the user out, and ends all that the login has begun.
     pub(crate) fn log_out(self) {
+        KeptLink::forget();
+        // The address may name the key that was open.
+        if link::read(&visit::hash()).is_some() {
+            visit::set_hash(&Section::Keys.address());
+        }
         self.end_login();
         objects::forget_keys();
         storage::set_session(STORAGE_KEY, None);

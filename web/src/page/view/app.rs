@@ -70,17 +70,22 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
     let title = memo(move || title::title(&cluster, &page.roster.local_members()));
     effect(move || title.with(|title| document().set_title(title)));
     provide_context(page);
-    provide_context(IsInviting::default());
+    provide_context(IsInviting::new(&page.address().cluster));
     provide_context(terminal::TerminalInput::default());
     let live = Live::open(page);
     let lessons = live_lessons::open(page, live.static_scene);
     provide_context(Backups::new(page));
     let connection = page.connection;
     if terminal::is_standalone() {
+        let progress = restore_from_manifest(page);
         return view! {
             <main>
                 <h1 class="unseen">"Terminal"</h1>
-                <PerLogin connection><Terminal alone=true/></PerLogin>
+                <div class="restoring"><ProgressLines progress/></div>
+                <PerLogin connection>
+                    {source.runs_members().then(|| view! { <RebindDialog/> })}
+                    <Terminal alone=true/>
+                </PerLogin>
             </main>
         }
         .into_any();

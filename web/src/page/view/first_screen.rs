@@ -4,6 +4,7 @@ use leptos::ev::MouseEvent;
 use leptos::prelude::*;
 
 use crate::browser::visit;
+use crate::cluster::rules::hint;
 use crate::cluster::view::guest::Welcome;
 use crate::cluster::view::invite::Invite;
 use crate::cluster::view::live::{Live, LiveDiagram};
@@ -35,15 +36,23 @@ pub(crate) fn FirstScreen(live: Live, lessons: Lessons) -> impl IntoView {
         };
         view! { <li><a href=href target=target on:click=begin>{name}</a><p>{about}</p></li> }
     };
-    let headline = move || match is_in_browser.get() {
-        true => "An etcd cluster, live in your browser. ",
-        false => "This etcd cluster is live, and shared. ",
-    };
+    let member = page.address().member.filter(|name| !page.address().joins(name));
+    let is_members_tab = member.is_some();
+    let headline = memo(move || match &member {
+        Some(name) => {
+            let may_close = hint::goes_on_without(&live.static_scene.read(), name);
+            (format!("This tab is for member {name}. "), may_close.then_some("You may close it."))
+        }
+        None if is_in_browser.get() => {
+            ("An etcd cluster, live in your browser. ".into(), Some("Try to break it."))
+        }
+        None => ("This etcd cluster is live, and shared. ".into(), None),
+    });
     let is_bare = !page.source.runs_members() || visit::parameter("show").is_some();
     view! {
-        <section class="first-screen" class:bare=is_bare>
+        <section class="first-screen" class:bare=is_bare class:of-member=is_members_tab>
             <header>
-                <h2>{headline} <em hidden=move || !is_in_browser.get()>"Try to break it."</em></h2>
+                <h2>{move || headline.get().0} <em>{move || headline.get().1}</em></h2>
                 <p>
                     "etcd is the key-value store in which Kubernetes keeps its state. This one is \
                      rewritten in Rust, and its members are real."

@@ -133,7 +133,7 @@ mod tests {
     #[test]
     fn a_transaction_is_formatted_for_etcdctl() {
         let seen = KeyValue { key: "k".into(), mod_revision: 7, version: 2, ..KeyValue::default() };
-        let text = txn(&crate::keys::rules::basis::put(&seen, "a \"b\"".into()));
+        let text = txn(&crate::keys::rules::basis::put(&seen, "a \"b\"".into(), None));
         let lines = ["txn <<'END'", "mod(\"k\") = \"7\"", "", "put \"k\" \"a \\\"b\\\"\"", ""];
         assert_eq!(text, [&lines[..], &["get \"k\"", "", "END"]].concat().join("\n"));
     }

@@ -1,0 +1,67 @@
+// The processor time of the web UI: at rest, and with a value of 1 MB in the editor.
+// `KVORUM_SITE` may name the site of another release.
+
+import { scene } from '../lib/scene.mjs';
+import { sleep } from '../lib/until.mjs';
+
+const SETTLE_MS = 2000;
+const IDLE_MS = 8400;
+
+scene(
+  'the processor time of the page',
+  async (stage) => {
+    const hub = await stage.hub();
+    const browser = await stage.browser(hub);
+    const tab = await browser.open('/');
+    const { page } = tab;
+    await page.setViewportSize({ width: 1366, height: 768 });
+    const devTools = await browser.context.browser().newBrowserCDPSession();
+    const seconds = async () => {
+      const { processInfo } = await devTools.send('SystemInfo.getProcessInfo');
+      return processInfo.reduce((sum, { cpuTime }) => sum + cpuTime, 0);
+    };
+    const measure = async (work) => {
+      await sleep(SETTLE_MS);
+      const before = await seconds();
+      await work();
+      return 1000 * ((await seconds()) - before);
+    };
+    const idle = async (name) => {
+      const ms = await measure(() => sleep(IDLE_MS));
+      console.log(`# idle, ${name}: ${((100 * ms) / IDLE_MS).toFixed(1)}% of a core`);
+    };
+    await tab.leader();
+    await idle('Cluster');
+    await tab.section('Learn');
+    await idle('Learn');
+    await tab.section('Keys');
+    await idle('Keys');
+    await page.evaluate(() => {
+      Object.defineProperty(document, 'hidden', { value: true, configurable: true });
+      document.dispatchEvent(new Event('visibilitychange', { bubbles: true }));
+    });
+    await idle('hidden');
+
+    await page.reload();
+    await tab.leader();
+    const items = Array.from({ length: 25_000 }, (_, at) => ({
+      name: `item-${at}`,
+      value: at * 7919,
+    }));
+    const body = JSON.stringify({ key: btoa('large'), value: btoa(JSON.stringify(items)) });
+    await fetch(`${hub.url}/v3/kv/put`, { method: 'POST', body });
+    const drawn = () =>
+      page.evaluate(() => new Promise((done) => requestAnimationFrame(() => setTimeout(done))));
+    const opening = await measure(async () => {
+      await page.locator('[data-key=large]').click();
+      await page.waitForFunction(() => document.querySelector('#key').value);
+      await drawn();
+    });
+    await page.locator('#value').focus();
+    const typing = await measure(async () => {
+      for (const key of 'abcd') await page.keyboard.press(key).then(drawn);
+    });
+    console.log(`# 1 MB: ${opening | 0} ms to open, ${(typing / 4) | 0} ms for a keystroke`);
+  },
+  { chromium: 'it reads the processor time through DevTools', timeout: 300_000 },
+);

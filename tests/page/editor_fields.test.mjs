@@ -1,0 +1,38 @@
+// The editor in a whole page: its keyboard, its address, leases, and what stays in sight.
+
+import assert from 'node:assert/strict';
+
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
+import { inSight, press, serverWithPage, shoot } from './lib/page.mjs';
+
+const KEY = 'a&cluster=b';
+
+scene('the editor writes only when asked, and shows what was chosen', async (stage) => {
+  const fill = async (etcdctl) => {
+    for (const word of ['one', 'two', 'three'])
+      await etcdctl.run('put', KEY, `${word}\n`.repeat(20));
+  };
+  const { etcdctl, tab } = await serverWithPage(stage, fill);
+  const { page } = tab;
+  await page.setViewportSize({ width: 1366, height: 768 });
+  await page.locator('[data-key]').click();
+  await until('the address', () => page.evaluate(() => location.hash === '#key=a%26cluster%3Db'));
+  await page.reload();
+  await press(tab, 'History');
+  await page.locator('[data-version="2"]').click();
+  await inSight(tab, '.chosen .difference, [data-deed=restore]', 2);
+  await shoot(tab, 'editor-history');
+
+  await page.locator('#value').fill('half');
+  for (const field of ['#key', '#ttl', '.entry [type=checkbox]'])
+    await page.locator(field).first().press('Enter');
+  await page.locator('#value').fill('whole');
+  await page.getByLabel('TTL in seconds').fill('600');
+  await press(tab, 'Put');
+  await tab.says('#ttl-note', /keeps its lease/);
+  assert.match(await etcdctl.run('get', KEY, '-w', 'json'), /"version":4,.*"lease":/);
+  await page.locator('#key').fill('copy');
+  await tab.says('#ttl-note', /This copy gets no lease/);
+  await shoot(tab, 'editor-copy');
+});
