@@ -57,7 +57,7 @@ app.renderer.defineTheme('compact', CompactTheme);
 const project = await app.convert();
 app.validate(project);
 await app.generateOutputs(project);
-// README has the list of pages.
+// docs/README.md has the list of pages.
 rmSync(join(out, 'README.md'));
 for (const page of readdirSync(out).map((name) => join(out, name))) {
   // TypeDoc would copy the target of a relative link.

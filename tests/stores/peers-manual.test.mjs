@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
-import { appendFile, cp, readFile } from 'node:fs/promises';
+import { appendFile, cp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
@@ -184,6 +184,25 @@ scene(
       120_000,
     );
     assert.equal(new URL(link).origin, `http://localhost:${port}`);
+  },
+  { long: true, timeout: 900_000 },
+);
+
+scene(
+  "README's page joins the cluster of this Worker",
+  async (stage) => {
+    const { port, dir, TEAM_KEY } = await deploy(stage);
+    const [, code] = (await pageOf('../README.md')).match(/^\*\*A page that.*?```js\n(.*?)```/ms);
+    const map = JSON.stringify({ imports: { kvorum: '/lib/browser/index.js' } });
+    const html = `<script type="importmap">${map}</script><script type="module">${code}</script>`;
+    const url = `http://127.0.0.1:${port}`;
+    await writeFile(join(dir, 'dist/readme.html'), html);
+    await until('the page', async () => (await fetch(`${url}/readme`)).ok, 60_000);
+    const { page } = await (await stage.browser({ url })).open('/version');
+    const answers = ['ada', TEAM_KEY];
+    page.on('dialog', (dialog) => dialog.accept(answers.shift()));
+    await page.goto(`${url}/readme`);
+    await until('the value', async () => (await page.innerText('body')) === 'red');
   },
   { long: true, timeout: 900_000 },
 );

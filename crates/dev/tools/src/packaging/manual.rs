@@ -1,5 +1,5 @@
-//! Renders the manual for the site. README's section *Manual* is its table of contents: each page
-//! that it lists becomes `docs/NAME.html`, with the template `web/manual.html`.
+//! Renders the manual for the site. `docs/README.md` is its table of contents: each page that it
+//! lists becomes `docs/NAME.html`, with the template `web/manual.html`.
 
 use std::fs;
 
@@ -9,6 +9,9 @@ use pulldown_cmark::{CowStr, Event, HeadingLevel, Tag, TagEnd, html};
 use super::site::Files;
 use crate::markdown::{self, Target};
 use crate::root;
+
+/// The table of contents.
+pub(crate) const INDEX: &str = "docs/README.md";
 
 /// The start page of the manual.
 const START_PAGE: &str = "docs/tutorial.md";
@@ -38,9 +41,9 @@ struct Page {
 /// Adds all pages to a site, and `docs/index.html`, which is a copy of the start page.
 pub(super) fn add(files: &mut Files) -> Result<()> {
     let template = read("web/manual.html")?;
-    let parts = contents(&read("README.md")?);
+    let parts = contents(&read(INDEX)?);
     let paths = paths(&parts);
-    ensure!(paths.contains(&START_PAGE), "README's section Manual does not list {START_PAGE}");
+    ensure!(paths.contains(&START_PAGE), "{INDEX} does not list {START_PAGE}");
     for path in &paths {
         let page = render(path, &read(path)?, &paths);
         let html = template
@@ -59,7 +62,7 @@ pub(super) fn add(files: &mut Files) -> Result<()> {
 
 /// The paths of the manual's pages in the repository.
 pub(crate) fn pages() -> Result<Vec<String>> {
-    Ok(paths(&contents(&read("README.md")?)).into_iter().map(str::to_owned).collect())
+    Ok(paths(&contents(&read(INDEX)?)).into_iter().map(str::to_owned).collect())
 }
 
 /// Points the links of the npm package's README at the manual that the package has in `page/docs`.
@@ -85,20 +88,19 @@ fn read(path: &str) -> Result<String> {
     fs::read_to_string(root::path(path)).with_context(|| format!("cannot read {path}"))
 }
 
-/// The headings in README's section *Manual*, each with the links below it.
-fn contents(readme: &str) -> Vec<Part> {
-    let section = readme.split("\n## ").find(|section| section.starts_with("Manual\n"));
-    let (mut parser, mut parts) = (markdown::parse(section.unwrap_or_default()), Vec::new());
+/// The headings of the index, each with the links below it.
+fn contents(index: &str) -> Vec<Part> {
+    let (mut parser, mut parts) = (markdown::parse(index), Vec::new());
     while let Some(event) = parser.next() {
         match event {
-            Event::Start(Tag::Heading { level, .. }) => {
+            Event::Start(Tag::Heading { level: level @ HeadingLevel::H2, .. }) => {
                 let inner = markdown::until(&mut parser, TagEnd::Heading(level));
                 parts.push(Part { heading: markdown::plain(&inner), entries: Vec::new() });
             }
             Event::Start(Tag::Link { dest_url, .. }) => {
                 let label = markdown::plain(&markdown::until(&mut parser, TagEnd::Link));
-                if let Some(part) = parts.last_mut() {
-                    part.entries.push(Entry { label, path: dest_url.into_string() });
+                if let Some((part, target)) = parts.last_mut().zip(Target::of(&dest_url, INDEX)) {
+                    part.entries.push(Entry { label, path: target.path });
                 }
             }
             _ => {}
@@ -209,10 +211,9 @@ mod tests {
     }
 
     #[test]
-    fn the_navigation_has_the_headings_of_the_readme() {
-        let readme = "# K\n\n## Manual\n\n### One\n\n[A](docs/a.md)\n\n### Two\n\n[B](docs/b.md)\n\
-            \n## Code\n\n[C](C.md)\n";
-        let html = navigation(&contents(readme), "docs/b.md");
+    fn the_navigation_has_the_headings_of_the_index() {
+        let index = "# Manual\n\n[C](c.md)\n\n## One\n\n[A](a.md)\n\n## Two\n\n[B](b.md)\n";
+        let html = navigation(&contents(index), "docs/b.md");
         assert!(html.starts_with("<details><summary>One</summary>"), "{html}");
         assert!(html.contains("<details open><summary>Two</summary>"));
         assert!(html.contains("<a href=\"b.html\" aria-current=\"page\">B</a>"));

@@ -9,7 +9,7 @@
 //! *.js                       web/scripts/*.js, and what they import from worker/package
 //! style.css, assets/…        web/style.css, web/assets/…
 //! lessons/…                  web/lessons/…
-//! docs/*.html                the pages that README lists, with the template web/manual.html
+//! docs/*.html                the pages that the index lists, with the template web/manual.html
 //! *.br                       each of these files, compressed for servers
 //! ```
 

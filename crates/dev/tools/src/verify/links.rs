@@ -1,5 +1,5 @@
 //! Checks that each link in a Markdown file leads to a file and a heading that exist, and that
-//! README lists every page of the manual.
+//! the index lists every page of the manual.
 
 use std::fs;
 
@@ -20,8 +20,8 @@ pub(super) fn check() -> Result<()> {
         let Ok(text) = fs::read_to_string(root::path(&path)) else { continue };
         findings.extend(broken_links(&path, &text));
         let is_page = path.starts_with("docs/") && !path.starts_with("docs/internals/");
-        if is_page && !listed.contains(&path) {
-            findings.push(format!("{path}: README's section Manual does not list this page"));
+        if is_page && path != manual::INDEX && !listed.contains(&path) {
+            findings.push(format!("{path}: {} does not list this page", manual::INDEX));
         }
     }
     fail_if_any(findings)
@@ -49,7 +49,7 @@ mod tests {
     #[test]
     fn missing_files_and_headings_are_found() {
         let count = |text| broken_links("docs/a.md", text).len();
-        assert_eq!(count("[a](../README.md#manual) [b](../crates) [c](https://a.b/c)"), 0);
+        assert_eq!(count("[a](../README.md#status) [b](../crates) [c](https://a.b/c)"), 0);
         assert_eq!(count("[a](../README.md#no-such-heading)"), 1);
         assert_eq!(count("![a](no-such-file.webp)"), 1);
     }
