@@ -84,7 +84,7 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
     )
     .await;
     assert_eq!(alarms(&server).await[0].alarm, pb::AlarmType::NoSpace as i32);
-    assert!(server.printed().contains("etcdctl alarm disarm"), "{}", server.printed());
+    assert!(server.printed().contains("delete keys and compact"), "{}", server.printed());
     assert!(!server.has_exited(), "the member must survive on the space reserved for its log");
     assert_eq!(count(&server, "k", "l").await, acknowledged as i64);
 
