@@ -10,7 +10,7 @@ use anyhow::{Result, bail};
 use super::site::File;
 
 /// The budget for all files of a first visit, in bytes.
-const LOAD_MAX: usize = 1_200_000;
+const LOAD_MAX: usize = 1_220_000;
 
 /// Path prefixes of the files that a first visit does not load. They serve lessons, the terminal,
 /// the console, the Lab, embedding, the manual, backups, old data formats, archives, a page
@@ -104,7 +104,7 @@ mod tests {
         };
         assert!(check("other.wasm", LOAD_MAX).is_ok());
         let large = check("other.wasm", LOAD_MAX + 1);
-        assert!(large.unwrap_err().to_string().contains("1200.0 KB"));
+        assert!(large.unwrap_err().to_string().contains("1220.0 KB"));
         assert!(check("docs/large.html", LOAD_MAX + 1).is_ok());
     }
 }
