@@ -44,7 +44,7 @@ export async function playPeers(stage, seed, dir) {
     () => peers.workerd.deploy(),
     async () => {
       line.cut(true);
-      await assert.rejects(far.get('k'), /does not reach/);
+      await assert.rejects(far.get('k'), /does not reach|cannot connect to ws:/);
       line.cut(false);
     },
   ];
