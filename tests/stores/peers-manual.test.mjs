@@ -191,6 +191,8 @@ scene(
 scene(
   "README's page joins the cluster of this Worker",
   async (stage) => {
+    // The page has no icon.
+    stage.expects(/404/);
     const { port, dir, TEAM_KEY } = await deploy(stage);
     const [, code] = (await pageOf('../README.md')).match(/^\*\*A page that.*?```js\n(.*?)```/ms);
     const map = JSON.stringify({ imports: { kvorum: '/lib/browser/index.js' } });
