@@ -17,7 +17,7 @@ use wasm_bindgen_futures::spawn_local;
 
 use crate::branch::rules::branch::Record;
 use crate::branch::rules::changes::{self, Change, Changes};
-use crate::branch::state::copy::KeyCopy;
+use crate::branch::state::copy::{DEFAULT_TTL, KeyCopy};
 use crate::browser::{storage, time, visit};
 use crate::keys::rules::link;
 use crate::keys::rules::scope::Scope;
@@ -33,8 +33,6 @@ use crate::shared::state::progress;
 const MEMBER: &str = "branch";
 const STORAGE_KEY: &str = "kvorum-branches";
 const START_POLL_MS: u32 = 50;
-/// The TTL of a lease that comes with a key from the cluster. It must not expire in the branch.
-const TAKEN_LEASE_SECONDS: i64 = 1_000_000_000;
 const MISSING_BRANCH: &str = "This browser no longer has this branch.";
 
 /// The branch of this tab. Copies share the same state.
@@ -197,7 +195,7 @@ impl Branch {
             change.base.as_ref().map_or((0, 0), |it| (it.lease, it.mod_revision));
         if lease != 0 {
             // The branch may have this lease already. Any other failure shows in the put.
-            connection.request(&LeaseGrantRequest::new(lease, TAKEN_LEASE_SECONDS).into()).await;
+            connection.request(&LeaseGrantRequest::new(lease, DEFAULT_TTL).into()).await;
         }
         let written = connection.request(&change.revert().into()).await.result?.header().revision;
         self.record.update(|record| record.taken.push((written, in_cluster)));

@@ -22,9 +22,9 @@ const ARCHIVE_TIMEOUTS: Timeouts = Timeouts { total: 10 * 60 * 1000, ..TIMEOUTS 
 /// The maximum number of leases whose TTL is read. The TTL is only displayed, because a branch's
 /// leases never expire.
 const TTL_READS_MAX: usize = 100;
-/// The TTL for leases beyond that limit, and for leases that have expired since the copied
-/// revision.
-const DEFAULT_TTL: i64 = 60;
+/// The TTL for leases beyond that limit, for those that have expired since the copied revision,
+/// and for those that come with a key that is taken from the cluster later.
+pub(super) const DEFAULT_TTL: i64 = 60;
 
 /// The keys that were read so far.
 pub(crate) struct KeyCopy {

@@ -108,7 +108,8 @@ impl Live {
         });
         effect(move || {
             // Each step of a replay needs frames, and so does a drawing that comes into view.
-            if live.player.is_playing() | live.is_seen.get() {
+            let is_seen = live.is_seen.get();
+            if live.player.is_playing() || is_seen {
                 untrack(|| live.animate());
             }
         });
