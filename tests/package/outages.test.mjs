@@ -25,6 +25,7 @@ function scripted() {
     'kv/range': { header, kvs: [{ key: btoa('l/7'), create_revision: '2' }] },
   };
   const way = {
+    capabilities: {},
     async call(fullPath) {
       const path = fullPath.replace('/v3/', '');
       calls.push(path);

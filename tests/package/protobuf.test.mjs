@@ -96,7 +96,10 @@ const outcome = (answer) => answer.catch(({ name, code, message }) => ({ name, c
 
 test('random calls have the same answers and errors as in JSON', async (t) => {
   const [direct, other] = [await open(t), await open(t)];
-  const inJson = new Client({ call: (path, request) => other.call(path.slice(4), request) });
+  const inJson = new Client({
+    capabilities: {},
+    call: (path, request) => other.call(path.slice(4), request),
+  });
   const sent = t.mock.method(Cluster.prototype, 'call').mock;
   for (const etcd of [direct, inJson])
     for (const ID of LEASES) await etcd.call('lease/grant', { ID, TTL: 3600 });

@@ -12,11 +12,11 @@ import { seeds } from '../lib/seeds.mjs';
 import { enableUsers, kvorum, project } from './installed.mjs';
 
 /** A client whose requests stay in `sent` until the test answers them. */
-function scripted(t, traits) {
+function scripted(t, capabilities = {}) {
   const [clock, sent] = [new kvorum.Clock(), []];
   const call = (path, request, signal) =>
     new Promise((answer, refuse) => sent.push({ path, request, signal, answer, refuse }));
-  const way = { call, close() {}, ...traits };
+  const way = { call, close() {}, capabilities };
   const etcd = new Client(way, undefined, clientTime(clock, 1));
   t.after(() => Client.abandon(etcd));
   const nameOf = ({ path, request }) => atob(request.value ?? '') || path.split('/').pop();
@@ -66,7 +66,7 @@ for (const seed of seeds(20)) {
 }
 
 test('a transport that keeps order pipelines, except around several steps and deletions', async (t) => {
-  const { etcd, rounds } = scripted(t, { keepsOrder: true });
+  const { etcd, rounds } = scripted(t, { order: 'calls' });
   for (const value of '12345') etcd.put('k', value, { ttl: value === '3' ? 9 : undefined });
   etcd.delete('k');
   etcd.take('k');
@@ -95,12 +95,12 @@ test('the release of a lock waits for the writes that count on it', async (t) =>
 test('writes keep their order when a socket comes or goes, and when they are sent again', async (t) => {
   const { etcd, way, sent, rounds, clock } = scripted(t);
   etcd.put('a', '1');
-  way.ordersAll = true;
+  way.capabilities.order = 'serial';
   etcd.put('b', '2');
   etcd.put('c', '3');
   assert.equal(await rounds(), '1 2,3');
   for (const key of 'abc') etcd.put(key, key);
-  way.ordersAll = false;
+  way.capabilities.order = undefined;
   for (const { refuse } of sent.splice(0).reverse())
     refuse(new EtcdError(14, '', { unsent: true }));
   etcd.put('d', 'd');
@@ -243,9 +243,9 @@ for (const [name, start] of Object.entries({
 }
 
 test('puts share the lane of a leader, and all other writes wait', async (t) => {
-  const { etcd, way, rounds } = scripted(t, { putLane: 'first' });
+  const { etcd, way, rounds } = scripted(t, { order: 'puts', putLane: 'first' });
   for (const value of '12') etcd.put('k', value);
-  way.putLane = 'second';
+  way.capabilities.putLane = 'second';
   for (const value of '34') etcd.put('k', value);
   etcd.txn({ then: [{ put: ['k', ''] }] });
   etcd.put('k', '5');

@@ -205,7 +205,7 @@ class Page {
       close: () => member?.terminate(),
     });
     // The model of the member reads only JSON.
-    Object.defineProperty(way, 'takesProtobuf', { value: false });
+    Object.defineProperty(way, 'capabilities', { value: {} });
     const setTimeout = (then, ms) => this.after(Math.ceil(ms), then);
     const clearTimeout = (timer) => timer && (timer.isCleared = true);
     const random = () => world.random(1000) / 1000;

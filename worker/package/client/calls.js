@@ -25,7 +25,8 @@ export class Calls {
   /** @param {import('./way.js').Way | Users} way @param {import('./time.js').Time} time */
   static on(way, time) {
     if (way instanceof Users) return new Calls(way, '');
-    return new Calls({ session: new Session(way, time, undefined, way.guest?.isInteractive) }, '');
+    const { guest } = way.capabilities;
+    return new Calls({ session: new Session(way, time, undefined, guest?.isInteractive) }, '');
   }
 
   /** @param {{ session: Session }} owner @param {Key} namespace */

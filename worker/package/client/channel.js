@@ -123,20 +123,24 @@ export class Channel {
     return this.#http.url;
   }
 
-  get isStore() {
-    return this.#session !== undefined || this.#http.isStore;
+  /** @returns {import('./way.js').Capabilities} */
+  get capabilities() {
+    return {
+      isStore: this.#session !== undefined || this.#http.capabilities.isStore,
+      order: this.#usesSocket ? 'serial' : undefined,
+    };
   }
 
-  get ordersAll() {
-    if (this.#gateway.offersSocket && REAL_TIME.now() - this.#fellBackAt > FALLBACK_MS)
-      this.#isOn = true;
-    return this.#isOn;
+  get #usesSocket() {
+    if (this.#isOn) return true;
+    return Boolean(this.#gateway.offersSocket) && REAL_TIME.now() - this.#fellBackAt > FALLBACK_MS;
   }
 
   /** @type {Way['call']} */
   async call(path, request, signal, _, write) {
+    this.#isOn = this.#usesSocket;
     // A lease could end while its renewal waits behind a transfer.
-    if (!this.ordersAll || !CARRIED.test(path) || (path === KEEP_ALIVE && this.#isBusy))
+    if (!this.#isOn || !CARRIED.test(path) || (path === KEEP_ALIVE && this.#isBusy))
       return this.#http.call(path, request, signal);
     const id = ++this.#lastId;
     const body = quoted(request);
@@ -157,7 +161,8 @@ export class Channel {
   /** @type {Way['stream']} */
   stream(path, request, heard) {
     const body = JSON.stringify(request);
-    if (!this.ordersAll || (path !== WATCH && path !== PRESENT) || body.length > REQUEST_BYTES / 2)
+    this.#isOn = this.#usesSocket;
+    if (!this.#isOn || (path !== WATCH && path !== PRESENT) || body.length > REQUEST_BYTES / 2)
       return this.#http.stream(path, request, heard);
     const id = ++this.#lastId;
     this.#streams.set(id, { ...heard, path, body: JSON.stringify(body) });
@@ -259,7 +264,8 @@ export class Channel {
   /** Whether the store would end the socket at its next message, or its clock is no longer known. */
   get #isOutdated() {
     if (!this.#greeting) return false;
-    const [{ at, lead, endsAt }, now] = [this.#greeting, REAL_TIME.now()];
+    const { at, lead, endsAt } = this.#greeting;
+    const now = REAL_TIME.now();
     return now + lead >= endsAt || since(at) - (now - at.steady) > SLEPT_MS;
   }
 

@@ -87,7 +87,8 @@ export class Client {
   list(key = '', options = {}) {
     const etcd = this.#ofThisUser();
     return new Listing((...args) => etcd.get(...args), key, options,
-      () => this.#way.compactsItself ?? this.#way.isStore, () => etcd.#calls.session.clusterId);
+      () => this.#way.capabilities.compactsItself ?? this.#way.capabilities.isStore,
+      () => etcd.#calls.session.clusterId);
   }
 
   async delete(key, options = {}) {
@@ -111,7 +112,7 @@ export class Client {
     let clusterId;
     return new Live({
       read: async (signal, last) => {
-        const more = { ...range, signal, serializable: this.#way.hasCopy || undefined };
+        const more = { ...range, signal, serializable: this.#way.capabilities.guest?.hasCopy || undefined };
         const answer = await (last ? readLast : readWhole)(this, key, more, last);
         ({ clusterId } = this.#calls.session);
         return answer;

@@ -33,7 +33,7 @@ export const METHODS = {
 /**
  * @param {import('./request.js').Method} method
  * @param {Request} request
- * @param {import('./way.js').Way['takesProtobuf']} takesProtobuf
+ * @param {import('./way.js').Capabilities['takesProtobuf']} takesProtobuf
  * @returns {import('./way.js').Encoded}
  */
 export function encode(method, request, takesProtobuf) {

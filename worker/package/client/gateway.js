@@ -26,7 +26,7 @@ const ANY_KEY = 'AA==';
 const REASON_MS = 2000;
 
 export class Gateway {
-  isStore = false;
+  capabilities = { isStore: false };
   offersSocket = false;
   #health = new Health(async (server, waiter, signal) => (
     (await this.#probe(server, waiter, AbortSignal.any([signal, this.#open.signal])))?.status < 500));
@@ -110,7 +110,7 @@ export class Gateway {
     const server = this.url;
     const check = () => this.#health.check(server, { key, token });
     // A read would wake a store.
-    const pulse = new Pulse((error) => abort(this.#lost(server, error)), () => (this.isStore ? undefined : check));
+    const pulse = new Pulse((error) => abort(this.#lost(server, error)), () => (this.capabilities.isStore ? undefined : check));
     over.signal.addEventListener('abort', () => pulse.stop());
     // A browser lets six answers of one server be under way at a time, but many sockets.
     const wantsSocket = globalThis.document || path === PRESENT || path === CHANNEL;
@@ -194,7 +194,7 @@ export class Gateway {
   }
 
   #noteOffer({ headers }) {
-    this.isStore ||= Boolean(headers?.has(OFFER) || headers?.has(HEARTBEAT));
+    this.capabilities.isStore ||= Boolean(headers?.has(OFFER) || headers?.has(HEARTBEAT));
     this.offersSocket = headers?.get(OFFER) === 'on';
   }
 
@@ -272,7 +272,7 @@ export class Gateway {
       };
       socket.onmessage = ({ data }) => {
         hasOpened = true;
-        this.isStore ||= data === ALIVE;
+        this.capabilities.isStore ||= data === ALIVE;
         if (path === CHANNEL && data[0] !== '{') say(isPiece(data) ? { result: data } : {});
         else if (data === ALIVE) pulse.expect(() => socket.send(PING));
         else if (data.startsWith('{"acknowledge"')) socket.send(data);

@@ -272,7 +272,7 @@ export class Live {
       this.#options,
       (isUp) => signal.aborted || this.#report(isUp),
     );
-    if (this.#session.way.guest) {
+    if (this.#session.way.capabilities.guest) {
       this.#contact = { state: 'connecting' };
       watchContact(this.#session.way, time, signal, (contact) => {
         this.#contact = contact;
@@ -364,7 +364,8 @@ export class Live {
     const late = new AbortController();
     const check = () => {
       // A socket sees whether an answer makes progress.
-      if (way.ordersAll) return void (timer = REAL_TIME.setTimeout(check, this.#readMs));
+      if (way.capabilities.order === 'serial')
+        return void (timer = REAL_TIME.setTimeout(check, this.#readMs));
       const text = `kvorum: a read has had no answer for ${this.#readMs / 1000} s`;
       this.#readMs *= 2;
       return late.abort(new EtcdError(Code.Unavailable, text));

@@ -79,28 +79,10 @@ class Login {
     return this.#transport.url;
   }
 
-  get hasCopy() {
-    return this.#transport.hasCopy;
-  }
-
-  get guest() {
-    return this.#transport.guest;
-  }
-
-  get isStore() {
-    return this.#transport.isStore;
-  }
-
-  get compactsItself() {
-    return this.#transport.compactsItself;
-  }
-
-  get keepsOrder() {
-    return this.#repeated === 0 && !this.#pending && this.#transport.keepsOrder;
-  }
-
-  get takesProtobuf() {
-    return this.#transport.takesProtobuf;
+  get capabilities() {
+    const { capabilities } = this.#transport;
+    const mayOvertake = this.#repeated > 0 || this.#pending || capabilities.order === 'puts';
+    return mayOvertake ? { ...capabilities, order: undefined } : capabilities;
   }
 
   /** @type {Way['call']} */

@@ -33,7 +33,10 @@ export class Reach {
   }
 
   get isInDoubt() {
-    return !this.#way.ordersAll && (this.#hasFailed || globalThis.navigator?.onLine === false);
+    return (
+      this.#way.capabilities.order !== 'serial' &&
+      (this.#hasFailed || globalThis.navigator?.onLine === false)
+    );
   }
 
   /** The time for which writes still have to spare an overloaded server. */

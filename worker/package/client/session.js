@@ -80,7 +80,8 @@ export class Session {
     this.#time = time;
     this.ended = ended;
     this.isInteractive = isInteractive;
-    this.#reach = isInteractive ? new (way.guest ? GuestReach : Reach)(way, time) : undefined;
+    const { guest } = way.capabilities;
+    this.#reach = isInteractive ? new (guest ? GuestReach : Reach)(way, time) : undefined;
     this.#backlog =
       way.url === undefined && !isInteractive ? undefined : new Backlog(isInteractive);
   }
@@ -137,13 +138,14 @@ export class Session {
     const { signal } = call;
     signal?.throwIfAborted();
     this.#backlog?.checkRoom();
+    const { guest, order } = this.way.capabilities;
     // A guest's leader may reorder the writes that are in flight together. So those that have to wait
     // for an outage, or behind its backlog, go one at a time.
-    const isDelayed = this.way.guest && (this.#reach?.isInDoubt || this.#serialWrites > 0);
-    const followsAll = Boolean(this.way.ordersAll || isDelayed);
+    const isDelayed = guest && (this.#reach?.isInDoubt || this.#serialWrites > 0);
+    const followsAll = order === 'serial' || Boolean(isDelayed);
     this.#serialWrites += Number(followsAll);
     const write = new Write(footprint, followsAll, call, this.#time.now());
-    write.mayStall = !this.way.guest;
+    write.mayStall = !guest;
     const outcome = new Promise((resolve, reject) => {
       write.resolve = resolve;
       write.fail = (error) => void (this.#leave(write) && reject(error));
@@ -204,10 +206,11 @@ export class Session {
 
   /** @param {any} error that of a write's last request; the earlier ones have changed no key */
   #failure(error) {
-    if (this.way.compactsItself === false && isKind(error, 'NoSpace'))
+    const { compactsItself, isStore } = this.way.capabilities;
+    if (compactsItself === false && isKind(error, 'NoSpace'))
       return withOutcome(new EtcdError(error.code, `${error.message}: ${FREE_SPACE}`), true);
     // etcd applies the write that exceeds its quota, and then reports that.
-    const mayBeEtcd = this.way.url !== undefined && !this.way.isStore;
+    const mayBeEtcd = this.way.url !== undefined && !isStore;
     const notApplied = hadNoEffect(error) && !(mayBeEtcd && isKind(error, 'NoSpace'));
     if (this.endError?.code !== Code.Unauthenticated || error?.code !== Code.Canceled)
       return withOutcome(error, notApplied);
@@ -231,19 +234,21 @@ export class Session {
 
   /** The lane in which a write would go now. One of several steps has none. @param {Write} write */
   #laneOf({ call, footprint, kind }) {
-    const { way } = this;
-    if (way.ordersAll) return SOCKET;
-    if (way.keepsOrder === 'lanes') return 'store';
+    const { order, isStore, putLane } = this.way.capabilities;
+    if (order === 'serial') return SOCKET;
+    if (order === 'lanes') return 'store';
     // Increments give the same sum in any order.
-    if (call.isIncrement) return (this.#host.counts ?? way.isStore) ? kind : undefined;
+    if (call.isIncrement) return (this.#host.counts ?? isStore) ? kind : undefined;
     if (footprint.hasTtl) return undefined;
-    if (way.keepsOrder) return kind;
-    return call.method === 'put' ? way.putLane : undefined;
+    if (order === 'calls') return kind;
+    return order === 'puts' && call.method === 'put' ? putLane : undefined;
   }
 
   /** Sends one request, and repeats it while that is safe. @param {Call} call @param {Write} [write] */
   async #ask(call, write) {
-    const [time, { way }, { method, signal }] = [this.#time, this, call];
+    const time = this.#time;
+    const { way } = this;
+    const { method, signal } = call;
     let deadline = time.now() + PATIENCE_MS;
     for (let pause; ;) {
       for (let earlier; write && (earlier = this.#takeTurn(write));)
@@ -251,12 +256,12 @@ export class Session {
       signal?.throwIfAborted();
       if (this.endError) throw withOutcome(this.endError, true);
       const { path = '', message } = method
-        ? encode(method, call.request, way.takesProtobuf)
+        ? encode(method, call.request, way.capabilities.takesProtobuf)
         : { path: call.path, message: call.request };
       try {
         if (write && this.#reach?.isInDoubt) await this.#reach.check(signal);
         const answer = await way.call(path, message, this.#signalOf(call, write), undefined, write);
-        if (method === 'get' && way.isStore) this.clusterId = clusterIdOf(answer);
+        if (method === 'get' && way.capabilities.isStore) this.clusterId = clusterIdOf(answer);
         if (write) this.#reach?.noteWrite();
         if (write) this.writeAnswers += 1;
         return answer;

@@ -55,8 +55,8 @@ export class Users {
     return this.session.way.url;
   }
 
-  get isStore() {
-    return this.session.way.isStore;
+  get capabilities() {
+    return this.session.way.capabilities;
   }
 
   /** @param {import('../index.js').User | null} user */

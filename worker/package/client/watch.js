@@ -158,7 +158,7 @@ export class Watch {
     // It may be over before it has a name.
     if (mine === this.#stream) mine.end = () => stream.end();
     else stream.end();
-    if (this.#way.compactsItself) mine.flow = new WatchPause(stream);
+    if (this.#way.capabilities.compactsItself) mine.flow = new WatchPause(stream);
   }
 
   #stop() {
@@ -179,7 +179,7 @@ export class Watch {
     if (revision > 1 || this.#whole) this.#clusterId ??= clusterId;
     if (response.created) {
       // Outside of stores, a replica with another ID may go on with the same history.
-      if (this.#clusterId && clusterId !== this.#clusterId && (this.#whole || this.#way.isStore)) {
+      if (this.#clusterId && clusterId !== this.#clusterId && (this.#whole || this.#way.capabilities.isStore)) {
         this.#finish(new EtcdError(Code.OutOfRange, 'kvorum: the store was restored, or is that of another user, and has another history now'));
         return;
       }
@@ -213,7 +213,7 @@ export class Watch {
   #canceled({ compact_revision: compacted, cancel_reason: reason }) {
     if (compacted && compacted !== '0') {
       const words = 'etcdserver: mvcc: required revision has been compacted';
-      const advice = this.#hasOverflowed && this.#way.compactsItself ? `: ${TOO_FAR_BEHIND}` : '';
+      const advice = this.#hasOverflowed && this.#way.capabilities.compactsItself ? `: ${TOO_FAR_BEHIND}` : '';
       const error = new EtcdError(Code.OutOfRange, words + advice);
       this.#finish(Object.assign(error, { compactRevision: Number(compacted) }));
     } else if (kindOfText(reason) === 'NoLeader') {

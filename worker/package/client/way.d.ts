@@ -4,30 +4,42 @@
  */
 export interface Way {
   readonly url?: string;
-  /**
-   * Whether `call` also takes a path of gRPC with a message in protobuf, and answers in kind. With
-   * `'offers'`, it gets the read of a range in both forms, and answers in either.
-   */
-  readonly takesProtobuf?: boolean | 'offers';
-  /** Whether its member is a guest that serves its copy while it is offline. */
-  readonly hasCopy?: boolean;
-  /** Set if its member is a guest, which ends each call in time by itself. */
-  readonly guest?: { isInteractive: boolean };
-  /** Whether the server is known to be a store. */
-  readonly isStore?: boolean;
-  /** For members in a directory of this process or page: whether they are those of `openStore`. */
-  readonly compactsItself?: boolean;
-  /** Whether the calls that are made now reach one member in their order. With `'lanes'`, writes of different kinds wait there. */
-  readonly keepsOrder?: boolean | 'lanes';
-  /** Without `keepsOrder`: a name that two plain puts share only if they are applied in the order of their calls. */
-  readonly putLane?: string;
-  /** Whether they are also run one after the other, as on a store's socket. */
-  readonly ordersAll?: boolean;
+  /** They may change between two calls, so nobody keeps them. */
+  readonly capabilities: Capabilities;
   call(path: string, request: object, signal?: AbortSignal, token?: string, write?: OwnWrite): Promise<any>;
   stream(path: string, request: object, heard: Heard, token?: string): Stream;
   hold(more: number): void;
   close(): Promise<void>;
 }
+
+/** What a client may count on. A missing field promises nothing. */
+export interface Capabilities {
+  /**
+   * Whether `call` also takes a path of gRPC with a message in protobuf, and answers in kind. With
+   * `'offers'`, it gets the read of a range in both forms, and answers in either.
+   */
+  readonly takesProtobuf?: boolean | 'offers';
+  /** Set if its member is a guest, which ends each call in time by itself. With `hasCopy`, it serves reads while offline. */
+  readonly guest?: { isInteractive: boolean; hasCopy: boolean };
+  /** Whether the server is known to be a store. */
+  readonly isStore?: boolean;
+  /** For members in a directory of this process or page: whether they are those of `openStore`. */
+  readonly compactsItself?: boolean;
+  readonly order?: Order;
+  /** With the order `'puts'`: a name that two puts share only if they keep their order. */
+  readonly putLane?: string;
+}
+
+/** The order that is kept among the calls that are made now. */
+export type Order =
+  /** Plain puts in the same `putLane` are applied in the order of their calls. */
+  | 'puts'
+  /** All calls reach one member in their order. */
+  | 'calls'
+  /** They also do, and writes of different kinds wait for each other there. */
+  | 'lanes'
+  /** They also run one after the other, as on a store's socket. */
+  | 'serial';
 
 export interface Stream {
   end(): unknown;

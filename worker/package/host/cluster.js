@@ -11,7 +11,6 @@ const CALLS = 1;
 const LOST = 'etcdserver: request timed out, possibly due to connection lost';
 
 export class Cluster {
-  takesProtobuf = true;
   onended; // is called when the last member has failed
   onprogress;
   oncontact;
@@ -24,6 +23,10 @@ export class Cluster {
   #release;
   #closed;
   #why = 'all members have ended';
+
+  get capabilities() {
+    return { takesProtobuf: true };
+  }
 
   /** `members` have started; each has `post(message)`, `onmessage`, `end()`, and maybe `leads`. */
   constructor(platform, members) {

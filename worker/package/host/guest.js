@@ -99,7 +99,7 @@ export function paced(join, now = REAL_TIME.now) {
 
 /** @implements {Way} */
 export class Guest {
-  takesProtobuf = true;
+  capabilities = { takesProtobuf: true };
   /** @type {((reason: string) => void) | undefined} Is called when the member has ended, and a new start may help. */
   onended;
   #platform;

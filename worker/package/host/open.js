@@ -15,6 +15,7 @@ import { Guest, paced } from './guest.js';
 import { chooseName } from './guest-directory.js';
 import { joinOptions, untilServed } from './joining.js';
 import { allowLeaving } from './leave.js';
+import { LocalWay } from './local-way.js';
 import { loggedIn } from '../client/login.js';
 import { member } from './member.js';
 import { shown, warnOfOptions, warnOnce } from '../client/options.js';
@@ -75,17 +76,12 @@ export const opener = (platform) => taking('open', 1, async function open(option
     const isShared = dir !== undefined && platform.share;
     const way = await (isShared ? platform.share(options, choose, run) : run(await choose()));
     joining = {};
-    // In a larger cluster, a write that is proposed again after an election may come after a later one.
-    way.keepsOrder = chosen.length === 1 && !options.join && !options.follow;
-    way.hasCopy = Boolean(options.join && options.offline);
-    if (options.join) way.guest = { isInteractive: Boolean(options.interactive) };
-    if (dir !== undefined) way.compactsItself = Boolean(platform.limits?.sleeps);
     // Others say by themselves who they are.
     const server = listen && await platform.listen(way, listen).catch(async (error) => {
       await way.close();
       throw error;
     });
-    const transport = loggedIn(way, login, token);
+    const transport = loggedIn(new LocalWay(way, platform, options, chosen), login, token);
     const client = new Client(transport, server, clientTime(clock, seed));
     if (dir !== undefined) trackClose(client, dir);
     if (options.join) allowLeaving(client, way, () => isShared && platform.deleteDirectory(dir));

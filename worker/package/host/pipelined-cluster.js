@@ -20,9 +20,11 @@ export class PipelinedCluster extends Cluster {
     this.#members = members;
   }
 
-  get putLane() {
-    const hasRoom = this.#calls < WINDOW_CALLS && this.#bytes < WINDOW_BYTES;
-    return hasRoom ? `puts at member ${this.#members.indexOf(this.asked)}` : undefined;
+  /** @returns {import('../client/way.js').Capabilities & { takesProtobuf: boolean }} */
+  get capabilities() {
+    if (this.#calls >= WINDOW_CALLS || this.#bytes >= WINDOW_BYTES) return super.capabilities;
+    const putLane = `puts at member ${this.#members.indexOf(this.asked)}`;
+    return { ...super.capabilities, order: 'puts', putLane };
   }
 
   /** @type {import('../client/way.js').Way['call']} */

@@ -12,6 +12,7 @@ const CLOSED = 'this client is closed';
 
 /** @implements {Way} */
 export class Connection {
+  capabilities = {};
   #line;
   #pick;
   #onClose;

@@ -129,8 +129,8 @@ export class SharedDirectory {
   }
 
   // Another tab may run an earlier release.
-  get takesProtobuf() {
-    return this.state === 'owning';
+  get capabilities() {
+    return { takesProtobuf: this.state === 'owning' };
   }
 
   /** @type {Way['call']} */

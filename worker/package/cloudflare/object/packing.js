@@ -36,7 +36,10 @@ export function pack(original) {
   page.set(original);
   for (let word = offsetCount(page); word > 1; word -= 1) addWord(inputWords, word, -1);
   seen.fill(0);
-  let [at, literalsAt, length, lastDistance] = [0, 0, 0, 1];
+  let at = 0;
+  let literalsAt = 0;
+  let length = 0;
+  let lastDistance = 1;
   while (at + MIN_MATCH <= page.length) {
     const bytes = page[at] | (page[at + 1] << 8) | (page[at + 2] << 16);
     const hash = Math.imul(bytes, 0x9e3779b1) >>> (32 - HASH_BITS);

@@ -237,11 +237,9 @@ export class Channel {
 
   /** @param {Request} request @param {import('./receipts.js').Session} session */
   async #serve(request, session) {
-    const [{ id, path, body, cancel }, { caller }, running] = [
-      request,
-      this.#connection,
-      this.#running,
-    ];
+    const { id, path, body, cancel } = request;
+    const { caller } = this.#connection;
+    const running = this.#running;
     if (Number.isSafeInteger(cancel)) return this.#cancel(Number(cancel));
     this.#cancel(id);
     if (path === WATCH || path === PRESENT) {

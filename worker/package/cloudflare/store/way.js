@@ -11,10 +11,8 @@ import { resultOf, tooLarge, waits } from './calls.js';
 
 /** @implements {Way} */
 export class StoreWay {
-  isStore = true;
-  keepsOrder = /** @type {const} */ ('lanes');
-  // An object of an earlier release reads only the JSON.
-  takesProtobuf = /** @type {const} */ ('offers');
+  /** @type {Way['capabilities']} An object of an earlier release reads only the JSON. */
+  capabilities = { isStore: true, order: 'lanes', takesProtobuf: 'offers' };
   #remote;
   /** @type {Set<(error: Error) => void>} Each of these ends an open stream. */
   #streams = new Set();

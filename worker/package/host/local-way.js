@@ -1,0 +1,50 @@
+// The transport of `open`: that of its members, with the capabilities that follow from its options.
+
+/** @typedef {import('../client/way.js').Way} Way */
+
+/** @implements {Way} */
+export class LocalWay {
+  #members;
+  /** @type {Way['capabilities']} */
+  #capabilities;
+
+  /**
+   * @param {Way} members
+   * @param {{ limits?: { sleeps?: boolean } }} platform
+   * @param {Partial<Record<'dir' | 'join' | 'follow' | 'offline' | 'interactive', unknown>>} options
+   * @param {string[]} names those of the members
+   */
+  constructor(members, { limits }, { dir, join, follow, offline, interactive }, names) {
+    this.#members = members;
+    // In a larger cluster, a write that is proposed again after an election may come after a later one.
+    const isAlone = names.length === 1 && !join && !follow;
+    this.#capabilities = {
+      ...(isAlone && { order: 'calls' }),
+      guest: join ? { isInteractive: Boolean(interactive), hasCopy: Boolean(offline) } : undefined,
+      compactsItself: dir === undefined ? undefined : Boolean(limits?.sleeps),
+    };
+  }
+
+  get capabilities() {
+    return { ...this.#members.capabilities, ...this.#capabilities };
+  }
+
+  /** @type {Way['call']} */
+  call(path, request, signal, token, write) {
+    return this.#members.call(path, request, signal, token, write);
+  }
+
+  /** @type {Way['stream']} */
+  stream(path, request, heard, token) {
+    return this.#members.stream(path, request, heard, token);
+  }
+
+  /** @param {number} more */
+  hold(more) {
+    this.#members.hold(more);
+  }
+
+  close() {
+    return this.#members.close();
+  }
+}
