@@ -6,6 +6,7 @@ use api::limits::RequestLimits;
 use node::{
     Config, DEFAULT_TOKEN, Entropy, Logins, MembershipConfig, Retention, StorageLimits, Timing,
 };
+use profiles::Wasm;
 use storage::LogOptions;
 use wasm_bindgen::prelude::*;
 
@@ -16,8 +17,6 @@ const LOW_CACHE_BYTES: f64 = 2.0 * 1024.0 * 1024.0;
 /// The default for the host's memory. An answer of a quarter of it still fits into a JavaScript
 /// string.
 const HOST_BYTES: f64 = 1024.0 * 1024.0 * 1024.0;
-/// The size of the log's segments for a member with little memory.
-const LOW_SEGMENT_BYTES: u64 = 4 * 1024 * 1024;
 
 #[wasm_bindgen]
 extern "C" {
@@ -178,49 +177,24 @@ impl Options {
         })
     }
 
+    pub(crate) fn profile(&self) -> Wasm {
+        Wasm {
+            is_store: self.sleeps() == Some(true),
+            has_low_memory: self.low_memory() == Some(true),
+            has_small_files: self.small_files() == Some(true),
+        }
+    }
+
     fn limits(&self) -> StorageLimits {
-        let mut limits = match self.low_memory() {
-            Some(true) => StorageLimits::LOW_MEMORY,
-            _ => StorageLimits { requests: self.requests(), ..StorageLimits::WORKER },
-        };
-        limits.quota_bytes = self.quota().map_or(limits.quota_bytes, |bytes| bytes as u64);
-        if self.sleeps() == Some(true) {
-            // No follower will ask for entries.
-            limits.keep_entries = 0;
-        }
-        if self.has_small_files() {
-            limits = limits.with_small_log();
-        }
-        if self.has_small_store() { limits.with_small_store() } else { limits }
-    }
-
-    pub(crate) fn has_small_files(&self) -> bool {
-        self.small_files() == Some(true)
-    }
-
-    pub(crate) fn has_small_store(&self) -> bool {
-        self.has_small_files() && self.sleeps() == Some(true)
-    }
-
-    /// The reserve that the store keeps for a full disk.
-    pub(crate) fn store_reserve(&self) -> storage::ReserveSize {
-        // Little memory is no reason for less: a large deletion on a full disk needs the reserve.
-        match self.has_small_store() {
-            true => storage::ReserveSize::Small,
-            false => storage::ReserveSize::Bytes(StorageLimits::WORKER.reserve_bytes()),
-        }
+        let profile = self.profile();
+        let limits = profile.limits(self.quota().map(|bytes| bytes as u64));
+        let requests = if profile.has_low_memory { limits.requests } else { self.requests() };
+        StorageLimits { requests, ..limits }
     }
 
     /// The options of the log, for a member with this configuration.
     pub(crate) fn log(&self, config: &Config) -> LogOptions {
-        let log_id = config.incarnation.0 as u64 ^ config.nonce;
-        let usual = LogOptions::new(log_id, config.limits.log_reserve_bytes());
-        match (self.sleeps(), self.low_memory()) {
-            _ if self.has_small_files() => LogOptions::small(log_id, config.limits.log_bytes),
-            (Some(true), _) => LogOptions::sleeping(log_id),
-            (_, Some(true)) => LogOptions { segment_bytes: LOW_SEGMENT_BYTES, ..usual },
-            _ => usual,
-        }
+        self.profile().log(config.incarnation.0 as u64 ^ config.nonce, &config.limits)
     }
 
     fn requests(&self) -> RequestLimits {

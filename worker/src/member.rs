@@ -11,17 +11,12 @@ use callers::Callers;
 use kvorum_disk::Disk;
 use node::{Hashing, Input, LinkId, LinkKind, Node, Output};
 use serde::Serialize;
-use storage::{Journal, Opened, Progress, StoreWorker, StoreWorkerOptions};
+use storage::{Journal, Opened, Progress, StoreWorker};
 use wasm_bindgen::prelude::*;
 
 use crate::config::Options;
 use crate::host::Host;
 use crate::{heap, panic};
-
-/// The rows per step of a background job, and the steps per store transaction. Both are small, so
-/// that no call blocks the host for more than 50 ms.
-const STEP_ROWS: usize = 200;
-const JOB_STEPS: usize = 4;
 
 /// Password hashing rounds per step. A hash takes about a thousand rounds.
 const HASH_ROUNDS: u64 = 100;
@@ -74,26 +69,20 @@ impl Member {
         panic::install_hook();
         let config = options.config().map_err(|error| JsError::new(&error))?;
         let callers = Callers::new(config.limits.requests);
-        let store_worker = StoreWorkerOptions {
-            cache_bytes: options.cache_bytes(),
-            step_rows: STEP_ROWS,
-            job_steps: JOB_STEPS,
-            reserve: if disk.is_memory() {
-                storage::ReserveSize::NONE
-            } else {
-                options.store_reserve()
-            },
-            resumes_copy: options.retention().is_some(),
-        };
+        let profile = options.profile();
+        let mut store_worker = profile.store(options.cache_bytes());
+        if disk.is_memory() {
+            store_worker.reserve = storage::ReserveSize::NONE;
+        }
         let log = options.log(&config);
         let mut opened = Opened::open(disk.clone(), log, store_worker, node::generation)?;
-        if options.has_small_files() {
+        if profile.has_small_files {
             // A page that is reloaded at its quota must know so before it takes a put.
             opened = opened.with_reserve()?;
         }
         disk.mark_in_use();
         let Opened { journal, mut store_worker, recovered, base } = opened;
-        if options.has_small_store() {
+        if profile.has_small_store() {
             store_worker.grow_in_steps(storage::SHORT_STEP_BYTES);
         }
         let mut node = match options.retention() {
@@ -127,8 +116,8 @@ impl Member {
             synced_batch: last_batch,
             finished_jobs: 0,
             torn,
-            has_low_memory: options.low_memory() == Some(true),
-            reserved_request_bytes: if options.has_small_files() { 0 } else { usize::MAX },
+            has_low_memory: profile.has_low_memory,
+            reserved_request_bytes: if profile.has_small_files { 0 } else { usize::MAX },
             large_request_at: now,
         };
         member.drain(now);

@@ -45,7 +45,7 @@ impl Restore {
     pub fn new(options: &Options, disk: &Disk) -> Self {
         let (disk, cache_bytes) = (disk.clone(), options.cache_bytes());
         let sleeps = options.retention().is_some();
-        let step = options.has_small_store().then_some(storage::SHORT_STEP_BYTES);
+        let step = options.profile().has_small_store().then_some(storage::SHORT_STEP_BYTES);
         Self { disk, cache_bytes, sleeps, step, store: None, last: <_>::default() }
     }
 

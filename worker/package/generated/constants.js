@@ -136,6 +136,12 @@ export const BUNDLE_MARK = 0;
 // crates/kvorum/src/transport/rest.rs
 export const REST_OFFER = 'rest';
 
+// crates/member/profiles/src/lib.rs
+export const HISTORY_MS = 24 * 60 * 60 * 1000;
+export const HISTORY_REVISIONS = 10_000;
+export const HISTORY_BYTES = 1024 * 1024;
+export const WATCHED_BYTES = 64 * 1024 * 1024;
+
 // crates/member/storage/src/log.rs
 export const FIRST_FILE = 'log-00000001';
 

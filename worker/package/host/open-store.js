@@ -8,6 +8,12 @@ import { Code, EtcdError } from '../client/error.js';
 import { exportOf, prepend, signalOfFile, streamOf } from '../client/export.js';
 import { checkOptions, shown } from '../client/options.js';
 import { fields } from '../client/protobuf.js';
+import {
+  HISTORY_BYTES,
+  HISTORY_MS,
+  HISTORY_REVISIONS,
+  WATCHED_BYTES,
+} from '../generated/constants.js';
 import { instantiate } from '../generated/kvorum_sidecar.js';
 import { whenClosed } from './closing-clients.js';
 import { historyOf } from './history.js';
@@ -43,10 +49,12 @@ const OPTIONS = [
   'sidecarWasm',
 ];
 /** The history that is kept by default: whichever limit comes first. */
-const HISTORY = { ...historyOf('24h'), historyRevisions: 10_000, historyBytes: 1024 * 1024 };
+const HISTORY = {
+  historyMs: HISTORY_MS,
+  historyRevisions: HISTORY_REVISIONS,
+  historyBytes: HISTORY_BYTES,
+};
 const STORE = { sleeps: true, smallFiles: true };
-/** The writes that stay in the history for a watch whose reader is busy. */
-const WATCHED_BYTES = 64 * 1024 * 1024;
 /** The field `SnapshotResponse.blob`. */
 const BLOB = 3;
 /** The size of a page is unknown before it is read, so this bounds the memory of an export. */

@@ -24,6 +24,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow};
 use node::StorageLimits;
+use profiles::Server;
 use storage::{
     Batch, Directory, Done, FileError, FreeSpace, IMPORTS_MARKED_FILE, IN_USE_FILE, Job, Journal,
     LogError, LogOptions, OpenError, Opened, Progress, StoreWorker, StoreWorkerOptions,
@@ -47,9 +48,6 @@ const FULL_DISK_RETRY: Duration = Duration::from_millis(200);
 const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
 /// How long [`Disk::close`] waits for the threads.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Rows in one step of a job. The steps can be large, because the store has its own thread.
-const STEP_ROWS: usize = 10_000;
-const JOB_STEPS: usize = 4;
 
 /// Opens a member's directory. Creates it if it is missing.
 pub(crate) fn open<D>(
@@ -136,15 +134,8 @@ where
     D: Directory + Clone,
     D::File: Send + Sync + 'static,
 {
-    let log =
-        LogOptions::new(log_id, limits.log_reserve_bytes()).for_flushes_of(limits.flush_bytes);
-    let store_worker = StoreWorkerOptions {
-        cache_bytes,
-        step_rows: STEP_ROWS,
-        job_steps: JOB_STEPS,
-        reserve: storage::ReserveSize::Bytes(limits.reserve_bytes()),
-        resumes_copy: false,
-    };
+    let log = Server::log(log_id, limits);
+    let store_worker = Server::store(cache_bytes, limits);
     // Catch panics, because redb (the store's database engine) panics on some damaged files.
     let open = AssertUnwindSafe(|| {
         let generation = |log: &_| node::generation(log).inspect(|number| on_generation(*number));
@@ -164,14 +155,8 @@ where
     D: Directory + Clone,
     D::File: Send + Sync + 'static,
 {
-    let (step_rows, job_steps) = (STEP_ROWS, JOB_STEPS);
-    let store_worker = StoreWorkerOptions {
-        cache_bytes,
-        step_rows,
-        job_steps,
-        reserve: storage::ReserveSize::NONE,
-        resumes_copy: false,
-    };
+    let usual = Server::store(cache_bytes, &StorageLimits::NATIVE);
+    let store_worker = StoreWorkerOptions { reserve: storage::ReserveSize::NONE, ..usual };
     let log = LogOptions::new(log_id, 0);
     Ok(Opened::open(directory, log, store_worker, node::generation)?)
 }

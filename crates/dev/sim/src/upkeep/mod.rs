@@ -164,7 +164,7 @@ impl Run {
             other => return Err(format!("a deletion fails: {other:?}")),
         };
         self.remark("deleted");
-        if self.plan.host != Host::Server {
+        if !self.plan.needs_compaction() {
             self.pass(10);
             return Ok(());
         }

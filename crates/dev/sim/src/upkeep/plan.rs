@@ -1,12 +1,14 @@
 //! What a seed simulates: a host with its real settings, its disk, and its clients.
 
 use node::{Retention, StorageLimits};
-use storage::{LogOptions, ReserveSize, StoreWorkerOptions};
+use profiles::{CLOUDFLARE_RETENTION, OPEN_STORE_RETENTION, Server, Wasm};
 
 use crate::disk::Files;
 use crate::random::Random;
 
 pub(super) const MB: u64 = 1_000_000;
+
+const CACHE_BYTES: usize = 2 * 1024 * 1024;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Host {
@@ -47,6 +49,8 @@ pub(super) struct Plan {
     pub(super) crashes: bool,
     /// Whether a browser's file doubles, as those of release 0.3.0 do.
     pub(super) has_old_files: bool,
+    /// Whether a store on Cloudflare has the option `compactWhenFull`.
+    compacts_when_full: bool,
 }
 
 impl Plan {
@@ -71,6 +75,7 @@ impl Plan {
             step_ms: pick(&[1, 5, 30]),
             crashes: random.in_1000(400),
             has_old_files: random.in_1000(300),
+            compacts_when_full: random.in_1000(500),
         };
         match seed % 24 {
             // The tombstones of very small values take nearly as much room as those free.
@@ -92,10 +97,8 @@ impl Plan {
     pub(super) fn limits(&self) -> StorageLimits {
         let quota_bytes = if self.story == Story::Rewrite { 1000 * MB } else { self.space };
         match self.host {
-            Host::Browser => StorageLimits::WORKER.with_small_log().with_small_store(),
-            Host::Cloudflare => {
-                StorageLimits { quota_bytes, keep_entries: 0, ..StorageLimits::LOW_MEMORY }
-            }
+            Host::Browser => Wasm::OPEN_STORE.limits(None),
+            Host::Cloudflare => Wasm::CLOUDFLARE_STORE.limits(Some(quota_bytes)),
             // The others keep their logs, as with larger disks.
             Host::Server if self.story == Story::Stranded => StorageLimits {
                 keep_bytes: StorageLimits::NATIVE.keep_bytes,
@@ -106,34 +109,39 @@ impl Plan {
     }
 
     pub(super) fn retention(&self) -> Option<Retention> {
-        let day = Retention { ms: 86_400_000, yields_to_quota: true, ..<_>::default() };
+        let yields_to_quota = self.compacts_when_full;
         match (self.host, self.story) {
             (Host::Server, _) => None,
-            (Host::Browser, _) => Some(Retention { revisions: 10_000, bytes: 1 << 20, ..day }),
-            (_, Story::Rewrite) => Some(Retention { revisions: 4, ..day }),
-            _ => Some(day),
+            (Host::Browser, _) => Some(OPEN_STORE_RETENTION),
+            (Host::Cloudflare, Story::Rewrite) => {
+                Some(Retention { revisions: 4, yields_to_quota, ..CLOUDFLARE_RETENTION })
+            }
+            (Host::Cloudflare, _) => Some(Retention { yields_to_quota, ..CLOUDFLARE_RETENTION }),
         }
     }
 
+    /// Whether the history of deleted keys stays until a client compacts it.
+    pub(super) fn needs_compaction(&self) -> bool {
+        !self.retention().is_some_and(|retention| retention.yields_to_quota)
+    }
+
     pub(super) fn files(&self) -> Files {
-        let (limits, is_server) = (self.limits(), self.host == Host::Server);
-        let (log, reserve) = match self.host {
-            Host::Browser => (LogOptions::small(0, limits.log_bytes), ReserveSize::Small),
-            Host::Cloudflare => {
-                (LogOptions::sleeping(0), ReserveSize::Bytes(StorageLimits::WORKER.reserve_bytes()))
-            }
-            Host::Server => {
-                let log = LogOptions::new(0, limits.log_reserve_bytes());
-                (log.for_flushes_of(limits.flush_bytes), ReserveSize::Bytes(limits.reserve_bytes()))
-            }
+        let limits = self.limits();
+        let wasm = |profile: Wasm| Files {
+            log: profile.log(0, &limits),
+            store: profile.store(CACHE_BYTES),
+            is_measured: false,
+            secures_reserve: profile.has_small_files,
         };
-        let store = StoreWorkerOptions {
-            cache_bytes: 2 * 1024 * 1024,
-            step_rows: if is_server { 10_000 } else { 200 },
-            job_steps: 4,
-            reserve,
-            resumes_copy: !is_server,
-        };
-        Files { log, store, is_measured: is_server, secures_reserve: self.host != Host::Cloudflare }
+        match self.host {
+            Host::Browser => wasm(Wasm::OPEN_STORE),
+            Host::Cloudflare => wasm(Wasm::CLOUDFLARE_STORE),
+            Host::Server => Files {
+                log: Server::log(0, &limits),
+                store: Server::store(CACHE_BYTES, &limits),
+                is_measured: true,
+                secures_reserve: true,
+            },
+        }
     }
 }

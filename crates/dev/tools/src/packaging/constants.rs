@@ -63,6 +63,15 @@ const SOURCES: &[(&str, &[Item])] = &[
         ],
     ),
     ("crates/kvorum/src/transport/rest.rs", &[Renamed("OFFER", "REST_OFFER")]),
+    (
+        "crates/member/profiles/src/lib.rs",
+        &[
+            Constant("HISTORY_MS"),
+            Constant("HISTORY_REVISIONS"),
+            Constant("HISTORY_BYTES"),
+            Constant("WATCHED_BYTES"),
+        ],
+    ),
     ("crates/member/storage/src/log.rs", &[Constant("FIRST_FILE")]),
     ("crates/member/storage/src/restore.rs", &[Constant("RESTORED_FILE")]),
     (

@@ -74,7 +74,7 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
     },
     LongTest {
         name: "slow-lines",
-        about: "simulated members that catch up behind a slow line",
+        about: "simulated members that catch up behind a slow link",
         unit: "runs",
         covers: SIMULATED,
         round: Round::Simulator(&["slow-lines"]),
@@ -95,7 +95,7 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
     },
     LongTest {
         name: "upgrade",
-        about: "clusters of the last three releases are upgraded one member at a time",
+        about: "clusters of the last four releases are upgraded one member at a time",
         unit: "tests",
         covers: &["crates", "tests/directories", "tests/server/upgrade", "worker"],
         round: Round::Once(PACKAGED, upgrade::run),
@@ -425,6 +425,7 @@ const SIMULATED: &[&str] = &[
     "crates/member/api",
     "crates/member/mvcc",
     "crates/member/node",
+    "crates/member/profiles",
     "crates/member/relay",
     "crates/dev/sim",
     "crates/member/storage",
