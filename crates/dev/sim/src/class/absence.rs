@@ -4,7 +4,7 @@ use api::limits::BOOTS_KEPT;
 use api::report::Role;
 use storage::Crash;
 
-use super::{Class, demand};
+use super::Class;
 
 const VOTER: &str = "1";
 
@@ -41,21 +41,46 @@ impl Class {
     fn check_rollback(&mut self) -> Result<(), String> {
         self.cluster.crash(VOTER, Crash::Lose);
         let copy = self.cluster.image(VOTER);
+        // The copy keeps its first few boots for the guests, whose nonces would give it away.
+        let lost_boots = self.random.pick(&[1, 10, 10]).unwrap_or(1);
         self.cluster.start(VOTER)?;
+        self.boot_alone(lost_boots - 1)?;
+        self.guests.iter().for_each(|guest| self.cluster.link(guest));
         self.run(100);
+        // An earlier release keeps no boots for its guests, so only the copy's log tells it apart.
+        let has_run_earlier_release = self.random.in_1000(300);
         // Without a put, the copy repeats the lost entries, and only its boots tell it apart.
-        if self.random.in_1000(500) {
+        if has_run_earlier_release || self.random.in_1000(300) {
             self.put(VOTER)?;
         }
         self.check_caught_up()?;
         self.cluster.crash(VOTER, Crash::Lose);
         self.cluster.set_disk(VOTER, copy);
-        let boots = self.random.pick(&[1, 3, BOOTS_KEPT + 6]).unwrap_or(1);
-        self.boot_alone(boots)?;
+        let many = BOOTS_KEPT + 12;
+        if has_run_earlier_release {
+            self.cluster.set_noise(VOTER, false);
+            self.boot_alone(many)?;
+            self.cluster.set_noise(VOTER, true);
+            // Each of these boots begins a term, whose first entry may contradict the lost ones.
+            for _ in 0..3 {
+                self.boot_alone(1)?;
+                self.wait("the copy does not lead", |class| class.leads(VOTER))?;
+                self.run(100);
+            }
+        } else {
+            let boots = self.random.pick(&[1, 3, many, many]).unwrap_or(1);
+            self.boot_alone(boots)?;
+        }
         self.guests.iter().for_each(|guest| self.cluster.link(guest));
-        self.run(3000);
-        let role = self.cluster.report(VOTER).map(|report| &report.role);
-        let is_refused = matches!(role, Some(Role::Refused(why)) if why.contains("copy"));
-        demand(is_refused, || "a rolled-back voter goes on".into())
+        self.wait("a rolled-back voter goes on", |class| {
+            // If the copy has other entries in the same term, only the guests' data differs.
+            let have_stopped = || class.current_guests().iter().all(|it| class.is_refused(it, ""));
+            class.is_refused(VOTER, "older") || has_run_earlier_release && have_stopped()
+        })
+    }
+
+    fn is_refused(&self, name: &str, reason: &str) -> bool {
+        let role = self.cluster.report(name).map(|report| &report.role);
+        matches!(role, Some(Role::Refused(why)) if why.contains(reason))
     }
 }

@@ -71,7 +71,7 @@ impl LogState {
     pub fn into_records(self) -> Vec<Record> {
         let Self { cluster, token, name, incarnation, formation, .. } = self;
         let names = Names { cluster, token, name, incarnation, formation, ..Names::default() };
-        let boots = Boots { first: self.first_boot, nonces: self.nonces, untracked: None };
+        let boots = Boots { first: self.first_boot, nonces: self.nonces, ..Boots::default() };
         let peers = self.peers.into_iter().map(|KnownPeer { name, boot, acknowledged }| {
             KnownBoot { name, boot, acknowledged, ..KnownBoot::default() }
         });

@@ -30,6 +30,10 @@ pub(crate) struct Boots {
     /// says which of them such a peer has seen.
     #[prost(message, optional, boxed, tag = "3")]
     pub(crate) untracked: Option<Box<Self>>,
+    /// Whether the last boot has noted which peers saw it. Releases before 0.5.0 do not, and drop
+    /// this field.
+    #[prost(bool, tag = "4")]
+    pub(crate) is_tracked: bool,
 }
 
 impl Boots {
@@ -41,6 +45,7 @@ impl Boots {
         } else if self.untracked.is_none() && self.nonces.len() >= kept {
             self.untracked = Some(Box::new(self.clone()));
         }
+        self.is_tracked = true;
         self.nonces.push(nonce);
         while self.nonces.len() > kept {
             self.nonces.remove(0);

@@ -153,15 +153,19 @@ impl Identity {
         }
         let mut boots: Boots = read(slots, slot::BOOTS)?.unwrap_or_default();
         let mut known_boots: KnownBoots = read(slots, slot::KNOWN_BOOTS)?.unwrap_or_default();
+        let forgotten = (!boots.is_tracked).then(|| known_boots.forget_witnessed()).flatten();
         let is_untracked = |peer: &KnownBoot| peer.boot.counter > 0 && peer.witnessed.is_empty();
         boots.add(config.nonce, boots_kept, known_boots.peers.iter().any(is_untracked));
-        // Release 0.2.0, which the simulator imitates, does not know this field.
-        known_boots.is_upgraded &= config.handshake > 0;
+        // Release 0.2.0, which the simulator imitates, does not know these fields.
+        if config.handshake == 0 {
+            known_boots.is_upgraded = false;
+            (boots.is_tracked, boots.untracked) = (false, None);
+        }
         let mut records = vec![
             slot::record(slot::IDENTITY, names.encode_to_vec()),
             slot::record(slot::BOOTS, boots.encode_to_vec()),
         ];
-        records.extend(known_boots.expect_peers(boots.last()));
+        records.extend(known_boots.expect_peers(boots.last()).or(forgotten));
         let identity = Self { formed: names.formed(), names, backup, boots, known_boots };
         Ok((identity, records))
     }
@@ -448,6 +452,15 @@ impl KnownBoots {
         Some(self.record())
     }
 
+    /// Forgets which boots the peers have seen, after a run of a release that has not noted that.
+    /// Returns the record, if that is news.
+    fn forget_witnessed(&mut self) -> Option<Record> {
+        self.peers.iter().any(|peer| !peer.witnessed.is_empty()).then(|| {
+            self.peers.iter_mut().for_each(|peer| peer.witnessed.clear());
+            self.record()
+        })
+    }
+
     /// The record of a peer, created if missing. It replaces the record of an earlier member with
     /// the same name.
     fn of(&mut self, name: &str, member: u64) -> &mut KnownBoot {
@@ -609,8 +622,9 @@ pub(crate) fn samples() -> [(&'static str, Vec<u8>); 9] {
         differs: "d".into(),
         ..Names::default()
     };
-    let boots = Boots { first: 1, nonces: vec![2, 3], untracked: None };
-    let untracked = Boots { untracked: Some(Box::new(boots.clone())), ..Boots::default() };
+    let boots = Boots { first: 1, nonces: vec![2, 3], ..Boots::default() };
+    let untracked =
+        Boots { untracked: Some(Box::new(boots.clone())), is_tracked: true, ..Boots::default() };
     let boot = Boot { counter: 1, nonce: 2 };
     let known = KnownBoot { name: "b".into(), boot, acknowledged: 3, member: 4, ..<_>::default() };
     let known_boots = KnownBoots { peers: vec![known], is_upgraded: false };
