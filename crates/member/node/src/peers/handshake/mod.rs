@@ -20,6 +20,7 @@ mod eligibility;
 mod key_proof;
 mod newcomers;
 mod origin;
+pub(super) mod state;
 
 use api::cluster::Invitation;
 use api::frame::{Answer, Hello, MemberIdentity, PeerBody, Route};
