@@ -2,6 +2,7 @@
 // else goes on, and space that is given back brings the member back.
 
 import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
@@ -14,6 +15,9 @@ const FULL = /etcdserver: mvcc: database space exceeded/;
 /** What one member's browser gives, and more puts than can find room in it. */
 const QUOTA = 300 * MIB;
 const PUTS = (2 * QUOTA) / MIB;
+
+/** An alarm that outlasts a member's first two pauses stays for a minute. */
+const STAYS_SECONDS = 20;
 
 scene('a full quota refuses writes, and is left by deleting and compacting', async (stage) => {
   const hub = await stage.hub();
@@ -37,11 +41,13 @@ scene('a full quota refuses writes, and is left by deleting and compacting', asy
 
   const kept = [];
   let refused = null;
-  while (!refused && kept.length < PUTS) {
+  // The first refusals may only mean that log and store hold the same writes for a moment.
+  for (let stays = false; !stays && kept.length < PUTS; ) {
     const key = `large/${String(kept.length).padStart(4, '0')}`;
     const { code, err } = await etcdctl.try(['put', key], 'x'.repeat(MIB));
-    if (code === 0) kept.push(key);
-    else refused = err;
+    refused = code === 0 ? null : err;
+    if (refused) stays = await alarmStays(etcdctl);
+    else kept.push(key);
   }
   const full = await used();
   console.log(`# ${kept.length} MiB were put until ${Math.round(full)} MiB were used`);
@@ -71,10 +77,7 @@ scene('a full quota refuses writes, and is left by deleting and compacting', asy
     if (now > full / 2) throw new Error(`${now} MiB are used`);
     return true;
   });
-  await until('the alarm to stay away', async () => {
-    // It may go by itself meanwhile.
-    const disarm = notice.getByRole('button', { name: 'Disarm' });
-    if (await notice.count()) await disarm.press('Enter', { timeout: 1000 });
+  await until('the alarm to end by itself', async () => {
     await put(etcdctl, 'small');
     return (await etcdctl.run('alarm', 'list')) === '';
   });
@@ -86,6 +89,14 @@ scene('a full quota refuses writes, and is left by deleting and compacting', asy
   await tab.leader({ running: MEMBERS.length });
   console.log(`# ${Math.round(await used())} MiB are used after these were deleted`);
 }, { chromium: 'tests/page/firefox sets the quota in its own way' });
+
+async function alarmStays(etcdctl) {
+  for (let second = 0; second < STAYS_SECONDS; second += 1) {
+    await sleep(1000);
+    if ((await etcdctl.run('alarm', 'list')) === '') return false;
+  }
+  return true;
+}
 
 async function put(etcdctl, key, { refused = false } = {}) {
   const { code, err } = await etcdctl.try(['put', key, 'x']);

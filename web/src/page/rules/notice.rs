@@ -224,7 +224,8 @@ impl Notice {
             }
             Self::NoSpace(names) => format!(
                 "{} raised this alarm: writes are refused, reads still work. Delete keys, \
-                 compact to free their space, then disarm.",
+                 and compact to free their space. An alarm for a full disk then ends by itself; \
+                 disarm any other.",
                 text::sentence(&text::members(names))
             ),
             Self::Corrupt(names) => format!(
