@@ -170,7 +170,7 @@ fn MemberRow(
         move || row().and_then(|row| text(&survey.read(), &row)).unwrap_or(UNKNOWN.into())
     };
     let name = cell(|_, row| Some(row.name()));
-    let role = cell(|survey, row| Some(survey.role(row).into()));
+    let role = cell(|survey, row| Some(survey.role(row).label().into()));
     let label = cell(|survey, row| {
         let all: Vec<String> = survey.rows.iter().map(Row::name).collect();
         Some(if row.member.is_guest { name::label(&row.name(), &all) } else { row.name() })

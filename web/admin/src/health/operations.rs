@@ -14,7 +14,7 @@ use leptos::prelude::*;
 
 use crate::action::Actions;
 use crate::page::PageHandle;
-use crate::rules::survey::{Row, Survey};
+use crate::rules::survey::{Role, Row, Survey};
 use crate::rules::texts::start_hint;
 
 /// The attempts at a change, and their interval. etcd wants members to be connected for 5 seconds.
@@ -37,8 +37,8 @@ impl Operation {
     pub(super) fn possible(survey: &Survey, row: &Row) -> Vec<Self> {
         let (has_leader, role) = (survey.leader().is_some(), survey.role(row));
         let is_possible = |operation: &Self| match operation {
-            Promote => has_leader && matches!(role, "learner" | "guest"),
-            MakeLeader => has_leader && role == "follower",
+            Promote => has_leader && matches!(role, Role::Learner | Role::Guest),
+            MakeLeader => has_leader && role == Role::Follower,
             Disarm => has_leader && survey.alarms(row).is_some_and(|alarms| !alarms.is_empty()),
             Defragment => row.answer.is_ok(),
             Remove => has_leader,

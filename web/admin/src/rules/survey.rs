@@ -49,6 +49,34 @@ pub(crate) struct Survey {
     pub(crate) rows: Vec<Row>,
 }
 
+/// What a member is in its cluster, by its own answer and the newest one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    Leader,
+    FormerLeader,
+    Leaderless,
+    Follower,
+    Guest,
+    Learner,
+    Left,
+    Unknown,
+}
+
+impl Role {
+    pub(crate) fn label(self) -> &'static str {
+        match self {
+            Self::Leader => "leader",
+            Self::FormerLeader => "former leader",
+            Self::Leaderless => "has no leader",
+            Self::Follower => "follower",
+            Self::Guest => "guest",
+            Self::Learner => "learner",
+            Self::Left => "left",
+            Self::Unknown => "unknown",
+        }
+    }
+}
+
 impl Survey {
     fn answers(&self) -> impl Iterator<Item = &(StatusResponse, AskMemberResponse)> {
         self.rows.iter().filter_map(|row| row.answer.as_ref().ok())
@@ -76,18 +104,18 @@ impl Survey {
         self.newest().is_some_and(|(_, asked)| asked.voters.contains(&row.member.id))
     }
 
-    pub(crate) fn role(&self, row: &Row) -> &'static str {
+    pub(crate) fn role(&self, row: &Row) -> Role {
         let Some(status) = row.status() else {
             let has_left = row.member.is_guest && self.newest().is_some() && !self.votes(row);
-            return if has_left && !row.is_silent() { "left" } else { "unknown" };
+            return if has_left && !row.is_silent() { Role::Left } else { Role::Unknown };
         };
         match status.leader {
-            _ if self.leader() == Some(status) => "leader",
-            leader if leader == row.member.id => "former leader",
-            0 => "has no leader",
-            _ if self.votes(row) => "follower",
-            _ if row.member.is_guest => "guest",
-            _ => "learner",
+            _ if self.leader() == Some(status) => Role::Leader,
+            leader if leader == row.member.id => Role::FormerLeader,
+            0 => Role::Leaderless,
+            _ if self.votes(row) => Role::Follower,
+            _ if row.member.is_guest => Role::Guest,
+            _ => Role::Learner,
         }
     }
 
@@ -190,7 +218,7 @@ mod tests {
     }
 
     fn roles(survey: &Survey) -> Vec<(&str, Option<u64>)> {
-        survey.rows.iter().map(|row| (survey.role(row), survey.lag(row))).collect()
+        survey.rows.iter().map(|row| (survey.role(row).label(), survey.lag(row))).collect()
     }
 
     #[test]
@@ -213,7 +241,7 @@ mod tests {
         let mut class = survey([up, up, up, None]);
         assert_eq!(class.condition(), Some("degraded"));
         class.rows[3].member.is_guest = true;
-        assert_eq!((class.condition(), class.role(&class.rows[3])), (Some("whole"), "left"));
+        assert_eq!((class.condition(), class.role(&class.rows[3])), (Some("whole"), Role::Left));
         assert_eq!(survey([up, up, None, up]).condition(), Some("degraded"));
         assert_eq!(survey([up, None, None, up]).condition(), Some("unavailable"));
     }
