@@ -2,7 +2,7 @@
 //! guests of the last release join current clusters.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 
@@ -40,26 +40,30 @@ pub(super) fn run(prepared: &Prepared) -> Outcome {
 }
 
 fn build(release: &str) -> Result<PathBuf> {
-    make(release, "target/debug/kvorum", &["build", "--package", "kvorum"])
+    make(release, "debug/kvorum", &["build", "--package", "kvorum"])
 }
 
 fn pack() -> Result<PathBuf> {
     let [.., last] = RELEASES;
-    make(last, "target/npm/kvorum-0.4.0.tgz", &["xtask", "package"])
+    make(last, "npm/kvorum-0.4.0.tgz", &["xtask", "package"])
 }
 
-/// Runs cargo in the sources of a release, unless that has made this file already.
+/// Runs cargo in the sources of a release, unless that has made this file already. All releases
+/// share a target directory, so that their libraries are compiled once.
 fn make(release: &str, file: &str, args: &[&str]) -> Result<PathBuf> {
     let dir = root::target().join(format!("release-{release}"));
-    let made = dir.join(file);
-    when_changed(&format!("{release}-{}", args[0]), &[], &made, || {
+    let target = root::target().join("releases/target");
+    let kept = dir.join(Path::new(file).file_name().unwrap_or_default());
+    when_changed(&format!("{release}-{}", args[0]), &[], &kept, || {
         run::step("Building", &format!("{file} of the release {release}"));
         fs::create_dir_all(&dir)?;
         let sources = dir.join("sources.tar");
         run::run(run::command("git").args(["archive", release, "--output"]).arg(&sources))?;
-        run::run(run::command("tar").arg("-xf").arg(&sources).current_dir(&dir))?;
-        let mut cargo = run::cargo();
-        run::run(cargo.args(args).current_dir(&dir).env("CARGO_TARGET_DIR", dir.join("target")))
+        // With their old times, cargo would take the sources for those that it has built last.
+        run::run(run::command("tar").arg("-xmf").arg(&sources).current_dir(&dir))?;
+        run::run(run::cargo().args(args).current_dir(&dir).env("CARGO_TARGET_DIR", &target))?;
+        fs::copy(target.join(file), &kept)?;
+        Ok(())
     })?;
-    Ok(made)
+    Ok(kept)
 }
