@@ -54,7 +54,10 @@ impl<'a> Input<'a> {
 /// Takes the kind, the id, the number and the bytes of a record.
 pub(crate) fn split<'a>(rest: &mut &'a [u8]) -> Option<(u32, u32, u32, &'a [u8])> {
     let mut field = || Some(u32::from_le_bytes(rest.split_off(..4)?.try_into().ok()?));
-    let (kind, id, number, length) = (field()?, field()?, field()?, field()?);
+    let kind = field()?;
+    let id = field()?;
+    let number = field()?;
+    let length = field()?;
     Some((kind, id, number, rest.split_off(..length as usize)?))
 }
 

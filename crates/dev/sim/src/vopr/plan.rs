@@ -226,7 +226,9 @@ fn net_faults(random: &mut Random) -> Faults {
         let (enabled, chance) = (random.in_1000(500), random.between(1, max));
         if enabled { chance } else { 0 }
     };
-    let (drop, double, late, across) =
-        (draw_rate(80), draw_rate(80), draw_rate(120), draw_rate(1000));
+    let drop = draw_rate(80);
+    let double = draw_rate(80);
+    let late = draw_rate(120);
+    let across = draw_rate(1000);
     Faults { drop, double, late, across, late_ms: random.between(50, 1500) }
 }
