@@ -170,7 +170,8 @@ fn render(path: &str, text: &str, pages: &[&str]) -> Page {
     }
     let mut out = String::new();
     html::push_html(&mut out, events.into_iter());
-    Page { title, text: out }
+    // A code block may scroll, so the keyboard must reach it.
+    Page { title, text: out.replace("<pre>", "<pre tabindex=\"0\">") }
 }
 
 /// The target of a link on the site; `None` for a file that exists only in the repository.
