@@ -12,11 +12,11 @@ import { seeds } from '../lib/seeds.mjs';
 import { enableUsers, kvorum, project } from './installed.mjs';
 
 /** A client whose requests stay in `sent` until the test answers them. */
-function scripted(t, capabilities = {}) {
+function scripted(t, { url, ...capabilities } = {}) {
   const [clock, sent] = [new kvorum.Clock(), []];
   const call = (path, request, signal) =>
     new Promise((answer, refuse) => sent.push({ path, request, signal, answer, refuse }));
-  const way = { call, close() {}, capabilities };
+  const way = { call, close() {}, url, capabilities };
   const etcd = new Client(way, undefined, clientTime(clock, 1));
   t.after(() => Client.abandon(etcd));
   const nameOf = ({ path, request }) => atob(request.value ?? '') || path.split('/').pop();
