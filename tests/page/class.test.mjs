@@ -144,11 +144,16 @@ scene(
     await press(teacher, 'Crash');
     for (const tab of [teacher, ...phones]) await tab.says(HINT, /leads without member/);
     await putAll('survived');
-    const { revision } = await teacher.card(await teacher.leader({ running: 18 }));
-    const hasAll = (card) => card.role === 'stopped' || card.revision === revision;
-    await until('all guests to have the writes', async () =>
-      Object.values(await teacher.cards()).every(hasAll),
-    );
+    const leader = await teacher.leader({ running: 18 });
+    await until('all guests to have the writes', async () => {
+      // The leader's own report may not have the last write yet.
+      const cards = await teacher.cards();
+      const lags = ([, card]) =>
+        card.role !== 'stopped' && card.revision !== cards[leader].revision;
+      const lagging = Object.entries(cards).filter(lags);
+      if (lagging.length > 0) throw new Error(JSON.stringify(lagging));
+      return true;
+    });
     await press(teacher, 'Zoe');
     assert.equal(await page.locator('[data-log]').count(), 4);
     await shoot(teacher, 'class-crash');
