@@ -148,6 +148,7 @@ scene('a cluster lives within another page', async (stage) => {
   const tab = await browser.open('/');
   await tab.show();
   const frame = tab.page.frameLocator('kvorum-cluster iframe');
+  await frame.getByText('There are no keys yet').waitFor();
   await frame.getByLabel('Key', { exact: true }).fill('chapter');
   await frame.getByLabel('Value', { exact: true }).fill('one');
   await frame.getByRole('button', { name: 'Put', exact: true }).click();
