@@ -65,7 +65,8 @@ async function visit(stage, port, user, key, delayMs) {
   const browser = await stage.browser(line);
   const { page } = await browser.open('/version');
   const answers = [user, key];
-  page.on('dialog', (dialog) => dialog.accept(answers.shift() ?? ''));
+  // The test may close the page while it asks.
+  page.on('dialog', (dialog) => dialog.accept(answers.shift() ?? '').catch(() => {}));
   await page.goto(line.url);
   const shows = (selector, pattern) =>
     until(
