@@ -8,6 +8,7 @@
 //! ```
 //!
 //! At rest there are no pings, and the offer and its echo are repeated every [`LINK_REST_MS`].
+//! Pings also stop if no offer is echoed, because a browser answers them for a frozen page.
 //! worker/package/cloudflare/cluster/entrance.js has the same rules.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -20,6 +21,9 @@ pub(super) const OFFER: &str = "rest";
 
 /// The intervals without a frame after which rest is offered.
 const SILENT_INTERVALS: u64 = 2;
+
+/// The intervals between two offers at rest.
+const REST_INTERVALS: u64 = LINK_REST_MS / 1000 / PING_INTERVAL.as_secs();
 
 /// What to send at the end of a [`PING_INTERVAL`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,10 +64,8 @@ impl Rest {
         *count += 1;
         match *state {
             State::Active(..=SILENT_INTERVALS) => Due::Ping,
-            State::Active(_) => Due::PingAndOffer,
-            State::Resting(count) if count == LINK_REST_MS / 1000 / PING_INTERVAL.as_secs() => {
-                Due::Offer
-            }
+            State::Active(..=REST_INTERVALS) => Due::PingAndOffer,
+            State::Active(_) | State::Resting(REST_INTERVALS) => Due::Offer,
             State::Resting(_) => Due::Nothing,
         }
     }
@@ -87,5 +89,12 @@ mod tests {
         assert_eq!(ticks(8), [[Nothing; 6].as_slice(), &[Offer, Nothing]].concat());
         rest.end();
         assert_eq!(ticks(1), [Ping]);
+    }
+
+    #[test]
+    fn pongs_do_not_keep_a_member_that_echoes_no_offer() {
+        let rest = Rest::new();
+        let ticks = Vec::from_iter((0..9).map(|_| rest.tick()));
+        assert_eq!(ticks[6..], [PingAndOffer, Offer, Offer]);
     }
 }
