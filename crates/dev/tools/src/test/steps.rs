@@ -65,7 +65,7 @@ pub(crate) const IN_BROWSERS: &[Need] = &[Need::Chromium, Need::Node, Need::Etcd
 
 /// The requirements of clusters with members of every kind.
 pub(super) const MIXED: &[Need] =
-    &[Need::Chromium, Need::Node, Need::Etcd, Need::Checker, Need::Site, Need::Edge];
+    &[Need::Chromium, Need::Node, Need::Etcd, Need::Checker, Need::Site, Need::Edge, Need::Package];
 
 /// The requirements of the tests of the npm package, and of its stores.
 pub(super) const PACKAGED: &[Need] =
