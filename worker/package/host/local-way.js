@@ -5,8 +5,9 @@
 /** @implements {Way} */
 export class LocalWay {
   #members;
-  /** @type {Way['capabilities']} */
-  #capabilities;
+  #isAlone;
+  #guest;
+  #compactsItself;
 
   /**
    * @param {Way} members
@@ -17,16 +18,21 @@ export class LocalWay {
   constructor(members, { limits }, { dir, join, follow, offline, interactive }, names) {
     this.#members = members;
     // In a larger cluster, a write that is proposed again after an election may come after a later one.
-    const isAlone = names.length === 1 && !join && !follow;
-    this.#capabilities = {
-      ...(isAlone && { order: 'calls' }),
-      guest: join ? { isInteractive: Boolean(interactive), hasCopy: Boolean(offline) } : undefined,
-      compactsItself: dir === undefined ? undefined : Boolean(limits?.sleeps),
-    };
+    this.#isAlone = names.length === 1 && !join && !follow;
+    if (join) this.#guest = { isInteractive: Boolean(interactive), hasCopy: Boolean(offline) };
+    if (dir !== undefined) this.#compactsItself = Boolean(limits?.sleeps);
   }
 
+  /** @returns {Way['capabilities']} Each write reads them several times, and a spread is slow. */
   get capabilities() {
-    return { ...this.#members.capabilities, ...this.#capabilities };
+    const { takesProtobuf, order, putLane } = this.#members.capabilities;
+    return {
+      takesProtobuf,
+      order: this.#isAlone ? 'calls' : order,
+      putLane,
+      guest: this.#guest,
+      compactsItself: this.#compactsItself,
+    };
   }
 
   /** @type {Way['call']} */

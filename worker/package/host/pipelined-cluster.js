@@ -24,7 +24,7 @@ export class PipelinedCluster extends Cluster {
   get capabilities() {
     if (this.#calls >= WINDOW_CALLS || this.#bytes >= WINDOW_BYTES) return super.capabilities;
     const putLane = `puts at member ${this.#members.indexOf(this.asked)}`;
-    return { ...super.capabilities, order: 'puts', putLane };
+    return { takesProtobuf: super.capabilities.takesProtobuf, order: 'puts', putLane };
   }
 
   /** @type {import('../client/way.js').Way['call']} */
