@@ -32,10 +32,10 @@ import { ERROR_TEXTS } from '../generated/error-texts.js';
  * @property {never} ProxyRefused Something other than etcd has answered. Check the URL and the proxy.
  * @property {never} StoreRestored The store has another history now. Read again, and watch from there.
  * @property {never} StoreDeleted The store was deleted. The next write begins an empty one.
- * @property {never} LockLost The lock or the leadership has ended. Stop the work, and acquire it again.
+ * @property {never} LockLost The lock or the leadership is lost. Stop the work, and acquire it again.
  * @property {never} NotACounter The value of the key is not a whole number. Count with another key.
  * @property {never} CounterOverflow The sum is not a safe integer. Reset the counter.
- * @property {never} ReactionInterrupted The object has ended during a reaction. `onFailure` may skip the
+ * @property {never} ReactionInterrupted The object was reset during a reaction. `onFailure` may skip the
  *   change.
  * @property {never} Offline A guest does not reach its cluster, and has sent nothing. Read its copy
  *   with `serializable`, and write when it is connected.

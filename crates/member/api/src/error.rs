@@ -149,10 +149,12 @@ catalogue! {
     Compacted => OutOfRange, "etcdserver: mvcc: required revision has been compacted";
     /// The revision does not exist yet. Read at the newest one.
     FutureRev => OutOfRange, "etcdserver: mvcc: required revision is a future revision";
-    /// The quota is reached. Delete keys, compact, and disarm the alarm; a store does the last two
-    /// by itself.
+    /// The quota is reached, or a disk is full. At the quota, delete keys, compact, and disarm the
+    /// alarm; a store does the last two by itself. The alarm of a full disk is disarmed once
+    /// the disk has room.
     NoSpace => ResourceExhausted, "etcdserver: mvcc: database space exceeded";
-    /// The lease has ended, or never existed. Grant a new one, and put its keys again.
+    /// The lease has expired, was revoked, or never existed. Grant a new one, and put its keys
+    /// again.
     LeaseNotFound => NotFound, "etcdserver: requested lease not found";
     /// A lease with this id exists already. Let the cluster choose the id.
     LeaseExist => FailedPrecondition, "etcdserver: lease already exists";
