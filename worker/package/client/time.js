@@ -44,11 +44,16 @@ export function useTimers(timers) {
   platform = timers;
 }
 
-/** @type {Time} */
+/**
+ * Delays are rounded up. Platforms drop the fraction, and Cloudflare's clock then stands at the timer's
+ * time. So a timer that is set again for the rest would repeat at 0 ms, and stop the clock for good.
+ *
+ * @type {Time}
+ */
 export const REAL_TIME = {
   now: () => platform.now(),
-  setTimeout: (then, ms) => platform.setTimeout(then, ms),
-  setPause: (then, ms) => platform.setTimeout(then, ms),
+  setTimeout: (then, ms) => platform.setTimeout(then, Math.ceil(ms)),
+  setPause: (then, ms) => platform.setTimeout(then, Math.ceil(ms)),
   clearTimeout: (timer) => platform.clearTimeout(timer),
   random: () => Math.random(),
   isManual: false,

@@ -161,7 +161,8 @@ class Relay {
     if (dueAt === this.#timerAt) return;
     clearTimeout(this.#timer);
     this.#timerAt = dueAt;
-    if (dueAt < Infinity) this.#timer = setTimeout(() => this.#tick(), Math.max(dueAt - now, 0));
+    // The delay is rounded up, for the reason at `REAL_TIME` in client/time.js.
+    if (dueAt < Infinity) this.#timer = setTimeout(() => this.#tick(), Math.max(Math.ceil(dueAt - now), 0));
   }
 
   #tick() {
