@@ -63,6 +63,8 @@ scene(
     await guess('1');
     assert.equal(await tryAll(), 'deployment.apps/hello created\n');
     await at('Find its keys');
+    // The status follows the pods, by way of two controllers.
+    await until('the status', async () => /hello +3\/3/.test(await run('kubectl get deployments')));
     assert.match(await tryAll(), /\/registry\/pods\/default\/hello-[^]*k8s[^]*readyReplicas: 3/);
     await guess('A new pod is made');
     await tab.page.reload();
