@@ -119,9 +119,12 @@ impl Hosting {
         }
     }
 
+    /// Sends a message to a member that has been started. A Worker that is only preloaded has no
+    /// member yet, and gets the page's settings at its start.
     pub(crate) fn send_to_worker(self, name: &str, message: &ToWorker) {
         self.hosts.with_value(|hosts| {
-            if let Some(worker) = hosts.get(name).and_then(|host| host.worker.as_ref()) {
+            let started = hosts.get(name).filter(|host| host.is_started);
+            if let Some(worker) = started.and_then(|host| host.worker.as_ref()) {
                 worker.send(message);
             }
         });
