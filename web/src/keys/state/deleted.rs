@@ -54,7 +54,7 @@ impl Deleted {
             match answer.result {
                 Ok(Response::Txn(txn)) if !txn.succeeded => {
                     let why = format!("{description}: not done, because the key has changed.");
-                    outcome.try_set(Some(Outcome::Failed { why, is_transient: false }));
+                    outcome.try_set(Some(Outcome::Failed(why)));
                 }
                 Ok(response) => {
                     outcome.try_set(None);
@@ -98,7 +98,7 @@ impl Deleted {
                 Err(api::Error::LeaseNotFound) => {
                     self.pairs.update(|pairs| pairs.retain(|pair| *pair != kv));
                     let why = format!("{name} was not restored: its lease has ended.");
-                    Outcome::Failed { why, is_transient: false }
+                    Outcome::Failed(why)
                 }
                 Err(error) => Outcome::of_write(&description, &error),
             };

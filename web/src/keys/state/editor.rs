@@ -4,7 +4,7 @@ use api::kv::{KeyValue, RangeRequest, RangeResponse};
 use api::lease::LeaseGrantRequest;
 use api::session::{Request, Response};
 use api::watch::{EventType, WatchCreateRequest, WatchResponse};
-use api::{Bytes, Code, Error};
+use api::{Bytes, Error};
 use client::WatchId;
 use leptos::prelude::*;
 
@@ -209,9 +209,8 @@ impl Editor {
                     // The fields must not go on showing another key, or another revision of it.
                     self.clear();
                     self.unread.set_value(Some(key));
-                    let why = format!("Read “{}”: {}", text::short(&name), error.text());
-                    let is_transient = error.code() == Code::Unavailable;
-                    self.outcome.set(Some(Outcome::Failed { why, is_transient }));
+                    let description = format!("Read “{}”", text::short(&name));
+                    self.outcome.set(Some(Outcome::of_read(&description, &error)));
                 }
             }
         });
@@ -294,7 +293,7 @@ impl Editor {
                 }
                 Err(error @ Error::PermissionDenied) => {
                     let why = format!("Changes of this key are not shown: {}", error.text());
-                    return self.outcome.set(Some(Outcome::Failed { why, is_transient: false }));
+                    return self.outcome.set(Some(Outcome::Failed(why)));
                 }
                 Err(_) => {}
             }
@@ -401,7 +400,7 @@ impl Editor {
                         put.description,
                         error.text()
                     );
-                    self.outcome.set(Some(Outcome::Failed { why, is_transient: false }));
+                    self.outcome.set(Some(Outcome::Failed(why)));
                 }
             }
         });
@@ -433,7 +432,7 @@ impl Editor {
                         self.outcome.set(Some(Outcome::Done(description, answered)));
                     } else {
                         let why = format!("{description}: not done, because the key {fact}.");
-                        self.outcome.set(Some(Outcome::Failed { why, is_transient: false }));
+                        self.outcome.set(Some(Outcome::Failed(why)));
                     }
                 }
                 Err(error) => {

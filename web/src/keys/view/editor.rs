@@ -26,13 +26,13 @@ const ROWS_MAX: usize = 24;
 /// A longer value is too costly to format or to measure at each keystroke.
 const LARGE_BYTES: usize = 64 * 1024;
 
-/// Clears a failure that was caused by unavailability, once the cluster has a leader again.
-fn clear_transient_failure(connection: Connection, outcome: RwSignal<Option<Outcome>>) {
+/// Drops the reason of a failure that was caused by unavailability, once the cluster has a leader.
+fn update_outdated_failure(connection: Connection, outcome: RwSignal<Option<Outcome>>) {
     effect(move || {
-        let is_transient =
-            outcome.with_untracked(|o| o.as_ref().is_some_and(Outcome::is_transient));
-        if connection.has_leader.get() && is_transient {
-            outcome.set(None);
+        if connection.has_leader.get()
+            && let Some(Outcome::Unavailable { afterwards, .. }) = outcome.get_untracked()
+        {
+            outcome.set(afterwards.map(Outcome::Failed));
         }
     });
 }
@@ -51,7 +51,7 @@ fn put(editor: Editor) {
 #[component]
 pub(crate) fn KeyEditor(read_only: bool) -> impl IntoView {
     let editor = expect_context::<Editor>();
-    clear_transient_failure(editor.connection, editor.outcome);
+    update_outdated_failure(editor.connection, editor.outcome);
     let value = Value::of(editor);
     let is_past = Signal::derive(move || read_only || editor.past.read().is_some());
     let close = move |_| {

@@ -42,12 +42,14 @@ pub enum Outcome {
     Done(String, Answered),
     /// A write got no answer, but a later read shows that it has succeeded. Holds the message.
     Resolved(String),
-    /// The request has failed.
-    Failed {
-        /// The reason.
+    /// The request has failed, for this reason.
+    Failed(String),
+    /// The request has failed because the cluster was unavailable.
+    Unavailable {
+        /// The reason, which is outdated once the cluster has a leader.
         why: String,
-        /// Whether the cluster was unavailable. The failure is then cleared once there is a leader.
-        is_transient: bool,
+        /// The message from then on. A read needs none.
+        afterwards: Option<String>,
     },
 }
 
@@ -78,18 +80,29 @@ impl Outcome {
 
     /// The reason of a failed request.
     pub fn failed(&self) -> Option<&str> {
-        if let Self::Failed { why, .. } = self { Some(why) } else { None }
+        match self {
+            Self::Failed(why) | Self::Unavailable { why, .. } => Some(why),
+            _ => None,
+        }
     }
 
     /// The outcome of a write with an error.
     pub fn of_write(description: &str, error: &Error) -> Self {
         let why = of_failed_write(description, error);
-        Self::Failed { why, is_transient: error.code() == Code::Unavailable }
+        if error.code() != Code::Unavailable || is_unknown(error) {
+            return Self::Failed(why);
+        }
+        let afterwards = format!("{description}: failed while the cluster was unavailable.");
+        Self::Unavailable { why, afterwards: Some(afterwards) }
     }
 
-    /// Whether the failure is outdated once the cluster has a leader again.
-    pub fn is_transient(&self) -> bool {
-        matches!(self, Self::Failed { is_transient: true, .. })
+    /// The outcome of a read with an error.
+    pub fn of_read(description: &str, error: &Error) -> Self {
+        let why = format!("{description}: {}", error.text());
+        match error.code() {
+            Code::Unavailable => Self::Unavailable { why, afterwards: None },
+            _ => Self::Failed(why),
+        }
     }
 }
 
@@ -141,7 +154,7 @@ pub fn resolve_put(
         false => "it was not done",
     };
     let why = format!("{description}: {why}, as of revision {revision}.");
-    Outcome::Failed { why, is_transient: false }
+    Outcome::Failed(why)
 }
 
 /// Describes what pending requests are waiting for.
@@ -218,10 +231,10 @@ mod tests {
     fn a_write_without_an_answer_may_have_happened() {
         let outcome = Outcome::of_write("Put k", &Error::Timeout);
         let text = "Put k: etcdserver: request timed out. It may have been done anyway.";
-        assert_eq!((outcome.failed(), outcome.is_transient()), (Some(text), true));
+        assert_eq!(outcome, Outcome::Failed(text.into()));
         let outcome = Outcome::of_write("Put k", &Error::RequestTooLarge);
         let text = "Put k: etcdserver: request is too large";
-        assert_eq!((outcome.failed(), outcome.is_transient()), (Some(text), false));
+        assert_eq!(outcome, Outcome::Failed(text.into()));
     }
 
     #[test]
