@@ -5,15 +5,17 @@ import assert from 'node:assert/strict';
 import { ctl } from '../lib/etcdctl.mjs';
 import { scene } from '../lib/scene.mjs';
 import { fill, startSlowLine } from '../lib/slow_line.mjs';
+import { PRACTICE } from './lib/learner.mjs';
 
 const SLOW_MS = 90_000;
 
-/** A hub whose members run in one browser, and a second browser behind a line that is still fast. */
+/** A hub whose members run in Node, and a browser behind a line that is still fast. */
 async function start(stage) {
   const line = await startSlowLine(stage, Infinity);
-  const urls = `http://127.0.0.1:${line.port},${line.url}`;
+  // The hub redirects pages to its first address.
+  const urls = `${line.url},http://127.0.0.1:${line.port}`;
   const hub = await stage.hub({ port: line.port, flags: ['--advertise-client-urls', urls] });
-  await (await (await stage.browser(hub)).open('/')).leader();
+  await Promise.all(stage.nodes(hub, ['1', '2', '3']).map((node) => node.serves()));
   return { line, hub, phone: await stage.browser(line) };
 }
 
@@ -21,14 +23,20 @@ scene('a tab joins through a slow line, and shows how far it is', async (stage) 
   const { line, hub, phone } = await start(stage);
   await fill(hub.url, 3_000_000);
   const { search, hash } = new URL((await ctl(hub, 'member', 'invite')).trim());
-  const guest = await phone.open(`/${search}${hash}&member=phone`);
+  // A cluster for practice brings the site's files into the cache while the line is fast.
+  const practice = await phone.open(PRACTICE);
+  await practice.leader();
+  await practice.close();
   line.bytesPerSecond = 200_000;
+  const guest = await phone.open(`/${search}${hash}&member=phone`);
   await guest.member('phone', { note: /^Catching up: .* of [23]\.\d Mi?B\.$/ }, SLOW_MS);
   const before = line.down.bytes;
   await ctl(hub, 'put', 'a', 'meanwhile');
   await guest.member('phone', { role: 'follower', note: /^(?!Catching)/ }, SLOW_MS);
   await guest.row('a', 'meanwhile', SLOW_MS);
-  assert.ok(line.down.bytes - before < 4_500_000, `${line.down.bytes - before} bytes`);
+  const bytes = line.down.bytes - before;
+  // The member downloads the values once, and the page once more for its rows.
+  assert.ok(bytes > 1_000_000 && bytes < 7_500_000, `${bytes} bytes`);
 });
 
 scene('the web UI writes and reads a large value through a slow line', async (stage) => {
