@@ -73,16 +73,13 @@ export async function manualBeats({ project }) {
   };
 }
 
-/**
- * Returns a function that advances the clock of `stores.kvorum`, and returns its argument. The pauses
- * of a long outage, which have random lengths, are cut to a second.
- */
+/** Returns a function that advances the clock of `stores.kvorum`, and returns its argument. */
 export async function clientClock({ project }) {
   const time = pathToFileURL(join(project.dir, 'node_modules/kvorum/joined/client/time.js'));
   let aheadMs = 0;
   (await import(time)).useTimers({
     now: () => performance.now() + aheadMs,
-    setTimeout: (then, ms) => setTimeout(then, Number.isInteger(ms) ? ms : Math.min(ms, 1000)),
+    setTimeout,
     clearTimeout,
     setImmediate,
   });

@@ -18,6 +18,8 @@ const CLIENTS = { ann: { interactive: true }, bob: {}, eve: {}, hal: { socket: f
 /** A counter is set to multiples of this, so a sum shows which put it has followed. */
 const BASE = 10_000;
 const OUTAGE_MS = 180_000;
+/** A watch pauses for up to 30 s after a refusal. */
+const RESUME_MS = 60_000;
 
 function chooser(seed) {
   const random = seededRandom(`${seed}`);
@@ -191,13 +193,15 @@ for (const seed of SEEDS) {
     const history = collect(admin.watch('k/', { ...ALL, revision: 1 }));
     const hasEnded = (list) => list.some(({ value }) => value === 'end');
     for (const [index, client] of clients.entries()) {
-      await until('the last event', () => hasEnded(history) && hasEnded(client.events));
+      await until('the last event', () => hasEnded(history) && hasEnded(client.events), RESUME_MS);
       await until('the same events', () => isDeepStrictEqual(client.events, history));
       for (const check of [checkOrder, checkEffects, checkCounter])
         check(client, outcomes[index], history);
       for (const { live, last = Infinity } of client.views)
-        await until(`the views of ${client.name}`, async () =>
-          isDeepStrictEqual(live.value, (await admin.get('k/', ALL)).kvs.slice(-last)),
+        await until(
+          `the views of ${client.name}`,
+          async () => isDeepStrictEqual(live.value, (await admin.get('k/', ALL)).kvs.slice(-last)),
+          RESUME_MS,
         );
       const applied = outcomes[index].filter(({ error }) => !error).length;
       console.log(`${client.name}: ${applied} of ${outcomes[index].length} writes have succeeded`);

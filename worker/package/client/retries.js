@@ -3,6 +3,7 @@
 //   after a failure   20 ms, doubling up to 1 s; in a long outage a tenth of its time, up to 15 s
 //   after a refusal   20 ms, doubling up to 30 s
 //   Retry-After       at least that time
+//   a routine error   20 ms, every other time: a new token or socket could expire during a long pause
 
 import { Code } from './error.js';
 import { shown } from './options.js';
@@ -88,6 +89,8 @@ export class Retries {
   #handlers;
   #onConnection;
   #pause = 0;
+  /** Whether the last pause was cut short for a routine error. */
+  #wasPrompt = false;
   /** @type {number | undefined} The time of the first failure since the last success. */
   #failingSince;
   /** @type {number | undefined} The time of the first success since the last failure. */
@@ -126,8 +129,9 @@ export class Retries {
     const time = this.#time;
     if (!signal?.aborted) this.report(error);
     const demanded = demandedMs(error);
+    this.#wasPrompt = isRoutine(error) && !this.#wasPrompt;
     const ms = Math.max(
-      this.#next(isRefusal(error)),
+      Math.min(this.#next(isRefusal(error)), this.#wasPrompt ? FIRST_MS : Infinity),
       demanded && demanded * (1 + SPREAD * time.random()),
     );
     // Node warns of many listeners on one signal.
