@@ -1,4 +1,4 @@
-// Workers and objects of 0.4.0 beside today's, as during a deployment. The release's scripts come from
+// Workers and objects of 0.5.0 beside today's, as during a deployment. The release's scripts come from
 // git's history, and run on today's wasm modules.
 
 import assert from 'node:assert/strict';
@@ -13,7 +13,7 @@ import { scene } from '../lib/scene.mjs';
 import { Stores } from '../lib/stores.mjs';
 import { sleep, until } from '../lib/until.mjs';
 
-const RELEASE = '8360f6e9';
+const RELEASE = '15f7ac77';
 const LONG = { long: true };
 const TODAY = '/node_modules/kvorum';
 const RELEASED = `${TODAY}/${RELEASE}`;
@@ -93,9 +93,6 @@ scene(
       };`;
     await peers.workerd.deploy({ main, files: { 'kvorum/cloudflare/cluster': source } });
     await peers.formed();
-    // Today's wasm would let the guest be quiet at the released relay, which the release's does not.
-    const { ID } = (await peers.members()).find(({ name }) => name === '1');
-    await peers.call('maintenance/transfer-leadership', { targetID: ID }, await peers.leader());
     const ann = await peers.guest('ann');
     await until('a put', () => ann.put('k', ''));
     await sleep(3000);

@@ -125,13 +125,14 @@ async fn a_cluster_of_an_early_version_is_upgraded_member_by_member() {
 
 /// The releases whose fixtures have the directories of a cluster of three, and its encrypted
 /// archive. With each, the revision, compact revision and hash that it has answered.
-const RELEASES: [(&str, [u32; 3]); 6] = [
+const RELEASES: [(&str, [u32; 3]); 7] = [
     ("2da540c0", [362, 200, 2_619_846_039]),
     ("3a1c10af", [360, 200, 1_977_114_246]),
     ("fec41e93", [349, 200, 2_045_005_315]),
     ("fc59a8ba", [349, 200, 1_481_509_298]),
     ("493af0a9", [349, 200, 1_375_183_363]),
     ("8360f6e9", [349, 200, 4_282_984_708]),
+    ("15f7ac77", [349, 200, 91_291_159]),
 ];
 
 /// The releases run one after the other, because their members have the same peer URLs.
