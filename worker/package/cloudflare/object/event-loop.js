@@ -66,6 +66,8 @@ export class EventLoop {
   #latest = 0;
   /** The rounds since the last step. */
   #rounds = 0;
+  /** The calls of `blockConcurrencyWhile` whose event has not come yet. */
+  #waitingEvents = 0;
   /** @type {unknown} */
   #timer;
   /** @type {Promise<void> | undefined} */
@@ -113,11 +115,13 @@ export class EventLoop {
   async #runNext() {
     const number = ++this.#latest;
     REAL_TIME.clearTimeout(this.#timer);
+    // The next restart can cancel a timer, but not a `blockConcurrencyWhile`, so those would pile up.
+    if (this.#waitingEvents > 0) await this.#nextTimer();
     let before = await this.#newEvent();
     for (let wasShort = false; number === this.#latest && this.#rounds < ROUNDS_MAX;) {
       this.#rounds += 1;
       this.#listener?.behind();
-      await new Promise((resolve) => (this.#timer = REAL_TIME.setTimeout(() => resolve(0), 0)));
+      await this.#nextTimer();
       const gainedMs = (await this.#newEvent()) - before;
       if (gainedMs <= (wasShort ? ROUND_MS : 0)) break;
       wasShort = gainedMs <= ROUND_MS;
@@ -132,11 +136,20 @@ export class EventLoop {
     this.restart();
   }
 
+  /** Resolves after a timer of 0 ms, or never if the loop restarts first. */
+  #nextTimer() {
+    return new Promise((resolve) => (this.#timer = REAL_TIME.setTimeout(() => resolve(0), 0)));
+  }
+
   /**
    * Resolves in a new event, with the time. The platform reads its clock whenever it enters the object,
    * and this way in costs no request or row.
    */
   #newEvent() {
-    return this.#ctx.blockConcurrencyWhile(async () => Date.now());
+    this.#waitingEvents += 1;
+    return this.#ctx.blockConcurrencyWhile(async () => {
+      this.#waitingEvents -= 1;
+      return Date.now();
+    });
   }
 }

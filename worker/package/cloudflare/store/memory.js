@@ -8,11 +8,12 @@
 //          above that     members at rest are evicted
 //          above 20 MiB   also those with background work, which their alarm resumes; and of the
 //                         stores with calls, one at a time runs
+//
+// A call of `ownStore` never waits. It may come from `blockConcurrencyWhile`, which holds back the timer
+// that would end the wait.
 
-import { Code, EtcdError } from '../../client/error.js';
-import { sleep } from '../../client/pauses.js';
-import { REAL_TIME } from '../../client/time.js';
 import { currentInstance } from '../object/instances.js';
+import { MemoryQueue } from './memory-queue.js';
 
 const MIB = 1024 * 1024;
 const [RESTING_BYTES, CROWDED_BYTES] = [16 * MIB, 20 * MIB];
@@ -29,8 +30,6 @@ const TRANSFER_KINDS = /** @type {const} */ (['backup', 'restore', 'upload']);
 const DEAD_MS = 30_000;
 /** The time after which the store that runs in a crowded heap lets another one run. */
 const TURN_MS = 1000;
-/** The pause between two looks for memory. No object can wake another. */
-export const POLL_MS = 10;
 /** The time after which a call or a transfer that finds no memory is refused. */
 const [CALL_PATIENCE_MS, TRANSFER_PATIENCE_MS] = [10_000, 60_000];
 
@@ -78,7 +77,9 @@ export class Resident {
   /** @type {Member | undefined} */
   #member;
   #calls = 0;
+  #ownCalls = 0;
   #usedAt = 0;
+  #callQueue = new MemoryQueue(CALL_PATIENCE_MS, 'calls');
 
   /** @param {string} id */
   constructor(id) {
@@ -110,6 +111,11 @@ export class Resident {
     residents.delete(this.#id);
   }
 
+  /** Whether a call of `ownStore` is in progress. */
+  get hasOwnCall() {
+    return this.#ownCalls > 0;
+  }
+
   /** Makes room for a step of this store. Returns false if it has to wait for another store. */
   mayRun() {
     this.touch();
@@ -123,14 +129,31 @@ export class Resident {
   }
 
   /**
-   * Runs a call once there is memory for it.
+   * Runs a call once there is memory for it, and after the calls that wait already.
    *
    * @template T
    * @param {() => Promise<T>} call
    */
   async use(call) {
-    if (!this.mayRun()) await waitFor(() => this.mayRun(), CALL_PATIENCE_MS, 'calls');
+    const admitted = this.#callQueue.enter(() => this.mayRun());
+    if (admitted) await admitted;
     return this.hold(call);
+  }
+
+  /**
+   * Runs a call of `ownStore`, after making what room there is.
+   *
+   * @template T
+   * @param {() => Promise<T>} call
+   */
+  async useAsOwner(call) {
+    this.mayRun();
+    this.#ownCalls += 1;
+    try {
+      return await this.hold(call);
+    } finally {
+      this.#ownCalls -= 1;
+    }
   }
 
   /**
@@ -171,7 +194,8 @@ export class Resident {
       if (fits) transfers.add(transfer);
       return fits;
     };
-    if (!begin()) await waitFor(begin, TRANSFER_PATIENCE_MS, 'backups, restores and uploads');
+    // Each transfer has its own queue, because a restore may wait for a backup of the same store.
+    await new MemoryQueue(TRANSFER_PATIENCE_MS, 'backups, restores and uploads').enter(begin);
     return () => void transfers.delete(transfer);
   }
 
@@ -206,16 +230,4 @@ export class Resident {
     this.remove(member);
     member.abandon();
   }
-}
-
-/** @param {() => boolean} isDone @param {number} patienceMs @param {string} what */
-async function waitFor(isDone, patienceMs, what) {
-  for (const end = Date.now() + patienceMs; Date.now() < end;) {
-    await sleep(POLL_MS, REAL_TIME);
-    if (isDone()) return;
-  }
-  throw new EtcdError(
-    Code.ResourceExhausted,
-    `kvorum: the memory of this isolate is taken by other large ${what}; nothing was changed, try again`,
-  );
 }

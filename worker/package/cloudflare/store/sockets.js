@@ -4,8 +4,8 @@
 // The object forgets all when it hibernates, so each socket's attachment says what it waits for. On
 // waking, that is asked again before anything can change the store.
 //
-// A hibernatable socket does not tell how much waits in it. So the object sends a marker now and then,
-// which the reader sends back, and cannot guess.
+// Only recent versions of the runtime tell how much waits in a hibernatable socket. So the object sends a
+// marker now and then, which the reader sends back, and cannot guess.
 
 /* global WebSocketPair, WebSocketRequestResponsePair */
 
@@ -82,6 +82,9 @@ const PROGRESS_STEP = 100;
 /** The platform's limit for an attachment. */
 const ATTACHMENT_BYTES = 16 * 1024;
 
+/** @type {WeakSet<WebSocket>} The sockets that the store has closed. Their messages may still wait for memory. */
+const closedByStore = new WeakSet();
+
 /** @param {ObjectState} ctx @param {import('./calls.js').Caller} caller @param {string} path */
 export function acceptSocket(ctx, caller, path) {
   // A Worker of an earlier release passes any path on.
@@ -129,6 +132,7 @@ function keepUnlessExpired(socket) {
 
 /** @param {WebSocket} socket @param {Answer} [error] its last message */
 export function closeSocket(socket, error) {
+  closedByStore.add(socket);
   try {
     if (error) {
       socket.serializeAttachment({ ...socket.deserializeAttachment(), state: undefined });
@@ -145,6 +149,9 @@ export function isWaiting(socket) {
   const { path, state } = socket.deserializeAttachment();
   return waits(path) && Boolean(state);
 }
+
+/** Whether a socket is that of `ownStore`. @param {WebSocket} socket */
+export const isOwnSocket = (socket) => Boolean(socket.deserializeAttachment().caller.isOwn);
 
 /** @param {Task | undefined} task */
 const hasWatches = (task) => task instanceof Watches || task instanceof Channel;
@@ -183,9 +190,18 @@ export class Sockets {
     }
   }
 
-  /** @param {WebSocket} socket @param {string | ArrayBuffer} message */
+  /**
+   * Handles a message that has arrived on an open socket. Its client may have left since.
+   *
+   * @param {WebSocket} socket
+   * @param {string | ArrayBuffer} message
+   */
   async hear(socket, message) {
-    if (socket.readyState === WebSocket.OPEN) await this.#connection(socket).hear(message);
+    if (closedByStore.has(socket)) return;
+    const isResumed = this.#connections.has(socket);
+    const connection = this.#connection(socket);
+    if (!isResumed) connection.resume();
+    await connection.hear(message);
   }
 
   /** Resolves when a socket's requests are served, if any still wait. @param {WebSocket} socket */
@@ -355,7 +371,7 @@ export class Connection {
     // A ping gets here if a subclass has replaced the auto-response since the socket was accepted.
     if (text === PING) {
       this.task?.hearPing?.();
-      return this.#socket.send(ALIVE);
+      return this.isOpen ? this.#socket.send(ALIVE) : undefined;
     }
     if (text.startsWith(MARKER)) return this.#acknowledge(text);
     if (!this.takesPieces) return this.#enqueue(text, bytes);

@@ -4,12 +4,14 @@
 // code runs. So steps are counted: after a number of them the rest waits for the next event.
 
 import { REAL_TIME } from '../../client/time.js';
-import { POLL_MS } from './memory.js';
+import { POLL_MS } from './memory-queue.js';
 
 /** The steps after one event from which work counts as long, and at which it pauses. */
 const [LONG_STEPS, MAX_STEPS] = [40, 200];
 /** The syncs after one event that need no timer. The platform joins them by itself. */
 const PROMPT_SYNCS = 4;
+/** One in so many calls of `ownStore` syncs in a step, so that a long series of them lets events in. */
+const OWN_CALLS_PER_STEP = 100;
 
 export class Steps {
   #loop;
@@ -17,9 +19,10 @@ export class Steps {
   #owner;
   #steps = 0;
   #syncs = 0;
+  #ownCalls = 0;
   /** The steps that have not run yet, the paused ones included. */
   #pending = 0;
-  /** @type {Array<() => void>} */
+  /** @type {Array<() => void>} Those that wait for the next event, or for memory. */
   #paused = [];
   /** @type {Set<import('../object/event-loop.js').Step>} Those that wait in the loop. */
   #planned = new Set();
@@ -41,11 +44,22 @@ export class Steps {
     return this.#pending === 0;
   }
 
-  /** Notes a call, a message or an alarm, each of which renews the CPU time. */
+  /** Notes an incoming call, a message or an alarm, each of which renews the CPU time. */
   noteEvent() {
     this.#steps = 0;
     this.#syncs = 0;
-    for (const step of this.#paused.splice(0)) this.#plan(step);
+    this.#ownCalls = 0;
+    this.#resume();
+  }
+
+  /**
+   * Notes a call of `ownStore`. It renews no CPU time, so its steps count as long work, which gets
+   * alarms. But they never pause, because the caller may be holding those alarms back.
+   */
+  noteOwnCall() {
+    this.#ownCalls += 1;
+    this.#syncs = this.#ownCalls % OWN_CALLS_PER_STEP === 0 ? PROMPT_SYNCS : 0;
+    this.#resume();
   }
 
   /** Lets the steps run within the application's `blockConcurrencyWhile`, where a call may wait for them. */
@@ -78,6 +92,10 @@ export class Steps {
     this.#review();
   }
 
+  #resume() {
+    for (const step of this.#paused.splice(0)) this.#plan(step);
+  }
+
   /** The member may be calling, and cannot be asked now. An alarm is still durable with its answer. */
   #review() {
     queueMicrotask(() => this.#owner.review(this.#steps >= LONG_STEPS));
@@ -87,16 +105,18 @@ export class Steps {
   #plan(step) {
     const planned = this.#loop.soon(() => {
       this.#planned.delete(planned);
-      if (this.#steps >= MAX_STEPS) {
+      const { hasOwnCall } = this.#resident;
+      if (this.#steps >= MAX_STEPS && !hasOwnCall) {
         this.#paused.push(step);
         this.#owner.paused();
-      } else if (this.#resident.mayRun()) {
+      } else if (this.#resident.mayRun() || hasOwnCall) {
         this.#steps += 1;
         this.#pending -= 1;
         step();
         this.#review();
       } else {
-        REAL_TIME.setTimeout(() => this.#plan(step), POLL_MS);
+        this.#paused.push(step);
+        REAL_TIME.setTimeout(() => this.#resume(), POLL_MS);
       }
     });
     this.#planned.add(planned);

@@ -44,7 +44,7 @@ import {
 import { Roster, presentKeys } from './roster.js';
 import { Running } from './running.js';
 import { refuse } from './serve.js';
-import { acceptSocket, closeSocket, isWaiting } from './sockets.js';
+import { acceptSocket, closeSocket, isOwnSocket, isWaiting } from './sockets.js';
 import { SubclassAlarm } from './subclass-alarm.js';
 import { watchTransactions } from './transactions.js';
 import { backUp, transfer } from './transfers.js';
@@ -105,6 +105,8 @@ export class Store extends DurableObject {
   /** @type {Promise<unknown> | undefined} The last of the restores and deletions that run or wait. */
   #replacing;
   #deletions = new Ending();
+  /** @type {WeakMap<WebSocket, Promise<void>>} Resolves when the member has a socket's last message. */
+  #deliveries = new WeakMap();
   #isInTransaction = watchTransactions(this.ctx.storage);
 
   /** @param {ObjectState} ctx @param {Record<string, any>} env */
@@ -177,11 +179,12 @@ export class Store extends DurableObject {
    * @param {() => Promise<T>} call
    */
   #onTime({ isOwn }, needsClock, call) {
-    const { loop, upkeep } = this.#parts;
+    const { loop, upkeep, resident } = this.#parts;
     if (!isOwn) return needsClock || loop.isCatchingUp ? loop.catchUp().then(call) : call();
     if (!this.#isInTransaction()) upkeep.steps.shareWithCaller();
+    upkeep.steps.noteOwnCall();
     loop.restart();
-    return call();
+    return resident.useAsOwner(call);
   }
 
   /**
@@ -189,12 +192,12 @@ export class Store extends DurableObject {
    * wait for it as those of all clients do.
    *
    * @param {Caller} caller
-   * @param {Place | undefined} place none from a Worker of 0.4.0
+   * @param {Place} place
    * @param {() => Promise<import('./calls.js').Answer>} begin
    * @param {{ hasStream?: boolean }} [options]
    */
   #beginAt(caller, place, begin, options) {
-    if (!place) return this.#onTime(caller, false, begin);
+    if (!caller.isOwn) this.#parts.upkeep.steps.noteEvent();
     const inLane = async () =>
       (await this.#lanes.run(place, async () => ({ answer: begin() }))).answer;
     return this.#onTime(caller, false, () => this.#arrivals.admit(place, inLane, options));
@@ -219,7 +222,7 @@ export class Store extends DurableObject {
         const isDirect = range && caller.prefix === undefined && running.host.runs;
         if (isDirect) return running.services.ask(METHODS.get.grpc, range, caller.user);
         return running.call(caller, path, body);
-      });
+      }, caller.isOwn);
     } catch (error) {
       return refusal(error);
     }
@@ -251,18 +254,20 @@ export class Store extends DurableObject {
   }
 
   /** @param {Caller} caller @param {boolean} [onlyIfExists] @param {boolean} [restoresNext] a restore uploads by itself */
-  kvorumArchive({ store }, onlyIfExists, restoresNext) {
-    return answered(async () => {
+  kvorumArchive(caller, onlyIfExists, restoresNext) {
+    const { store, isOwn } = caller;
+    const upload = async () => {
       if (!settingsOf(this.options(store)).archive) throw noArchive(store);
       if (restoresNext || (onlyIfExists && !readFields(this.ctx))) return {};
-      this.#parts.upkeep.steps.noteEvent();
+      if (!isOwn) this.#parts.upkeep.steps.noteEvent();
       return transfer(this.#parts, 'upload', async () => {
-        const running = await this.#event(() => this.#run(store));
+        const running = await this.#event(() => this.#run(store), isOwn);
         if (!running.archive) throw noArchive(store);
         running.create();
         return { revision: await running.archive.upload() };
       });
-    });
+    };
+    return this.#onTime(caller, false, () => answered(upload));
   }
 
   /** @param {Caller} caller @param {Place} [place] */
@@ -296,7 +301,7 @@ export class Store extends DurableObject {
       if (pathname === RELAY) await this.#parts.ending.passed();
       // A watch may follow a read of the old data, and so has to hear of the deletion.
       else if (pathname !== WATCH) await this.#awaitDeletions(caller);
-      const running = await this.#event(() => this.#run(caller.store));
+      const running = await this.#event(() => this.#run(caller.store), caller.isOwn);
       if (request.headers.has('Upgrade')) running.create();
       if (pathname === RELAY && caller.access === 'admin')
         return await running.acceptConsole(request, caller);
@@ -339,23 +344,34 @@ export class Store extends DurableObject {
 
   /** @param {WebSocket} socket @param {string | ArrayBuffer} message */
   async webSocketMessage(socket, message) {
+    if (socket.readyState !== WebSocket.OPEN) return;
+    let noteDelivery = () => {};
+    this.#deliveries.set(socket, new Promise((resolve) => (noteDelivery = resolve)));
+    const hear = async () => {
+      const running = await this.#runIfExists();
+      noteDelivery();
+      await running?.sockets.hear(socket, message);
+    };
     try {
-      await this.#event(async () => (await this.#runIfExists())?.sockets.hear(socket, message));
+      await this.#event(hear, isOwnSocket(socket));
     } catch (error) {
       closeSocket(socket, refusal(error));
+      noteDelivery();
     }
   }
 
   /** @param {WebSocket} socket */
   async webSocketClose(socket) {
-    // A page may save as it leaves, and its writes may wait for the clock.
+    // A page may save as it leaves, and its writes may wait for memory, the member and the clock.
+    await this.#deliveries.get(socket);
     const served = this.#running?.sockets.served(socket);
     if (served) await settlesWithin(served, LAST_REQUESTS_MS);
     closeSocket(socket);
     const keys = presentKeys(socket);
     // Only a waiter that leaves wakes the member.
     if ((this.#started && !this.#running?.isLost) || isWaiting(socket)) {
-      await this.#event(async () => (await this.#runIfExists())?.sockets.end(socket));
+      const end = async () => (await this.#runIfExists())?.sockets.end(socket);
+      await this.#event(end, isOwnSocket(socket));
     } else if (keys.length > 0) {
       await this.#alarm.load();
       for (const key of keys) this.#parts.roster.noteClose(key);
@@ -372,11 +388,19 @@ export class Store extends DurableObject {
     if (prefix !== undefined) await this.#deletions.passed();
   }
 
-  /** Handles an incoming event, once the isolate has memory for it. @template T @param {() => Promise<T>} work */
-  #event(work) {
-    this.#parts.upkeep.steps.noteEvent();
+  /**
+   * Handles an incoming event, once the isolate has memory for it.
+   *
+   * @template T
+   * @param {() => Promise<T>} work
+   * @param {boolean} [isOwn] work for `ownStore` neither waits nor renews the CPU time
+   */
+  #event(work, isOwn) {
+    const { upkeep, resident } = this.#parts;
     this.#alarm.renewIfLost();
-    return this.#parts.resident.use(work);
+    if (isOwn) return resident.useAsOwner(work);
+    upkeep.steps.noteEvent();
+    return resident.use(work);
   }
 
   /** Starts the member unless it runs. @param {string} name */
@@ -463,7 +487,6 @@ export class Store extends DurableObject {
    * @param {(release: () => void) => Promise<object>} work may release the writes before it ends
    */
   async #inTurn(work) {
-    this.#parts.upkeep.steps.noteEvent();
     if (this.#defect && lacksSqlite(this.#defect.cause)) return refusal(this.#defect);
     const release = this.#parts.ending.begin();
     this.#running?.dismissConsoles();
