@@ -9,14 +9,13 @@ import { Code, EtcdError } from '../../client/error.js';
 import { PING } from '../../client/pulse.js';
 import { Turns } from './turns.js';
 import { WATCH, bytesOf, parseRequest, resultOf } from './calls.js';
+import { PRESENCE_LEASE as LEASE } from './lease-change.js';
 import { deletionOf } from './rule.js';
 
 /** @typedef {import('./calls.js').Caller} Caller */
 /** @typedef {{ key: string, id: string, heardAt: number }} State */
 /** @typedef {Pick<import('./sockets.js').Connection, 'running' | 'caller' | 'isOpen' | 'save' | 'sendResult' | 'close'>} Carrier a socket, or a part of a channel */
 
-/** The word "presence" in ASCII. */
-const LEASE = `${0x70726573656e6365n}`;
 const LEASE_SECONDS = 24 * 3600;
 /** A key and an ID must fit into the socket's attachment. */
 const [KEY_BYTES, ID_CHARACTERS] = [4096, 64];

@@ -10,6 +10,7 @@
 import { toText } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { DELETE, PUT, TXN, bytesOf, resultOf } from './calls.js';
+import { shortensLife } from './lease-change.js';
 import { RuleReads } from './rule-reads.js';
 import { canonical, denied } from './scope.js';
 
@@ -30,6 +31,13 @@ const KEYS_MAX = 1000;
 const BATCH = 100;
 const ATTEMPTS = 8;
 const REASON_CHARACTERS = 500;
+const TIME_TO_LIVE = '/v3/lease/timetolive';
+/** @type {Record<string, string>} */
+const REFUSALS = {
+  put: "the store's rule refuses this put",
+  delete: "the store's rule refuses this deletion",
+  expiry: "the store's rule refuses to delete this key, so a put may not make it expire sooner",
+};
 /** The operation of a transaction for each call that has one. @type {Record<string, string>} */
 const OPERATIONS = { [PUT]: 'put', [DELETE]: 'delete_range', [TXN]: 'txn' };
 
@@ -114,15 +122,19 @@ export function changeOf(key, now, before) {
   };
 }
 
+/** @param {Message} kv */
+const deletionChangeOf = (kv) => ({ ...changeOf(kv.key, undefined, kv), expires: false });
+
+/** The lease that a key has after a put. @param {Message} put @param {Message} [kv] @returns {string} */
+const leaseAfter = (put, kv) => (put.ignore_lease ? kv?.lease : put.lease) ?? '0';
+
 /** @param {Step & { kvs: Message[] }} read */
 function changesOf({ put, deletes, kvs }) {
-  if (deletes) return kvs.map((kv) => ({ ...changeOf(kv.key, undefined, kv), expires: false }));
+  if (deletes) return kvs.map(deletionChangeOf);
   if (!put) return [];
   const [kv] = kvs;
-  const lease = (put.ignore_lease ? kv?.lease : put.lease) ?? '0';
-  return [
-    { ...changeOf(put.key, put.ignore_value ? (kv ?? {}) : put, kv), expires: lease !== '0' },
-  ];
+  const expires = leaseAfter(put, kv) !== '0';
+  return [{ ...changeOf(put.key, put.ignore_value ? (kv ?? {}) : put, kv), expires }];
 }
 
 export class Rule {
@@ -178,8 +190,12 @@ export class Rule {
       const steps = [...others.keys().map((key) => ({ range: { key } })), ...stepsOf(operations)];
       const { header, responses } = await this.#call(caller, TXN, { success: readsOf(steps) });
       const reads = resultsOf(steps, responses);
+      const shortened = await this.#shortenedKeys(caller, reads);
       others.during(reads, () => {
-        for (const change of reads.flatMap(changesOf)) this.#judge(caller, change, others);
+        for (const change of reads.flatMap(changesOf))
+          this.#judge(caller, change, others, REFUSALS[change.type]);
+        for (const kv of shortened)
+          this.#judge(caller, deletionChangeOf(kv), others, REFUSALS.expiry);
       });
       if (others.isIncomplete) continue;
       const guards = reads.map((read) => guardOf(read, header.revision));
@@ -202,13 +218,30 @@ export class Rule {
 
   /** @param {Caller} caller @param {string} ID */
   async #checkRevocation(caller, ID) {
-    const { keys = [] } = await this.#call(caller, '/v3/lease/timetolive', { ID, keys: true });
+    const { keys = [] } = await this.#call(caller, TIME_TO_LIVE, { ID, keys: true });
     if (keys.length > KEYS_MAX) throw tooManyKeys();
     while (keys.length > 0) await this.check(caller, keys.splice(0, BATCH).map(deletionOf));
   }
 
-  /** @param {Caller} caller @param {ReturnType<typeof changesOf>[number]} change @param {RuleReads} others */
-  #judge({ claims, access, store }, change, others) {
+  /** The keys that the puts of a dry run would make expire sooner. @param {Caller} caller @param {ReturnType<typeof resultsOf>} reads */
+  async #shortenedKeys(caller, reads) {
+    const timeToLive = (/** @type {string} */ ID) => this.#call(caller, TIME_TO_LIVE, { ID });
+    const shortened = [];
+    for (const { put, kvs } of reads) {
+      const [kv] = kvs;
+      if (put && kv && (await shortensLife(kv.lease ?? '0', leaseAfter(put, kv), timeToLive)))
+        shortened.push(kv);
+    }
+    return shortened;
+  }
+
+  /**
+   * @param {Caller} caller
+   * @param {ReturnType<typeof changesOf>[number]} change
+   * @param {RuleReads} others
+   * @param {string} refusal the reason for the client, unless the rule gives one
+   */
+  #judge({ claims, access, store }, change, others, refusal) {
     /** @type {unknown} */
     let verdict;
     try {
@@ -225,7 +258,7 @@ export class Rule {
     }
     if (verdict === true || others.isIncomplete) return;
     if (typeof verdict === 'string' && verdict) throw denied(verdict.slice(0, REASON_CHARACTERS));
-    throw denied(`the store's rule refuses this ${change.type === 'put' ? 'put' : 'deletion'}`);
+    throw denied(refusal);
   }
 
   /** @param {Caller} caller @param {string} path @param {object} request */

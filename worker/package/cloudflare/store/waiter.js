@@ -15,6 +15,7 @@ import {
   refusal,
   resultOf,
 } from './calls.js';
+import { deletionOf } from './rule.js';
 
 /**
  * @typedef {object} Place a key in the queue
@@ -73,6 +74,8 @@ export class Waiter {
     /** @type {string} */
     const lease = `${leaseId(request.lease ?? 0) || resultOf(await running.call(caller, '/v3/lease/grant', `{"TTL":${LEASE_SECONDS}}`)).ID}`;
     const value = path === CAMPAIGN ? request.value : undefined;
+    // The key goes unchecked when the socket closes, so one that exists needs the permission now.
+    await running.writes.check(caller, deletionOf(keyOf({ name, lease })));
     const { header, prev_kv: before } = await this.#write(caller, PUT, {
       key: keyOf({ name, lease }),
       value,

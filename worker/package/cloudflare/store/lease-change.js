@@ -1,0 +1,33 @@
+// Whether a put makes an existing key end sooner. A rule checks such a put as a deletion too, because
+// nothing checks the end of a lease.
+
+import { Code, EtcdError } from '../../client/error.js';
+
+/** The lease of all keys of presence: the word "presence" in ASCII. */
+export const PRESENCE_LEASE = `${0x70726573656e6365n}`;
+const NO_LEASE = '0';
+
+/** @typedef {(ID: string) => Promise<{ TTL?: string, grantedTTL?: string }>} TimeToLive */
+
+/**
+ * @param {string} before the key's lease
+ * @param {string} after the lease that the put gives it
+ * @param {TimeToLive} timeToLive
+ */
+export async function shortensLife(before, after, timeToLive) {
+  if (after === NO_LEASE || after === before) return false;
+  // A key of presence ends with its socket, however long its lease lasts.
+  if (before === NO_LEASE || after === PRESENCE_LEASE) return true;
+  const next = secondsOf(await timeToLive(after));
+  if (next.left < 0) throw new EtcdError(Code.NotFound, 'etcdserver: requested lease not found');
+  const last = secondsOf(await timeToLive(before));
+  // The remaining time is in whole seconds. Two clients that put with the same `ttl` may be on either
+  // side of a second, but a shorter lease must not gain from the rounding.
+  return next.granted >= last.granted ? next.left < last.left - 1 : next.left <= last.left;
+}
+
+/** @param {Awaited<ReturnType<TimeToLive>>} answer */
+const secondsOf = ({ TTL = '0', grantedTTL = '0' }) => ({
+  left: Number(TTL),
+  granted: Number(grantedTTL),
+});
