@@ -1,4 +1,4 @@
-// Requests that are too large for a Durable Object. They are refused, and the object goes on.
+// Requests that a cluster of Durable Objects refuses, for their size or their origin.
 
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -80,4 +80,27 @@ scene('an object refuses what it has no memory for, without a restart', async (s
   assert.match(await post('/v3/kv/txn', JSON.stringify(nested(40))), /^400 .*too many operations/);
   await workerd.ask('/v3/kv/put', { key: btoa('last') });
   await readUntil(watch.body, /"events"/);
+});
+
+scene('without TOKEN, requests and sockets of other origins are refused', async (stage) => {
+  const workerd = stage.ends(await Workerd.start({ MEMBERS: '1' }));
+  await workerd.serves('1');
+  const statusOf = async (path, method, headers) => {
+    const sent = request(`${workerd.url}${path}`, { method, headers });
+    const [response, socket] = await Promise.race([
+      once(sent.end(), 'response'),
+      once(sent, 'upgrade'),
+    ]);
+    (socket ?? response).destroy();
+    return response.statusCode;
+  };
+  const statuses = async (Origin) => [
+    await statusOf('/v3/maintenance/status', 'POST', { Origin }),
+    await statusOf('/kvorum/v3/maintenance/status', 'OPTIONS', { Origin }),
+    await statusOf('/v3/watch', 'GET', { ...UPGRADE, Origin }),
+    await statusOf('/relay', 'GET', { ...UPGRADE, Origin }),
+  ];
+  assert.deepEqual(await statuses(workerd.url), [200, 200, 101, 101]);
+  for (const origin of ['http://127.0.0.1:1', 'null'])
+    assert.deepEqual(await statuses(origin), [403, 403, 403, 403]);
 });

@@ -9,6 +9,7 @@ export const overloadError = () =>
   platformError('Durable Object is overloaded. Requests queued for too long.', {
     overloaded: true,
   });
+const spendingError = () => new Error("Exceeded the account's spending cap for Durable Objects.");
 const lostError = () => platformError('Network connection lost.', { retryable: true });
 
 /**
@@ -16,7 +17,7 @@ const lostError = () => platformError('Network connection lost.', { retryable: t
  *
  * - nothing: it is delivered
  * - `{ repeated: share }`: it misses its object, and is repeated after that share of the longest pause
- * - `'overloaded'`, `'lost'`: it fails, and never arrives
+ * - `'overloaded'`, `'capped'`, `'lost'`: it fails, and never arrives
  * - `'unanswered'`: it arrives, and then fails
  * - `'hung'`: it neither arrives nor fails
  */
@@ -26,6 +27,7 @@ export function unreliable(binding, fateOf) {
     if (!stub.belongsHere()) return stub.real[method](...args);
     const fate = fateOf(method, args);
     if (fate === 'overloaded') throw overloadError();
+    if (fate === 'capped') throw spendingError();
     if (fate === 'lost') throw lostError();
     if (fate === 'hung') await new Promise((resolve) => setTimeout(resolve, 3_600_000));
     if (fate?.repeated !== undefined) {

@@ -58,13 +58,14 @@ scene("a Worker's writes apply in the order of their calls, and at most once", a
   for (const seed of seeds(10)) {
     assert.deepEqual(await playWrites(stores, seed, {}), []);
     assert.deepEqual(await playWrites(stores, seed, { repeated: 0.3 }), []);
-    const shares = { repeated: 0.2, overloaded: 0.05, lost: 0.05, unanswered: 0.05 };
+    const shares = { repeated: 0.2, overloaded: 0.05, capped: 0.05, lost: 0.05, unanswered: 0.05 };
     const failed = await playWrites(stores, seed, shares, async (name) => {
       await until('a write', async () => (await stores.client(name).get('k')).revision > 5);
       await stores.act('crash', name);
     });
     for (const { message, notApplied } of failed)
-      if (/overloaded.*too long.$/.test(message)) assert.ok(notApplied, message);
+      if (/(overloaded.*too long|spending cap.*Objects).$/.test(message))
+        assert.ok(notApplied, message);
   }
 });
 

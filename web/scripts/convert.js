@@ -25,7 +25,8 @@ const POLL_INTERVAL_MS = 10;
  */
 export async function converted(files, module) {
   const wasm = await loadModule('convert', module);
-  return wasm.convert(files, Math.floor(Math.random() * 2 ** 52));
+  const [random] = crypto.getRandomValues(new BigUint64Array(1));
+  return wasm.convert(files, Number(random >> 12n));
 }
 
 /**

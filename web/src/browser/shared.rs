@@ -41,7 +41,7 @@ pub(crate) fn port(secret: &str) -> Option<(MessagePort, PortLock)> {
 }
 
 fn hold_lock(port: &MessagePort) -> PortLock {
-    let name = format!("kvorum-port/{:x}", (js_sys::Math::random() * 2_f64.powi(52)) as u64);
+    let name = format!("kvorum-port/{}", super::time::secret());
     let lock = locks::acquire(&name, LOCK_WAIT_MS, &|| false);
     // Posting cannot fail, because strings can be cloned.
     let _ = port.post_message(&js::object(&[("lock", name.into())]));

@@ -17,8 +17,8 @@ import { ERROR_TEXTS } from '../generated/error-texts.js';
  * @property {never} NotWritten A store could not begin the write. Repeat it.
  * @property {never} BacklogFull Too many writes of an interactive client wait for the server. Write
  *   again when they are sent.
- * @property {never} Overloaded A Durable Object has refused the call for its load. Repeat it after a
- *   growing pause.
+ * @property {never} Overloaded A Durable Object has refused the call for its load, or for the
+ *   account's spending limit. Repeat it after a growing pause.
  * @property {never} RateLimited The token's `writesPerSecond` is used up. Write less often.
  * @property {never} ValueTooLarge A key or a value exceeds the token's `valueBytes`. Write less.
  * @property {never} TokenExpired A store's token has expired. Pass a function as `token`, which the

@@ -10,6 +10,7 @@ import { isKind } from './error-kinds.js';
 import { CHANNEL } from './protocol.js';
 import { bearerOf, passwordOf } from './credentials.js';
 import { Code, EtcdError } from './error.js';
+import { Renewal } from './renewal.js';
 import { routine } from './retries.js';
 import { REAL_TIME } from './time.js';
 
@@ -56,8 +57,7 @@ class Login {
   #credentials;
   /** @type {{ token?: string }} A new object after each renewal, even if the token is the same. */
   #current;
-  /** @type {Promise<void> | undefined} The renewal in flight. */
-  #pending;
+  #renewal = new Renewal(() => this.#obtain());
   /** The renewals since a token was last accepted, and the time of the first of them. */
   #unaccepted = { count: 0, since: 0 };
   #wasAccepted = false;
@@ -81,7 +81,8 @@ class Login {
 
   get capabilities() {
     const { capabilities } = this.#transport;
-    const mayOvertake = this.#repeated > 0 || this.#pending || capabilities.order === 'puts';
+    const mayOvertake =
+      this.#repeated > 0 || this.#renewal.isPending || capabilities.order === 'puts';
     return mayOvertake ? { ...capabilities, order: undefined } : capabilities;
   }
 
@@ -204,10 +205,7 @@ class Login {
    */
   async #renew(stale) {
     if (this.#current !== stale && !this.#lacksToken) return;
-    this.#pending ??= this.#obtain().finally(() => {
-      this.#pending = undefined;
-    });
-    await this.#pending;
+    await this.#renewal.join();
   }
 
   async #obtain() {

@@ -85,7 +85,7 @@ class Keeper {
     this.#key = key;
     this.#value = value;
     this.#ttl = ttl;
-    const id = `${parts.time.random()}`.slice(2);
+    const id = crypto.getRandomValues(new Uint32Array(2)).join();
     this.#request = { key: toBase64(key), value: toBase64(value), id };
     this.#retries = retries;
     this.signal = AbortSignal.any([this.#over.signal, parts.closed]);

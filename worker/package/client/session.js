@@ -18,6 +18,7 @@ import { pauses, sleep } from './pauses.js';
 import { Reach } from './reach.js';
 import { demandedMs, isRoutine } from './retries.js';
 import { withLeases } from './ttl.js';
+import { extendRequest } from './worker-requests.js';
 import { WriteQueue } from './write-queue.js';
 import { SOCKET, Write } from './write.js';
 
@@ -163,6 +164,7 @@ export class Session {
       },
       (error) => write.hasLeft || write.fail(this.#failure(error)),
     );
+    extendRequest(outcome);
     this.#tell(write);
     // Views must have the new value before they lose the old one.
     if (replaced && this.#leave(replaced)) replaced.resolve(outcome);

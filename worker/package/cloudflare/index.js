@@ -8,3 +8,4 @@ export * from './client.js';
 export { ownStore } from './store/own.js';
 export { readKey } from './store/rule-reads.js';
 export { Store } from './store/store.js';
+export { store } from './store/worker-client.js';

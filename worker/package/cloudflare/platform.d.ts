@@ -6,6 +6,7 @@ declare module 'cloudflare:workers' {
     protected ctx: ObjectState;
     protected env: Env;
   }
+  export function waitUntil(work: Promise<unknown>): void;
 }
 
 declare module '*.wasm' {

@@ -31,6 +31,7 @@ export const ERROR_TEXTS = [
   ['Overloaded', "the memory of this isolate is taken"],
   ['Overloaded', "store *Durable Object is overloaded", 8],
   ['Overloaded', "store *is generating too much load", 8],
+  ['Overloaded', "store *Exceeded the account's spending cap", 8],
   ['Overloaded', "member * (nothing was written)", 14],
   ['RateLimited', "the token's *writesPerSecond* is "],
   ['ValueTooLarge', "the token's *valueBytes* is "],

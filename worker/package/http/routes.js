@@ -27,3 +27,9 @@ export const bearerToken = (header) => header?.replace(/^Bearer /i, '');
  */
 export const protocolToken = (headers) =>
   headers.get('Sec-WebSocket-Protocol')?.match(/^Bearer, *([^, ]+)/)?.[1];
+
+export const OTHER_ORIGIN = 'etcdserver: permission denied: pages of other origins need a token';
+
+/** Whether a web page of another origin has sent a request. @param {Request} request */
+export const isFromOtherOrigin = ({ headers, url }) =>
+  ![null, new URL(url).origin].includes(headers.get('Origin'));

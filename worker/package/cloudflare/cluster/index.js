@@ -5,8 +5,8 @@
 //   page ─►             ─► its files, and a socket to one member
 
 import { httpStatus } from '../../generated/constants.js';
-import { PROBES, bearerToken, protocolToken } from '../../http/routes.js';
-import { isRefusedAsOverload } from '../object/platform-errors.js';
+import { OTHER_ORIGIN, PROBES, bearerToken, isFromOtherOrigin, protocolToken } from '../../http/routes.js';
+import { isRefusedByPlatform } from '../object/platform-errors.js';
 import { routeGuest } from './guests.js';
 import * as links from './links.js';
 import { askMember } from './removal.js';
@@ -107,7 +107,7 @@ async function ask(request, env) {
   } catch (error) {
     // What became of a write nobody knows, so it is not tried again.
     asked = objects[(objects.indexOf(name) + 1) % objects.length];
-    if (isRefusedAsOverload(error)) return refuse(14, `member ${name}: ${error.message} (nothing was written)`);
+    if (isRefusedByPlatform(error)) return refuse(14, `member ${name}: ${error.message} (nothing was written)`);
     return refuse(14, `member ${name} has just ended (${error.message}); try again`);
   }
 }
@@ -117,6 +117,7 @@ export default {
     const url = new URL(request.url);
     const pathname = url.pathname.replace(UI_PATH, '');
     if (!IS_OF_ETCD.test(pathname)) return page(request, env, url);
+    if (!env.TOKEN && isFromOtherOrigin(request)) return refuse(7, OTHER_ORIGIN);
     if (!isAllowed(request, pathname, env.TOKEN)) {
       const isSocket = pathname === '/relay' && request.headers.get('Upgrade')?.toLowerCase() === 'websocket';
       if (isSocket && variables.admitsGuests(env)) return routeGuest(request, env);

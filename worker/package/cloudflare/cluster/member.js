@@ -28,7 +28,8 @@ import { openSidecar } from '../object/sidecar.js';
 import { listMembers, removeMembersOf } from './people.js';
 import { admitsGuests, bytesOf, history, invitationRefusal, listOf, members, objects } from './variables.js';
 
-// The platform ends an object that nobody has asked anything for 70 s, whatever it does.
+// Before the compatibility date 2026-10-01, the platform ends an object that has had no request for 70 s,
+// whatever it does. With any date, the alarm starts a member again that the platform has ended.
 const AWAKE_MS = 30_000;
 // How long the first requests wait for the cluster to form. Later ones are told who is missing.
 const FORM_MS = 10_000;

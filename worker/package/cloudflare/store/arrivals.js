@@ -45,7 +45,7 @@ const OVERTAKEN = {
 
 export class Arrivals {
   #time;
-  /** @type {Map<number, ClientArrivals>} The least recently used first. */
+  /** @type {Map<string, ClientArrivals>} The least recently used first. */
   #clients = new Map();
 
   /** @param {Timers} time */
@@ -62,18 +62,17 @@ export class Arrivals {
    * @returns {Promise<Answer>}
    */
   admit({ client, number, after = 0 }, begin, { hasStream = false } = {}) {
-    if (number === undefined) return begin();
     return new Promise((respond) =>
       this.#use(client).add({ number, after, hasStream, waitedMs: 0, begin, respond }),
     );
   }
 
   /** Answers a write that had to wait. @param {Place} place @returns {Promise<Answer>} */
-  followUp({ client, number = 0, after = 0 }) {
+  followUp({ client, number, after = 0 }) {
     return new Promise((respond) => this.#use(client).followUp(number, after, respond));
   }
 
-  /** @param {number} id */
+  /** @param {string} id */
   #use(id) {
     const client = this.#clients.get(id) ?? new ClientArrivals(this.#time);
     this.#clients.delete(id);
@@ -152,7 +151,7 @@ class ClientArrivals {
   }
 }
 
-/** Adds an entry, and drops the oldest above a limit. @template V @param {number} limit @param {Map<number, V>} map @param {number} key @param {V} value */
+/** Adds an entry, and drops the oldest above a limit. @template K, V @param {number} limit @param {Map<K, V>} map @param {K} key @param {V} value */
 function setWithin(limit, map, key, value) {
   const [oldest] = map.set(key, value).keys();
   if (map.size > limit) map.delete(oldest);

@@ -5,10 +5,10 @@
 // for all before it.
 
 export class Lanes {
-  /** @type {Map<number, { lane: string, start?: Promise<unknown>, end?: Promise<unknown> }>} By client. */
+  /** @type {Map<string, { lane: string, start?: Promise<unknown>, end?: Promise<unknown> }>} By client. */
   #last = new Map();
 
-  /** @template T @param {{ client: number, lane: string }} place @param {() => Promise<T>} write */
+  /** @template T @param {{ client: string, lane: string }} place @param {() => Promise<T>} write */
   run({ client, lane }, write) {
     const before = this.#last.get(client);
     const start = before?.lane === lane ? before.start : before?.end;

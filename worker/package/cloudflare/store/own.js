@@ -11,7 +11,7 @@ export function ownStore(object, options = {}) {
   if (!(object instanceof Store))
     throw new TypeError('ownStore takes `this` of a class that extends Store');
   checkOptions('ownStore', options, ['name', 'user', 'password']);
-  const { name: given, ...login } = options;
+  const { name: given, user, password } = options;
   const { ctx } = /** @type {any} */ (object);
   const name = ctx.id.name ?? readFields(ctx)?.name ?? given;
   if (name === undefined)
@@ -31,6 +31,6 @@ export function ownStore(object, options = {}) {
   return clientOf(
     { idFromName, get: () => stub },
     { store: name, access: 'admin', isOwn: true },
-    login,
+    { user, password },
   );
 }

@@ -9,7 +9,8 @@ import { Code, EtcdError } from '../../client/error.js';
 import { sleep } from '../../client/pauses.js';
 import { ALIVE, HEARTBEAT, PING, Pulse } from '../../client/pulse.js';
 import { REAL_TIME } from '../../client/time.js';
-import { isRefusedAsOverload } from '../object/platform-errors.js';
+import { extendRequest } from '../../client/worker-requests.js';
+import { isRefusedByPlatform } from '../object/platform-errors.js';
 import { CALLER_HEADER, MARKER, WATCH, checkName } from './calls.js';
 import { ARRIVAL_MS, Sequence } from './sequence.js';
 
@@ -88,18 +89,22 @@ export class Remote {
   }
 
   /**
-   * Like `call`, for a method that changes the store. Its last argument is the write's place.
+   * Like `call`, for a method that changes the store. Its last arguments are the write's place and `options`.
    *
    * @param {string} lane
    * @param {string} method
    * @param {unknown[]} args
-   * @param {{ user?: string, ready?: Promise<void> }} options the write has its place before it is `ready`
+   * @param {{ user?: string, ready?: Promise<void>, options?: object }} more the write has its place
+   *   before it is `ready`
    */
-  write(lane, method, args, { user, ready } = {}) {
-    return this.#sequence.send(lane, async (place) => {
+  write(lane, method, args, { user, ready, options } = {}) {
+    const answer = this.#sequence.send(lane, async (place) => {
       if (ready) await ready;
-      return this.call(method, [...args, place], user);
+      return this.call(method, [...args, place, options], user);
     });
+    // Later writes wait for this one, even if its caller has stopped waiting.
+    extendRequest(answer);
+    return answer;
   }
 
   /**
@@ -224,7 +229,7 @@ export class Remote {
       return this.#error(Code.FailedPrecondition, `${advice} (${cause.message})`, cause);
     }
     // An overloaded object must not get the call again at once, as it would after `Unavailable`.
-    const code = isRefusedAsOverload(cause) ? Code.ResourceExhausted : Code.Unavailable;
+    const code = isRefusedByPlatform(cause) ? Code.ResourceExhausted : Code.Unavailable;
     return this.#error(code, cause.message, cause);
   }
 

@@ -9,8 +9,7 @@ import { unknownOutcome } from '../../client/outcome.js';
 
 /**
  * @typedef {import('./calls.js').Answer} Answer
- * @typedef {{ client: number, lane: string, number?: number, after?: number }} Place a Worker of
- *   0.4.0 sends no numbers, and its objects ignore them
+ * @typedef {{ client: string, lane: string, number: number, after?: number }} Place
  * @typedef {{ number: number, previous?: Write, calledAt: number, hasEnded: boolean }} Write
  */
 
@@ -20,7 +19,7 @@ export const ARRIVAL_MS = 10_000;
 export class Sequence {
   #followUp;
   /** A module gets no random numbers while it is loaded. */
-  #client = 0;
+  #client = '';
   /** @type {Write | undefined} */
   #last;
   /** The number of the last write that has succeeded. No earlier one can begin any more. */
@@ -33,7 +32,7 @@ export class Sequence {
 
   /** @param {string} lane @param {(place: Place) => Promise<Answer>} call */
   async send(lane, call) {
-    const client = (this.#client ||= Math.random());
+    const client = (this.#client ||= crypto.randomUUID());
     const number = (this.#last?.number ?? 0) + 1;
     /** @type {Write} */
     const write = { number, previous: this.#last, calledAt: Date.now(), hasEnded: false };

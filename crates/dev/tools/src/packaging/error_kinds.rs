@@ -39,6 +39,7 @@ const SCRIPT_TEXTS: &[Text] = &[
     ("Overloaded", "the memory of this isolate is taken", None),
     ("Overloaded", "store *Durable Object is overloaded", Some(8)),
     ("Overloaded", "store *is generating too much load", Some(8)),
+    ("Overloaded", "store *Exceeded the account's spending cap", Some(8)),
     ("Overloaded", "member * (nothing was written)", Some(14)),
     ("RateLimited", "the token's *writesPerSecond* is ", None),
     ("ValueTooLarge", "the token's *valueBytes* is ", None),

@@ -1,0 +1,22 @@
+// In a Cloudflare Worker, several requests may share one client. The platform drops all unfinished
+// work of a request that ends, and the calls of other requests may be waiting for that work.
+
+/** @typedef {{ waitUntil?(work: Promise<unknown>): void }} Platform the module `cloudflare:workers` */
+
+export const IS_WORKER = globalThis.navigator?.userAgent === 'Cloudflare-Workers';
+
+/** @type {Platform | undefined} */
+let platform;
+
+/** Provides the platform's module. Entries that also load in other runtimes cannot import it. @param {Platform} module */
+export function usePlatform(module) {
+  platform = module;
+}
+
+/** Keeps the current request of a Worker alive until this work has ended. @param {Promise<unknown>} work */
+export function extendRequest(work) {
+  if (!IS_WORKER) return;
+  // The flag `nodejs_compat` provides this way to the module.
+  platform ??= Object(globalThis).process?.getBuiltinModule?.('cloudflare:workers') ?? {};
+  platform?.waitUntil?.(work.catch(() => {}));
+}
