@@ -6,8 +6,8 @@ import { once } from 'node:events';
 import { CHANNEL } from '../../worker/package/client/protocol.js';
 import { WebSocket } from './stores.mjs';
 
-export async function rawChannel(stage, stores, name) {
-  const url = `${stores.url.replace('http', 'ws')}/socket${CHANNEL}?acknowledges`;
+export async function rawChannel(stage, stores, name, { route = 'socket' } = {}) {
+  const url = `${stores.url.replace('http', 'ws')}/${route}${CHANNEL}?acknowledges`;
   const socket = new WebSocket(url, ['Bearer', await stores.token(name)]);
   stage.others.unshift({ end: () => socket.terminate() });
   await once(socket, 'open');

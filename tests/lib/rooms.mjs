@@ -8,15 +8,17 @@ import { actAsPage, connectTo } from './store_clients.mjs';
 import { Stores } from './stores.mjs';
 import { until } from './until.mjs';
 
-const source = (name) => readFile(new URL(`../stores/${name}`, import.meta.url), 'utf8');
-
-export async function startRooms(stage) {
-  const main = (await source('socket-worker.js')).replaceAll(
+const source = async (name) =>
+  (await readFile(new URL(`../stores/${name}`, import.meta.url), 'utf8')).replaceAll(
     '../../worker/package/',
     './node_modules/kvorum/',
   );
+
+export async function startRooms(stage) {
+  const main = await source('socket-worker.js');
   const files = {
     'store-worker.js': await source('store-worker.js'),
+    'crowd.js': await source('crowd.js'),
     'ahead.js': await source('ahead.js'),
   };
   const stores = await Stores.start(stage, { main, files });

@@ -26,7 +26,7 @@ const MAIN = `
   import { app } from './limited.ts';
   import { spreadOf } from './spread.js';
   import { storageOf } from './storage.js';
-  export { Store } from 'kvorum/cloudflare';
+  export { Store } from './auth.js';
 
   const tables = { user: [], account: [], session: [], verification: [] };
   const actions = {

@@ -11,8 +11,14 @@ import { Workerd } from '../lib/workerd.mjs';
 
 const firstBlock = async (page) => /^```\w+\n(.*?)^```/ms.exec(await pageOf(page))[1];
 
-scene('the Worker of "Clients of a store" signs tokens for its prefix', async (stage) => {
+/** The Worker of "Clients of a store", with the check that its reader adds. */
+const workerWithLogin = async () =>
+  (await firstBlock('edge-access.md')).replace('return undefined;', "return 'ann';");
+
+scene('the Worker of "Clients of a store" signs tokens only after a login', async (stage) => {
   const stores = await Stores.start(stage, { main: await firstBlock('edge-access.md') });
+  assert.equal((await fetch(`${stores.url}/token`)).status, 401);
+  await stores.deploy({ main: await workerWithLogin() });
   const token = await (await fetch(`${stores.url}/token`)).text();
   const put = (key) => stores.post(token, 'kv/put', { key: btoa(key) });
 
@@ -35,7 +41,7 @@ scene(
         return asset.ok ? asset : guide.fetch(request, env);
       },
     };`;
-    const files = { 'guide.js': await firstBlock('edge-access.md') };
+    const files = { 'guide.js': await workerWithLogin() };
     const stores = await Stores.start(stage, { main, files });
     const { project } = stores;
     await project.write('title.jsx', /```jsx\n(.*?)```/s.exec(await pageOf('edge-live.md'))[1]);

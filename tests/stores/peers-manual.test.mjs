@@ -17,7 +17,7 @@ import { until } from '../lib/until.mjs';
 
 const NODE = `node-${process.platform}-${process.arch}`;
 
-/** Runs the page's commands. Returns the port of wrangler, and the secrets. `settings` are added to wrangler.jsonc, and `variable` to its vars. */
+/** Runs the page's commands. Returns the port of wrangler, and the secrets. `settings` are added to wrangler.jsonc, and `variable` replaces its MEMBERS. */
 async function deploy(stage, settings = '', variable = '') {
   const project = await Project.create(stage.dir);
   const { dir } = project;
@@ -40,10 +40,9 @@ async function deploy(stage, settings = '', variable = '') {
   };
   const commands = block('sh').trim().split('\n');
   const [port, inspector] = await freePorts(2);
-  const config = block('jsonc').replace(
-    '"vars": {',
-    `${settings.replace('8787', port)} $& ${variable}`,
-  );
+  const config = block('jsonc')
+    .replace('"vars": {', `${settings.replace('8787', port)} $&`)
+    .replace(/"MEMBERS": \d/, (printed) => variable || printed);
   await project.write('wrangler.jsonc', config);
   const vite = await readFile(join(dir, 'vite.config.js'), 'utf8');
   await project.write('vite.config.js', vite.replace('localhost:8787', `127.0.0.1:${port}`));
@@ -152,16 +151,16 @@ async function playPage(stage, objects, variable) {
   await ann.shows('pre', /six/);
 }
 
-scene('the page on peers works as it is printed', (stage) => playPage(stage, ['1', '2', '3']), {
+scene('the page on peers works as it is printed', (stage) => playPage(stage, ['1']), {
   long: true,
   timeout: 900_000,
 });
 
 scene(
-  'the page on peers works with one object',
+  'the page on peers works with three objects',
   async (stage) => {
-    const [, variable] = (await pageOf('peers.md')).match(/`("MEMBERS": .*?)`/);
-    await playPage(stage, ['1'], `${variable},`);
+    const [, variable] = (await pageOf('peers.md')).match(/\| three \| `("MEMBERS": .*?)`/);
+    await playPage(stage, ['1', '2', '3'], variable);
   },
   { long: true, timeout: 900_000 },
 );

@@ -20,8 +20,17 @@ const RULES = {
   },
   /** A number only ever grows by one. */
   steps: ({ value, previous = '0' }) => Number(value) === Number(previous) + 1,
+  lasting: ({ type }) => type === 'put',
   all: () => true,
 };
+
+class Options {
+  #prefix = 'open/';
+
+  allow({ key }) {
+    return key.startsWith(this.#prefix);
+  }
+}
 
 export class Store extends Base {
   constructor(ctx, env) {
@@ -40,6 +49,7 @@ export class Store extends Base {
         },
       };
     }
+    if (name === 'instance') return new Options();
     if (name === 'misspelt') return { allow: this.noSuchMethod };
     if (!name.startsWith('on')) return super.options(name);
     const on = { 'jobs/': (change) => this.#react(change), 'online/': (it) => this.#note(it) };

@@ -1,9 +1,10 @@
 // Adds to store-worker.js the option `socket`, a rule, a clock that jumps, and a way to put a store to sleep.
 
-import { serveApi } from 'kvorum/cloudflare';
+import { ownStore, serveApi } from 'kvorum/cloudflare';
 
 import { Running } from '../../worker/package/cloudflare/store/running.js';
 import { ahead, jump } from './ahead.js';
+import { crowd } from './crowd.js';
 import worker, { Store as Base, actions } from './store-worker.js';
 
 // workerd does not log these by itself.
@@ -40,7 +41,34 @@ function allow({ value = '', claims }) {
 
 export class Store extends ahead(Base) {
   options(name) {
-    return name.startsWith('ruled') ? { allow } : {};
+    const react = async ({ value }) => {
+      await new Promise((resume) => setTimeout(resume, Number(value)));
+      await ownStore(this).put('reacted', value);
+    };
+    return {
+      ...(name.startsWith('ruled') && { allow }),
+      ...(name.endsWith('reacting') && { on: { 'wait/': react } }),
+    };
+  }
+
+  /** Writes through `ownStore` while no timer of the object can fire. */
+  putBlocking(count) {
+    return this.ctx.blockConcurrencyWhile(async () => {
+      for (let made = 0; made < count; made += 1) await ownStore(this).put('own', `${made}`);
+    });
+  }
+
+  /** Writes many keys in one call. Returns the most blocked sections that have waited at once. */
+  async import(count, bytes) {
+    const counts = { waiting: 0, mostWaiting: 0 };
+    const block = this.ctx.blockConcurrencyWhile.bind(this.ctx);
+    this.ctx.blockConcurrencyWhile = (work) => {
+      counts.mostWaiting = Math.max(counts.mostWaiting, (counts.waiting += 1));
+      return block(() => ((counts.waiting -= 1), work()));
+    };
+    const etcd = ownStore(this);
+    for (let row = 0; row < count; row += 1) await etcd.put(`row/${row}`, 'x'.repeat(bytes));
+    return counts.mostWaiting;
   }
 
   receipts() {
@@ -58,6 +86,8 @@ export class Store extends ahead(Base) {
 Object.assign(actions, {
   ban: () => (isBanned = true),
   logIn: (env, caller) => (cookie = caller),
+  crowd: (env, name, ms) => crowd(ms),
+  object: (env, name, method, ...args) => env.STORES.getByName(name)[method](...args),
   dieAfterWrite: () => (diesAfterWrite = true),
   doze: (env, name) => env.STORES.getByName(name).doze(name),
   receipts: (env, name) => env.STORES.getByName(name).receipts(),

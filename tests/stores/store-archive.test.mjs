@@ -105,28 +105,35 @@ scene('a deletion uploads every write that the store has acknowledged', async (s
   assert.ok((await stores.act('restoreArchive', 'busy', { during })).revision >= highest);
 });
 
-scene('a failed last upload is reported, or stops a restore and a deletion', async (stage) => {
-  const stores = await Stores.start(stage, { main, vars: { STORE_ARCHIVE_REQUIRED: 'true' } });
-  const a = stores.client('a');
-  await a.put('k', 'precious');
-  await stores.act('loseBucket');
-  const refusal = { code: 9, message: /archive is required.*no such binding; nothing was changed/ };
-  await assert.rejects(a.destroy(), refusal);
-  await assert.rejects(stores.act('copy', 'empty', 'a'), refusal);
-  assert.deepEqual([await value(a), (await a.put('other', '')).revision], ['precious', 3]);
-  await stores.deploy({ vars: { HAS_BUG: true } });
-  await assert.rejects(a.destroy(), /archive is required.*a bug in options/);
+scene(
+  'a failed last upload stops a restore and a deletion, unless that is waived',
+  async (stage) => {
+    const stores = await Stores.start(stage, { main });
+    const [a, b] = ['a', 'b'].map((name) => stores.client(name));
+    for (const etcd of [a, b]) await etcd.put('k', 'precious');
+    await stores.act('loseBucket');
+    const refusal = { code: 9, message: /no such binding; nothing was changed.*force: true/ };
+    await assert.rejects(a.destroy(), refusal);
+    await assert.rejects(stores.act('copy', 'empty', 'a'), refusal);
+    assert.deepEqual([await value(a), (await a.put('other', '')).revision], ['precious', 3]);
+    await assert.rejects(b.destroy({ force: 'false' }), /force is true or false/);
+    await stores.deploy({ vars: { HAS_BUG: true } });
+    await assert.rejects(b.destroy(), /lacks the last changes.*a bug in options/);
+    assert.match((await b.destroy({ force: true })).archiveError, /a bug in options/);
 
-  await stores.deploy({ vars: {} });
-  await stores.act('loseBucket');
-  await assert.rejects(a.restoreArchive({ at: 2 }), /nothing was restored/);
-  assert.match((await stores.act('copy', 'a', 'a')).archiveError, /no such binding/);
-  assert.match((await a.destroy()).archiveError, /no such binding/);
-  assert.deepEqual([await value(a), await a.destroy()], [undefined, undefined]);
-  await a.put('k', '');
-  await stores.deploy({ vars: { HAS_BUG: true } });
-  assert.match((await a.destroy()).archiveError, /a bug in options/);
-});
+    const vars = { STORE_ARCHIVE_REQUIRED: 'false' };
+    await stores.deploy({ vars });
+    assert.equal(await value(b), undefined);
+    await stores.act('loseBucket');
+    await assert.rejects(a.restoreArchive({ at: 2 }), /nothing was restored/);
+    assert.match((await stores.act('copy', 'a', 'a')).archiveError, /no such binding/);
+    assert.match((await a.destroy()).archiveError, /no such binding/);
+    assert.deepEqual([await value(a), await a.destroy()], [undefined, undefined]);
+    await a.put('k', '');
+    await stores.deploy({ vars: { ...vars, HAS_BUG: true } });
+    assert.match((await a.destroy()).archiveError, /a bug in options/);
+  },
+);
 
 scene(
   'a revision is never taken from a deleted store, if the present one had it',

@@ -1,5 +1,5 @@
-// Seeded tests of a store's clients on a bad network, by HTTP and on the socket. A seed determines the
-// calls and the faults, but not their timing. `KVORUM_SEED` runs one.
+// Seeded tests of a store's clients on a bad network and in a crowded isolate, by HTTP and on the socket.
+// A seed determines the calls and the faults, but not their timing. `KVORUM_SEED` runs one.
 
 import assert from 'node:assert/strict';
 import { isDeepStrictEqual } from 'node:util';
@@ -121,7 +121,8 @@ for (const seed of SEEDS) {
   scene(`writes keep their order and apply once on a bad network, seed ${seed}`, async (stage) => {
     const { stores, page } = await startRooms(stage);
     const jump = await clientClock(stores);
-    const [pick, jitter, room] = [chooser(seed), chooser(-seed), seed % 3 ? 'ruled' : 'plain'];
+    const [pick, jitter] = [chooser(seed), chooser(-seed)];
+    const room = `${seed % 3 ? 'ruled' : 'plain'} and reacting`;
     const [clients, vars] = [[], { AHEAD_MS: 0 }];
     for (const [name, options] of Object.entries(CLIENTS)) {
       const client = { name, options, user: `@${name}`, writes: [] };
@@ -164,7 +165,17 @@ for (const seed of SEEDS) {
       await settled();
       for (const { etcd } of clients) await until('a read', () => etcd.get('k'));
     };
+    /** The store waits for memory, while writes that must keep their order go on arriving. */
+    const crowd = async () => {
+      await settled();
+      const crowded = stores.act('crowd', room, pick(500, 900));
+      for (let made = 0; made < 40; made += 1, await sleep(pick(3, 7)))
+        write(clients[made % 2], pick);
+      await crowded;
+    };
     const faults = [
+      crowd,
+      () => stores.client(room).put('wait/1', '1000').then(crowd),
       ({ network }) => void sleep(pick(100, 900)).then(network.stall(pick('up', 'down'))),
       () => settled().then(() => stores.act('doze', room)),
       ({ network }) => network.cut(),

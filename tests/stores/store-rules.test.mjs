@@ -74,6 +74,44 @@ scene('no kind of write gets past a rule', async (stage) => {
   assert.equal((await worker.get('k')).revision, revision);
 });
 
+scene('a put that makes a key expire sooner needs the permission to delete it', async (stage) => {
+  const stores = await startForRules(stage);
+  const [worker, etcd] = [stores.client('lasting'), await stores.connect('lasting', 'write')];
+  const refused = { code: 7, message: /may not make it expire sooner/ };
+  const grant = (seconds) => etcd.lease(seconds, { keepAlive: false });
+  const lease = await grant(60);
+  await etcd.put('title', 'Plan');
+  await etcd.put('session', '', { ttl: 600 });
+  for (const key of ['title', 'session']) {
+    const leader = { key: btoa(key), lease: lease.id, rev: '2' };
+    const writes = [
+      () => etcd.put(key, '', { ttl: 60 }),
+      () => etcd.put(key, undefined, { lease, ignoreValue: true }),
+      () => etcd.txn({ then: [{ txn: { then: [{ put: [key, '', { ttl: 2 }] }] } }] }),
+      () => etcd.call('election/proclaim', { leader }),
+      () => etcd.present(key, ''),
+    ];
+    for (const write of writes) await assert.rejects(write(), refused, `${key}: ${write}`);
+  }
+  const queued = `queue/${BigInt(lease.id).toString(16)}`;
+  await etcd.put(queued, '', { ttl: 5 });
+  await assert.rejects(etcd.call('lock/lock', { name: btoa('queue'), lease: lease.id }), DENIED);
+  assert.equal((await worker.get('title')).kvs[0].lease, undefined);
+
+  for (const options of [{ ttl: 600 }, { ttl: 601 }, { ignoreLease: true }, {}])
+    await etcd.put('session', '', options);
+  await etcd.put('new', '', { lease });
+  await etcd.put('new', 'again', { lease });
+  await etcd.present('here', '');
+  assert.deepEqual(await times(2, () => etcd.increment('hits', { ttl: 60 })), [1, 2]);
+});
+
+scene('a rule may be a method of a class', async (stage) => {
+  const etcd = await (await startForRules(stage)).connect('instance', 'write');
+  await etcd.put('open/1', '');
+  await assert.rejects(etcd.put('closed/1', ''), DENIED);
+});
+
 scene('a rule sees the changes that would happen, and gives its reasons', async (stage) => {
   const stores = await startForRules(stage);
   const etcd = await stores.connect('all', 'write', ANN);
@@ -96,6 +134,7 @@ scene('a rule sees the changes that would happen, and gives its reasons', async 
   await etcd.delete('missing');
   assert.deepEqual(await seen(), [
     'put a 2 1 true',
+    'delete a - 1 -',
     'put a 2 2 true',
     'put b 3 - -',
     'delete a - 2 -',

@@ -305,3 +305,27 @@ scene("the Worker serves Kvorum's page for each store", async (stage) => {
   await stores.client('two').destroy();
   assert.equal((await stores.client('two').get('name')).count, 0);
 });
+
+scene('a prefix that ends in a letter or a digit must be asked for', async (stage) => {
+  const stores = await Stores.start(stage);
+  const message = /also includes keys such as .*separator.*barePrefix: true/;
+  for (const prefix of ['user/1', 'user/ann', 'user/zoe\u0308', 'user/安']) {
+    await assert.rejects(stores.token('a', 'write', { prefix }), { message });
+    await assert.rejects(stores.token('a', 'write', { prefix: 'a/', readPrefix: prefix }), {
+      message,
+    });
+  }
+  await (
+    await stores.connect('a', 'write', { prefix: 'user/1', barePrefix: true })
+  ).put('user/10', '');
+
+  const main = `
+    import { serveApi } from 'kvorum/cloudflare';
+    export { Store } from 'kvorum/cloudflare';
+    const options = { store: 'a', access: 'read', prefix: 'user/1' };
+    export default {
+      fetch: (request, env) => serveApi(request, env.STORES, options).catch((error) => new Response(error)),
+    };`;
+  await stores.deploy({ main });
+  assert.match(await (await fetch(`${stores.url}/version`)).text(), message);
+});

@@ -72,7 +72,7 @@ type PutOrDelete = KeyChange<'put', string, Uint8Array> | KeyChange<'delete', un
 
 /** What a rule checks: the change of one key, and who asks for it. */
 export type Write = PutOrDelete & {
-  /** Whether the key will have a lease, by `ttl`, `lease` or presence. Its end deletes the key unchecked. */
+  /** Whether the key will have a lease, by `ttl`, `lease` or presence. A lease that shortens a key's life is also checked as a deletion. */
   expires: boolean;
   access: Access;
   /** Those of `signToken` or `serveApi`; by default an empty object. */
@@ -127,8 +127,14 @@ export interface ArchiveOptions {
   keep?: string;
   /** The key that encrypts the archive. */
   key?: string;
-  /** Whether a restore or a deletion fails if it cannot upload the last changes first. By default false. */
+  /** Whether a restore or a deletion fails if it cannot upload the last changes first. By default true. */
   required?: boolean;
+}
+
+/** The options of a call that replaces or deletes all data. */
+export interface ReplaceOptions {
+  /** Goes on although the archive lacks the last changes, which are then lost. */
+  force?: boolean;
 }
 
 export type Restored = {
@@ -156,7 +162,7 @@ export interface StoreClient extends Client {
   /** Reads etcd's backup file: all keys with their history, leases and users. */
   backup<M extends 'open' = never>(options?: CallOptions): Promise<ByteStream<M>>;
   /** Replaces all data by that of a backup file. If the file is refused, nothing changes. */
-  restore(file: ReadableStream | Blob | ArrayBuffer | ArrayBufferView): Promise<Restored>;
+  restore(file: ReadableStream | Blob | ArrayBuffer | ArrayBufferView, options?: ReplaceOptions): Promise<Restored>;
   /** Reads the keys of the current revision as lines of JSON, which the web UI imports. */
   export<M extends 'open' = never>(options?: ExportOptions): Promise<ByteStream<M>>;
   /** Uploads all changes to the archive now. */
@@ -165,12 +171,12 @@ export interface StoreClient extends Client {
    * Replaces all data by a moment in the archive: by default the newest one of this store. `during`
    * leaves out the histories that a later restore or deletion has begun.
    */
-  restoreArchive(options?: { at?: number | Date; during?: Date; from?: string }): Promise<Restored>;
+  restoreArchive(options?: { at?: number | Date; during?: Date; from?: string } & ReplaceOptions): Promise<Restored>;
   /**
-   * Deletes the store with all its data. Its archive stays. Resolves to `{ archiveError: string }` if
-   * the archive lacks the last changes, and otherwise to undefined. The result also passes for `void`.
+   * Deletes the store with all its data. Its archive stays. Resolves to `{ archiveError: string }` if it
+   * was allowed to lose the last changes, and otherwise to undefined. The result also passes for `void`.
    */
-  destroy(): Promise<any>;
+  destroy(options?: ReplaceOptions): Promise<any>;
 }
 
 /**
@@ -221,6 +227,8 @@ export function signToken(
     prefix?: string;
     /** A second prefix, whose keys the holder may only read. `''` is the whole store. */
     readPrefix?: string;
+    /** Allows prefixes that end in a letter or a digit. `user/1` then includes `user/10`. */
+    barePrefix?: boolean;
     access: Access;
     ttl: number;
     limits?: TokenLimits;
@@ -243,6 +251,8 @@ export interface Checked {
   prefix?: string;
   /** A second prefix, whose keys the caller may only read. */
   readPrefix?: string;
+  /** Allows prefixes that end in a letter or a digit. `user/1` then includes `user/10`. */
+  barePrefix?: boolean;
   /** For the store's rule. */
   claims?: Claims;
 }

@@ -182,8 +182,8 @@ export class Archive {
   #save(changes) {
     const running = this.#running;
     if (!running.host.runs) return;
-    const isArchiveRequired = this.#settings.required || undefined;
-    writeFields(running.ctx, Object.assign(running.fields, changes, { isArchiveRequired }));
+    const isArchiveOptional = !this.#settings.required || undefined;
+    writeFields(running.ctx, Object.assign(running.fields, changes, { isArchiveOptional }));
     running.setAlarm();
   }
 }

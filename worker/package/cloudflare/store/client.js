@@ -15,6 +15,8 @@ import { NEEDS_UPLOAD, SNAPSHOT, checkName, resultOf } from './calls.js';
 import { Remote, errorOf } from './remote.js';
 import { StoreWay } from './way.js';
 
+/** @typedef {import('../index.js').ReplaceOptions} ReplaceOptions */
+
 /** The lane of the calls that replace or delete all data. */
 const HISTORY = 'history';
 
@@ -39,11 +41,11 @@ class StoreClient extends Client {
   static {
     warnBeyond(this.prototype, {
       backup: 1,
-      restore: 1,
+      restore: 2,
       export: 1,
       archive: 0,
       restoreArchive: 1,
-      destroy: 0,
+      destroy: 1,
     });
   }
 
@@ -76,16 +78,14 @@ class StoreClient extends Client {
     return abortable(read(), signal);
   }
 
-  /** @param {any} file */
-  async restore(file) {
+  /** @param {any} file @param {ReplaceOptions} options */
+  async restore(file, options = {}) {
     checkBackup(file);
+    checkOptions('restore', options, ['force']);
+    const more = replacing(options);
     // RPC carries only streams of bytes.
-    const pieces = new Response(file).body;
-    return resultOf(
-      await this.#remote.write(HISTORY, 'kvorumRestore', [
-        streamOf(/** @type {any} */ (pieces).values()),
-      ]),
-    );
+    const pieces = streamOf(/** @type {any} */ (new Response(file).body).values());
+    return resultOf(await this.#remote.write(HISTORY, 'kvorumRestore', [pieces], more));
   }
 
   /** @param {import('../../index.js').ExportOptions} [options] */
@@ -108,9 +108,10 @@ class StoreClient extends Client {
     return resultOf(await this.#remote.call('kvorumArchive', []));
   }
 
-  /** @param {{ at?: number | Date, during?: Date, from?: string }} options */
+  /** @param {{ at?: number | Date, during?: Date, from?: string } & ReplaceOptions} options */
   async restoreArchive(options = {}) {
-    checkOptions('restoreArchive', options, ['at', 'during', 'from']);
+    checkOptions('restoreArchive', options, ['at', 'during', 'from', 'force']);
+    const more = replacing(options);
     const { at, during, from = this.#name } = options;
     checkName(from);
     if (at !== undefined && !(at instanceof Date) && !(Number.isSafeInteger(at) && at > 0)) {
@@ -119,11 +120,10 @@ class StoreClient extends Client {
     if (during !== undefined && !(during instanceof Date))
       throw new TypeError(`during is a Date, and not ${shown(during)}`);
     const point = at instanceof Date ? at.toISOString() : String(at ?? true);
-    // An object of a release without this option refuses such a moment, and does not ignore it.
     const moment = during ? `${point} during ${during.toISOString()}` : point;
     const ready = typeof at === 'number' && !during ? this.#archiveSource(from) : undefined;
     return resultOf(
-      await this.#remote.write(HISTORY, 'kvorumRestoreArchive', [from, moment], { ready }),
+      await this.#remote.write(HISTORY, 'kvorumRestoreArchive', [from, moment], { ...more, ready }),
     );
   }
 
@@ -135,10 +135,20 @@ class StoreClient extends Client {
     throw new EtcdError(code, `${text}; ${NEEDS_UPLOAD}`);
   }
 
-  async destroy() {
-    const outcome = resultOf(await this.#remote.write(HISTORY, 'kvorumDestroy', []));
+  /** @param {ReplaceOptions} options */
+  async destroy(options = {}) {
+    checkOptions('destroy', options, ['force']);
+    const more = replacing(options);
+    const outcome = resultOf(await this.#remote.write(HISTORY, 'kvorumDestroy', [], more));
     return outcome.archiveError ? outcome : undefined;
   }
+}
+
+/** What `Remote.write` passes on to the object. @param {ReplaceOptions} options */
+function replacing({ force = false }) {
+  if (typeof force !== 'boolean')
+    throw new TypeError(`force is true or false, and not ${shown(force)}`);
+  return { options: { force } };
 }
 
 /**

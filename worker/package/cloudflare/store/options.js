@@ -65,8 +65,7 @@ export function settingsOf(options) {
     limits: { quotaBytes, compactWhenFull, ...historyOf(history) },
     history,
     archive: archive ? archiveOf(archive) : undefined,
-    // Earlier releases have refused these names only as own fields, so no inherited one counts.
-    ...functionsOf({ ...options }),
+    ...functionsOf(options),
   };
 }
 
@@ -85,14 +84,14 @@ function functionsOf(options) {
   if (reactions.length > REACTIONS_MAX)
     throw new RangeError(`a store has at most ${REACTIONS_MAX} reactions`);
   for (const [prefix] of reactions) checkPrefix('the prefix of a reaction', prefix);
-  return { allow, reactions, onFailure };
+  // Both may be methods that use `this`.
+  return { allow: allow?.bind(options), reactions, onFailure: onFailure?.bind(options) };
 }
 
 /** @param {import('../index.js').ArchiveOptions} archive */
 function archiveOf(archive) {
   checkOptions("a store's archive", archive, ['url', 'interval', 'keep', 'key', 'required']);
-  const { url, interval = '1m', keep, key } = archive;
-  const { required = false } = { ...archive };
+  const { url, interval = '1m', keep, key, required = true } = archive;
   if (typeof required !== 'boolean')
     throw new TypeError(
       `required of a store's archive is true or false, and not ${shown(required)}`,

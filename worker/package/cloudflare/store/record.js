@@ -17,7 +17,7 @@ export const RECEIPTS_TABLE = `${PREFIX}receipts`;
  * @property {number} archived the revision up to which the archive has all changes
  * @property {number | null} uploadAt the time of the next upload, if changes wait for one
  * @property {number} [begunAt] the time of the history's first change, until it is uploaded
- * @property {boolean} [isArchiveRequired] the option `archive.required`, for when `options()` throws
+ * @property {boolean} [isArchiveOptional] whether `archive.required` is false, for when `options()` throws
  *
  * @typedef {object} UpkeepRecord
  * @property {number} attempts 0 at rest; during long work, one more than its alarms without progress

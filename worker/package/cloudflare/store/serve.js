@@ -60,6 +60,7 @@ export async function serveApi(request, stores, options) {
     'access',
     'prefix',
     'readPrefix',
+    'barePrefix',
     'claims',
     'locationHint',
     'socket',

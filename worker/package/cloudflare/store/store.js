@@ -52,6 +52,7 @@ import { Upkeep } from './upkeep.js';
 
 /** @typedef {import('./calls.js').Caller} Caller */
 /** @typedef {import('./sequence.js').Place} Place */
+/** @typedef {import('../index.js').ReplaceOptions} ReplaceOptions */
 
 // After the first code `live()` reads its keys again, and after the second one it ends.
 const RESTORED = {
@@ -228,20 +229,23 @@ export class Store extends DurableObject {
     }
   }
 
-  /** @param {Caller} caller @param {ReadableStream} file @param {Place} [place] */
-  kvorumRestore(caller, file, place) {
+  /** @param {Caller} caller @param {ReadableStream} file @param {Place} place @param {ReplaceOptions} [options] */
+  kvorumRestore(caller, file, place, options) {
     const restore = () =>
-      this.#inTurn((release) => this.#restore(caller.store, fromBackup(this.ctx, file), release));
+      this.#inTurn((release) =>
+        this.#restore(caller.store, fromBackup(this.ctx, file), release, options),
+      );
     return this.#beginAt(caller, place, restore, { hasStream: true });
   }
 
-  /** @param {Caller} caller @param {string} from @param {string} moment @param {Place} [place] */
-  kvorumRestoreArchive(caller, from, moment, place) {
-    return this.#beginAt(caller, place, () => this.#restoreArchive(caller.store, from, moment));
+  /** @param {Caller} caller @param {string} from @param {string} moment @param {Place} place @param {ReplaceOptions} [options] */
+  kvorumRestoreArchive(caller, from, moment, place, options) {
+    const restore = () => this.#restoreArchive(caller.store, from, moment, options);
+    return this.#beginAt(caller, place, restore);
   }
 
-  /** @param {string} store @param {string} from @param {string} moment */
-  #restoreArchive(store, from, moment) {
+  /** @param {string} store @param {string} from @param {string} moment @param {ReplaceOptions} [options] */
+  #restoreArchive(store, from, moment, options) {
     return this.#inTurn(async (release) => {
       const { archive } = settingsOf(this.options(from));
       if (!archive) throw noArchive(from);
@@ -249,7 +253,7 @@ export class Store extends DurableObject {
       // A revision that is not uploaded would be taken from an earlier history.
       if (failure && from === store && Number(moment) > 0)
         throw new Error(`${failure}; ${NEEDS_UPLOAD}`);
-      return this.#restore(store, fromArchive(this.env, archive, from, moment), release);
+      return this.#restore(store, fromArchive(this.env, archive, from, moment), release, options);
     });
   }
 
@@ -270,20 +274,21 @@ export class Store extends DurableObject {
     return this.#onTime(caller, false, () => answered(upload));
   }
 
-  /** @param {Caller} caller @param {Place} [place] */
-  kvorumDestroy(caller, place) {
-    return this.#beginAt(caller, place, () => this.#destroy());
+  /** @param {Caller} caller @param {Place} place @param {ReplaceOptions} [options] */
+  kvorumDestroy(caller, place, options) {
+    return this.#beginAt(caller, place, () => this.#destroy(options));
   }
 
-  #destroy() {
+  /** @param {ReplaceOptions} [options] */
+  #destroy(options) {
     const admit = this.#deletions.begin();
-    return this.#inTurn(async () => {
-      const archiveError = await this.#endHistory(DELETED, () => {
-        this.#parts.tables.forget();
-        return this.#alarm.deleteAll();
-      });
-      return { archiveError };
-    }).finally(admit);
+    const deleteAll = () => {
+      this.#parts.tables.forget();
+      return this.#alarm.deleteAll();
+    };
+    return this.#inTurn(async () => ({
+      archiveError: await this.#endHistory(DELETED, deleteAll, options),
+    })).finally(admit);
   }
 
   /** Serves what RPC cannot: sockets, and the lines of a backup. @param {Request} request */
@@ -434,8 +439,7 @@ export class Store extends DurableObject {
   }
 
   /**
-   * Tries to archive all changes, and returns the reason if that fails. A store that cannot start
-   * can still be restored or deleted.
+   * Tries to archive all changes, and returns the reason if that fails, also if the store cannot start.
    *
    * @returns {Promise<string | undefined>}
    */
@@ -446,7 +450,7 @@ export class Store extends DurableObject {
       const running = await this.#runIfExists().catch((error) => refusal(error).text);
       if (typeof running !== 'object') return running;
       // The store may have got its archive after its last change.
-      if ((await running.revision().catch(() => 0)) > 1) running.archive?.noteChange();
+      if ((await running.revision().catch(() => Infinity)) > 1) running.archive?.noteChange();
       const failure = await running.archive?.uploadChanges();
       if (!running.isLost) return failure;
       throw new EtcdError(RESTARTED.code, `${RESTARTED.text}; nothing was changed`);
@@ -460,7 +464,7 @@ export class Store extends DurableObject {
       return fields && this.options(fields.name).archive;
     } catch {
       // Only a store with an archive plans uploads.
-      return fields?.uploadAt ? { required: fields.isArchiveRequired } : undefined;
+      return fields?.uploadAt ? { required: !fields.isArchiveOptional } : undefined;
     }
   }
 
@@ -470,13 +474,16 @@ export class Store extends DurableObject {
    *
    * @param {import('./calls.js').Answer} news
    * @param {() => unknown} work
+   * @param {ReplaceOptions} [options]
    */
-  async #endHistory(news, work) {
+  async #endHistory(news, work, { force = false } = {}) {
     const failure = await this.#uploadChanges();
-    if (failure && this.#archiveOptions()?.required)
+    if (failure && !force && this.#archiveOptions()?.required !== false) {
       throw new Error(
-        `kvorum: the store's archive is required, and lacks the last changes: ${failure}; nothing was changed`,
+        `kvorum: the store's archive lacks the last changes: ${failure}; nothing was changed. ` +
+          'To give up these changes, repeat the call with { force: true }',
       );
+    }
     await this.#parts.reactionCalls.endHistory(() => this.#whileStopped(news, work));
     return failure;
   }
@@ -500,12 +507,12 @@ export class Store extends DurableObject {
     return answer;
   }
 
-  /** @param {string} name @param {import('./restore.js').Source} source @param {() => void} release */
-  async #restore(name, source, release) {
+  /** @param {string} name @param {import('./restore.js').Source} source @param {() => void} release @param {ReplaceOptions} [options] */
+  async #restore(name, source, release, options) {
     const settings = settingsOf(this.options(name));
     const archiveError = await transfer(this.#parts, 'restore', async () => {
       const replace = await replacement(this.#parts, name, settings, source);
-      return this.#endHistory(RESTORED, replace).catch((error) => {
+      return this.#endHistory(RESTORED, replace, options).catch((error) => {
         removeIncoming(this.#parts);
         throw error;
       });

@@ -7,6 +7,7 @@
 import { toBase64, toBytes } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { checkOptions, shown } from '../../client/options.js';
+import { OTHER_ORIGIN, isFromOtherOrigin } from '../../http/routes.js';
 import { bytesOf, checkExpiry, checkName, checkPrefix, invalidToken } from './calls.js';
 import { checkLimits } from './limits.js';
 
@@ -19,6 +20,8 @@ const SECRET_CHARACTERS = 32;
 const CLAIMS_BYTES = 2048;
 /** How far the clock of a server that signs `nbf` may be ahead of the Worker's. */
 const SKEW_MS = 5000;
+/** A letter, with or without an accent, or a digit. */
+const BARE_END = /[\p{L}\p{M}\p{N}]$/u;
 
 /** @param {string | ArrayBuffer} data */
 const base64url = (data) =>
@@ -64,10 +67,19 @@ function checkScope({ store, access, prefix = '', readPrefix, claims = {} }) {
   return { store, access, prefix, readPrefix, claims: checkClaims(claims) };
 }
 
-/** @param {object} scope */
-function checkPrefixIsMeant(scope) {
+/** Refuses prefixes that probably give more than was meant. @param {Record<string, any>} scope */
+function checkPrefixesAreMeant(scope) {
   if ('prefix' in scope && scope.prefix === undefined) {
     throw new TypeError("prefix is undefined: for all keys, leave it out or give ''");
+  }
+  if (scope.barePrefix === true) return;
+  for (const name of ['prefix', 'readPrefix']) {
+    const prefix = scope[name];
+    if (typeof prefix !== 'string' || !BARE_END.test(prefix)) continue;
+    const [given, longer, ended] = ['', '0', '/'].map((end) => JSON.stringify(prefix + end));
+    throw new TypeError(
+      `the ${name} ${given} also includes keys such as ${longer}: end it with a separator, as in ${ended}, or pass barePrefix: true if that is meant`,
+    );
   }
 }
 
@@ -78,12 +90,13 @@ export async function signToken(secret, scope) {
     'store',
     'prefix',
     'readPrefix',
+    'barePrefix',
     'access',
     'ttl',
     'limits',
     'claims',
   ]);
-  checkPrefixIsMeant(scope);
+  checkPrefixesAreMeant(scope);
   const { store, access, prefix, readPrefix, claims: own } = checkScope(scope);
   if (!Number.isFinite(scope.ttl) || scope.ttl <= 0) {
     throw new TypeError(
@@ -168,14 +181,14 @@ export function admission(options) {
   if (!('secret' in options)) {
     if (!('access' in options))
       throw new TypeError('give a secret, or store and access if you have checked the caller');
-    checkPrefixIsMeant(options);
+    checkPrefixesAreMeant(options);
     const caller = checkScope(options);
     return async (request) => {
       checkOrigin(request);
       return caller;
     };
   }
-  if (['access', 'prefix', 'readPrefix', 'claims'].some((name) => name in options))
+  if (['access', 'prefix', 'readPrefix', 'barePrefix', 'claims'].some((name) => name in options))
     throw new TypeError('with a secret, access, prefixes and claims come from the token');
   if ('store' in options) checkName(options.store);
   const secrets = /** @type {string[]} */ ([options.secret].flat());
@@ -194,11 +207,6 @@ export function admission(options) {
 }
 
 /** Refuses pages of other origins, whose requests may carry their visitor's cookies. @param {Request} request */
-export function checkOrigin({ headers, url }) {
-  if (![null, new URL(url).origin].includes(headers.get('Origin'))) {
-    throw new EtcdError(
-      Code.PermissionDenied,
-      'etcdserver: permission denied: pages of other origins need a token',
-    );
-  }
+export function checkOrigin(request) {
+  if (isFromOtherOrigin(request)) throw new EtcdError(Code.PermissionDenied, OTHER_ORIGIN);
 }
