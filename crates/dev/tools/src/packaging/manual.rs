@@ -57,7 +57,7 @@ pub(super) fn add(files: &mut Files) -> Result<()> {
         ensure!(!files.contains_key(&name), "two pages of the manual are named {name}");
         files.insert(name, html.into_bytes());
     }
-    super::moved::add(files, &read("docs/moved.tsv")?)
+    Ok(())
 }
 
 /// The paths of the manual's pages in the repository.

@@ -20,7 +20,6 @@ pub(crate) mod hooks;
 pub(crate) mod imports;
 pub(crate) mod link;
 pub(crate) mod manual;
-mod moved;
 pub(crate) mod package;
 pub(crate) mod site;
 mod size;
