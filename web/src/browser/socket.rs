@@ -41,15 +41,9 @@ pub(crate) enum SocketEvent {
 #[derive(Clone, Copy)]
 enum Heard {
     /// The attempt fails after so many further checks.
-    Nothing {
-        checks_left: u32,
-    },
-    /// Older relays send no keepalives, so their silence means nothing.
-    OnlyFrames,
-    Keepalives {
-        silent_checks: u32,
-        was_last_large: bool,
-    },
+    Nothing { checks_left: u32 },
+    /// A frame or a keepalive, so many checks ago.
+    Message { silent_checks: u32, was_last_large: bool },
 }
 
 /// Reports a socket as closed once it is silent for too long.
@@ -65,10 +59,7 @@ impl Watchdog {
     fn hear(&self, frame_bytes: Option<u32>) {
         let was_last_large = frame_bytes.is_some_and(|bytes| bytes >= LARGE_BYTES);
         self.heard_at.set(Date::now());
-        self.heard.set(match (self.heard.get(), frame_bytes) {
-            (Heard::Nothing { .. } | Heard::OnlyFrames, Some(_)) => Heard::OnlyFrames,
-            _ => Heard::Keepalives { silent_checks: 0, was_last_large },
-        });
+        self.heard.set(Heard::Message { silent_checks: 0, was_last_large });
     }
 
     fn check(self: &Rc<Self>) {
@@ -81,10 +72,9 @@ impl Watchdog {
             Heard::Nothing { checks_left } => {
                 self.heard.set(Heard::Nothing { checks_left: checks_left - 1 });
             }
-            Heard::OnlyFrames => {}
-            Heard::Keepalives { silent_checks, was_last_large } => {
+            Heard::Message { silent_checks, was_last_large } => {
                 let silent_checks = silent_checks + 1;
-                self.heard.set(Heard::Keepalives { silent_checks, was_last_large });
+                self.heard.set(Heard::Message { silent_checks, was_last_large });
                 if silent_checks == SILENT_CHECKS {
                     self.give_up();
                 }
@@ -96,9 +86,8 @@ impl Watchdog {
     fn wake(self: &Rc<Self>) {
         let allowed_ms = match self.heard.get() {
             Heard::Nothing { .. } => CHECK_MS,
-            Heard::OnlyFrames => return,
-            Heard::Keepalives { was_last_large: true, .. } => SILENT_CHECKS * CHECK_MS,
-            Heard::Keepalives { .. } => KEEPALIVE_MS + CHECK_MS,
+            Heard::Message { was_last_large: true, .. } => SILENT_CHECKS * CHECK_MS,
+            Heard::Message { .. } => KEEPALIVE_MS + CHECK_MS,
         };
         let heard_at = self.heard_at.get();
         let left_ms = (heard_at + f64::from(allowed_ms) - Date::now()) as u32;
