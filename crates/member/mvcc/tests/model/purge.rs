@@ -62,12 +62,6 @@ fn purge(worker: &mut MemWorker, store: &mut Store, limit: usize) {
         assert!(state != state_before, "a snapshot must notice that rows are gone");
         assert!(before.len() - now.len() <= 2 * limit, "the step is too large");
         assert_eq!(kept(&now, state.target), expected, "a key is lost, or has returned");
-        // Release 0.2.0 removes only the version before each one that it visits. It can finish
-        // this purge only if no key has two versions among the visited ones.
-        let next = state.next.map_or(state.target + 1, |next| next.main + i64::from(next.sub));
-        for key in KEYS {
-            assert!(now.iter().filter(|it| it.0 < next && it.1 == key).count() <= 1);
-        }
         (before, state_before) = (now, state);
     }
     assert_eq!(before, expected);

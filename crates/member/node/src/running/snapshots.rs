@@ -12,7 +12,6 @@ use crate::consensus::guard::Rejection;
 use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
 use crate::local::notice::Notice;
-use crate::local::rng::splitmix64;
 use crate::maintenance::comparison::OTHER_HISTORY;
 use crate::maintenance::snapshots::{Piece, PieceRequest, Size, Slice, Snapshots};
 use crate::maintenance::space::Space;
@@ -104,7 +103,7 @@ impl Transfers<'_> {
             self.local.send_to(from, &marker);
         } else if is_offered {
             for _ in 0..PIECES_PER_REQUEST {
-                self.send_piece(from, offset.is_some());
+                self.send_piece(from);
                 self.send_slice(from);
             }
         }
@@ -119,8 +118,8 @@ impl Transfers<'_> {
     }
 
     /// Sends a follower the next piece, if there is one and not too many are in flight. A large one
-    /// is only prepared for [`Self::send_slice`], if the follower's build knows slices.
-    fn send_piece(&mut self, to: RaftId, knows_slices: bool) {
+    /// is only prepared for [`Self::send_slice`].
+    fn send_piece(&mut self, to: RaftId) {
         let Some(base) = self.state.store.base().cloned() else { return };
         let Some((id, start)) = self.snapshots.next_piece(to) else { return };
         let mut piece = match piece::read_piece(&*base, start, self.local.config.limits.piece_bytes)
@@ -137,7 +136,7 @@ impl Transfers<'_> {
         if !piece.rows.is_empty() && summary.leases.len() > MANY_LEASES {
             piece.next = piece.next.or(Some(Revision::first(summary.revision + 1)));
         }
-        let (mut sent, last_index) = match piece.next {
+        let (sent, last_index) = match piece.next {
             Some(_) => {
                 let mut summary = summary.without_leases();
                 if summary.applied_state.len() > REPEATED_STATE_BYTES {
@@ -150,13 +149,12 @@ impl Transfers<'_> {
                 AppliedState::of(summary).ok().map(|applied_state| applied_state.applied.index),
             ),
         };
-        sent.purge.next = sent.purge.next.map(|next| position_in_term(next, id));
         let as_pair = |start: Revision| (start.main, start.sub);
         let (from, next) = (as_pair(start), piece.next.map(as_pair));
         let (rows, summary) = (&piece.rows, &sent.write());
         let body = PeerBody::Piece { id, from, next, rows, summary };
         let is_large = rows.len() + summary.len() > self.local.config.limits.whole_piece_bytes;
-        let sliced = (is_large && knows_slices).then(|| body.encode());
+        let sliced = is_large.then(|| body.encode());
         if sliced.is_none() {
             self.local.send_to(to, &body);
         }
@@ -264,35 +262,10 @@ impl Transfers<'_> {
     }
 }
 
-/// The position of an unfinished purge, as the leader of a term reports it. Members at the same
-/// position may have removed different rows, but a follower of release 0.2.0 joins pieces whose
-/// positions are equal. So the reported position depends on the term. It lies in the revision
-/// before the real one, which is harmless: a purge may visit a row again.
-fn position_in_term(next: Revision, term: u64) -> Revision {
-    let mut seed = term << 32 | u64::from(next.sub);
-    Revision { main: next.main - 1, sub: splitmix64(&mut seed) as u32 }
-}
-
 pub(super) fn send_piece_request(local: &mut Local, request: Option<PieceRequest>) {
     let Some(PieceRequest { to, id, from: Revision { main, sub }, offset, resend }) = request
     else {
         return;
     };
     local.send_to(to, &PeerBody::Ask { id, from: (main, sub), anew: resend, offset: Some(offset) });
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use super::*;
-
-    #[test]
-    fn reported_positions_differ_by_term_and_skip_no_row() {
-        let mut reported = BTreeSet::new();
-        for (main, sub, term) in [(9, 0, 1), (9, 1, 1), (10, 0, 1), (9, 0, 2), (9, 1, 2)] {
-            let position = position_in_term(Revision { main, sub }, term);
-            assert!(position < Revision::first(main) && reported.insert(position));
-        }
-    }
 }

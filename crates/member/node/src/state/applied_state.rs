@@ -13,10 +13,6 @@ use crate::state::alarms::Alarms;
 use crate::state::followed::Followed;
 use crate::state::membership::Members;
 
-/// The most deadlines that are saved with their ids. Version 0.2.0 reads only this form, and holds
-/// no more leases.
-const PAIRS_MAX: usize = 60_000;
-
 /// The state as it is saved with each base. The store treats it as opaque bytes.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct AppliedState {
@@ -36,8 +32,8 @@ pub(crate) struct AppliedState {
     /// The cluster that this cluster follows or has followed as a replica, if any.
     #[prost(message, optional, tag = "6")]
     pub(crate) followed: Option<Followed>,
-    /// The [schedule](crate::maintenance::schedule) of a member that sleeps: for each lease, its id
-    /// and then its deadline, as a packed list of `fixed64`.
+    /// What releases up to 0.5.0 wrote in place of `deadline_offsets`: for each lease, its id and
+    /// then its deadline, as a packed list of `fixed64`.
     #[prost(bytes = "bytes", tag = "7")]
     pub(crate) deadline_pairs: Bytes,
     /// The revision for the schedule's next compaction.
@@ -49,8 +45,9 @@ pub(crate) struct AppliedState {
     /// The id of the origin on which the cluster has agreed, if it formed without one.
     #[prost(fixed64, tag = "10")]
     pub(crate) origin: u64,
-    /// In place of more than [`PAIRS_MAX`] pairs: a varint for each lease of the base, in the order
-    /// of their ids. It is the time from `deadline_base` to the deadline, or 0 for none.
+    /// The [schedule](crate::maintenance::schedule) of a member that sleeps: a varint for each
+    /// lease of the base, in the order of their ids. It is the time from `deadline_base` to the
+    /// deadline, or 0 for none.
     #[prost(bytes = "bytes", tag = "11")]
     pub(crate) deadline_offsets: Bytes,
     /// A time before all deadlines.
@@ -89,17 +86,8 @@ impl AppliedState {
         ids: impl Iterator<Item = i64>,
         deadlines: impl Iterator<Item = (i64, u64)> + Clone,
     ) {
-        let (count, earliest) =
-            deadlines.clone().fold((0, u64::MAX), |(count, min), (_, at)| (count + 1, at.min(min)));
+        let Some(earliest) = deadlines.clone().map(|(_, at)| at).min() else { return };
         let mut bytes = Vec::new();
-        if count <= PAIRS_MAX {
-            bytes.reserve_exact(count * size_of::<(i64, u64)>());
-            for (id, at) in deadlines {
-                bytes.extend_from_slice([id.to_le_bytes(), at.to_le_bytes()].as_flattened());
-            }
-            self.deadline_pairs = bytes.into();
-            return;
-        }
         self.deadline_base = earliest.saturating_sub(1);
         let mut deadlines = deadlines.peekable();
         for id in ids {
@@ -136,16 +124,19 @@ mod tests {
 
     #[test]
     fn deadlines_are_read_back_from_both_forms() {
-        for count in [PAIRS_MAX, PAIRS_MAX + 1] {
-            // Every other lease has no deadline.
-            let ids = || (-5..).take(2 * count);
-            let deadline = |id: i64| 1_800_000_000_000 + (id * 7919).rem_euclid(1 << 30) as u64;
-            let deadlines = ids().step_by(2).map(|id| (id, deadline(id)));
-            let mut state = AppliedState::default();
-            state.set_deadlines(ids(), deadlines.clone());
+        // Every other lease has no deadline.
+        let ids = || -5..100;
+        let deadline = |id: i64| 1_800_000_000_000 + (id * 7919).rem_euclid(1 << 30) as u64;
+        let deadlines = ids().step_by(2).map(|id| (id, deadline(id)));
+        let mut written = AppliedState::default();
+        written.set_deadlines(ids(), std::iter::empty());
+        assert!(written == AppliedState::default(), "leases without deadlines take no space");
+        written.set_deadlines(ids(), deadlines.clone());
+        let pairs = deadlines.clone().flat_map(|(id, at)| [id.to_le_bytes(), at.to_le_bytes()]);
+        let old = AppliedState { deadline_pairs: pairs.flatten().collect(), ..<_>::default() };
+        for state in [written, old] {
             let read = AppliedState::decode(&*state.encode_to_vec()).unwrap();
-            assert_eq!(read.deadline_pairs.is_empty(), count > PAIRS_MAX);
-            assert!(read.deadlines(ids()).eq(deadlines));
+            assert!(read.deadlines(ids()).eq(deadlines.clone()));
         }
     }
 }

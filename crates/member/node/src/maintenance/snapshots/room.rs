@@ -17,7 +17,7 @@ const MAX_BLIND_DOUBLINGS: u32 = 6;
 /// A change of the snapshot or of the free space by this fraction ends a pause.
 const CHANGE_DIVISOR: u64 = 8;
 
-/// The size of a snapshot. Leaders of earlier releases do not send it, and it is 0 then.
+/// The size of a snapshot.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Size {
     pub(crate) rows: u64,
