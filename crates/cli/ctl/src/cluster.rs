@@ -19,8 +19,8 @@ const GUEST_NOTICE: &str = "Note: roles do not restrict a guest. It is a member,
     like root: it holds all values, password hashes and tokens.\n";
 
 /// The notice after the names of the members without a key.
-const KEYLESS_NOTICE: &str = "Each gets one when it connects, once all servers and all connected \
-    guests run 0.2.0. Until then others can pose as it; `member remove --without-key` removes such \
+const KEYLESS_NOTICE: &str = "Each gets one when it connects, once all servers have run at \
+    the same time. Until then others can pose as it; `member remove --without-key` removes such \
     guests.";
 
 pub(crate) async fn list<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
@@ -171,13 +171,13 @@ pub(crate) async fn remove<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
 }
 
 /// The ids of the members without a key. Only guests are removed in this way: a server has none
-/// only while it is being upgraded, or is down.
+/// only while one is down.
 fn keyless_members(members: &[Member]) -> Result<Vec<u64>, Failure> {
     let keyless = || members.iter().filter(|member| member.lacks_key);
     if members.iter().all(|member| member.lacks_key || member.name.is_empty()) {
         return Err(Failure::error(
-            "no member has a key yet. They get them once all servers and all connected guests run \
-             0.2.0: upgrade those, or stop the guests",
+            "no member has a key yet. They get them once all servers run at the same time: start \
+             those that are down, or remove them",
         ));
     }
     match keyless().find(|member| !member.is_guest) {

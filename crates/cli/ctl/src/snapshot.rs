@@ -40,7 +40,7 @@ pub(crate) async fn save<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
 async fn receive<H: Host>(client: &Client<'_, H>, path: &str) -> Result<String, Failure> {
     let mut stream = client.cluster().open::<methods::Snapshot>(SnapshotRequest {});
     let (mut file, mut version, mut remaining) = (None, String::new(), u64::MAX);
-    // A member of an earlier release reads all of its history once before it sends the first bytes.
+    // A busy member may send nothing for a while.
     let mut progress = Progress::new(client.host, "waiting for the member's backup");
     let mut next = loop {
         match client.with_timeout(WAIT_INTERVAL, stream.next()).await {

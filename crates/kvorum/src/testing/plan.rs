@@ -26,7 +26,7 @@ const HEADER: &str = "\
 # Each has its time since the first client. `kvorum ctl fault --help` lists the faults.
 # After #@ is the call that it has hit. A replay waits for that call, instead of the time.
 ";
-/// Precedes the place of a fault. Version 0.2.0 takes that for a comment.
+/// Precedes the place of a fault.
 const PLACE_PREFIX: &str = "@ ";
 
 /// The faults of one cluster.

@@ -7,8 +7,7 @@ use api::maintenance::{AlarmType, StatusResponse};
 use kvorum_web::page::rules::alarm;
 
 /// The reason for a member that has a link, and does not answer.
-pub(crate) const SILENT: &str =
-    "No answer: it has just stopped, or is paused, overloaded, or of an older version.";
+pub(crate) const SILENT: &str = "No answer: it has just stopped, or is paused or overloaded.";
 
 /// A member, with its own answer or the reason why there is none.
 #[derive(Clone, Debug, PartialEq)]
