@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 
 const FIXTURES = fileURLToPath(new URL('../directories/v0', import.meta.url));
 
-/** `kept` lists the members that have a fixture; `members` lists the whole cluster. */
+/** `kept` lists the members that the tests start; `members` lists the whole cluster. */
 export const EARLY = { kept: ['a', 'b'], members: ['a', 'b', 'c'] };
 
 /** Extracts the files of a member into a directory. */

@@ -1,6 +1,7 @@
 //! Starts servers on data directories of all earlier formats. Each `tests/directories/NAME.tar.gz`
 //! was written by an earlier `kvorum server`, and `NAME.txt` records the answers of that server.
-//! The current build must give the same answers.
+//! The current build must give the same answers, raise each cluster to its level, enrol the keys of
+//! the members, and take a write.
 //!
 //! `KVORUM_KEEP_DIRECTORY=NAME cargo test -p kvorum --test program directories` saves a new such
 //! fixture, written by the current build.
@@ -14,9 +15,9 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::common::ctl::{KVORUM, ctl, ctl_as, ctl_at};
-use crate::common::server::{Server, members};
-use crate::common::wait::until_ok_blocking;
+use crate::common::ctl::{KVORUM, ctl, ctl_as, ctl_at, try_ctl};
+use crate::common::server::{Server, members, start_all};
+use crate::common::wait::{eventually, until_ok_blocking};
 
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/directories");
 
@@ -77,14 +78,11 @@ async fn directories_of_all_versions_are_served() {
         tar(&["-xzf"], &archive, &server.data(), &[]);
         server.start_and_wait().await;
         check_answers(&server, &answers_path(&archive)).await;
-        // Clear the alarm that the fixture contains, and check that the server accepts writes.
+        // Clear the alarm that the fixture contains, so that the server accepts writes.
         let member = &post(&server, "/v3/maintenance/status", "{}").await["header"]["member_id"];
         let alarm = json!({ "action": "DEACTIVATE", "memberID": member, "alarm": "NOSPACE" });
         post(&server, "/v3/maintenance/alarm", &alarm.to_string()).await;
-        let key = base64("new");
-        post(&server, "/v3/kv/put", &json!({ "key": key }).to_string()).await;
-        let read = post(&server, "/v3/kv/range", &json!({ "key": key }).to_string()).await;
-        assert_eq!(read["count"], "1", "{}", archive.display());
+        check_upgraded(&[server], &[]).await;
     }
 }
 
@@ -101,31 +99,37 @@ async fn check_answers(server: &Server, file: &Path) {
     }
 }
 
-/// The fixture `v0` has the directories of two of three members, from before the first release.
+/// The fixture `v0` is a cluster of three, from before the first release.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_of_an_early_version_is_upgraded_member_by_member() {
     let fixtures = Path::new(FIXTURES).join("v0");
     let mut servers = members(&["a", "b", "c"]);
-    for server in &mut servers[..2] {
+    for server in &servers {
         fs::create_dir(server.data()).expect("create a directory");
         tar(&["-xzf"], &fixtures.join(format!("{}.tar.gz", server.name)), &server.data(), &[]);
-        // Do not wait for readiness yet: the first member has no majority without the second.
-        server.start();
     }
-    servers[0].ready().await;
+    start_all(&mut servers[..2]).await;
     check_answers(&servers[0], &fixtures.join("answers.txt")).await;
-    let key = base64("new");
-    post(&servers[0], "/v3/kv/put", &json!({ "key": key }).to_string()).await;
+    // Without the third member, the cluster keeps its level, and so has no keys.
+    let listed = try_ctl(&servers[0], "member list");
+    assert!(listed.err.contains("these members have no key yet"), "{listed:?}");
+    let removed = try_ctl(&servers[0], "member remove --without-key");
+    assert!(removed.code == Some(1) && removed.err.contains("no member has a key"), "{removed:?}");
+
+    servers[2].start_and_wait().await;
+    let hash = ["endpoint", "hashkv", "--rev", "630"];
+    assert!(ctl(&servers[2], &hash).contains("3519986490"));
+    check_upgraded(&servers, &[]).await;
     assert!(servers[0].terminate().success());
     // Restart, to check that the member can read its upgraded directory.
     servers[0].start_and_wait().await;
-    let read = post(&servers[0], "/v3/kv/range", &json!({ "key": key }).to_string()).await;
-    assert_eq!(read["count"], "1");
+    assert_eq!(ctl(&servers[0], &["get", "upgraded"]), "upgraded\nc\n");
 }
 
-/// The releases whose fixtures have the directories of a cluster of three, and its encrypted
-/// archive. With each, the revision, compact revision and hash that it has answered.
-const RELEASES: [(&str, [u32; 3]); 7] = [
+/// The commits whose fixtures have the directories of a cluster of three. With each, the revision,
+/// compact revision and hash that it has answered.
+const RELEASES: [(&str, [u32; 3]); 8] = [
+    ("e0f094e", [414, 200, 2_811_931_912]),
     ("2da540c0", [362, 200, 2_619_846_039]),
     ("3a1c10af", [360, 200, 1_977_114_246]),
     ("fec41e93", [349, 200, 2_045_005_315]),
@@ -135,32 +139,40 @@ const RELEASES: [(&str, [u32; 3]); 7] = [
     ("15f7ac77", [349, 200, 91_291_159]),
 ];
 
+/// The first of them whose fixtures also have an encrypted archive, and a restored backup.
+const FIRST_WITH_ARCHIVE: usize = 1;
+const FIRST_WITH_RESTORE: usize = 2;
+
+const AS_ROOT: [&str; 2] = ["--user", "root:secret"];
+
 /// The releases run one after the other, because their members have the same peer URLs.
-#[test]
-fn the_clusters_and_the_archives_of_releases_are_opened() {
-    for (release, hash) in RELEASES {
+#[tokio::test(flavor = "multi_thread")]
+async fn the_clusters_and_the_archives_of_releases_are_opened() {
+    for (index, (release, hash)) in RELEASES.into_iter().enumerate() {
+        println!("the data of {release}");
         let dir = tempfile::tempdir().expect("create a temp dir");
         tar(&["-xzf"], &Path::new(FIXTURES).join(release).join("servers.tar.gz"), dir.path(), &[]);
         let path = |name: &str| dir.path().join(name).display().to_string();
-        let keys = upgrade_cluster(&dir.path().join("m"), hash, release);
+        let keys = upgrade_cluster(&dir.path().join("m"), hash).await;
 
-        let mut restored = members(&["default"]).remove(0);
-        let mut restore = Command::new(KVORUM);
-        restore.args(["ctl", "archive", "restore", &path("archive")]);
-        restore
-            .args(["--archive-key-file", &path("archive.key"), "--data-dir"])
-            .arg(restored.data());
-        let output = restore.output().expect("run the command");
-        assert!(output.status.success(), "{output:?}");
-        restored.start();
-        check_release(&restored, hash);
-        assert_eq!(ctl_as(&restored, "root:secret", &ALL_KEYS), keys);
-
-        // The later releases have also restored a backup, and have not started the directory.
-        if release != "2da540c0" {
+        if index >= FIRST_WITH_ARCHIVE {
+            let mut restored = members(&["default"]).remove(0);
+            let mut restore = Command::new(KVORUM);
+            restore.args(["ctl", "archive", "restore", &path("archive")]);
+            restore.args(["--archive-key-file", &path("archive.key")]);
+            let output = restore.arg("--data-dir").arg(restored.data()).output();
+            let output = output.expect("run the command");
+            assert!(output.status.success(), "{output:?}");
+            restored.start();
+            check_release(&restored, hash);
+            assert_eq!(ctl_as(&restored, "root:secret", &ALL_KEYS), keys);
+        }
+        // The release has not started this directory.
+        if index >= FIRST_WITH_RESTORE {
             let mut restored = members(&["default"]).remove(0).at(path("restored").into());
             restored.start();
             check_release(&restored, hash);
+            check_upgraded(&[restored], &AS_ROOT).await;
         }
     }
 }
@@ -191,17 +203,15 @@ async fn open_taken_over(release: &str, is_member_deleted: bool) {
     assert!(server.terminate().success());
     server.start_and_wait().await;
     assert_eq!(keys(&server), "after\n\nbefore\n\nnew\n\n");
+    check_upgraded(&[server], &[]).await;
 }
 
 const ALL_KEYS: [&str; 3] = ["get", "", "--from-key"];
 
 /// Starts the cluster in `dir`, and restarts one member after the other while it takes writes.
 /// Until then they run the program in `KVORUM_RELEASE`, if that is set. Returns its keys.
-fn upgrade_cluster(dir: &Path, hash: [u32; 3], release: &str) -> String {
-    // A release need not open the directories of a later one.
-    let earlier = || RELEASES.iter().map(|(name, _)| *name).take_while(|name| *name != release);
-    let can_open = |program: &String| !earlier().any(|name| program.contains(name));
-    let program = env::var("KVORUM_RELEASE").ok().filter(can_open).unwrap_or(KVORUM.into());
+async fn upgrade_cluster(dir: &Path, hash: [u32; 3]) -> String {
+    let program = env::var("KVORUM_RELEASE").unwrap_or(KVORUM.into());
     let at_fixture = |(mut server, peer): (Server, u16)| {
         // The members dial the peer URLs that their directories have.
         server.peer = peer;
@@ -227,6 +237,7 @@ fn upgrade_cluster(dir: &Path, hash: [u32; 3], release: &str) -> String {
             format!("new\n{name}\n")
         );
     }
+    check_upgraded(&servers, &AS_ROOT).await;
     // A member of this version compares its data after its start.
     until_ok_blocking(|| {
         let has_compared = servers.iter().any(|server| server.printed().contains("equals that of"));
@@ -234,6 +245,24 @@ fn upgrade_cluster(dir: &Path, hash: [u32; 3], release: &str) -> String {
     });
     assert!(servers.iter().all(|server| !server.printed().contains("differs")));
     keys
+}
+
+/// Waits until each member has the current level and knows the keys of all, and writes through it.
+async fn check_upgraded(servers: &[Server], login: &[&str]) {
+    for server in servers {
+        let has_level =
+            async || server.metric("kvorum_cluster_level").await == u64::from(node::LEVEL);
+        eventually("the current level", has_level).await;
+        let run = |args: &[&str]| ctl_at(&server.address(), &[login, args].concat(), b"");
+        // The list comes with a note that names the members without a key.
+        until_ok_blocking(|| match run(&["member", "list"]) {
+            listed if listed.code == Some(0) && listed.err.is_empty() => Ok(()),
+            listed => Err(format!("{listed:?}")),
+        });
+        let put = run(&["put", "upgraded", &server.name]);
+        assert_eq!(put.code, Some(0), "{put:?}");
+        assert_eq!(run(&["get", "upgraded"]).out, format!("upgraded\n{}\n", server.name));
+    }
 }
 
 /// Waits by a read with a login, because authentication is enabled.
