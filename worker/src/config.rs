@@ -155,7 +155,6 @@ impl Options {
             nonce: random()?,
             seed: random()?,
             entropy: Entropy::new(random_bytes),
-            handshake: node::HANDSHAKE,
             level: node::LEVEL,
             build: self.build().unwrap_or_default(),
             urls: <_>::default(),

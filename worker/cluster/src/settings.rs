@@ -84,7 +84,6 @@ impl Settings {
             incarnation: Incarnation(random.number()),
             nonce: random.number() as u64,
             seed: random.number() as u64,
-            handshake: node::HANDSHAKE,
             level: node::LEVEL,
             build: String::new(),
             urls: urls.iter().enumerate().map(urls_of).collect(),

@@ -64,8 +64,6 @@ pub struct Settings {
     pub sleeps: Option<Retention>,
     /// Whether members [order the puts](Node::order_puts) of each key.
     pub orders_puts: bool,
-    /// The time until which every other member starts with the handshake of release 0.2.0.
-    pub mixed_handshakes_ms: u64,
 }
 
 impl Default for Settings {
@@ -85,7 +83,6 @@ impl Default for Settings {
             limits: StorageLimits::NATIVE,
             sleeps: None,
             orders_puts: false,
-            mixed_handshakes_ms: 0,
         }
     }
 }

@@ -225,13 +225,7 @@ impl Cluster {
             (&mut self.hub.wiretap, &input)
             && let Some(End::Member(machine)) = self.hub.ends.get(conn)
         {
-            let to = match Frame::decode(bytes) {
-                Ok(Frame::Peer { route: Route::Members { to, .. }, .. }) => {
-                    Some(self.trace.name(to.0))
-                }
-                _ => None,
-            };
-            wiretap.receive((machine, *conn), bytes, to.as_deref());
+            wiretap.receive((machine, *conn), bytes);
         }
         let Some(relay) = &mut self.hub.relay else { return };
         relay.handle(input);
@@ -268,6 +262,10 @@ impl Cluster {
         let end = self.hub.ends.get(&conn).cloned();
         if let (Some(wiretap), Some(End::Member(machine))) = (&mut self.hub.wiretap, &end) {
             wiretap.sent.push((machine.clone(), bytes.clone()));
+            for bytes in self.hub.tampering.forge(frame) {
+                let (machine, conn) = (machine.clone(), Some(conn));
+                self.agenda.after(latency, Event::ToMember { machine, conn, bytes });
+            }
             if self.hub.tampering.precedes_challenge
                 && matches!(Frame::decode(frame), Ok(Frame::Challenge { .. }))
             {

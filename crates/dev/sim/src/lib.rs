@@ -29,6 +29,7 @@ pub mod invariants;
 mod machine;
 pub mod model;
 pub mod net;
+mod old_data;
 pub mod operator;
 pub mod random;
 mod request;

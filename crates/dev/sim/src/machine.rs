@@ -53,8 +53,6 @@ pub(crate) struct Machine {
     /// The feature level of the installed build: the version of the replicated commands that it
     /// supports.
     pub(crate) level: u32,
-    /// Whether the installed build has the handshake of release 0.2.0.
-    pub(crate) lacks_noise: bool,
     pub(crate) disk: Disk,
     pub(crate) durable: Durable,
     pub(crate) running: Option<Running>,
@@ -120,7 +118,6 @@ impl Machine {
             membership: MembershipConfig::default(),
             compares_before_serving: false,
             level: node::LEVEL,
-            lacks_noise: false,
             disk,
             durable: Durable::default(),
             running: None,
@@ -164,7 +161,6 @@ impl Machine {
             nonce,
             seed: settings.seed,
             entropy: node::Entropy::seeded(nonce),
-            handshake: if self.lacks_noise { 0 } else { node::HANDSHAKE },
             level: self.level,
             build: String::new(),
             urls: urls.into_iter().collect(),
@@ -216,16 +212,7 @@ impl Cluster {
         if machine.running.is_some() {
             return Err("it runs already".into());
         }
-        let mut config = machine.config(&self.settings, Incarnation(incarnation), nonce);
-        if self.agenda.now < self.settings.mixed_handshakes_ms
-            && machine.member.bytes().last().is_some_and(|last| last % 2 == 0)
-        {
-            config.handshake = 0;
-        }
-        if config.handshake == 0 {
-            // That release neither joins fragments nor sends them.
-            config.limits.fragment_bytes = usize::MAX;
-        }
+        let config = machine.config(&self.settings, Incarnation(incarnation), nonce);
         let opened = machine.disk.open(log_id, self.settings.sleeps.is_some())?;
         let Opened { journal, store_worker, mut recovered, base } = opened;
         if let Some(fault) = self.settings.host_fault {
@@ -316,11 +303,6 @@ impl Cluster {
             assert!(machine.running.is_none(), "cannot replace the directory while {name} runs");
             machine.disk = Disk::new(image, self.settings.has_lying_disks());
         }
-    }
-
-    /// Installs a build with or without Noise, which is used from the next start on.
-    pub fn set_noise(&mut self, name: &str, knows_noise: bool) {
-        self.with_machine(name, |machine| machine.lacks_noise = !knows_noise);
     }
 
     /// Installs a build with this feature level, which is used from the next start on.

@@ -23,6 +23,7 @@
 //!                           forms a new cluster from the data, `hasty` disables etcd's strict
 //!                           reconfiguration check
 //!  gate P                                `InitialCorruptCheck`, from its next start on
+//!  formed LEVEL             all machines get the directories of a cluster of that earlier level
 //!  install P LEVEL                       the feature level of its build, from its next start
 //!  trace KIND…              the lines to print: see `trace::Kind`; without a kind, none
 //!  start [P…]               starts these machines, or all that are stopped
@@ -237,6 +238,7 @@ impl Runner {
         match command.name.as_str() {
             "cluster" => self.new_cluster(&mut args)?,
             "machine" => self.machine(&mut args)?,
+            "formed" => self.cluster.form_at_level(next_arg(&mut args)?.parse()?),
             "trace" => self.trace(&mut args)?,
             "start" => return self.start(&mut args),
             "run" => {
@@ -455,7 +457,6 @@ impl Runner {
             limits,
             sleeps: number(args, "history")?.map(|ms| Retention { ms, ..Retention::default() }),
             orders_puts: false,
-            mixed_handshakes_ms: 0,
         };
         *self = Self::default();
         self.cluster = Cluster::new(settings);

@@ -255,7 +255,6 @@ impl Trace {
         let Ok(body) = PeerBody::decode(&body) else { return };
         match body {
             PeerBody::Unknown
-            | PeerBody::Keyed { .. }
             | PeerBody::Transport { .. }
             | PeerBody::Initiation { .. }
             | PeerBody::SessionResponse { .. }
@@ -427,8 +426,7 @@ impl Trace {
                 | PeerBody::SessionResponse { .. }
                 | PeerBody::UnknownSession { .. },
             ) => vec!["session".into()],
-            Ok(PeerBody::Unknown | PeerBody::Keyed { .. } | PeerBody::Transport { .. })
-            | Err(_) => vec!["?".into()],
+            Ok(PeerBody::Unknown | PeerBody::Transport { .. }) | Err(_) => vec!["?".into()],
         };
         Some(Label { from, to: machine.into(), kinds })
     }

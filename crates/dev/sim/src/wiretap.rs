@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use api::frame::{Frame, PeerBody, Route};
+use api::frame::{Frame, Hello, PeerBody, Route};
 use api::noise::OrderedSession;
 
 /// The changes that a hub makes to frames that nothing authenticates.
@@ -10,9 +10,9 @@ use api::noise::OrderedSession;
 pub(crate) struct Tampering {
     /// Introductions ask for the nonce of no boot.
     pub(crate) forgets_boots: bool,
-    /// Introductions say that their sender does not know Noise.
+    /// Each introduction follows copies of it that seem to come from releases before 0.5.0.
     pub(crate) downgrades_members: bool,
-    /// Challenges lack their initiation, as if another relay had passed them on without it.
+    /// Challenges lack all signs of Noise, as if another relay had passed them on without those.
     pub(crate) downgrades_relay: bool,
     /// A request comes before each challenge, as if another relay had added it.
     pub(crate) precedes_challenge: bool,
@@ -21,22 +21,42 @@ pub(crate) struct Tampering {
 impl Tampering {
     /// The altered frame, if this one is to be altered.
     pub(crate) fn alter(self, frame: &[u8]) -> Option<Vec<u8>> {
-        if !(self.forgets_boots || self.downgrades_members || self.downgrades_relay) {
+        if !(self.forgets_boots || self.downgrades_relay) {
             return None;
         }
         match Frame::decode(frame).ok()? {
             Frame::Challenge { key, challenge, .. } if self.downgrades_relay => {
+                let challenge = challenge & !OrderedSession::CHALLENGE_BIT;
                 Some(Frame::Challenge { key, challenge, initiation: &[] }.encode())
             }
             Frame::Peer { route, body } => {
                 let Ok(PeerBody::Hello(mut hello)) = PeerBody::decode(body) else { return None };
                 hello.seen_counter *= u64::from(!self.forgets_boots);
-                hello.handshake *= u32::from(!self.downgrades_members);
                 Some(Frame::Peer { route, body: &PeerBody::Hello(hello).encode() }.encode())
             }
             _ => None,
         }
     }
+
+    /// The frames that the hub sends before this one.
+    pub(crate) fn forge(self, frame: &[u8]) -> Vec<Vec<u8>> {
+        if self.downgrades_members
+            && let Ok(Frame::Peer { route, body }) = Frame::decode(frame)
+            && let Ok(PeerBody::Hello(hello)) = PeerBody::decode(body)
+        {
+            return old_introductions(&route, hello).into();
+        }
+        Vec::new()
+    }
+}
+
+/// The frames with an introduction, as releases before 0.5.0 send it: with a key, and without.
+pub(crate) fn old_introductions(route: &Route, hello: Hello) -> [Vec<u8>; 2] {
+    let with_key = Hello { knows_quiet: false, ..hello };
+    let without_key = Hello { key: None, handshake: 0, ..with_key.clone() };
+    [with_key, without_key].map(|hello| {
+        Frame::Peer { route: route.clone(), body: &PeerBody::Hello(hello).encode() }.encode()
+    })
 }
 
 /// The frames that have passed a hub.
@@ -48,31 +68,16 @@ pub(crate) struct Wiretap {
     by_nonce: BTreeMap<Vec<u8>, Vec<u8>>,
     /// The connections on which a request has come before the challenge.
     pub(crate) preceded: Vec<u64>,
-    /// The members that know Noise.
-    with_noise: Vec<String>,
     /// What has made a member's frames weaker than they must be.
     pub(crate) weakness: Option<String>,
 }
 
 impl Wiretap {
-    pub(crate) fn new(with_noise: Vec<String>) -> Self {
-        Self { with_noise, ..Self::default() }
-    }
-
-    pub(crate) fn knows_noise(&self, machine: &str) -> bool {
-        self.with_noise.iter().any(|known| known == machine)
-    }
-
-    pub(crate) fn roll_back(&mut self, machine: &str) {
-        self.with_noise.retain(|known| known != machine);
-    }
-
     /// Examines a frame that a machine has sent on a connection.
-    pub(crate) fn receive(&mut self, (machine, conn): (&str, u64), bytes: &[u8], to: Option<&str>) {
-        let knows_noise = |name: &str| self.with_noise.iter().any(|known| known == name);
+    pub(crate) fn receive(&mut self, (machine, conn): (&str, u64), bytes: &[u8]) {
         let mut weaken = |what| self.weakness = Some(format!("{machine} has sent {what}"));
         let nonce = match Frame::decode(bytes) {
-            Ok(Frame::Proof { proof: [_, ..], .. }) if knows_noise(machine) => {
+            Ok(Frame::Proof { proof: [_, ..], .. }) => {
                 return weaken("a proof that another relay can use");
             }
             Ok(Frame::Proof { .. }) if self.preceded.contains(&conn) => {
@@ -80,17 +85,11 @@ impl Wiretap {
             }
             Ok(Frame::Piece { body: [], .. }) => return,
             _ if self.preceded.contains(&conn) => return,
-            Ok(frame) if OrderedSession::protects(&frame) && knows_noise(machine) => {
+            Ok(frame) if OrderedSession::protects(&frame) => {
                 return weaken("an answer or a roster that another relay can read");
             }
             Ok(Frame::Encrypted { nonce, .. }) => [conn, nonce].map(u64::to_be_bytes).concat(),
             Ok(Frame::Peer { route, body }) => match (route, PeerBody::decode(body)) {
-                (Route::Members { .. }, Ok(PeerBody::Keyed { .. }))
-                    if knows_noise(machine) && to.is_some_and(knows_noise) =>
-                {
-                    return weaken("the older envelope to a member that knows Noise");
-                }
-                (_, Ok(PeerBody::Keyed { nonce, .. })) => nonce.to_vec(),
                 (
                     Route::Members { from_boot, .. },
                     Ok(PeerBody::Transport { session, nonce, .. }),
@@ -103,7 +102,9 @@ impl Wiretap {
                         | PeerBody::SessionResponse { message, .. },
                     ),
                 ) => message[..32].to_vec(),
-                _ => return,
+                (_, Ok(PeerBody::Hello(Hello { answer: None, .. }))) => return,
+                (_, Ok(PeerBody::UnknownSession { .. })) => return,
+                _ => return weaken("more than an introduction without encryption"),
             },
             _ => return,
         };

@@ -337,7 +337,6 @@ fn config(settings: &Settings) -> Result<Config> {
         nonce: random()?,
         seed: random()?,
         entropy: entropy(),
-        handshake: node::HANDSHAKE,
         level: node::LEVEL,
         build: String::new(),
         urls: settings.urls().into_iter().collect(),

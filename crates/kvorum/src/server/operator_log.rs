@@ -99,6 +99,11 @@ impl OperatorLog {
             ),
             Notice::NoRoomForSnapshot(bytes) => self.no_room(bytes),
             Notice::GaveWay(reader) => self.gave_way(reader),
+            Notice::OldRelease(text) => {
+                if self.admits("old release", 1) {
+                    tracing::warn!("{text}");
+                }
+            }
         }
     }
 

@@ -36,12 +36,7 @@ const STORE_WORKER: StoreWorkerOptions = StoreWorkerOptions {
 
 /// Starts a cluster of one member, and waits until it serves. It ends with the hub.
 pub(crate) async fn start(hub: &Hub) {
-    start_at_level(hub, node::LEVEL).await;
-}
-
-/// Like [`start`], for a member that acts as a build of this level.
-pub(crate) async fn start_at_level(hub: &Hub, level: u32) {
-    spawn(Config { level, ..config() }, hub.socket().await);
+    spawn(config(), hub.socket().await);
     eventually("the member", async || hub.get("/health", &[]).await.starts_with("HTTP/1.1 200"))
         .await;
 }
@@ -137,7 +132,6 @@ fn config() -> Config {
             getrandom::fill(&mut bytes).expect("random bytes");
             bytes
         }),
-        handshake: node::HANDSHAKE,
         level: node::LEVEL,
         build: "b1".into(),
         urls: Default::default(),

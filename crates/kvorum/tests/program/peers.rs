@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use api::frame::{ClientKind, CloseCode, Frame, MemberIdentity, Register};
+use api::frame::{ClientKind, CloseCode, Frame, Hello, MemberIdentity, PeerBody, Register, Route};
 use api::identity::{Boot, ClusterId, Incarnation, RaftId};
 use api::limits::FRAME_BYTES;
 use api::report::Role;
@@ -51,7 +51,7 @@ async fn a_bad_frame_closes_only_its_link() {
     let relay_frame = Frame::Rebound { reason: String::new() }.encode();
     let mut too_large = vec![0; FRAME_BYTES + 1];
     too_large[0] = api::frame::VERSION;
-    let route = api::frame::Route::Names { from: "b".into(), to: "a".into() };
+    let route = Route::Names { from: "b".into(), to: "a".into() };
     let bad_body = Frame::Peer { route, body: b"\xff\xff\xff" }.encode();
     let cases = [
         ([&[api::frame::VERSION], b"garbage".as_slice()].concat(), CloseCode::Malformed),
@@ -77,6 +77,21 @@ async fn a_bad_frame_closes_only_its_link() {
     let term = target.status().await.expect("a status").raft_term;
     assert_eq!(term, 1, "the bad frames must not cause an election");
     target.kv().put(put("a", "1")).await.expect("the cluster still serves");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_of_a_release_before_0_5_0_is_told_what_to_do() {
+    let servers = start_three().await;
+    let mut socket = peer_socket(&servers[0]).await;
+    let me = MemberIdentity { name: "b".into(), ..<_>::default() };
+    send(&mut socket, Frame::Present(me.clone()).encode()).await;
+    let body = &PeerBody::Hello(Hello { me, ..<_>::default() }).encode();
+    let route = Route::Names { from: "b".into(), to: "a".into() };
+    send(&mut socket, Frame::Peer { route, body }.encode()).await;
+    let (_, reason) = refusal(&mut socket).await;
+    assert!(reason.starts_with("member \"b\" runs a release before 0.5.0: stop all"), "{reason}");
+    servers[0].wait_until_printed(&reason).await;
+    servers[0].kv().put(put("a", "1")).await.expect("the cluster still serves");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -137,14 +137,14 @@ impl Invitation {
         key: &[u8],
         challenge: u64,
         incarnation: Incarnation,
-        newcomer: Option<PublicKey>,
+        newcomer: PublicKey,
     ) -> [u8; 32] {
         let mut hash = Sha256::new();
         hash.update(b"kvorum invitation 1");
         hash.update(key);
         hash.update(challenge.to_be_bytes());
         hash.update(incarnation.0.to_be_bytes());
-        hash.update(newcomer.as_ref().map_or(&[][..], |newcomer| &newcomer.0));
+        hash.update(newcomer.0);
         // Hashing twice prevents length extension attacks.
         Sha256::digest(hash.finalize()).into()
     }
@@ -155,8 +155,8 @@ impl Invitation {
         digest(&[b"kvorum receipt 1", key, &newcomer.0])[..Self::KEY_BYTES].to_vec()
     }
 
-    /// Marks a key as that of a cluster which sends a [receipt](Self::receipt), so that nobody can
-    /// pose as an earlier release of it. The last bytes become a checksum of the others.
+    /// Marks a key as that of a cluster which sends a [receipt](Self::receipt), as none does below
+    /// level 8. The last bytes become a checksum of the others.
     #[must_use]
     pub fn marked(key: &[u8]) -> Bytes {
         let (random, mark) = key.split_at(key.len().saturating_sub(Self::MARK_BYTES));

@@ -65,7 +65,7 @@ borrowed_one_of! {
                 key: PublicKey = 1,
                 /// A number that the relay uses only for this link.
                 challenge: u64 = 2,
-                /// Begins a [session](crate::noise::OrderedSession). Earlier releases send none.
+                /// Begins a [session](crate::noise::OrderedSession).
                 initiation: &'a [u8] = 3,
             } = 14,
             /// The answer to `Challenge`.
@@ -159,7 +159,7 @@ pub struct Register {
     /// The kind of client.
     #[prost(message, required, tag = "3")]
     pub who: ClientKind,
-    /// The key of a member's directory. Consoles and earlier releases have none.
+    /// The key of a member's directory. Consoles, and members that sleep, have none.
     #[prost(message, optional, tag = "4")]
     pub key: Option<PublicKey>,
 }

@@ -72,8 +72,8 @@ pub const SLICED_PIECE_BYTES: usize = 1024 * 1024 * 1024;
 /// The TTL of a lease, as in etcd.
 pub const LEASE_SECONDS: i64 = 9_000_000_000;
 
-/// The number of leases at which no more are granted. A snapshot for an older build has all leases
-/// in one frame, at up to 13 bytes each.
+/// The number of leases at which no more are granted. The last piece of a snapshot has all leases,
+/// at up to 13 bytes each.
 pub const LEASES: usize = 1_000_000;
 
 /// The total size to which users, roles and permissions may grow. Each flush writes them all.

@@ -82,9 +82,9 @@ impl KeyPair {
         shared.was_contributory().then(|| shared.to_bytes())
     }
 
-    /// A member's answer to the challenge of a relay, if either is of release 0.2.0 or both are in
-    /// one process. One of the two calls it with the other's key. A member that `serves` no clients
-    /// through the relay gives another answer.
+    /// A member's answer to the challenge of a relay, if both are in one process. One of the two
+    /// calls it with the other's key. A member that `serves` no clients through the relay gives
+    /// another answer.
     #[must_use]
     pub fn relay_proof(&self, other: PublicKey, challenge: u64, serves: bool) -> Option<[u8; 32]> {
         let (shared, challenge) = (self.shared(other)?, challenge.to_be_bytes());
@@ -130,7 +130,7 @@ pub struct MemberKey {
     /// The member's name.
     #[prost(string, tag = "2")]
     pub name: String,
-    /// The member's key; `None` if it joined under an earlier release, and has not enrolled one.
+    /// The member's key; `None` if it joined below level 8, and has not enrolled one.
     #[prost(message, optional, tag = "3")]
     pub key: Option<PublicKey>,
 }
@@ -161,11 +161,11 @@ impl Roster {
 
     /// Judges a peer that gives this id and name, and has this key.
     #[must_use]
-    pub fn trust(&self, id: RaftId, name: &str, key: Option<PublicKey>) -> Trust {
+    pub fn trust(&self, id: RaftId, name: &str, key: PublicKey) -> Trust {
         match self.get(id) {
             None if self.members.is_empty() => Trust::Member,
             None => Trust::Unknown,
-            Some(member) if member.name == name && (member.key.is_none() || member.key == key) => {
+            Some(member) if member.name == name && member.key.is_none_or(|known| known == key) => {
                 Trust::Member
             }
             Some(_) => Trust::Impostor,

@@ -14,8 +14,8 @@ borrowed_one_of! {
     /// A message from member to member. Relays do not read it.
     ///
     /// `Hello`, `Formation`, `Proposal`, `Vote`, `Refused` and `Admitted` are routed by name, all
-    /// others by id. A follower that is too far behind to catch up from the log gets a snapshot of
-    /// the store in pieces:
+    /// others by id. The number 27 is reserved. A follower that is too far behind to catch up from
+    /// the log gets a snapshot of the store in pieces:
     ///
     /// ```text
     ///  leader                                   follower
@@ -74,21 +74,6 @@ borrowed_one_of! {
                 /// The id of the session.
                 session: u64 = 1,
             } = 33,
-            /// Another body, for a member of release 0.2.0. It is authenticated by the secret that
-            /// the [keys](crate::member_keys) of the two members share. Through a relay it is
-            /// encrypted as well.
-            Keyed {
-                /// The sender's key, in frames that are routed by name.
-                sender: Option<PublicKey> = 1,
-                /// The nonce of XChaCha20-Poly1305.
-                nonce: &'a [u8] = 2,
-                /// The body, if it is not encrypted.
-                plain: &'a [u8] = 3,
-                /// The body if it is encrypted, and then the tag over it, `plain` and the route.
-                sealed: &'a [u8] = 4,
-                /// The [kind](crate::report::MessageKind) of an encrypted body, for the page.
-                kind: u64 = 5,
-            } = 27,
             /// Asks for a newer roster, because a peer is not in the sender's.
             AskRoster {
                 /// The index up to which the sender knows the members.
@@ -105,11 +90,11 @@ borrowed_one_of! {
                 /// Whether the member was removed from the cluster. It then stops, and cannot
                 /// return.
                 removed: bool = 4,
-                /// The sender's boot. Earlier releases do not send it.
+                /// The sender's boot.
                 by: Option<Boot> = 5,
-                /// The origin of the sender's history. Earlier releases do not send it.
+                /// The origin of the sender's history.
                 origin: Option<HistoryOrigin> = 6,
-                /// The raft id that the receiver has given. Earlier releases do not send it.
+                /// The raft id that the receiver has given.
                 member: Option<u64> = 7,
             } = 3,
             /// Writes for the leader to propose, if it still leads in `term`.
@@ -125,7 +110,7 @@ borrowed_one_of! {
                 id: u64 = 1,
                 /// raft's snapshot message, without data.
                 message: &'a [u8] = 2,
-                /// The bytes of the snapshot's rows. Earlier releases do not send them.
+                /// The bytes of the snapshot's rows.
                 row_bytes: Option<u64> = 3,
                 /// The bytes that the rows take in the sender's file, estimated.
                 file_bytes: Option<u64> = 4,
@@ -140,7 +125,7 @@ borrowed_one_of! {
                 /// Whether to resend from this position, because pieces were lost.
                 anew: bool = 3,
                 /// The bytes that the sender has of the piece at this position, if that comes in
-                /// slices; `None` if the sender's build knows no slices.
+                /// slices.
                 offset: Option<u64> = 4,
             } = 7,
             /// A piece of a snapshot.
@@ -211,7 +196,7 @@ borrowed_one_of! {
                 member: u64 = 1,
                 /// The cluster's initial members.
                 formation: Formation = 2,
-                /// The origin of the cluster's history. Earlier releases do not send it.
+                /// The origin of the cluster's history.
                 origin: Option<HistoryOrigin> = 3,
                 /// The current members. The receiver trusts them until it has the log.
                 roster: Option<Roster> = 4,
@@ -257,7 +242,7 @@ borrowed_one_of! {
                 /// Whether the sender lacks the receiver's fingerprint.
                 wants_answer: bool = 3,
             } = 20,
-            /// A part of a large body, for a member that [joins](Hello::joins_fragments) them.
+            /// A part of a large body.
             Fragment {
                 /// A random id of the body.
                 id: u64 = 1,
@@ -282,7 +267,7 @@ borrowed_one_of! {
                 /// The bytes of the missing entries.
                 bytes: u64 = 2,
             } = 36,
-            /// A [quiet](Hello::knows_quiet) guest asks the leader for a heartbeat.
+            /// A *quiet* guest, which gets no heartbeats while it has the whole log, asks for one.
             Wake {
                 /// The sender's term.
                 term: u64 = 1,
@@ -405,18 +390,16 @@ pub struct Hello {
     /// The [digest](Formation::backup) of the backup with which the sender's history begins, or 0.
     #[prost(fixed64, tag = "19")]
     pub backup: u64,
-    /// The key of the sender's directory. Earlier releases have none.
+    /// The key of the sender's directory.
     #[prost(message, optional, tag = "20")]
     pub key: Option<PublicKey>,
-    /// The newest [version](crate::noise::VERSION) of the handshake that the sender knows. It is 0
-    /// for releases without Noise.
+    /// The newest [version](crate::noise::VERSION) of the handshake that the sender knows.
     #[prost(uint32, tag = "21")]
     pub handshake: u32,
-    /// Whether the sender knows [`PeerBody::Fragment`]. Releases before 0.4.0 do not.
+    /// Always set: release 0.5.0 sends no [`PeerBody::Fragment`] to a peer without it.
     #[prost(bool, tag = "22")]
     pub joins_fragments: bool,
-    /// Whether the sender knows *quiet* guests, which get no heartbeats while they have the whole
-    /// log. Releases before 0.5.0 do not.
+    /// Always set. No other field tells release 0.5.0 from the earlier ones, which are refused.
     #[prost(bool, tag = "23")]
     pub knows_quiet: bool,
 }
@@ -433,7 +416,6 @@ pub struct Answer {
     #[prost(fixed64, tag = "2")]
     pub proof: u64,
     /// The counter of that boot. A stranger may have requested another one than the receiver has.
-    /// Earlier releases do not send it.
     #[prost(uint64, optional, tag = "3")]
     pub counter: Option<u64>,
 }

@@ -75,11 +75,8 @@ pub struct Config {
     pub seed: u64,
     /// The source of the random bytes in handshakes.
     pub entropy: Entropy,
-    /// The [version](api::noise::VERSION) of this build's handshake. The simulator sets it to 0 to
-    /// imitate release 0.2.0.
-    pub handshake: u32,
-    /// The [feature level](crate::LEVEL) of this build. The simulator overrides it to imitate other
-    /// versions.
+    /// The [feature level](crate::LEVEL) of this build. The simulator raises it to imitate a later
+    /// version.
     pub level: u32,
     /// The build id of the web page in which this member runs; empty elsewhere.
     pub build: String,

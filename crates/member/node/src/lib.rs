@@ -43,7 +43,7 @@ mod state;
 #[cfg(feature = "testing")]
 pub mod testing;
 
-pub use api::noise::{Entropy, VERSION as HANDSHAKE};
+pub use api::noise::Entropy;
 pub use auth::{Hashing, SignedTokens};
 pub use clients::waiting::SLOWEST_BYTES_PER_MS;
 pub use config::{

@@ -43,7 +43,6 @@ impl NamedKey {
         payload: &[u8],
         out: &mut Outputs,
     ) -> Self {
-        // Nobody can ask a member of release 0.2.0 for the proof of a later challenge.
         let challenge = entropy.number() | OrderedSession::CHALLENGE_BIT;
         let prologue = OrderedSession::prologue(challenge);
         let begun =

@@ -56,7 +56,6 @@ pub(crate) fn start(
         nonce,
         seed: nonce,
         entropy: node::Entropy::seeded(nonce),
-        handshake: node::HANDSHAKE,
         level: node::LEVEL,
         build: String::new(),
         urls: <_>::default(),

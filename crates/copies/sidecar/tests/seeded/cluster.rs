@@ -136,7 +136,6 @@ fn config(own: usize, count: usize, rng: &mut Rng) -> Config {
         nonce: rng.next(),
         seed: rng.next(),
         entropy: node::Entropy::seeded(own as u64),
-        handshake: node::HANDSHAKE,
         level: node::LEVEL,
         build: String::new(),
         urls: <_>::default(),

@@ -198,7 +198,6 @@ fn config(rng: &mut Rng) -> Config {
         nonce: rng.next(),
         seed: rng.next(),
         entropy: node::Entropy::seeded(1),
-        handshake: node::HANDSHAKE,
         level: node::LEVEL,
         build: String::new(),
         urls: <_>::default(),

@@ -58,9 +58,9 @@ impl Class {
         self.cluster.set_disk(VOTER, copy);
         let many = BOOTS_KEPT + 12;
         if has_run_earlier_release {
-            self.cluster.set_noise(VOTER, false);
             self.boot_alone(many)?;
-            self.cluster.set_noise(VOTER, true);
+            self.cluster.crash(VOTER, Crash::Lose);
+            self.cluster.untrack_boots(VOTER);
             // Each of these boots begins a term, whose first entry may contradict the lost ones.
             for _ in 0..3 {
                 self.boot_alone(1)?;
@@ -74,7 +74,7 @@ impl Class {
         self.guests.iter().for_each(|guest| self.cluster.link(guest));
         self.wait("a rolled-back voter goes on", |class| {
             // If the copy has other entries in the same term, only the guests' data differs.
-            let have_stopped = || class.current_guests().iter().all(|it| class.is_refused(it, ""));
+            let have_stopped = || class.guests.iter().all(|it| class.is_refused(it, ""));
             class.is_refused(VOTER, "older") || has_run_earlier_release && have_stopped()
         })
     }

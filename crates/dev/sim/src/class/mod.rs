@@ -3,7 +3,7 @@
 //! 1. Guests join side by side, and those without a vote do not greet each other.
 //! 2. After any loss or pause, each connected guest reaches the commit index with no new write.
 //! 3. At rest, a guest that can get no vote needs neither frames nor ticks, and its relay keeps it.
-//! 4. A member that votes, or may be given a vote, is never quiet, nor is one of 0.4.0.
+//! 4. A member that votes, or may be given a vote, is never quiet.
 //! 5. After any number of boots a returning guest catches up, unless the voter was rolled back.
 
 mod absence;
@@ -45,8 +45,6 @@ pub struct Plan {
     pub voters: u64,
     /// The number of guests.
     pub guests: u64,
-    /// The guests among them that run an earlier release.
-    pub earlier: u64,
     /// Whether the invitation allows a vote.
     pub may_vote: bool,
     /// The milliseconds to the relay. A round trip between two members takes four times as long.
@@ -59,7 +57,6 @@ impl Plan {
         Self {
             voters: 1 + seed % 4,
             guests: random.between(3, 10),
-            earlier: u64::from(random.in_1000(500)),
             may_vote: random.in_1000(600),
             latency_ms: random.pick(&[1, 12, 40]).unwrap_or(1),
         }
@@ -112,9 +109,6 @@ impl Class {
         let guests = Vec::new();
         let mut class = Self { cluster, plan, random, voters, guests, last_id: 0, check_at: 0 };
         class.add_guests(0..plan.guests);
-        for name in &class.guests[..plan.earlier as usize] {
-            class.cluster.set_noise(name, false);
-        }
         class
     }
 
@@ -186,8 +180,8 @@ impl Class {
 
     /// Rule 1. Those who can get a vote may have had one.
     fn check_greetings(&self) -> Result<(), String> {
-        let most = self.plan.voters + self.plan.earlier + u64::from(self.has_spare_vote());
-        for name in self.current_guests().iter().filter(|name| !self.votes(name)) {
+        let most = self.plan.voters + u64::from(self.has_spare_vote());
+        for name in self.guests.iter().filter(|name| !self.votes(name)) {
             let peers = self.cluster.node(name).map_or(0, |node| node.accepted_boots().len());
             demand(peers as u64 <= most, || format!("{name} has greeted other guests"))?;
         }
@@ -196,7 +190,7 @@ impl Class {
 
     /// A guest reaches another one when a client asks for that.
     fn check_asking(&mut self) -> Result<(), String> {
-        let guests = self.current_guests();
+        let guests = self.guests.clone();
         let member_id = self.cluster.raft_id(&guests[1]).unwrap_or_default();
         let request = AskMemberRequest::new(member_id, &StatusRequest::default().into());
         self.call(&guests[0], request.into())
@@ -221,9 +215,8 @@ impl Class {
         self.run(REST_MS);
         self.call("1", RangeRequest { key: "k".into(), ..<_>::default() }.into())?;
         let sent = self.cluster.hub.wiretap.take().unwrap_or_default().sent;
-        let current = self.current_guests();
         for name in self.voters.iter().chain(&self.guests).filter(|name| !self.leads(name)) {
-            if current.contains(name) && !self.has_spare_vote() {
+            if self.guests.contains(name) && !self.has_spare_vote() {
                 demand(!self.cluster.touched.contains(name), || format!("{name} does not rest"))?;
             } else {
                 let frames = sent.iter().filter(|(to, _)| to == name).count() as u64;
@@ -245,11 +238,6 @@ impl Class {
     /// Whether the voters are of an even number, so that one guest gets a vote.
     fn has_spare_vote(&self) -> bool {
         self.plan.may_vote && self.plan.voters.is_multiple_of(2)
-    }
-
-    /// The guests that run this release.
-    fn current_guests(&self) -> Vec<String> {
-        self.guests[self.plan.earlier as usize..].to_vec()
     }
 
     fn pick_guest(&mut self) -> String {

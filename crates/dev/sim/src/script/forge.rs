@@ -3,6 +3,7 @@
 
 use api::frame::{Frame, MemberIdentity, Route};
 use api::identity::RaftId;
+use api::member_keys::KeyPair;
 use goldenscript::ArgumentConsumer;
 use node::testing::{Forged, Impostor};
 
@@ -44,19 +45,18 @@ impl Runner {
         self.replace(&from, &to, &body, number(args, "counter")?)
     }
 
-    /// Tells a member of its removal, in the name of another one but without a key.
+    /// Tells a member of its removal, in the name of another one but with a key of its own.
     pub(super) fn dismiss(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<()> {
         let name = args.take_key("as").ok_or("missing as=")?.to_string();
         let to = next_arg(args)?;
-        let (victim, _) = self.cluster.node(&to).ok_or("it does not run")?.credentials();
+        let (victim, pair) = self.cluster.node(&to).ok_or("it does not run")?.credentials();
         let id = RaftId(self.cluster.trace.id_of(&name).ok_or("unknown member")?);
         let formed = victim.formed.map(|(cluster, _)| (cluster, id));
         let claimed = MemberIdentity { name, formed, ..MemberIdentity::default() };
-        let mut impostor = Impostor::new((NAME, TOKEN), claimed.clone(), Vec::new(), None);
+        let own = Some(KeyPair::derive(0, b"stranger"));
+        let mut impostor = Impostor::new((NAME, TOKEN), claimed.clone(), Vec::new(), own);
         self.cluster.deliver(&to, Frame::Present(claimed).encode());
-        // The last frame is the removal.
-        let removal = impostor.handle(&Frame::Present(victim).encode()).pop();
-        self.cluster.deliver(&to, removal.ok_or("no removal")?);
+        self.cluster.deliver(&to, impostor.removal(&victim, pair.as_ref().map(KeyPair::public)));
         Ok(())
     }
 

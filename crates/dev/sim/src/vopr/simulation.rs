@@ -123,7 +123,6 @@ impl Simulation {
             cluster_key: plan.private.then_some(seed.into()),
             host_fault,
             limits,
-            mixed_handshakes_ms: if seed % 8 == 7 { 10_000 } else { 0 },
             ..Settings::default()
         };
         let mut cluster = Cluster::new(settings);

@@ -6,7 +6,7 @@ use sim::trace::Kind;
 use storage::Crash;
 
 /// A round trip between two members takes 48 ms, and a sync one more on each side.
-const THIRTY: Plan = Plan { voters: 3, guests: 30, earlier: 0, may_vote: false, latency_ms: 12 };
+const THIRTY: Plan = Plan { voters: 3, guests: 30, may_vote: false, latency_ms: 12 };
 
 #[test]
 fn guests_join_rest_and_return() {

@@ -171,7 +171,7 @@ fn messages_between_members_keep_their_encoding() {
     let answer = Some(Proof { challenge: 1, proof: 2, counter: Some(3) });
     let roster =
         Roster { index: 2, members: vec![MemberKey { id: RaftId(3), name: "a".into(), key }] };
-    let (nonce, plain, sealed) = (&b"n"[..], &b"p"[..], &b"s"[..]);
+    let sealed = &b"s"[..];
     let (from, next, bytes) = ((2, 3), Some((4, 5)), &b"\xff"[..]);
     let samples = [
         ("Hello", PeerBody::Hello(hello)),
@@ -188,7 +188,6 @@ fn messages_between_members_keep_their_encoding() {
         ),
         ("Hello, with a key", PeerBody::Hello(Hello { key, ..<_>::default() })),
         ("Hello, with a counter", PeerBody::Hello(Hello { answer, ..<_>::default() })),
-        ("Keyed", PeerBody::Keyed { sender: key, nonce, plain, sealed, kind: 4 }),
         ("Hello, with Noise", PeerBody::Hello(Hello { handshake: 1, ..<_>::default() })),
         (
             "Initiation",

@@ -193,7 +193,7 @@ fn the_quota_of_a_guest_raises_no_alarm() {
 fn a_ticket_counts_only_for_its_own_key_and_challenge() {
     let fixture = Fixture::new(1, 1, StorageLimits::NATIVE);
     let admits = |invitation: u128, key: u8, challenge: u64| {
-        let proven = Some(PublicKey([1; 32]));
+        let proven = PublicKey([1; 32]);
         let proof = Invitation::proof(&invitation.to_be_bytes(), 1, Incarnation(0), proven);
         let ticket = [&[key; 32][..], &challenge.to_be_bytes(), &proof].concat();
         fixture.cluster.node("1").expect("it runs").admits(&ticket)

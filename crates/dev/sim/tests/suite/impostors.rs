@@ -2,12 +2,12 @@
 
 use std::env;
 
-use api::cluster::{Invitation, MemberAddRequest};
-use api::frame::{Frame, PeerBody, Route};
+use api::cluster::Invitation;
+use api::frame::{MemberIdentity, PeerBody};
 use api::identity::Formation;
-use api::report::Role;
-use api::session::{Answer, Call, ClientMessage, Response, ServerMessage};
+use api::member_keys::{KeyPair, PublicKey};
 use node::MembershipConfig;
+use node::testing::Impostor;
 use sim::Cluster;
 use sim::impostors::simulate;
 use sim::trace::Kind;
@@ -34,7 +34,19 @@ fn what_a_relay_sees_lets_it_pose_as_no_member() {
 }
 
 #[test]
-fn a_newcomer_believes_only_an_admission_with_the_receipt_for_its_invitation() {
+fn a_newcomer_believes_only_an_encrypted_admission_with_the_receipt_for_its_invitation() {
+    let right = |key: &[u8], newcomer| Some(Invitation::receipt(key, newcomer));
+    assert!(believes_admission(true, right));
+    assert!(!believes_admission(false, right));
+    assert!(!believes_admission(true, |_, _| None));
+    assert!(!believes_admission(true, |_, _| Some(vec![0; 16])));
+}
+
+/// `receipt` gets the invitation's key and that of the newcomer.
+fn believes_admission(
+    is_encrypted: bool,
+    receipt: impl Fn(&[u8], PublicKey) -> Option<Vec<u8>>,
+) -> bool {
     let key = <[u8; 16]>::try_from(&*Invitation::marked(&[7; 16])).expect("a key");
     let invitation = Some(u128::from_be_bytes(key));
     let mut cluster = Cluster::default();
@@ -43,47 +55,14 @@ fn a_newcomer_believes_only_an_admission_with_the_receipt_for_its_invitation() {
     cluster.start("new").expect("start the node");
     cluster.run_until(100);
     let pair = cluster.node("new").and_then(|node| node.credentials().1).expect("it has a key");
-    let (wrong, right) = (vec![0; 16], Invitation::receipt(&key, pair.public()));
-    for (receipt, is_believed) in [(None, false), (Some(&*wrong), false), (Some(&*right), true)] {
-        let formation = Formation { token: "token".into(), ..Formation::default() };
-        let body = PeerBody::Admitted { member: 5, formation, origin: None, roster: None, receipt };
-        let route = Route::Names { from: "stranger".into(), to: "new".into() };
-        cluster.deliver("new", Frame::Peer { route, body: &body.encode() }.encode());
-        cluster.run_until(cluster.now() + 1);
-        let formed = cluster.node("new").and_then(|node| node.credentials().0.formed);
-        assert_eq!(formed.is_some(), is_believed, "{receipt:?}");
-    }
-}
-
-#[test]
-fn a_guest_does_not_stop_a_cluster_that_has_gone_back_to_the_older_handshake() {
-    let mut cluster = Cluster::default();
-    cluster.add("1", "1", "default", "token", &["1".into()]);
-    cluster.start("1").expect("start the node");
-    cluster.run_until(500);
-    let invitation = Some(Invitation { uses: 1, ..<_>::default() });
-    let invite = MemberAddRequest { invitation, ..<_>::default() };
-    cluster.send_message("1", &ClientMessage::Request(Call::new(1, invite.into())));
-    cluster.run_until(1000);
-    let Some((_, ServerMessage::Response(Answer { result: Ok(Response::MemberAdd(added)), .. }))) =
-        cluster.replies.pop()
-    else {
-        panic!("no invitation");
-    };
-    let key = added.invitation.and_then(|open| <[u8; 16]>::try_from(&*open.key).ok());
-    let invitation = key.map(u128::from_be_bytes);
-    cluster.add("g", "g", "default", "token", &["g".into()]);
-    let guest = MembershipConfig { joins: true, is_permanent: false, invitation, ..<_>::default() };
-    cluster.set_membership("g", guest);
-    cluster.start("g").expect("start the node");
-    cluster.run_until(3000);
-    let role = |cluster: &Cluster, name| cluster.report(name).map(|report| report.role.clone());
-    assert!(cluster.report("g").is_some_and(|report| report.leader.is_some()));
-
-    cluster.crash("1", storage::Crash::Keep);
-    cluster.set_noise("1", false);
-    cluster.start("1").expect("start the node");
-    cluster.run_until(8000);
-    assert_eq!(role(&cluster, "1"), Some(Role::Leader));
-    assert!(cluster.node("g").is_some_and(|guest| guest.accepted_boots().is_empty()));
+    let receipt = receipt(&key, pair.public());
+    let receipt = receipt.as_deref();
+    let formation = Formation { token: "token".into(), ..Formation::default() };
+    let body = PeerBody::Admitted { member: 5, formation, origin: None, roster: None, receipt };
+    let me = MemberIdentity { name: "leader".into(), ..<_>::default() };
+    let own = is_encrypted.then(|| KeyPair::derive(1, b"leader"));
+    let mut sender = Impostor::new(("default", "token"), me, Vec::new(), own);
+    cluster.deliver("new", sender.named("new", Some(pair.public()), &body));
+    cluster.run_until(cluster.now() + 1);
+    cluster.node("new").is_some_and(|node| node.credentials().0.formed.is_some())
 }

@@ -601,7 +601,6 @@ fn restored(backup: HistoryPartResponse) -> MemDirectory {
         nonce: 1,
         seed: 1,
         entropy: node::Entropy::seeded(1),
-        handshake: node::HANDSHAKE,
         level: node::LEVEL,
         build: String::new(),
         urls: <_>::default(),

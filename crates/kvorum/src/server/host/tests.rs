@@ -119,7 +119,6 @@ impl SingleMember {
             nonce: 1,
             seed: 1,
             entropy: node::Entropy::seeded(1),
-            handshake: node::HANDSHAKE,
             level: node::LEVEL,
             build: String::new(),
             urls: <_>::default(),

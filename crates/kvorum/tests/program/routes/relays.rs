@@ -50,19 +50,6 @@ async fn no_stranger_becomes_a_member_at_a_public_hub() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_shell_names_the_members_without_a_key() {
-    let hub = Hub::start().await;
-    tab::start_at_level(&hub, 7).await;
-    let ctl = |args: &[&str]| run(KVORUM.as_ref(), &hub.address(), args, b"");
-    let listed = ctl(&["member", "list"]);
-    assert!(listed.err.contains("these members have no key yet: 1."), "{listed:?}");
-    let removed = ctl(&["member", "remove", "--without-key"]);
-    assert!(removed.code == Some(1) && removed.err.contains("no member has a key"), "{removed:?}");
-    let server = start_one().await;
-    assert_eq!(run(KVORUM.as_ref(), &server.address(), &["member", "list"], b"").err, "");
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn initial_members_with_addresses_do_not_form_through_a_relay() {
     let hub = Hub::start().await;
     let relay = format!("--relay=http://{}", hub.address());
@@ -166,7 +153,7 @@ fn impostors(kind: Stranger, guest: &Running, removed: &Running) -> Vec<(Strange
     let unknown =
         MemberIdentity { name: format!("new-{nonce}"), formed, ..next_boot(real.clone()) };
     let claims = [real.clone(), next_boot(real.clone()), next_boot(removed.identity()), unknown];
-    let impostor = |(me, uses_noise)| {
+    let impostor = |(me, is_old)| {
         let pair = match kind {
             Stranger::HasNoKey | Stranger::HasSeenAllTraffic => None,
             Stranger::HasAnotherKey => Some(KeyPair::derive(1, b"stranger")),
@@ -177,8 +164,8 @@ fn impostors(kind: Stranger, guest: &Running, removed: &Running) -> Vec<(Strange
         if matches!(kind, Stranger::HasSeenAllTraffic) {
             impostor.claim_key(guest.key.public());
         }
-        if uses_noise {
-            impostor.use_noise();
+        if is_old {
+            impostor.claim_old_release();
         }
         (kind, impostor)
     };

@@ -143,7 +143,7 @@ pub(super) enum Relay {
 /// reads a frame or gets a client's request, at any relay.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Stranger {
-    /// Gives a member's name and ids, as an earlier release would.
+    /// Gives a member's name and ids, and encrypts nothing.
     HasNoKey,
     /// Has a key of its own, and gives a member's name and ids, or new ones.
     HasAnotherKey,

@@ -21,8 +21,8 @@ pub struct OrderedSession {
 }
 
 impl OrderedSession {
-    /// The bit of a challenge by which a relay says that it knows Noise. The proof of earlier
-    /// releases covers the challenge, so nobody can remove the bit and use that proof.
+    /// The bit that is set in each challenge. Without it, a member of release 0.5.0 answers with a
+    /// proof that begins no session.
     pub const CHALLENGE_BIT: u64 = 1 << 63;
 
     /// The most bytes that encryption adds to a frame.

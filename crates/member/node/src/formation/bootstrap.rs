@@ -9,9 +9,6 @@ use litemap::LiteMap;
 use crate::formation::cluster_search::ClusterSearch;
 use crate::local::clock::Time;
 
-/// The [feature level](crate::state::level) that introduced ballots.
-pub(crate) const LEVEL: u32 = 4;
-
 /// The delay before a ballot without a majority is retried.
 const RETRY_MS: u64 = 500;
 

@@ -130,8 +130,9 @@ impl Local {
 
     /// Sends a frame of the handshake to a peer, once this member's identity is durable.
     pub(crate) fn send_by_name(&mut self, link: LinkId, to: Addressee<'_>, body: &PeerBody<'_>) {
-        let frame = named_frame(&self.identity, &mut self.peers, link, to, body);
-        self.outbox.send_identity(link, frame);
+        if let Some(frame) = named_frame(&self.identity, &mut self.peers, link, to, body) {
+            self.outbox.send_identity(link, frame);
+        }
     }
 
     /// Like [`Self::send_by_name`], for a peer that belongs to no cluster yet.

@@ -1,4 +1,4 @@
-//! Events for the log of a host. The host has the texts, and limits their rate.
+//! Events for the log of a host. The host words them, and limits their rate.
 
 use api::identity::RaftId;
 
@@ -8,7 +8,7 @@ use crate::maintenance::holds::Holder;
 pub(super) const MAX_NOTICES: usize = 16;
 
 /// An event that an operator needs to know of. The size of a snapshot is that of its rows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Notice {
     /// A follower has asked for the first piece of a snapshot of this size.
     SendingSnapshot(RaftId, u64),
@@ -24,4 +24,6 @@ pub enum Notice {
     NoRoomForSnapshot(u64),
     /// A purge has begun although a reader needs the compacted revisions.
     GaveWay(Holder),
+    /// A peer runs a release that is too old. The text says which, and what to do.
+    OldRelease(String),
 }

@@ -91,14 +91,8 @@ impl Node {
         if !is_allowed {
             return bootstrap.wait(times.0, connectivity);
         }
-        // Hold no ballot if some member's build is too old for one. The first member by name then
-        // decides by itself, once all are connected.
-        let supports_ballots = list.level >= crate::formation::bootstrap::LEVEL;
         let name = self.local.config.name.as_str();
-        let proposal = supports_ballots
-            .then(|| bootstrap.propose(times, connectivity, (name, &vote), || list))
-            .flatten();
-        if let Some(proposal) = proposal {
+        if let Some(proposal) = bootstrap.propose(times, connectivity, (name, &vote), || list) {
             self.put_to_vote(proposal);
         }
     }

@@ -2,50 +2,47 @@
 //! [sessions](crate::peers::channel) in which they travel.
 
 use api::frame::{PeerBody, Route};
-use wal::Record;
+use api::member_keys::PublicKey;
 
 use super::Node;
 use crate::config::LinkId;
 use crate::peers::handshake::route_by_name;
-use crate::peers::private_key::PeerKey;
-use crate::peers::{Peer, legacy, noise};
+use crate::peers::noise;
 
 impl Node {
-    /// Opens the frame of a peer, and handles it. A frame that is routed by id must prove the key
-    /// of the active boot, in the way of its handshake. One that is routed by name may prove any
-    /// key that it names.
+    /// Opens the frame of a peer, and handles it. A frame that is routed by id must be of a session
+    /// with the active boot. One that is routed by name may prove any key that it names. Of the
+    /// bodies that are not encrypted, only a hello is read, as an introduction.
     pub(super) fn handle_peer_frame(&mut self, link: LinkId, route: &Route, bytes: &[u8]) {
         if self.local.is_refused() {
             return;
         }
-        let (body, knows_noise) = (PeerBody::decode(bytes), self.local.config.handshake > 0);
-        let outer = body.as_ref().unwrap_or(&PeerBody::Unknown);
-        let key = match (route, outer) {
-            (Route::Members { from, .. }, _) => self.local.peers.key_of(*from),
-            (_, PeerBody::Keyed { sender, .. }) => {
-                sender.map(|public| PeerKey { public, uses_noise: false })
+        match (route, PeerBody::decode(bytes)) {
+            (Route::Members { from, .. }, outer) => {
+                if let (Some(key), Ok(outer)) = (self.local.peers.key_of(*from), outer)
+                    && let Some(body) = self.open_transport(link, route, key, &outer)
+                {
+                    self.handle_peer_body(link, route, key, PeerBody::decode(&body));
+                }
             }
-            (_, PeerBody::Initiation { .. }) if knows_noise => {
-                return self.handle_initiation(link, route, outer);
+            (_, Ok(outer @ PeerBody::Initiation { .. })) => {
+                self.handle_initiation(link, route, &outer);
             }
-            (_, &PeerBody::SessionResponse { session, message }) => {
-                let frames = self.local.peers.finish_handshake(link, session, message);
-                return frames.into_iter().for_each(|frame| self.local.outbox.send(link, frame));
+            (_, Ok(PeerBody::SessionResponse { session, message })) => {
+                for frame in self.local.peers.finish_handshake(link, session, message) {
+                    self.local.outbox.send(link, frame);
+                }
             }
-            (_, &PeerBody::UnknownSession { session }) => {
-                return self.local.peers.noise.renew_session(link, session);
+            (_, Ok(PeerBody::UnknownSession { session })) => {
+                self.local.peers.noise.renew_session(link, session);
             }
-            _ => None,
-        };
-        let inner = match (key, self.local.peers.keys.as_mut()) {
-            (None, _) => return self.handle_peer_body(link, route, None, body),
-            (Some(key), _) if key.uses_noise => {
-                self.open_transport(link, route, key, outer).map(Into::into)
+            (Route::Names { from, to }, Ok(PeerBody::Hello(hello)))
+                if *from == hello.me.name && to == self.local.identity.name() =>
+            {
+                self.handle_hello(link, &hello, false);
             }
-            (Some(key), keys) => keys.and_then(|keys| legacy::open(keys, key.public, route, outer)),
-        };
-        if let Some(inner) = inner {
-            self.handle_peer_body(link, route, key, PeerBody::decode(&inner));
+            (_, Ok(_)) => {}
+            (_, Err(error)) => self.local.close(link, error.close_code(), error.to_string()),
         }
     }
 
@@ -62,8 +59,7 @@ impl Node {
             return;
         };
         if !body.is_empty() {
-            let key = PeerKey { public: *sender, uses_noise: true };
-            self.handle_peer_body(link, route, Some(key), PeerBody::decode(&body));
+            self.handle_peer_body(link, route, *sender, PeerBody::decode(&body));
         }
         let (Route::Names { from, .. }, Some(session @ Route::Members { from_boot, counter, .. })) =
             (route, session)
@@ -85,7 +81,7 @@ impl Node {
         &mut self,
         link: LinkId,
         route: &Route,
-        key: PeerKey,
+        key: PublicKey,
         transport: &PeerBody<'_>,
     ) -> Option<Vec<u8>> {
         let (Route::Members { from, from_boot, .. }, &PeerBody::Transport { session, .. }) =
@@ -94,7 +90,7 @@ impl Node {
             return None;
         };
         let peers = &mut self.local.peers;
-        let channel = peers.noise.channels.get_mut(&(link, *from_boot, key.public));
+        let channel = peers.noise.channels.get_mut(&(link, *from_boot, key));
         let body = channel.and_then(|channel| channel.open(route, transport));
         if body.is_none() && self.local.identity.is_receiver_of(route) {
             let back = route_by_name(&self.local.identity, peers.name_of(*from)?);
@@ -102,29 +98,5 @@ impl Node {
             self.local.outbox.send(link, frame);
         }
         body
-    }
-
-    /// The record that the upgrade to Noise is complete, if that is news: all members but the
-    /// guests are connected by it. From then on, no member that has used Noise can go back.
-    ///
-    /// The feature level cannot say this: raising it would stop the guests of release 0.2.0.
-    pub(super) fn complete_upgrade(&mut self) -> Option<Record> {
-        let (identity, peers) = (&self.local.identity, &self.local.peers);
-        let (_, me) = identity.formed().filter(|_| identity.awaits_upgrade())?;
-        let rules = self.state.rules(identity);
-        let uses_noise = |peer: &Peer| {
-            let mut verified = peer.handshakes.values().filter(|handshake| handshake.is_verified);
-            verified.next_back().and_then(|it| it.key).is_some_and(|key| key.uses_noise)
-        };
-        let mut required = self.state.members.iter().filter(|member| !rules.is_guest(member));
-        // The list of members is old while this member catches up, so connected peers count, too.
-        let mut connected = peers.by_name.values().filter(|peer| peer.is_permanent && peer.is_up());
-        let is_complete = self.state.members.get(me).is_some()
-            && required.all(|member| {
-                let peer = peers.by_name.get(&member.name);
-                member.id == me || !member.is_started() || peer.is_some_and(uses_noise)
-            })
-            && connected.all(uses_noise);
-        is_complete.then(|| self.local.identity.complete_upgrade())
     }
 }

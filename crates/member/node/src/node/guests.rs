@@ -63,5 +63,5 @@ impl Node {
 
 /// The proof has no directory's incarnation, so it does not count in a hello.
 fn proof_for(invitation: &[u8], challenge: u64, key: PublicKey) -> [u8; 32] {
-    Invitation::proof(invitation, challenge, Incarnation(0), Some(key))
+    Invitation::proof(invitation, challenge, Incarnation(0), key)
 }

@@ -1,17 +1,17 @@
 //! Carries out the handshakes of [`crate::peers::handshake`], by which members accept or refuse
 //! each other, and by which this member forms or joins its cluster.
 
-use api::frame::{CloseCode, MemberIdentity, PeerBody};
+use api::frame::{CloseCode, Hello, MemberIdentity, PeerBody};
 use api::identity::{Boot, Formation, HistoryOrigin, RaftId};
-use api::member_keys::Roster;
+use api::member_keys::{PublicKey, Roster};
 
 use super::Node;
 use crate::config::{LinkId, Urls};
 use crate::consensus::raft_node::RaftNode;
+use crate::local::notice::Notice;
 use crate::local::outbox::OnDurable;
 use crate::local::phase::Phase;
-use crate::peers::handshake::{Action, Addressee, Handshaker, is_for, removed_message};
-use crate::peers::private_key::{PeerKey, public};
+use crate::peers::handshake::{Action, Handshaker, is_for};
 use crate::peers::rosters::Rosters;
 use crate::running::Running;
 
@@ -67,46 +67,15 @@ impl Node {
     pub(super) fn handle_named_frame(
         &mut self,
         link: LinkId,
-        (from, key): Addressee<'_>,
+        (from, key): (&str, PublicKey),
         body: PeerBody<'_>,
     ) {
         let may_vote = self.handshaker().may_form_by(link, from)
-            && self.local.peers.key_of_unformed(from).is_none_or(|known| Some(known) == key);
-        let is_downgrade = key.is_some_and(|key| {
-            !key.uses_noise && self.local.identity.requires_noise_of(key.public)
-        });
+            && self.local.peers.key_of_unformed(from).is_none_or(|known| known == key);
         match body {
-            PeerBody::Hello(mut hello)
-                if hello.me.name == from && (key.is_none() || public(key) == hello.key) =>
-            {
-                hello.key = hello.key.filter(|_| self.local.peers.keys.is_some());
-                hello.handshake = hello.handshake.min(self.local.config.handshake);
-                // The older envelope proves nothing if both members know Noise.
-                let is_keyed = key.is_some() && key == PeerKey::of(&hello);
-                if is_keyed && is_downgrade {
-                    let refusal = self.handshaker().refuse_downgrade(link, &hello);
-                    return self.run_actions(refusal);
-                }
-                let is_verified = |node: &mut Self| {
-                    let handshake = node.local.peers.handshake(from, (hello.me.boot, link));
-                    handshake.is_some_and(|handshake| handshake.is_verified)
-                };
-                let was_verified = is_verified(self);
-                if self.local.peers.is_direct(link) {
-                    self.note_backup_of(&hello);
-                }
-                let peer = (from, hello.me.formed.map(|(_, id)| id));
-                if let Some(record) = self.local.identity.show_boot(peer) {
-                    self.local.outbox.record_before_hellos(record);
-                }
-                let actions = self.handshaker().handle_hello(link, &hello, is_keyed);
-                self.run_actions(actions);
-                if !was_verified && is_verified(self) {
-                    self.close_replaced(link);
-                }
-                self.bootstrap_if_due();
+            PeerBody::Hello(hello) if hello.me.name == from && hello.key == Some(key) => {
+                self.handle_hello(link, &hello, true);
             }
-            _ if is_downgrade => {}
             PeerBody::Proposal(proposal) if may_vote => self.vote_on(link, from, &proposal),
             PeerBody::Vote(vote) if may_vote => self.count_vote(from, vote),
             PeerBody::Formation(list) if self.handshaker().may_join_by(link) => {
@@ -120,16 +89,11 @@ impl Node {
                 if self.local.identity.formed().is_none()
                     && self.handshaker().is_admitted(link, receipt) =>
             {
-                // A leader of an earlier release admits a directory whatever it holds.
-                match self.handshaker().mismatch_with(&formation, true) {
-                    Some(reason) => self.enter_refused(reason),
-                    None => self.join(formation, RaftId(member), origin, roster),
-                }
+                self.join(formation, RaftId(member), origin, roster);
             }
             PeerBody::Admitted { receipt: Some(_), .. }
                 if self.local.identity.formed().is_none()
-                    && self.local.config.membership.invitation.is_some()
-                    && key.is_some() =>
+                    && self.local.config.membership.invitation.is_some() =>
             {
                 let reason = "its directory was admitted by another invitation, and this one is no \
                               longer valid; start it with the first link, or ask for a new one";
@@ -138,15 +102,11 @@ impl Node {
             PeerBody::Refused { incarnation, boot, reason, removed, by, origin, member }
                 if is_for(&self.local.identity, incarnation, boot)
                     // A stranger can provoke a keyed refusal of this boot under another id.
-                    && (key.is_none() || member == self.local.identity.formed().map(|ids| ids.1.0))
+                    && member == self.local.identity.formed().map(|ids| ids.1.0)
                     && self.obeys((from, key), (link, by), origin.unwrap_or_default(), removed) =>
             {
                 match removed {
                     true if self.stage.running().is_some_and(Running::confirm_removal) => {}
-                    // A peer of an earlier release words the reason otherwise.
-                    true if self.local.identity.formed().is_some() => {
-                        self.local.halt(removed_message(&self.local.identity));
-                    }
                     true => self.local.halt(reason),
                     false => self.enter_refused(reason),
                 }
@@ -155,11 +115,34 @@ impl Node {
         }
     }
 
+    /// Handles a hello. Unless its sender has proven the key in it, it is only an introduction.
+    pub(super) fn handle_hello(&mut self, link: LinkId, hello: &Hello, is_proven: bool) {
+        let from = hello.me.name.as_str();
+        let is_verified = |node: &mut Self| {
+            let handshake = node.local.peers.handshake(from, (hello.me.boot, link));
+            handshake.is_some_and(|handshake| handshake.is_verified)
+        };
+        let was_verified = is_verified(self);
+        if self.local.peers.is_direct(link) {
+            self.note_backup_of(hello);
+        }
+        let peer = (from, hello.me.formed.map(|(_, id)| id));
+        if let Some(record) = self.local.identity.show_boot(peer) {
+            self.local.outbox.record_before_hellos(record);
+        }
+        let actions = self.handshaker().handle_hello(link, hello, is_proven);
+        self.run_actions(actions);
+        if !was_verified && is_verified(self) {
+            self.close_replaced(link);
+        }
+        self.bootstrap_if_due();
+    }
+
     /// Whether to obey a refusal. Only a member of the same history can stop this one, or one that
     /// has forked from it, and so has removed this member.
     fn obeys(
         &mut self,
-        (from, key): Addressee<'_>,
+        (from, key): (&str, PublicKey),
         (link, boot): (LinkId, Option<Boot>),
         theirs: HistoryOrigin,
         is_removal: bool,
@@ -167,12 +150,6 @@ impl Node {
         let cluster = self.local.identity.formed().map(|(cluster, _)| cluster);
         let ours = self.local.identity.origin();
         let refuser = self.local.peers.refuser(from, link, boot, cluster).cloned();
-        // A boot that this directory has forgotten proves no rollback.
-        let peer = (from, refuser.as_ref().and_then(|it| it.formed).map(|(_, id)| id));
-        let is_forgotten = |counter| self.local.identity.has_forgotten(peer, counter);
-        if !is_removal && self.local.peers.demanded_boots(from, link).any(is_forgotten) {
-            return false;
-        }
         refuser.is_some_and(|peer| self.handshaker().may_stop(link, &peer, key))
             && (cluster.is_none()
                 || ours.matches(theirs)
@@ -211,7 +188,6 @@ impl Node {
             applied: self.state.applied,
             last_index: raft.map_or(0, RaftNode::last_index),
             level: self.local.config.level,
-            version: self.local.config.handshake,
             identity: &mut self.local.identity,
             peers: &mut self.local.peers,
         }
@@ -232,8 +208,6 @@ impl Node {
                     if let Some(peer) = restarted {
                         self.compare_after_restart_of(peer);
                     }
-                    // Both records are of the same slot.
-                    let record = self.complete_upgrade().unwrap_or(record);
                     self.local
                         .outbox
                         .record_identity(vec![record], OnDurable::BootRecorded(name, boot));
@@ -255,6 +229,7 @@ impl Node {
                 Action::Record(record) => self.local.outbox.record_raft(vec![record]),
                 Action::AskRoster => self.ask_for_roster(),
                 Action::Refused(reason) => self.enter_refused(reason),
+                Action::Warn(reason) => self.local.notify(Notice::OldRelease(reason)),
             }
         }
     }

@@ -40,7 +40,7 @@ impl Node {
         if self.local.identity.formation().is_some() {
             return self.start_raft();
         }
-        match self.handshaker().decide() {
+        match self.handshaker().list_if_alone() {
             // A single initial member forms its cluster at once. `start_raft` then registers it at
             // the relays.
             Some(list) => self.form(list),

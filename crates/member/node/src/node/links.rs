@@ -6,6 +6,7 @@ use api::frame::{
     ClientKind, CloseCode, Frame, FrameError, MemberIdentity, PeerBody, Register, Route,
 };
 use api::identity::RaftId;
+use api::member_keys::PublicKey;
 use api::noise::OrderedSession;
 
 use super::Node;
@@ -14,7 +15,6 @@ use crate::clients::sessions::lost;
 use crate::config::{LinkId, LinkKind};
 use crate::local::Local;
 use crate::local::phase::Phase;
-use crate::peers::private_key::PeerKey;
 
 impl Node {
     pub(super) fn link_up(&mut self, link: LinkId, kind: LinkKind) {
@@ -210,7 +210,7 @@ impl Node {
         &mut self,
         link: LinkId,
         route: &Route,
-        key: Option<PeerKey>,
+        key: PublicKey,
         body: Result<PeerBody<'_>, FrameError>,
     ) {
         let body = match body {

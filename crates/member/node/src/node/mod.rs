@@ -63,7 +63,6 @@ use crate::peers::private_key::Keys;
 use crate::peers::rosters::Rosters;
 use crate::running::{Running, Start};
 use crate::state::applied_state::AppliedState;
-use crate::state::level;
 use crate::state::membership::is_relay_url;
 use crate::state::replicated::Replicated;
 
@@ -164,7 +163,7 @@ impl Node {
         let others = others.filter(|_| identity.formation().is_none());
         let key = identity.formation().map_or(config.cluster_key, Formation::cluster_key);
         let mut peers = Peers::new(others, key, Noise::new(config.entropy.clone(), rng.next()));
-        if !policies.is_alone() && config.level >= level::KEYS {
+        if !policies.is_alone() {
             let (keys, record) = Keys::open(&config, &recovered.slots)?;
             peers.keys = Some(keys);
             records.extend(record);

@@ -98,9 +98,6 @@ impl Node {
         }
         self.retry_hellos();
         self.local.peers.remove_unused_channels();
-        if let Some(record) = self.complete_upgrade() {
-            self.local.outbox.record_raft(vec![record]);
-        }
         self.bootstrap_if_due();
         if let Some(running) = self.stage.running() {
             running.tick_members(&mut self.local, &self.state);

@@ -61,11 +61,9 @@ impl Node {
             return;
         }
         let serves = !peers.encrypts(link);
-        let uses_noise = challenge & OrderedSession::CHALLENGE_BIT != 0
-            && self.local.config.handshake > 0
-            && peers.is_foreign_relay(link);
+        let is_foreign = peers.is_foreign_relay(link);
         let Some(keys) = &mut peers.keys else { return };
-        let (session, frame) = if uses_noise {
+        let (session, frame) = if is_foreign {
             let (entropy, prologue) = (&peers.noise.entropy, OrderedSession::prologue(challenge));
             let received = keys.with(relay).and_then(|k| k.receive(entropy, &prologue, initiation));
             let answer = received.and_then(|(handshake, request)| {

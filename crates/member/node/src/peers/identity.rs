@@ -5,7 +5,7 @@
 use api::bootstrap::{Proposal, Vote};
 use api::frame::{MemberIdentity, Route};
 use api::identity::{Boot, ClusterId, Formation, HistoryOrigin, Incarnation, RaftId};
-use api::member_keys::{PublicKey, Roster};
+use api::member_keys::Roster;
 use bytes::Bytes;
 use litemap::LiteMap;
 use prost::Message;
@@ -55,7 +55,8 @@ pub(crate) struct Names {
     pub(crate) differs: String,
 }
 
-/// The persisted record of a peer, which reveals a change of the peer's data directory.
+/// The persisted record of a peer, which reveals a change of the peer's data directory. The tag 5
+/// is reserved.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct KnownBoot {
     #[prost(string, tag = "1")]
@@ -70,24 +71,18 @@ pub(crate) struct KnownBoot {
     /// member with the same name.
     #[prost(fixed64, tag = "4")]
     pub(crate) member: u64,
-    /// The peer's key, if that boot has proven it by Noise.
-    #[prost(message, optional, tag = "5")]
-    pub(crate) noise_key: Option<PublicKey>,
     /// The boots of this directory of which the peer may remember one: see [`super::boots`]. If
     /// there are none, it may remember any.
     #[prost(message, repeated, tag = "6")]
     pub(crate) witnessed: Vec<Boot>,
 }
 
-/// Slot 4: the records of all peers.
+/// Slot 4: the records of all peers. The tag 2 is reserved.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct KnownBoots {
     /// Invariant: names are unique.
     #[prost(message, repeated, tag = "1")]
     pub(crate) peers: Vec<KnownBoot>,
-    /// Whether all members but the guests have been connected by Noise at the same time.
-    #[prost(bool, tag = "2")]
-    pub(crate) is_upgraded: bool,
 }
 
 /// Slot 5: the current generation (store file), and where the log begins. They share a record so
@@ -156,11 +151,6 @@ impl Identity {
         let forgotten = (!boots.is_tracked).then(|| known_boots.forget_witnessed()).flatten();
         let is_untracked = |peer: &KnownBoot| peer.boot.counter > 0 && peer.witnessed.is_empty();
         boots.add(config.nonce, boots_kept, known_boots.peers.iter().any(is_untracked));
-        // Release 0.2.0, which the simulator imitates, does not know these fields.
-        if config.handshake == 0 {
-            known_boots.is_upgraded = false;
-            (boots.is_tracked, boots.untracked) = (false, None);
-        }
         let mut records = vec![
             slot::record(slot::IDENTITY, names.encode_to_vec()),
             slot::record(slot::BOOTS, boots.encode_to_vec()),
@@ -271,11 +261,6 @@ impl Identity {
         })
     }
 
-    /// Whether this directory has had a boot, and cannot tell whether a peer has seen it.
-    pub(crate) fn has_forgotten(&self, peer: (&str, Option<RaftId>), counter: u64) -> bool {
-        (1..self.boots.first).contains(&counter) && self.proof_for(peer, counter) == 0
-    }
-
     /// Notes that a peer is about to see this boot. Returns the record, if that is news. It must
     /// be durable before the peer gets an answer.
     pub(crate) fn show_boot(&mut self, (peer, member): (&str, Option<RaftId>)) -> Option<Record> {
@@ -378,29 +363,10 @@ impl Identity {
         &mut self,
         (peer, member): (&str, Option<RaftId>),
         boot: Boot,
-        noise_key: Option<PublicKey>,
     ) -> Record {
         let member = self.joined_id(member);
-        let known = self.known_boots.of(peer, member);
-        (known.boot, known.noise_key) = (boot, noise_key);
+        self.known_boots.of(peer, member).boot = boot;
         self.known_boots.record()
-    }
-
-    /// Whether a peer has used Noise, and the upgrade to it is not recorded as complete.
-    pub(crate) fn awaits_upgrade(&self) -> bool {
-        let KnownBoots { peers, is_upgraded } = &self.known_boots;
-        !is_upgraded && peers.iter().any(|known| known.noise_key.is_some())
-    }
-
-    pub(crate) fn complete_upgrade(&mut self) -> Record {
-        self.known_boots.is_upgraded = true;
-        self.known_boots.record()
-    }
-
-    /// Whether the owner of a key has used Noise, and may no longer go back to the older handshake.
-    pub(crate) fn requires_noise_of(&self, key: PublicKey) -> bool {
-        let KnownBoots { peers, is_upgraded } = &self.known_boots;
-        *is_upgraded && peers.iter().any(|known| known.noise_key == Some(key))
     }
 
     /// The value for [`KnownBoot::member`]: the raft id, or 0 for an initial member.
@@ -598,7 +564,7 @@ pub(crate) fn read<T: Message + Default>(
 
 /// A sample of each slot in this file, with all fields set.
 #[cfg(feature = "testing")]
-pub(crate) fn samples() -> [(&'static str, Vec<u8>); 9] {
+pub(crate) fn samples() -> [(&'static str, Vec<u8>); 8] {
     let member = api::identity::InitialMember {
         name: "a".into(),
         incarnation: Incarnation(1),
@@ -627,13 +593,9 @@ pub(crate) fn samples() -> [(&'static str, Vec<u8>); 9] {
         Boots { untracked: Some(Box::new(boots.clone())), is_tracked: true, ..Boots::default() };
     let boot = Boot { counter: 1, nonce: 2 };
     let known = KnownBoot { name: "b".into(), boot, acknowledged: 3, member: 4, ..<_>::default() };
-    let known_boots = KnownBoots { peers: vec![known], is_upgraded: false };
-    let upgraded = KnownBoots {
-        peers: vec![KnownBoot { noise_key: Some(PublicKey([1; 32])), ..KnownBoot::default() }],
-        is_upgraded: true,
-    };
+    let known_boots = KnownBoots { peers: vec![known] };
     let witness = KnownBoot { witnessed: vec![boot], ..KnownBoot::default() };
-    let witnessed = KnownBoots { peers: vec![witness], is_upgraded: false };
+    let witnessed = KnownBoots { peers: vec![witness] };
     let note = crate::maintenance::space::note::AlarmNote { is_for_disk: true, index: 2, boot: 3 };
     let stored = Stored { generation: 1, anchor: LogPosition { index: 2, term: 3 } };
     [
@@ -641,7 +603,6 @@ pub(crate) fn samples() -> [(&'static str, Vec<u8>); 9] {
         ("slot 1, a history", history.encode_to_vec()),
         ("slot 2, runs", boots.encode_to_vec()),
         ("slot 4, known boots", known_boots.encode_to_vec()),
-        ("slot 4, after the upgrade to Noise", upgraded.encode_to_vec()),
         ("slot 5, the store", stored.encode_to_vec()),
         ("slot 2, untracked boots", untracked.encode_to_vec()),
         ("slot 4, witnessed boots", witnessed.encode_to_vec()),

@@ -22,7 +22,6 @@ pub(crate) mod cipher;
 mod fragments;
 pub(crate) mod handshake;
 pub(crate) mod identity;
-pub(crate) mod legacy;
 #[cfg(feature = "testing")]
 pub(crate) mod memory_snapshot;
 pub(crate) mod noise;
@@ -35,8 +34,9 @@ pub(crate) mod summary;
 mod tests;
 pub(crate) mod window;
 
-use api::frame::{Hello, MemberIdentity, PeerBody};
+use api::frame::{MemberIdentity, PeerBody};
 use api::identity::{Boot, ClusterId, RaftId};
+use api::member_keys::PublicKey;
 use api::noise::OrderedSession;
 use api::report::{LinkState, PeerReport};
 use litemap::LiteMap;
@@ -48,7 +48,7 @@ use crate::peers::fragments::Fragments;
 pub(crate) use crate::peers::handshake::state::{Handshake, Opening};
 use crate::peers::identity::Identity;
 use crate::peers::noise::Noise;
-use crate::peers::private_key::{Keys, PeerKey};
+use crate::peers::private_key::Keys;
 use crate::peers::rosters::Rosters;
 use crate::peers::window::Window;
 
@@ -70,14 +70,12 @@ pub(crate) type Path = (Boot, LinkId);
 pub(crate) struct ActivePeer {
     pub(crate) link: LinkId,
     pub(crate) boot: Boot,
-    /// The key that authenticates all frames; `None` for an earlier release.
-    pub(crate) key: Option<PeerKey>,
+    /// The key that authenticates all frames.
+    pub(crate) key: PublicKey,
     /// Whether the peer has accepted this boot of this member, too.
     pub(crate) accepts_us: bool,
     level: u32,
-    knows_quiet: bool,
-    /// `None` for an earlier release.
-    fragments: Option<Fragments>,
+    fragments: Fragments,
     /// The time of the first tick at which the peer was connected.
     pub(crate) up_since: Option<Time>,
     /// The time of the last turn before which a frame of the peer arrived.
@@ -140,7 +138,9 @@ impl Peer {
     fn best_link(&self, peer_boot: Boot) -> Option<(LinkId, &Handshake)> {
         let active = self.active.as_ref().filter(|active| active.boot == peer_boot);
         let paths = self.handshakes.iter().filter(|((boot, _), h)| {
-            *boot == peer_boot && h.is_verified && active.is_none_or(|active| active.key == h.key)
+            *boot == peer_boot
+                && h.is_verified
+                && active.is_none_or(|active| h.key == Some(active.key))
         });
         let best = paths.max_by_key(|((_, link), h)| (h.direct, *link));
         best.map(|((_, link), handshake)| (*link, handshake))
@@ -153,7 +153,7 @@ impl Peer {
         let Some(active) = self.active.as_mut().filter(|active| active.link != link) else {
             return;
         };
-        let is_usable = |h: &&Handshake| h.is_verified && h.key == active.key;
+        let is_usable = |h: &&Handshake| h.is_verified && h.key == Some(active.key);
         let verified = |link| self.handshakes.get(&(active.boot, link)).filter(is_usable);
         let (new, old) = (verified(link), verified(active.link));
         if new.is_some_and(|new| new.direct || old.is_none_or(|old| !old.direct)) {
@@ -189,7 +189,7 @@ struct Link {
     has_clients: bool,
     /// The pieces of the request that is arriving from the relay.
     request: Vec<u8>,
-    /// The encrypted session with the relay, if that knows Noise.
+    /// The encrypted session with the relay, unless that is the host's own.
     session: Option<OrderedSession>,
     /// On a direct link: the name and the boot that the peer has reported.
     remote: Option<(String, Boot)>,
@@ -529,13 +529,10 @@ impl Peers {
         }
     }
 
-    /// Records that a boot of a peer has sent a hello.
-    pub(crate) fn hello_received(&mut self, name: &str, path: Path, hello: &Hello) {
-        if let Some(handshake) = self.handshake(name, path) {
-            handshake.retries = 0;
-            handshake.joins_fragments = hello.joins_fragments;
-            handshake.knows_quiet = hello.knows_quiet;
-        }
+    /// Whether a peer has proven itself as a member on this link.
+    pub(crate) fn is_verified(&self, link: LinkId) -> bool {
+        let mut handshakes = self.by_name.values().flat_map(|peer| peer.handshakes.iter());
+        handshakes.any(|((_, on), handshake)| *on == link && handshake.is_verified)
     }
 
     /// Removes the handshake with a boot that needs no further answer. It begins again if the boot
@@ -576,30 +573,20 @@ impl Peers {
         handshakes.map(|(_, h)| &h.identity).find(|identity| identity.formed.is_some_and(is_ours))
     }
 
-    /// The boots of this directory for which the peers of a name have asked on a link, if their
-    /// release takes a forgotten boot for the sign of a copy.
-    pub(crate) fn demanded_boots(&self, name: &str, link: LinkId) -> impl Iterator<Item = u64> {
-        let handshakes = self.by_name.get(name).into_iter().flat_map(|peer| peer.handshakes.iter());
-        let earlier =
-            handshakes.filter(move |((_, on), it)| *on == link && !it.excuses_forgotten_boots());
-        earlier.filter_map(|(_, handshake)| handshake.peer_challenge).map(|(_, counter)| counter)
-    }
-
     /// Activates a boot that has proven its identity. Returns the link for its frames, if it is
     /// still reachable.
     pub(crate) fn accept(&mut self, name: &str, peer_boot: Boot) -> Option<LinkId> {
         let peer = self.by_name.get_mut(name)?;
-        let (link, &Handshake { key, .. }) = peer.best_link(peer_boot)?;
+        let (link, best) = peer.best_link(peer_boot)?;
+        let key = best.key?;
         if let Some(active) = peer.active.as_ref().filter(|active| active.boot == peer_boot) {
             return Some(active.link);
         }
         let is_proof =
-            |boot: Boot, h: &Handshake| boot == peer_boot && h.is_verified && h.key == key;
+            |boot: Boot, h: &Handshake| boot == peer_boot && h.is_verified && h.key == Some(key);
         let handshakes = || peer.handshakes.iter().filter(|((boot, _), h)| is_proof(*boot, h));
         let accepts_us = handshakes().any(|(_, handshake)| handshake.accepts_us);
         let level = handshakes().map(|(_, handshake)| handshake.level).max().unwrap_or_default();
-        let fragments = handshakes().any(|(_, h)| h.joins_fragments).then(Fragments::default);
-        let knows_quiet = handshakes().any(|(_, handshake)| handshake.knows_quiet);
         if let Some((_, id)) = handshakes().find_map(|(_, handshake)| handshake.identity.formed) {
             // Take the raft id from the handshake: the name may belong to a new member that is not
             // in this member's log yet.
@@ -612,8 +599,7 @@ impl Peers {
             key,
             accepts_us,
             level,
-            knows_quiet,
-            fragments,
+            fragments: Fragments::default(),
             up_since: None,
             heard_at: Time::default(),
             is_heard: false,
@@ -642,9 +628,9 @@ impl Peers {
         let is_direct = self.links.get(&link).is_some_and(|link| link.kind == LinkKind::Peer);
         let kind = (!is_direct || self.has_ports).then(|| summary::kind_of(body) as u64);
         let is_cut = encoded.len() > fragment_bytes && !(is_direct && self.has_ports);
-        let bodies = match active.fragments.as_mut().filter(|_| is_cut) {
-            Some(fragments) => fragments.cut(self.noise.entropy.number(), &encoded, fragment_bytes),
-            None => vec![encoded],
+        let bodies = match is_cut {
+            true => active.fragments.cut(self.noise.entropy.number(), &encoded, fragment_bytes),
+            false => vec![encoded],
         };
         let counters = peer.counters.entry(boot).or_default();
         let first = counters.sent + 1;
@@ -660,14 +646,13 @@ impl Peers {
 
     /// The fragments to and from a connected peer.
     pub(crate) fn fragments(&mut self, id: RaftId) -> Option<&mut Fragments> {
-        self.by_name.get_mut(self.names.get(&id)?)?.active.as_mut()?.fragments.as_mut()
+        Some(&mut self.by_name.get_mut(self.names.get(&id)?)?.active.as_mut()?.fragments)
     }
 
     /// The receipts for this tick, each with its receiver.
     pub(crate) fn receipts(&mut self, now: Time) -> Vec<(RaftId, PeerBody<'static>)> {
-        let receipt = |peer: &mut Peer| {
-            Some((peer.raft?, peer.active.as_mut()?.fragments.as_mut()?.receipt(now)?))
-        };
+        let receipt =
+            |peer: &mut Peer| Some((peer.raft?, peer.active.as_mut()?.fragments.receipt(now)?));
         self.by_name.iter_mut().filter_map(|(_, peer)| receipt(peer)).collect()
     }
 

@@ -1,6 +1,5 @@
 //! The private key of this member's directory, and the keys that it shares with its peers.
 
-use api::frame::Hello;
 use api::member_keys::{KeyPair, PublicKey};
 use api::noise::StaticKeys;
 use bytes::Bytes;
@@ -12,27 +11,6 @@ use crate::local::slot;
 
 /// The number of peers whose shared secrets are kept. Strangers can present any number of keys.
 const MAX_SHARED: usize = 4 * api::limits::MEMBERS;
-
-/// The key of a peer, and the way in which frames prove it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct PeerKey {
-    pub(crate) public: PublicKey,
-    /// Whether both members know Noise. If not, their frames have the
-    /// [older envelope](crate::peers::legacy).
-    pub(crate) uses_noise: bool,
-}
-
-impl PeerKey {
-    /// The key that a hello names.
-    pub(crate) fn of(hello: &Hello) -> Option<Self> {
-        Some(Self { public: hello.key?, uses_noise: hello.handshake > 0 })
-    }
-}
-
-/// The public key of a peer that may have none.
-pub(crate) fn public(key: Option<PeerKey>) -> Option<PublicKey> {
-    key.map(|key| key.public)
-}
 
 /// This directory's keys.
 #[derive(Clone)]

@@ -1,23 +1,16 @@
 //! What links and handshakes mean for [quiet guests](crate::running::quiet).
 
-use api::identity::RaftId;
 use api::limits::RELAY_CHECK_MS;
 
 use super::{Peer, Peers};
 use crate::config::LinkId;
 use crate::local::clock::Time;
-use crate::peers::fragments::Fragments;
 
 /// A relay closes the link of a member that sends nothing after a peer's frame. So the member that
 /// has received the last frame of an exchange sends a report after this time.
 const LAST_WORD_MS: u64 = RELAY_CHECK_MS / 3;
 
 impl Peers {
-    /// Whether a connected peer has offered quiet in its handshake.
-    pub(crate) fn knows_quiet(&self, id: RaftId) -> bool {
-        self.active(id).is_some_and(|active| active.knows_quiet)
-    }
-
     /// Records that a relay has forwarded the frame of a member.
     pub(crate) fn note_relayed(&mut self, link: LinkId, now: Time) {
         if let Some(link) = self.links.get_mut(&link) {
@@ -40,9 +33,8 @@ impl Peers {
     /// Whether a hello, a receipt or a last word may have to be sent.
     pub(crate) fn needs_ticks(&self) -> bool {
         let is_busy = |peer: &Peer| {
-            let fragments = peer.active.as_ref().and_then(|active| active.fragments.as_ref());
             let mut open = peer.handshakes.iter().filter(|(path, it)| !peer.is_settled(**path, it));
-            fragments.is_some_and(Fragments::is_receiving)
+            peer.active.as_ref().is_some_and(|active| active.fragments.is_receiving())
                 || open.any(|(_, it)| !it.awaits_admission)
         };
         self.by_name.values().any(is_busy)

@@ -64,7 +64,7 @@ impl Rosters {
     }
 
     /// Judges a peer that gives this id and name, and has this key.
-    pub(crate) fn trust(&self, id: RaftId, name: &str, key: Option<PublicKey>) -> Trust {
+    pub(crate) fn trust(&self, id: RaftId, name: &str, key: PublicKey) -> Trust {
         let is_settled = self.own.get(id).is_some_and(|member| member.key.is_some());
         match &self.vouched {
             Some((_, newer)) if !is_settled && newer.get(id).is_some() => {
@@ -75,7 +75,8 @@ impl Rosters {
     }
 
     /// Whether a member has enrolled just this key.
-    pub(crate) fn has_key(&self, id: RaftId, key: Option<PublicKey>) -> bool {
+    pub(crate) fn has_key(&self, id: RaftId, key: PublicKey) -> bool {
+        let key = Some(key);
         self.own.has_key(id, key) || self.vouched.iter().any(|(_, newer)| newer.has_key(id, key))
     }
 

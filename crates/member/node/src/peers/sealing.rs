@@ -1,18 +1,16 @@
-//! Seals and opens the frames of peers: with [Noise](crate::peers::noise) or the
-//! [older envelope](crate::peers::legacy), and then with the
+//! Seals and opens the frames of peers: with [Noise](crate::peers::noise), and then with the
 //! [key of a private cluster](crate::peers::cipher).
 
 use api::frame::{Frame, Route};
 use api::identity::{ClusterId, RaftId};
 use api::member_keys::{PublicKey, Trust};
 
-use super::{Path, Peers, legacy};
+use super::{Path, Peers};
 use crate::config::{LinkId, LinkKind};
 use crate::local::clock::Time;
 use crate::peers::channel::PlainFrame;
 use crate::peers::cipher::Cipher;
 use crate::peers::noise::{ChannelId, Noise};
-use crate::peers::private_key::{PeerKey, public};
 
 /// The number of unreadable frames in a row after which this member assumes that its key is wrong.
 const MAX_DECRYPT_FAILURES: u32 = 5;
@@ -35,54 +33,39 @@ impl Peers {
     }
 
     /// The frame with this body for the owner of `key`, on a route by name. It may also begin a
-    /// `session` for a route by id.
+    /// `session` for a route by id. `None` if the key is not valid.
     pub(crate) fn seal_named(
         &mut self,
-        (link, key): (LinkId, Option<PeerKey>),
+        (link, key): (LinkId, PublicKey),
         route: Route,
         body: &[u8],
         session: Option<(Route, Time)>,
-    ) -> Vec<u8> {
-        let kind = (!self.is_direct(link)).then_some(0);
-        let sealed = match self.keys.as_mut().zip(key) {
-            Some((keys, PeerKey { public, uses_noise: true })) => {
-                self.noise.initiate(keys, (link, public), (&route, body), session)
-            }
-            Some((keys, key)) => legacy::seal(keys, key.public, &route, body, kind),
-            None => Some(body.to_vec()),
-        };
-        // The owner of an invalid key gets an empty body.
-        self.wrap(link, route, &sealed.unwrap_or_default())
+    ) -> Option<Vec<u8>> {
+        let keys = self.keys.as_mut()?;
+        let sealed = self.noise.initiate(keys, (link, key), (&route, body), session)?;
+        Some(self.wrap(link, route, &sealed))
     }
 
     /// The frames that carry a body on a route by id: a handshake if one is due, and the body
     /// unless it has to wait for that.
     pub(super) fn seal_for_member(
         &mut self,
-        (link, key): (LinkId, Option<PeerKey>),
+        (link, key): (LinkId, PublicKey),
         (own_name, peer_id): (&str, RaftId),
         route: Route,
         (body, kind): (Vec<u8>, Option<u64>),
         now: Time,
     ) -> [Option<Vec<u8>>; 2] {
-        let is_relayed = !self.is_direct(link);
         let Route::Members { to_boot, .. } = &route else {
             return [None, None];
         };
-        let Some((keys, peer)) = self.keys.as_mut().zip(key) else {
-            return [None, Some(self.wrap(link, route, &body))];
-        };
-        if !peer.uses_noise {
-            let kind = kind.filter(|_| is_relayed);
-            let sealed = legacy::seal(keys, peer.public, &route, &body, kind).unwrap_or_default();
-            return [None, Some(self.wrap(link, route, &sealed))];
-        }
-        let id = (link, *to_boot, peer.public);
+        let id = (link, *to_boot, key);
         let handshake = self.noise.channel(id).needs_handshake(now).then(|| {
             let to = self.name_of(peer_id).cloned().unwrap_or_default();
             let names = Route::Names { from: own_name.into(), to };
             self.seal_named((link, key), names, &[], Some((route.clone(), now)))
         });
+        let handshake = handshake.flatten();
         let (frame, channel) =
             (PlainFrame { route, body, kind: kind.unwrap_or(0) }, self.noise.channel(id));
         let Some(sending) = &mut channel.sending else {
@@ -121,9 +104,8 @@ impl Peers {
     /// Whether this boot of a peer has a handshake with this key on the link, or is active with it.
     /// Only such a boot has a channel, which limits their number.
     pub(crate) fn has_path(&self, (link, boot, key): ChannelId) -> bool {
-        let key = Some(PeerKey { public: key, uses_noise: true });
         self.by_name.values().any(|peer| {
-            peer.handshakes.get(&(boot, link)).is_some_and(|handshake| handshake.key == key)
+            peer.handshakes.get(&(boot, link)).is_some_and(|it| it.key == Some(key))
                 || peer
                     .active
                     .as_ref()
@@ -165,28 +147,22 @@ impl Peers {
     }
 
     /// The key that the active boot of a member has proven.
-    pub(crate) fn key_of(&self, id: RaftId) -> Option<PeerKey> {
-        self.active(id)?.key
+    pub(crate) fn key_of(&self, id: RaftId) -> Option<PublicKey> {
+        Some(self.active(id)?.key)
     }
 
     /// The key of the unformed peer with this name.
-    pub(crate) fn key_of_unformed(&self, name: &str) -> Option<PeerKey> {
+    pub(crate) fn key_of_unformed(&self, name: &str) -> Option<PublicKey> {
         self.by_name.get(name)?.unformed()?.key
     }
 
     /// Records the key in a peer's hello. What the owner of another key has answered is void.
-    pub(crate) fn set_peer_key(
-        &mut self,
-        name: &str,
-        path: Path,
-        key: Option<PeerKey>,
-        is_proven: bool,
-    ) {
+    pub(crate) fn set_peer_key(&mut self, name: &str, path: Path, key: PublicKey, is_proven: bool) {
         let Some(handshake) = self.handshake(name, path) else { return };
-        if handshake.key != key {
+        if handshake.key != Some(key) {
             handshake.reset(handshake.challenge);
         }
-        (handshake.key, handshake.is_proven) = (key, is_proven);
+        (handshake.key, handshake.is_proven) = (Some(key), is_proven);
     }
 
     /// Applies a new roster: ends the exchange with the peers of `cluster` that it does not trust,
@@ -198,7 +174,7 @@ impl Peers {
     ) {
         let Self { by_name, links, rosters, noise, .. } = self;
         for (name, peer) in by_name.iter_mut() {
-            let is_trusted = |id, key, link: LinkId| match rosters.trust(id, name, public(key)) {
+            let is_trusted = |id, key, link: LinkId| match rosters.trust(id, name, key) {
                 Trust::Member => true,
                 Trust::Impostor => false,
                 Trust::Unknown => {
@@ -211,7 +187,8 @@ impl Peers {
             for ((_, link), handshake) in peer.handshakes.iter_mut() {
                 let formed = handshake.identity.formed.filter(|(theirs, _)| *theirs == cluster);
                 let Some((_, id)) = formed else { continue };
-                if handshake.answered && !is_trusted(id, handshake.key, *link) {
+                if handshake.answered && !handshake.key.is_some_and(|it| is_trusted(id, it, *link))
+                {
                     handshake.reset(noise.entropy.number());
                     (handshake.key, handshake.is_proven) = (None, false);
                 }

@@ -37,11 +37,8 @@ pub fn summarize(frame: &[u8]) -> Option<FrameSummary> {
         _ => return None,
     };
     let kind = match PeerBody::decode(body).ok()? {
-        PeerBody::Transport { kind, .. } | PeerBody::Keyed { plain: [], kind, .. } => {
-            MessageKind::of(kind)
-        }
-        PeerBody::Keyed { plain, .. } => kind_of(&PeerBody::decode(plain).ok()?),
-        body => kind_of(&body),
+        PeerBody::Transport { kind, .. } => MessageKind::of(kind),
+        _ => MessageKind::Other,
     };
     Some(FrameSummary { route, kind })
 }
@@ -92,7 +89,9 @@ mod tests {
             message.encode_to_vec()
         };
         let frame = |messages: &[Vec<u8>]| {
-            let body = PeerBody::Raft(messages.iter().map(Vec::as_slice).collect()).encode();
+            let plain = PeerBody::Raft(messages.iter().map(Vec::as_slice).collect());
+            let (kind, sealed) = (kind_of(&plain) as u64, b"sealed");
+            let body = PeerBody::Transport { session: 1, nonce: 0, sealed, kind }.encode();
             let (from, to, boot) = (RaftId(1), RaftId(2), Boot::default());
             let cluster = ClusterId(7);
             let route =
@@ -104,22 +103,9 @@ mod tests {
         let seen = |messages: &[Vec<u8>]| summarize(&frame(messages)).map(|seen| seen.kind);
         assert_eq!(seen(std::slice::from_ref(&heartbeat)), Some(MessageKind::Heartbeat));
         assert_eq!(seen(&[vote, heartbeat]), Some(MessageKind::VoteRefused));
-        assert_eq!(summarize(b"no frame"), None);
-    }
-
-    #[test]
-    fn an_encrypted_frame_shows_the_kind_that_its_sender_names() {
         let mut append = Message { entries: vec![Entry::default()], ..Message::default() };
         append.set_msg_type(MessageType::MsgAppend);
-        let append = append.encode_to_vec();
-        let plain = PeerBody::Raft(vec![&append]);
-        let (kind, sealed) = (kind_of(&plain) as u64, b"sealed");
-        let keyed = |plain| PeerBody::Keyed { sender: None, nonce: b"", plain, sealed, kind };
-        let (transport, plain) =
-            (PeerBody::Transport { session: 1, nonce: 0, sealed, kind }, plain.encode());
-        for body in [transport, keyed(b""), keyed(&plain)] {
-            let frame = Frame::Peer { route: Route::default(), body: &body.encode() }.encode();
-            assert_eq!(summarize(&frame).map(|seen| seen.kind), Some(MessageKind::Append));
-        }
+        assert_eq!(seen(&[append.encode_to_vec()]), Some(MessageKind::Append));
+        assert_eq!(summarize(b"no frame"), None);
     }
 }

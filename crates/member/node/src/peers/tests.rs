@@ -1,7 +1,7 @@
 //! Tests which handshakes and links a stranger can affect.
 
 use api::identity::Incarnation;
-use api::member_keys::{KeyPair, PublicKey};
+use api::member_keys::KeyPair;
 use api::noise::{Entropy, StaticKeys};
 
 use super::*;
@@ -27,10 +27,7 @@ fn begin(peers: &mut Peers, link: LinkId, counter: u64) -> &mut Handshake {
 
 #[test]
 fn only_a_verified_handshake_carries_the_frames_of_a_boot() {
-    let (mut peers, key) = (
-        peers_with_handshake(None),
-        Some(PeerKey { public: PublicKey([1; 32]), uses_noise: true }),
-    );
+    let (mut peers, key) = (peers_with_handshake(None), Some(PublicKey([1; 32])));
     let boot = Boot { counter: 1, nonce: 9 };
     peers.link_up(2, LinkKind::Peer);
     // A stranger has answered before this member had a cluster.

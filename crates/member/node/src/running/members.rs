@@ -18,7 +18,6 @@ use crate::local::Local;
 use crate::local::phase::Phase;
 use crate::peers::Handshake;
 use crate::peers::handshake::{admission, may_notify_removed, removal, removed_message};
-use crate::peers::private_key::public;
 use crate::state::membership::{Claim, ClusterMember, StatusChange, is_relay_url};
 use crate::state::replicated::Replicated;
 
@@ -88,7 +87,7 @@ impl Changes<'_> {
             self.local.peers.by_name.get(&name).into_iter().flat_map(|peer| peer.handshakes.iter());
         // A directory that is not told now gets its admission in answer to its next hello.
         let matching = handshakes.filter(|(_, h)| {
-            h.identity.incarnation == incarnation && (key.is_none() || key == public(h.key))
+            h.identity.incarnation == incarnation && (key.is_none() || key == h.key)
         });
         let links: Vec<_> = matching.map(|((_, link), h)| (*link, h.key)).collect();
         let members = &self.state.members;

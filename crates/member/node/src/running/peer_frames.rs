@@ -131,7 +131,6 @@ impl Running {
             | PeerBody::SessionResponse { .. }
             | PeerBody::Transport { .. }
             | PeerBody::UnknownSession { .. }
-            | PeerBody::Keyed { .. }
             | PeerBody::AskRoster { .. }
             | PeerBody::Roster(_)
             | PeerBody::Unknown => {}

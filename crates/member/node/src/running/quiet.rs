@@ -25,14 +25,7 @@ impl Running {
     pub(super) fn quiet_guests(&self, local: &Local, state: &Replicated) -> Vec<u64> {
         let (members, rules) = (&state.members, state.rules(&local.identity));
         let mut guests = self.raft.settled_learners();
-        // The relay of a Durable Object of release 0.4.0 closes the sockets of silent guests.
-        let is_earlier = |id| local.peers.up_since(id).is_some() && !local.peers.knows_quiet(id);
-        if guests.is_empty() || members.iter().any(|it| !rules.is_guest(it) && is_earlier(it.id)) {
-            return Vec::new();
-        }
-        guests.retain(|&id| {
-            local.peers.knows_quiet(RaftId(id)) && is_spare_guest(members, rules, RaftId(id))
-        });
+        guests.retain(|&id| is_spare_guest(members, rules, RaftId(id)));
         guests
     }
 
@@ -51,7 +44,7 @@ impl Running {
         }
         self.wake_at = Some(retry_at);
         for peer in local.peers.up().into_iter().map(RaftId) {
-            if local.peers.knows_quiet(peer) && (!has_leader || peer.0 == self.raft.leader()) {
+            if !has_leader || peer.0 == self.raft.leader() {
                 local.send_to(peer, &PeerBody::Wake { term: self.raft.term() });
             }
         }

@@ -7,7 +7,6 @@ use api::member_keys::MemberKey;
 
 use super::reconfigure::Reconfigurer;
 use crate::consensus::command::Command;
-use crate::peers::private_key::public;
 use crate::state::membership::{ClusterMember, Rules, StatusChange};
 use crate::state::voting::{PeerState, VoteChange, next_change};
 
@@ -47,8 +46,7 @@ impl Reconfigurer<'_> {
     fn keys_to_enrol(&self, rules: Rules) -> Vec<MemberKey> {
         let (me, peers) = (self.raft.id(), &self.local.peers);
         let proven = |member: &ClusterMember| {
-            let key =
-                if member.id == me { peers.own_key() } else { public(peers.key_of(member.id)) };
+            let key = if member.id == me { peers.own_key() } else { peers.key_of(member.id) };
             Some(MemberKey { id: member.id, key: Some(key?), ..MemberKey::default() })
         };
         let members = self.state.members.iter().filter(|_| rules.has_keys);

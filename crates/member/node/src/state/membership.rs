@@ -248,7 +248,7 @@ impl Members {
         self.started().map(|m| (m.id, m.key)).eq(roster.members.iter().map(|m| (m.id, m.key)))
     }
 
-    /// Gives a member of an earlier release its key. A key is never replaced.
+    /// Gives a member from below level 8 its key. A key is never replaced.
     pub(crate) fn enrol(&mut self, MemberKey { id, key, .. }: MemberKey) {
         if let Some(member) = self.list.iter_mut().find(|m| m.id == id && m.is_started()) {
             member.key = member.key.or(key);

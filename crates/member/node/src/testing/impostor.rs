@@ -11,7 +11,6 @@ use super::keyring::open_named;
 use super::{Forged, read_message};
 use crate::local::clock::Time;
 use crate::peers::channel::{Channel, PlainFrame};
-use crate::peers::legacy;
 use crate::peers::noise::{Noise, receive};
 use crate::peers::private_key::Keys;
 
@@ -22,16 +21,20 @@ const TERM: u64 = 1_000_000;
 pub struct Impostor {
     /// The hello that it repeats, with the identity that it claims.
     hello: Hello,
-    /// Its own keys; `None` if it poses as an earlier release.
+    /// Its own keys; `None` if it sends everything without encryption.
     keys: Option<Keys>,
     noise: Noise,
     /// The nonces of the claimed member's boots, as far as it has seen them.
     boots: Vec<Boot>,
     counter: u64,
+    /// Whether it also acts as a leader, and tells members of their removal.
+    commands: bool,
     /// What it has got that only a member should get.
     pub gains: Vec<String>,
     /// The number of frames of the handshake that members have sent it.
     pub hellos: u64,
+    /// The refusals that it has read, each with the name of its sender.
+    pub refusals: Vec<(String, String)>,
 }
 
 impl Impostor {
@@ -50,16 +53,34 @@ impl Impostor {
             last_index: u64::MAX,
             level: crate::LEVEL,
             key: pair.as_ref().map(KeyPair::public),
+            handshake: noise::VERSION,
+            joins_fragments: true,
+            knows_quiet: true,
             ..Hello::default()
         };
         let noise = Noise::new(Entropy::seeded(hello.me.boot.nonce), u64::MAX);
         let (keys, gains) = (pair.map(Keys::new), Vec::new());
-        Self { hello, keys, noise, boots, counter: 1 << 9, gains, hellos: 0 }
+        Self {
+            hello,
+            keys,
+            noise,
+            boots,
+            counter: 1 << 9,
+            commands: true,
+            gains,
+            hellos: 0,
+            refusals: Vec::new(),
+        }
     }
 
-    /// Poses as a release that knows Noise, and not as 0.2.0.
-    pub fn use_noise(&mut self) {
-        self.hello.handshake = noise::VERSION;
+    /// Sends the hellos of a release before 0.5.0.
+    pub fn claim_old_release(&mut self) {
+        self.hello.knows_quiet = false;
+    }
+
+    /// Sends members nothing but hellos. They would obey one that has a member's private key.
+    pub fn keep_to_handshakes(&mut self) {
+        self.commands = false;
     }
 
     /// Names this key as its own, although it has another one.
@@ -109,16 +130,13 @@ impl Impostor {
             (self.hello.me.formed.unzip().1.unwrap_or_default(), self.hello.me.name.clone());
         let members = vec![api::member_keys::MemberKey { id, name, key: self.hello.key }];
         let roster = Frame::Roster(Roster { index: u64::MAX, members }).encode();
-        let proof = keys.pair().relay_proof(key, challenge, true).unwrap_or_default();
         let (entropy, prologue) = (&self.noise.entropy, OrderedSession::prologue(challenge));
         let received = keys.with(key).and_then(|keys| keys.receive(entropy, &prologue, initiation));
-        match received.filter(|_| self.hello.handshake > 0).and_then(|(it, _)| it.respond(&[1])) {
-            Some((session, response)) => {
-                let roster = OrderedSession::new(session).seal(&roster);
-                vec![Frame::Proof { proof: &[], response: &response }.encode(), roster]
-            }
-            None => vec![Frame::Proof { proof: &proof, response: &[] }.encode(), roster],
-        }
+        let Some((session, response)) = received.and_then(|(it, _)| it.respond(&[1])) else {
+            return Vec::new();
+        };
+        let roster = OrderedSession::new(session).seal(&roster);
+        vec![Frame::Proof { proof: &[], response: &response }.encode(), roster]
     }
 
     fn handle_peer(&mut self, route: &Route, body: &[u8]) -> Vec<Vec<u8>> {
@@ -126,15 +144,14 @@ impl Impostor {
         self.hellos += u64::from(matches!(route, Route::Names { .. }));
         let mut frames = self.handle_session(route, &outer);
         let inner = match (&outer, &mut self.keys) {
-            (PeerBody::Keyed { plain: [], .. } | PeerBody::Initiation { .. }, Some(keys)) => {
+            (PeerBody::Initiation { .. }, Some(keys)) => {
                 open_named(keys, route, &outer).unwrap_or_default()
             }
-            (PeerBody::Keyed { plain, .. }, _) => (*plain).into(),
             (PeerBody::Transport { .. }, _) => {
                 let mut channels = self.noise.channels.iter_mut();
-                channels.find_map(|(_, it)| it.open(route, &outer)).unwrap_or_default().into()
+                channels.find_map(|(_, it)| it.open(route, &outer)).unwrap_or_default()
             }
-            _ => body.into(),
+            _ => body.to_vec(),
         };
         frames.extend(self.handle_body(route, &inner));
         frames
@@ -185,6 +202,9 @@ impl Impostor {
             (Ok(PeerBody::Admitted { member, .. }), _) => {
                 self.gains.push(format!("the admission of {member:x}"));
             }
+            (Ok(PeerBody::Refused { reason, .. }), Route::Names { from, .. }) => {
+                self.refusals.push((from.clone(), reason));
+            }
             (Ok(PeerBody::Unknown) | Err(_), _) | (_, Route::Names { .. }) => {}
             (Ok(_), Route::Members { .. }) => self.gains.push("a readable frame".into()),
         }
@@ -203,9 +223,10 @@ impl Impostor {
         }
         let seen = self.boots.iter().find(|boot| boot.counter == theirs.seen_counter);
         let proof = seen.map_or(0, |boot| boot.nonce);
+        let counter = Some(theirs.seen_counter);
         let hello = Hello {
             to: Some(peer.boot),
-            answer: Some(Answer { challenge: theirs.challenge, proof, counter: None }),
+            answer: Some(Answer { challenge: theirs.challenge, proof, counter }),
             accepted: Some(peer.boot),
             knows_accepted: true,
             origin: theirs.origin,
@@ -221,32 +242,38 @@ impl Impostor {
     fn command(&mut self, peer: &MemberIdentity, key: Option<PublicKey>) -> Vec<Vec<u8>> {
         let me = self.hello.me.clone();
         self.counter += 32;
-        let (Some((cluster, from)), Some((_, to))) = (me.formed, peer.formed) else {
+        let (Some((cluster, from)), Some((_, to)), true) = (me.formed, peer.formed, self.commands)
+        else {
             return Vec::new();
-        };
-        let removal = PeerBody::Refused {
-            incarnation: peer.incarnation,
-            boot: peer.boot,
-            reason: "an impostor says so".into(),
-            removed: true,
-            by: Some(me.boot),
-            origin: None,
-            member: None,
         };
         let (from_boot, to_boot, counter) = (me.boot, peer.boot, self.counter);
         let route = Route::Members { cluster, from, from_boot, to, to_boot, counter };
         let kind = "heartbeat".into();
         let heartbeat = Forged { kind, from: from.0, to: to.0, term: TERM, ..Forged::default() };
         let body = heartbeat.body().unwrap_or_default();
-        let mut frames = vec![self.frame(route.clone(), key, &body, None)];
-        if let Some(key) = key.filter(|_| self.hello.handshake > 0) {
+        let mut frames = vec![Frame::Peer { route: route.clone(), body: &body }.encode()];
+        if let Some(key) = key.filter(|_| self.keys.is_some()) {
             let names = Route::Names { from: me.name, to: peer.name.clone() };
             frames.push(self.frame(names, Some(key), &[], Some(route.clone())));
             let frame = PlainFrame { route, body, kind: 0 };
             frames.extend(transport(self.noise.channel((0, to_boot, key)), frame));
         }
-        frames.push(self.named(&peer.name, key, &removal));
+        frames.push(self.removal(peer, key));
         frames
+    }
+
+    /// The frame that tells a member with this key that it was removed.
+    pub fn removal(&mut self, peer: &MemberIdentity, key: Option<PublicKey>) -> Vec<u8> {
+        let removal = PeerBody::Refused {
+            incarnation: peer.incarnation,
+            boot: peer.boot,
+            reason: "an impostor says so".into(),
+            removed: true,
+            by: Some(self.hello.me.boot),
+            origin: None,
+            member: peer.formed.map(|(_, id)| id.0),
+        };
+        self.named(&peer.name, key, &removal)
     }
 
     /// Whether a member with this term has believed an impostor.
@@ -255,7 +282,8 @@ impl Impostor {
         term >= TERM
     }
 
-    fn named(&mut self, to: &str, key: Option<PublicKey>, body: &PeerBody<'_>) -> Vec<u8> {
+    /// A frame that is routed by name. It is encrypted if both sides have a key.
+    pub fn named(&mut self, to: &str, key: Option<PublicKey>, body: &PeerBody<'_>) -> Vec<u8> {
         let route = Route::Names { from: self.hello.me.name.clone(), to: to.into() };
         self.frame(route, key, &body.encode(), None)
     }
@@ -268,18 +296,11 @@ impl Impostor {
         body: &[u8],
         session: Option<Route>,
     ) -> Vec<u8> {
-        let uses_noise = self.hello.handshake > 0 && matches!(route, Route::Names { .. });
-        let sealed = self.keys.as_mut().zip(to).and_then(|(keys, to)| match uses_noise {
-            true => {
-                let session = session.map(|route| (route, Time::default()));
-                self.noise.initiate(keys, (0, to), (&route, body), session)
-            }
-            false => legacy::seal(keys, to, &route, body, None),
-        });
+        let session = session.map(|route| (route, Time::default()));
+        let ends = self.keys.as_mut().zip(to);
+        let sealed =
+            ends.and_then(|(keys, to)| self.noise.initiate(keys, (0, to), (&route, body), session));
         let body = match (sealed.as_deref().map(PeerBody::decode), self.hello.key) {
-            (Some(Ok(PeerBody::Keyed { sender, nonce, plain, sealed, kind })), named) => {
-                PeerBody::Keyed { sender: sender.and(named), nonce, plain, sealed, kind }.encode()
-            }
             (Some(Ok(PeerBody::Initiation { message, session, .. })), Some(sender)) => {
                 PeerBody::Initiation { sender, message, session }.encode()
             }

@@ -12,15 +12,14 @@ use api::member_keys::PublicKey;
 use api::noise::{Entropy, Session};
 
 use crate::Node;
+use crate::peers::noise;
 use crate::peers::private_key::Keys;
-use crate::peers::{legacy, noise};
 
 /// The keys of all members that have run.
 #[derive(Default)]
 pub struct Keyring {
     /// The name of each key's member, and the secrets that it has needed.
     keys: RefCell<BTreeMap<PublicKey, (String, Keys)>>,
-    boots: BTreeMap<Boot, PublicKey>,
     /// Both ends of each session: by its sender's boot, its id, and whether the end sends.
     sessions: BTreeMap<(Boot, u64, bool), Session>,
 }
@@ -29,7 +28,6 @@ impl Keyring {
     /// Adds the key of a member that has just started.
     pub fn add(&mut self, node: &Node) {
         let (identity, Some(pair)) = node.credentials() else { return };
-        self.boots.insert(identity.boot, pair.public());
         let keys = self.keys.get_mut().entry(pair.public());
         keys.or_insert_with(|| (identity.name, Keys::new(pair)));
     }
@@ -47,7 +45,6 @@ impl Keyring {
         let Ok(outer) = &PeerBody::decode(body) else { return body.into() };
         let mut all = self.keys.borrow_mut();
         let opened = match (route, outer) {
-            (_, PeerBody::Keyed { plain, .. }) if !plain.is_empty() => Some(Cow::Borrowed(*plain)),
             (Route::Names { to, .. }, _) => {
                 let mut named = all.values_mut().filter(|(name, _)| name == to);
                 named.find_map(|(_, keys)| open_named(keys, route, outer))
@@ -57,46 +54,31 @@ impl Keyring {
                 PeerBody::Transport { session, nonce, sealed, .. },
             ) => {
                 let session = self.sessions.get(&(*from_boot, *session, false));
-                session
-                    .and_then(|it| it.open(*nonce, &route.encode_to_vec(), sealed))
-                    .map(Cow::Owned)
+                session.and_then(|it| it.open(*nonce, &route.encode_to_vec(), sealed))
             }
-            (Route::Members { from_boot, to_boot, .. }, _) => {
-                let ends = self.boots.get(from_boot).zip(self.boots.get(to_boot));
-                ends.and_then(|(from, to)| {
-                    legacy::open(&mut all.get_mut(to)?.1, *from, route, outer)
-                })
-            }
+            (Route::Members { .. }, _) => None,
         };
-        opened.filter(|opened| !opened.is_empty()).unwrap_or(body.into())
+        opened.filter(|opened| !opened.is_empty()).map_or(body.into(), Cow::Owned)
     }
 
     /// The body that the sender of a route between members would send, if it had a bug. It has the
     /// envelope of `model`, a body that was really sent between the two.
     #[must_use]
     pub fn seal(&self, route: &Route, model: &[u8], body: &[u8]) -> Vec<u8> {
-        let Route::Members { from_boot, to_boot, .. } = route else { return body.to_vec() };
-        if let Ok(PeerBody::Transport { session, nonce, kind, .. }) = PeerBody::decode(model) {
-            let sending = &self.sessions[&(*from_boot, session, true)];
-            let sealed = &sending.seal(&mut { nonce }, &route.encode_to_vec(), body);
-            return PeerBody::Transport { session, nonce, sealed, kind }.encode();
-        }
-        let (ends, mut all) =
-            (self.boots.get(from_boot).zip(self.boots.get(to_boot)), self.keys.borrow_mut());
-        let sealed = ends
-            .and_then(|(from, to)| legacy::seal(&mut all.get_mut(from)?.1, *to, route, body, None));
-        sealed.unwrap_or_else(|| body.to_vec())
+        let (
+            Route::Members { from_boot, .. },
+            Ok(PeerBody::Transport { session, nonce, kind, .. }),
+        ) = (route, PeerBody::decode(model))
+        else {
+            return body.to_vec();
+        };
+        let sending = &self.sessions[&(*from_boot, session, true)];
+        let sealed = &sending.seal(&mut { nonce }, &route.encode_to_vec(), body);
+        PeerBody::Transport { session, nonce, sealed, kind }.encode()
     }
 }
 
-/// The body in an envelope that is routed by name, if it is meant for the owner of `keys`.
-pub(super) fn open_named<'a>(
-    keys: &mut Keys,
-    route: &Route,
-    outer: &PeerBody<'a>,
-) -> Option<Cow<'a, [u8]>> {
-    match outer {
-        PeerBody::Keyed { sender, .. } => legacy::open(keys, (*sender)?, route, outer),
-        _ => Some(noise::receive(keys, &Entropy::seeded(0), route, outer)?.1.into()),
-    }
+/// The body in an initiation, if it is meant for the owner of `keys`.
+pub(super) fn open_named(keys: &mut Keys, route: &Route, outer: &PeerBody<'_>) -> Option<Vec<u8>> {
+    Some(noise::receive(keys, &Entropy::seeded(0), route, outer)?.1)
 }

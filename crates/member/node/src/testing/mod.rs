@@ -3,6 +3,7 @@
 
 mod impostor;
 mod keyring;
+pub mod old_data;
 mod view;
 
 pub use crate::peers::memory_snapshot::MemorySnapshot;

@@ -9,29 +9,24 @@
 //!
 //! A hello in an [initiation](crate::peers::noise) proves a key. The
 //! [roster](crate::peers::rosters) says whether that is the member's.
-//!
-//! An introduction also says whether its sender knows Noise. If a relay removes that, the answer
-//! comes in the [older envelope](crate::peers::legacy), and says inside that *its* sender knows
-//! Noise. Such a hello counts only as an introduction, so the relay cannot downgrade a handshake.
 
 use api::cluster::Invitation;
 use api::frame::{Hello, MemberIdentity};
-use api::member_keys::Trust;
+use api::member_keys::{PublicKey, Trust};
 
 use super::{Action, Handshaker, refusal};
 use crate::config::LinkId;
-use crate::peers::private_key::{PeerKey, public};
 use crate::state::membership::is_relay_url;
 
 impl Handshaker<'_> {
     /// Judges a peer that has this key. One that claims no id in this cluster is not judged here:
     /// it is never accepted as a member.
-    pub(crate) fn trust(&self, link: LinkId, peer: &MemberIdentity, key: Option<PeerKey>) -> Trust {
+    pub(crate) fn trust(&self, link: LinkId, peer: &MemberIdentity, key: PublicKey) -> Trust {
         let ours = self.identity.formed().map(|(cluster, _)| cluster);
         let Some((_, id)) = peer.formed.filter(|(cluster, _)| Some(*cluster) == ours) else {
             return Trust::Member;
         };
-        match self.peers.rosters.trust(id, &peer.name, public(key)) {
+        match self.peers.rosters.trust(id, &peer.name, key) {
             // All members that this one knows may have been replaced. As in etcd, it then believes
             // whoever reaches its peer port.
             Trust::Unknown if self.peers.is_direct(link) && !self.has_leader => Trust::Member,
@@ -39,16 +34,10 @@ impl Handshaker<'_> {
         }
     }
 
-    /// Whether a peer that has proven this key may stop this member. Through a relay, one without a
-    /// key may not: its name and id are all that a stranger would need.
-    pub(crate) fn may_stop(
-        &self,
-        link: LinkId,
-        peer: &MemberIdentity,
-        key: Option<PeerKey>,
-    ) -> bool {
-        let has_key =
-            peer.formed.is_some_and(|(_, id)| self.peers.rosters.has_key(id, public(key)));
+    /// Whether a peer that has proven this key may stop this member. Through a relay, one that has
+    /// not enrolled it may not: its name and id are all that a stranger would need.
+    pub(crate) fn may_stop(&self, link: LinkId, peer: &MemberIdentity, key: PublicKey) -> bool {
+        let has_key = peer.formed.is_some_and(|(_, id)| self.peers.rosters.has_key(id, key));
         let needs_key = !self.peers.is_direct(link) && !self.peers.rosters.own().members.is_empty();
         self.trust(link, peer, key) == Trust::Member && (has_key || !needs_key)
     }
@@ -64,39 +53,20 @@ impl Handshaker<'_> {
             hello.me.name
         );
         let refusal = refusal(self.identity, &hello.me, reason, false);
-        let key = PeerKey::of(hello);
-        key.is_some().then(|| self.send(link, (&hello.me.name, key), &refusal))
-    }
-
-    /// Answers a hello in the older envelope, from a key that has to use Noise. It may be forged,
-    /// so the handshakes with that member are not touched. A guest only ignores it: all others may
-    /// have gone back, and it must not stop them.
-    pub(crate) fn refuse_downgrade(&mut self, link: LinkId, hello: &Hello) -> Option<Action> {
-        let (_, me) = self.identity.formed()?;
-        self.members.get(me).filter(|me| !self.rules.is_guest(me))?;
-        let reason = format!(
-            "member {} refuses it: it has gone back to release 0.2.0 after the upgrade of the \
-             cluster was complete. Start it with the newer release again, or reload its page",
-            self.identity.name()
-        );
-        let refusal = refusal(self.identity, &hello.me, reason, false);
-        Some(self.send(link, (&hello.me.name, PeerKey::of(hello)), &refusal))
+        self.send(link, (&hello.me.name, hello.key), &refusal)
     }
 
     /// Answers a hello that names a key without proving it.
     pub(super) fn handle_introduction(&mut self, link: LinkId, hello: &Hello) -> Option<Action> {
-        let (name, path, key) = (&hello.me.name, (hello.me.boot, link), PeerKey::of(hello));
+        let (name, path, key) = (&hello.me.name, (hello.me.boot, link), hello.key?);
         if !self.peers.handshake(name, path).is_some_and(|handshake| handshake.is_proven) {
             self.peers.begin_handshake(link, hello.me.clone());
             self.peers.set_peer_key(name, path, key, false);
         }
-        let handshake = self.peers.handshake(name, path).filter(|known| known.key == key)?;
+        let handshake = self.peers.handshake(name, path).filter(|known| known.key == Some(key))?;
         handshake.peer_challenge = Some((hello.challenge, hello.seen_counter));
-        if !handshake.is_proven {
-            handshake.knows_quiet = hello.knows_quiet;
-        }
         // A peer that begins anew has a new connection to the relay, and none of the old sessions.
-        if let Some(channel) = self.peers.noise.channels.get_mut(&(link, path.0, key?.public)) {
+        if let Some(channel) = self.peers.noise.channels.get_mut(&(link, path.0, key)) {
             channel.renew_session();
         }
         self.send_hello(name, path)

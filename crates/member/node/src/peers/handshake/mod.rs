@@ -19,27 +19,26 @@ mod deferral;
 mod eligibility;
 mod key_proof;
 mod newcomers;
+mod old_release;
 mod origin;
 pub(super) mod state;
 
 use api::cluster::Invitation;
 use api::frame::{Answer, Hello, MemberIdentity, PeerBody, Route};
 use api::identity::{Boot, ClusterId, Formation, Incarnation, InitialMember, RaftId};
-use api::limits;
-use api::member_keys::{Roster, Trust};
+use api::member_keys::{PublicKey, Roster, Trust};
+use api::{limits, noise};
 use litemap::LiteMap;
 use wal::Record;
 
 pub(crate) use self::newcomers::longest_absent;
+use self::old_release::supported_key;
 pub(crate) use self::origin::may_notify_removed;
 use crate::config::{LinkId, Urls};
-use crate::formation::bootstrap;
 use crate::local::clock::Time;
 use crate::peers::boots::may_be_forgotten;
 use crate::peers::identity::Identity;
-use crate::peers::private_key::{PeerKey, public};
 use crate::peers::{Handshake, Opening, Path, Peer, Peers};
-use crate::state::level;
 use crate::state::membership::{Claim, ClusterMember, Members, Rules};
 
 /// The delay before an unanswered hello is retried.
@@ -75,8 +74,7 @@ pub(crate) enum Action {
         name: String,
         boot: Boot,
     },
-    /// Sync this list, then start raft. If this member has decided the list, it then sends it to
-    /// the others.
+    /// Sync this list, then start raft.
     Form(Formation),
     /// Queue a peer's directory to be proposed as a member, if this member leads.
     Claim(Claim),
@@ -86,6 +84,8 @@ pub(crate) enum Action {
     AskRoster,
     /// This member is refused, for this reason.
     Refused(String),
+    /// Tell the operator why a peer is turned away.
+    Warn(String),
 }
 
 /// The parts of a node that handshakes use.
@@ -118,8 +118,6 @@ pub(crate) struct Handshaker<'a> {
     pub(crate) last_index: u64,
     /// The feature level of this build.
     pub(crate) level: u32,
-    /// The version of this build's handshake.
-    pub(crate) version: u32,
     pub(crate) identity: &'a mut Identity,
     pub(crate) peers: &'a mut Peers,
 }
@@ -133,8 +131,9 @@ impl Handshaker<'_> {
         identity: MemberIdentity,
         is_refused: bool,
     ) -> Option<Action> {
+        // A removed member is told so in answer to its hello, which has the key for that.
         if self.was_removed(&identity) && self.may_notify_removed(link) {
-            return self.notify_removed(link, &identity, None);
+            return None;
         }
         if is_refused || !self.may_handshake(&identity) {
             return None;
@@ -175,13 +174,12 @@ impl Handshaker<'_> {
         let member = handshake.identity.formed.filter(|(cluster, _)| Some(*cluster) == ours);
         let session = member.and_then(|(_, id)| self.identity.route_to(id, boot, 0));
         let invitation_proof = |key: u128| {
-            let proof = |(challenge, _)| {
-                let newcomer = peer_key.and(own_key);
+            let proof = |((challenge, _), newcomer)| {
                 Invitation::proof(&key.to_be_bytes(), challenge, incarnation, newcomer).to_vec()
             };
             // Before the peer has sent a challenge there is no proof. A zero byte only signals that
             // this member has an invitation.
-            peer_challenge.map_or_else(|| vec![0], proof)
+            peer_challenge.zip(own_key).map_or_else(|| vec![0], proof)
         };
         let hello = Hello {
             cluster_name: self.cluster.to_string(),
@@ -205,13 +203,17 @@ impl Handshaker<'_> {
             origin: self.identity.formed().map(|_| self.identity.origin()),
             backup: self.identity.backup(),
             key: own_key,
-            handshake: self.version,
-            joins_fragments: self.version > 0,
-            knows_quiet: self.version > 0,
+            handshake: noise::VERSION,
+            joins_fragments: true,
+            knows_quiet: true,
         };
         let (route, hello) = (route_by_name(self.identity, name), PeerBody::Hello(hello).encode());
         let session = session.map(|route| (route, self.now));
-        Some(Action::Send(link, self.peers.seal_named((link, peer_key), route, &hello, session)))
+        let frame = match peer_key {
+            Some(key) => self.peers.seal_named((link, key), route, &hello, session)?,
+            None => self.peers.wrap(link, route, &hello),
+        };
+        Some(Action::Send(link, frame))
     }
 
     /// Retries the hellos whose answer is overdue.
@@ -243,19 +245,18 @@ impl Handshaker<'_> {
         due.into_iter().filter_map(|(name, path)| self.send_hello(&name, path)).collect()
     }
 
-    /// Handles a hello. `is_keyed` says whether its sender has proven the key in it.
+    /// Handles a hello. `is_proven` says whether its sender has proven the key in it.
     pub(crate) fn handle_hello(
         &mut self,
         link: LinkId,
         hello: &Hello,
-        is_keyed: bool,
+        is_proven: bool,
     ) -> Vec<Action> {
-        let key = PeerKey::of(hello);
-        let is_introduction = key.is_some() && !is_keyed;
+        let is_introduction = !is_proven;
         let other_history = self.other_history(hello);
         let is_ours = other_history.is_none() && !is_introduction;
         if self.was_removed(&hello.me) && (is_ours || self.may_notify_removed(link)) {
-            return self.notify_removed(link, &hello.me, key).into_iter().collect();
+            return self.notify_removed(link, hello).into_iter().collect();
         }
         if !self.may_handshake(&hello.me) && !self.is_invited(hello) {
             return Vec::new();
@@ -263,11 +264,14 @@ impl Handshaker<'_> {
         if hello.to.is_some_and(|boot| boot != self.identity.boot()) {
             return Vec::new();
         }
+        let Some(key) = supported_key(hello) else {
+            return self.refuse_old_release(link, hello, is_proven);
+        };
         let name = hello.me.name.as_str();
         let Some(peer) = self.peers.by_name.get(name) else { return Vec::new() };
         let path = (hello.me.boot, link);
         let active = peer.active.as_ref().filter(|active| active.boot == hello.me.boot);
-        let (is_active, active_key) = (active.is_some(), active.and_then(|active| active.key));
+        let (is_active, active_key) = (active.is_some(), active.map(|active| active.key));
         // A boot stays formed, so such a hello is late. It would end the handshake on this link,
         // on which the peer would go on sending.
         if hello.me.formed.is_none()
@@ -276,7 +280,7 @@ impl Handshaker<'_> {
             return Vec::new();
         }
         if let Some(reason) = other_history {
-            if !is_active || is_keyed && active_key == key {
+            if !is_active || is_proven && active_key == Some(key) {
                 self.peers.forget(name, path);
             }
             return vec![Action::Close(link, reason)];
@@ -286,13 +290,13 @@ impl Handshaker<'_> {
             return self.refuse_impostor(link, hello).into_iter().collect();
         }
         // A boot keeps its key.
-        if is_active && active_key != key {
+        if is_active && active_key != Some(key) {
             return Vec::new();
         }
         if is_introduction {
             return self.handle_introduction(link, hello).into_iter().collect();
         }
-        self.peers.set_peer_key(name, path, key, is_keyed);
+        self.peers.set_peer_key(name, path, key, true);
         if let Some(actions) = self.check_beginning(link, hello) {
             return actions;
         }
@@ -300,10 +304,10 @@ impl Handshaker<'_> {
             return vec![Action::AskRoster];
         }
         self.peers.begin_handshake(link, hello.me.clone());
-        self.peers.set_peer_key(name, path, key, is_keyed);
-        self.peers.hello_received(name, path, hello);
+        self.peers.set_peer_key(name, path, key, true);
+        self.peers.handshake(name, path).into_iter().for_each(|it| it.retries = 0);
         match (hello.me.formed, self.identity.formation().is_some()) {
-            (None, false) => self.both_unformed(link, hello),
+            (None, false) => self.record_hello(link, hello, true).into_iter().collect(),
             (Some(_), false) => {
                 self.peers.next_greeting_at = None;
                 self.record_hello(link, hello, false).into_iter().collect()
@@ -322,7 +326,7 @@ impl Handshaker<'_> {
         if self.identity.formation().is_some() || !self.has_token_of(formation) || self.joins {
             return None;
         }
-        if let Some(reason) = self.mismatch_with(formation, false) {
+        if let Some(reason) = self.mismatch_with(formation) {
             return Some(Action::Refused(reason));
         }
         let mut listed: Vec<&String> =
@@ -351,16 +355,9 @@ impl Handshaker<'_> {
         )))
     }
 
-    /// Decides the list without a ballot, if this member may: it is the only initial member, or it
-    /// is the first by name, all others are connected, and some build does not support ballots.
-    pub(crate) fn decide(&self) -> Option<Formation> {
-        let is_first = self.initial.first()?.as_str() == self.identity.name();
-        if self.identity.formation().is_some() || self.joins || !is_first {
-            return None;
-        }
-        let list = self.list();
-        let decides = self.initial.len() == 1 || list.level < bootstrap::LEVEL;
-        (list.absent.is_empty() && decides).then_some(list)
+    /// The list of a new cluster whose only initial member is this one, and so needs no ballot.
+    pub(crate) fn list_if_alone(&self) -> Option<Formation> {
+        (self.initial.len() == 1 && !self.joins).then(|| self.list())
     }
 
     /// The list that would form the cluster at this moment.
@@ -376,9 +373,8 @@ impl Handshaker<'_> {
             (member.incarnation, member.key) = match handshake {
                 None => (self.identity.incarnation(), self.peers.own_key()),
                 Some(Some(handshake)) => {
-                    let limit = if handshake.key.is_some() { u32::MAX } else { level::KEYS - 1 };
-                    list.level = list.level.min(handshake.level).min(limit);
-                    (handshake.identity.incarnation, public(handshake.key))
+                    list.level = list.level.min(handshake.level);
+                    (handshake.identity.incarnation, handshake.key)
                 }
                 Some(None) => {
                     list.absent.push(member);
@@ -386,9 +382,6 @@ impl Handshaker<'_> {
                 }
             };
             list.members.push(member);
-        }
-        if list.level < level::KEYS {
-            list.members.iter_mut().for_each(|member| member.key = None);
         }
         list
     }
@@ -399,26 +392,18 @@ impl Handshaker<'_> {
         &mut self,
         link: LinkId,
         name: &str,
-        key: Option<PeerKey>,
+        key: Option<PublicKey>,
     ) -> Option<Action> {
         let mut list = self.identity.formation()?.clone();
         let is_listed = list.member(name).is_some_and(|listed| {
             let id = list.raft_id(listed);
             let known = listed.key.or_else(|| self.members.get(id)?.key);
-            !self.members.is_removed(id) && (known.is_none() || known == public(key))
+            !self.members.is_removed(id) && (known.is_none() || known == key)
         });
         if !is_listed {
             list.key.clear();
         }
-        Some(self.send(link, (name, key), &PeerBody::Formation(list)))
-    }
-
-    fn both_unformed(&mut self, link: LinkId, hello: &Hello) -> Vec<Action> {
-        let mut actions: Vec<Action> = self.record_hello(link, hello, true).into_iter().collect();
-        if let Some(list) = self.decide() {
-            actions.push(Action::Form(list));
-        }
-        actions
+        self.send(link, (name, key), &PeerBody::Formation(list))
     }
 
     /// Records a hello while this member is unformed, and greets back if the peer needs it.
@@ -443,7 +428,7 @@ impl Handshaker<'_> {
     fn both_formed(&mut self, link: LinkId, hello: &Hello) -> Vec<Action> {
         let (name, boot) = (hello.me.name.clone(), hello.me.boot);
         if let Err(reason) = self.check(hello) {
-            return vec![self.refuse(link, hello, &reason)];
+            return self.refuse(link, hello, &reason).into_iter().collect();
         }
         let Some(peer) = self.peers.by_name.get_mut(&name) else { return Vec::new() };
         if hello.client_urls.len() <= MAX_URLS {
@@ -457,7 +442,7 @@ impl Handshaker<'_> {
         let Some(handshake) = peer.handshakes.get_mut(&(boot, link)) else { return Vec::new() };
         let seen = self.identity.known_boot(&name, hello.me.formed.map(|(_, id)| id)).boot;
         let answered = hello.answer.is_some_and(|answer| {
-            let is_for_seen = seen == boot || answer.counter.is_none_or(|n| n == seen.counter);
+            let is_for_seen = seen == boot || answer.counter == Some(seen.counter);
             answer.challenge == handshake.challenge && is_for_seen
         });
         let is_new = handshake.peer_challenge != Some((hello.challenge, hello.seen_counter));
@@ -474,7 +459,7 @@ impl Handshaker<'_> {
         }
         if answered && !accepted {
             if let Err(reason) = self.verify_proof(hello) {
-                return vec![self.refuse(link, hello, &reason)];
+                return self.refuse(link, hello, &reason).into_iter().collect();
             }
             return self.accept_boot(hello);
         }
@@ -488,16 +473,15 @@ impl Handshaker<'_> {
     fn accept_boot(&mut self, hello: &Hello) -> Vec<Action> {
         let (name, boot) = (hello.me.name.clone(), hello.me.boot);
         let member = hello.me.formed.map(|(_, id)| id);
-        let noise_key = public(PeerKey::of(hello).filter(|key| key.uses_noise));
         let seen = self.identity.known_boot(&name, member);
         let kept = self.identity.keep_boots_for((&name, member), hello.seen_counter);
-        if (seen.boot, seen.noise_key) == (boot, noise_key) {
+        if seen.boot == boot {
             let accept = Action::Accept { name, boot };
             return kept.map(Action::Record).into_iter().chain([accept]).collect();
         }
         // This record is of the same slot as `kept`.
-        let record = self.identity.record_boot((&name, member), boot, noise_key);
-        let restarted = member.filter(|_| seen.boot.counter > 0 && seen.boot != boot);
+        let record = self.identity.record_boot((&name, member), boot);
+        let restarted = member.filter(|_| seen.boot.counter > 0);
         // Without a proof, only a comparison of the data can reveal an old copy.
         let is_unproven = is_forgotten(hello, seen.boot);
         let unchecked = is_unproven.then(|| self.identity.set_unchecked(true)).flatten();
@@ -550,9 +534,7 @@ impl Handshaker<'_> {
             return Ok(());
         }
         let proof = hello.answer.map_or(0, |answer| answer.proof);
-        // Earlier releases, which the simulator imitates, take a forgotten boot for a copy.
-        let is_excused = self.version > 0 && is_forgotten(hello, seen.boot);
-        if seen.boot.counter > 0 && proof != seen.boot.nonce && !is_excused {
+        if seen.boot.counter > 0 && proof != seen.boot.nonce && !is_forgotten(hello, seen.boot) {
             return Err(copied_directory());
         }
         if hello.last_index < seen.acknowledged {
@@ -565,28 +547,23 @@ impl Handshaker<'_> {
         Ok(())
     }
 
-    fn refuse(&mut self, link: LinkId, hello: &Hello, reason: &str) -> Action {
+    fn refuse(&mut self, link: LinkId, hello: &Hello, reason: &str) -> Option<Action> {
         let peer = &hello.me;
         self.peers.forget(&peer.name, (peer.boot, link));
         let reason = format!("member {} refuses it: {reason}", self.identity.name());
         let refusal = refusal(self.identity, peer, reason, false);
-        self.send(link, (&peer.name, PeerKey::of(hello)), &refusal)
+        self.send(link, (&peer.name, hello.key), &refusal)
     }
 
     /// Notifies a peer that it was removed from the cluster, unless another member has to do that.
-    fn notify_removed(
-        &mut self,
-        link: LinkId,
-        peer: &MemberIdentity,
-        key: Option<PeerKey>,
-    ) -> Option<Action> {
+    fn notify_removed(&mut self, link: LinkId, hello: &Hello) -> Option<Action> {
         self.identity.formed().filter(|(_, me)| self.members.may_confirm_removal(*me))?;
-        Some(self.send(link, (&peer.name, key), &removal(self.identity, peer)))
+        self.send(link, (&hello.me.name, hello.key), &removal(self.identity, &hello.me))
     }
 
     /// The action that sends a frame to a peer by its name.
-    fn send(&mut self, link: LinkId, to: Addressee<'_>, body: &PeerBody<'_>) -> Action {
-        Action::Send(link, named_frame(self.identity, self.peers, link, to, body))
+    fn send(&mut self, link: LinkId, to: Addressee<'_>, body: &PeerBody<'_>) -> Option<Action> {
+        Some(Action::Send(link, named_frame(self.identity, self.peers, link, to, body)?))
     }
 }
 
@@ -598,17 +575,17 @@ fn is_forgotten(hello: &Hello, seen: Boot) -> bool {
 }
 
 /// The name of a peer, and its key if that is known.
-pub(crate) type Addressee<'a> = (&'a str, Option<PeerKey>);
+pub(crate) type Addressee<'a> = (&'a str, Option<PublicKey>);
 
-/// A frame that is addressed to a peer by its name.
+/// A frame that is addressed to a peer by its name. A peer whose key is not known gets none.
 pub(crate) fn named_frame(
     identity: &Identity,
     peers: &mut Peers,
     link: LinkId,
     (name, key): Addressee<'_>,
     body: &PeerBody<'_>,
-) -> Vec<u8> {
-    peers.seal_named((link, key), route_by_name(identity, name), &body.encode(), None)
+) -> Option<Vec<u8>> {
+    peers.seal_named((link, key?), route_by_name(identity, name), &body.encode(), None)
 }
 
 /// The route by name from this member to a peer.

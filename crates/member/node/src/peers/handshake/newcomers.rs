@@ -9,7 +9,6 @@ use api::limits;
 use super::{Action, Handshaker, admission};
 use crate::config::LinkId;
 use crate::peers::identity::Identity;
-use crate::peers::private_key::PeerKey;
 use crate::peers::{Handshake, Peer, Peers};
 use crate::state::membership::{Claim, ClusterMember, Members, Rules, full_message, relay_url};
 
@@ -32,18 +31,13 @@ impl Handshaker<'_> {
                 let receipt = receipt.unwrap_or_else(|| entry.receipt.clone());
                 let entry = ClusterMember { receipt, ..entry.clone() };
                 let admission = admission(self.identity, &entry, self.peers.rosters.own().clone())?;
-                return Some(self.send(link, (name, PeerKey::of(hello)), &admission));
+                return self.send(link, (name, hello.key), &admission);
             }
         }
         // A member with an address must come by the peer port, which may check certificates.
         let unstarted = members.find_unstarted(name, &hello.peer_urls);
         if unstarted.is_some_and(|entry| !self.peers.is_direct(link) && !entry.is_behind_relay()) {
             return None;
-        }
-        let is_newcomer = unstarted.is_some() || !hello.invitation.is_empty();
-        if is_newcomer && self.rules.has_keys && hello.key.is_none() {
-            let reason = "its release is too old for this cluster: upgrade it, or reload its page";
-            return Some(self.refuse(link, hello, reason));
         }
         if !hello.invitation.is_empty() {
             return self.handle_invited(link, hello, unstarted.map(|entry| entry.id));
@@ -55,7 +49,7 @@ impl Handshaker<'_> {
         let is_expected = absent.iter().any(|initial| initial.name == *name);
         if !hello.joins && !is_expected {
             self.peers.forget(name, (*boot, link));
-            return self.send_list(link, name, PeerKey::of(hello));
+            return self.send_list(link, name, hello.key);
         }
         // Ignore the peer, which may yet be added, unless its name is taken. Only the leader
         // refuses it for that, because a follower's member list may be stale.
@@ -65,12 +59,12 @@ impl Handshaker<'_> {
              first (etcdctl member remove {}), then add it again",
             taken.id
         );
-        Some(self.refuse(link, hello, &reason))
+        self.refuse(link, hello, &reason)
     }
 
     /// The claim of the member `id` by the sender of a hello, which has presented this invitation.
     fn claim(&self, id: RaftId, hello: &Hello, invitation: Option<&Invitation>) -> Claim {
-        // Members of an earlier release would drop the key, and so differ from the others.
+        // Below that level the list has no keys. The leader enrols this one later.
         let key = hello.key.filter(|_| self.rules.has_keys);
         let receipt = invitation.zip(key).map(|(open, key)| Invitation::receipt(&open.key, key));
         let (name, incarnation) = (hello.me.name.clone(), hello.me.incarnation);
@@ -122,15 +116,16 @@ impl Handshaker<'_> {
                 }));
             }
         };
-        Some(self.refuse(link, hello, &reason))
+        self.refuse(link, hello, &reason)
     }
 
     /// The open invitation whose key a hello proves.
     fn presented(&self, link: LinkId, hello: &Hello) -> Option<&Invitation> {
         let MemberIdentity { name, incarnation, boot, .. } = &hello.me;
         let challenge = self.peers.by_name.get(name)?.handshakes.get(&(*boot, link))?.challenge;
+        let key = hello.key?;
         self.members.invitations().iter().find(|invitation| {
-            let proof = Invitation::proof(&invitation.key, challenge, *incarnation, hello.key);
+            let proof = Invitation::proof(&invitation.key, challenge, *incarnation, key);
             proof[..] == hello.invitation[..]
         })
     }

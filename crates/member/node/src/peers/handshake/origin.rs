@@ -50,7 +50,7 @@ impl Handshaker<'_> {
             _ => theirs.mismatch(ours, hello.joins)?,
         };
         Some(match (is_formed, peer.formed.is_some()) {
-            (true, _) => vec![self.refuse(link, hello, &reason)],
+            (true, _) => self.refuse(link, hello, &reason).into_iter().collect(),
             // This member may be the misconfigured one, so it does not refuse the peer. A formed
             // peer refuses this member.
             (false, false) if reason != ANOTHER_TOKEN => {
@@ -63,10 +63,10 @@ impl Handshaker<'_> {
         })
     }
 
-    /// Why this directory cannot be a member of the cluster with this list.
-    pub(crate) fn mismatch_with(&self, list: &Formation, joins: bool) -> Option<String> {
+    /// Why this directory cannot be an initial member of the cluster with this list.
+    pub(super) fn mismatch_with(&self, list: &Formation) -> Option<String> {
         let cluster = Beginning { token: &list.token, backup: list.backup };
-        let reason = self.beginning().mismatch(cluster, joins)?;
+        let reason = self.beginning().mismatch(cluster, false)?;
         Some(format!("it does not fit cluster {}: {reason}", list.cluster_id()))
     }
 

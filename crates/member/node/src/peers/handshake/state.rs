@@ -1,9 +1,9 @@
 //! What a member knows of one handshake.
 
 use api::frame::MemberIdentity;
+use api::member_keys::PublicKey;
 
 use crate::local::clock::Time;
-use crate::peers::private_key::PeerKey;
 
 /// When this member greets a peer: see [`super::deferral`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,8 +23,8 @@ pub(crate) struct Handshake {
     pub(crate) direct: bool,
     pub(crate) identity: MemberIdentity,
     pub(crate) opening: Opening,
-    /// The key that the peer has named; `None` before its first hello, or for an earlier release.
-    pub(crate) key: Option<PeerKey>,
+    /// The key that the peer has named; `None` before its first hello.
+    pub(crate) key: Option<PublicKey>,
     /// Whether the peer has proven that key.
     pub(crate) is_proven: bool,
     /// Whether the peer has answered as a trusted member of this cluster, with that key. Only such
@@ -44,10 +44,6 @@ pub(crate) struct Handshake {
     pub(crate) accepts_us: bool,
     /// The feature level of the peer's build, once the peer has sent a hello.
     pub(crate) level: u32,
-    /// Whether that build knows [fragments](crate::peers::fragments).
-    pub(crate) joins_fragments: bool,
-    /// Whether it knows [quiet guests](crate::running::quiet).
-    pub(crate) knows_quiet: bool,
     /// The time at which the last hello was sent to the peer.
     pub(crate) hello_sent_at: Time,
     /// The number of retries since the peer's last hello.
@@ -57,7 +53,7 @@ pub(crate) struct Handshake {
 }
 
 impl Handshake {
-    pub(crate) fn new(identity: MemberIdentity, key: Option<PeerKey>, challenge: u64) -> Self {
+    pub(crate) fn new(identity: MemberIdentity, key: Option<PublicKey>, challenge: u64) -> Self {
         Self {
             direct: false,
             identity,
@@ -72,18 +68,10 @@ impl Handshake {
             unformed: false,
             accepts_us: false,
             level: 0,
-            joins_fragments: false,
-            knows_quiet: false,
             hello_sent_at: Time::default(),
             retries: 0,
             awaits_admission: false,
         }
-    }
-
-    /// Whether the peer accepts a boot that this member has forgotten. That came with the same
-    /// release as quiet guests.
-    pub(crate) fn excuses_forgotten_boots(&self) -> bool {
-        self.knows_quiet
     }
 
     pub(crate) fn end_deferral(&mut self) {

@@ -7,7 +7,10 @@
 //!
 //! No impostor may get a value, a client's request or a member's trust, and no member may obey one.
 //! The hub also tries to downgrade handshakes, and watches members that resume from a memory
-//! snapshot: no nonce may repeat under one key. In some runs one member is of release 0.2.0.
+//! snapshot: no nonce may repeat under one key. In some runs the members begin with data that has
+//! no keys, as after a take-over from etcd.
+
+mod old_releases;
 
 use api::Message as _;
 use api::cluster::{Invitation, MemberAddRequest, MemberRemoveRequest};
@@ -15,7 +18,6 @@ use api::frame::{Frame, MemberIdentity, Route};
 use api::identity::{Boot, RaftId};
 use api::kv::{PutRequest, RangeRequest};
 use api::member_keys::{KeyPair, PublicKey};
-use api::report::Role;
 use api::session::{Call, ClientMessage, Request, Response, ServerMessage};
 use node::testing::Impostor;
 use node::{Input, MembershipConfig, Node};
@@ -39,6 +41,9 @@ const CONSOLE: &str = "console";
 /// A value that only members and their own clients may see.
 const SECRET: &[u8] = b"the secret value";
 
+/// The level of a cluster that was taken over from etcd.
+const TAKEN_OVER_LEVEL: u32 = 4;
+
 /// The number of impostors in a run.
 const ROUNDS: u64 = 8;
 
@@ -55,10 +60,7 @@ pub fn simulate(seed: u64, show: &[Kind]) -> Outcome {
     let (latency_ms, sync_ms) = (random.between(1, 12), random.between(1, 12));
     let mut cluster = Cluster::new(Settings { seed, latency_ms, sync_ms, ..Settings::default() });
     cluster.trace.show(show.iter().copied());
-    // In a quarter of the runs, the last member has not been upgraded.
-    let upgraded = &MEMBERS[..if random.in_1000(250) { 2 } else { 3 }];
-    let with_noise = upgraded.iter().chain([&GUEST]).map(|name| (*name).to_owned()).collect();
-    cluster.hub.wiretap = Some(Wiretap::new(with_noise));
+    cluster.hub.wiretap = Some(Wiretap::default());
     let stats = Stats { runs: 1, ..Stats::default() };
     let mut relay = HostileRelay { cluster, random, seen: Vec::new(), last_id: 0, stats };
     let result = catch_crash(|| relay.simulate());
@@ -81,8 +83,16 @@ impl HostileRelay {
         let names = MEMBERS.map(String::from);
         for name in MEMBERS {
             self.cluster.add(name, name, CLUSTER.0, CLUSTER.1, &names);
-            self.cluster.set_noise(name, self.wiretap().knows_noise(name));
-            self.start(name)?;
+        }
+        self.cluster.hub.tampering.downgrades_members = self.random.in_1000(500);
+        let lacks_keys = self.random.in_1000(250);
+        if lacks_keys {
+            self.cluster.form_at_level(TAKEN_OVER_LEVEL);
+        }
+        MEMBERS.iter().try_for_each(|name| self.start(name))?;
+        if lacks_keys {
+            self.call("1", put(SECRET))?;
+            self.run(500)?;
         }
         self.cluster.open_console(CONSOLE, CLUSTER.0);
         self.call(CONSOLE, put(b"from a console"))?;
@@ -98,7 +108,6 @@ impl HostileRelay {
         self.start("1")?;
         let guest = self.invite_and_remove_guest()?;
         self.cluster.hub.tampering.forgets_boots = self.random.in_1000(500);
-        self.cluster.hub.tampering.downgrades_members = self.random.in_1000(500);
         for _ in 0..ROUNDS {
             let victim = MEMBERS[self.random.between(0, 3) as usize];
             self.note(victim);
@@ -121,7 +130,7 @@ impl HostileRelay {
                 _ => {}
             }
         }
-        self.roll_back_a_member()?;
+        self.meet_old_releases()?;
         let frames = &self.wiretap().sent;
         let shows = |(_, frame): &(_, Vec<u8>)| frame.windows(SECRET.len()).any(|b| b == SECRET);
         let is_hidden = !frames.iter().any(shows);
@@ -149,9 +158,6 @@ impl HostileRelay {
     /// Acts as another relay that passes on all frames of a member's link. It adds a request of its
     /// own, removes Noise from a challenge, and sends a request before another one.
     fn stand_between_member_and_relay(&mut self, name: &str) -> Result<(), Failure> {
-        if !self.wiretap().knows_noise(name) {
-            return Ok(());
-        }
         self.stats.count("relays that stand in between", 1);
         let body = ClientMessage::Request(Call::new(1, put(b"added"))).encode_to_vec();
         self.cluster.deliver(name, Frame::Client { session: 1, body: &body }.encode());
@@ -168,23 +174,6 @@ impl HostileRelay {
             self.run(300)?;
         }
         Ok(())
-    }
-
-    /// Starts a member with the handshake of release 0.2.0 again. It must be refused exactly if the
-    /// upgrade was complete.
-    fn roll_back_a_member(&mut self) -> Result<(), Failure> {
-        let is_complete = MEMBERS.iter().all(|name| self.wiretap().knows_noise(name));
-        self.cluster.crash("1", Crash::Keep);
-        self.cluster.set_noise("1", false);
-        self.cluster.hub.wiretap.iter_mut().for_each(|wiretap| wiretap.roll_back("1"));
-        self.start("1")?;
-        if !is_complete {
-            return self.call("1", put(SECRET)).map(drop);
-        }
-        self.cluster.run_until(self.cluster.now() + 1000);
-        let role = self.cluster.report("1").map(|report| report.role.clone());
-        let is_refused = matches!(&role, Some(Role::Refused(why)) if why.contains("gone back"));
-        Ok(ensure(is_refused, NAME, || format!("a member is {role:?} by the older handshake"))?)
     }
 
     fn start(&mut self, name: &str) -> Result<(), Failure> {
@@ -244,13 +233,17 @@ impl HostileRelay {
             _ => Some(KeyPair::derive(self.random.next_u64().into(), b"impostor")),
         };
         let mut impostor = Impostor::new(CLUSTER, me, boots, pair);
-        if self.random.in_1000(600) {
-            impostor.use_noise();
+        if self.random.in_1000(150) {
+            impostor.claim_old_release();
         }
         if let Some(key) = key.filter(|_| self.random.in_1000(400)) {
             self.stats.count("impostors that name a member's key", 1);
             impostor.claim_key(key);
         }
+        self.connect(impostor)
+    }
+
+    fn connect(&mut self, impostor: Impostor) -> u64 {
         let conn = self.cluster.hub.connect(End::Console("impostor".into()));
         self.cluster.hub_input(relay::Input::Opened { conn, policy: relay::AccessPolicy::All });
         for bytes in impostor.register() {

@@ -1,0 +1,45 @@
+//! Turns away the members of releases before 0.5.0. Their hellos get no answer, so they are never
+//! connected, and have nothing by which to judge this member.
+//!
+//! Anybody can write a first hello, or remove a field from one. So such a hello changes no
+//! handshake, and stops nobody.
+
+use api::frame::Hello;
+use api::member_keys::PublicKey;
+
+use super::{Action, Handshaker, refusal};
+use crate::config::LinkId;
+
+/// The key that a hello names, unless its sender runs a release before 0.5.0.
+pub(super) fn supported_key(hello: &Hello) -> Option<PublicKey> {
+    hello.key.filter(|_| hello.knows_quiet)
+}
+
+impl Handshaker<'_> {
+    /// Answers a hello that has no [`supported_key`]. `is_proven` says whether its sender has
+    /// proven the key in it.
+    pub(super) fn refuse_old_release(
+        &mut self,
+        link: LinkId,
+        hello: &Hello,
+        is_proven: bool,
+    ) -> Vec<Action> {
+        let name = &hello.me.name;
+        let reason = format!(
+            "member {name:?} runs a release before 0.5.0: stop all such members, and start them \
+             with the newest release, or reload their pages. Their data is kept"
+        );
+        let answer = match self.peers.is_direct(link) {
+            true if self.peers.is_verified(link) => None,
+            true => Some(Action::Close(link, reason.clone())),
+            // A refusal stops its receiver, which may serve with others of its release. Only a
+            // leader knows that the majority needs none of them.
+            false if is_proven && self.leads => {
+                let refusal = refusal(self.identity, &hello.me, reason.clone(), false);
+                self.send(link, (name, hello.key), &refusal)
+            }
+            false => None,
+        };
+        answer.into_iter().chain([Action::Warn(reason)]).collect()
+    }
+}
