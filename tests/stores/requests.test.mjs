@@ -94,6 +94,8 @@ scene('without TOKEN, requests and sockets of other origins are refused', async 
     (socket ?? response).destroy();
     return response.statusCode;
   };
+  const rebound = { Host: 'site.example', Origin: 'http://site.example' };
+  assert.equal(await statusOf('/v3/maintenance/status', 'POST', rebound), 403);
   const statuses = async (Origin) => [
     await statusOf('/v3/maintenance/status', 'POST', { Origin }),
     await statusOf('/kvorum/v3/maintenance/status', 'OPTIONS', { Origin }),

@@ -121,7 +121,7 @@ scene(
     await assert.rejects(b.destroy(), /lacks the last changes.*a bug in options/);
     assert.match((await b.destroy({ force: true })).archiveError, /a bug in options/);
 
-    const vars = { STORE_ARCHIVE_REQUIRED: 'false' };
+    const vars = { STORE_ARCHIVE_REQUIRED: false };
     await stores.deploy({ vars });
     assert.equal(await value(b), undefined);
     await stores.act('loseBucket');

@@ -43,7 +43,13 @@ const workerWithLogin = (entry) => `
   import { store } from '${entry}';
   export { Store } from './node_modules/kvorum/cloudflare/store/store.js';
   Math.random = () => 0.5;
-  const delayed = (stub, method) => (...args) => scheduler.wait(200).then(() => stub[method](...args));
+  const calls = { now: 0, most: 0 };
+  const delayed = (stub, method) => async (...args) => {
+    calls.most = Math.max(calls.most, (calls.now += 1));
+    await scheduler.wait(200);
+    calls.now -= 1;
+    return stub[method](...args);
+  };
   const far = {
     idFromName: (name) => env.STORES.idFromName(name),
     get: (id) => new Proxy(env.STORES.get(id), { get: delayed }),
@@ -59,7 +65,12 @@ const workerWithLogin = (entry) => `
       await call('auth/user/grant', { user: 'root', role: 'root' });
       await call('auth/enable', {});
     },
-    leave: () => kept.get('a', { signal: AbortSignal.timeout(320) }).catch(() => {}),
+    leave: () => Promise.race([kept.get('a'), scheduler.wait(320)]),
+    async burst() {
+      Object.assign(calls, { now: 0, most: 0 });
+      await Promise.all([1, 2, 3].map(() => kept.put('a', '')));
+      return calls.most;
+    },
     read: async () => (await kept.get('a', { signal: AbortSignal.timeout(20_000) })).count,
   };
   export default {
@@ -76,4 +87,5 @@ for (const [entry, date] of [
     await ask('users');
     await ask('leave');
     assert.deepEqual(await Promise.all([ask('read'), ask('read')]), [1, 1]);
+    assert.equal(await ask('burst'), 3, 'a burst stays pipelined');
   });

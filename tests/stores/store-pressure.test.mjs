@@ -5,6 +5,7 @@ import { test } from 'node:test';
 
 import { useTimers } from '../../worker/package/client/time.js';
 import { MemoryQueue } from '../../worker/package/cloudflare/store/memory-queue.js';
+import { Steps } from '../../worker/package/cloudflare/store/steps.js';
 import { rawChannel } from '../lib/raw_channel.mjs';
 import { startRooms } from '../lib/rooms.mjs';
 import { scene } from '../lib/scene.mjs';
@@ -37,6 +38,24 @@ test('waiting calls go on in their order, and each is refused at its own time', 
   t.mock.timers.reset();
   useTimers({ ...real, setTimeout, clearTimeout });
   assert.deepEqual(ends, ['a: Overloaded', 'b', 'c']);
+});
+
+test('the work of ownStore counts as long, but never waits for an alarm', async () => {
+  const [planned, seen] = [[], { isLong: false, pauses: 0, steps: 0 }];
+  const steps = new Steps(
+    { soon: (step) => planned.push(step) },
+    { mayRun: () => true, hasOwnCall: false },
+    { review: (isLong) => (seen.isLong = isLong), paused: () => (seen.pauses += 1) },
+  );
+  for (let call = 0; call < 300; call += 1) {
+    steps.noteOwnCall();
+    // A sync needs no timer, which the caller may be holding back.
+    await new Promise((resolve) => steps.clock.soon(resolve, 'sync'));
+    steps.run(() => (seen.steps += 1));
+    planned.pop()();
+  }
+  await sleep(0);
+  assert.deepEqual(seen, { isLong: true, pauses: 0, steps: 300 });
 });
 
 scene('a page that leaves while its writes wait for memory loses none', async (stage) => {

@@ -100,6 +100,10 @@ scene('a put that makes a key expire sooner needs the permission to delete it', 
 
   for (const options of [{ ttl: 600 }, { ttl: 601 }, { ignoreLease: true }, {}])
     await etcd.put('session', '', options);
+  const older = await grant(700);
+  await until('the lease to age', async () => (await older.timeToLive()) < 698);
+  await worker.put('session', '', { ttl: 700 });
+  await assert.rejects(etcd.put('session', '', { lease: older }), refused);
   await etcd.put('new', '', { lease });
   await etcd.put('new', 'again', { lease });
   await etcd.present('here', '');

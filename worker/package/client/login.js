@@ -61,7 +61,7 @@ class Login {
   /** The renewals since a token was last accepted, and the time of the first of them. */
   #unaccepted = { count: 0, since: 0 };
   #wasAccepted = false;
-  /** The calls that were refused, and have not ended. A new call could overtake them. */
+  /** The writes that were refused, and have not ended. A new one could overtake them. */
   #repeated = 0;
 
   /**
@@ -95,10 +95,12 @@ class Login {
       answer = await this.#transport.call(path, request, signal, this.#userToken(user), write);
     } catch (error) {
       if (!this.#isRefusal(error)) throw this.#notRefused(error);
-      this.#repeated += 1;
+      // A Worker's request may drop a read, which then never ends.
+      const count = write ? 1 : 0;
+      this.#repeated += count;
       answer = await abortable(this.#renew(used), signal)
         .then(() => this.#transport.call(path, request, signal, this.#userToken(user), write))
-        .finally(() => (this.#repeated -= 1));
+        .finally(() => (this.#repeated -= count));
     }
     this.#noteAccepted();
     return answer;

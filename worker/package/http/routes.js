@@ -28,8 +28,22 @@ export const bearerToken = (header) => header?.replace(/^Bearer /i, '');
 export const protocolToken = (headers) =>
   headers.get('Sec-WebSocket-Protocol')?.match(/^Bearer, *([^, ]+)/)?.[1];
 
+/** An IP address, or a name that never leaves the machine. */
+const UNSPOOFABLE_HOST = /^([\d.]+|\[.*\]|(.+\.)?localhost)$/;
+
 export const OTHER_ORIGIN = 'etcdserver: permission denied: pages of other origins need a token';
 
 /** Whether a web page of another origin has sent a request. @param {Request} request */
 export const isFromOtherOrigin = ({ headers, url }) =>
   ![null, new URL(url).origin].includes(headers.get('Origin'));
+
+/**
+ * Whether a web page has sent a request to a host name without TLS. Any web site can point its own name
+ * at a local server, and is then of the same origin.
+ *
+ * @param {Request} request
+ */
+export function mayBeRebound({ headers, url }) {
+  const { protocol, hostname } = new URL(url);
+  return headers.has('Origin') && protocol === 'http:' && !UNSPOOFABLE_HOST.test(hostname);
+}

@@ -5,7 +5,7 @@
 //   page ─►             ─► its files, and a socket to one member
 
 import { httpStatus } from '../../generated/constants.js';
-import { OTHER_ORIGIN, PROBES, bearerToken, isFromOtherOrigin, protocolToken } from '../../http/routes.js';
+import { OTHER_ORIGIN, PROBES, bearerToken, isFromOtherOrigin, mayBeRebound, protocolToken } from '../../http/routes.js';
 import { isRefusedByPlatform } from '../object/platform-errors.js';
 import { routeGuest } from './guests.js';
 import * as links from './links.js';
@@ -117,7 +117,7 @@ export default {
     const url = new URL(request.url);
     const pathname = url.pathname.replace(UI_PATH, '');
     if (!IS_OF_ETCD.test(pathname)) return page(request, env, url);
-    if (!env.TOKEN && isFromOtherOrigin(request)) return refuse(7, OTHER_ORIGIN);
+    if (!env.TOKEN && (isFromOtherOrigin(request) || mayBeRebound(request))) return refuse(7, OTHER_ORIGIN);
     if (!isAllowed(request, pathname, env.TOKEN)) {
       const isSocket = pathname === '/relay' && request.headers.get('Upgrade')?.toLowerCase() === 'websocket';
       if (isSocket && variables.admitsGuests(env)) return routeGuest(request, env);

@@ -13,11 +13,12 @@ import { REQUEST_BYTES } from '../../http/routes.js';
  * @property {import('../index.js').Access} access
  * @property {string} [prefix] what it may read and write; only a caller outside the Worker has one
  * @property {string} [readPrefix] what it may also read
- * @property {object} [claims] for the store's rule; a Worker of release 0.2.0 passes none
+ * @property {object} [claims] for the store's rule
  * @property {number} [expires] the end of the caller's token, as by `Date.now`
  * @property {import('../index.js').TokenLimits} [limits] those of the caller's token
  * @property {true} [hasChannel] whether `serveApi` has the option `socket`
  * @property {string} [user] the token of a user of etcd's
+ * @property {string[]} [grantedLeases] within the object: those for the `ttl` of the present write
  * @property {boolean} [isOwn] whether it is `ownStore()`
  */
 

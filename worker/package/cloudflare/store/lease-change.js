@@ -6,6 +6,7 @@ import { Code, EtcdError } from '../../client/error.js';
 /** The lease of all keys of presence: the word "presence" in ASCII. */
 export const PRESENCE_LEASE = `${0x70726573656e6365n}`;
 const NO_LEASE = '0';
+const NEW_SECONDS = 2;
 
 /** @typedef {(ID: string) => Promise<{ TTL?: string, grantedTTL?: string }>} TimeToLive */
 
@@ -13,17 +14,19 @@ const NO_LEASE = '0';
  * @param {string} before the key's lease
  * @param {string} after the lease that the put gives it
  * @param {TimeToLive} timeToLive
+ * @param {string[]} [grantedForWrite] the leases that the store has granted for the `ttl` of this write
  */
-export async function shortensLife(before, after, timeToLive) {
+export async function shortensLife(before, after, timeToLive, grantedForWrite) {
   if (after === NO_LEASE || after === before) return false;
   // A key of presence ends with its socket, however long its lease lasts.
   if (before === NO_LEASE || after === PRESENCE_LEASE) return true;
   const next = secondsOf(await timeToLive(after));
   if (next.left < 0) throw new EtcdError(Code.NotFound, 'etcdserver: requested lease not found');
   const last = secondsOf(await timeToLive(before));
-  // The remaining time is in whole seconds. Two clients that put with the same `ttl` may be on either
-  // side of a second, but a shorter lease must not gain from the rounding.
-  return next.granted >= last.granted ? next.left < last.left - 1 : next.left <= last.left;
+  // The remaining time is in whole seconds, so an equal one may be shorter. That is harmless for a new
+  // lease of the same length, but a series of older ones could use it up.
+  const isNew = grantedForWrite?.includes(after) || next.left >= next.granted - NEW_SECONDS;
+  return isNew && next.granted >= last.granted ? false : next.left <= last.left;
 }
 
 /** @param {Awaited<ReturnType<TimeToLive>>} answer */

@@ -15,7 +15,7 @@ const REACTIONS_MAX = 16;
 /** @param {Record<string, any>} env @returns {StoreOptions} */
 export function optionsOfVariables(env) {
   const value = (/** @type {string} */ name) => env[`STORE_${name}`] || undefined;
-  const flag = (/** @type {string} */ name) => FLAGS[value(name)] ?? value(name);
+  const flag = (/** @type {string} */ name) => FLAGS[env[`STORE_${name}`]] ?? value(name);
   const numeric = (/** @type {string} */ name) =>
     /^\d+$/.test(value(name)) ? Number(value(name)) : value(name);
   return {
@@ -27,7 +27,7 @@ export function optionsOfVariables(env) {
       interval: value('ARCHIVE_INTERVAL'),
       keep: value('ARCHIVE_KEEP'),
       key: value('ARCHIVE_KEY'),
-      ...(value('ARCHIVE_REQUIRED') && { required: flag('ARCHIVE_REQUIRED') }),
+      required: flag('ARCHIVE_REQUIRED'),
     },
   };
 }

@@ -229,8 +229,9 @@ export class Rule {
     const shortened = [];
     for (const { put, kvs } of reads) {
       const [kv] = kvs;
-      if (put && kv && (await shortensLife(kv.lease ?? '0', leaseAfter(put, kv), timeToLive)))
-        shortened.push(kv);
+      if (!put || !kv) continue;
+      const [before, after] = [kv.lease ?? '0', leaseAfter(put, kv)];
+      if (await shortensLife(before, after, timeToLive, caller.grantedLeases)) shortened.push(kv);
     }
     return shortened;
   }

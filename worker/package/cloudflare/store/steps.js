@@ -10,16 +10,15 @@ import { POLL_MS } from './memory-queue.js';
 const [LONG_STEPS, MAX_STEPS] = [40, 200];
 /** The syncs after one event that need no timer. The platform joins them by itself. */
 const PROMPT_SYNCS = 4;
-/** One in so many calls of `ownStore` syncs in a step, so that a long series of them lets events in. */
-const OWN_CALLS_PER_STEP = 100;
 
 export class Steps {
   #loop;
   #resident;
   #owner;
   #steps = 0;
+  /** The count at which steps pause. */
+  #maxSteps = MAX_STEPS;
   #syncs = 0;
-  #ownCalls = 0;
   /** The steps that have not run yet, the paused ones included. */
   #pending = 0;
   /** @type {Array<() => void>} Those that wait for the next event, or for memory. */
@@ -48,17 +47,17 @@ export class Steps {
   noteEvent() {
     this.#steps = 0;
     this.#syncs = 0;
-    this.#ownCalls = 0;
+    this.#maxSteps = MAX_STEPS;
     this.#resume();
   }
 
   /**
    * Notes a call of `ownStore`. It renews no CPU time, so its steps count as long work, which gets
-   * alarms. But they never pause, because the caller may be holding those alarms back.
+   * alarms. But the caller may be holding those alarms back, so its work must not pause for them.
    */
   noteOwnCall() {
-    this.#ownCalls += 1;
-    this.#syncs = this.#ownCalls % OWN_CALLS_PER_STEP === 0 ? PROMPT_SYNCS : 0;
+    this.#maxSteps = this.#steps + MAX_STEPS;
+    this.#syncs = 0;
     this.#resume();
   }
 
@@ -106,7 +105,7 @@ export class Steps {
     const planned = this.#loop.soon(() => {
       this.#planned.delete(planned);
       const { hasOwnCall } = this.#resident;
-      if (this.#steps >= MAX_STEPS && !hasOwnCall) {
+      if (this.#steps >= this.#maxSteps && !hasOwnCall) {
         this.#paused.push(step);
         this.#owner.paused();
       } else if (this.#resident.mayRun() || hasOwnCall) {

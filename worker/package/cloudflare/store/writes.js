@@ -68,17 +68,20 @@ export class Writes {
   callWithTtl(caller, given, grant) {
     const running = this.#running;
     const path = given.key === undefined ? TXN : PUT;
+    /** @type {string[]} */
+    const grantedLeases = [];
     const etcd = {
       /** The other calls change no key, so they need no place in the order. @type {import('../../index.js').Client['call']} */
       async call(name, message) {
         const body = JSON.stringify(message);
-        const isGrant = name === 'lease/grant';
-        return resultOf(
-          await (isGrant ? grant(body) : running.ask(`/v3/${name}`, body, caller.user)),
-        );
+        if (name !== 'lease/grant')
+          return resultOf(await running.ask(`/v3/${name}`, body, caller.user));
+        const granted = resultOf(await grant(body));
+        grantedLeases.push(granted.ID);
+        return granted;
       },
     };
-    return this.#inOrder(caller, path, async (send) => {
+    return this.#inOrder({ ...caller, grantedLeases }, path, async (send) => {
       const request = JSON.parse(await running.admit(caller, path, JSON.stringify(given)));
       if (putsOf(request).length > PUTS_MAX)
         throw new EtcdError(Code.InvalidArgument, 'etcdserver: too many operations in txn request');
