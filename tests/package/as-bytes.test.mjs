@@ -20,7 +20,7 @@ test('json and number decode values whose keys are read as bytes', async (t) => 
     await etcd.put('k', value, { as });
     const first = async (iterable) => (await iterable[Symbol.asyncIterator]().next()).value;
     for (const pair of [
-      (await etcd.get('k', options)).kvs[0],
+      (await etcd.get('k', { as, bytes: true })).kvs[0],
       await first(etcd.list('k', { as, bytes: true })),
       await first(watch),
       (await etcd.put('k', value, options)).prevKv,

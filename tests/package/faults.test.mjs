@@ -416,7 +416,7 @@ test('options are checked', async () => {
   await assert.rejects(kvorum.cluster({ members: '3' }), /and not the string "3"$/);
   await assert.rejects(kvorum.open({ members: '3' }), /and not the string "3"$/);
   await assert.rejects(kvorum.cluster({ seed: '1' }), /seed is a number, and not the string "1"$/);
-  await assert.rejects(kvorum.cluster({ clock: Clock }), /takes a Clock/);
+  await assert.rejects(kvorum.cluster({ clock: Clock }), /clock is a Clock/);
 });
 
 test(

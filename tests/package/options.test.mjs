@@ -19,9 +19,9 @@ test('an error names a misspelt option and the most similar one', () => {
   refused(
     URL1,
     'http://127.0.0.1:2380',
-    'the options of connect must be an object, not "http://127.0.0.1:2380"',
+    'the options of connect must be an object, not the string "http://127.0.0.1:2380"',
   );
-  assert.throws(() => checkOptions('live', { byte: true }, ['as', 'bytes']), /one is bytes$/);
+  assert.throws(() => checkOptions('live', { byte: true }), /one is bytes$/);
 });
 
 test('a user needs a name and a password', () => {

@@ -199,12 +199,6 @@ test('live() reports a read without an answer, and reads again', async (t) => {
   assert.match(errors[0].message, /no answer for 30 s/);
 });
 
-test('live() ignores `as` if `bytes` is set', async (t) => {
-  const { client: etcd } = await start(t, { members: 1 });
-  await etcd.put('k', '12');
-  await view(etcd, 'k', { bytes: true, as: kvorum.number }).shows('49,50');
-});
-
 test('live() notices a stalled server at its only address', async (t) => {
   const cluster = await start(t, { members: 1 });
   const beat = await manualBeats({ project });

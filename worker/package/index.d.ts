@@ -368,7 +368,9 @@ export interface StmPutOptions<V = Data> {
 /** The transaction that `stm` passes to a function. All of its reads and writes are atomic. */
 export interface Stm {
   /** Returns the value of a key, or `undefined` if it does not exist. */
-  get<V = string>(key: string, options?: { as?: ValueType<V> }): Promise<V | undefined>;
+  get<V = string>(key: string, options?: { as?: ValueType<V>; bytes?: false }): Promise<V | undefined>;
+  /** Returns the bytes of a value. Without this option, a value that is not text in UTF-8 is an error. */
+  get<V = OwnBytes>(key: string, options: { as?: ValueType<V>; bytes: true }): Promise<V | undefined>;
   /** Writes a key at the commit. */
   put(key: string, value: Data, options?: StmPutOptions): void;
   put<V>(key: string, value: V, options: StmPutOptions<V> & { as: ValueType<V> }): void;
@@ -400,17 +402,26 @@ export interface LeaseOptions extends CallOptions {
   id?: string;
 }
 
-/** The options of `lock`, `acquire` and `campaign`. */
+/** The options of `campaign`. */
 export interface QueueOptions extends CallOptions {
   /** The seconds after which another client can take over if this process dies; by default 10. */
   ttl?: number;
 }
 
+/** The options of `lock`, `tryLock`, `acquire` and `tryAcquire`. */
+export interface LockOptions extends QueueOptions {
+  /** What `holder` shows to others, such as the name of a user; by default nothing. */
+  value?: Data;
+}
+
+/** The outcome of `tryLock`: whether the lock was free, and then the result of the work. */
+export type LockAttempt<T> = { acquired: true; result: T } | { acquired: false; result?: undefined };
+
 /** A lock that is held. */
 export interface Held {
   /** The key that exists while the lock is held. */
   key: string;
-  /** Is aborted if the lock is lost. The work must then stop. */
+  /** Is aborted if the lock is lost, with the kind `LockLost`, or if the client closes. The work must then stop. */
   signal: AbortSignal;
 }
 
@@ -637,13 +648,14 @@ export interface Client extends AsyncDisposable {
    */
   lease(seconds: number, options?: LeaseOptions): Promise<Lease>;
   /**
-   * Waits for a lock, runs the work, and releases the lock.
+   * Waits for a lock, runs the work, and releases the lock. Fails with the kind `LockLost` if the lock was
+   * lost during the work.
    * ```js
    * await etcd.lock('nightly', ({ signal }) => etcd.put('report', 'done', { signal }));
    * ```
    */
   lock<T>(
-    name: string, work: (held: Held) => T | Promise<T>, options?: QueueOptions,
+    name: string, work: (held: Held) => T | Promise<T>, options?: LockOptions,
   ): Promise<T>;
   /**
    * Takes part in an election, and waits until this client is the leader.
@@ -677,6 +689,9 @@ export interface Client extends AsyncDisposable {
    * Finishes the writes that were called before, in their order, and then ends the members that `open`
    * has started. Reads, watches and locks that wait end at once. After eight seconds without an answer,
    * the remaining writes fail, each with `notApplied`.
+   *
+   * It also resigns, aborts the signal of work under a lock, and releases that lock when the work has ended.
+   * A lock whose work takes more than eight seconds for that is left to expire.
    */
   close(): Promise<void>;
 }
@@ -692,7 +707,7 @@ export interface IncrementOptions extends CallOptions {
 /** The options of `take`. */
 export interface TakeOptions<Bytes extends boolean = false, V = Shown<Bytes>>
   extends AnswerOptions<Bytes> {
-  /** The type of the value. A value that is of another type is deleted all the same. */
+  /** The type of the value. A value of another type is deleted all the same, and the error has its `bytes`. */
   as?: ValueType<V>;
 }
 
@@ -749,7 +764,8 @@ export interface ExtendedClient extends Client {
    */
   increment(key: Data, options?: IncrementOptions): Promise<number>;
   /**
-   * Deletes a key, and returns its value to at most one caller; `undefined` if there is none.
+   * Deletes a key, and returns its value to at most one caller; `undefined` if there is none. Without
+   * `bytes`, a value that is not text in UTF-8 is a `TypeError`, whose field `bytes` has it.
    * ```js
    * const user = await etcd.take('login/7f3a');
    * ```
@@ -777,7 +793,26 @@ export interface ExtendedClient extends Client {
    * await lock.release();
    * ```
    */
-  acquire(name: string, options?: QueueOptions): Promise<Lock>;
+  acquire(name: string, options?: LockOptions): Promise<Lock>;
+  /**
+   * Like `lock`, but runs the work only if the lock is free, and never waits for it.
+   * ```js
+   * const { acquired } = await etcd.tryLock('nightly', () => etcd.put('report', 'done'));
+   * ```
+   */
+  tryLock<T>(
+    name: string, work: (held: Held) => T | Promise<T>, options?: LockOptions,
+  ): Promise<LockAttempt<T>>;
+  /**
+   * Like `acquire`, but resolves to `null` at once if the lock is not free.
+   * ```js
+   * const lock = await etcd.tryAcquire('edit', { value: 'ann', ttl: 300 });
+   * if (!lock) console.log((await etcd.holder('edit'))?.value, 'is editing');
+   * ```
+   */
+  tryAcquire(name: string, options?: LockOptions): Promise<Lock | null>;
+  /** The key of a lock's holder, with the `value` that it has given; `null` if the lock is free. */
+  holder(name: string, options?: CallOptions): Promise<KeyValue | null>;
   /** Takes up a lock by its ID, and renews it once. One that is not held fails with the code 5. */
   resumeLock(name: string, id: string, options?: CallOptions): Promise<Lock>;
   namespace(prefix: Data): ExtendedClient;

@@ -6,6 +6,7 @@
 import { useCallback, useEffect, useMemo, useRef, useState, useSyncExternalStore } from 'react';
 
 import { toBase64 } from './client/bytes.js';
+import { checkOptions } from './client/options.js';
 import { json, number } from './client/values.js';
 
 /** @param {import('./index.js').Data | undefined} data */
@@ -37,9 +38,10 @@ function useType(as) {
 /**
  * @param {import('./index.js').Client | null | undefined} etcd
  * @param {import('./index.js').Data} key
- * @param {import('./index.js').LiveOptions<any, any>} [options]
+ * @param {import('./index.js').LiveOptions<any, any>} [given]
  */
-export function useLive(etcd, key, options = {}) {
+export function useLive(etcd, key, given = {}) {
+  const options = checkOptions('live', given);
   const { prefix, fromKey, rangeEnd, bytes, as, initial, optimistic, last } = options;
   const { onError, onRecover, onStatus, onEnd } = options;
   const [failure, setFailure] = useState();

@@ -2,6 +2,7 @@
 
 import { endOfPrefix, toBytes } from '../client/bytes.js';
 import { Code } from '../client/error.js';
+import { CHECKED_LATER, TEXT } from '../client/option-types.js';
 import { checkOptions, shown } from '../client/options.js';
 
 /** @typedef {import('../index.js').ExtendedClient} Client */
@@ -28,13 +29,11 @@ export class Keys {
    * @param {Clients} etcd
    * @param {{ prefix?: string, stores?: number }} options
    * @param {string} defaultPrefix
-   * @param {string[]} [otherOptions]
+   * @param {import('../client/options.js').OptionTypes} [otherOptions]
    */
-  constructor(adapter, etcd, options, defaultPrefix, otherOptions = []) {
-    checkOptions(adapter, options, ['prefix', 'stores', ...otherOptions]);
+  constructor(adapter, etcd, options, defaultPrefix, otherOptions = {}) {
+    checkOptions(adapter, options, { prefix: TEXT, stores: CHECKED_LATER, ...otherOptions });
     const { prefix = defaultPrefix, stores } = options;
-    if (typeof prefix !== 'string')
-      throw new TypeError(`prefix is a text, and not ${shown(prefix)}`);
     if (stores !== undefined) checkStores(adapter, etcd, stores);
     this.#adapter = adapter;
     this.#clientAt = /** @type {(index: number) => Client} */ (stores ? etcd : () => etcd);

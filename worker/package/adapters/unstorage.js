@@ -1,5 +1,6 @@
 // `kvorum/unstorage`: a driver for unstorage. Its key `users:ann` is the key PREFIX`users/ann`.
 
+import { FUNCTION, NUMBER } from '../client/option-types.js';
 import { toText } from '../client/bytes.js';
 import { Code } from '../client/error.js';
 import { Keys, keysWith } from './keys.js';
@@ -49,7 +50,7 @@ async function inBatches(items, work) {
  * @returns {Driver}
  */
 export function driver(etcd, options = {}) {
-  const keys = new Keys('driver', etcd, options, 'storage/', ['ttl', 'onError']);
+  const keys = new Keys('driver', etcd, options, 'storage/', { ttl: NUMBER, onError: FUNCTION });
   const { onError = logError } = options;
   /** @type {Set<AbortController>} */
   const watches = new Set();

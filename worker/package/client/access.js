@@ -1,34 +1,36 @@
 // Parses the arguments of `connect`: the addresses of servers, the login, and the settings for
 // requests.
 
+import { LOGIN } from './known-options.js';
+import { DATA, FLAG, FUNCTION, LIST, TEXT, either, optionType } from './option-types.js';
 import { checkOptions } from './options.js';
 
 /** @typedef {import('../index.js').ExtendedConnectOptions} ConnectOptions */
 /** @typedef {{ ca?: any, cert?: any, key?: any }} Certificates */
 /** @typedef {(certificates: Certificates) => typeof fetch} Secured */
 
-const OPTIONS = [
-  'user',
-  'password',
-  'token',
-  'headers',
-  'fetch',
-  'ca',
-  'cert',
-  'key',
-  'socket',
-  'interactive',
-];
+const HEADERS = optionType('an object, or Headers', (value) => Object(value) === value);
+const FETCH = optionType('a function, such as (...args) => BINDING.fetch(...args)', FUNCTION.has);
+export const USER_OPTIONS = { ...LOGIN, token: either(TEXT, FUNCTION), headers: HEADERS };
+export const CERTIFICATE_OPTIONS = { ca: either(DATA, LIST), cert: DATA, key: DATA };
+const OPTIONS = {
+  ...USER_OPTIONS,
+  ...CERTIFICATE_OPTIONS,
+  fetch: FETCH,
+  socket: FLAG,
+  interactive: FLAG,
+};
+
+/** Checks the options of `connect`. `urls.map(connect)` passes an index instead. @param {ConnectOptions | number} options */
+export const connectOptions = (options) =>
+  typeof options === 'number' ? {} : checkOptions('connect', options, OPTIONS);
 
 /**
  * @param {string | string[]} urls
- * @param {ConnectOptions | number} optionsOrIndex
+ * @param {ConnectOptions} options
  * @param {Secured} [secured] creates a `fetch` with certificates, on platforms that support this
  */
-export function accessTo(urls, optionsOrIndex, secured) {
-  // `urls.map(connect)` passes the index as the second argument.
-  const options = typeof optionsOrIndex === 'number' ? {} : optionsOrIndex;
-  checkOptions('connect', options, OPTIONS);
+export function accessTo(urls, options, secured) {
   const addresses = [urls].flat().map(parseAddress);
   const { token, headers } = options;
   if (token !== undefined && new Headers(headers).has('Authorization')) {
@@ -52,8 +54,6 @@ export function accessTo(urls, optionsOrIndex, secured) {
 /** Whether the client may use one socket to a store. @param {URL[]} addresses @param {ConnectOptions} options */
 function maySocket(addresses, options) {
   const { interactive, socket = interactive || undefined, headers, fetch, ca, cert } = options;
-  for (const [name, flag] of Object.entries({ interactive, socket }))
-    if (![undefined, true, false].includes(flag)) throw new TypeError(`${name} is true or false`);
   const needsHttp =
     addresses.length > 1 || headers || fetch || ca || cert || loginOf(addresses, options);
   if (socket && needsHttp)
@@ -134,9 +134,6 @@ export function checkLogin({ user, password }) {
  * @param {Secured} [secured]
  */
 function fetchOf(addresses, { fetch, ca, cert, key }, secured) {
-  if (fetch !== undefined && typeof fetch !== 'function') {
-    throw new TypeError('fetch must be a function, such as (...args) => BINDING.fetch(...args)');
-  }
   if (ca === undefined && cert === undefined && key === undefined) return fetch;
   if (!secured) throw new TypeError('ca, cert and key are not supported in browsers');
   if (fetch) throw new TypeError('ca, cert and key cannot be combined with a custom fetch');

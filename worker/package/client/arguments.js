@@ -1,6 +1,6 @@
-// Warns of arguments that a function does not take, such as a callback or the path of a file.
+// Refuses arguments that a function does not take, such as a callback or the path of a file.
 
-import { warnOnce } from './options.js';
+import { tagOf } from './option-types.js';
 
 /**
  * Wraps a function that takes `count` arguments.
@@ -14,17 +14,17 @@ import { warnOnce } from './options.js';
 export function taking(name, count, callee) {
   /** @this {unknown} @param {unknown[]} args */
   function checked(...args) {
-    if (args.length > count && isMeant(args, count)) {
-      const takes = ['no arguments', 'one argument'][count] ?? `${count} arguments`;
-      warnOnce(`${name} arguments`, () => `${name} takes ${takes}, and ignores further ones`);
-    }
-    return callee.apply(this, args);
+    if (args.length <= count || !isMeant(args, count)) return callee.apply(this, args);
+    const takes = ['no arguments', 'one argument'][count] ?? `${count} arguments`;
+    const error = new TypeError(`${name} takes ${takes}, and was given ${args.length}`);
+    if (tagOf(callee) === 'AsyncFunction') return Promise.reject(error);
+    throw error;
   }
   return /** @type {F} */ (Object.defineProperty(checked, 'name', { value: name }));
 }
 
 /** Wraps the methods of an object. @template T @param {T} object @param {Record<string, number>} counts */
-export function warnBeyond(object, counts) {
+export function limitArguments(object, counts) {
   const methods = /** @type {any} */ (object);
   for (const [name, count] of Object.entries(counts))
     methods[name] = taking(name, count, methods[name]);

@@ -5,15 +5,19 @@ import { finishWrites } from './closing.js';
 import { checkIncrement } from './counter.js';
 import { decode } from './decode.js';
 import { Code, EtcdError } from './error.js';
+import { HeldLocks } from './held-locks.js';
 import { keyOf, prefixed } from './keys.js';
 import { addPrefixes, stripPrefixes } from './namespace.js';
-import { checkOptions, warnOfOptions } from './options.js';
 import { withOutcome } from './outcome.js';
 import { Session } from './session.js';
 import { Users } from './users.js';
 import { typedAnswer } from './values.js';
 
-/** @typedef {import('./keys.js').Key} Key */
+/**
+ * @typedef {import('./keys.js').Key} Key
+ * @typedef {{ phase: 'open' | 'closed' | 'outlasting', locks: HeldLocks }} State calls that are
+ *   `outlasting` go on while their client closes
+ */
 
 export const CLOSED = 'this client is closed';
 const closed = () => withOutcome(new EtcdError(Code.Canceled, CLOSED), true);
@@ -29,8 +33,12 @@ export class Calls {
     return new Calls({ session: new Session(way, time, undefined, guest?.isInteractive) }, '');
   }
 
-  /** @param {{ session: Session }} owner @param {Key} namespace */
-  constructor(owner, namespace, state = { isClosed: false }) {
+  /**
+   * @param {{ session: Session }} owner
+   * @param {Key} namespace
+   * @param {State} state
+   */
+  constructor(owner, namespace, state = { phase: 'open', locks: new HeldLocks() }) {
     this.#owner = owner;
     this.#state = state;
     this.namespace = namespace;
@@ -44,9 +52,14 @@ export class Calls {
     return this.#owner.session;
   }
 
+  get locks() {
+    return this.#state.locks;
+  }
+
   /** @param {Key} prefix */
   within(prefix) {
-    return new Calls(this.#owner, this.namespace + prefix);
+    const locks = new HeldLocks(this.locks);
+    return new Calls(this.#owner, this.namespace + prefix, { phase: 'open', locks });
   }
 
   /** Calls that stay with the present user. */
@@ -54,15 +67,22 @@ export class Calls {
     return new Calls({ session: this.session }, this.namespace, this.#state);
   }
 
+  /** Like `pinned`, for the calls that renew and release a lock. They also work during `close`. */
+  outlasting() {
+    const { session, namespace, locks } = this;
+    return new Calls({ session }, namespace, { phase: 'outlasting', locks });
+  }
+
   /**
-   * Refuses further calls. Returns a promise if there are writes to wait for.
+   * Refuses further calls. Returns a promise if there are writes or locks to wait for.
    *
    * @param {boolean} endsSession false for a namespace, which shares it
    * @param {AbortSignal} giveUp ends the wait
    */
   close(endsSession, giveUp) {
-    this.#state.isClosed = true;
-    const finished = finishWrites(this.session, giveUp);
+    this.#state.phase = 'closed';
+    const waits = [finishWrites(this.session, giveUp), this.locks.close(closed(), giveUp)];
+    const finished = waits.some(Boolean) ? Promise.all(waits) : undefined;
     if (!endsSession) return finished;
     const end = () => this.session.end(closed());
     if (!finished) return end();
@@ -77,7 +97,6 @@ export class Calls {
    * @param {import('../index.js').GetOptions<boolean, any> & { coalesce?: boolean }} options
    */
   send(method, request, options) {
-    warnOfOptions(method, options);
     const { signal, bytes, as, coalesce } = options;
     const form = { asBytes: bytes, prefixBytes: this.namespace.length };
     const type = request.keys_only ? undefined : as;
@@ -94,7 +113,6 @@ export class Calls {
 
   /** @param {import('../index.js').Data} key @param {import('../index.js').IncrementOptions} options */
   async increment(key, options) {
-    checkOptions('increment', options, ['by', 'ttl', 'signal']);
     const request = checkIncrement(btoa(prefixed(this.namespace, keyOf(key))), options);
     return this.#send({ path: '/v3/kv/put', request, signal: options.signal, isIncrement: true });
   }
@@ -102,9 +120,9 @@ export class Calls {
   /** @param {import('./session.js').Call} call */
   #send(call) {
     call.signal?.throwIfAborted();
-    if (this.#state.isClosed) throw closed();
+    if (this.#state.phase === 'closed') throw closed();
     const { session } = this;
-    const answer = session.send(call);
+    const answer = session.send(call, this.#state.phase === 'outlasting');
     if (!call.isRead || !this.users) return answer;
     // A read that a change of the user has ended is made again, as the new one.
     return answer.catch((error) =>

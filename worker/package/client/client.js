@@ -7,7 +7,7 @@
 //   hold(n)                                   so many more wait for something: the process lives on
 //   close()
 
-import { warnBeyond } from './arguments.js';
+import { limitArguments } from './arguments.js';
 import { CLOSED, Calls } from './calls.js';
 import { Code, EtcdError } from './error.js';
 import { createInvitation, invitationLink } from './invitation.js';
@@ -15,14 +15,16 @@ import { keyOf, rangeOf } from './keys.js';
 import { Lease } from './lease.js';
 import { Listing, readLast, readWhole } from './list.js';
 import { Live } from './live.js';
+import { campaign, runLocked } from './locks.js';
 import { shownMember } from './member-names.js';
 import { revisionOf } from './messages.js';
-import { checkOptions, warnOfOptions } from './options.js';
+import { FUNCTION, INTEGER, OBJECT, TEXT } from './option-types.js';
+import { checkArgument, checkOptions } from './options.js';
 import { present } from './presence.js';
-import { campaign, leader, lock, observe } from './recipes.js';
+import { leader, observe } from './recipes.js';
 import { deleteRequest, getRequest, putRequest, txnRequest } from './request.js';
 import { acquire, resumeLease, resumeLock } from './resume.js';
-import { RETRY_OPTIONS, Retries } from './retries.js';
+import { Retries } from './retries.js';
 import { stm } from './stm.js';
 import { take } from './take.js';
 import { REAL_TIME } from './time.js';
@@ -30,17 +32,14 @@ import { USERS } from './users.js';
 import { typedWatch } from './values.js';
 import { Watch } from './watch.js';
 
-const LIVE_OPTIONS = [
-  'prefix', 'fromKey', 'rangeEnd', 'bytes', 'as', 'initial', 'optimistic', 'last', 'onStatus', 'signal',
-  'onEnd', ...RETRY_OPTIONS,
-];
+const checkName = (name) => checkArgument('the name of a lock or an election', name, TEXT);
 
 export class Client {
   static {
-    warnBeyond(this.prototype, {
+    limitArguments(this.prototype, {
       put: 3, get: 2, list: 2, delete: 2, txn: 2, watch: 2, live: 2, stm: 2, increment: 2, take: 2, present: 3,
       namespace: 1, compact: 2, lease: 2, resumeLease: 2, acquire: 2, resumeLock: 3, lock: 3, campaign: 3,
-      leader: 2, observe: 2, status: 1, members: 1, invite: 1, call: 3, close: 0,
+      tryLock: 3, tryAcquire: 2, holder: 2, leader: 2, observe: 2, status: 1, members: 1, invite: 1, call: 3, close: 0,
     });
   }
 
@@ -77,14 +76,17 @@ export class Client {
   }
 
   async put(key, value, options = {}) {
+    options = checkOptions('put', options);
     return this.#calls.send('put', putRequest(this.#calls.namespace, key, value, options), options);
   }
 
   async get(key, options = {}) {
+    options = checkOptions('get', options);
     return this.#calls.send('get', getRequest(this.#calls.namespace, key, options), options);
   }
 
   list(key = '', options = {}) {
+    options = checkOptions('list', options);
     const etcd = this.#ofThisUser();
     return new Listing((...args) => etcd.get(...args), key, options,
       () => this.#way.capabilities.compactsItself ?? this.#way.capabilities.isStore,
@@ -92,21 +94,23 @@ export class Client {
   }
 
   async delete(key, options = {}) {
+    options = checkOptions('delete', options);
     return this.#calls.send('delete', deleteRequest(this.#calls.namespace, key, options), options);
   }
 
   async txn(txn, options = {}) {
+    options = checkOptions('txn', options);
     return this.#calls.send('txn', txnRequest(this.#calls.namespace, txn), options);
   }
 
   watch(key, options = {}) {
-    warnOfOptions('watch', options);
+    options = checkOptions('watch', options);
     const retries = new Retries(this.#time, options);
     return typedWatch(new Watch(this.#calls, retries, key, options, false, this.#ended), options.as);
   }
 
   live(key, options = {}) {
-    checkOptions('live', options, LIVE_OPTIONS);
+    options = checkOptions('live', options);
     const { prefix, fromKey, rangeEnd } = options;
     const range = { prefix, fromKey, rangeEnd, bytes: true };
     let clusterId;
@@ -126,20 +130,23 @@ export class Client {
     }, options);
   }
 
-  stm(work, options = {}) {
-    warnOfOptions('stm', options);
+  async stm(work, options = {}) {
+    options = checkOptions('stm', options);
     return stm(this.#ofThisUser(), work, options, this.#time);
   }
 
-  increment(key, options = {}) {
+  async increment(key, options = {}) {
+    options = checkOptions('increment', options);
     return this.#calls.increment(key, options);
   }
 
-  take(key, options = {}) {
+  async take(key, options = {}) {
+    options = checkOptions('take', options);
     return take(this, key, options);
   }
 
-  present(key, value, options = {}) {
+  async present(key, value, options = {}) {
+    options = checkOptions('present', options);
     const etcd = this.#ofThisUser();
     const { way, namespace } = etcd.#calls;
     const parts = { etcd, way, namespace, time: this.#time, closed: etcd.#ended };
@@ -151,50 +158,67 @@ export class Client {
   }
 
   async compact(revision, options = {}) {
-    warnOfOptions('compact', options);
+    options = checkOptions('compact', options);
+    checkArgument('the revision of compact', revision, INTEGER);
     const request = { revision, physical: options.physical };
     return { revision: revisionOf(await this.call('kv/compaction', request, { signal: options.signal })) };
   }
 
   async lease(seconds, options = {}) {
-    warnOfOptions('lease', options);
+    options = checkOptions('lease', options);
+    checkArgument('the number of seconds of a lease', seconds, INTEGER);
     return Lease.grant(this.#ofThisUser(), this.#time, seconds, options);
   }
 
-  resumeLease(id, options = {}) {
+  async resumeLease(id, options = {}) {
+    options = checkOptions('resumeLease', options);
     return resumeLease(this.#ofThisUser(), id, options, this.#time);
   }
 
-  acquire(name, options = {}) {
-    return acquire(this.#ofThisUser(), name, options, this.#time);
+  async acquire(name, options = {}) {
+    return acquire(this.#claimParts(name), name, checkOptions('acquire', options), true);
   }
 
-  resumeLock(name, id, options = {}) {
-    return resumeLock(this.#ofThisUser(), name, id, options, this.#time);
+  async tryAcquire(name, options = {}) {
+    return acquire(this.#claimParts(name), name, checkOptions('tryAcquire', options), false);
   }
 
-  lock(name, work, options = {}) {
-    warnOfOptions('lock', options);
-    return lock(this.#ofThisUser(), name, work, options, this.#time);
+  async resumeLock(name, id, options = {}) {
+    checkName(name);
+    return resumeLock(this.#ofThisUser(), name, id, checkOptions('resumeLock', options), this.#time);
   }
 
-  campaign(name, value, options = {}) {
-    warnOfOptions('campaign', options);
-    return campaign(this.#ofThisUser(), name, value, options, this.#time);
+  async lock(name, work, options = {}) {
+    checkArgument('the work of lock', work, FUNCTION);
+    return (await runLocked(this.#claimParts(name), name, work, checkOptions('lock', options), true)).result;
   }
 
-  leader(name, options = {}) {
-    warnOfOptions('leader', options);
-    return leader(this, name, options);
+  async tryLock(name, work, options = {}) {
+    checkArgument('the work of tryLock', work, FUNCTION);
+    return runLocked(this.#claimParts(name), name, work, checkOptions('tryLock', options), false);
+  }
+
+  async holder(name, options = {}) {
+    checkName(name);
+    return leader(this, name, checkOptions('holder', options));
+  }
+
+  async campaign(name, value, options = {}) {
+    return campaign(this.#claimParts(name), name, value, checkOptions('campaign', options));
+  }
+
+  async leader(name, options = {}) {
+    checkName(name);
+    return leader(this, name, checkOptions('leader', options));
   }
 
   observe(name, options = {}) {
-    warnOfOptions('observe', options);
-    return observe(this, name, options);
+    checkName(name);
+    return observe(this, name, checkOptions('observe', options));
   }
 
   async status(options = {}) {
-    warnOfOptions('status', options);
+    options = checkOptions('status', options);
     const status = await this.#read('maintenance/status', {}, options);
     const id = status.header.member_id;
     return {
@@ -213,7 +237,7 @@ export class Client {
   }
 
   async members(options = {}) {
-    warnOfOptions('members', options);
+    options = checkOptions('members', options);
     const { members = [] } = await this.#read('cluster/member/list', {}, options);
     return members.map((member) => ({
       ...shownMember(member),
@@ -226,7 +250,7 @@ export class Client {
    * for clients of one.
    */
   async invite(options = {}) {
-    warnOfOptions('invite', options);
+    options = checkOptions('invite', options);
     const { uses = 1, seconds = 86_400, observes = false, votes = false, signal } = options;
     const hub = this.#way.url;
     if (!hub) throw new EtcdError(Code.FailedPrecondition, 'only the members at a hub can invite');
@@ -236,7 +260,8 @@ export class Client {
 
   /** Any call of etcd's gateway: `path` is what follows `/v3/`, both messages are in its JSON. */
   async call(path, request = {}, options = {}) {
-    warnOfOptions('call', options);
+    options = checkOptions('call', options);
+    checkArgument('the request of call', request, OBJECT);
     return this.#calls.json(`/v3/${path}`, request, options.signal, false);
   }
 
@@ -274,6 +299,13 @@ export class Client {
       this.#pinned = new Client(this.#way, undefined, this.#time, ended, this.#calls.pinned());
     }
     return this.#pinned;
+  }
+
+  #claimParts(name) {
+    checkName(name);
+    const { locks, session } = this.#calls;
+    const outlasting = new Client(this.#way, undefined, this.#time, undefined, this.#calls.outlasting());
+    return { etcd: this.#ofThisUser(), outlasting, locks, userChanged: session.ended, time: this.#time };
   }
 
   // What changes nothing may be asked twice.

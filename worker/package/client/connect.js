@@ -1,11 +1,16 @@
 // `connect`: the client of a server, or of several servers of one cluster.
 
+import { connectOptions } from './access.js';
 import { taking } from './arguments.js';
 import { Client } from './client.js';
 import { Users } from './users.js';
 
 /** The function `connect` of a platform. @param {import('./access.js').Secured} [secured] */
 export const connector = (secured) =>
-  taking('connect', 2, (urls, options = {}) => new Client(new Users(urls, options, secured)));
+  taking(
+    'connect',
+    2,
+    (urls, options = {}) => new Client(new Users(urls, connectOptions(options), secured)),
+  );
 
 export const connect = /* @__PURE__ */ connector();

@@ -1,7 +1,7 @@
 // The export of a store's keys, as a stream.
 
 import { toBase64, toBytes } from './bytes.js';
-import { shown, warnOfOptions, warnOnce } from './options.js';
+import { checkOptions, shown } from './options.js';
 
 /** @typedef {{ write(bytes: Uint8Array): unknown, finish(): Uint8Array | Promise<ArrayBuffer> }} Sha256 */
 
@@ -14,15 +14,14 @@ const PIECE_LENGTH = 64 * 1024;
  * @param {'backup' | 'export'} method
  * @param {import('../index.js').CallOptions | undefined} options
  */
-export function signalOfFile(method, options) {
+export function signalOfFile(method, options = {}) {
   if (typeof options === 'string' || options instanceof URL) {
     const advice = `in Node, use writeFile(path, await etcd.${method}()) of node:fs/promises`;
-    warnOnce(`${method} path`, () => `${method} returns a stream, and writes no file: ${advice}`);
-  } else {
-    warnOfOptions(method, options);
+    throw new TypeError(`${method} returns a stream, and writes no file: ${advice}`);
   }
-  options?.signal?.throwIfAborted();
-  return options?.signal;
+  const { signal } = checkOptions(method, options);
+  signal?.throwIfAborted();
+  return signal;
 }
 
 /**

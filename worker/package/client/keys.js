@@ -2,7 +2,7 @@
 // joined, compared and looked up as strings, and an ASCII text needs no conversion.
 
 import { endOfPrefix, toBytes } from './bytes.js';
-import { warnOfRange } from './options.js';
+import { checkRange } from './options.js';
 
 /**
  * @typedef {string} Key
@@ -62,7 +62,7 @@ export const prefixedEnd = (namespace, end) =>
  * @returns {Range}
  */
 export function rangeOf(namespace, data, options) {
-  warnOfRange(options);
+  checkRange(options);
   const { prefix, fromKey, rangeEnd } = options;
   const key = keyOf(data);
   let end;

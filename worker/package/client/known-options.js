@@ -1,45 +1,118 @@
-// The options of the calls that have ignored unknown ones since their first release, and now warn.
+// The options of the client's calls, with their types.
 
-const KEYS = ['prefix', 'fromKey', 'rangeEnd'];
-const ANSWER = ['signal', 'bytes', 'as'];
-const PUT = ['lease', 'ttl', 'prevKv', 'ignoreValue', 'ignoreLease', 'as'];
-const GET = [
+import {
+  CHECKED_LATER,
+  DATA,
+  FLAG,
+  FUNCTION,
+  INTEGER,
+  LIST,
+  SIGNAL,
+  TEXT,
+  optionType,
+} from './option-types.js';
+
+const PREFIX = optionType("true or false, as in ('users/', { prefix: true })", FLAG.has);
+const LEASE = optionType('a lease, or the text in its id', (value) => TEXT.has(value?.id ?? value));
+/** @param {'encode' | 'decode'} method the one that the call needs */
+const valueType = (method) =>
+  optionType(`a type with the method ${method}, such as json of this package`, (value) =>
+    FUNCTION.has(value?.[method]),
+  );
+const [ENCODER, DECODER] = [valueType('encode'), valueType('decode')];
+
+const CALL = { signal: SIGNAL };
+const ANSWER = { ...CALL, bytes: FLAG, as: DECODER };
+const KEYS = { prefix: PREFIX, fromKey: FLAG, rangeEnd: DATA };
+const RETRIES = { onError: FUNCTION, onRecover: FUNCTION };
+const STM_PUT = { lease: LEASE, ttl: CHECKED_LATER, as: ENCODER };
+const PUT = { ...STM_PUT, prevKv: FLAG, ignoreValue: FLAG, ignoreLease: FLAG };
+const READ = { revision: INTEGER, serializable: FLAG, keysOnly: FLAG };
+const GET = {
   ...KEYS,
-  ...['limit', 'revision', 'serializable', 'keysOnly', 'countOnly', 'sortBy', 'order'],
-  ...['minModRevision', 'maxModRevision', 'minCreateRevision', 'maxCreateRevision'],
-];
-const DELETE = [...KEYS, 'prevKv'];
+  ...READ,
+  limit: INTEGER,
+  countOnly: FLAG,
+  sortBy: CHECKED_LATER,
+  order: CHECKED_LATER,
+  minModRevision: INTEGER,
+  maxModRevision: INTEGER,
+  minCreateRevision: INTEGER,
+  maxCreateRevision: INTEGER,
+};
+const DELETE = { ...KEYS, prevKv: FLAG };
+const QUEUE = { ...CALL, ttl: INTEGER };
+const LOCK = { ...QUEUE, value: DATA };
 
-/** @type {Record<string, string[]>} All other calls take only `signal`. */
+export const LOGIN = { user: TEXT, password: TEXT };
+
+/** @type {Record<string, import('./options.js').OptionTypes>} By the name of the call. */
 export const KNOWN_OPTIONS = {
-  put: [...PUT, ...ANSWER, 'coalesce'],
-  get: [...GET, ...ANSWER],
-  delete: [...DELETE, ...ANSWER],
-  txn: ['signal', 'bytes'],
+  put: { ...ANSWER, ...PUT, coalesce: FLAG },
+  get: { ...GET, ...ANSWER },
+  list: { ...KEYS, ...READ, ...ANSWER, order: CHECKED_LATER, pageSize: CHECKED_LATER },
+  delete: { ...DELETE, ...ANSWER },
+  take: ANSWER,
+  increment: { ...CALL, by: CHECKED_LATER, ttl: CHECKED_LATER },
+  txn: { ...CALL, bytes: FLAG },
+  'a transaction': { if: LIST, then: LIST, else: LIST },
   'a put in a transaction': PUT,
   'a get in a transaction': GET,
   'a delete in a transaction': DELETE,
-  'a condition': [
+  'a condition': {
     ...KEYS,
-    'key',
-    'is',
-    'value',
-    'version',
-    'createRevision',
-    'modRevision',
-    'lease',
-  ],
-  'a get in stm': ['as'],
-  'a delete in stm': [],
-  watch: [...KEYS, ...ANSWER, 'revision', 'prevKv', 'noPut', 'noDelete', 'onError', 'onRecover'],
-  export: ['signal', 'prefix'],
-  compact: ['signal', 'physical'],
-  lease: ['signal', 'keepAlive', 'id'],
-  lock: ['signal', 'ttl'],
-  campaign: ['signal', 'ttl'],
-  leader: [...ANSWER, 'revision', 'serializable', 'keysOnly'],
-  observe: [...ANSWER, 'onError', 'onRecover'],
-  invite: ['signal', 'uses', 'seconds', 'observes', 'votes'],
+    key: DATA,
+    is: CHECKED_LATER,
+    value: DATA,
+    version: INTEGER,
+    createRevision: INTEGER,
+    modRevision: INTEGER,
+    lease: LEASE,
+  },
+  stm: CALL,
+  'a get in stm': { bytes: FLAG, as: DECODER },
+  'a put in stm': { ...STM_PUT, ignoreLease: FLAG },
+  'a delete in stm': {},
+  watch: {
+    ...KEYS,
+    ...ANSWER,
+    ...RETRIES,
+    revision: INTEGER,
+    prevKv: FLAG,
+    noPut: FLAG,
+    noDelete: FLAG,
+  },
+  live: {
+    ...KEYS,
+    ...ANSWER,
+    ...RETRIES,
+    initial: LIST,
+    optimistic: FLAG,
+    last: CHECKED_LATER,
+    onStatus: FUNCTION,
+    onEnd: FUNCTION,
+  },
+  present: { ...CALL, ...RETRIES, as: ENCODER, ttl: CHECKED_LATER },
+  compact: { ...CALL, physical: FLAG },
+  lease: { ...CALL, keepAlive: FLAG, id: TEXT },
+  resumeLease: { ...CALL, keepAlive: FLAG },
+  timeToLive: CALL,
+  lock: LOCK,
+  tryLock: LOCK,
+  acquire: LOCK,
+  tryAcquire: LOCK,
+  resumeLock: CALL,
+  holder: { ...ANSWER, ...READ },
+  campaign: QUEUE,
+  proclaim: CALL,
+  leader: { ...ANSWER, ...READ },
+  observe: { ...ANSWER, ...RETRIES },
+  status: CALL,
+  members: CALL,
+  invite: { ...CALL, uses: INTEGER, seconds: INTEGER, observes: FLAG, votes: FLAG },
+  call: CALL,
+  backup: CALL,
+  export: { ...CALL, prefix: DATA },
 };
 
 /** What other stores and clients call an option. */
@@ -52,4 +125,5 @@ export const SYNONYMS = {
   prefix: /^(recursive|with_?prefix)$/i,
   serializable: /^consistency$/,
   as: /^(type|json)$/,
+  dir: /^(data_?dir|directory|path|folder)$/i,
 };

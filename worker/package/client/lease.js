@@ -1,8 +1,8 @@
 // Leases: keys that belong to one go with it.
 
-import { warnBeyond } from './arguments.js';
+import { limitArguments } from './arguments.js';
 import { Code, EtcdError } from './error.js';
-import { warnOfOptions } from './options.js';
+import { checkOptions } from './options.js';
 import { repeat } from './repeat.js';
 import { demandedMs } from './retries.js';
 
@@ -15,7 +15,7 @@ const TIMED_OUT = 'The operation was aborted due to timeout';
 
 export class Lease {
   static {
-    warnBeyond(this.prototype, { timeToLive: 1, revoke: 0 });
+    limitArguments(this.prototype, { timeToLive: 1, revoke: 0 });
   }
 
   #etcd;
@@ -23,6 +23,7 @@ export class Lease {
   #gone = new AbortController();
   #timer;
   #hasChosenId = false;
+  #renewedAt = -Infinity;
 
   /** In decimal digits: it is more than a number of JavaScript can hold. */
   id;
@@ -55,6 +56,11 @@ export class Lease {
     lease.#lost('the lease is no longer renewed');
   }
 
+  /** The time before which a lease that was kept alive cannot have expired. */
+  static deadlineOf(lease) {
+    return lease.#renewedAt + 1000 * lease.ttl;
+  }
+
   /** Aborted once the lease has ended, or may have. */
   get signal() {
     return this.#gone.signal;
@@ -62,8 +68,7 @@ export class Lease {
 
   /** Seconds that it has left, and the keys that belong to it. */
   async timeToLive(options = {}) {
-    warnOfOptions('timeToLive', options);
-    const { signal } = options;
+    const { signal } = checkOptions('timeToLive', options);
     const answer = await this.#etcd.call('lease/timetolive', { ID: this.id }, { signal });
     return Number(answer.TTL ?? 0);
   }
@@ -83,6 +88,7 @@ export class Lease {
   // Three signs of life in the time that one would do for. `heard` is when the last one left that
   // was answered: from then on the lease lives for as long as it lives.
   #keepAlive(heard, delay = 1000 * this.ttl / 3) {
+    this.#renewedAt = heard;
     const time = this.#time;
     const left = () => heard + 1000 * this.ttl - time.now();
     this.#timer = time.setTimeout(async () => {

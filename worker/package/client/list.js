@@ -3,7 +3,7 @@
 import { endOfPrefix, toBytes, toText } from './bytes.js';
 import { isKind } from './error-kinds.js';
 import { Code, EtcdError } from './error.js';
-import { checkOptions, shown, warnOfRange } from './options.js';
+import { checkRange, shown } from './options.js';
 import { typed } from './values.js';
 
 /** @typedef {import('../index.js').Client} Client */
@@ -12,19 +12,6 @@ import { typed } from './values.js';
 /** @typedef {import('../index.js').GetOptions<true>} GetOptions */
 /** @typedef {(key: Data, options: GetOptions) => Promise<import('../index.js').GetResponse<Uint8Array>>} Get */
 
-const OPTIONS = [
-  'prefix',
-  'fromKey',
-  'rangeEnd',
-  'revision',
-  'keysOnly',
-  'serializable',
-  'order',
-  'pageSize',
-  'bytes',
-  'as',
-  'signal',
-];
 const ORDERS = ['ascend', 'descend'];
 const PAGE_BYTES = 1024 * 1024;
 // The size of a pair in an answer, without its key and value.
@@ -63,8 +50,7 @@ export class Listing {
    * @param {() => unknown} [clusterIdNow] the cluster ID in a store's last answer; a restore changes it
    */
   constructor(get, key, options, holdsHistory, clusterIdNow) {
-    checkOptions('list', options, OPTIONS);
-    warnOfRange(options);
+    checkRange(options);
     const { fromKey, rangeEnd, prefix = !fromKey && rangeEnd === undefined, pageSize } = options;
     if (pageSize !== undefined && !(Number.isSafeInteger(pageSize) && pageSize >= 1)) {
       throw new RangeError(

@@ -14,9 +14,9 @@ import { merged } from './entries.js';
 import { isKind } from './error-kinds.js';
 import { Code, EtcdError } from './error.js';
 import { keyOf } from './keys.js';
-import { shown, warnOnce } from './options.js';
+import { shown } from './options.js';
 import { Overlay } from './overlay.js';
-import { Retries, checkHandlers } from './retries.js';
+import { Retries } from './retries.js';
 import { REAL_TIME } from './time.js';
 import { typed } from './values.js';
 
@@ -122,8 +122,7 @@ export class Live {
    * @param {import('../index.js').LiveOptions<any, any>} options
    */
   constructor(source, options) {
-    checkHandlers(options);
-    if (options.bytes && options.as) warnOnce('live as', () => 'live ignores as if bytes is set');
+    if (options.bytes && options.as) throw new TypeError('live takes either as or bytes');
     this.#source = source;
     this.#session = source.calls.session;
     const { last, initial, optimistic = this.#session.isInteractive } = options;

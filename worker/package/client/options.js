@@ -1,91 +1,103 @@
-// Checks the names of options, because a misspelt one would be ignored silently.
+// Checks options, because a misspelt one, or one of another type, would be ignored silently.
 
 import { KNOWN_OPTIONS, SYNONYMS } from './known-options.js';
+import { hasFields, tagOf } from './option-types.js';
 
-const ONLY_SIGNAL = ['signal'];
-/** The warnings of a process. A value that is mistaken for options may have any number of names. */
-const WARNINGS_MAX = 100;
-/** @type {Set<string>} */
-const warned = new Set();
+/** @typedef {Record<string, import('./option-types.js').OptionType>} OptionTypes by the names of the options */
 
 /**
- * Throws an error for unknown options.
+ * Throws for an option that is unknown, or has the wrong type. One that is undefined counts as absent.
+ * Returns the options as a plain object, which has the inherited ones too.
  *
+ * @template {object} Options
  * @param {string} caller such as `connect`
- * @param {object} options
- * @param {string[]} known
+ * @param {Options} given
+ * @param {OptionTypes} [types]
+ * @returns {Options}
  */
-export function checkOptions(caller, options, known) {
-  if (options === null || typeof options !== 'object')
-    throw new TypeError(
-      `the options of ${caller} must be an object, not ${JSON.stringify(options)}`,
-    );
-  const unknown = Object.keys(options).find((name) => !known.includes(name));
-  if (unknown !== undefined) throw new TypeError(unknownOption(caller, unknown, known));
-}
-
-/**
- * Prints one warning for each unknown option. This is for functions whose first release has ignored
- * them, because programs may rely on that.
- *
- * @param {string} caller
- * @param {any} options
- * @param {string[]} [known]
- */
-export function warnOfOptions(caller, options, known = KNOWN_OPTIONS[caller] ?? ONLY_SIGNAL) {
-  if (!options) return;
-  if (typeof options !== 'object')
-    return warnOnce(
-      caller,
-      () => `the options of ${caller} must be an object, not a ${typeof options}`,
-    );
+export function checkOptions(caller, given, types = KNOWN_OPTIONS[caller]) {
+  const isPlain = given && Object.getPrototypeOf(given) === Object.prototype;
+  /** @type {any} */
+  const options = isPlain ? given : withInherited(caller, given, types);
   for (const name of Object.keys(options)) {
-    if (!known.includes(name) && options[name] !== undefined)
-      warnOnce(`${caller} ${name}`, () => unknownOption(caller, name, known));
+    const value = options[name];
+    if (value === undefined) continue;
+    if (!Object.hasOwn(types, name)) throw unknownOption(caller, name, types);
+    if (!types[name].has(value)) throw wrongType(`in ${caller}, ${name}`, value, types[name]);
   }
+  return options;
 }
 
-/** Warns of options for a range that are not used as they are given. @param {import('../index.js').KeysOptions} options */
-export function warnOfRange({ prefix, fromKey, rangeEnd }) {
-  if (typeof (prefix || fromKey) === 'string')
-    warnOnce(
-      'range text',
-      () =>
-        "prefix and fromKey are true or false, and their text is ignored: write ('users/', { prefix: true })",
-    );
+/** Throws if an argument has another type. @param {string} what @param {unknown} value @param {OptionTypes[string]} type */
+export function checkArgument(what, value, type) {
+  if (!type.has(value)) throw wrongType(what, value, type);
+}
+
+/** Throws if the options select a range in more than one way. @param {import('../index.js').KeysOptions} options */
+export function checkRange({ prefix, fromKey, rangeEnd }) {
   if (prefix ? fromKey || rangeEnd !== undefined : fromKey && rangeEnd !== undefined)
-    warnOnce('range', () => 'of prefix, fromKey and rangeEnd, only the first that is set counts');
+    throw new TypeError('give only one of prefix, fromKey and rangeEnd');
 }
 
-/** @param {string} topic @param {() => string} text */
-export function warnOnce(topic, text) {
-  if (warned.has(topic) || warned.size >= WARNINGS_MAX) return;
-  warned.add(topic);
-  console.warn(`kvorum: ${text()}`);
+/** Copies the options of an instance of a class. @param {string} caller @param {any} given @param {OptionTypes} types */
+function withInherited(caller, given, types) {
+  if (!hasFields(given))
+    throw new TypeError(`the options of ${caller} must be an object, not ${shown(given)}`);
+  const options = { ...given };
+  for (const name of inheritedNames(given)) {
+    const value = given[name];
+    const isMethod = typeof value === 'function';
+    // A class may have further methods, but not one that only lacks a letter of an option.
+    if (isMethod && !Object.hasOwn(types, name) && !isMisspelt(name, given, types)) continue;
+    options[name] = isMethod ? value.bind(given) : value;
+  }
+  return options;
 }
+
+/** The names in the prototypes of an object, except those that all objects have. @param {object} object */
+function* inheritedNames(object) {
+  for (let base = object; (base = Object.getPrototypeOf(base));)
+    yield* Object.getOwnPropertyNames(base).filter((name) => !(name in Object.prototype));
+}
+
+/** @param {string} name @param {object} given @param {OptionTypes} types */
+const isMisspelt = (name, given, types) =>
+  Object.keys(types).some((known) => !(known in given) && editDistance(name, known) <= 1);
 
 /**
- * Names a value that is not the number that was expected, for an error.
+ * Names a value that is not what was expected, for an error.
  *
  * @param {unknown} value
  */
 export function shown(value) {
   if (typeof value === 'string') return `the string ${JSON.stringify(value)}`;
   if (typeof value === 'bigint') return `the bigint ${value}`;
+  if (typeof value === 'function') return 'a function';
   if (value === null || typeof value !== 'object') return String(value);
-  return Array.isArray(value) ? 'an array' : 'an object';
+  if (Array.isArray(value)) return 'an array';
+  return hasFields(value) ? 'an object' : `an object of the type ${tagOf(value)}`;
 }
 
-/** @param {string} caller @param {string} unknown @param {string[]} known */
-function unknownOption(caller, unknown, known) {
-  const problem = `${caller} has no option ${unknown}`;
+/** @param {string} what @param {unknown} value @param {OptionTypes[string]} type */
+function wrongType(what, value, type) {
+  // A number in place of a text may be a password.
+  const given = typeof value === 'number' && type.has('') ? 'a number' : shown(value);
+  return new TypeError(`${what} is ${type.name}, and not ${given}`);
+}
+
+/** @param {string} caller @param {string} unknown @param {OptionTypes} types */
+const unknownOption = (caller, unknown, types) =>
+  new TypeError(`${caller} has no option ${unknown}; ${advice(unknown, Object.keys(types))}`);
+
+/** @param {string} unknown @param {string[]} known */
+function advice(unknown, known) {
   const [meant] =
     Object.entries(SYNONYMS).find(([name, other]) => known.includes(name) && other.test(unknown)) ??
     [];
   const [nearest = ''] = [...known].sort((a, b) => distance(unknown, a) - distance(unknown, b));
   if (meant || (nearest && distance(unknown, nearest) <= unknown.length / 2))
-    return `${problem}; the nearest one is ${meant ?? nearest}${meant === 'ttl' ? ', in seconds from now' : ''}`;
-  return `${problem}; it has ${[...new Set(known)].join(', ') || 'none'}`;
+    return `the nearest one is ${meant ?? nearest}${meant === 'ttl' ? ', in seconds from now' : ''}`;
+  return `it has ${known.join(', ') || 'none'}`;
 }
 
 /**
@@ -97,7 +109,12 @@ function unknownOption(caller, unknown, known) {
  */
 function distance(one, other) {
   const [a, b] = [one.toLowerCase(), other.toLowerCase()];
-  if (a.startsWith(b) || b.startsWith(a)) return a === b ? 0 : 1;
+  return a !== b && (a.startsWith(b) || b.startsWith(a)) ? 1 : editDistance(a, b);
+}
+
+/** The letters to add, drop or replace, regardless of their case. @param {string} one @param {string} other */
+function editDistance(one, other) {
+  const [a, b] = [one.toLowerCase(), other.toLowerCase()];
   let row = Array.from({ length: b.length + 1 }, (_, index) => index);
   for (let i = 1; i <= a.length; i += 1) {
     const next = [i];

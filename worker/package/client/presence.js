@@ -9,12 +9,11 @@ import { toBase64 } from './bytes.js';
 import { isKind } from './error-kinds.js';
 import { Code, EtcdError } from './error.js';
 import { addPrefixes } from './namespace.js';
-import { checkOptions } from './options.js';
 import { sleep } from './pauses.js';
 import { LEAVE } from './protocol.js';
 import { deleted, release } from './recipes.js';
 import { repeat } from './repeat.js';
-import { RETRY_OPTIONS, Retries, routine } from './retries.js';
+import { Retries, routine } from './retries.js';
 import { ttlField } from './ttl.js';
 
 /**
@@ -48,7 +47,6 @@ const PASSING = [Code.ResourceExhausted, Code.Unknown, Code.Internal, Code.Abort
  * @returns {Promise<import('../index.js').Presence>}
  */
 export async function present(parts, key, value, options) {
-  checkOptions('present', options, ['as', 'ttl', 'signal', ...RETRY_OPTIONS]);
   const { as, signal, ttl = globalThis.document ? PAGE_LEASE_SECONDS : LEASE_SECONDS } = options;
   ttlField({ ttl });
   const retries = new Retries(parts.time, options);
@@ -57,7 +55,7 @@ export async function present(parts, key, value, options) {
     keeper.leave().catch(() => {});
     throw error;
   });
-  return { signal: keeper.signal, leave: taking('leave', 0, () => keeper.leave()) };
+  return { signal: keeper.signal, leave: taking('leave', 0, async () => keeper.leave()) };
 }
 
 class Keeper {

@@ -3,7 +3,7 @@
 
 import { toBytes } from './bytes.js';
 import { keyOf, prefixed, rangeOf } from './keys.js';
-import { warnOfOptions } from './options.js';
+import { checkOptions } from './options.js';
 import { ttlField } from './ttl.js';
 
 /**
@@ -24,6 +24,9 @@ const COMPARED = {
   modRevision: ['MOD', 'mod_revision', Number],
   lease: ['LEASE', 'lease', leaseOf],
 };
+
+/** @type {Record<string, number>} The arguments of each operation, with its options as the last. */
+const ARGUMENTS = { put: 3, get: 2, delete: 2, txn: 1 };
 
 /** @param {Key} namespace @param {Data} data @param {import('../index.js').GetOptions} [options] */
 export function getRequest(namespace, data, options = {}) {
@@ -70,10 +73,9 @@ export function deleteRequest(namespace, data, options = {}) {
   return { key, range_end, prev_kv: options.prevKv };
 }
 
-/** @param {Key} namespace @param {import('../index.js').Txn} txn @returns {Request} */
-export function txnRequest(namespace, txn) {
-  const unknown = Object.keys(txn).find((part) => !['if', 'then', 'else'].includes(part));
-  if (unknown) throw new TypeError(`a transaction has if, then and else, and no ${unknown}`);
+/** @param {Key} namespace @param {import('../index.js').Txn} given @returns {Request} */
+export function txnRequest(namespace, given) {
+  const txn = checkOptions('a transaction', given);
   return {
     compare: txn.if?.map((condition) => compare(namespace, condition)),
     success: txn.then?.map((op) => operation(namespace, op)),
@@ -81,8 +83,9 @@ export function txnRequest(namespace, txn) {
   };
 }
 
-/** @param {Key} namespace @param {any} condition */
-function compare(namespace, condition) {
+/** @param {Key} namespace @param {any} given */
+function compare(namespace, given) {
+  const condition = checkOptions('a condition', given);
   const about = Object.keys(COMPARED).filter((name) => condition[name] !== undefined);
   if (about.length !== 1) {
     throw new TypeError(
@@ -90,7 +93,6 @@ function compare(namespace, condition) {
         `${JSON.stringify(condition)} has ${about.length || 'none'} of them`,
     );
   }
-  warnOfOptions('a condition', condition);
   const [target, field, convert] = COMPARED[about[0]];
   const { key, range_end } = rangeOf(namespace, condition.key, condition);
   const result = oneOf(RESULTS, condition.is ?? '=', 'is');
@@ -99,15 +101,15 @@ function compare(namespace, condition) {
 
 /** @param {Key} namespace @param {any} op */
 function operation(namespace, op) {
-  const [name, another] = Object.keys(op);
-  if (another === undefined) {
-    const [first, second, third] = Array.isArray(op[name]) ? op[name] : [op[name]];
-    const options = name === 'put' ? third : second;
-    if (options) warnOfOptions(`a ${name} in a transaction`, options);
-    if (name === 'put') return { request_put: putRequest(namespace, first, second, third) };
-    if (name === 'get') return { request_range: getRequest(namespace, first, second) };
-    if (name === 'delete') return { request_delete_range: deleteRequest(namespace, first, second) };
+  const [name, another] = Object.keys(op ?? {}).filter((field) => op[field] !== undefined);
+  const args = [op?.[name]].flat();
+  if (another === undefined && args.length <= ARGUMENTS[name]) {
     if (name === 'txn') return { request_txn: txnRequest(namespace, op.txn) };
+    const { [ARGUMENTS[name] - 1]: given = {} } = args;
+    const [[key, value], options] = [args, checkOptions(`a ${name} in a transaction`, given)];
+    if (name === 'put') return { request_put: putRequest(namespace, key, value, options) };
+    if (name === 'get') return { request_range: getRequest(namespace, key, options) };
+    return { request_delete_range: deleteRequest(namespace, key, options) };
   }
   throw new TypeError(
     'an operation of a transaction is { put: [key, value] }, { get: key }, ' +

@@ -1,10 +1,12 @@
 // Leases and locks that outlive their client: another one takes them up by their ID.
 
 import { taking } from './arguments.js';
+import { Claim, lockLost } from './claim.js';
+import { isKind } from './error-kinds.js';
 import { Code, EtcdError } from './error.js';
 import { Lease } from './lease.js';
-import { checkOptions, shown } from './options.js';
-import { leader, queue } from './recipes.js';
+import { shown } from './options.js';
+import { leader } from './recipes.js';
 import { repeat } from './repeat.js';
 
 /**
@@ -42,34 +44,33 @@ async function renew(etcd, ID, { signal }, time) {
  * @param {Time} time
  */
 export async function resumeLease(etcd, id, options, time) {
-  checkOptions('resumeLease', options, ['keepAlive', 'signal']);
   checkId(id);
   const { keepAlive = true } = options;
   return Lease.begin(etcd, time, () => renew(etcd, id, options, time), { keepAlive, id });
 }
 
 /**
- * Waits for a lock as `lock` does, and then leaves it to its lease.
+ * Takes a lock as `lock` does, and then leaves it to its lease.
  *
- * @param {Client} etcd
+ * @param {import('./claim.js').Parts} parts
  * @param {string} name
- * @param {import('../index.js').QueueOptions} options
- * @param {Time} time
+ * @param {import('../index.js').LockOptions} options
+ * @param {boolean} waits otherwise the result is null if the lock is not free
  */
-export async function acquire(etcd, name, options, time) {
-  checkOptions('acquire', options, ['ttl', 'signal']);
-  const { ttl, signal } = options;
-  const { key, revision, lease } = await queue(etcd, name, '', { ttl, signal }, time);
-  Lease.abandon(lease);
-  const lock = lockOf(etcd, { key, revision }, { ID: lease.id, TTL: lease.ttl }, time);
+export async function acquire(parts, name, options, waits) {
+  const { etcd, time } = parts;
+  const claim = new Claim(parts, name);
+  if (!(await claim.take(options.value ?? '', options, waits))) return null;
+  const { lease } = claim.place;
   try {
     // The wait may have used up a part of the lease's time.
-    await renew(etcd, lease.id, options, time);
+    if (waits) await renewLock(etcd, name, lease.id, options, time);
   } catch (error) {
-    await lock.release().catch(() => {});
+    await claim.release();
     throw error;
   }
-  return lock;
+  await claim.handOver();
+  return lockOf(etcd, claim.place, { ID: lease.id, TTL: lease.ttl }, time);
 }
 
 /**
@@ -79,8 +80,19 @@ export async function acquire(etcd, name, options, time) {
  * @param {CallOptions} options
  * @param {Time} time
  */
+const renewLock = (etcd, name, id, options, time) =>
+  renew(etcd, id, options, time).catch((error) => {
+    throw isKind(error, 'LeaseNotFound') ? lockLost(name, error.message, error) : error;
+  });
+
+/**
+ * @param {Client} etcd
+ * @param {string} name
+ * @param {string} id
+ * @param {CallOptions} options
+ * @param {Time} time
+ */
 export async function resumeLock(etcd, name, id, options, time) {
-  checkOptions('resumeLock', options, ['signal']);
   checkId(id);
   const holder = await leader(etcd, name, options);
   // The queue of a name also has the keys of the locks below it, such as NAME/1.
@@ -89,7 +101,7 @@ export async function resumeLock(etcd, name, id, options, time) {
       kind: 'LockLost',
     });
   const place = { key: holder.key, revision: holder.createRevision };
-  return lockOf(etcd, place, await renew(etcd, id, options, time), time);
+  return lockOf(etcd, place, await renewLock(etcd, name, id, options, time), time);
 }
 
 /**
@@ -105,6 +117,6 @@ function lockOf(etcd, { key, revision }, granted, time) {
     id: lease.id,
     ttl: lease.ttl,
     held: { key, createRevision: revision },
-    release: taking('release', 0, () => lease.revoke()),
+    release: taking('release', 0, async () => lease.revoke()),
   };
 }

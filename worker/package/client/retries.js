@@ -6,11 +6,8 @@
 //   a routine error   20 ms, every other time: a new token or socket could expire during a long pause
 
 import { Code } from './error.js';
-import { shown } from './options.js';
 
 /** @typedef {import('../index.js').RetryOptions} RetryOptions */
-
-export const RETRY_OPTIONS = ['onError', 'onRecover'];
 
 const FIRST_MS = 20;
 const SHORT_OUTAGE_MS = 1000;
@@ -73,14 +70,6 @@ export function demandedMs(error) {
   return seconds > 0 ? 1000 * Math.min(seconds, RETRY_AFTER_MAX_SECONDS) : 0;
 }
 
-/** @param {RetryOptions & { onStatus?: unknown, onEnd?: unknown }} options */
-export function checkHandlers({ onError, onRecover, onStatus, onEnd }) {
-  for (const [name, handler] of Object.entries({ onError, onRecover, onStatus, onEnd })) {
-    if (handler !== undefined && typeof handler !== 'function')
-      throw new TypeError(`${name} is a function, and not ${shown(handler)}`);
-  }
-}
-
 /** @param {any} error */
 const isRefusal = (error) => error?.code === Code.ResourceExhausted || refusals.has(error);
 
@@ -101,7 +90,6 @@ export class Retries {
   /** @param {import('./time.js').Time} time @param {RetryOptions} options @param {(isUp: boolean) => void} [onConnection] */
   constructor(time, { onError, onRecover }, onConnection) {
     this.#onConnection = onConnection;
-    checkHandlers({ onError, onRecover });
     this.#time = time;
     this.#handlers = { onError, onRecover };
   }

@@ -87,10 +87,18 @@ export class Session {
       way.url === undefined && !isInteractive ? undefined : new Backlog(isInteractive);
   }
 
-  /** Resolves with the answer as the transport has given it. @param {Call} call @returns {Promise<any>} */
-  send(call) {
+  /**
+   * Resolves with the answer as the transport has given it.
+   *
+   * @param {Call} call
+   * @param {boolean} [outlastsClosing] whether the call goes on until the session has ended
+   * @returns {Promise<any>}
+   */
+  send(call, outlastsClosing = false) {
     const { method, path = '', request, isRead } = call;
-    if (this.#closingError) return Promise.reject(withOutcome(this.#closingError, true));
+    if (this.#closingError && !outlastsClosing)
+      return Promise.reject(withOutcome(this.#closingError, true));
+    if (isRead && outlastsClosing) return this.#ask(call);
     if (isRead || WAITING_PATHS.includes(path)) return this.#interruptible(this.#ask(call));
     const footprint = new Footprint(method ? METHODS[method].path : path, request, !method);
     if (!footprint.isWrite && method === 'txn')

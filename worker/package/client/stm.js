@@ -5,16 +5,17 @@
 //       ▲                                            │ another client has changed a key
 //       └────────────────────────────────────────────┘
 
-import { toBytes, toText } from './bytes.js';
+import { toBytes } from './bytes.js';
 import { Code, EtcdError } from './error.js';
-import { warnOfOptions } from './options.js';
+import { keyOf } from './keys.js';
+import { checkOptions } from './options.js';
 import { withOutcome } from './outcome.js';
 import { pauses, sleep } from './pauses.js';
-import { typed } from './values.js';
+import { exactValue } from './values.js';
 
 /** @typedef {import('../index.js').Client} Client */
 /** @typedef {import('../index.js').Operation} Operation */
-/** @typedef {import('../index.js').KeyValue} KeyValue */
+/** @typedef {import('../index.js').KeyValue<Uint8Array>} KeyValue */
 
 /** One call of the function, with its reads and writes. */
 class Attempt {
@@ -22,7 +23,7 @@ class Attempt {
   #signal;
   /** @type {Promise<number> | undefined} The revision of all reads, set by the first read. */
   #revision;
-  /** @type {Map<string, Promise<KeyValue | undefined>>} */
+  /** @type {Map<string, { key: string, kv: Promise<KeyValue | undefined> }>} */
   #read = new Map();
   /** @type {Map<string, { operation: Operation, value?: import('../index.js').Data }>} */
   #written = new Map();
@@ -40,38 +41,38 @@ class Attempt {
 
   /**
    * @param {string} key
-   * @param {{ as?: import('../index.js').ValueType<any> }} [options]
+   * @param {{ bytes?: boolean, as?: import('../index.js').ValueType<any> }} [given]
    */
-  async get(key, options = {}) {
-    warnOfOptions('a get in stm', options);
-    const { as } = options;
-    const written = this.#written.get(key);
-    if (written?.value !== undefined) {
-      // Return this attempt's own write, decoded as other clients will read it.
-      const value = toText(toBytes(written.value));
-      return as ? as.decode(value) : value;
+  async get(key, given = {}) {
+    const options = checkOptions('a get in stm', given);
+    const written = this.#written.get(keyOf(key));
+    if (written) {
+      // This attempt's own write is decoded as other clients will read it.
+      const { value } = written;
+      return value === undefined ? undefined : exactValue(key, toBytes(value).slice(), options);
     }
-    if (written) return undefined;
     const fail = (/** @type {unknown} */ error) => Promise.reject(withOutcome(error, true));
-    if (!this.#read.has(key)) this.#read.set(key, this.#fetch(key).catch(fail));
-    const kv = await this.#read.get(key);
-    return kv && typed(kv, as).value;
+    const read = this.#read.get(keyOf(key)) ?? { key, kv: this.#fetch(key).catch(fail) };
+    this.#read.set(keyOf(key), read);
+    const kv = await read.kv;
+    return kv && exactValue(key, kv.value.slice(), options);
   }
 
   /**
    * @param {string} key
    * @param {any} value
-   * @param {import('../index.js').StmPutOptions<any>} [options]
+   * @param {import('../index.js').StmPutOptions<any>} [given]
    */
-  put(key, value, { as, ...options } = {}) {
-    const text = as ? as.encode(value) : value;
-    this.#written.set(key, { operation: { put: [key, text, options] }, value: text });
+  put(key, value, given = {}) {
+    const { as, ...options } = checkOptions('a put in stm', given);
+    const data = as ? as.encode(value) : value;
+    this.#written.set(keyOf(key), { operation: { put: [key, data, options] }, value: data });
   }
 
   /** @param {string} key @param {object} [options] */
-  delete(key, options) {
-    warnOfOptions('a delete in stm', options);
-    this.#written.set(key, { operation: { delete: key } });
+  delete(key, options = {}) {
+    checkOptions('a delete in stm', options);
+    this.#written.set(keyOf(key), { operation: { delete: key } });
   }
 
   /** Writes all changes if the keys that were read are unchanged. Returns whether they were. */
@@ -79,7 +80,7 @@ class Attempt {
     if (this.isOutdated) return false;
     if (this.#written.size === 0) return true;
     const read = await Promise.all(
-      [...this.#read].map(async ([key, kv]) => ({
+      [...this.#read.values()].map(async ({ key, kv }) => ({
         key,
         modRevision: (await kv)?.modRevision ?? 0,
       })),
@@ -96,17 +97,17 @@ class Attempt {
 
   /** @param {string} key */
   async #fetch(key) {
-    const signal = this.#signal;
+    const options = /** @type {const} */ ({ signal: this.#signal, bytes: true });
     if (this.#revision) {
       const revision = await this.#revision;
-      const { kvs } = await this.#etcd.get(key, { revision, signal }).catch((error) => {
+      const { kvs } = await this.#etcd.get(key, { ...options, revision }).catch((error) => {
         this.isOutdated ||= error.code === Code.OutOfRange;
         throw error;
       });
       if (kvs[0]?.lease) await this.#checkExists(key, kvs[0]);
       return kvs[0];
     }
-    const first = this.#etcd.get(key, { signal });
+    const first = this.#etcd.get(key, options);
     this.#revision = first.then(({ revision }) => revision);
     // Avoid an unhandled rejection: the `await` below already reports the error.
     this.#revision.catch(() => {});

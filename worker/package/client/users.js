@@ -1,7 +1,7 @@
 // The users of a client of a server. Each has a session with a transport of its own, which ends with
 // that user, so nothing that one has begun can be sent as the next.
 
-import { accessTo } from './access.js';
+import { USER_OPTIONS, accessTo } from './access.js';
 import { taking } from './arguments.js';
 import { Channel } from './channel.js';
 import { loggedOut, sameUser } from './credentials.js';
@@ -63,8 +63,7 @@ export class Users {
   set(user) {
     if (user === null) return this.#change(loggedOut(), undefined, true);
     try {
-      checkOptions('setUser', user, Object.keys(NOBODY));
-      this.#access = this.#accessOf(user);
+      this.#access = this.#accessOf(checkOptions('setUser', user, USER_OPTIONS));
     } catch (error) {
       // The client must not go on as the last user.
       this.set(null);

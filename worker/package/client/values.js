@@ -1,8 +1,7 @@
 // Converts typed values, because etcd stores only bytes.
 
 import { BLOB_ADVICE, isBlob } from './blobs.js';
-import { toText } from './bytes.js';
-import { warnOnce } from './options.js';
+import { toBytes, toText } from './bytes.js';
 
 /** @typedef {import('../index.js').KeyValue<any, any>} Pair */
 /** @typedef {import('../index.js').ValueType<any>} ValueType */
@@ -17,9 +16,9 @@ const textOf = (data) => (ArrayBuffer.isView(data) ? toText(data) : data);
 /** @type {ValueType} */
 export const json = {
   encode(value) {
+    if (isBlob(value)) throw new TypeError(`JSON has none of the contents. ${BLOB_ADVICE}`);
     const text = JSON.stringify(value);
     if (text === undefined) throw new TypeError(`JSON cannot encode the type ${typeof value}`);
-    if (isBlob(value)) warnOnce('json', () => `JSON has none of the contents. ${BLOB_ADVICE}`);
     return text;
   },
   // Some editors begin a file of JSON with a byte order mark.
@@ -59,6 +58,35 @@ export function typed(kv, as) {
       isOwnType && typeof kv.value !== 'string' ? '; with bytes: true, decode gets bytes' : '';
     throw new TypeError(`the value of ${textOf(kv.key)} is of another type: ${reason}${hint}`, {
       cause: error,
+    });
+  }
+}
+
+/**
+ * Converts the bytes of a value as the options ask, for a call that must lose none of them. Its error
+ * has the bytes.
+ *
+ * @param {import('../index.js').Data} key
+ * @param {Uint8Array} bytes
+ * @param {{ bytes?: boolean, as?: ValueType }} options
+ */
+export function exactValue(key, bytes, options) {
+  const name = toText(toBytes(key));
+  try {
+    const value = options.bytes ? bytes : exactText(name, bytes);
+    return typed(/** @type {Pair} */ ({ key: name, value }), options.as).value;
+  } catch (error) {
+    throw Object.assign(/** @type {TypeError} */ (error), { bytes });
+  }
+}
+
+/** @param {string} key @param {Uint8Array} bytes */
+function exactText(key, bytes) {
+  try {
+    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes);
+  } catch (cause) {
+    throw new TypeError(`the value of ${key} is not text in UTF-8: pass { bytes: true }`, {
+      cause,
     });
   }
 }

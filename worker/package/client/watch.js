@@ -1,6 +1,6 @@
 // A watch that outlives its connection: whatever happens to that, each event comes once, in order.
 
-import { warnBeyond } from './arguments.js';
+import { limitArguments } from './arguments.js';
 import { toJson } from './encode.js';
 import { isKind, kindOfText } from './error-kinds.js';
 import { Code, EtcdError } from './error.js';
@@ -25,7 +25,7 @@ const sizeOf = ({ kv, prev_kv: before }) => kv.key.length + (kv.value?.length ??
 
 export class Watch {
   static {
-    warnBeyond(this.prototype, { close: 0 });
+    limitArguments(this.prototype, { close: 0 });
   }
 
   #way;

@@ -5,6 +5,7 @@ import * as platform from 'cloudflare:workers';
 
 import { taking } from '../client/arguments.js';
 import { connect } from '../client/connect.js';
+import { LOGIN } from '../client/known-options.js';
 import { checkOptions } from '../client/options.js';
 import { usePlatform } from '../client/worker-requests.js';
 import worker from './cluster/index.js';
@@ -14,9 +15,8 @@ export default worker;
 
 /** @type {typeof import('./cluster/index.js').client} */
 export const client = /* @__PURE__ */ taking('client', 2, (env, options = {}) => {
-  checkOptions('client', options, ['user', 'password']);
   usePlatform(platform);
-  const { user, password } = options;
+  const { user, password } = checkOptions('client', options, LOGIN);
   const fetch = (/** @type {any} */ url, /** @type {any} */ init) =>
     worker.fetch(new Request(url, init), env);
   return /** @type {any} */ (

@@ -1,5 +1,6 @@
 // Waits for members to serve. One that joins may take any time, as long as data arrives.
 
+import { FUNCTION, SIGNAL } from '../client/option-types.js';
 import { checkOptions } from '../client/options.js';
 import { REAL_TIME } from '../client/time.js';
 
@@ -34,9 +35,9 @@ export function progressTeller(tell) {
  */
 export function joinOptions({ join, joining }) {
   if (!join || !joining) return {};
-  checkOptions('joining', joining, ['signal', 'onProgress']);
-  joining.signal?.throwIfAborted();
-  return joining;
+  const options = checkOptions('joining', joining, { signal: SIGNAL, onProgress: FUNCTION });
+  options.signal?.throwIfAborted();
+  return options;
 }
 
 /**

@@ -1,12 +1,13 @@
 // `openStore`: a single member in a directory, with the upkeep and the backups of a store.
 
 import { abortable } from '../client/abortable.js';
-import { taking, warnBeyond } from '../client/arguments.js';
+import { taking, limitArguments } from '../client/arguments.js';
 import { checkBackup } from '../client/backup-file.js';
 import { kindOfFileError } from '../client/error-kinds.js';
 import { Code, EtcdError } from '../client/error.js';
 import { exportOf, prepend, signalOfFile, streamOf } from '../client/export.js';
-import { checkOptions, shown } from '../client/options.js';
+import { ADDRESS, CHECKED_LATER, FLAG } from '../client/option-types.js';
+import { checkOptions } from '../client/options.js';
 import { fields } from '../client/protobuf.js';
 import {
   HISTORY_BYTES,
@@ -17,6 +18,7 @@ import {
 import { instantiate } from '../generated/kvorum_sidecar.js';
 import { whenClosed } from './closing-clients.js';
 import { historyOf } from './history.js';
+import { DIRECTORY, MEMBER_OPTIONS, WASM } from './open-options.js';
 import { NAME, opener } from './open.js';
 import { MEMBER, ONE_MEMBER, recoverReplacement, replace } from './replace.js';
 import { notNew } from './restore.js';
@@ -36,18 +38,20 @@ import { RESTORING, isMark } from './unused-directory.js';
  * @property {(order: import('./restore.js').Order, backup: any, thread?: string | URL) => Promise<void>} restore
  */
 
-const OPTIONS = [
-  'dir',
-  'history',
-  'quotaBytes',
-  'compactWhenFull',
-  'user',
-  'password',
-  'token',
-  'wasm',
-  'thread',
-  'sidecarWasm',
-];
+const OPTIONS = {
+  ...MEMBER_OPTIONS,
+  history: CHECKED_LATER,
+  compactWhenFull: FLAG,
+  sidecarWasm: WASM,
+};
+const RESTORE_OPTIONS = {
+  dir: DIRECTORY,
+  backup: CHECKED_LATER,
+  replace: FLAG,
+  wasm: WASM,
+  sidecarWasm: WASM,
+  thread: ADDRESS,
+};
 /** The history that is kept by default: whichever limit comes first. */
 const HISTORY = {
   historyMs: HISTORY_MS,
@@ -65,26 +69,17 @@ export const storeOpener = (platform) =>
   taking(
     'openStore',
     1,
-    /** @param {import('../index.js').OpenStoreOptions} options */
-    async function openStore(options) {
-      checkOptions('openStore', options, OPTIONS);
+    /** @param {import('../index.js').OpenStoreOptions} asked */
+    async function openStore(asked) {
+      const options = checkOptions('openStore', asked, OPTIONS);
       const { history, compactWhenFull = true, sidecarWasm, ...others } = options;
-      const { dir, quotaBytes } = others;
-      checkDir('openStore', dir);
-      if (quotaBytes !== undefined && !(Number.isSafeInteger(quotaBytes) && quotaBytes > 0)) {
-        throw new RangeError(`a store's quota is a number of bytes, and not ${shown(quotaBytes)}`);
-      }
-      if (typeof compactWhenFull !== 'boolean') {
-        throw new TypeError(
-          `a store's compactWhenFull is true or false, and not ${shown(compactWhenFull)}`,
-        );
-      }
+      checkDir('openStore', options.dir);
       const retention = history === undefined ? HISTORY : historyOf(history);
       const limits = { ...STORE, compactWhenFull, watchedBytes: WATCHED_BYTES, ...retention };
       const loadSidecar = async () => instantiate(await platform.sidecarModule(sidecarWasm));
       /** @param {import('../client/client.js').Client} etcd @param {import('../client/way.js').Way} way */
       const methods = (etcd, way) =>
-        warnBeyond(
+        limitArguments(
           {
             /** @param {import('../index.js').CallOptions} [given] */
             async backup(given) {
@@ -115,21 +110,12 @@ export const storeRestorer = (platform) =>
   taking(
     'restoreStore',
     1,
-    /** @param {import('../index.js').RestoreStoreOptions} options */
-    async function restoreStore(options) {
-      checkOptions('restoreStore', options, [
-        'dir',
-        'backup',
-        'replace',
-        'wasm',
-        'sidecarWasm',
-        'thread',
-      ]);
+    /** @param {import('../index.js').RestoreStoreOptions} asked */
+    async function restoreStore(asked) {
+      const options = checkOptions('restoreStore', asked, RESTORE_OPTIONS);
       const { dir, backup } = options;
       checkDir('restoreStore', dir);
       checkBackup(backup);
-      if (!['boolean', 'undefined'].includes(typeof options.replace))
-        throw new TypeError(`replace is true or false, and not ${shown(options.replace)}`);
       await restore(platform, options).catch((error) => {
         // A backup that is not read to its end holds the history of its store.
         if (backup instanceof ReadableStream) backup.cancel().catch(() => {});

@@ -18,7 +18,8 @@ import { allowLeaving } from './leave.js';
 import { LocalWay } from './local-way.js';
 import { loggedIn } from '../client/login.js';
 import { member } from './member.js';
-import { shown, warnOfOptions, warnOnce } from '../client/options.js';
+import { OPEN_OPTIONS } from './open-options.js';
+import { checkOptions, shown } from '../client/options.js';
 import { PipelinedCluster } from './pipelined-cluster.js';
 import { sleep } from '../client/pauses.js';
 import { REAL_TIME, clientTime } from '../client/time.js';
@@ -30,10 +31,6 @@ import { checkUnused } from './unused-directory.js';
 const ASK_AGAIN_MS = 10;
 // Clusters in files are told from all others by their members' directories; their name is the same.
 export const NAME = 'default';
-const OPTIONS = [
-  'members', 'dir', 'join', 'name', 'threads', 'quotaBytes', 'listen', 'seed', 'clock', 'user',
-  'password', 'token', 'wasm', 'thread', 'follow', 'archive', 'joining', 'offline', 'interactive',
-];
 const NO_RELAY = 'kvorum: nobody can join at this address, because a member in Node has no relay; '
   + 'create the invitation at a server, a hub or a cluster on Cloudflare';
 
@@ -55,6 +52,7 @@ const NO_RELAY = 'kvorum: nobody can join at this address, because a member in N
  *   hold()               keeps the process alive until the function that it returns is called
  */
 export const opener = (platform) => taking('open', 1, async function open(options = {}) {
+  options = checkOptions('open', options, OPEN_OPTIONS);
   const { dir, listen, token, clock, seed } = options;
   check(options);
   if ((options.follow || options.archive) && !platform.openSidecar) {
@@ -138,15 +136,14 @@ async function start(platform, options, names, asGuest, ready) {
 }
 
 function check(options) {
-  warnOfOptions('open', options, OPTIONS);
   const { members, dir, join, threads, seed, clock } = options;
   if (join && (members !== undefined || seed !== undefined || clock)) {
     throw new TypeError('who joins a cluster is one member of it, in its time');
   }
   if (options.offline && !(join && dir !== undefined)) {
-    warnOnce('open offline', () => 'open ignores offline without both dir and join');
+    throw new TypeError('offline needs both dir and join');
   }
-  if (options.interactive && !join) warnOnce('open interactive', () => 'open ignores interactive without join');
+  if (options.interactive && !join) throw new TypeError('interactive needs join');
   const possible = Number.isInteger(members) && members >= 1 && members <= VOTERS;
   if (members !== undefined && !possible) {
     throw new RangeError(`a cluster has 1 to ${VOTERS} members, and not ${shown(members)}`);

@@ -3,7 +3,9 @@
 
 /// <reference types="node" />
 
-import { accessTo } from '../client/access.js';
+import { CERTIFICATE_OPTIONS, accessTo } from '../client/access.js';
+import { LOGIN } from '../client/known-options.js';
+import { ADDRESS, CHECKED_LATER, LIST, TEXT, either } from '../client/option-types.js';
 import { checkOptions } from '../client/options.js';
 import { S3, unreadVariables } from '../host/s3.js';
 import { Upstream } from '../host/upstream.js';
@@ -31,8 +33,8 @@ export async function openSidecar({ follow, archive }) {
 
 /** @param {import('../index.js').FollowOptions} options */
 function followOptions(options) {
-  checkOptions('follow', options, ['url', 'prefix', 'user', 'password', 'ca', 'cert', 'key']);
-  const { url, prefix, ...access } = options;
+  const types = { ...LOGIN, ...CERTIFICATE_OPTIONS, url: either(ADDRESS, LIST), prefix: TEXT };
+  const { url, prefix, ...access } = checkOptions('follow', options, types);
   const urls = [url].flat().flatMap((list) => String(list).split(','));
   if (urls.length === 0 || !urls.every((address) => URL.canParse(address))) {
     throw new TypeError('follow needs the url of the cluster, such as http://127.0.0.1:2379');
@@ -40,15 +42,21 @@ function followOptions(options) {
   const { servers, login, means } = accessTo(urls, access, secured);
   return {
     upstream: new Upstream(servers, means.fetch),
-    prefix: prefix?.toString(),
+    prefix,
     user: login && `${login.user}:${login.password}`,
     hasCertificate: access.cert !== undefined,
   };
 }
 
-/** @param {import('../index.js').ArchiveOptions} options */
-function archiveOptions(options) {
-  checkOptions('archive', options, ['url', 'interval', 'keep', 'key', 'restore']);
+/** @param {import('../index.js').ArchiveOptions} given */
+function archiveOptions(given) {
+  const options = checkOptions('archive', given, {
+    url: CHECKED_LATER,
+    interval: TEXT,
+    keep: TEXT,
+    key: CHECKED_LATER,
+    restore: CHECKED_LATER,
+  });
   const { url, key } = options;
   const scheme = /^(\w+):\/\//.exec(url)?.[1] ?? 'file';
   if (typeof url !== 'string' || !['s3', 'file'].includes(scheme)) {

@@ -5,6 +5,8 @@ import { checkLogin } from '../client/access.js';
 import { toBytes } from '../client/bytes.js';
 import { Client } from '../client/client.js';
 import { loggedIn } from '../client/login.js';
+import { LOGIN } from '../client/known-options.js';
+import { TEXT } from '../client/option-types.js';
 import { checkOptions, shown } from '../client/options.js';
 import { concat } from '../client/protobuf.js';
 import { clientTime, holdProcess } from '../client/time.js';
@@ -45,7 +47,7 @@ export class TestCluster {
 
   /** @type {Shown['connect']} */
   connect(options = {}) {
-    checkOptions('connect', options, ['member', 'user', 'password', 'token']);
+    checkOptions('connect', options, { ...LOGIN, member: TEXT, token: TEXT });
     const members = this.#members;
     members.checkOpen();
     const only = members.all.find(({ name }) => name === options.member);

@@ -3,8 +3,11 @@
 import { checkLogin } from '../client/access.js';
 import { VOTERS } from '../generated/constants.js';
 import { SteadyClock } from '../host/clock.js';
+import { LOGIN } from '../client/known-options.js';
+import { CHECKED_LATER, FLAG, NUMBER } from '../client/option-types.js';
 import { checkOptions, shown } from '../client/options.js';
 import { holdProcess } from '../client/time.js';
+import { CLOCK, QUOTA, WASM } from '../host/open-options.js';
 import { TestCluster } from './cluster.js';
 import { Members } from './members.js';
 import { openRules } from './rules.js';
@@ -20,24 +23,24 @@ import { decodeState } from './state.js';
  * @property {typeof import('../http/members.js').withClientUrl} [withClientUrl]
  */
 
-const OPTIONS = [
-  'members',
-  'seed',
-  'clock',
-  'state',
-  'user',
-  'password',
-  'quotaBytes',
-  'wasm',
-  'quickFailover',
-  'failoverTimeoutMs',
-];
+const OPTIONS = {
+  ...LOGIN,
+  members: CHECKED_LATER,
+  seed: NUMBER,
+  clock: CLOCK,
+  state: CHECKED_LATER,
+  quotaBytes: QUOTA,
+  wasm: WASM,
+  quickFailover: FLAG,
+  failoverTimeoutMs: CHECKED_LATER,
+};
 const FAILOVER_TIMEOUT_MAX_MS = 60_000;
 const MEMBERS = 3;
 
 /** @param {Platform} platform */
 export function clusterOpener(platform) {
-  return async function cluster(/** @type {ClusterOptions} */ options = {}) {
+  return async function cluster(/** @type {ClusterOptions} */ given = {}) {
+    const options = checkOptions('cluster', given, OPTIONS);
     check(options);
     const { seed, quotaBytes } = options;
     const saved = savedMembers(options);
@@ -66,16 +69,10 @@ export function clusterOpener(platform) {
 
 /** @param {ClusterOptions} options */
 function check(options) {
-  checkOptions('cluster', options, OPTIONS);
   checkLogin(options);
-  const { members = MEMBERS, seed, clock } = options;
+  const { members = MEMBERS } = options;
   if (!Number.isInteger(members) || members < 1 || members > VOTERS) {
     throw new RangeError(`a cluster has 1 to ${VOTERS} members, and not ${shown(members)}`);
-  }
-  if (seed !== undefined && !Number.isFinite(seed))
-    throw new TypeError(`a seed is a number, and not ${shown(seed)}`);
-  if (clock !== undefined && typeof clock?.advanceUntil !== 'function') {
-    throw new TypeError('the option clock takes a Clock of this package: new Clock()');
   }
   checkFailover(options);
 }

@@ -3,6 +3,7 @@
 import { Code, EtcdError } from '../../client/error.js';
 import { invitationLink } from '../../client/invitation.js';
 import { checkUser } from '../../client/member-names.js';
+import { CHECKED_LATER, FLAG } from '../../client/option-types.js';
 import { checkOptions, shown } from '../../client/options.js';
 import { ask, stubOf } from './links.js';
 import { withoutRemoved } from './removal.js';
@@ -25,15 +26,18 @@ const candidates = (env) =>
 
 /** @type {typeof import('./index.js').invite} */
 export async function invite(request, env, options = {}) {
-  checkOptions('invite', options, ['uses', 'seconds', 'votes', 'user']);
+  checkOptions('invite', options, {
+    uses: CHECKED_LATER,
+    seconds: CHECKED_LATER,
+    votes: FLAG,
+    user: CHECKED_LATER,
+  });
   const { uses = 1, seconds = 300, votes = false, user } = options;
   if (user !== undefined) checkUser(user);
   for (const [name, value] of Object.entries({ uses, seconds })) {
     if (!(Number.isInteger(value) && value >= 1 && value < 2 ** 31))
       throw new RangeError(`${name} is a whole number, at least 1, and not ${shown(value)}`);
   }
-  if (typeof votes !== 'boolean')
-    throw new TypeError(`votes is true or false, and not ${shown(votes)}`);
   const refusal = env.TOKEN
     ? invitationRefusal(env)
     : 'kvorum: without the secret TOKEN, the cluster is open to everybody: set it first';

@@ -2,13 +2,15 @@
 
 import { abortable } from '../../client/abortable.js';
 import { checkLogin } from '../../client/access.js';
-import { taking, warnBeyond } from '../../client/arguments.js';
+import { taking, limitArguments } from '../../client/arguments.js';
 import { checkBackup } from '../../client/backup-file.js';
 import { fromBase64 } from '../../client/bytes.js';
 import { Client } from '../../client/client.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { exportOf, signalOfFile, streamOf } from '../../client/export.js';
 import { loggedIn } from '../../client/login.js';
+import { LOGIN } from '../../client/known-options.js';
+import { CHECKED_LATER, FLAG, TEXT } from '../../client/option-types.js';
 import { checkOptions, shown } from '../../client/options.js';
 import { REAL_TIME } from '../../client/time.js';
 import { NEEDS_UPLOAD, SNAPSHOT, checkName, resultOf } from './calls.js';
@@ -22,7 +24,7 @@ const HISTORY = 'history';
 
 /** @type {typeof import('../index.js').store} */
 export const store = taking('store', 3, (stores, name, options = {}) => {
-  checkOptions('store', options, ['locationHint', 'user', 'password']);
+  checkOptions('store', options, { ...LOGIN, locationHint: TEXT });
   return clientOf(stores, { store: name, access: 'admin' }, options);
 });
 
@@ -39,7 +41,7 @@ export function clientOf(stores, caller, options) {
 
 class StoreClient extends Client {
   static {
-    warnBeyond(this.prototype, {
+    limitArguments(this.prototype, {
       backup: 1,
       restore: 2,
       export: 1,
@@ -81,8 +83,7 @@ class StoreClient extends Client {
   /** @param {any} file @param {ReplaceOptions} options */
   async restore(file, options = {}) {
     checkBackup(file);
-    checkOptions('restore', options, ['force']);
-    const more = replacing(options);
+    const more = replacing(checkOptions('restore', options, { force: FLAG }));
     // RPC carries only streams of bytes.
     const pieces = streamOf(/** @type {any} */ (new Response(file).body).values());
     return resultOf(await this.#remote.write(HISTORY, 'kvorumRestore', [pieces], more));
@@ -110,8 +111,8 @@ class StoreClient extends Client {
 
   /** @param {{ at?: number | Date, during?: Date, from?: string } & ReplaceOptions} options */
   async restoreArchive(options = {}) {
-    checkOptions('restoreArchive', options, ['at', 'during', 'from', 'force']);
-    const more = replacing(options);
+    const types = { at: CHECKED_LATER, during: CHECKED_LATER, from: TEXT, force: FLAG };
+    const more = replacing(checkOptions('restoreArchive', options, types));
     const { at, during, from = this.#name } = options;
     checkName(from);
     if (at !== undefined && !(at instanceof Date) && !(Number.isSafeInteger(at) && at > 0)) {
@@ -137,19 +138,14 @@ class StoreClient extends Client {
 
   /** @param {ReplaceOptions} options */
   async destroy(options = {}) {
-    checkOptions('destroy', options, ['force']);
-    const more = replacing(options);
+    const more = replacing(checkOptions('destroy', options, { force: FLAG }));
     const outcome = resultOf(await this.#remote.write(HISTORY, 'kvorumDestroy', [], more));
     return outcome.archiveError ? outcome : undefined;
   }
 }
 
 /** What `Remote.write` passes on to the object. @param {ReplaceOptions} options */
-function replacing({ force = false }) {
-  if (typeof force !== 'boolean')
-    throw new TypeError(`force is true or false, and not ${shown(force)}`);
-  return { options: { force } };
-}
+const replacing = ({ force }) => ({ options: { force } });
 
 /**
  * A stream whose length the runtime knows, as R2 demands. It fails if a piece does.

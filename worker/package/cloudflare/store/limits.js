@@ -2,6 +2,7 @@
 
 import { toBase64 } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
+import { CHECKED_LATER } from '../../client/option-types.js';
 import { checkOptions, shown } from '../../client/options.js';
 import { bytesOf } from './calls.js';
 
@@ -23,7 +24,11 @@ const exceeded = (name, limit, excess) =>
 
 /** @param {any} limits @param {unknown} access @returns {TokenLimits} */
 export function checkLimits(limits, access) {
-  checkOptions('limits', limits, ['valueBytes', 'writesPerSecond', 'holder']);
+  checkOptions('limits', limits, {
+    valueBytes: CHECKED_LATER,
+    writesPerSecond: CHECKED_LATER,
+    holder: CHECKED_LATER,
+  });
   if (access === 'admin') throw new TypeError("the access 'admin' has no limits");
   const { valueBytes, writesPerSecond, holder } = limits;
   for (const [name, least] of Object.entries({ valueBytes: 0, writesPerSecond: 1 })) {

@@ -1,5 +1,6 @@
 // The options of a store: from the Worker's variables, and checked.
 
+import { CHECKED_LATER, FLAG, OBJECT, TEXT } from '../../client/option-types.js';
 import { checkOptions, shown } from '../../client/options.js';
 import { historyOf, milliseconds } from '../../host/history.js';
 import { QUOTA_MAX_BYTES } from '../object/limits.js';
@@ -32,19 +33,19 @@ export function optionsOfVariables(env) {
   };
 }
 
-/** Checks the options, and fills in the defaults. @param {StoreOptions} options */
-export function settingsOf(options) {
-  if (options instanceof Promise)
+/** Checks the options, and fills in the defaults. @param {StoreOptions} given */
+export function settingsOf(given) {
+  if (given instanceof Promise)
     throw new TypeError('the method options of a Store must not be async');
-  checkOptions('a Store', options, [
-    'quotaBytes',
-    'history',
-    'compactWhenFull',
-    'archive',
-    'allow',
-    'on',
-    'onFailure',
-  ]);
+  const options = checkOptions('a Store', given, {
+    quotaBytes: CHECKED_LATER,
+    history: CHECKED_LATER,
+    compactWhenFull: FLAG,
+    archive: OBJECT,
+    allow: CHECKED_LATER,
+    on: CHECKED_LATER,
+    onFailure: CHECKED_LATER,
+  });
   const {
     quotaBytes = QUOTA_MAX_BYTES,
     history = '24h',
@@ -54,11 +55,6 @@ export function settingsOf(options) {
   if (!Number.isSafeInteger(quotaBytes) || quotaBytes < 1 || quotaBytes > QUOTA_MAX_BYTES) {
     throw new RangeError(
       `a store's quota is a number of bytes up to ${QUOTA_MAX_BYTES}, and not ${shown(quotaBytes)}`,
-    );
-  }
-  if (typeof compactWhenFull !== 'boolean') {
-    throw new TypeError(
-      `a store's compactWhenFull is true or false, and not ${shown(compactWhenFull)}`,
     );
   }
   return {
@@ -84,18 +80,19 @@ function functionsOf(options) {
   if (reactions.length > REACTIONS_MAX)
     throw new RangeError(`a store has at most ${REACTIONS_MAX} reactions`);
   for (const [prefix] of reactions) checkPrefix('the prefix of a reaction', prefix);
-  // Both may be methods that use `this`.
-  return { allow: allow?.bind(options), reactions, onFailure: onFailure?.bind(options) };
+  return { allow, reactions, onFailure };
 }
 
 /** @param {import('../index.js').ArchiveOptions} archive */
 function archiveOf(archive) {
-  checkOptions("a store's archive", archive, ['url', 'interval', 'keep', 'key', 'required']);
+  checkOptions("a store's archive", archive, {
+    url: TEXT,
+    interval: CHECKED_LATER,
+    keep: TEXT,
+    key: TEXT,
+    required: FLAG,
+  });
   const { url, interval = '1m', keep, key, required = true } = archive;
-  if (typeof required !== 'boolean')
-    throw new TypeError(
-      `required of a store's archive is true or false, and not ${shown(required)}`,
-    );
   if (!/^(r2|s3):\/\/[^/]/.test(url))
     throw new TypeError("a store's archive is r2://BINDING/PREFIX or s3://BUCKET/PREFIX");
   const intervalMs = milliseconds(interval);

@@ -1,6 +1,8 @@
 // The client of a store within its own object. The object stands in for its stub, so this client takes
 // the paths of any other one, without RPC.
 
+import { LOGIN } from '../../client/known-options.js';
+import { TEXT } from '../../client/option-types.js';
 import { checkOptions } from '../../client/options.js';
 import { clientOf } from './client.js';
 import { readFields } from './record.js';
@@ -10,7 +12,7 @@ import { Store } from './store.js';
 export function ownStore(object, options = {}) {
   if (!(object instanceof Store))
     throw new TypeError('ownStore takes `this` of a class that extends Store');
-  checkOptions('ownStore', options, ['name', 'user', 'password']);
+  checkOptions('ownStore', options, { ...LOGIN, name: TEXT });
   const { name: given, user, password } = options;
   const { ctx } = /** @type {any} */ (object);
   const name = ctx.id.name ?? readFields(ctx)?.name ?? given;

@@ -1,6 +1,7 @@
 // The web UI for one store: its files from the Worker's assets, and its socket to the object.
 
 import { Code, EtcdError } from '../../client/error.js';
+import { CHECKED_LATER, TEXT } from '../../client/option-types.js';
 import { checkOptions, shown } from '../../client/options.js';
 import { RELAY } from './calls.js';
 import { Remote, checkBinding } from './remote.js';
@@ -15,14 +16,14 @@ const NO_FILES = `the assets have no ${FILES}: copy node_modules/kvorum/page the
 /** @type {typeof import('../index.js').servePage} */
 export async function servePage(request, stores, options) {
   checkBinding(stores);
-  checkOptions('servePage', options, [
-    'secret',
-    'store',
-    'access',
-    'base',
-    'assets',
-    'locationHint',
-  ]);
+  checkOptions('servePage', options, {
+    secret: CHECKED_LATER,
+    store: CHECKED_LATER,
+    access: CHECKED_LATER,
+    base: TEXT,
+    assets: CHECKED_LATER,
+    locationHint: TEXT,
+  });
   const { base, assets } = options;
   if (!/^\/([\w.~%!$()*+,=:@-]+\/)*$/.test(base)) {
     throw new TypeError(

@@ -3,6 +3,7 @@
 
 import { toBase64, toBytes, toText } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
+import { FLAG } from '../../client/option-types.js';
 import { checkOptions } from '../../client/options.js';
 import { bytesOf } from './calls.js';
 
@@ -15,7 +16,7 @@ let current;
 /** @param {string | Uint8Array} key @param {{ bytes?: boolean }} options */
 export function readKey(key, options = {}) {
   if (!current) throw new TypeError('readKey works only within the function allow of a Store');
-  checkOptions('readKey', options, ['bytes']);
+  checkOptions('readKey', options, { bytes: FLAG });
   const bytes = toBytes(key);
   const value = bytes.length > 0 ? current.read(toBase64(bytes)) : undefined;
   return value && !options.bytes ? toText(value) : value;

@@ -6,6 +6,7 @@
 import { toBytes } from '../../client/bytes.js';
 import { CHANNEL, OFFER } from '../../client/protocol.js';
 import { Code, EtcdError } from '../../client/error.js';
+import { CHECKED_LATER, FLAG, OBJECT, TEXT, either } from '../../client/option-types.js';
 import { checkOptions, shown } from '../../client/options.js';
 import { sleep } from '../../client/pauses.js';
 import { PRESENT } from '../../client/presence.js';
@@ -27,7 +28,7 @@ import {
 } from './calls.js';
 import { Remote, checkBinding, errorOf, hangUp } from './remote.js';
 import { padded } from '../object/padding.js';
-import { admission } from './tokens.js';
+import { SCOPE_OPTIONS, admission } from './tokens.js';
 
 const API_PATH = /^.*\/v3(?:beta)?(\/.+)$|\/(health|version)$/;
 const LASTING = /\/(watch|observe|lock|campaign)$/;
@@ -54,17 +55,12 @@ const [WAITING_BYTES, ROOM_EVERY_MS] = [256 * 1024, 50];
 /** @type {typeof import('../index.js').serveApi} */
 export async function serveApi(request, stores, options) {
   checkBinding(stores);
-  checkOptions('serveApi', options, [
-    'secret',
-    'store',
-    'access',
-    'prefix',
-    'readPrefix',
-    'barePrefix',
-    'claims',
-    'locationHint',
-    'socket',
-  ]);
+  checkOptions('serveApi', options, {
+    ...SCOPE_OPTIONS,
+    secret: CHECKED_LATER,
+    locationHint: TEXT,
+    socket: either(FLAG, OBJECT),
+  });
   const lifeMs = socketLifeMs(options.socket);
   const admit = admission(options);
   const hasTokens = 'secret' in options;
@@ -124,7 +120,7 @@ export async function serveApi(request, stores, options) {
 /** The life of a socket by the option `socket`; 0 if there is none. @param {import('../index.js').ApiOptions['socket']} option */
 function socketLifeMs(option = false) {
   if (typeof option === 'boolean') return option ? 1000 * SOCKET_SECONDS : 0;
-  checkOptions('socket', option, ['ttl']);
+  checkOptions('socket', option, { ttl: CHECKED_LATER });
   const { ttl = SOCKET_SECONDS } = option;
   if (typeof ttl === 'number' && ttl >= 1 && ttl <= SOCKET_SECONDS_MAX) return 1000 * ttl;
   throw new TypeError(

@@ -6,6 +6,7 @@
 
 import { toBase64, toBytes } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
+import { CHECKED_LATER, FLAG } from '../../client/option-types.js';
 import { checkOptions, shown } from '../../client/options.js';
 import { OTHER_ORIGIN, isFromOtherOrigin } from '../../http/routes.js';
 import { bytesOf, checkExpiry, checkName, checkPrefix, invalidToken } from './calls.js';
@@ -22,6 +23,16 @@ const CLAIMS_BYTES = 2048;
 const SKEW_MS = 5000;
 /** A letter, with or without an accent, or a digit. */
 const BARE_END = /[\p{L}\p{M}\p{N}]$/u;
+
+/** The options that say what a caller may do. */
+export const SCOPE_OPTIONS = {
+  store: CHECKED_LATER,
+  access: CHECKED_LATER,
+  prefix: CHECKED_LATER,
+  readPrefix: CHECKED_LATER,
+  barePrefix: FLAG,
+  claims: CHECKED_LATER,
+};
 
 /** @param {string | ArrayBuffer} data */
 const base64url = (data) =>
@@ -86,16 +97,7 @@ function checkPrefixesAreMeant(scope) {
 /** @type {typeof import('../index.js').signToken} */
 export async function signToken(secret, scope) {
   checkSecret(secret);
-  checkOptions('signToken', scope, [
-    'store',
-    'prefix',
-    'readPrefix',
-    'barePrefix',
-    'access',
-    'ttl',
-    'limits',
-    'claims',
-  ]);
+  checkOptions('signToken', scope, { ...SCOPE_OPTIONS, ttl: CHECKED_LATER, limits: CHECKED_LATER });
   checkPrefixesAreMeant(scope);
   const { store, access, prefix, readPrefix, claims: own } = checkScope(scope);
   if (!Number.isFinite(scope.ttl) || scope.ttl <= 0) {
@@ -188,7 +190,8 @@ export function admission(options) {
       return caller;
     };
   }
-  if (['access', 'prefix', 'readPrefix', 'barePrefix', 'claims'].some((name) => name in options))
+  const isGiven = (/** @type {string} */ name) => Object(options)[name] !== undefined;
+  if ('prefix' in options || ['access', 'readPrefix', 'barePrefix', 'claims'].some(isGiven))
     throw new TypeError('with a secret, access, prefixes and claims come from the token');
   if ('store' in options) checkName(options.store);
   const secrets = /** @type {string[]} */ ([options.secret].flat());

@@ -1,0 +1,203 @@
+// One claim to a lock or a leadership, from its place in the queue of recipes.js to its end.
+//
+//   waiting ──► held ──► its key is deleted, or its lease ends ──► lost
+//      │          ├────► released, resigned, or left to the caller of `acquire` ──► ended
+//      │          └────► its client has closed, and its work goes on ──► abandoned
+//      └──► the lock is taken, or the wait fails ──► ended
+
+import { Code, EtcdError } from './error.js';
+import { Lease } from './lease.js';
+import { sleep } from './pauses.js';
+import { firstOf, keyDeleted, release, whileLeased } from './recipes.js';
+import { repeat } from './repeat.js';
+
+const LEASE_SECONDS = 10;
+/** The time for which the last check of a lock waits for the cluster. */
+const CHECK_MS = 2000;
+
+/**
+ * @typedef {import('../index.js').Client} Client
+ * @typedef {import('../index.js').Data} Data
+ * @typedef {{ key: string, revision: number, lease: any }} Place a key in the queue
+ *
+ * @typedef {object} Parts
+ * @property {Client} etcd its calls end when the client closes
+ * @property {Client} outlasting its calls go on meanwhile
+ * @property {import('./held-locks.js').HeldLocks} locks
+ * @property {AbortSignal} [userChanged]
+ * @property {import('./time.js').Time} time
+ */
+
+/** @param {string} name @param {string} how @param {unknown} [cause] */
+export const lockLost = (name, how, cause) =>
+  new EtcdError(Code.NotFound, `kvorum: the lock or leadership ${name} is lost: ${how}`, {
+    kind: 'LockLost',
+    cause,
+  });
+
+export class Claim {
+  /** @type {'waiting' | 'held' | 'lost' | 'abandoned' | 'ended'} */
+  state = 'waiting';
+  /** @type {EtcdError | undefined} Set in the state `lost`. */
+  loss;
+  /** Is called when the client closes, if the claim is held. */
+  onClose = () => {};
+  #parts;
+  #name;
+  /** @type {Place | undefined} */
+  #place;
+  /** @type {any} The lease of the last attempt to enter the queue. */
+  #lease;
+  #stop = new AbortController();
+  #resolveEnded = () => {};
+  #onUserChange = () => this.lose('its user has changed', this.#parts.userChanged?.reason);
+
+  /** @param {Parts} parts @param {string} name */
+  constructor(parts, name) {
+    this.#parts = parts;
+    this.#name = name;
+    parts.locks.add({
+      ended: new Promise((resolve) => (this.#resolveEnded = () => resolve(undefined))),
+      interrupt: (reason) => {
+        this.#stop.abort(reason);
+        if (this.state === 'held') this.onClose();
+      },
+      abandon: () => this.#abandon(),
+    });
+  }
+
+  /** Is aborted when the holder must stop its work. */
+  get signal() {
+    return this.#stop.signal;
+  }
+
+  get place() {
+    return /** @type {Place} */ (this.#place);
+  }
+
+  /**
+   * Takes the lock. Without `waits`, it returns false if the lock is not free.
+   *
+   * @param {Data} value
+   * @param {import('../index.js').QueueOptions} options
+   * @param {boolean} waits
+   */
+  async take(value, { ttl = LEASE_SECONDS, signal: given }, waits) {
+    const { etcd, time } = this.#parts;
+    const signal = given ? AbortSignal.any([given, this.signal]) : this.signal;
+    try {
+      const enter = () => this.#enter(value, ttl, signal, waits);
+      this.#place = await repeat(enter, time, { signal });
+      if (!this.#place) return false;
+      const { revision, lease } = this.#place;
+      const either = AbortSignal.any([signal, lease.signal]);
+      if (waits)
+        await whileLeased(() => firstOf(etcd, `${this.#name}/`, revision, either), either, time);
+      this.signal.throwIfAborted();
+      lease.signal.throwIfAborted();
+      this.state = 'held';
+      return true;
+    } finally {
+      if (this.state !== 'held') await this.release();
+    }
+  }
+
+  /** Watches for the loss of the lock, until it is released. */
+  guard() {
+    const { etcd, time, userChanged } = this.#parts;
+    const { signal } = this.place.lease;
+    signal.addEventListener('abort', () => this.lose(signal.reason.message, signal.reason));
+    userChanged?.addEventListener('abort', this.#onUserChange);
+    keyDeleted(etcd, this.place, time).then(
+      () => this.lose('its key was deleted'),
+      // Without its watch, nobody would notice a deletion. A client that closes has told the holder.
+      (error) => this.signal.aborted || this.lose(error.message, error),
+    );
+  }
+
+  /** Tells the holder that the lock is gone. @param {string} how @param {unknown} [cause] */
+  lose(how, cause) {
+    if (this.state !== 'held') return;
+    this.state = 'lost';
+    this.loss = lockLost(this.#name, how, cause);
+    this.#stop.abort(this.loss);
+    // The key may still be there, and the work may still run. So the lease is only left to expire.
+    Lease.abandon(this.#lease);
+  }
+
+  /** Checks that the lock has been held until now: the news of its loss may still be on the way. */
+  async confirm() {
+    if (this.state === 'lost') return;
+    const { outlasting, time } = this.#parts;
+    const { key, revision, lease } = this.place;
+    const isInTime = time.now() < Lease.deadlineOf(lease);
+    this.state = 'ended';
+    const done = new AbortController();
+    const read = outlasting.get(key, { keysOnly: true, signal: done.signal }).catch(() => {});
+    const answer = await Promise.race([read, sleep(CHECK_MS, time, done.signal)]);
+    done.abort();
+    if (answer ? answer.kvs[0]?.createRevision === revision : isInTime) return;
+    this.state = 'held';
+    this.lose(answer ? 'its key was deleted' : 'its lease was not renewed in time');
+  }
+
+  /** Revokes the lease, but neither fails nor hangs. */
+  async release() {
+    await this.#end(() => this.#lease && release(this.#lease, this.#parts.time));
+  }
+
+  /** Revokes the lease, and throws if that fails. */
+  async resign() {
+    await this.#end(() => this.#lease.revoke());
+  }
+
+  /** Leaves the lock to a caller who renews it by itself. */
+  async handOver() {
+    await this.#end(() => Lease.abandon(this.#lease));
+  }
+
+  /** @param {() => unknown} endLease */
+  async #end(endLease) {
+    if (this.state !== 'lost') this.state = 'ended';
+    this.#parts.userChanged?.removeEventListener('abort', this.#onUserChange);
+    this.#stop.abort(new EtcdError(Code.Canceled, `kvorum: ${this.#name} was released`));
+    try {
+      await endLease();
+    } finally {
+      this.#resolveEnded();
+    }
+  }
+
+  #abandon() {
+    if (this.state === 'held') this.state = 'abandoned';
+    if (this.#lease) Lease.abandon(this.#lease);
+  }
+
+  /**
+   * Puts a key into the queue. Each attempt has its own lease, and so its own key: a put of unknown
+   * outcome goes with its lease, and a lease whose grant was not answered has no key, and expires.
+   *
+   * @param {Data} value
+   * @param {number} ttl
+   * @param {AbortSignal} signal
+   * @param {boolean} waits otherwise it enters only an empty queue
+   * @returns {Promise<Place | undefined>}
+   */
+  async #enter(value, ttl, signal, waits) {
+    const { etcd, outlasting, time } = this.#parts;
+    const queue = `${this.#name}/`;
+    if (this.#lease) await release(this.#lease, time);
+    this.#lease = undefined;
+    if (!waits && (await etcd.get(queue, { prefix: true, countOnly: true, signal })).count > 0)
+      return undefined;
+    const lease = (this.#lease = await outlasting.lease(ttl, { signal }));
+    const key = queue + BigInt(lease.id).toString(16);
+    if (waits) return { key, lease, ...(await etcd.put(key, value, { lease, signal })) };
+    const isEmpty = { key: queue, prefix: true, createRevision: 0 };
+    const { succeeded, revision } = await etcd.txn(
+      { if: [isEmpty], then: [{ put: [key, value, { lease }] }] },
+      { signal },
+    );
+    return succeeded ? { key, lease, revision } : undefined;
+  }
+}

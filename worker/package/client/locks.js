@@ -1,0 +1,92 @@
+// `lock`, `tryLock` and `campaign`: claims whose lease the client renews, and whose holder hears of a loss.
+
+import { limitArguments } from './arguments.js';
+import { Claim } from './claim.js';
+import { Code, EtcdError } from './error.js';
+import { checkOptions } from './options.js';
+
+/**
+ * @typedef {import('./claim.js').Parts} Parts
+ * @typedef {import('../index.js').Data} Data
+ */
+
+/**
+ * Runs work under a lock. Throws if the lock was lost meanwhile, whatever the work's outcome.
+ *
+ * @template T
+ * @param {Parts} parts
+ * @param {string} name
+ * @param {(held: import('../index.js').Held) => T | Promise<T>} work
+ * @param {import('../index.js').LockOptions} options
+ * @param {boolean} waits otherwise the work runs only if the lock is free
+ * @returns {Promise<import('../index.js').LockAttempt<T>>}
+ */
+export async function runLocked(parts, name, work, options, waits) {
+  const claim = new Claim(parts, name);
+  if (!(await claim.take(options.value ?? '', options, waits))) return { acquired: false };
+  claim.guard();
+  const run = async () => work({ key: claim.place.key, signal: claim.signal });
+  const [outcome] = await Promise.allSettled([run()]);
+  await claim.confirm();
+  await claim.release();
+  const { loss } = claim;
+  if (outcome.status === 'fulfilled' && !loss) return { acquired: true, result: outcome.value };
+  const { reason = loss } = /** @type {{ reason?: unknown }} */ (outcome);
+  if (!loss || reason === loss) throw reason;
+  throw new EtcdError(loss.code, loss.message, { kind: 'LockLost', cause: reason });
+}
+
+/**
+ * @param {Parts} parts
+ * @param {string} name
+ * @param {Data} value
+ * @param {import('../index.js').QueueOptions} options
+ */
+export async function campaign(parts, name, value, options) {
+  const claim = new Claim(parts, name);
+  await claim.take(value, options, true);
+  claim.guard();
+  // A leader has no work whose end would release its lease.
+  claim.signal.addEventListener('abort', () => claim.state === 'lost' && claim.release());
+  claim.onClose = () => void claim.release();
+  if (claim.signal.aborted) claim.onClose();
+  return new Leadership(parts.etcd, claim);
+}
+
+/** Leads an election, until it resigns or loses its key. */
+class Leadership {
+  static {
+    limitArguments(this.prototype, { proclaim: 2, resign: 0 });
+  }
+
+  #etcd;
+  #claim;
+
+  /** @param {Parts['etcd']} etcd @param {Claim} claim */
+  constructor(etcd, claim) {
+    this.#etcd = etcd;
+    this.#claim = claim;
+    this.key = claim.place.key;
+  }
+
+  get signal() {
+    return this.#claim.signal;
+  }
+
+  /** @param {Data} value @param {import('../index.js').CallOptions} options */
+  async proclaim(value, options = {}) {
+    const { signal } = checkOptions('proclaim', options);
+    const { key, revision, lease } = this.#claim.place;
+    const { succeeded } = await this.#etcd.txn(
+      { if: [{ key, createRevision: revision }], then: [{ put: [key, value, { lease }] }] },
+      { signal },
+    );
+    if (succeeded) return;
+    this.#claim.lose('its key was deleted');
+    throw new EtcdError(Code.Unknown, 'election: not leader');
+  }
+
+  async resign() {
+    await this.#claim.resign();
+  }
+}

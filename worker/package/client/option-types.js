@@ -1,0 +1,42 @@
+// The types that an option can have, each with its name for an error.
+
+/** @typedef {{ name: string, has(value: any): boolean }} OptionType */
+
+/** @param {string} name @param {OptionType['has']} has @returns {OptionType} */
+export const optionType = (name, has) => ({ name, has });
+
+/** @param {OptionType[]} types */
+export const either = (...types) =>
+  optionType(types.map(({ name }) => name).join(', or '), (value) =>
+    types.some(({ has }) => has(value)),
+  );
+
+/** The tag of an object, such as `Map`. Unlike `instanceof`, it also works across realms. @param {unknown} value */
+export const tagOf = (value) => Object.prototype.toString.call(value).slice(8, -1);
+
+/** Whether a value keeps its contents in its fields, unlike a `Map` or a promise. @param {unknown} value */
+export const hasFields = (value) => ['Object', 'Module'].includes(tagOf(value));
+
+export const FLAG = optionType('true or false', (value) => typeof value === 'boolean');
+export const TEXT = optionType('a text', (value) => typeof value === 'string');
+export const INTEGER = optionType('a whole number', Number.isSafeInteger);
+export const NUMBER = optionType('a number', Number.isFinite);
+export const FUNCTION = optionType('a function', (value) => typeof value === 'function');
+export const LIST = optionType('an array', Array.isArray);
+export const OBJECT = optionType('an object', hasFields);
+export const ADDRESS = either(
+  TEXT,
+  optionType('a URL', (value) => tagOf(value) === 'URL'),
+);
+export const BYTES = optionType(
+  'bytes',
+  (value) => ArrayBuffer.isView(value) || tagOf(value) === 'ArrayBuffer',
+);
+export const DATA = either(TEXT, BYTES);
+export const SIGNAL = optionType(
+  'an AbortSignal, such as AbortSignal.timeout(5000)',
+  (value) => typeof value?.addEventListener === 'function' && 'aborted' in value,
+);
+
+/** For an option whose function checks it, and has more to say than its type. */
+export const CHECKED_LATER = optionType('anything', () => true);

@@ -1,0 +1,58 @@
+// The options of the functions that run members.
+
+import { LOGIN } from '../client/known-options.js';
+import {
+  ADDRESS,
+  BYTES,
+  CHECKED_LATER,
+  FLAG,
+  FUNCTION,
+  NUMBER,
+  OBJECT,
+  TEXT,
+  either,
+  optionType,
+} from '../client/option-types.js';
+
+export const WASM = either(
+  ADDRESS,
+  BYTES,
+  optionType('a compiled module', (value) => value instanceof WebAssembly.Module),
+);
+export const DIRECTORY = optionType(
+  'the path of a directory',
+  (value) => TEXT.has(value) && value !== '',
+);
+export const QUOTA = optionType(
+  'a number of bytes',
+  (value) => Number.isSafeInteger(value) && value > 0,
+);
+export const CLOCK = optionType('a Clock of this package: new Clock()', (value) =>
+  FUNCTION.has(value?.advanceUntil),
+);
+
+/** Those that `open` and `openStore` have in common. */
+export const MEMBER_OPTIONS = {
+  ...LOGIN,
+  token: TEXT,
+  dir: DIRECTORY,
+  quotaBytes: QUOTA,
+  wasm: WASM,
+  thread: ADDRESS,
+};
+
+export const OPEN_OPTIONS = {
+  ...MEMBER_OPTIONS,
+  members: CHECKED_LATER,
+  join: either(ADDRESS, FUNCTION),
+  joining: OBJECT,
+  name: TEXT,
+  offline: FLAG,
+  interactive: FLAG,
+  threads: FLAG,
+  listen: ADDRESS,
+  follow: either(TEXT, OBJECT),
+  archive: either(TEXT, OBJECT),
+  seed: NUMBER,
+  clock: CLOCK,
+};
