@@ -37,6 +37,7 @@ function hostWith(t, hear) {
 
     end = () => enter('end');
     linkUp() {}
+    setDate() {}
     turn() {}
     wakeAt = () => performance.now() + 60_000;
   }

@@ -188,6 +188,12 @@ impl Member {
         self.handle(now, Input::Resumed);
     }
 
+    /// See [`Node::set_date`].
+    #[wasm_bindgen(js_name = setDate)]
+    pub fn set_date(&mut self, now: f64, date: f64) {
+        self.node.set_date(millis(now), millis(date));
+    }
+
     /// See [`Node::admits`].
     pub fn admits(&self, ticket: &[u8]) -> bool {
         self.node.admits(ticket)

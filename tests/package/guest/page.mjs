@@ -36,6 +36,7 @@ class ModelMember {
   wakeAt = () => Infinity;
   turn() {}
   resumed() {}
+  setDate() {}
   setOffline = (reason) => (this.#offline = reason);
   linkUp = () => this.#calls.send(0, Uint8Array.of(HELLO, this.#page.member));
 

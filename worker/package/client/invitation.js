@@ -1,16 +1,18 @@
 // Creates invitations, and their links.
 
+/** @typedef {(path: string, request: object) => Promise<any>} Call takes what follows `/v3/` */
+
 /**
- * Returns the key of a new invitation, in base64.
+ * Returns the key of a new invitation, in base64. It ends after these seconds by the members'
+ * clocks, also if they restart.
  *
- * @param {(path: string, request: object) => Promise<any>} call takes what follows `/v3/`
+ * @param {Call} call
  * @param {number} seconds
  * @param {{ uses: number, isLearner: boolean, votes: boolean }} terms
- * @param {string} [id] that of its lease; by default the cluster chooses one
  * @returns {Promise<string>}
  */
-export async function createInvitation(call, seconds, terms, id) {
-  const { ID: lease } = await call('lease/grant', { TTL: seconds, ID: id });
+export async function createInvitation(call, seconds, terms) {
+  const { ID: lease } = await call('lease/grant', { TTL: seconds, forInvitation: true });
   return (await call('cluster/member/add', { invitation: { ...terms, lease } })).invitation.key;
 }
 

@@ -605,7 +605,10 @@ export class Host {
     try {
       if (this.#isModuleBroken) throw new Error('another store has crashed its module');
       if (this.#hasResumed(begun)) this.#call(() => this.#member.resumed(this.#now()));
-      result = this.#call(() => call(this.#member));
+      result = this.#call(() => {
+        this.#member.setDate(this.#now(), Date.now());
+        return call(this.#member);
+      });
     } catch (error) {
       this.shut();
       const why = this.#module.lastPanic() ?? error?.message ?? error;

@@ -121,7 +121,7 @@ pub(crate) async fn invite<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
         return Err(Failure::args("--uses must be a small number"));
     };
     let ttl = i64::try_from(client.input.duration("ttl").as_secs()).unwrap_or(i64::MAX);
-    let lease = client.call::<methods::LeaseGrant>(LeaseGrantRequest::new(0, ttl)).await?.id;
+    let lease = client.call::<methods::LeaseGrant>(LeaseGrantRequest::of_invitation(ttl)).await?.id;
     let (is_learner, votes) = (client.input.is_on("learner"), client.input.is_on("vote"));
     let invitation = Some(Invitation { uses, lease, is_learner, votes, ..Invitation::default() });
     let request = MemberAddRequest { invitation, ..MemberAddRequest::default() };

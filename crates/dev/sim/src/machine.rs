@@ -228,6 +228,7 @@ impl Cluster {
             None => Node::new(config, now, &recovered, base),
         };
         let mut node = node.map_err(|e| e.to_string())?;
+        node.set_date(now, self.agenda.now);
         node.resume_upkeep(store_worker.copied().is_some(), 0);
         if self.settings.orders_puts {
             node.order_puts();

@@ -579,7 +579,9 @@ impl Host {
         if self.resume.has_resumed() {
             self.node.handle(self.now(), Input::Resumed);
         }
-        self.node.handle(self.now(), input);
+        let (now, date) = (self.now(), std::time::UNIX_EPOCH.elapsed().unwrap_or_default());
+        self.node.set_date(now, u64::try_from(date.as_millis()).unwrap_or(u64::MAX));
+        self.node.handle(now, input);
     }
 
     fn handle_link_down(&mut self, link: LinkId) {

@@ -76,7 +76,9 @@ pub struct Invitation {
     /// The number of members that can still join with this invitation; 0 counts as 1.
     #[prost(uint32, tag = "3")]
     pub uses: u32,
-    /// The lease whose expiry ends the invitation; 0 if the invitation never expires.
+    /// The lease whose expiry ends the invitation; 0 if the invitation never expires. The id of a
+    /// lease [for an invitation](crate::lease::LeaseGrantRequest::of_invitation) also has a
+    /// deadline, which no restart or change of leader moves.
     #[prost(int64, tag = "4")]
     pub lease: i64,
     /// Whether every member that joins with this invitation, even a server, becomes a learner.

@@ -20,13 +20,24 @@ pub struct LeaseGrantRequest {
     /// members but one that sleeps.
     #[prost(bool, tag = "100")]
     pub ends_with_keys: bool,
+    /// Whether the lease is for an [invitation](crate::cluster::Invitation::lease). The member that
+    /// receives the request then chooses an id that has the deadline, and clears this field. Not in
+    /// etcd.
+    #[prost(bool, tag = "101")]
+    pub for_invitation: bool,
 }
 
 impl LeaseGrantRequest {
     /// The request for a lease as etcd has it.
     #[must_use]
     pub const fn new(id: i64, ttl: i64) -> Self {
-        Self { ttl, id, ends_with_keys: false }
+        Self { ttl, id, ends_with_keys: false, for_invitation: false }
+    }
+
+    /// The request for the lease of an invitation that ends after these seconds.
+    #[must_use]
+    pub const fn of_invitation(ttl: i64) -> Self {
+        Self { for_invitation: true, ..Self::new(0, ttl) }
     }
 }
 

@@ -21,7 +21,7 @@ use crate::store::{Store, header};
 impl Store {
     /// Grants a lease.
     pub fn grant(&mut self, request: &LeaseGrantRequest) -> Result<LeaseGrantResponse> {
-        let LeaseGrantRequest { ttl, id, ends_with_keys } = *request;
+        let LeaseGrantRequest { ttl, id, ends_with_keys, .. } = *request;
         if self.lease(id).is_some() {
             return Err(Error::LeaseExist);
         }

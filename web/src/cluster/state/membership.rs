@@ -63,7 +63,7 @@ impl Membership {
         self,
         InvitationOptions { uses, seconds, votes, is_learner }: InvitationOptions,
     ) -> Result<(u64, String), String> {
-        let grant = LeaseGrantRequest::new(0, seconds);
+        let grant = LeaseGrantRequest::of_invitation(seconds);
         let Response::LeaseGrant(lease) = self.response(grant).await? else {
             return Err(unexpected_answer());
         };

@@ -67,8 +67,7 @@ export class Entrance {
 
   /**
    * @param {import('../../host/host.js').Host} host
-   * @param {() => Promise<unknown>} catchUp resolves when overdue invitations are revoked, and the member
-   *   has applied all that is committed
+   * @param {() => Promise<unknown>} catchUp resolves when the member has applied all that is committed
    */
   static async open(host, catchUp) {
     return new Entrance(await instantiate(module), host, catchUp);
@@ -148,7 +147,7 @@ export class Entrance {
   }
 
   /**
-   * A rejected member gives up its data, and an invitation may be overdue. So only a member's key is
+   * A rejected member gives up its data, and an invitation may be revoked. So only a member's key is
    * judged without catching up.
    *
    * @param {number} conn

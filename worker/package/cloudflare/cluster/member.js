@@ -13,13 +13,13 @@ import { EventLoop } from '../object/event-loop.js';
 import { SqlFiles } from '../object/files.js';
 import { Tables } from '../object/tables.js';
 import { invited } from '../../host/host.js';
+import { createInvitation } from '../../client/invitation.js';
 import { hostWithServices } from '../object/hosting.js';
 import { DATABASE_BYTES, QUOTA_MAX_BYTES } from '../object/limits.js';
 import { loadMember } from '../object/modules.js';
 import { dueRevision } from './compactor.js';
 import { Entrance } from './entrance.js';
 import { GUEST_PATH, LEADER_ONLY } from './guests.js';
-import { createTimedInvitation, revokeOverdue } from './invitations.js';
 import { ATTACH_PATH, Links, PEER_PATH } from './links.js';
 import { objectClock } from './object-clock.js';
 import { haltedResponse, isRemoval, noteRemoval, removalAdvice, wasRemoved } from './removal.js';
@@ -92,7 +92,6 @@ export class Member extends DurableObject {
     if (isRemoval(this.#halted)) return;
     await this.ctx.storage.setAlarm(Date.now() + AWAKE_MS);
     if (!this.#report || !this.#host.runs) return;
-    if (this.#entrance && this.#report.role === 'Leader') revokeOverdue(this.#call).catch(() => {});
     const revision = dueRevision(this.ctx.storage.sql, this.#history, Number(this.#report.revision), Date.now());
     if (this.#report.role !== 'Leader' || revision <= Math.max(1, this.#compacted)) return;
     // The next alarm tries again.
@@ -102,7 +101,7 @@ export class Member extends DurableObject {
 
   // For guests.js and people.js.
   kvorumInvite(name, seconds, terms) {
-    return this.#asHost(name, async (call) => ({ key: await createTimedInvitation(call, seconds, terms) }));
+    return this.#asHost(name, async (call) => ({ key: await createInvitation(call, seconds, terms) }));
   }
 
   kvorumMembers(name) {
@@ -162,7 +161,8 @@ export class Member extends DurableObject {
       const { host, services } = hostWithServices(wasm, options, this.#loop, (message) => this.#tell(message));
       [this.#host, this.#services] = [host, services];
       await startHost(host, wasm, files, await openSidecar(env));
-      if (admitsGuests(env)) this.#entrance = await Entrance.open(host, () => revokeOverdue(this.#call));
+      const catchUp = () => this.#call('cluster/member/list', { linearizable: true });
+      if (admitsGuests(env)) this.#entrance = await Entrance.open(host, catchUp);
     } catch (error) {
       this.#halt(error.message);
       return;

@@ -6,7 +6,7 @@ import { repeat } from '../../client/repeat.js';
 import { REAL_TIME } from '../../client/time.js';
 import { askAnyObject } from './guests.js';
 
-/** @typedef {import('./invitations.js').Call} Call */
+/** @typedef {import('../../client/invitation.js').Call} Call */
 
 /** @type {typeof import('./index.js').users} */
 export async function users(env) {

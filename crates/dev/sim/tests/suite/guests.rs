@@ -4,11 +4,12 @@
 
 use std::env;
 
-use api::cluster::{Invitation, MemberAddRequest};
+use api::cluster::{Invitation, MemberAddRequest, MemberListRequest};
 use api::identity::Incarnation;
 use api::kv::PutRequest;
+use api::lease::LeaseGrantRequest;
 use api::member_keys::PublicKey;
-use api::session::{Call, ClientMessage, Request, ServerMessage};
+use api::session::{Call, ClientMessage, Request, Response, ServerMessage};
 use node::{MembershipConfig, StorageLimits};
 use sim::random::Random;
 use sim::{Cluster, Links, Settings};
@@ -92,6 +93,36 @@ impl Fixture {
             self.cluster.run_until(deadline);
         }
         false
+    }
+
+    /// The response to a request that must succeed.
+    fn response(&mut self, machine: &str, request: &Request) -> Response {
+        assert!(self.succeeds(machine, request), "{request:?}");
+        let response = self.cluster.replies.iter().find_map(|(_, message)| match message {
+            ServerMessage::Response(answer) if answer.id == self.last_id => {
+                answer.result.clone().ok()
+            }
+            _ => None,
+        });
+        response.expect("the request has succeeded")
+    }
+
+    /// Creates an invitation with a deadline, and gives it to all guests.
+    fn invite_for(&mut self, key: u128, seconds: i64) {
+        let grant = LeaseGrantRequest::of_invitation(seconds).into();
+        let Response::LeaseGrant(lease) = self.response("1", &grant) else { panic!("no lease") };
+        let (bytes, lease) = (key.to_be_bytes().to_vec().into(), lease.id);
+        let invitation = Some(Invitation { key: bytes, uses: 99, lease, ..<_>::default() });
+        self.response("1", &MemberAddRequest { invitation, ..<_>::default() }.into());
+        for name in &self.guests {
+            let options = MembershipConfig {
+                joins: true,
+                is_permanent: false,
+                invitation: Some(key),
+                ..MembershipConfig::default()
+            };
+            self.cluster.set_membership(name, options);
+        }
     }
 
     fn running(&self, names: &[String]) -> Vec<String> {
@@ -201,4 +232,46 @@ fn a_ticket_counts_only_for_its_own_key_and_challenge() {
     assert!(admits(INVITATION_KEY, 1, 1));
     assert!(!admits(INVITATION_KEY + 1, 1, 1));
     assert!(!admits(INVITATION_KEY, 2, 1) && !admits(INVITATION_KEY, 1, 2));
+}
+
+#[test]
+fn an_invitation_ends_at_its_time_although_its_lease_begins_anew() {
+    const KEY: u128 = INVITATION_KEY + 1;
+    for seed in 0..6 {
+        let mut fixture = Fixture::new(seed, 1 + seed % 2 * 2, StorageLimits::NATIVE);
+        fixture.invite_for(KEY, 60);
+        let deadline = fixture.cluster.now() + 61_000;
+        let restart_at = |fixture: &mut Fixture, time: u64| {
+            fixture.servers.iter().for_each(|name| fixture.cluster.crash(name, Crash::Lose));
+            fixture.cluster.run_until(time);
+            fixture.servers.iter().for_each(|name| fixture.cluster.start(name).expect("start"));
+        };
+        restart_at(&mut fixture, deadline - 30_000);
+        fixture.cluster.start("10").expect("start the node");
+        assert!(fixture.succeeds("10", &put_of(1)), "seed {seed}: the invitation has ended early");
+
+        // This guest knocks before any leader can have revoked the invitation.
+        restart_at(&mut fixture, deadline);
+        fixture.cluster.start("11").expect("start the node");
+        assert!(!fixture.succeeds("11", &put_of(1)), "seed {seed}: a late guest was admitted");
+        for name in fixture.servers.clone() {
+            let list = MemberListRequest { linearizable: true }.into();
+            let Response::MemberList(list) = fixture.response(&name, &list) else { panic!() };
+            assert!(list.invitations.iter().all(|open| open.lease == 0), "seed {seed}: {list:?}");
+            assert!(list.members.iter().all(|member| member.name != "11"), "seed {seed}");
+        }
+    }
+}
+
+#[test]
+fn a_member_without_a_leader_rejects_the_ticket_of_an_overdue_invitation() {
+    const KEY: u128 = INVITATION_KEY + 1;
+    let mut fixture = Fixture::new(1, 3, StorageLimits::NATIVE);
+    fixture.invite_for(KEY, 20);
+    ["2", "3"].iter().for_each(|name| fixture.cluster.crash(name, Crash::Lose));
+    let proof = Invitation::proof(&KEY.to_be_bytes(), 1, Incarnation(0), PublicKey([1; 32]));
+    let ticket = [&[1; 32][..], &1_u64.to_be_bytes(), &proof].concat();
+    assert!(fixture.cluster.node("1").expect("it runs").admits(&ticket));
+    fixture.cluster.run_until(fixture.cluster.now() + 22_000);
+    assert!(!fixture.cluster.node("1").expect("it runs").admits(&ticket));
 }

@@ -69,7 +69,7 @@ fn a_key_with_a_ttl_keeps_its_deadline_through_two_restores() {
     let mut store = Store::new(settings());
     store.restart(Crash::Lose, 0);
     for (id, ttl, ends_with_keys) in [(1, 10, true), (2, 100, true), (3, 10, false)] {
-        store.put_with(LeaseGrantRequest { id, ttl, ends_with_keys });
+        store.put_with(LeaseGrantRequest { id, ttl, ends_with_keys, ..<_>::default() });
     }
     for (asleep_ms, keys, revision) in [(50_000, vec![2, 3], 5), (55_000, vec![3], 6)] {
         let Ok(Response::HistoryPart(backup)) = store.ask(HistoryPartRequest::default().into())
@@ -94,7 +94,7 @@ fn a_request_waits_only_for_the_overdue_leases_that_it_could_see() {
     let mut store = Store::new(Settings { limits, sleeps, sync_ms: 5, ..<_>::default() });
     store.restart(Crash::Lose, 0);
     for id in 1..=KEYS {
-        store.put_with(LeaseGrantRequest { id, ttl: 1000, ends_with_keys: true });
+        store.put_with(LeaseGrantRequest { id, ttl: 1000, ends_with_keys: true, ..<_>::default() });
     }
     store.restart(Crash::Lose, 2_000_000);
     // This read has to wait for all leases, and the requests behind it do not.
@@ -258,7 +258,12 @@ fn a_lease_that_ends_with_its_keys_ends_with_the_last_and_no_other_does() {
                     store.ask(TxnRequest { success, ..<_>::default() }.into()).unwrap_err();
                 }
                 _ => {
-                    let grant = LeaseGrantRequest { id, ttl: 1000, ends_with_keys: id % 2 == 0 };
+                    let grant = LeaseGrantRequest {
+                        id,
+                        ttl: 1000,
+                        ends_with_keys: id % 2 == 0,
+                        ..<_>::default()
+                    };
                     store.ask(grant.into()).unwrap();
                     let put = |key| PutRequest { key: name(key), lease: id, ..<_>::default() };
                     let success = keys.clone().map(put).map(RequestOp::Put).collect();
@@ -280,7 +285,9 @@ fn a_member_that_does_not_sleep_keeps_a_lease_without_keys() {
     let mut store = Store::new(Settings::default());
     store.restart(Crash::Lose, 0);
     store.pass(3000);
-    store.ask(LeaseGrantRequest { id: 7, ttl: 60, ends_with_keys: true }.into()).unwrap();
+    store
+        .ask(LeaseGrantRequest { id: 7, ttl: 60, ends_with_keys: true, ..<_>::default() }.into())
+        .unwrap();
     for lease in [7, 0] {
         store.ask(PutRequest { key: "a".into(), lease, ..<_>::default() }.into()).unwrap();
     }

@@ -43,12 +43,14 @@ pub(crate) struct Clock {
     ticked: Time,
     /// The time of the last input other than a tick.
     active_at: Time,
+    /// What has to be added to the host's clock, with wrapping, to get the [date](Self::date_ms).
+    date_offset_ms: Option<u64>,
 }
 
 impl Clock {
     pub(crate) fn new(host_now: u64) -> Self {
         let now = Time(host_now);
-        Self { now, stepped_back_ms: 0, ticked: now, active_at: now }
+        Self { now, stepped_back_ms: 0, ticked: now, active_at: now, date_offset_ms: None }
     }
 
     pub(crate) fn now(&self) -> Time {
@@ -58,6 +60,15 @@ impl Clock {
     /// The time that the host's clock shows. Unlike [`Self::now`], it may step back.
     pub(crate) fn wall(&self) -> u64 {
         self.on_host(self.now)
+    }
+
+    /// The milliseconds since 1970, if the host tells them.
+    pub(crate) fn date_ms(&self) -> Option<u64> {
+        self.date_offset_ms.map(|offset| self.wall().wrapping_add(offset))
+    }
+
+    pub(crate) fn set_date(&mut self, host_now: u64, date_ms: u64) {
+        self.date_offset_ms = Some(date_ms.wrapping_sub(host_now));
     }
 
     pub(crate) fn ticked(&self) -> Time {

@@ -54,6 +54,8 @@ pub(crate) struct Local {
     pub(crate) notices: Vec<Notice>,
     /// See [`Node::refuse_invitations`](crate::Node::refuse_invitations).
     pub(crate) invitation_refusal: Option<String>,
+    /// The serial number of the last lease that this member has named for an invitation.
+    pub(crate) invitation_serial: u64,
     /// See [`Node::set_offline`](crate::Node::set_offline).
     pub(crate) offline: Option<String>,
     /// See [`Node::order_puts`](crate::Node::order_puts).

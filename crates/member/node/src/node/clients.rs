@@ -52,6 +52,11 @@ impl Node {
         let Some(number) = self.local.sessions.number(origin, session) else {
             return self.local.outbox.push(lost(origin, session, Error::TooManyRequests));
         };
+        if let ClientMessage::Request(Call { request: Request::LeaseGrant(grant), .. }) =
+            &mut message
+        {
+            self.set_deadline(grant);
+        }
         if self.local.sidecar.is_routed(&self.state.followed, &mut message) {
             let routed = SessionMessage { session: number, message };
             return self.local.outbox.push(Output::Sidecar(routed.into()));

@@ -2,9 +2,11 @@
 
 use api::cluster::Invitation;
 use api::identity::Incarnation;
+use api::lease::LeaseGrantRequest;
 use api::member_keys::PublicKey;
 
 use super::Node;
+use crate::state::deadline;
 
 impl Node {
     /// Whether a relay's *ticket* has a member's key, or proves an open invitation. It consists
@@ -15,10 +17,9 @@ impl Node {
         let Some((key, rest)) = ticket.split_first_chunk() else { return false };
         let Some((challenge, proof)) = rest.split_first_chunk() else { return false };
         let (key, challenge) = (PublicKey(*key), u64::from_be_bytes(*challenge));
-        let invitations = self.state.members.invitations();
+        let mut invitations = self.state.members.usable_invitations(self.local.clock.date_ms());
         // Each challenge gets one proof, so the time of the comparison tells nothing.
-        self.has_member(ticket)
-            || invitations.iter().any(|it| proof_for(&it.key, challenge, key) == proof)
+        self.has_member(ticket) || invitations.any(|it| proof_for(&it.key, challenge, key) == proof)
     }
 
     /// Whether a [ticket](Self::admits) has a member's key, and so needs no invitation.
@@ -50,6 +51,23 @@ impl Node {
     pub fn give_up_joining(&mut self, reason: String) {
         if self.awaits_admission() {
             self.enter_refused(reason);
+        }
+    }
+
+    /// Gives the lease of an invitation an id with its [deadline]. This precedes the routing of a
+    /// replica, because the followed cluster would choose any id.
+    pub(super) fn set_deadline(&mut self, grant: &mut LeaseGrantRequest) {
+        let Self { local, state, .. } = self;
+        let is_wanted = std::mem::take(&mut grant.for_invitation) && grant.id == 0;
+        let Some(date_ms) = local.clock.date_ms().filter(|_| is_wanted) else { return };
+        let me = local.identity.formed().map(|(_, me)| me);
+        let position = state.members.iter().position(|member| Some(member.id) == me).unwrap_or(0);
+        for _ in 0..deadline::SERIALS {
+            local.invitation_serial += 1;
+            grant.id = deadline::lease_id(date_ms, grant.ttl, position, local.invitation_serial);
+            if state.store.lease(grant.id).is_none() {
+                break;
+            }
         }
     }
 

@@ -168,6 +168,7 @@ impl Node {
         let raft = self.stage.raft();
         Handshaker {
             now: self.local.now(),
+            date_ms: self.local.clock.date_ms(),
             cluster: &self.local.config.cluster,
             token: &self.local.config.token,
             key: self.local.config.cluster_key,

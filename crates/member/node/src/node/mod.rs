@@ -189,6 +189,7 @@ impl Node {
             reporter: Reporter::default(),
             notices: Vec::new(),
             invitation_refusal: None,
+            invitation_serial: 0,
             offline: None,
             orders_puts: false,
             requests: 0,

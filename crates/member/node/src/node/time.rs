@@ -12,6 +12,13 @@ impl Node {
         self.rests_until().unwrap_or_else(|| self.local.clock.on_host(self.next_tick()))
     }
 
+    /// Tells the node the date, in milliseconds since 1970, at the time `now` of the host's clock.
+    /// A host whose clocks can drift apart calls it before each input. Invitations end by the date;
+    /// without one, they end only with their leases.
+    pub fn set_date(&mut self, now: u64, date_ms: u64) {
+        self.local.clock.set_date(now, date_ms);
+    }
+
     /// Stops leases from expiring. This is for a copy of a cluster, in which the holders of leases
     /// cannot renew them.
     pub fn freeze_leases(&mut self) {

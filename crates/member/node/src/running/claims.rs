@@ -57,7 +57,9 @@ impl Reconfigurer<'_> {
         let mut handshakes = peer.into_iter().flat_map(|peer| peer.handshakes.values());
         let is_guest = self.rules().has_guests && !claim.is_permanent;
         let is_invited = || {
-            members.has_invitation(claim.invitation)
+            members
+                .usable_invitations(self.local.clock.date_ms())
+                .any(|it| it.id == claim.invitation)
                 && members.iter().all(|member| member.name != claim.name)
                 && (is_guest || self.check_add(false).is_ok())
         };

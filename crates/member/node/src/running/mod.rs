@@ -282,6 +282,7 @@ impl Running {
     /// The part of a tick that follows the handshakes: acts on who is connected.
     pub(crate) fn tick_members(&mut self, local: &mut Local, state: &Replicated) {
         self.reconfigurer(local, state).reconcile_voters();
+        self.reconfigurer(local, state).revoke_overdue_invitation();
         leader::transfer_to_server(local, &mut self.raft, &self.space, &mut self.transferred_at);
         self.comparer(local, state).tick();
         members::disconnect_removed(local, state, self.raft.id());

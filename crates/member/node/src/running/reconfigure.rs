@@ -19,6 +19,7 @@ use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
 use crate::local::clock::Time;
 use crate::maintenance::comparison::Comparison;
+use crate::state::deadline::is_overdue;
 use crate::state::membership::{ClusterMember, Rules};
 use crate::state::replicated::Replicated;
 use crate::state::voting::{VoteChange, guest_to_demote};
@@ -227,6 +228,18 @@ impl Reconfigurer<'_> {
     pub(super) fn propose_change(&mut self, command: Command) {
         if self.raft.may_change_members() {
             self.raft.propose_change(command.encode_to_vec());
+        }
+    }
+
+    /// If this member leads, proposes to remove an invitation whose deadline has passed, or whose
+    /// lease is gone. The leases of a replica end without a revocation in its log.
+    pub(super) fn revoke_overdue_invitation(&mut self) {
+        let date_ms = self.local.clock.date_ms();
+        let overdue = self.state.members.invitations().iter().find(|it| {
+            is_overdue(it, date_ms) || (it.lease != 0 && self.state.store.lease(it.lease).is_none())
+        });
+        if let Some(id) = overdue.map(|it| it.id) {
+            self.propose_change(self.own_command(MemberRemoveRequest { id }.into()));
         }
     }
 

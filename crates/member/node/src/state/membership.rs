@@ -25,7 +25,7 @@ use api::{Error, Message, Result, limits};
 use raft::eraftpb::ConfState;
 
 use crate::consensus::request_id::RequestId;
-use crate::state::level;
+use crate::state::{deadline, level};
 
 /// One member, started or not.
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -292,6 +292,14 @@ impl Members {
 
     pub(crate) fn invitations(&self) -> &[Invitation] {
         &self.invitations
+    }
+
+    /// The invitations that admit a newcomer at this date.
+    pub(crate) fn usable_invitations(
+        &self,
+        date_ms: Option<u64>,
+    ) -> impl Iterator<Item = &Invitation> {
+        self.invitations.iter().filter(move |open| !deadline::is_overdue(open, date_ms))
     }
 
     /// The member that was added for a directory with this name and these peer URLs.

@@ -7,6 +7,7 @@
 
 pub(crate) mod alarms;
 pub(crate) mod applied_state;
+pub(crate) mod deadline;
 pub(crate) mod followed;
 pub(crate) mod level;
 pub(crate) mod membership;

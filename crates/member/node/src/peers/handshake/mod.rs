@@ -91,6 +91,8 @@ pub(crate) enum Action {
 /// The parts of a node that handshakes use.
 pub(crate) struct Handshaker<'a> {
     pub(crate) now: Time,
+    /// The date by which invitations end.
+    pub(crate) date_ms: Option<u64>,
     pub(crate) cluster: &'a str,
     pub(crate) token: &'a str,
     pub(crate) key: Option<u128>,

@@ -124,7 +124,7 @@ impl Handshaker<'_> {
         let MemberIdentity { name, incarnation, boot, .. } = &hello.me;
         let challenge = self.peers.by_name.get(name)?.handshakes.get(&(*boot, link))?.challenge;
         let key = hello.key?;
-        self.members.invitations().iter().find(|invitation| {
+        self.members.usable_invitations(self.date_ms).find(|invitation| {
             let proof = Invitation::proof(&invitation.key, challenge, *incarnation, key);
             proof[..] == hello.invitation[..]
         })
