@@ -63,7 +63,6 @@ const UNUSED: &[&str] = &[
     "raft-read-timeout",
     "raft-write-timeout",
     "snapshot-catchup-entries",
-    "wal-dir",
 ];
 
 /// Boolean flags of etcd that have no effect in Kvorum.

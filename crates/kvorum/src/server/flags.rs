@@ -23,7 +23,7 @@ use super::jwt::Jwt;
 use super::old_format::PeerUrls;
 use super::requests::RequestArgs;
 use super::security::TlsArgs;
-use super::{CLUSTER, disk, member_dir};
+use super::{CLUSTER, disk, member_dir, overlooked};
 use crate::archive::ArchiveArgs;
 use crate::log::LogArgs;
 use crate::services::site::Site;
@@ -61,6 +61,10 @@ pub(crate) struct ServerArgs {
     /// Where the member keeps its data; created if missing [default: NAME.kvorum]
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
+    /// Where etcd has kept its log. Kvorum keeps its own in --data-dir, and refuses a first start
+    /// that would overlook this one
+    #[arg(long, value_name = "DIR")]
+    wal_dir: Option<PathBuf>,
     /// URLs to listen on for clients, separated by commas [default: http://localhost:2379]
     #[arg(long, value_delimiter = ',', value_name = "URLS")]
     listen_client_urls: Vec<ListenUrl>,
@@ -289,6 +293,15 @@ impl ServerArgs {
         }
         self.initial_cluster_token = token;
         Ok(())
+    }
+
+    /// Refuses a first start that would leave out data which etcd finds with the same flags.
+    pub(super) fn check_no_data_is_overlooked(&self) -> Result<()> {
+        let own = self.data_dir();
+        if self.data_dir.is_none() {
+            overlooked::check_default_dir(&self.name, &own)?;
+        }
+        self.wal_dir.as_ref().map_or(Ok(()), |wal_dir| overlooked::check_wal_dir(wal_dir, &own))
     }
 
     pub(super) fn data_dir(&self) -> PathBuf {

@@ -25,12 +25,13 @@ use node::Config;
 use node::from_etcd::{EtcdChange, EtcdCommand, EtcdEntry, EtcdState};
 
 use super::flags::Settings;
+use super::overlooked::has_etcd_log;
 use super::restore::NewMember;
 use crate::files::OpenFile;
 
 pub(super) use members::warn_of_omitted_voters;
 
-const WAL_DIR: &str = "member/wal";
+pub(super) const WAL_DIR: &str = "member/wal";
 
 /// The advice for a directory that cannot be taken over.
 const OTHER_WAYS: &str = "If that etcd cluster still runs, a server with an empty directory can \
@@ -50,14 +51,28 @@ pub(super) fn read_log(dir: &Path, database: &Import) -> Result<Option<Log>> {
     if !database.has_served()? && log.as_ref().is_none_or(Log::is_fresh) {
         return Ok(None);
     }
-    log.map(Some).with_context(|| {
-        format!(
-            "{} holds the database of an etcd but not its log, which may have newer writes. If \
-             etcd ran with --wal-dir, copy the log files to {}",
-            dir.display(),
-            dir.join(WAL_DIR).display()
-        )
-    })
+    log.map(Some).with_context(|| missing_log(dir))
+}
+
+/// Refuses a database without keys that has no log, and is no backup. etcd may have stopped before
+/// it wrote its first keys to it.
+pub(super) fn check_not_left_empty(dir: &Path, database: &Import) -> Result<()> {
+    let has_no_keys = || database.parts(false).all(|rows| rows.is_ok_and(|rows| rows.is_empty()));
+    ensure!(
+        database.has_hash() || has_etcd_log(&dir.join(WAL_DIR)) || !has_no_keys(),
+        "{}. To start empty, move `member` away",
+        missing_log(dir)
+    );
+    Ok(())
+}
+
+fn missing_log(dir: &Path) -> String {
+    format!(
+        "{} holds the database of an etcd but not its log, which may have newer writes. If etcd \
+         ran with --wal-dir, copy the log files to {}",
+        dir.display(),
+        dir.join(WAL_DIR).display()
+    )
 }
 
 /// The name of the member that etcdutl has restored, and its `--initial-cluster`. `None` if there

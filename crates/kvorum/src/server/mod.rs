@@ -29,6 +29,7 @@ mod member_dir;
 pub(crate) mod offline;
 mod old_format;
 mod operator_log;
+mod overlooked;
 mod peer_http;
 mod peer_links;
 mod peers;
@@ -109,6 +110,7 @@ where
     D::File: Send + Sync + 'static,
 {
     member_dir::prepare(&args.data_dir())?;
+    args.check_no_data_is_overlooked()?;
     args.discover().await?;
     let mut settings = args.settings()?;
     let is_alone = settings.is_new().then_some(settings.initial.len() == 1);

@@ -127,16 +127,9 @@ fn import(settings: &mut Settings, open: impl Fn() -> Result<NewMember>) -> Resu
         return from_etcd::take_over(settings, database, &log, member, &config)
             .with_context(context);
     }
+    from_etcd::check_not_left_empty(&dir, &database)?;
     members::adopt(settings, None)?;
     tracing::info!("restoring {DATABASE}");
-    if database.parts(false).all(|rows| rows.is_ok_and(|rows| rows.is_empty())) {
-        tracing::warn!(
-            "{} has no keys, so this member starts empty. If etcd ran here with --wal-dir, its \
-                 log may have some: put `member` into an empty data directory, and that log into \
-                 `member/wal`",
-            path.display()
-        );
-    }
     let (member, applied_state) = (open()?, node::restored::applied_state(database.auth()?));
     let digest = member.write_store(&database, applied_state, "restoring").with_context(context)?;
     let config = config(settings)?;

@@ -51,6 +51,7 @@ mod memory;
 mod moves;
 mod open;
 mod operators;
+mod overlooked_data;
 mod peers;
 mod probes;
 mod recovery;

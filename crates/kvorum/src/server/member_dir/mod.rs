@@ -31,7 +31,7 @@ use storage::{Batch, Record, Recovered};
 pub(super) use self::aside::leftovers;
 pub(super) use self::database::relink;
 pub(super) use self::etcd_files::kept_in;
-pub(super) use self::start::prepare;
+pub(super) use self::start::{is_restored, prepare};
 use super::disk::DIR_MODE;
 use super::flags::{Location, Settings};
 pub(super) use crate::restored::CLAIM;

@@ -74,7 +74,7 @@ fn check_not_of_npm_package(dir: &Path) -> Result<()> {
 }
 
 /// Whether `member` is from a restore by Kvorum, and has not been imported yet.
-fn is_restored(dir: &Path) -> bool {
+pub(in crate::server) fn is_restored(dir: &Path) -> bool {
     dir.join(MEMBER).join("digest").exists()
 }
 
