@@ -67,7 +67,6 @@ const UNUSED: &[&str] = &[
 
 /// Boolean flags of etcd that have no effect in Kvorum.
 const UNUSED_SWITCHES: &[&str] = &[
-    "discovery-insecure-transport",
     "enable-distributed-tracing",
     "enable-pprof",
     "initial-election-tick-advance",
@@ -637,6 +636,20 @@ mod tests {
         let [_, unknown, unused] = &line.warnings[..] else { panic!("{:?}", line.warnings) };
         assert!(unknown.ends_with("has unknown settings: nmae"), "{unknown}");
         assert!(unused.contains("--socket-reuse-port"), "{unused}");
+    }
+
+    #[test]
+    fn a_file_protects_a_port_in_every_spelling_that_etcd_reads() {
+        let line = configured(
+            "Client-Transport-Security: {Client-Cert-Auth: true, allowed-cn: [a, b]}\n\
+             discovery-config: {client: {secure: {insecure-transport: false}}}\n",
+        );
+        let flags = [
+            "--client-cert-allowed-cn=a,b",
+            "--client-cert-auth=true",
+            "--discovery-insecure-transport=false",
+        ];
+        assert_eq!(line.args[2..], flags);
     }
 
     #[test]

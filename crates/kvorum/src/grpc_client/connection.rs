@@ -39,6 +39,9 @@ pub(crate) struct ConnectionArgs {
     /// Accept any certificate of a member
     #[arg(long, global = true)]
     pub(crate) insecure_skip_tls_verify: bool,
+    /// Whether an endpoint without a scheme gets TLS, also without any of the flags above.
+    #[arg(skip)]
+    pub(crate) requires_tls: bool,
     /// The user, as NAME:PASSWORD
     #[arg(long, global = true, value_name = "USER")]
     pub(crate) user: Option<String>,
@@ -70,7 +73,10 @@ impl ConnectionArgs {
             certificate: self.cert.clone().zip(self.key.clone()),
             flag_prefix: Some(self.flag_prefix),
             skip_verify: self.insecure_skip_tls_verify,
-            tls: self.cacert.is_some() || self.cert.is_some() || self.insecure_skip_tls_verify,
+            tls: self.requires_tls
+                || self.cacert.is_some()
+                || self.cert.is_some()
+                || self.insecure_skip_tls_verify,
             ..Target::default()
         };
         let mut channels = Vec::new();

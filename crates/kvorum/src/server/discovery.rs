@@ -43,6 +43,10 @@ pub(crate) struct DiscoveryArgs {
     /// The private key of --discovery-cert, in PEM
     #[arg(long, value_name = "FILE", requires = "discovery_cert")]
     discovery_key: Option<String>,
+    /// Set to false to use TLS for endpoints without a scheme
+    #[arg(long, value_name = "BOOL", default_value_t = true, num_args = 0..=1,
+        require_equals = true, default_missing_value = "true", action = ArgAction::Set)]
+    discovery_insecure_transport: bool,
     /// Accept any certificate of the discovery service
     #[arg(long, value_name = "BOOL", default_value_t = false, num_args = 0..=1,
         require_equals = true, default_missing_value = "true", action = ArgAction::Set)]
@@ -129,6 +133,7 @@ impl DiscoveryArgs {
             key: self.discovery_key.clone(),
             flag_prefix: "--discovery-",
             insecure_skip_tls_verify: self.discovery_insecure_skip_tls_verify,
+            requires_tls: !self.discovery_insecure_transport,
             user: match &self.discovery_password {
                 Some(password) => user.map(|user| format!("{user}:{password}")),
                 None => user,

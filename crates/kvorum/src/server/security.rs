@@ -44,6 +44,10 @@ pub(crate) struct TlsArgs {
     /// Accept only clients whose certificate is for one of these hosts
     #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
     client_cert_allowed_hostname: Vec<String>,
+    /// Accept only clients whose certificate has one of these common names. In etcd, only the
+    /// configuration file has this setting
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    client_cert_allowed_cn: Vec<String>,
     /// Use a self-signed certificate for clients
     #[arg(long, value_name = "BOOL", default_value_t = false, action = clap::ArgAction::Set)]
     auto_tls: bool,
@@ -102,11 +106,18 @@ impl TlsArgs {
 
     /// TLS for the URLs of clients; `None` if there is no certificate.
     pub(crate) fn for_clients(&self, dir: &Path, urls: &[ListenUrl]) -> Result<Option<Arc<Tls>>> {
+        let (names, hosts) = (&self.client_cert_allowed_cn, &self.client_cert_allowed_hostname);
+        if !names.is_empty() && !hosts.is_empty() {
+            bail!(
+                "--client-cert-allowed-cn and --client-cert-allowed-hostname are mutually exclusive"
+            );
+        }
         let settings = Settings {
             authority: self.trusted_ca_file.clone(),
             requires_certificate: self.client_cert_auth,
             revoked: self.client_crl_file.clone(),
-            allowed_hosts: self.client_cert_allowed_hostname.clone(),
+            allowed_names: names.clone(),
+            allowed_hosts: hosts.clone(),
             ..Settings::default()
         };
         let identity = pair("", &self.cert_file, &self.key_file)?;

@@ -189,6 +189,7 @@ async fn proxies_replicas_and_discovery_speak_tls_with_its_flags() {
         (true, format!("{proxy} --insecure-skip-tls-verify")),
         (true, format!("{SERVER} --data-dir=replica --follow=HOST --follow-cacert=ca.pem")),
         (false, format!("{SERVER} {discovery}")),
+        (true, format!("{SERVER} {discovery} --discovery-insecure-transport=false")),
         (true, format!("{SERVER} {discovery} --discovery-insecure-skip-tls-verify")),
     ])
     .await;

@@ -15,14 +15,31 @@ const FILE_BYTES: usize = 1024 * 1024;
 /// takes quadratic time for them before it applies its own limit of 128 levels.
 const BRACKETS: usize = 1000;
 
+/// Settings without a flag, by which etcd's file can turn on TLS or restrict who gets in, and what
+/// to use instead. Most are fields of Go's structs that etcd does not document.
+const REFUSED: &[(&str, &str)] = &[
+    ("clienttlsinfo", "client-transport-security, and client-crl-file"),
+    ("peertlsinfo", "peer-transport-security, and peer-crl-file"),
+    ("hostwhitelist", "host-whitelist"),
+    ("discovery-server-name", "https:// and that name in the endpoints"),
+];
+
 /// Reads a configuration file as pairs of flag and value, sorted by flag.
 pub(super) fn read(path: &str) -> Result<Vec<(String, Value)>, String> {
     let file = parse(&read_text(path)?).map_err(|error| error.to_string())?;
     let mut settings = Vec::new();
     for (key, value) in file.unwrap_or_default() {
+        // Go matches the names of settings in any case.
+        let key = key.to_lowercase();
         match value {
             Value::Object(section) => flatten(&key, section, &mut settings),
             value => settings.push((key, value)),
+        }
+    }
+    for (key, _) in settings.iter().filter(|(_, value)| !value.is_null() && value != "") {
+        let name = key.split_once('.').map_or(key.as_str(), |(section, _)| section);
+        if let Some((_, other)) = REFUSED.iter().find(|(refused, _)| *refused == name) {
+            return Err(format!("its setting {key} is not supported: use {other}"));
         }
     }
     Ok(settings)
@@ -72,9 +89,10 @@ fn read_text(path: &str) -> Result<String, String> {
 /// Adds a section's settings under the names of their flags.
 fn flatten(section: &str, entries: Map<String, Value>, settings: &mut Vec<(String, Value)>) {
     for (key, value) in entries {
+        let key = key.to_lowercase();
         let flag = match (section, key.as_str()) {
-            ("client-transport-security", "allowed-hostname") => {
-                "client-cert-allowed-hostname".into()
+            ("client-transport-security", "allowed-cn" | "allowed-hostname") => {
+                format!("client-cert-{key}")
             }
             ("client-transport-security", _) => key,
             ("peer-transport-security", "allowed-cn" | "allowed-hostname") => {
@@ -82,7 +100,7 @@ fn flatten(section: &str, entries: Map<String, Value>, settings: &mut Vec<(Strin
             }
             ("peer-transport-security", _) => format!("peer-{key}"),
             ("socket-options", _) => format!("socket-{key}"),
-            ("discovery-config", "secure" | "auth") => {
+            ("discovery-config", "client" | "secure" | "auth") => {
                 if let Value::Object(section) = value {
                     flatten("discovery-config", section, settings);
                 }
@@ -115,6 +133,19 @@ mod tests {
             parse("a: &tls {x: 1, y: 2}\nb: {<<: *tls, y: 3}\n---\nc: 4\n").unwrap().unwrap();
         assert_eq!(file.keys().collect::<Vec<_>>(), ["a", "b"]);
         assert_eq!(file["b"], serde_json::json!({ "x": 1, "y": 3 }));
+    }
+
+    #[test]
+    fn a_setting_that_protects_a_port_is_never_ignored() {
+        for text in [
+            "ClientTLSInfo: {CRLFile: f}",
+            "PeerTLSInfo: {CRLFile: f}",
+            "HostWhitelist: {a.example: {}}",
+            "discovery-config: {client: {secure: {server-name: a}}}",
+        ] {
+            assert!(error(text).unwrap().contains("is not supported: use "), "{text}");
+        }
+        assert_eq!(error("discovery-config: {client: {secure: {server-name: ''}}}"), None);
     }
 
     #[test]
