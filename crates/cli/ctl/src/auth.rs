@@ -4,6 +4,7 @@ use api::auth::*;
 use api::{Bytes, prefix_end};
 
 use crate::Action;
+use crate::go::shown;
 use crate::grammar::Input;
 use crate::host::Host;
 use crate::keys::ZERO;
@@ -149,7 +150,8 @@ async fn get<H: Host>(shell: Shell<'_, H>, name: String) -> Result<(), Failure> 
     let answer = client.call::<methods::UserGet>(request).await?;
     if !client.input.is_on("detail") {
         return client.show(&answer, || {
-            let roles: String = answer.roles.iter().map(|role| format!(" {role}")).collect();
+            let roles: String =
+                answer.roles.iter().map(|role| format!(" {}", shown(role))).collect();
             format!("User: {name}\nRoles:{roles}\n").into()
         });
     }
@@ -280,7 +282,7 @@ async fn show_role<H: Host>(client: &Client<'_, H>, role: String) -> Result<(), 
     let request = AuthRoleGetRequest { role: role.clone() };
     let answer = client.call::<methods::RoleGet>(request).await?;
     client.show(&answer, || {
-        let mut out = format!("Role {role}\n").into_bytes();
+        let mut out = format!("Role {}\n", shown(&role)).into_bytes();
         let open_range = "\t[, <open ended>\n";
         for (name, excluded) in [("Read", PermissionType::Write), ("Write", PermissionType::Read)] {
             out.extend(format!("KV {name}:\n").into_bytes());
@@ -310,7 +312,7 @@ fn format_permission(perm: &Permission) -> Vec<u8> {
 }
 
 fn lines(names: &[String]) -> Vec<u8> {
-    names.iter().map(|name| format!("{name}\n")).collect::<String>().into()
+    names.iter().map(|name| shown(name) + "\n").collect::<String>().into()
 }
 
 fn expect_no_args<H>(shell: &Shell<'_, H>, message: &str) -> Result<(), Failure> {

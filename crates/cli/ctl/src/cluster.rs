@@ -29,7 +29,7 @@ pub(crate) async fn list<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let answer = client.call::<methods::MemberList>(MemberListRequest { linearizable }).await?;
     let mut rows: Vec<Vec<String>> = answer.members.iter().map(row).collect();
     let keyless = answer.members.iter().filter(|member| member.lacks_key);
-    let keyless: Vec<&str> = keyless.map(|member| &*member.name).collect();
+    let keyless: Vec<String> = keyless.map(|member| go::shown(&member.name)).collect();
     if !keyless.is_empty() {
         let names = keyless.join(", ");
         let notice = format!("Note: these members have no key yet: {names}. {KEYLESS_NOTICE}\n");
@@ -69,7 +69,8 @@ fn invitation_row(invitation: &Invitation) -> Vec<String> {
 
 /// Formats rows as lines with commas between the items.
 pub(crate) fn lines(rows: &[Vec<String>]) -> String {
-    rows.iter().map(|row| row.join(", ") + "\n").collect()
+    let line = |row: &Vec<String>| row.iter().map(|item| go::shown(item)).collect::<Vec<_>>();
+    rows.iter().map(|row| line(row).join(", ") + "\n").collect()
 }
 
 pub(crate) async fn add<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
@@ -294,6 +295,15 @@ pub(crate) async fn downgrade<H: Host>(shell: Shell<'_, H>, action: Action) -> R
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_name_neither_forges_a_row_nor_steers_the_terminal() {
+        let member = Member { id: 1, name: "a\n2, \x1b[2J\u{9b}".into(), ..<_>::default() };
+        let (rows, shown) = ([row(&member)], r#""a\n2, \x1b[2J\u009b""#);
+        assert_eq!(lines(&rows), format!("1, started, {shown}, , , false\n"));
+        assert!(table(&[""; 6], &rows).contains(shown));
+        assert_eq!(go::escaped(&member.name), "a\n2, \\x1b[2J\\u009b");
+    }
 
     #[test]
     fn only_guests_are_removed_for_lacking_a_key() {

@@ -14,6 +14,7 @@ use units::progress::Amount;
 
 use crate::cluster::lines;
 use crate::datascale::value;
+use crate::go::shown;
 use crate::host::{Cluster, Host, MEMBER_SCHEME};
 use crate::long_work::Progress;
 use crate::methods;
@@ -43,6 +44,7 @@ async fn endpoints<H: Host>(client: &Client<'_, H>) -> Result<Vec<String>, Failu
             continue;
         }
         if members > 1 {
+            let endpoint = shown(endpoint);
             let note = format!("Note: {members} members share {endpoint}; only one is asked\n");
             client.host.print_error(note.as_bytes());
         }
@@ -83,6 +85,7 @@ async fn reach<H: Host>(
 }
 
 fn print_unknown(host: &impl Host, endpoint: &str, why: &str) {
+    let (endpoint, why) = (shown(endpoint), shown(why));
     host.print_error(format!("{endpoint} is unknown: {why}\n").as_bytes());
 }
 
@@ -114,6 +117,7 @@ pub(crate) async fn health<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
     match client.format {
         Format::Simple { .. } => {
             for Health { endpoint, took, error, is_known } in &results {
+                let endpoint = &shown(endpoint);
                 if !is_known {
                     print_unknown(client.host, endpoint, error);
                 } else if error.is_empty() {
@@ -240,7 +244,7 @@ where
         match client.call_at::<M>(&member, request.clone()).await {
             Ok(answer) => results.push(EndpointAnswer { endpoint, name, answer }),
             Err(error) => {
-                let why = error_text(&error);
+                let (endpoint, why) = (shown(&endpoint), error_text(&error));
                 let line =
                     format!("Failed to get the {description} of endpoint {endpoint} ({why})\n");
                 client.host.print_error(line.as_bytes());
@@ -391,7 +395,7 @@ pub(crate) async fn defrag<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
                 Either::Right((never, _)) => match never {},
             }
         };
-        let took = format_duration(client.host.now() - started);
+        let (endpoint, took) = (shown(&endpoint), format_duration(client.host.now() - started));
         match answer {
             Ok(_) => {
                 let outcome = "Finished defragmenting etcd member";

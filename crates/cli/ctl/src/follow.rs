@@ -49,7 +49,7 @@ pub(crate) async fn verify<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
     let client = shell.connect().await?;
     let answer = call::<H, methods::FollowVerify>(&client, VerifyRequest {}).await;
     let answer = answer.map_err(|error| Failure::connection(error_text(&error)))?;
-    client.host.print(format!("{}\n", answer.text).as_bytes());
+    client.host.print(format!("{}\n", crate::go::escaped(&answer.text)).as_bytes());
     match answer.is_equal {
         Some(true) => Ok(()),
         Some(false) => Err(Failure::silent(1)),

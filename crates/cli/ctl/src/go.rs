@@ -36,6 +36,22 @@ pub(crate) fn quoted(bytes: &[u8]) -> String {
     out
 }
 
+/// A name that somebody else has chosen, for one line or cell. It is quoted if it has control
+/// characters, which could forge a line or steer the terminal.
+pub(crate) fn shown(text: &str) -> String {
+    if text.contains(char::is_control) { quoted(text.as_bytes()) } else { text.into() }
+}
+
+/// A message that may contain such names. It keeps its lines and tabs, and all other control
+/// characters are escaped.
+pub(crate) fn escaped(message: &str) -> String {
+    let escape = |c: char| match c.is_control() && c != '\n' && c != '\t' {
+        true => quoted(c.to_string().as_bytes()).trim_matches('"').to_owned(),
+        false => c.to_string(),
+    };
+    message.chars().map(escape).collect()
+}
+
 fn push(out: &mut String, piece: std::fmt::Arguments<'_>) {
     out.write_fmt(piece).expect("write to a String");
 }

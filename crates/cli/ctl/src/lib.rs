@@ -178,7 +178,8 @@ pub async fn run<H: Host>(host: &H, name: &str, words: &[Bytes]) -> u8 {
         Ok(()) => 0,
         Err(Failure { code, message }) => {
             if let Some(message) = message {
-                host.print_error(format!("Error: {}\n", hide_secrets(&message)).as_bytes());
+                let message = go::escaped(&hide_secrets(&message));
+                host.print_error(format!("Error: {message}\n").as_bytes());
             }
             code
         }

@@ -82,9 +82,9 @@ impl From<Error> for Failure {
 
 /// Formats an error as etcdctl does: only the text for etcd's own errors, else as a gRPC status.
 pub(crate) fn error_text(error: &Error) -> String {
-    let text = error.text();
+    let text = go::escaped(error.text());
     match text.starts_with("etcdserver: ") || *error == timed_out() {
-        true => text.to_owned(),
+        true => text,
         false => format!("rpc error: code = {:?} desc = {text}", error.code()),
     }
 }

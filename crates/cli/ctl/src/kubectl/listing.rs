@@ -7,8 +7,8 @@ use k8s::{JsonPath, KeyProblem, Object, Place, Resource, Selector, Unreadable};
 use serde_json::{Value, json};
 
 use super::scope::Scope;
-use super::shown;
 use crate::Host;
+use crate::go::shown;
 use crate::grammar::Input;
 use crate::shell::Failure;
 

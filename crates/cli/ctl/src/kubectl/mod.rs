@@ -23,10 +23,10 @@ use k8s::Place;
 use self::listing::{Listing, Report};
 use self::registry::{Origin, Registry};
 use self::scope::Scope;
+use crate::Host;
 use crate::grammar::find;
 use crate::reader::{self, Reader};
 use crate::shell::{Failure, Shell, text};
-use crate::{Host, go};
 
 /// The commands of kubectl.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -132,9 +132,4 @@ async fn get<H: Host>(
         registry.each(&scope.prefix(&root, target), revision, false, add).await?;
     }
     listing.finish(scope)
-}
-
-/// A text from etcd, with escapes for what a terminal would not show.
-fn shown(text: &str) -> String {
-    if text.contains(char::is_control) { go::quoted(text.as_bytes()) } else { text.into() }
 }

@@ -9,7 +9,7 @@ use api::maintenance::*;
 use api::watch::{EventType, WatchResponse};
 
 use super::json::{Json, flat};
-use crate::go::quoted;
+use crate::go::{quoted, shown};
 
 /// A response that can be printed in the machine-readable formats.
 pub(crate) trait Answer {
@@ -41,7 +41,7 @@ impl Fields {
     }
 
     pub(crate) fn put(&mut self, name: &str, value: impl std::fmt::Display) {
-        self.out += &format!("\"{name}\" : {value}\n");
+        self.out += &format!("\"{name}\" : {}\n", shown(&value.to_string()));
     }
 
     pub(crate) fn quoted(&mut self, name: &str, value: impl AsRef<[u8]>) {

@@ -1,9 +1,13 @@
 //! Tables with centred headings and right-aligned cells.
 
+use crate::go::shown;
+
 /// Draws a table.
 pub(crate) fn table(headings: &[&str], rows: &[Vec<String>]) -> String {
     let headings: Vec<String> =
         headings.iter().map(|name| name.to_uppercase().replace('_', " ")).collect();
+    let rows: Vec<Vec<String>> =
+        rows.iter().map(|row| row.iter().map(|cell| shown(cell)).collect()).collect();
     let width = |column: usize| {
         let cells = rows.iter().map(|row| row[column].chars().count());
         cells.chain([headings[column].chars().count()]).max().unwrap_or_default()
@@ -19,7 +23,7 @@ pub(crate) fn table(headings: &[&str], rows: &[Vec<String>]) -> String {
     if !rows.is_empty() {
         out += &rule("├", "┼", "┤");
     }
-    for cells in rows {
+    for cells in &rows {
         let cells = cells.iter().zip(&widths).map(|(cell, &width)| format!("{cell:>width$}"));
         out += &row(cells.collect());
     }
