@@ -163,11 +163,12 @@ scene(
   },
 );
 
-scene('a store with users is archived, and a revision of it stays protected', async (stage) => {
+scene('a store with users is archived, and its past stays protected', async (stage) => {
   const stores = await Stores.start(stage, { main });
   const a = stores.client('a');
   await a.put('k', 'protected');
   await a.archive();
+  const time = await now();
   await a.call('auth/user/add', { name: 'root', password: 'secret' });
   await a.call('auth/role/add', { name: 'root' });
   await a.call('auth/user/grant', { user: 'root', role: 'root' });
@@ -176,6 +177,9 @@ scene('a store with users is archived, and a revision of it stays protected', as
   assert.deepEqual(await a.restoreArchive({ at: 2 }), { revision: 2 });
   await assert.rejects(a.get('k'), /user name is empty/);
   assert.equal((await stores.act('asRoot', 'a', 'get', 'k')).kvs[0].value, 'protected');
+  const copy = stores.client('copy');
+  await copy.restoreArchive({ from: 'a', at: new Date(time) });
+  await assert.rejects(copy.get('k'), /user name is empty/);
 });
 
 scene('a deletion that waits for memory still uploads the last changes', async (stage) => {

@@ -328,7 +328,7 @@ async fn restored_members_form_the_cluster_that_the_restore_has_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_revision_keeps_authentication_on_and_a_time_warns() {
+async fn a_revision_and_a_time_keep_authentication_on() {
     let dir = tempfile::tempdir().expect("create a temp dir");
     let path = |name: &str| dir.path().join(name).display().to_string();
     let flags = ["--archive", &path("archive"), "--archive-interval", "200ms"];
@@ -347,14 +347,15 @@ async fn a_revision_keeps_authentication_on_and_a_time_warns() {
     let restore = |at: &str, to| {
         text(&archive(&[], &["restore", &path("archive"), "--at", at, "--data-dir", &path(to)]))
     };
-    let said = restore(&time, "by-time");
-    assert!(said.contains("Warning: authentication was off at that time"), "{said}");
-    restore("2", "by-revision");
-    let mut restored = server::members(&["default"]).remove(0).at(path("by-revision").into());
-    restored.start();
-    restored.wait_until_printed("ready to serve").await;
-    assert!(try_ctl(&restored, "get secret").err.contains("user name is empty"));
-    assert_eq!(ctl(&restored, &["--user=root:secret", "get", "secret"]), "secret\n1\n");
+    for (at, dir) in [(&*time, "by-time"), ("2", "by-revision")] {
+        let said = restore(at, dir);
+        assert!(said.contains("authentication stays on"), "{said}");
+        let mut restored = server::members(&["default"]).remove(0).at(path(dir).into());
+        restored.start();
+        restored.wait_until_printed("ready to serve").await;
+        assert!(try_ctl(&restored, "get secret").err.contains("user name is empty"));
+        assert_eq!(ctl(&restored, &["--user=root:secret", "get", "secret"]), "secret\n1\n");
+    }
 
     // Damage to all later objects hides that authentication was enabled.
     let list = |dir: std::path::PathBuf| std::fs::read_dir(dir).into_iter().flatten().flatten();

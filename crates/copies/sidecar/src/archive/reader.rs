@@ -13,6 +13,7 @@ use archive::RestorePoint;
 use tokio::sync::Mutex;
 
 use super::objects::Archive;
+use super::rebuild::Gap;
 use super::rebuild::Sink;
 use super::settings::parse_moment;
 use crate::member::Member;
@@ -113,7 +114,7 @@ impl Reader {
         let bytes_max = self.archive.memory_bytes.min(KEYS_BYTES);
         let mut newest = Newest { prefix: &prefix, pairs: BTreeMap::new(), bytes: 0, bytes_max };
         let (rebuilt, gap) = self.archive.rebuild_quietly(&cluster, at, &mut newest).await?;
-        if let Some(gap) = gap {
+        if let Some(Gap::OfKeys(gap) | Gap::OfUnversioned(gap)) = gap {
             anyhow::bail!("{gap}: name that revision, or a later time");
         }
         let pairs = newest.pairs;

@@ -83,8 +83,8 @@ impl Archive {
         }
     }
 
-    /// Rebuilds the store at a restore point. For a time in the future, or in a gap that the writer
-    /// has marked, it warns and returns the last moment before. The rows go to `sink`.
+    /// Rebuilds the store at a restore point. For a time in the future, it warns and returns the
+    /// newest moment. A time whose keys may lie in a gap is refused. The rows go to `sink`.
     pub async fn rebuild(
         &self,
         cluster: &str,
@@ -97,19 +97,26 @@ impl Archive {
             warn!("{} is in the future: the newest moment is restored", format_time(time_ms));
         }
         let (mut rebuilt, gap) = self.rebuild_quietly(cluster, point, sink).await?;
-        self.keep_protected(cluster, point, &mut rebuilt).await?;
-        if let Some(gap) = gap {
-            warn!("{gap}: changes before the requested time may be missing");
+        match gap {
+            Some(Gap::OfKeys(gap)) => bail!(
+                "{gap}, so the keys at that time are not known, and nothing was restored. Restore \
+                 revision {}, which is the last before the hole, or a later time",
+                rebuilt.moment.revision
+            ),
+            Some(Gap::OfUnversioned(gap)) => {
+                warn!("{gap}: leases, users and roles may be older than the requested time");
+            }
+            None => {}
         }
+        self.keep_protected(cluster, point, &mut rebuilt).await?;
         if rebuilt.unversioned.auth.is_from_replica {
             warn!("a replica has written this archive, and {}", api::follow::USERS_OUTDATED);
         }
         Ok(rebuilt)
     }
 
-    /// Handles a restore without authentication from a history that ends with it. Users have no
-    /// revisions, so it may have protected any revision, which then gets the users of the end. A
-    /// time is exact, and only causes a warning.
+    /// Handles a restore without authentication from a history that ends with it. It may have
+    /// protected these keys since, so they get the users of the end.
     pub(super) async fn keep_protected(
         &self,
         cluster: &str,
@@ -120,21 +127,16 @@ impl Archive {
             return Ok(());
         }
         let (auth, is_newest) = self.newest_auth(cluster).await?;
-        match (auth.filter(|auth| auth.enabled), point) {
-            (None, _) if is_newest => {}
-            (None, _) => warn!(
+        match auth.filter(|auth| auth.enabled) {
+            None if is_newest => {}
+            None => warn!(
                 "anybody can read and write the restored keys, although a missing or damaged \
                  object may have enabled authentication. If so, run `auth enable` again"
             ),
-            (Some(auth), RestorePoint::Revision(_)) => {
+            Some(auth) => {
                 warn!("authentication stays on, with the newest users and roles of the archive");
                 rebuilt.unversioned.auth = auth;
             }
-            (Some(_), _) => warn!(
-                "authentication was off at that time, so anybody can read and write the restored \
-                 keys. To keep it on, restore revision {} instead",
-                rebuilt.moment.revision
-            ),
         }
         Ok(())
     }
@@ -191,7 +193,7 @@ impl Archive {
         cluster: &str,
         point: RestorePoint,
         sink: &mut dyn Sink,
-    ) -> Result<(Rebuilt, Option<String>)> {
+    ) -> Result<(Rebuilt, Option<Gap>)> {
         let mut catalog = self.catalog(cluster, point).await?;
         let Some(mut state) = point.state(&catalog) else {
             bail!("{} does not reach back that far: see `kvorum ctl archive list`", self.url)
@@ -252,9 +254,10 @@ impl Archive {
         }
         let gap = gap_end
             .filter(|(end, _)| !rebuild.is_complete() && last < end.revision || is_damaged_at_end);
-        let gap = gap.map(|(_, marker)| {
+        let gap = gap.map(|(end, marker)| {
             let until = format_time(marker.time_ms);
-            format!("{} has a hole from revision {last} until {until}", self.url)
+            let text = format!("{} has a hole from revision {last} until {until}", self.url);
+            if last < end.revision { Gap::OfKeys(text) } else { Gap::OfUnversioned(text) }
         });
         let (lost, rebuilt) = (rebuild.lost_revision(), rebuild.finish());
         let Some(lost) = lost else { return Ok((rebuilt, gap)) };
@@ -267,8 +270,15 @@ impl Archive {
             matches!(point, RestorePoint::Time(_)) && rebuilt.moment.revision <= lost,
             "{loss} (`kvorum ctl archive list` shows what can be restored)"
         );
-        Ok((rebuilt, gap.or(Some(loss))))
+        Ok((rebuilt, gap.or(Some(Gap::OfUnversioned(loss)))))
     }
+}
+
+/// The description of a gap in which a time may lie, by what the gap may hide.
+pub(super) enum Gap {
+    OfKeys(String),
+    /// Only changes of leases, users or roles.
+    OfUnversioned(String),
 }
 
 /// A rebuild, and the source of its parts.

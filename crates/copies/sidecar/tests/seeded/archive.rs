@@ -78,7 +78,7 @@ fn an_idle_leader_replaces_a_state_that_a_lifecycle_rule_has_removed() {
 }
 
 #[test]
-fn a_time_in_a_hole_restores_although_a_full_state_lies_in_that_hole() {
+fn a_time_in_a_hole_names_the_revision_before_it_although_a_full_state_lies_in_that_hole() {
     run(async {
         let mut world = World::with_one_write(Conditions::Honored).await;
         let (time_ms, revision) = (now_ms(), world.revision());
@@ -110,7 +110,10 @@ fn a_time_in_a_hole_restores_although_a_full_state_lies_in_that_hole() {
             let name = format!("{cluster}/{}", archive::Name::Changes(*changes));
             world.bucket.state().objects.remove(&name).unwrap();
         }
-        world.restore(&world.bucket.copy(), RestorePoint::Time(time_ms), revision).await.unwrap();
+        let archive = world.bucket.copy();
+        let refusal = world.restore(&archive, RestorePoint::Time(time_ms), 0).await.unwrap_err();
+        assert_eq!(revision_before_hole(&refusal), Some(revision), "{refusal:#}");
+        world.restore(&archive, RestorePoint::Revision(revision), revision).await.unwrap();
     });
 }
 
@@ -491,7 +494,11 @@ impl World {
             }
         }
         for &(time_ms, revision) in self.reports.iter().filter(|report| report.0 > kept_ms) {
-            let restored = self.restore(&archive, RestorePoint::Time(time_ms), revision).await?;
+            let mut restored = self.restore(&archive, RestorePoint::Time(time_ms), revision).await;
+            if let Some(last) = restored.as_ref().err().and_then(revision_before_hole) {
+                restored = self.restore(&archive, RestorePoint::Revision(last), revision).await;
+            }
+            let restored = restored?;
             let sent_ms = self.history[restored.moment.revision as usize].sent_ms;
             ensure!(sent_ms <= time_ms + 2, "the moment {time_ms} has a change of {sent_ms}");
         }
@@ -533,6 +540,11 @@ impl Sink for Rows {
         self.0.extend(rows);
         Ok(())
     }
+}
+
+/// The revision that the refusal of a time in a hole advises.
+fn revision_before_hole(error: &anyhow::Error) -> Option<i64> {
+    format!("{error:#}").split_once("Restore revision ")?.1.split_once(',')?.0.parse().ok()
 }
 
 /// The time that the member's status shows as "archived until", or 0.
